@@ -7,7 +7,8 @@
  * without an answer was taken by a pop of unknown outcome, each of which takes one at most.
  *
  * A pop that waits (workload wait) gives back what it took when its client is gone. So where the outcome of one is
- * unknown, elements may be away for a while, and only those that are popped twice or lost in the end tell. */
+ * unknown, elements may be away for a while, and only those that are popped twice or lost in the end tell. Two that
+ * come back may change places: as many may stand behind later ones as there are such pops. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"
@@ -44,6 +45,11 @@ struct queue {
     int64_t *unknown; /* when pops began whose outcome is unknown */
     uint32_t n, n_proofs, n_unknown;
 };
+
+static bool may_have_returned(const struct queue *q)
+{
+    return q->may_return && q->n_unknown != 0;
+}
 
 static int compare_values(const void *x, const void *y)
 {
@@ -151,6 +157,7 @@ static void learn_read(const struct queue *q, uint32_t i)
     const struct hj_op *op = &q->h->ops[i];
     const struct hj_mop *m = &q->h->mops[op->first_mop];
     const struct element *last = NULL;
+    uint32_t n_misplaced = 0;
 
     for (uint32_t j = 0; j < m->n; j++) {
         struct element *e = learn(q, q->h->vals[m->first + j], i);
@@ -160,7 +167,7 @@ static void learn_read(const struct queue *q, uint32_t i)
             continue;
         if (e->in_read == i + 1)
             hj_report(q->v, "duplicate element", ops + 1, 2, "%" PRId64 " is twice in %s", e->value, q->key);
-        else if (last && !may_follow(q, last, e))
+        else if (last && !may_follow(q, last, e) && (!q->may_return || ++n_misplaced > q->n_unknown))
             hj_report(q->v, "reordered", ops, 3, "%" PRId64 " is behind %" PRId64 " in %s", e->value, last->value,
                       q->key);
         e->in_read = i + 1;
@@ -361,10 +368,10 @@ static uint32_t check_key(struct queue *q, const uint32_t *ops, uint32_t n)
         else if (op->outcome == HJ_OK && op->fn == HJ_ELEMENTS && op->n_mops)
             learn_read(q, ops[i]);
     }
-    if (!q->may_return || q->n_unknown == 0)
+    if (!may_have_returned(q))
         prove_by_order(q);
     for (uint32_t i = 0; i < q->n; i++) {
-        if (!q->may_return || q->n_unknown == 0)
+        if (!may_have_returned(q))
             check_times(q, &q->elements[i]);
         check_score(q, &q->elements[i]);
     }

@@ -32,6 +32,7 @@ void hj_load_init(struct hj_load *l, const struct hj_options *o, struct hj_clust
             continue;
         worker->load = l;
         worker->workload = (enum hj_workload)w;
+        worker->rank = at / n;
         worker->client = (struct hj_client){.cluster = cluster,
                                             .recorder = &l->recorders[w],
                                             .number = at,

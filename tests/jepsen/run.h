@@ -305,6 +305,7 @@ struct hj_cache {
 struct hj_worker {
     struct hj_load *load;
     enum hj_workload workload;
+    unsigned rank; /* among those of its workload, of which there are two at least */
     struct hj_client client;
     int64_t last_value[8];
     int64_t token;            /* session: what it has seen */

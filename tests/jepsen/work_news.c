@@ -128,7 +128,8 @@ void hj_step_news(struct hj_shared *s, struct hj_client *c, struct hj_worker *wo
     if (worker->connections != c->connections) { /* a new one, which listens or does not */
         worker->connections = c->connections;
         worker->subscription = 0;
-        if (hf_prng_below(&c->rng, 2)) {
+        /* The first always listens and the second never does, so that a short run has messages that somebody hears. */
+        if (worker->rank == 0 || (worker->rank > 1 && hf_prng_below(&c->rng, 2))) {
             subscribe(s, c, worker);
             return;
         }

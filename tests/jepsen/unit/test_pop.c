@@ -28,9 +28,17 @@ END_TEST
 START_TEST(test_elements_may_come_back_to_who_waits)
 {
     static const char returned[] = "0 1 1 push w 7 nil\n2 info 2 pop w\n3 4 1 pop w => nil nil\n5 6 1 pop w => 7 nil";
+    static const char both[] = "0 1 1 push w 7 nil\n2 3 1 push w 8 nil\n4 info 2 pop w\n4 info 3 pop w\n"
+                               "8 9 1 elements w r:w:8,7";
 
     ck_assert_str_eq(verdict_of("wait", returned), "");
+    ck_assert_str_eq(verdict_of("wait", both), "");
     ck_assert(finds("list", returned, "found empty"));
+    ck_assert(finds("list", both, "reordered"));
+    ck_assert(finds("wait",
+                    "0 1 1 push w 7 nil\n2 3 1 push w 8 nil\n4 info 2 pop w\n5 6 1 push w 9 nil\n"
+                    "8 9 1 elements w r:w:9,8,7",
+                    "reordered"));
     ck_assert(finds("wait", "0 1 1 push w 7 nil\n3 4 1 pop w => nil nil\n5 6 1 pop w => 7 nil", "found empty"));
     ck_assert(finds("wait", "0 1 1 push w 7 nil\n2 info 2 pop w\n3 4 1 pop w => 7 nil\n5 6 1 pop w => 7 nil",
                     "popped twice"));
