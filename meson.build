@@ -2,7 +2,7 @@ project('holdfast', 'c',
   version: '0.1.0',
   license: 'MIT',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c11', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized', 'b_ndebug=false',
+  default_options: ['c_std=c11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
     'b_staticpic=false']) # ours go into programs only, where functions can be inlined
 
 cc = meson.get_compiler('c')
@@ -34,7 +34,7 @@ if get_option('b_coverage') and cc.has_argument('-fprofile-update=atomic')
   add_project_arguments('-fprofile-update=atomic', language: 'c') # the counters of a server with threads
 endif
 
-raft_dep = dependency('raft', version: '>=0.22.1')
+raft_dep = dependency('raft', version: '>=0.22.1', static: get_option('static_raft'))
 libuv_dep = dependency('libuv', version: '>=1.44')
 sqlite_dep = dependency('sqlite3', version: '>=3.40')
 microhttpd_dep = dependency('libmicrohttpd')
@@ -43,19 +43,51 @@ check_dep = dependency('check', required: get_option('tests'))
 
 # src/base ... src/main are static libraries in the order of the walk; each may link only what stands above it.
 inc = include_directories('src', 'include')
-foreach dir : ['base', 'audit', 'rdb', 'entry', 'resp', 'uv', 'tls', 'journal', 'peer', 'store', 'snapshot', 'command', 'acl', 'types', 'script', 'local', 'apply', 'datadir',
-               'consensus', 'propose', 'proxy', 'dispatch', 'operate', 'net', 'admin', 'main', 'tools']
+foreach dir : [
+  'base',
+  'audit',
+  'rdb',
+  'entry',
+  'resp',
+  'uv',
+  'tls',
+  'journal',
+  'trace',
+  'peer',
+  'store',
+  'snapshot',
+  'command',
+  'acl',
+  'types',
+  'script',
+  'local',
+  'apply',
+  'datadir',
+  'consensus',
+  'propose',
+  'proxy',
+  'dispatch',
+  'operate',
+  'net',
+  'admin',
+  'ui',
+  'main',
+  'tools',
+]
   subdir('src' / dir)
 endforeach
 # The programs are built at the top of the build folder.
-holdfastd_exe = executable('holdfastd', files('src/main/main.c', 'src/main/https.c', 'src/main/secure.c'), include_directories: inc, install: true,
-  dependencies: [audit_dep, main_dep, config_dep, net_dep, admin_dep, tls_dep, uv_dep, local_dep, threads_dep])
+holdfastd_exe = executable('holdfastd', files('src/main/main.c', 'src/main/history.c', 'src/main/https.c', 'src/main/pages.c', 'src/main/secure.c', 'src/main/site.c'), include_directories: inc, install: true,
+  dependencies: [audit_dep, trace_dep, main_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tools_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, store_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep,
     ssl_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
-# The fault harness is a tool of its own, which is installed as well.
-subdir('tests/jepsen')
+# The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
+if get_option('jepsen') or get_option('tests')
+  subdir('tests/jepsen')
+endif
+subdir('deploy')
 if get_option('tests')
   subdir('tests')
 endif

@@ -1,19 +1,22 @@
 /* admin.c: see admin.h. A few fixed pages; GET and HEAD only; nothing is read from a request but its path, and whether
- * /readyz is asked for the leader.
+ * /readyz is asked for the leader. All that is below /ui goes to the site, while the library sets the connection aside.
  *
  * One thread of the library serves all connections and never waits. A page that the node has to make is made by a
  * thread of its own, while the library sets the connections that asked for it aside. */
 #include "admin/admin.h"
 
 #include "base/address.h"
+#include "base/assert.h"
 #include "base/mem.h"
 
 #include <microhttpd.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define TEXT_TYPE    "text/plain; charset=utf-8"
@@ -40,6 +43,12 @@ struct request {
     unsigned code;
     const char *type;
     struct hf_buf body;
+    /* of the site */
+    bool is_of_site;
+    struct hf_admin_request site;
+    struct hf_admin_answer answer;
+    struct hf_buf upload;
+    size_t upload_max;
 };
 
 /* A page that the loop thread has to make. */
@@ -60,6 +69,7 @@ struct node_page {
 struct door {
     struct hf_admin *a;
     struct MHD_Daemon *daemon;
+    bool is_encrypted;
     unsigned connections_max;
     struct visitor *oldest, *newest;
     unsigned n_visitors, n_waiting;
@@ -67,6 +77,7 @@ struct door {
 
 struct hf_admin {
     const struct hf_admin_ops *ops;
+    const struct hf_admin_site *site;
     struct door doors[HF_LISTEN_SOCKETS_MAX]; /* one for each address to listen at */
     size_t n_doors;
     struct node_page pages[NODE_PAGES];
@@ -340,7 +351,8 @@ static unsigned own_page(const char *url, struct hf_buf *body)
         return MHD_HTTP_OK;
     }
     if (strcmp(url, "/") == 0) {
-        hf_buf_printf(body, "Holdfast " HF_VERSION "\n/metrics\n/healthz\n/readyz\n/readyz?leader\n/leader\n/status\n");
+        hf_buf_printf(body,
+                      "Holdfast " HF_VERSION "\n/metrics\n/healthz\n/readyz\n/readyz?leader\n/leader\n/status\n/ui\n");
         return MHD_HTTP_OK;
     }
     hf_buf_printf(body, "not found\n");
@@ -382,6 +394,121 @@ static bool make_answer(struct door *d, struct request *r, const char *url, cons
     return true;
 }
 
+/* ---- the site ------------------------------------------------------------------------------------ */
+
+static bool is_of_site(const struct hf_admin *a, const char *url)
+{
+    return a->site != NULL && strncmp(url, "/ui", 3) == 0 && (url[3] == 0 || url[3] == '/');
+}
+
+/* "host:port" of the other end. Of an encrypted one hf_admin_take was told. */
+static void find_address(struct MHD_Connection *connection, char out[HF_ADMIN_ADDRESS_BYTES])
+{
+    const struct sockaddr *sa = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    static const char mapped[] = "::ffff:"; /* IPv4 on a socket for both */
+    char host[HF_ADMIN_ADDRESS_BYTES - 10], port[8];
+    socklen_t size = sa->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
+
+    *out = 0;
+    if (sa->sa_family == AF_UNIX)
+        snprintf(out, HF_ADMIN_ADDRESS_BYTES, "%.79s", ((const struct sockaddr_un *)(const void *)sa)->sun_path);
+    else if (getnameinfo(sa, size, host, sizeof host, port, sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        return;
+    else if (strncmp(host, mapped, sizeof mapped - 1) == 0 && strchr(host, '.') != NULL)
+        snprintf(out, HF_ADMIN_ADDRESS_BYTES, "%s:%s", host + sizeof mapped - 1, port);
+    else
+        snprintf(out, HF_ADMIN_ADDRESS_BYTES, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host, port);
+}
+
+static const char *header(struct MHD_Connection *connection, const char *name)
+{
+    return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
+}
+
+static void begin_of_site(struct door *d, struct request *r, const char *url, const char *method)
+{
+    struct MHD_Connection *c = r->connection;
+    struct hf_admin_request *site = &r->site;
+
+    r->is_of_site = true;
+    site->url = url;
+    site->method = strcmp(method, MHD_HTTP_METHOD_POST) == 0 ? HF_ADMIN_POST : HF_ADMIN_OTHER;
+    if (strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0)
+        site->method = HF_ADMIN_GET;
+    site->host = header(c, MHD_HTTP_HEADER_HOST);
+    site->origin = header(c, "Origin");
+    site->authorization = header(c, MHD_HTTP_HEADER_AUTHORIZATION);
+    site->content_type = header(c, MHD_HTTP_HEADER_CONTENT_TYPE);
+    site->if_none_match = header(c, MHD_HTTP_HEADER_IF_NONE_MATCH);
+    site->is_encrypted = d->is_encrypted;
+    site->is_forwarded = header(c, "Forwarded") != NULL || header(c, "X-Forwarded-For") != NULL ||
+                         header(c, "X-Forwarded-Host") != NULL || header(c, "X-Real-IP") != NULL ||
+                         header(c, MHD_HTTP_HEADER_VIA) != NULL;
+    find_address(c, site->address);
+    r->upload_max = d->a->site->body_bytes_max(d->a->site->data, site);
+}
+
+static void take_upload(struct request *r, const char *bytes, size_t n)
+{
+    if (!r->is_of_site || r->site.is_too_long)
+        return;
+    if (n <= r->upload_max - r->upload.len) {
+        hf_buf_put(&r->upload, bytes, n);
+    } else {
+        r->site.is_too_long = true;
+        hf_buf_free(&r->upload);
+    }
+}
+
+void hf_admin_answer(struct hf_admin_request *site, struct hf_admin_answer *with)
+{
+    struct request *r = HF_CONTAINER_OF(site, struct request, site);
+
+    r->answer = *with;
+    memset(&with->body, 0, sizeof with->body);
+    r->is_made = true;
+    MHD_resume_connection(r->connection); /* from here on r is the HTTP thread's */
+}
+
+/* As many may wait for the site as for the pages of the node. */
+static void ask_site(struct door *d, struct request *r)
+{
+    if (d->n_waiting >= d->connections_max / 2) {
+        r->answer = (struct hf_admin_answer){.code = MHD_HTTP_SERVICE_UNAVAILABLE, .type = JSON_TYPE};
+        hf_buf_printf(&r->answer.body, "{\"error\":\"too many requests at once\"}");
+        r->is_made = true;
+        return;
+    }
+    set_waiting(d, r->connection, true);
+    r->site.body = hf_buf_slice(&r->upload);
+    MHD_suspend_connection(r->connection);
+    d->a->site->ask(d->a->site->data, &r->site);
+}
+
+static enum MHD_Result answer_of_site(struct request *r)
+{
+    struct hf_admin_answer *a = &r->answer;
+    struct MHD_Response *response =
+        MHD_create_response_from_buffer_with_free_callback(a->body.len, a->body.data, hf_free);
+    enum MHD_Result rc;
+
+    if (!response)
+        return MHD_NO;
+    memset(&a->body, 0, sizeof a->body);
+    if (a->type != NULL)
+        MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, a->type);
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CACHE_CONTROL, a->etag != NULL ? "no-cache" : "no-store");
+    if (a->etag != NULL)
+        MHD_add_response_header(response, MHD_HTTP_HEADER_ETAG, a->etag);
+    for (const struct hf_admin_header *h = a->headers; h != NULL && h->name != NULL; h++)
+        MHD_add_response_header(response, h->name, h->value);
+    rc = MHD_queue_response(r->connection, a->code, response);
+    MHD_destroy_response(response);
+    return rc;
+}
+
+/* ---- the library's callbacks --------------------------------------------------------------------- */
+
 static enum MHD_Result on_request(void *data, struct MHD_Connection *connection, const char *url, const char *method,
                                   const char *version, const char *upload, size_t *upload_size, void **state)
 {
@@ -389,8 +516,7 @@ static enum MHD_Result on_request(void *data, struct MHD_Connection *connection,
     struct request *r = *state;
 
     (void)version;
-    (void)upload;
-    if (r == NULL) { /* headers read; answer when the (ignored) body has arrived */
+    if (r == NULL) { /* headers read; answer when the body has arrived, which only the site looks at */
         struct visitor *v = visitor_of(connection);
 
         unlink_visitor(d, v);
@@ -398,17 +524,24 @@ static enum MHD_Result on_request(void *data, struct MHD_Connection *connection,
         r = hf_calloc(1, sizeof *r);
         r->connection = connection;
         *state = r;
+        if (is_of_site(d->a, url))
+            begin_of_site(d, r, url, method);
         return MHD_YES;
     }
     if (*upload_size > 0) {
+        take_upload(r, upload, *upload_size);
         *upload_size = 0;
         return MHD_YES;
     }
+    if (r->is_of_site && !r->is_made)
+        ask_site(d, r);
+    if (r->is_of_site && !r->is_made)
+        return MHD_YES;
     if (r->is_made)
         set_waiting(d, connection, false);
     else if (!make_answer(d, r, url, method))
         return MHD_YES;
-    return answer(connection, r->code, r->type, &r->body);
+    return r->is_of_site ? answer_of_site(r) : answer(connection, r->code, r->type, &r->body);
 }
 
 static void on_completed(void *data, struct MHD_Connection *connection, void **state,
@@ -421,6 +554,8 @@ static void on_completed(void *data, struct MHD_Connection *connection, void **s
         return;
     set_waiting(data, connection, false);
     hf_buf_free(&r->body);
+    hf_buf_free(&r->upload);
+    hf_buf_free(&r->answer.body);
     hf_free(r);
     *state = NULL;
 }
@@ -443,6 +578,7 @@ static bool open_door(struct hf_admin *a, int fd)
     struct door *d = &a->doors[a->n_doors];
 
     d->a = a;
+    d->is_encrypted = fd == MHD_INVALID_SOCKET;
     d->connections_max = connections_max();
     d->daemon = MHD_start_daemon(
         MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_AUTO | MHD_ALLOW_SUSPEND_RESUME |
@@ -455,8 +591,8 @@ static bool open_door(struct hf_admin *a, int fd)
     return d->daemon != NULL;
 }
 
-int hf_admin_open(const char *address, const struct hf_admin_ops *ops, struct hf_admin **out, char *why,
-                  size_t why_size)
+int hf_admin_open(const char *address, const struct hf_admin_ops *ops, const struct hf_admin_site *site,
+                  struct hf_admin **out, char *why, size_t why_size)
 {
     /* Sockets of our own: the library does not always tell why it could not make one. */
     struct hf_listen_sockets sockets = {.n = 1, .fd = {MHD_INVALID_SOCKET}};
@@ -473,6 +609,7 @@ int hf_admin_open(const char *address, const struct hf_admin_ops *ops, struct hf
     }
     a = hf_calloc(1, sizeof *a);
     a->ops = ops;
+    a->site = site;
     rc = open_pages(a);
     while (rc == 0 && sockets.n > 0 && open_door(a, sockets.fd[sockets.n - 1]))
         sockets.n--;
@@ -487,12 +624,13 @@ int hf_admin_open(const char *address, const struct hf_admin_ops *ops, struct hf
     return 0;
 }
 
-void hf_admin_take(struct hf_admin *a, int fd)
+void hf_admin_take(struct hf_admin *a, int fd, const char *address)
 {
-    static const struct sockaddr nobody = {.sa_family = AF_UNIX};
+    struct sockaddr_un from = {.sun_family = AF_UNIX};
 
+    snprintf(from.sun_path, sizeof from.sun_path, "%s", address);
     /* When it refuses, it has closed the socket. */
-    (void)MHD_add_connection(a->doors[0].daemon, fd, &nobody, sizeof nobody);
+    (void)MHD_add_connection(a->doors[0].daemon, fd, (const struct sockaddr *)&from, sizeof from);
 }
 
 void hf_admin_close(struct hf_admin *a)

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "trace/trace.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -331,8 +332,16 @@ static void deliver_entry(struct hf_state *st, struct hf_state_entry *req, bool 
     if (is_done && req->entry->index > st->applied_index)
         st->applied_index = req->entry->index;
     req->is_failed = !is_done;
-    if (is_done)
-        hf_histogram_record(st->stats.entry_us, (st->env->boot_ns(st->env) - req->given_ns) / 1000);
+    if (is_done) {
+        uint64_t now_ns = st->env->boot_ns(st->env);
+
+        hf_histogram_record(st->stats.entry_us, (now_ns - req->given_ns) / 1000);
+        hf_trace_tell(&(struct hf_trace_span){.trace = hf_trace_of_entry(req->entry),
+                                              .stage = HF_TRACE_APPLY,
+                                              .start_ns = req->given_ns,
+                                              .end_ns = now_ns,
+                                              .index = req->entry->index});
+    }
     st->queued_bytes -= req->entry->len;
     hf_log_entry_unref(req->entry);
     req->entry = NULL;

@@ -1,11 +1,12 @@
 /* crashpoint.h: named places where a test can have the process die, in the middle of steps that must survive it. In a
  * build with the option crash_points, HOLDFAST_CRASH_AT=NAME in the environment kills the process (as kill -9 does: no
- * destructor, no flush) the first time that it reaches hf_crash_point("NAME"); NAME:N the N-th time. Other builds have
- * nothing of it. Any thread. */
+ * destructor, no flush) the first time that it reaches hf_crash_point("NAME"); NAME:N the N-th time. HOLDFAST_PAUSE_AT
+ * stops it there instead (as kill -STOP does), so that a test can do something meanwhile. Other builds have nothing of
+ * it. Any thread. */
 #ifndef HF_BASE_CRASHPOINT_H
 #define HF_BASE_CRASHPOINT_H
 
-/* What the macro calls; returns unless this is the point where the process is to die. */
+/* What the macro calls; returns unless this is the point where the process is to die; a pause ends with SIGCONT. */
 void hf_crash_point_reached(const char *name);
 
 #ifdef HF_CRASH_POINTS

@@ -152,6 +152,9 @@ static inline void hf_stream_name(struct hf_stream *s, bool peer, char *out, siz
     s->ops->name(s, peer, out, cap);
 }
 
+/* For a stream that nobody listens to any more: it is being closed, and its on_close is still to come. */
+extern const struct hf_stream_events hf_stream_ignored;
+
 struct hf_listener; /* opaque */
 
 struct hf_listener_events {

@@ -106,31 +106,20 @@ static int check_small(const uint8_t *data, size_t n)
 
 int hf_fs_read_small(struct hf_fs *fs, const char *path, size_t n_max, uint8_t **out, size_t *n)
 {
-    struct hf_file *f;
-    uint8_t *data = NULL;
-    uint64_t size;
-    size_t got = 0;
-    int rc = fs->open(fs, path, HF_FS_READ, &f);
+    struct hf_buf b = {0};
+    int rc = hf_fs_read_all(fs, path, n_max + SMALL_TRAILER, &b);
 
-    if (rc != 0)
-        return rc;
-    rc = fs->size(fs, f, &size);
-    if (rc == 0 && (size < SMALL_TRAILER || size - SMALL_TRAILER > n_max))
+    if (rc == HF_E_LIMIT)
         rc = HF_E_CORRUPT;
-    if (rc == 0) {
-        data = hf_malloc((size_t)size);
-        rc = fs->read(fs, f, 0, data, (size_t)size, &got);
-    }
     if (rc == 0)
-        rc = check_small(data, got);
-    fs->close(fs, f);
+        rc = check_small(b.data, b.len);
     if (rc != 0) {
-        hf_free(data);
+        hf_buf_free(&b);
         return rc;
     }
-    data[got - SMALL_TRAILER] = '\0'; /* text content can be used as a C string */
-    *out = data;
-    *n = got - SMALL_TRAILER;
+    *n = b.len - SMALL_TRAILER;
+    b.data[*n] = '\0'; /* text content can be used as a C string */
+    *out = b.data;
     return 0;
 }
 

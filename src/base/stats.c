@@ -99,6 +99,16 @@ struct hf_histogram *hf_stats_histogram(struct hf_stats *st, const char *name, c
     return &find_or_add(st, METRIC_HISTOGRAM, name, labels, help)->histogram;
 }
 
+void hf_stats_histograms(struct hf_stats *st, const char *name,
+                         void (*cb)(void *arg, const char *labels, const struct hf_histogram *h), void *arg)
+{
+    pthread_mutex_lock(&st->lock);
+    for (const struct metric *m = st->first; m != NULL; m = m->next)
+        if (m->kind == METRIC_HISTOGRAM && strcmp(m->name, name) == 0)
+            cb(arg, m->labels, &m->histogram);
+    pthread_mutex_unlock(&st->lock);
+}
+
 /* Buckets 0..3 hold exactly 0..3 us. From 4 on, each power of two 2^e has four of equal width, selected by the
  * two bits below the highest. */
 static size_t bucket_of(uint64_t us)
@@ -321,10 +331,17 @@ static bool is_first_of_name(const struct hf_stats *st, const struct metric *m)
 
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out)
 {
+    hf_stats_prometheus_of(st, "", out);
+}
+
+void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_buf *out)
+{
+    size_t n = strlen(prefix);
+
     /* Quadratic in the number of metrics (some hundred) and off every hot path. */
     pthread_mutex_lock(&st->lock);
     for (const struct metric *m = st->first; m != NULL; m = m->next) {
-        if (!is_first_of_name(st, m))
+        if (strncmp(m->name, prefix, n) != 0 || !is_first_of_name(st, m))
             continue;
         hf_buf_printf(out, "# HELP holdfast_%s %s\n# TYPE holdfast_%s %s\n", m->name, m->help, m->name,
                       kind_name(m->kind));

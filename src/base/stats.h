@@ -60,6 +60,11 @@ void hf_histogram_record(struct hf_histogram *h, uint64_t us);
 /* Upper bound in us of the bucket that holds quantile q (0..1); 0 when empty. */
 uint64_t hf_histogram_quantile(const struct hf_histogram *h, double q);
 
+/* Visits all histograms of this name that somebody has registered, with their labels. cb registers nothing.
+ * Thread-safe. */
+void hf_stats_histograms(struct hf_stats *st, const char *name,
+                         void (*cb)(void *arg, const char *labels, const struct hf_histogram *h), void *arg);
+
 /* CONFIG RESETSTAT: the functions below tell from now on what came after this call. The metrics themselves go on,
  * because their readers (Prometheus) take a fall for a restart. Thread-safe; what is recorded meanwhile counts for
  * either side. */
@@ -72,6 +77,8 @@ void hf_histogram_since_mark(const struct hf_histogram *h, struct hf_histogram *
 /* Prometheus text exposition format 0.0.4 of everything, in order of registration (metrics of one name stand
  * together). A histogram whose name ends in _seconds is shown in seconds, any other in microseconds. */
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out);
+/* The same of those whose names begin like this. */
+void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_buf *out);
 
 /* Of consensus, also shown by INFO and looked at by `holdfast status`. */
 #define HF_METRIC_CLOCK      "clock_ahead_ms"

@@ -217,6 +217,9 @@ struct hf_local_ops {
     /* Visit the slow log, the latest command first; cb returns false to stop. And empty it. */
     void (*slow_commands)(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
     void (*forget_slow)(void *data);
+    /* HF.HISTORY of so many seconds, and HF.HOTKEYS: the whole reply. */
+    void (*history)(void *data, uint32_t seconds, struct hf_reply *out);
+    void (*hot_keys)(void *data, uint32_t n_max, struct hf_reply *out);
     /* The same for ACL LOG. */
     void (*refused)(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
     void (*forget_refused)(void *data);
@@ -381,6 +384,8 @@ struct hf_error_stats {
  * result. */
 struct hf_error_stats hf_error_stats(struct hf_stats *st);
 const char *hf_error_word(uint32_t i);
+/* Of a flat reply; NULL when it is no error. */
+const char *hf_error_word_of(struct hf_slice flat);
 /* Counts a flat reply that is an error; others are left alone. Any thread. */
 void hf_error_stats_count(const struct hf_error_stats *errors, struct hf_slice flat);
 
@@ -409,10 +414,13 @@ enum hf_command_flags {
     HF_CMD_OPERATE = 1 << 11,   /* see above; neither WRITE, READ nor LOCAL */
     HF_CMD_NO_MULTI = 1 << 12,  /* may not stand in a transaction, nor inside another command */
     HF_CMD_CLUSTER = 1 << 15,   /* only for clients of the cluster port */
-    HF_CMD_SUBSCRIBED = 1 << 14, /* a RESP2 client that listens to channels may send it */
-    HF_CMD_WRAPS = 1 << 13,      /* WRITE: holds other commands; what they are decides about DENYOOM
-                                  * (hf_command_may_grow) */
-    HF_CMD_RIGHTS = 1 << 16,     /* WRITE: changes what users may do; never inside another command */
+    HF_CMD_SUBSCRIBED = 1 << 14,     /* a RESP2 client that listens to channels may send it */
+    HF_CMD_WRAPS = 1 << 13,          /* WRITE: holds other commands; what they are decides about DENYOOM
+                                      * (hf_command_may_grow) */
+    HF_CMD_RIGHTS = 1 << 16,         /* WRITE: changes what users may do; never inside another command */
+    HF_CMD_OWN_CONNECTION = 1 << 17, /* changes how the connection answers, whose it is, or what comes over it: not for
+                                      * one that requests of a browser share */
+    HF_CMD_OF_NODE = 1 << 18,        /* LOCAL: only looks at the node, so that HF.NODE may ask any */
 };
 
 /* Commands that are about the connection rather than the state, and that net (dispatch for WAIT) carries out itself. */
@@ -429,6 +437,7 @@ enum hf_special {
     HF_SPECIAL_SELECT,  /* LOCAL; in a transaction it holds for the commands behind it */
     HF_SPECIAL_PUBLISH, /* WRITE: net puts the number of receivers into the answer */
     HF_SPECIAL_LISTEN,  /* READ: behind the answer net sends what has changed since its index (HF.WATCH) */
+    HF_SPECIAL_NODE,    /* HF.NODE: dispatch asks the node that it names */
     HF_SPECIAL_QUIT,    /* LOCAL, and never queued by MULTI */
     HF_SPECIAL_RESET,   /* as QUIT; net forgets transaction, watched keys, read level, tokens and
                          * fieldsets */
@@ -510,7 +519,8 @@ struct hf_inside {
     bool (*on_key)(void *data, struct hf_slice key, bool is_prefix, unsigned access);
 };
 
-#define HF_READY_ANYWAY UINT32_MAX
+#define HF_READY_ANYWAY     UINT32_MAX
+#define HF_READY_WRONG_TYPE (UINT32_MAX - 1)
 
 struct hf_command {
     const char *name; /* lower case; "client|id" style for subcommands */
@@ -544,7 +554,8 @@ struct hf_command {
     /* Commands that may wait: do these arguments, of which there are enough? Not when they are wrong. */
     bool (*waits)(const struct hf_args *args, struct hf_waits *out);
     /* WRITE rows with `waits`: would the command find something now? It returns the number of the key that has it, from
-     * 1 on, or 0, or HF_READY_ANYWAY: there is an error to tell, or no key whose line matters. */
+     * 1 on, or 0, or HF_READY_ANYWAY: there is an error to tell, or no key whose line matters. HF_READY_WRONG_TYPE: the
+     * error is for who has just come, and not for who has waited when the key was written. */
     uint32_t (*find_ready)(struct hf_read_ctx *cx, const struct hf_args *args);
     /* In place of DENYOOM, where that depends on the arguments. */
     bool (*may_grow)(const struct hf_args *args);
@@ -644,6 +655,10 @@ struct hf_carrier hf_carrier_read(struct hf_reader *in);
 /* No row: a client's command on its way to the leader stands behind the name of its user and, in decimal, an index of
  * the log; that user's rights are known to whoever has applied it. Without this, the user is `default`. */
 #define HF_COMMAND_AS "_as"
+/* No row: words that HF.NODE of another node asks this one. */
+#define HF_COMMAND_NODE "_node"
+/* No row either, in front of all others: a command is sampled, and this is its trace (trace/trace.h). */
+#define HF_COMMAND_TRACE "_trace"
 struct hf_wait_header {
     uint64_t timeout_ms;   /* from now on; 0 = for ever */
     uint64_t ticket;       /* who has the lower one is served first, when a new leader lines them up again */
@@ -660,6 +675,9 @@ bool hf_wait_header_read(struct hf_slice bytes, struct hf_wait_header *out);
  * before it. Non-zero: err holds the reply. */
 int hf_command_unwrap_read(const struct hf_args *args, enum hf_read_level *level, uint64_t *bound_ms,
                            const struct hf_command **inner, uint32_t *skip, struct hf_reply *err);
+/* The row of these words, if a node answers it about itself and it changes nothing, so that HF.NODE may ask for it
+ * anywhere: LOCAL with HF_CMD_OF_NODE, or READ|NOGATE. NULL: err holds the reply. */
+const struct hf_command *hf_command_resolve_of_node(const struct hf_args *args, struct hf_reply *err);
 /* May this command be queued by MULTI? If not, err holds the reply. LOCAL commands other than FRAMING ones may: net
  * runs them when EXEC has succeeded. */
 bool hf_command_may_queue(const struct hf_command *cmd, const struct hf_args *args, struct hf_reply *err);

@@ -33,7 +33,8 @@ struct hf_error_stats hf_error_stats(struct hf_stats *st)
     return errors;
 }
 
-void hf_error_stats_count(const struct hf_error_stats *errors, struct hf_slice flat)
+/* Its place in the list; -1: no error. */
+static int find_word(struct hf_slice flat)
 {
     struct hf_reader in = hf_reader(flat);
     struct hf_slice text;
@@ -41,12 +42,27 @@ void hf_error_stats_count(const struct hf_error_stats *errors, struct hf_slice f
     size_t n = 0;
 
     if (hf_reply_first_tag(flat) != HF_REPLY_ERROR)
-        return;
+        return -1;
     (void)hf_read_u8(&in);
     text = hf_read_slice(&in);
     while (n < text.len && text.ptr[n] != ' ')
         n++;
     while (i < HF_ERROR_WORDS - 1 && !hf_slice_eq(hf_slice(text.ptr, n), hf_slice_str(words[i])))
         i++;
-    hf_counter_add(errors->of[i], 1);
+    return (int)i;
+}
+
+void hf_error_stats_count(const struct hf_error_stats *errors, struct hf_slice flat)
+{
+    int i = find_word(flat);
+
+    if (i >= 0)
+        hf_counter_add(errors->of[i], 1);
+}
+
+const char *hf_error_word_of(struct hf_slice flat)
+{
+    int i = find_word(flat);
+
+    return i >= 0 ? words[i] : NULL;
 }

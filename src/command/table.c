@@ -249,6 +249,18 @@ const struct hf_command *hf_command_resolve(const struct hf_args *args, struct h
     return row->only_reads != NULL && row->only_reads(args) ? hf_command_reader(row) : row;
 }
 
+const struct hf_command *hf_command_resolve_of_node(const struct hf_args *args, struct hf_reply *err)
+{
+    const struct hf_command *row = hf_command_resolve(args, err);
+
+    if (row == NULL || row->flags & HF_CMD_OF_NODE ||
+        ((row->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == (HF_CMD_READ | HF_CMD_NOGATE) &&
+         row->special == HF_SPECIAL_NONE))
+        return row;
+    hf_reply_errorf(err, "ERR '%s' is not a command with which a node tells about itself", row->name);
+    return NULL;
+}
+
 const struct hf_command *hf_command_by_op(uint16_t op)
 {
     HF_ASSERT(table.is_ready);

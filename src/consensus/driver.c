@@ -2,6 +2,7 @@
  * docs/consensus.md for what the core leaves to us. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
+#include "trace/trace.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -162,6 +163,8 @@ static void carry_out_entries(struct hf_consensus *c)
             c->durable_pending = index - 1;
     }
     hf_journal_append(c->journal, entries, n);
+    if (hf_trace_countdown != 0)
+        hf_consensus_trace(c, entries, n);
     for (uint32_t i = 0; own && i < n; i++)
         hf_log_entry_unref(own[i]);
     hf_free(own);
@@ -380,6 +383,8 @@ static void on_durable(void *data, uint64_t index)
         return;
     }
     c->durable_index = index;
+    if (c->n_traced != 0)
+        hf_consensus_trace_durable(c, index);
     if (!c->is_raft_open) {
         hf_consensus_go_on_starting(c);
         return;

@@ -195,6 +195,9 @@ struct hf_pace {
     uint64_t told_ms, probed_ms;         /* what the log said last, 0 = nothing; when the disk was looked at */
 };
 
+/* More at a time are left out of their traces. */
+#define HF_TRACED_MAX 16u
+
 struct hf_consensus {
     struct hf_env *env;
     struct hf_consensus_config config;
@@ -238,6 +241,11 @@ struct hf_consensus {
     uint32_t n_deferred;
     size_t deferred_bytes;
     uint64_t durable_pending; /* on_durable that came while held */
+
+    struct {
+        uint64_t trace, index, start_ns;
+    } traced[HF_TRACED_MAX]; /* entries on their way to the disk whose commands are sampled */
+    uint32_t n_traced;
 
     uint64_t durable_index;
     uint64_t commit_index; /* our own maximum: the core's may go down (R22) */
@@ -487,6 +495,10 @@ bool hf_consensus_is_journal_full(const struct hf_consensus *c);
 /* R17: writes slow down when the journal behind a copy on its way nears its limit. */
 bool hf_consensus_is_throttled(const struct hf_consensus *c);
 void hf_consensus_throttle(struct hf_consensus *c, uint64_t bytes);
+
+/* trace.c */
+void hf_consensus_trace(struct hf_consensus *c, struct hf_log_entry *const *entries, uint32_t n);
+void hf_consensus_trace_durable(struct hf_consensus *c, uint64_t index);
 
 /* handover.c */
 void hf_consensus_transfer_progress(struct hf_consensus *c);

@@ -210,8 +210,11 @@ static void hand_out(struct hf_dispatcher *d)
         if (req->user)
             hf_rights_release(req->user);
         req->user = NULL;
-        if (!lane->is_remote)
+        if (!lane->is_remote) {
             count_command(d, req);
+            if (req->trace != 0)
+                hf_dispatch_trace_end(req, now_ns);
+        }
         if (lane->is_closed) {
             hf_reply_free(&req->reply);
             if (lane->release)
@@ -455,6 +458,9 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->lane = lane;
     req->seq = ++lane->seq;
     req->started_ns = req->queued_ns = d->env->boot_ns(d->env);
+    req->stage_ns = req->started_ns;
+    if (!lane->is_remote)
+        req->trace = hf_trace_begin();
     req->waiter = NULL;
     if (req->user)
         hf_rights_hold(req->user);

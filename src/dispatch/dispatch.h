@@ -70,6 +70,9 @@ struct hf_feed_listener {
     void *data;
     void (*on_feed)(void *data, struct hf_slice records);
     void (*on_told)(void *data, uint64_t node, struct hf_slice bytes); /* by the listener of another node */
+    /* HF.NODE has asked for this LOCAL command, of a user who may run it. */
+    void (*on_asked)(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                     struct hf_reply *out);
 };
 void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener);
 /* Returns the index behind which the feed has all of that. */
@@ -107,11 +110,13 @@ struct hf_dispatch_req {
     uint64_t entry, term;               /* out: the entry of the log that a WRITE or OPERATE has made, 0 = none known */
     struct hf_taken *taken;             /* out: NULL, or the caller says what becomes of it, once: hf_taken_... */
     uint64_t duration_us;               /* out: from hf_lane_submit on */
+    uint64_t trace;                     /* in, of another node's client; out: 0 = it is not sampled */
     /* private to dispatch */
     struct hf_dispatch_req *next;
     struct hf_lane *lane;
     struct hf_waiter *waiter; /* of a command that may wait for a key */
     uint64_t started_ns, queued_ns, seq;
+    uint64_t stage_ns; /* when the stage of its trace began */
     int state;
     int outcome;
     int64_t clock_ms;

@@ -14,6 +14,7 @@
 #define HF_DISPATCH_INTERNAL_H
 
 #include "dispatch/dispatch.h"
+#include "trace/trace.h"
 
 /* A command's state. */
 enum { REQ_WAITING = 1, REQ_STARTED, REQ_DONE };
@@ -148,6 +149,12 @@ struct hf_dispatcher {
         char index[24];
     } rights;
 
+    /* trace.c */
+    struct {
+        struct hf_slice words[5];
+        char number[24];
+    } traced;
+
     /* wait.c */
     struct hf_waiter *waiters; /* in line here, the latest ticket first */
     struct {
@@ -269,6 +276,23 @@ void hf_dispatch_begin_change(struct hf_dispatcher *d);
 void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
 /* What stands before a command that is sent to the leader; valid until the next call. */
 struct hf_args hf_dispatch_as_words(struct hf_dispatch_req *req);
+
+/* node.c */
+enum hf_wait hf_dispatch_start_ask(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
+                                   bool leads, uint64_t term);
+/* Another node asks: the words behind HF_COMMAND_NODE. True: `reply` is the answer; false: *command, which reads, is to
+ * be run. */
+bool hf_dispatch_take_ask(struct hf_dispatcher *d, const struct hf_args *args, struct hf_slice user,
+                          uint64_t user_index, const struct hf_command **command, struct hf_reply *reply);
+
+/* trace.c */
+/* Ends a stage of a sampled command; the next one begins. */
+void hf_dispatch_trace_stage(struct hf_dispatch_req *req, enum hf_trace_stage stage);
+void hf_dispatch_trace_end(const struct hf_dispatch_req *req, uint64_t now_ns);
+/* What goes in front of a command on its way to the leader: its trace, and who wants it. */
+struct hf_args hf_dispatch_words_before(struct hf_dispatch_req *req);
+/* At the leader: takes the trace off. */
+uint64_t hf_dispatch_take_trace(struct hf_args *args);
 
 /* remote.c */
 void hf_dispatch_serve_remotes(struct hf_dispatcher *d);

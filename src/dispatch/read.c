@@ -78,6 +78,8 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
         read->status = status;
     }
     req->lane->n_in_state++;
+    if (req->trace != 0)
+        hf_dispatch_trace_stage(req, HF_TRACE_CONFIRM);
     hf_state_read(d->state, read);
 }
 
@@ -176,6 +178,8 @@ static void on_read(struct hf_state_read *read)
 
     hf_free((void *)read->status);
     lane->n_in_state--;
+    if (req->trace != 0)
+        hf_dispatch_trace_stage(req, HF_TRACE_READ);
     if (read->is_failed) {
         if (lane->has_ticked)
             end_ticking(lane->ticking, true);
@@ -551,6 +555,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     req->clock_ms = 0;
     if (req->command->special == HF_SPECIAL_WAIT)
         return start_wait(d, lane, req);
+    if (req->command->special == HF_SPECIAL_NODE)
+        return hf_dispatch_start_ask(d, lane, req, leads, term);
     if (req->command->flags & HF_CMD_NOGATE)
         return start_here(d, lane, req, LOCAL_NOGATE, 0);
     if (req->is_for_leader || hf_state_level(d->state) < HF_LEVEL_READS ||

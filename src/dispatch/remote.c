@@ -56,64 +56,23 @@ static void answer_error(struct hf_lane *lane, uint64_t sequence, const char *te
     hf_reply_free(&reply);
 }
 
-static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_args *args)
+/* Copies the words, which are the caller's. False: too much waits here; that is the answer. */
+static bool submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, const struct hf_command *command,
+                        const struct hf_args *args, struct hf_slice user, uint64_t user_index,
+                        struct hf_dispatch_req **out)
 {
-    struct hf_lane *lane = state;
     struct hf_dispatcher *d = lane->d;
-    struct hf_reply error = {0};
-    const struct hf_command *command;
-    struct hf_args inner;
-    struct hf_slice header = {0}, user = {0};
-    int64_t user_index = 0;
-    size_t bytes;
+    size_t bytes = sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + user.len;
     struct remote_req *r;
     uint8_t *at;
 
-    d->remote_came_ms = d->env->boot_ms(d->env);
-    if (hf_slice_is(args->at[0], HF_COMMAND_LEAVE) || (hf_slice_is(args->at[0], HF_COMMAND_TELL) && args->n == 2)) {
-        if (args->n == 1)
-            hf_dispatch_leave(lane);
-        else if (d->listener.on_told)
-            d->listener.on_told(d->listener.data, hf_proxy_remote_node(lane->remote), args->at[1]);
-        hf_reply_ok(&error);
-        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
-        hf_reply_free(&error);
-        return;
-    }
-    inner = *args;
-    args = &inner;
-    if (hf_slice_is(inner.at[0], HF_COMMAND_AS) && inner.n > 3 && hf_parse_int64(inner.at[2], &user_index)) {
-        user = inner.at[1];
-        inner = (struct hf_args){.at = inner.at + 3, .n = inner.n - 3};
-    }
-    if (hf_slice_is(inner.at[0], HF_COMMAND_WAIT) && inner.n > 2) {
-        header = inner.at[1];
-        inner = (struct hf_args){.at = inner.at + 2, .n = inner.n - 2};
-    }
-    if (user.len == 0)
-        user = hf_slice_str("default");
-    bytes = sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + user.len;
-    /* Also when it is not for us to run: resolving says the same everywhere, unless the releases differ. */
-    command = hf_command_resolve(args, &error);
-    if (command == NULL)
-        command = hf_command_resolve_internal(args);
-    if (command == NULL) {
-        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
-        hf_reply_free(&error);
-        return;
-    }
-    hf_reply_free(&error);
-    if (!(command->flags & (HF_CMD_WRITE | HF_CMD_READ)) || (command->flags & HF_CMD_NOGATE)) {
-        answer_error(lane, sequence, "ERR the command belongs to the node that its client is connected to");
-        return;
-    }
     for (uint32_t i = 0; i < args->n; i++)
         bytes += args->at[i].len;
     if (d->remote_bytes > 0 && d->remote_bytes + bytes > REMOTE_BYTES_MAX) {
         hf_counter_add(d->overloaded_total, 1);
         answer_error(lane, sequence,
                      "OVERLOADED Too many commands wait at the leader; the command was not executed; retry later");
-        return;
+        return false;
     }
     r = hf_malloc(bytes);
     memset(r, 0, sizeof *r);
@@ -130,13 +89,91 @@ static void take_command(void *state, uint64_t sequence, uint64_t term, const st
     r->req.args.at = r->words;
     r->req.args.n = args->n;
     r->req.term = term;
-    memcpy(at, user.ptr, user.len);
+    if (user.len > 0)
+        memcpy(at, user.ptr, user.len);
     r->req.user_name = hf_slice(at, user.len);
-    r->req.user_index = (uint64_t)user_index;
+    r->req.user_index = user_index;
     d->remote_bytes += bytes;
     hf_lane_submit(lane, &r->req);
+    *out = &r->req;
+    return true;
+}
+
+/* HF.NODE. What reads is the node's own: no leader and no term matter. */
+static void take_ask(struct hf_lane *lane, uint64_t sequence, const struct hf_args *args, struct hf_slice user,
+                     uint64_t user_index)
+{
+    const struct hf_command *command = NULL;
+    struct hf_dispatch_req *req;
+    struct hf_reply reply = {0};
+
+    if (hf_dispatch_take_ask(lane->d, args, user, user_index, &command, &reply))
+        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&reply.buf));
+    else
+        (void)submit_copy(lane, sequence, UINT64_MAX, command, args, hf_slice(NULL, 0), 0, &req);
+    hf_reply_free(&reply);
+}
+
+static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_args *args)
+{
+    struct hf_lane *lane = state;
+    struct hf_dispatcher *d = lane->d;
+    struct hf_reply error = {0};
+    const struct hf_command *command;
+    struct hf_args inner;
+    struct hf_slice header = {0}, user = {0};
+    int64_t user_index = 0;
+    struct hf_dispatch_req *req;
+    uint64_t trace;
+
+    d->remote_came_ms = d->env->boot_ms(d->env);
+    if (hf_slice_is(args->at[0], HF_COMMAND_LEAVE) || (hf_slice_is(args->at[0], HF_COMMAND_TELL) && args->n == 2)) {
+        if (args->n == 1)
+            hf_dispatch_leave(lane);
+        else if (d->listener.on_told)
+            d->listener.on_told(d->listener.data, hf_proxy_remote_node(lane->remote), args->at[1]);
+        hf_reply_ok(&error);
+        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
+        hf_reply_free(&error);
+        return;
+    }
+    inner = *args;
+    args = &inner;
+    trace = hf_dispatch_take_trace(&inner);
+    if (hf_slice_is(inner.at[0], HF_COMMAND_AS) && inner.n > 3 && hf_parse_int64(inner.at[2], &user_index)) {
+        user = inner.at[1];
+        inner = (struct hf_args){.at = inner.at + 3, .n = inner.n - 3};
+    }
+    if (hf_slice_is(inner.at[0], HF_COMMAND_WAIT) && inner.n > 2) {
+        header = inner.at[1];
+        inner = (struct hf_args){.at = inner.at + 2, .n = inner.n - 2};
+    }
+    if (user.len == 0)
+        user = hf_slice_str("default");
+    if (hf_slice_is(inner.at[0], HF_COMMAND_NODE) && inner.n > 1) {
+        inner = (struct hf_args){.at = inner.at + 1, .n = inner.n - 1};
+        take_ask(lane, sequence, &inner, user, (uint64_t)user_index);
+        return;
+    }
+    /* Also when it is not for us to run: resolving says the same everywhere, unless the releases differ. */
+    command = hf_command_resolve(args, &error);
+    if (command == NULL)
+        command = hf_command_resolve_internal(args);
+    if (command == NULL) {
+        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
+        hf_reply_free(&error);
+        return;
+    }
+    hf_reply_free(&error);
+    if (!(command->flags & (HF_CMD_WRITE | HF_CMD_READ)) || (command->flags & HF_CMD_NOGATE)) {
+        answer_error(lane, sequence, "ERR the command belongs to the node that its client is connected to");
+        return;
+    }
+    if (!submit_copy(lane, sequence, term, command, args, user, (uint64_t)user_index, &req))
+        return;
+    req->trace = trace;
     if (header.len != 0) /* else it is as if its time were up at once */
-        (void)hf_dispatch_take_wait(&r->req, header);
+        (void)hf_dispatch_take_wait(req, header);
 }
 
 /* ---- between listeners --------------------------------------------------------------------------- */

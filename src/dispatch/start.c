@@ -222,6 +222,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     memset(&req->op.propose, 0, sizeof req->op.propose);
     req->op.propose.data = req;
     req->op.propose.cb = on_proposed;
+    req->op.propose.trace = req->trace;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
         hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
@@ -320,6 +321,8 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
     struct hf_dispatcher *d = lane->d;
 
     count_answered(d, lane->node_id, lane->term);
+    if (req->trace != 0)
+        hf_dispatch_trace_stage(req, HF_TRACE_FORWARD);
     switch (outcome) {
     case HF_PROXY_ANSWERED:
         if (hf_reply_is_valid(reply)) {
@@ -394,7 +397,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     req->op.call.data = req;
     req->op.call.cb = on_forwarded;
     req->op.call.wants_index = hf_state_level(d->state) >= HF_LEVEL_READS;
-    req->op.call.before = hf_dispatch_as_words(req);
+    req->op.call.before = hf_dispatch_words_before(req);
     if (req->waiter && req->command->flags & HF_CMD_WRITE)
         words = hf_dispatch_wait_words(req);
     rc = hf_proxy_send(d->proxy, link, lane->id, term, &words, &req->op.call);
@@ -422,7 +425,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     bool leads = hf_consensus_role(d->consensus) == HF_ROLE_LEADER;
     uint64_t term = hf_consensus_term(d->consensus), leader;
 
-    if (lane->is_remote && (!leads || term != req->term || req->term <= lane->refused_term)) {
+    if (lane->is_remote && !(req->command->flags & HF_CMD_NOGATE) &&
+        (!leads || term != req->term || req->term <= lane->refused_term)) {
         /* Meant for the leader of a term, which this node is not, or not any more. Once one command of a term is
          * refused all later ones must be, or they would run before it. */
         hf_dispatch_leave_queue(lane, req);

@@ -20,6 +20,7 @@
  * XREAD takes nothing: it waits at the node of its client, and reads again when its stream has got more. It runs twice
  * before it waits, since entries may have come before it stood in line. */
 #include "base/assert.h"
+#include "base/crashpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -66,6 +67,7 @@ struct hf_waiter {
     bool is_over;      /* its time is up, or the client left: nothing is the answer now */
     bool is_uncertain; /* a leader that is gone may have taken something for it ... */
     bool is_alone;     /* ... and no other one has said what became of it */
+    bool is_checked;   /* the leader was confirmed for the last look */
     bool has_looked_twice;
     bool has_stood; /* in line at some leader: from then on its ticket decides */
     enum hf_unblock unblocked;
@@ -447,6 +449,7 @@ static struct hf_taken *take_note(const struct hf_waiter *w)
 
 void hf_taken_arrived(struct hf_taken *t)
 {
+    hf_crash_point("wait-confirmed");
     hf_buf_put_u64(&t->d->known, t->seq);
     hf_free(t);
 }
@@ -641,6 +644,8 @@ static void on_looked(struct hf_state_read *read)
     uint64_t key = read->needs_tick ? HF_READY_ANYWAY : hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
 
     hf_reply_free(&read->reply);
+    if (key == HF_READY_WRONG_TYPE)
+        key = w->is_checked && !w->is_uncertain ? 0 : HF_READY_ANYWAY;
     if (read->is_failed || w->d->is_stopped) {
         turn_away(w);
         return;
@@ -649,7 +654,8 @@ static void on_looked(struct hf_state_read *read)
     earlier = w->is_called ? NULL : find_earlier(w, key);
     if (earlier)
         call(earlier); /* in case that nobody has */
-    if (key != 0 && !earlier) {
+    /* Before the line opens there may be enough for both, and only the log can tell. */
+    if (key != 0 && (!earlier || (w->is_over && !w->req->lane->is_closed && !is_line_open(w->d)))) {
         w->is_called = false;
         call(w);
     } else {
@@ -685,6 +691,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
             wait_on(w);
             return;
         }
+        hf_crash_point("wait-taken");
         hf_buf_put(&w->req->reply.buf, reply.ptr, reply.len);
         finish(w);
         return;
@@ -750,6 +757,7 @@ static void take(struct hf_waiter *w)
         finish(w);
         return;
     }
+    hf_crash_point("wait-called");
     write_header(w);
     if (hf_command_plan(d->take, &d->plan, &words) != 0) {
         hf_buf_put(&w->req->reply.buf, d->plan.refusal.buf.data, d->plan.refusal.buf.len);
@@ -763,6 +771,7 @@ static void take(struct hf_waiter *w)
     rc = hf_propose(d->proposer, &w->op.take, &d->plan);
     if (rc == 0) {
         w->state = TAKING;
+        hf_crash_point("wait-submitted");
     } else if (rc == HF_E_NOT_LEADER && !is_leading(w)) {
         go_back(w);
     } else if (rc == HF_E_BUSY || rc == HF_E_NOT_LEADER) { /* the latter: a handover failed just now */
@@ -781,6 +790,7 @@ static void on_checked(struct hf_gate *gate, int rc)
 {
     struct hf_waiter *w = gate->data;
 
+    w->is_checked = rc == 0;
     if (rc == 0)
         look(w);
     else

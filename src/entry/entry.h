@@ -66,6 +66,7 @@ enum hf_level {
     HF_LEVEL_SCRIPTS = 4,      /* scripts and functions, which are run by every node */
     HF_LEVEL_RIGHTS = 4,       /* users and what they may do */
     HF_LEVEL_COLLECTIONS = 4,  /* lists, sets, sorted sets */
+    HF_LEVEL_TRACES = 4,       /* a command goes to the leader with its trace */
     HF_LEVEL_PLACES = 4,       /* the answer to a change of the members says where that stands in the log */
     HF_LEVEL_MAX = 4           /* what this release supports */
 };

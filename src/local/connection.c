@@ -221,7 +221,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "hello",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
         .local = local_hello,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Chooses the protocol version, and can also log in and name the connection.",
@@ -232,7 +232,7 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "auth",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION,
         .local = local_auth,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Logs in.",
@@ -255,7 +255,8 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "quit",
         .arity = -1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_SUBSCRIBED,
+        .flags =
+            HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION,
         .local = local_quit,
         .special = HF_SPECIAL_QUIT,
         .doc = {.group = HF_GROUP_CONNECTION,
@@ -267,7 +268,8 @@ const struct hf_command hf_commands_connection[] = {
     {
         .name = "reset",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_SUBSCRIBED,
+        .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_SUBSCRIBED |
+                 HF_CMD_OWN_CONNECTION,
         .local = local_reset,
         .special = HF_SPECIAL_RESET,
         .doc = {.group = HF_GROUP_CONNECTION,

@@ -432,7 +432,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|list",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_list,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Describes the connections of this node.",
@@ -534,7 +534,7 @@ const struct hf_command hf_subcommands_client[] = {
     {
         .name = "client|reply",
         .arity = 3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
         .local = local_reply,
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Switches replies to this connection on or off, or skips the next one.",

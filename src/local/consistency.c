@@ -167,7 +167,7 @@ const struct hf_command hf_commands_consistency[] = {
         .name = "hf.wait",
         .categories = HF_CATEGORY_CONNECTION,
         .arity = -2,
-        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI | HF_CMD_LOADING,
+        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION,
         .read = read_wait,
         .special = HF_SPECIAL_WAIT,
         .doc = {.group = HF_GROUP_HOLDFAST,

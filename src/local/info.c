@@ -293,8 +293,8 @@ static void put_store(struct info *info)
     put(info, "journal_bytes_max", info->st->journal_bytes_max);
     put(info, "journal_tail_bytes", info->st->journal_tail_bytes);
     put(info, "disk_free_bytes", info->st->disk_free_bytes);
-    hf_stats_prometheus(info->st->stats, &all);
-    p = (const char *)all.data;
+    hf_stats_prometheus_of(info->st->stats, "store_", &all);
+    p = all.len != 0 ? (const char *)all.data : "";
     end = p + all.len;
     while (p < end) {
         const char *line_end = memchr(p, '\n', (size_t)(end - p));

@@ -245,7 +245,7 @@ static const struct hf_command member_subcommands[] = {
     {
         .name = "hf.member|list",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_member_list,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map for each member of the cluster, as this node knows it: id, name, role "

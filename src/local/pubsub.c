@@ -211,7 +211,7 @@ static void local_numpat(struct hf_local_ctx *cx, const struct hf_args *args, st
 
 #define ROW(name_, arity_, flags_, local_)                                                                             \
     .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | (flags_), .local = (local_)
-#define LISTENS (HF_CMD_FRAMING | HF_CMD_SUBSCRIBED)
+#define LISTENS (HF_CMD_FRAMING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION)
 #define DOC(since_, complexity_, args_, summary_)                                                                      \
     .doc = {.group = HF_GROUP_PUBSUB,                                                                                  \
             .summary = (summary_),                                                                                     \

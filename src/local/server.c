@@ -363,7 +363,7 @@ static const struct hf_command config_subcommands[] = {
     {
         .name = "config|get",
         .arity = -3,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_FRAMING,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_FRAMING | HF_CMD_OF_NODE,
         .local = local_config_get,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the settings whose names match the patterns.",
@@ -485,7 +485,7 @@ static const struct hf_command slowlog_subcommands[] = {
     {
         .name = "slowlog|get",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_slowlog_get,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the latest commands that took longer than slowlog-log-slower-than microseconds.",
@@ -496,7 +496,7 @@ static const struct hf_command slowlog_subcommands[] = {
     {
         .name = "slowlog|len",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_slowlog_len,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the number of commands in the slow log.",
@@ -583,7 +583,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "time",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
         .local = local_time,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the Unix time in seconds and microseconds. If this node's clock is more than a "
@@ -618,7 +618,7 @@ const struct hf_command hf_commands_server[] = {
     {
         .name = "role",
         .arity = 1,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
         .local = local_role,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns whether this node leads, and its followers or leader.",

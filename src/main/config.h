@@ -39,6 +39,8 @@ struct hf_config {
     /* logging */
     char *log_level, *log_format, *log_file, *audit_log, *aclfile;
     bool audit_connections;
+    char *otlp_endpoint, *otlp_headers;
+    uint64_t trace_one_in;
     /* clients */
     char *requirepass; /* of this node alone */
     char *rescue_password;
@@ -54,7 +56,7 @@ struct hf_config {
         *tls_client_key_pass, *tls_ca_file, *tls_ca_dir, *tls_auth_clients, *tls_auth_user, *tls_protocols,
         *tls_ciphers, *tls_ciphersuites;
     uint64_t tls_port, tls_sessions_max, tls_session_s;
-    bool tls_prefers_own_ciphers, tls_keeps_sessions, cluster_tls, http_tls;
+    bool tls_prefers_own_ciphers, tls_keeps_sessions, cluster_tls, http_tls, ui;
     /* commands */
     uint64_t users_age_s;
     uint64_t no_leader_timeout_ms, read_wait_ms, unknown_timeout_ms, entry_bytes_max, entries_in_flight,

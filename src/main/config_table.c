@@ -29,7 +29,9 @@ const struct hf_setting hf_settings_table[] = {
     {"peer-listen", LISTEN, AT(peer_listen), "127.0.0.1:17379", 1, 0, FIXED, NULL, NULL, NULL,
      "host:port where the other nodes connect, as in peers; or all addresses, as for listen"},
     {"http-listen", LISTEN, AT(http_listen), "127.0.0.1:8379", 0, 0, FIXED, NULL, NULL, NULL,
-     "host:port of /metrics, /healthz, /readyz, /leader and /status; empty = none"},
+     "host:port of /ui, /metrics, /healthz, /readyz, /leader and /status; empty = none"},
+    {"ui", FLAG, AT(ui), "yes", 0, 0, LIVE, NULL, NULL, NULL,
+     "whether users of the cluster can log in on the page at /ui of http-listen"},
     {"peers", MEMBERS, AT(peers), "", 0, 0, FIXED, NULL, NULL, NULL,
      "all nodes of a new cluster, \"1=host:port,2=host:port,3=host:port\"; empty = this node alone"},
     {"peer-advertise", ADDRESS, AT(peer_advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
@@ -45,8 +47,8 @@ const struct hf_setting hf_settings_table[] = {
     {"dir", TEXT, AT(dir), "./holdfast-data", 1, 0, FIXED, NULL, NULL, NULL,
      "data directory of this node; created if missing"},
     {"peer-secret", SECRET, AT(peer_secret), "", 0, 0, FIXED, NULL, NULL, "Authentication between nodes",
-     "text that all nodes of the cluster know and nobody else, 16 characters or more: only nodes that prove to know it "
-     "are let in; see docs/security.md"},
+     "text that all nodes of the cluster know and nobody else, 16 characters or more: only nodes that prove to know "
+     "it are let in; see docs/security.md"},
     {"peer-secret-former", SECRET, AT(peer_secret_former), "", 0, 0, FIXED, NULL, NULL, NULL,
      "the secret before this one, which is good as well while one node after the other gets the new one"},
     {"peer-secret-file", TEXT, AT(peer_secret_file), "", 0, 0, FIXED, NULL, NULL, NULL,
@@ -54,13 +56,11 @@ const struct hf_setting hf_settings_table[] = {
     {"peer-auth", CHOICE, AT(peer_auth), "required", 0, 0, FIXED, NULL, "required|optional|none", NULL,
      "optional also lets in nodes that have no secret, while a running cluster gets one; none asks nobody for proof"},
     {"tls-replication", CHOICE, AT(tls_replication), "no", 0, 0, FIXED, "tls-replication", "yes|no|optional", NULL,
-     "whether links between nodes are encrypted, with tls-cert-file and the authorities of tls-ca-cert-file; optional "
-     "= "
-     "with nodes that can do it, while a running cluster gets its certificates"},
+     "whether links between nodes are encrypted, with tls-cert-file and the authorities of tls-ca-cert-file; "
+     "optional = with nodes that can do it, while a running cluster gets its certificates"},
     {"tls-peer-domain", TEXT, AT(tls_peer_domain), "holdfast", 1, 0, FIXED, NULL, NULL, NULL,
-     "the certificate of a node must be for the DNS name NODE.DOMAIN, where NODE is its name or its id; a domain for "
-     "each "
-     "cluster where several have the same authorities"},
+     "the certificate of a node must be for the DNS name NODE.DOMAIN, where NODE is its name or its id; a domain "
+     "for each cluster where several have the same authorities"},
     {"log-level", CHOICE, AT(log_level), "info", 0, 0, LIVE, "loglevel", "debug|info|warn|error", "Logging",
      "lowest level that is logged"},
     {"log-format", CHOICE, AT(log_format), "text", 0, 0, FIXED, NULL, "text|json", NULL, "format of the log"},
@@ -70,6 +70,13 @@ const struct hf_setting hf_settings_table[] = {
      "file for the audit log, opened again at SIGHUP, or stderr; see docs/security.md. Empty = none"},
     {"audit-connections", FLAG, AT(audit_connections), "no", 0, 0, FIXED, NULL, NULL, NULL,
      "the audit log also has each client that connects or disconnects"},
+    {"otlp-endpoint", TEXT, AT(otlp_endpoint), "", 0, 0, FIXED, NULL, NULL, "Traces",
+     "address of an OpenTelemetry collector that takes traces of commands by HTTP, http://host:4318; see "
+     "docs/operations.md. Empty = none"},
+    {"otlp-headers", SECRET, AT(otlp_headers), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "headers for it, \"NAME=VALUE,NAME=VALUE\""},
+    {"trace-one-in", NUMBER, AT(trace_one_in), "1000", 1, 1000000000, FIXED, NULL, NULL, NULL,
+     "one of so many commands is traced"},
     {"requirepass", SECRET, AT(requirepass), "", 0, 0, LIVE, "requirepass", NULL, "Clients",
      "password that clients of this node must give (AUTH); empty = none"},
     {"aclfile", TEXT, AT(aclfile), "", 0, 0, FIXED, "aclfile", NULL, NULL,
@@ -91,11 +98,11 @@ const struct hf_setting hf_settings_table[] = {
      NULL, NULL, "maximum size of a command with all its arguments"},
     {"client-output-buffer-limit", LIMITS, AT(output_limits), "normal 1gb 0 0 slave 256mb 64mb 60 pubsub 32mb 8mb 60",
      MB, 4 * GB, LIVE, "client-output-buffer-limit", NULL, NULL,
-     "disconnects clients that leave more replies than this unread: CLASS HARD SOFT SECONDS, 0 = no limit; slave has "
-     "no effect. A size alone is the hard limit of normal"},
+     "disconnects clients that leave more replies than this unread: CLASS HARD SOFT SECONDS, 0 = no limit; slave "
+     "has no effect. A size alone is the hard limit of normal"},
     {"maxmemory-clients", BYTES, AT(clients_bytes_max), "1gb", 0, 1024 * GB, LIVE, "maxmemory-clients", NULL, NULL,
-     "memory for replies that clients have yet to read, of all together: beyond it who has the most is disconnected; 0 "
-     "= no limit"},
+     "memory for replies that clients have yet to read, of all together: beyond it who has the most is "
+     "disconnected; 0 = no limit"},
     {"notify-keyspace-events", EVENTS, AT(events), "", 0, 0, CLUSTER, "notify-keyspace-events", NULL, NULL,
      "which changes of keys are published, in the letters of Redis: K or E for the channels, and g$lshzxtn or A for "
      "the events; empty = none"},
@@ -106,16 +113,14 @@ const struct hf_setting hf_settings_table[] = {
      "commands of one connection that are processed at a time; further ones wait"},
     {"tls-port", NUMBER, AT(tls_port), "0", 0, 65535, FIXED, "tls-port", NULL, "TLS",
      "port where clients connect with TLS, at the host of listen; 0 = none. Then a listen with port 0 means that "
-     "nobody "
-     "can connect without"},
+     "nobody can connect without"},
     {"tls-listen", LISTEN, AT(tls_listen), "", 0, 0, FIXED, NULL, NULL, NULL,
      "host:port where clients connect with TLS, if that is not the host of listen with tls-port"},
     {"cluster-tls", FLAG, AT(cluster_tls), "no", 0, 0, FIXED, NULL, NULL, NULL, "TLS at cluster-listen"},
     {"http-tls", FLAG, AT(http_tls), "no", 0, 0, FIXED, NULL, NULL, NULL, "HTTPS at http-listen"},
     {"tls-cert-file", TEXT, AT(tls_cert_file), "", 0, 0, LIVE, "tls-cert-file", NULL, NULL,
-     "certificate of this node in PEM form, with those behind it that lead to its authority. Looked at each minute and "
-     "at "
-     "SIGHUP"},
+     "certificate of this node in PEM form, with those behind it that lead to its authority. Looked at each minute "
+     "and at SIGHUP"},
     {"tls-key-file", TEXT, AT(tls_key_file), "", 0, 0, LIVE, "tls-key-file", NULL, NULL, "its private key"},
     {"tls-key-file-pass", SECRET, AT(tls_key_pass), "", 0, 0, LIVE, "tls-key-file-pass", NULL, NULL,
      "password of the key; empty = none"},
@@ -131,8 +136,7 @@ const struct hf_setting hf_settings_table[] = {
      "directory of such certificates, with names as `openssl rehash` makes them"},
     {"tls-auth-clients", CHOICE, AT(tls_auth_clients), "yes", 0, 0, LIVE, "tls-auth-clients", "yes|no|optional", NULL,
      "whether clients have to show a certificate; optional = only right ones are taken, and none is right too. HTTP "
-     "asks "
-     "for none"},
+     "asks for none"},
     {"tls-auth-clients-user", CHOICE, AT(tls_auth_user), "off", 0, 0, LIVE, "tls-auth-clients-user", "off|CN", NULL,
      "CN = a client is logged in as the user whose name is the common name of its certificate"},
     {"tls-protocols", TEXT, AT(tls_protocols), "", 0, 0, LIVE, "tls-protocols", NULL, NULL,
@@ -154,9 +158,8 @@ const struct hf_setting hf_settings_table[] = {
     {"read-wait", MILLIS, AT(read_wait_ms), "100", 0, 60000, FIXED, NULL, NULL, NULL,
      "how long a read waits for this node to be up to date before it goes to the leader"},
     {"users-age", SECONDS, AT(users_age_s), "60", 0, 31536000, FIXED, NULL, NULL, NULL,
-     "in a cluster with users: how long a node that is cut off goes on with reads that may be old. It would not hear "
-     "that "
-     "somebody lost a right. 0 = without end"},
+     "in a cluster with users: how long a node that is cut off goes on with reads that may be old. It would not "
+     "hear that somebody lost a right. 0 = without end"},
     {"unknown-timeout", MILLIS, AT(unknown_timeout_ms), "5000", 100, 3600000, FIXED, NULL, NULL, NULL,
      "how long a write may stay uncommitted before the client gets UNKNOWN"},
     {"entry-bytes", BYTES, AT(entry_bytes_max), "256kb", KB, 64 * MB, FIXED, NULL, NULL, NULL,
@@ -189,8 +192,8 @@ const struct hf_setting hf_settings_table[] = {
      "memory for keys: those in use, and changes that are not in the database yet; see docs/operations.md. 0 = an "
      "eighth of the memory of the machine or container, from 64mb to 1gb"},
     {"commit-interval", MILLIS, AT(commit_interval_ms), "1000", 10, 60000, CLUSTER, NULL, NULL, NULL,
-     "time between commits of the database; longer when they are slow, shorter when much changes. Nothing is lost in "
-     "between"},
+     "time between commits of the database; longer when they are slow, shorter when much changes. Nothing is lost "
+     "in between"},
     {"commit-bytes", BYTES, AT(commit_bytes_max), "0", 0, 1024 * GB, FIXED, NULL, NULL, NULL,
      "memory of changes at which the next commit begins early; 0 = about a third of state-memory"},
     {"store-cache-bytes", BYTES, AT(cache_bytes), "0", 0, 1024 * GB, FIXED, NULL, NULL, NULL,

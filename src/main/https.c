@@ -71,8 +71,10 @@ static void on_secured(void *data, struct hf_stream *s)
 {
     struct hf_https *h = data;
     struct visit *v = hf_calloc(1, sizeof *v);
+    char address[HF_ADMIN_ADDRESS_BYTES];
     int pair[2];
 
+    hf_stream_name(s, true, address, sizeof address);
     v->ends[0] = s;
     s->events = &events;
     s->data = v;
@@ -81,7 +83,7 @@ static void on_secured(void *data, struct hf_stream *s)
         return;
     }
     v->ends[1] = hf_uv_adopt(h->env, pair[0], &events, v);
-    hf_admin_take(h->admin, pair[1]);
+    hf_admin_take(h->admin, pair[1], address);
 }
 
 static void on_connected(void *data, struct hf_stream *s)

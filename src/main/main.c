@@ -13,16 +13,20 @@
 #include "local/route.h"
 #include "main/config.h"
 #include "main/descriptors.h"
+#include "main/history.h"
 #include "main/https.h"
 #include "main/keep.h"
 #include "main/memory.h"
 #include "main/node.h"
+#include "main/pages.h"
 #include "main/peer_port.h"
 #include "main/secure.h"
+#include "main/site.h"
 #include "main/space.h"
 #include "net/net.h"
 #include "script/script.h"
 #include "store/store.h"
+#include "trace/trace.h"
 #include "uv/uv_env.h"
 
 #include <errno.h>
@@ -43,8 +47,6 @@
  * are served after this long as the node's own state says, or refused while it has none. */
 #define HF_PASSWORD_WAIT_MS 2000u
 #define HF_ADDRESS_BYTES    256
-/* How long an HTTP page waits for the loop. */
-#define HF_HTTP_PATIENCE_MS 2000u
 /* While a node joins: how often it is looked whether it has an id. */
 #define HF_NAME_LOOK_MS 100u
 /* A node that was removed serves on for a moment: who asked it for that gets its answer. */
@@ -70,7 +72,9 @@ struct server {
     struct hf_buf first_users; /* of the ACL file, while the node starts */
     bool begins_with_users;    /* there were some */
     struct hf_secure *secure;
-    struct hf_admin_ops admin_ops;
+    struct hf_pages *pages;
+    struct hf_site *site;
+    struct hf_history *history;
     struct hf_node_status *last_status; /* lent to LOCAL commands until the next call */
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* that others are told */
@@ -78,7 +82,6 @@ struct server {
     bool is_stopping, is_net_closed;
     bool was_password_wanted; /* when clients were let in */
     int exit_code;
-    atomic_bool is_gone; /* the loop runs no more: HTTP must not wait for it */
 };
 
 /* ---- status ------------------------------------------------------------------------------------------- */
@@ -88,25 +91,6 @@ static int port_of(const char *address)
     const char *colon = strrchr(address, ':');
 
     return colon ? atoi(colon + 1) : 0;
-}
-
-/* Resident and peak memory, from the kernel. */
-static void read_memory(uint64_t *rss, uint64_t *peak)
-{
-    FILE *f = fopen("/proc/self/status", "re");
-    char line[256];
-    unsigned long long v;
-
-    *rss = *peak = 0;
-    if (!f)
-        return;
-    while (fgets(line, sizeof line, f)) {
-        if (sscanf(line, "VmRSS: %llu kB", &v) == 1)
-            *rss = v * 1024;
-        else if (sscanf(line, "VmHWM: %llu kB", &v) == 1)
-            *peak = v * 1024;
-    }
-    fclose(f);
 }
 
 /* Where clients of Redis Cluster come, as the others are told. */
@@ -152,7 +136,7 @@ static struct hf_node_status *new_status(void *data)
     st->connected_clients = s->net ? hf_net_clients(s->net) : 0;
     st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_node_dispatcher(s->node)) : 0;
     st->maxclients = s->config.maxclients;
-    read_memory(&st->rss_bytes, &st->rss_peak_bytes);
+    hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
     st->database_bytes =
         (uint64_t)hf_gauge_get(hf_stats_gauge(s->stats, "store_database_bytes", NULL, "Size of the database file"));
     st->config_file = s->config.config_file;
@@ -207,6 +191,7 @@ static void apply_live(struct server *s)
 
     if (hf_log_level_parse(s->config.log_level, &level))
         hf_log_set_level(level);
+    hf_site_look(s->site);
     if (s->node) {
         hf_snapshots_set_rate(hf_node_snapshots(s->node), s->config.transfer_rate);
         hf_space_set_min(hf_node_space(s->node), s->config.free_disk_min);
@@ -330,6 +315,11 @@ static void config_resetstat(void *data)
     hf_stats_mark(((struct server *)data)->stats);
 }
 
+static void history(void *data, uint32_t seconds, struct hf_reply *out)
+{
+    hf_history_tell(((struct server *)data)->history, seconds, out);
+}
+
 static bool auth(void *data, struct hf_slice user, struct hf_slice password)
 {
     struct server *s = data;
@@ -393,184 +383,6 @@ static bool debug_allowed(void *data)
     return ((struct server *)data)->config.enable_debug_command;
 }
 
-/* ---- HTTP: from its thread to the loop and back ------------------------------------------------------- */
-
-struct http_call {
-    struct server *server;
-    bool (*fill)(struct server *s, struct hf_buf *out);
-    pthread_mutex_t lock;
-    pthread_cond_t done_cond;
-    bool is_done, is_abandoned, result;
-    struct hf_buf out;
-};
-
-static void free_call(struct http_call *call)
-{
-    pthread_mutex_destroy(&call->lock);
-    pthread_cond_destroy(&call->done_cond);
-    hf_buf_free(&call->out);
-    hf_free(call);
-}
-
-static void on_http_call(void *arg)
-{
-    struct http_call *call = arg;
-    bool is_abandoned;
-
-    pthread_mutex_lock(&call->lock);
-    is_abandoned = call->is_abandoned;
-    if (!is_abandoned) {
-        call->result = call->fill(call->server, &call->out);
-        call->is_done = true;
-        pthread_cond_signal(&call->done_cond);
-    }
-    pthread_mutex_unlock(&call->lock);
-    if (is_abandoned)
-        free_call(call);
-}
-
-static bool ask_loop(struct server *s, bool (*fill)(struct server *s, struct hf_buf *out), struct hf_buf *out)
-{
-    struct http_call *call;
-    struct timespec until;
-    pthread_condattr_t attr;
-    bool result = false, is_done;
-    int rc = 0;
-
-    if (atomic_load(&s->is_gone))
-        return false;
-    call = hf_calloc(1, sizeof *call);
-    call->server = s;
-    call->fill = fill;
-    pthread_mutex_init(&call->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&call->done_cond, &attr);
-    pthread_condattr_destroy(&attr);
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += HF_HTTP_PATIENCE_MS / 1000;
-    hf_uv_call(s->env, on_http_call, call);
-    pthread_mutex_lock(&call->lock);
-    while (!call->is_done && rc == 0)
-        rc = pthread_cond_timedwait(&call->done_cond, &call->lock, &until);
-    is_done = call->is_done;
-    if (is_done) {
-        result = call->result;
-        hf_buf_put(out, call->out.data, call->out.len);
-    } else {
-        call->is_abandoned = true; /* the loop frees it if it ever comes to it */
-    }
-    pthread_mutex_unlock(&call->lock);
-    if (is_done)
-        free_call(call);
-    return result;
-}
-
-static bool fill_metrics(struct server *s, struct hf_buf *out)
-{
-    struct hf_counter *lost =
-        hf_stats_counter(s->stats, "log_lines_lost_total", NULL, "Log lines that could not be written in time");
-    uint64_t rss, peak;
-
-    hf_counter_add(lost, hf_log_lost() - hf_counter_get(lost));
-    hf_audit_count();
-    read_memory(&rss, &peak);
-    hf_gauge_set(hf_stats_gauge(s->stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
-                 (int64_t)rss);
-    hf_free(hf_node_status_new(s->node)); /* brings the gauges up to date */
-    hf_stats_prometheus(s->stats, out);
-    return true;
-}
-
-static void put_json_text(struct hf_buf *out, const char *text)
-{
-    hf_buf_put_u8(out, '"');
-    for (; *text; text++) {
-        if (*text == '"' || *text == '\\')
-            hf_buf_printf(out, "\\%c", *text);
-        else if ((unsigned char)*text < 0x20)
-            hf_buf_printf(out, "\\u%04x", (unsigned)*text);
-        else
-            hf_buf_put_u8(out, (uint8_t)*text);
-    }
-    hf_buf_put_u8(out, '"');
-}
-
-static bool fill_status(struct server *s, struct hf_buf *out)
-{
-    struct hf_node_status *st = new_status(s);
-
-    hf_buf_printf(out, "{\"version\":\"" HF_VERSION "\",\"id\":%" PRIu64 ",\"cluster_id\":", st->node_id);
-    put_json_text(out, st->cluster_id);
-    hf_buf_printf(out,
-                  ",\"role\":\"%s\",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"first_index\":%" PRIu64
-                  ",\"last_index\":%" PRIu64 ",\"commit_index\":%" PRIu64 ",\"applied_index\":%" PRIu64
-                  ",\"durable_index\":%" PRIu64 ",\"snapshot_index\":%" PRIu64 ",\"clients\":%" PRIu64
-                  ",\"rss_bytes\":%" PRIu64 ",\"uptime_ms\":%" PRIu64 ",\"ready\":%s,\"problem\":",
-                  st->role, st->term, st->leader_id, st->first_index, st->last_index, st->commit_index,
-                  st->applied_index, st->durable_index, st->snapshot_index, st->connected_clients, st->rss_bytes,
-                  st->uptime_ms, st->is_ready ? "true" : "false");
-    put_json_text(out, st->problem);
-    hf_buf_printf(out, ",\"peers\":[");
-    for (uint32_t i = 0; i < st->n_peers; i++) {
-        const struct hf_node_peer_status *p = &st->peers[i];
-
-        hf_buf_printf(out, "%s{\"id\":%" PRIu64 ",\"address\":", i ? "," : "", p->id);
-        put_json_text(out, p->address);
-        hf_buf_printf(out, ",\"client_address\":");
-        put_json_text(out, p->client_address);
-        hf_buf_printf(out, ",\"role\":\"%s\",\"connected\":%s,\"match_index\":%" PRIu64 "}", p->role,
-                      p->is_connected ? "true" : "false", p->match_index);
-    }
-    hf_buf_printf(out, "]}\n");
-    hf_free(st);
-    return true;
-}
-
-static bool fill_ready(struct server *s, struct hf_buf *out)
-{
-    struct hf_node_status *st = new_status(s);
-    bool is_ready = st->is_ready && !s->is_stopping;
-
-    if (s->is_stopping)
-        hf_buf_printf(out, "the node is stopping");
-    else
-        hf_buf_printf(out, "%s%s%s", st->problem, *st->problem && *st->warning ? "; " : "", st->warning);
-    hf_free(st);
-    return is_ready;
-}
-
-static bool fill_leader(struct server *s, struct hf_buf *out)
-{
-    struct hf_node_status *st = new_status(s);
-    uint64_t leader = hf_near_leader(st);
-    bool leads = leader != 0 && leader == st->node_id && !s->is_stopping;
-
-    hf_buf_printf(out, "%s", leader != 0 ? hf_member_address(st, leader, false) : "no leader is known");
-    hf_free(st);
-    return leads;
-}
-
-static bool http_metrics(void *data, struct hf_buf *out)
-{
-    return ask_loop(data, fill_metrics, out);
-}
-
-static bool http_status(void *data, struct hf_buf *out)
-{
-    return ask_loop(data, fill_status, out);
-}
-
-static bool http_ready(void *data, struct hf_buf *out)
-{
-    return ask_loop(data, fill_ready, out);
-}
-
-static bool http_leads(void *data, struct hf_buf *out)
-{
-    return ask_loop(data, fill_leader, out);
-}
-
 /* ---- stopping ----------------------------------------------------------------------------------------- */
 
 static void on_net_closed(void *data)
@@ -578,6 +390,7 @@ static void on_net_closed(void *data)
     struct server *s = data;
 
     s->is_net_closed = true;
+    hf_site_end(s->site);
     hf_uv_env_stop(s->env);
 }
 
@@ -604,6 +417,7 @@ static void begin_stop(struct server *s, const char *why)
     if (s->is_stopping)
         return;
     s->is_stopping = true;
+    hf_pages_say_stopping(s->pages);
     HF_LOG_INFO("main", "stopping", "reason=%s", why);
     s->stop_timer.data = s;
     s->stop_timer.cb = on_stop_timeout;
@@ -851,9 +665,14 @@ static int open_http(struct server *s, char *why, size_t why_size)
     struct hf_tls_context *cx = hf_secure_http_context(s->secure);
     int rc;
 
-    s->admin_ops = (struct hf_admin_ops){
-        .data = s, .metrics = http_metrics, .status_json = http_status, .is_ready = http_ready, .leads = http_leads};
-    rc = hf_admin_open(cx != NULL ? NULL : s->config.http_listen, &s->admin_ops, &s->admin, why, why_size);
+    s->pages = hf_pages_open(s->env, s->stats, new_status, s);
+    rc = hf_site_open(s->env, &s->config, s->net, &s->site);
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot start the page at /ui: %s", hf_strerror(rc));
+        return rc;
+    }
+    rc = hf_admin_open(cx != NULL ? NULL : s->config.http_listen, hf_pages_ops(s->pages), hf_site_pages(s->site),
+                       &s->admin, why, why_size);
     if (rc < 0 || cx == NULL)
         return rc;
     rc = hf_https_open(s->config.http_listen, cx, s->admin, s->stats, &s->https, why, why_size);
@@ -890,6 +709,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                    .status = lend_status,
                                    .config_get = config_get,
                                    .config_resetstat = config_resetstat,
+                                   .history = history,
                                    .auth = auth,
                                    .auth_required = auth_required,
                                    .shutdown = shutdown_command,
@@ -897,6 +717,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                    .wall_ms = wall_ms,
                                    .wall_us = wall_us,
                                    .debug_allowed = debug_allowed};
+    s->history = hf_history_open(s->env, s->stats, new_status, s);
     rc = hf_net_open(s->env, &nc, hf_node_dispatcher(s->node), &s->ops, s->stats, &s->net);
     if (rc < 0)
         snprintf(why, why_size, "cannot listen for clients on %s%s%s: %s", c->listen, *c->cluster_listen ? " and " : "",
@@ -1005,6 +826,25 @@ static bool open_audit(struct server *s)
     return false;
 }
 
+static uint64_t wall_ns(void)
+{
+    struct timespec t;
+
+    clock_gettime(CLOCK_REALTIME, &t);
+    return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+}
+
+static int open_traces(struct server *s, char *why, size_t why_size)
+{
+    struct hf_trace_config config = {.endpoint = s->config.otlp_endpoint,
+                                     .headers = s->config.otlp_headers,
+                                     .one_in = s->config.trace_one_in,
+                                     .seed = random_seed(),
+                                     .wall_ns = wall_ns};
+
+    return hf_trace_open(s->env, &config, s->stats, why, why_size);
+}
+
 static void tell_peer_port(struct server *s)
 {
     const char *warning = hf_peer_port_warning(&s->config);
@@ -1080,6 +920,8 @@ static int run(struct server *s)
     if (rc == 0)
         rc = read_users(s, why, sizeof why);
     if (rc == 0)
+        rc = open_traces(s, why, sizeof why);
+    if (rc == 0)
         rc = hf_secure_open(s->env, &s->config, s->stats, &s->secure, why, sizeof why);
     if (rc == 0)
         rc = open_node(s, why, sizeof why);
@@ -1126,10 +968,15 @@ static int run(struct server *s)
     }
     s->env->timer_stop(s->env, &s->name_timer);
     s->env->timer_stop(s->env, &s->password_timer);
-    atomic_store(&s->is_gone, true);
+    hf_history_close(s->history);
+    s->history = NULL;
+    hf_pages_stop(s->pages);
     hf_secure_on_http_context(s->secure, NULL, NULL);
     hf_https_close(s->https);
+    hf_site_stop(s->site);
     hf_admin_close(s->admin);
+    hf_site_close(s->site);
+    hf_pages_close(s->pages);
     /* After a stop that timed out clients may still be attached to the node: leave their memory to the kernel. */
     if (s->is_stopping && !s->is_net_closed) {
         HF_LOG_WARN("main", "leaving with clients attached", "%s", "");
@@ -1140,6 +987,7 @@ static int run(struct server *s)
     hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
     hf_node_close(s->node);
     hf_secure_close(s->secure);
+    hf_trace_close();
     hf_audit_close();
     hf_uv_env_close(s->env);
     hf_free(s->last_status);

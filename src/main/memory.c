@@ -42,3 +42,21 @@ uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
 
     return other < state_memory / 2 ? state_memory - other : state_memory / 2;
 }
+
+void hf_memory_resident(uint64_t *rss, uint64_t *peak)
+{
+    FILE *f = fopen("/proc/self/status", "re");
+    char line[256];
+    unsigned long long v;
+
+    *rss = *peak = 0;
+    if (!f)
+        return;
+    while (fgets(line, sizeof line, f)) {
+        if (sscanf(line, "VmRSS: %llu kB", &v) == 1)
+            *rss = v * 1024;
+        else if (sscanf(line, "VmHWM: %llu kB", &v) == 1)
+            *peak = v * 1024;
+    }
+    fclose(f);
+}

@@ -1,4 +1,4 @@
-/* memory.h: how much memory the state may have when no setting says so. */
+/* memory.h: how much memory the state may have when no setting says so, and how much this process has. */
 #ifndef HF_MAIN_MEMORY_H
 #define HF_MAIN_MEMORY_H
 
@@ -14,5 +14,8 @@ uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64
 /* What of that is for the rows themselves: memory that is allocated in pieces takes more than their bytes, and SQLite
  * has two page caches. */
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes);
+
+/* Of this process, in bytes, now and at most so far. Reads a file of the kernel. */
+void hf_memory_resident(uint64_t *rss, uint64_t *peak);
 
 #endif

@@ -332,6 +332,14 @@ static struct hf_node_status *take_status(void *data)
     return node->config.status ? node->config.status(node->config.status_data) : hf_node_status_new(node);
 }
 
+/* What does not change while it runs. */
+static void show_release(struct hf_env *env, struct hf_stats *stats)
+{
+    hf_gauge_set(hf_stats_gauge(stats, "build_info", "version=\"" HF_VERSION "\"", "1; the label is the release"), 1);
+    hf_gauge_set(hf_stats_gauge(stats, "start_time_seconds", NULL, "When the node started, by its own wall clock"),
+                 env->wall_ms(env) / 1000);
+}
+
 int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct hf_stats *stats, struct hf_node **out,
                  char *why, size_t why_size)
 {
@@ -388,6 +396,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     node->applied_gauge = hf_stats_gauge(stats, "applied_index", NULL, "Highest index applied to the state");
     node->durable_gauge = hf_stats_gauge(stats, "state_durable_index", NULL, "Highest index durable in SQLite");
 
+    show_release(env, stats);
     hf_space_make_room(env, &space);
     rc = hf_consensus_open(env, &config->consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)

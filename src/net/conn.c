@@ -15,6 +15,7 @@
 #include "base/mem.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 uint64_t hf_net_conn_output_max(const struct hf_net_conn *c)
 {
@@ -130,6 +131,21 @@ static bool take_mute(struct hf_client *client)
     return false;
 }
 
+/* Of a client that must have a password. */
+static void refuse_open_user(struct hf_net_conn *c, struct hf_reply *reply)
+{
+    bool is_open = c->user == NULL || hf_rights_is_default(c->user) ? !hf_net_needs_login(c->net)
+                                                                    : !hf_acl_user_needs_password(c->user->acl);
+
+    if (!c->client.authenticated || !is_open || hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
+        return;
+    hf_reply_free(reply);
+    hf_reply_error(reply, "NOPERM this user has no password, and such users are let in here only from the machine of "
+                          "the node");
+    c->client.authenticated = false;
+    c->client.close_after_reply = true;
+}
+
 static void on_lane_ready(void *data)
 {
     hf_net_conn_mark(data);
@@ -148,6 +164,8 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
         c->client.is_token_unknown = c->lane != NULL && !hf_lane_is_token_known(c->lane);
     }
     command->local(&cx, args, reply);
+    if (c->must_have_password && command->flags & HF_CMD_NO_AUTH)
+        refuse_open_user(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
     if (!(command->flags & HF_CMD_NO_AUTH)) /* which have passwords */
@@ -199,6 +217,7 @@ static void submit(struct hf_net_conn *c, const struct hf_command *command, cons
 {
     struct hf_net_slot *slot = hf_net_slot_copy(c, command, args);
 
+    hf_net_hot_note(c->net, c->client.database, command, args);
     slot->req.level = hf_net_multi_level(c, level);
     slot->req.bound_ms = bound_ms;
     if (c->tracker != NULL)
@@ -282,6 +301,7 @@ static void run(struct hf_net_conn *c, const struct hf_command *command)
         return;
     case HF_SPECIAL_NONE:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_IMPORT:
     case HF_SPECIAL_SELECT:
@@ -733,21 +753,6 @@ static void on_close(struct hf_stream *s, int rc)
 static const struct hf_stream_events conn_events = {
     .on_data = on_data, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
 
-static void ignore_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
-{
-    (void)s;
-    (void)bytes;
-    (void)n;
-}
-
-static void ignore_close(struct hf_stream *s, int rc)
-{
-    (void)s;
-    (void)rc;
-}
-
-static const struct hf_stream_events refused_events = {.on_data = ignore_data, .on_close = ignore_close};
-
 /* Those of two nodes differ: one that is given to the wrong node (CLIENT KILL, CLIENT TRACKING REDIRECT) is that of no
  * client there. A node that joins has no id of its own yet. */
 static uint64_t next_id(struct hf_net *net)
@@ -769,7 +774,7 @@ void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf
     if (net->is_closing || net->n_streams >= net->config.clients_max) {
         static const char text[] = "-ERR max number of clients reached\r\n";
 
-        s->events = &refused_events;
+        s->events = &hf_stream_ignored;
         s->data = NULL;
         hf_counter_add(net->rejected, 1);
         (void)hf_stream_write(s, (const uint8_t *)text, sizeof text - 1);
@@ -794,6 +799,13 @@ void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf
     c->active_ms = c->progress_ms = c->client.connected_ms = c->client.last_command_ms = env->boot_ms(env);
     hf_stream_name(s, true, c->client.addr, sizeof c->client.addr);
     hf_stream_name(s, false, c->client.laddr, sizeof c->client.laddr);
+    if (arrival->address != NULL) {
+        snprintf(c->client.addr, sizeof c->client.addr, "%s", arrival->address);
+        snprintf(c->client.laddr, sizeof c->client.laddr, "%s", arrival->own_address);
+    }
+    if (arrival->program != NULL)
+        c->client.lib_name = hf_strdup(arrival->program);
+    c->must_have_password = arrival->must_have_password;
     c->prev = net->last;
     if (net->last != NULL)
         net->last->next = c;

@@ -4,6 +4,7 @@
  * conn.c  one connection: input to commands, back-pressure, output, the end
  * slot.c  one command in flight: its memory, and the order of the answers
  * slowlog.c the commands that took long
+ * hot.c     the keys that clients use most
  * refused.c what was refused to users
  * audit.c   what the audit log tells of a client
  * subscribe.c who listens to which channel, and messages to them
@@ -182,6 +183,8 @@ struct hf_net_conn {
     uint64_t rights_seen;          /* hf_rights_user.changed when its subscriptions were last looked at */
     const struct hf_args *allowed; /* the command that was just found to be; only compared */
     bool has_asked;                /* whether there is news of users, for the command that comes next */
+    bool is_certificate_open;      /* it names no user that this node knows of, but the leader may know one */
+    bool must_have_password;       /* as in struct hf_net_arrival */
     bool is_stopped;               /* reading is stopped: back-pressure */
     bool waits_for_empty;          /* a FRAMING command stands first in `in` and waits for all earlier answers */
     bool waits_for_exec;           /* an EXEC in flight has LOCAL commands, which must run before any later one */
@@ -247,6 +250,8 @@ struct hf_net {
     struct hf_net_refused *refused; /* the newest first */
     uint64_t next_refused_id;
     struct hf_net_slowlog slowlog;
+    struct hf_net_hot *hot;
+    uint32_t hot_skip; /* commands until the next one whose keys are counted */
     struct {
         struct hf_net_topic **buckets, *patterns, *untold;
         uint32_t mask, n;
@@ -305,6 +310,25 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
                            struct hf_reply *reply);
 /* The connection's lane, opened at the first use. */
 struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c);
+
+/* hot.c */
+void hf_net_hot_open(struct hf_net *net, uint64_t seed);
+/* Once a second, with the number of commands since then. */
+void hf_net_hot_tick(struct hf_net *net, uint64_t n_commands, uint64_t now_ms);
+void hf_net_hot_tell(struct hf_net *net, uint32_t n_max, struct hf_reply *out);
+void hf_net_hot_count(struct hf_net *net, unsigned database, const struct hf_command *command,
+                      const struct hf_args *args);
+/* A client may run this, and does: one in so many is looked at. */
+static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const struct hf_command *command,
+                                   const struct hf_args *args)
+{
+    if (--net->hot_skip == 0)
+        hf_net_hot_count(net, database, command, args);
+}
+
+/* net.c: as hf_feed_listener.on_asked. */
+void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                  struct hf_reply *out);
 
 /* subscribe.c */
 void hf_net_topics_open(struct hf_net *net);

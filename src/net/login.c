@@ -1,8 +1,8 @@
 /* login.c: who a client is, and what it may do.
  *
  * A connection is of one user: `default` until it says another one. The users are those that this node knows
- * (acl/rights.h). Before a password or a command is refused here, the leader is asked whether there is news: a client
- * that was just given its rights may come to a node that has not heard of it.
+ * (acl/rights.h). Before a password or a command is refused here, or a certificate is taken for nobody's, the leader is
+ * asked whether there is news: a client that was just given its rights may come to a node that has not heard of it.
  *
  * When the rights change, each connection is looked at once: those of a deleted user are closed, and those that listen
  * to what their user may not hear any more. Commands under way are dispatch's (dispatch/rights.c). */
@@ -43,18 +43,17 @@ static void become(struct hf_net_conn *c, struct hf_rights_user *user)
         hf_rights_release(before);
 }
 
-/* It is whom its certificate names, if that is a user who is on. While clients are held, not all users may be known. */
+/* It is whom its certificate names, if that is a user who is on. */
 static void login_by_certificate(struct hf_net_conn *c)
 {
     struct hf_rights_user *user;
 
-    if (!c->client.is_certificate_login || c->net->config.is_held)
-        return;
     user = hf_rights_find(c->net->config.rights, c->client.certificate_name);
     if (user == NULL || !hf_acl_user_is_on(user->acl))
         return;
     become(c, user);
     c->client.authenticated = true;
+    c->is_certificate_open = false;
     if (hf_audit_wants(HF_AUDIT_LOGIN))
         hf_net_audit_login(c, c->client.user, true, true);
 }
@@ -66,7 +65,9 @@ void hf_net_login_begin(struct hf_net_conn *c)
     if (c->net->config.rights == NULL)
         return;
     become(c, default_user(c->net));
-    login_by_certificate(c);
+    c->is_certificate_open = c->client.is_certificate_login;
+    if (c->is_certificate_open && !c->net->config.is_held) /* until then not all users may be known */
+        login_by_certificate(c);
 }
 
 void hf_net_login_end(struct hf_net_conn *c)
@@ -121,6 +122,7 @@ bool hf_net_login(struct hf_net *net, struct hf_client *client, struct hf_slice 
     is_in = net->config.rights ? user != NULL : node->auth(node->data, name, password);
     if (user)
         become(c, user);
+    c->is_certificate_open = c->is_certificate_open && !is_in;
     client->authenticated = client->authenticated || is_in;
     if (!is_in)
         hf_net_refused_login(c, name);
@@ -162,29 +164,43 @@ static bool is_refused(struct hf_net_conn *c, const struct hf_command *command, 
     return find_password(command, args, &name, &password) && judge(c->net, name, password) == NULL;
 }
 
-bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+/* A read of the latest state: when its answer is here, so are the users that the leader had. */
+static void ask_leader(struct hf_net_conn *c)
 {
     static const char *const words[] = {HF_COMMAND_READ_SETTING, "level"};
-    struct hf_net *net = c->net;
-    const struct hf_node_status *status;
-    struct hf_net_slot *slot;
-    bool has_asked = c->has_asked;
+    struct hf_net_slot *slot = hf_net_slot_new(c, hf_command_internal(hf_slice_str(words[0])), 2, 0);
 
-    c->has_asked = false;
-    c->allowed = NULL;
-    if (c->user == NULL || has_asked || !is_refused(c, command, args))
-        return false;
-    status = net->ops.status(net->ops.data);
-    if (status->leader_id == status->node_id || status->leader_id == 0 || net->config.refusal != NULL)
-        return false;
     c->has_asked = true;
-    slot = hf_net_slot_new(c, hf_command_internal(hf_slice_str(words[0])), 2, 0);
     slot->is_own = true;
     slot->req.user = NULL;
     for (uint32_t i = 0; i < 2; i++)
         slot->req.args.at[i] = hf_slice_str(words[i]);
     hf_net_slot_submit(c, slot, true);
-    return true;
+}
+
+bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    struct hf_net *net = c->net;
+    bool knows_all = c->has_asked;
+
+    c->has_asked = false;
+    c->allowed = NULL;
+    if (c->user == NULL || (!knows_all && !c->is_certificate_open && !is_refused(c, command, args)))
+        return false;
+    if (!knows_all) {
+        const struct hf_node_status *status = net->ops.status(net->ops.data);
+
+        knows_all = status->leader_id == status->node_id;
+        if (!knows_all && status->leader_id != 0 && net->config.refusal == NULL) {
+            ask_leader(c);
+            return true;
+        }
+    }
+    if (c->is_certificate_open && knows_all) {
+        c->is_certificate_open = false;
+        login_by_certificate(c);
+    }
+    return false;
 }
 
 /* ---- may it? -------------------------------------------------------------------------------------- */

@@ -174,6 +174,7 @@ static bool runs_at_once(const struct hf_command *command)
     case HF_SPECIAL_UNWATCH:
     case HF_SPECIAL_READ:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_LISTEN:
     case HF_SPECIAL_IMPORT:
@@ -236,6 +237,7 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         abort_open(c);
     } else {
         append(txn, command, args);
+        hf_net_hot_note(c->net, txn->database, command, args);
         hf_reply_status(reply, "QUEUED");
     }
     show(c, txn);
@@ -451,6 +453,7 @@ bool hf_net_multi_must_wait(const struct hf_net_conn *c, const struct hf_command
     case HF_SPECIAL_DISCARD:
     case HF_SPECIAL_UNWATCH:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_LISTEN:
     case HF_SPECIAL_IMPORT:
@@ -741,6 +744,7 @@ bool hf_net_multi_run(struct hf_net_conn *c, const struct hf_command *command, c
     case HF_SPECIAL_NONE:
     case HF_SPECIAL_READ:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_LISTEN:
     case HF_SPECIAL_IMPORT:

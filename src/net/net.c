@@ -111,6 +111,14 @@ static void local_forget_slow(void *data)
     hf_net_slowlog_clear(((struct hf_net_local_data *)data)->net);
 }
 
+static void local_history(void *data, uint32_t seconds, struct hf_reply *out)
+{
+    if (node_ops(data)->history != NULL)
+        node_ops(data)->history(node_ops(data)->data, seconds, out);
+    else
+        hf_reply_error(out, "ERR this node keeps no history");
+}
+
 static struct hf_net *net_of(void *data)
 {
     return ((struct hf_net_local_data *)data)->net;
@@ -119,6 +127,11 @@ static struct hf_net *net_of(void *data)
 static void local_refused(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg)
 {
     hf_net_refused_visit(net_of(data), cb, arg);
+}
+
+static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
+{
+    hf_net_hot_tell(net_of(data), n_max, out);
 }
 
 static void local_forget_refused(void *data)
@@ -187,6 +200,8 @@ static const struct hf_local_ops forwarding_ops = {
     .tracked_prefixes = local_tracked_prefixes,
     .slow_commands = local_slow_commands,
     .forget_slow = local_forget_slow,
+    .history = local_history,
+    .hot_keys = local_hot_keys,
     .refused = local_refused,
     .forget_refused = local_forget_refused,
     .clients = local_clients,
@@ -203,6 +218,17 @@ static const struct hf_local_ops forwarding_ops = {
     .wall_us = local_wall_us,
     .debug_allowed = local_debug_allowed,
 };
+
+/* By somebody whose connection another node has. */
+void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                  struct hf_reply *out)
+{
+    struct hf_net *net = data;
+    struct hf_client client = {.protocol = 3, .user = user, .authenticated = true, .fd = -1};
+    struct hf_local_ctx cx = {&client, &net->ops};
+
+    command->local(&cx, args, out);
+}
 
 /* ---- shared by the connections ------------------------------------------------------------------- */
 
@@ -255,6 +281,7 @@ static void finish_close(struct hf_net *net)
     hf_net_slots_free_spare(net);
     hf_net_slowlog_clear(net);
     hf_net_refused_clear(net);
+    hf_free(net->hot);
     while (net->n_spare != 0)
         hf_buf_free(&net->spare[--net->n_spare]);
     hf_free(net->command_stats);
@@ -302,11 +329,12 @@ static void on_tick(struct hf_timer *timer)
     uint64_t commands = hf_counter_get(net->commands);
 
     hf_gauge_set(net->commands_per_second, (int64_t)(commands - net->commands_at_tick));
-    net->commands_at_tick = commands;
     hf_net_census_tick(net);
     hf_net_watch_tick(net);
     hf_net_tracking_tick(net);
     hf_net_leader_look(net);
+    hf_net_hot_tick(net, commands - net->commands_at_tick, now_ms);
+    net->commands_at_tick = commands;
     hf_net_slowlog_look(net); /* a setting may have come from another node */
     for (struct hf_net_conn *c = net->first, *next; c != NULL; c = next) {
         next = c->next;
@@ -367,6 +395,7 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
     net->ops_data.net = net;
     net->ops.data = &net->ops_data;
     hf_net_slowlog_look(net);
+    hf_net_hot_open(net, config->seed);
     net->stats = stats;
     net->task.data = net;
     net->task.cb = on_task;
@@ -401,6 +430,7 @@ close_listener:
     if (net->listener != NULL)
         env->listener_close(env, net->listener);
 free_net:
+    hf_free(net->hot);
     hf_free(net->command_stats);
     hf_free((char *)net->config.address);
     hf_free((char *)net->config.cluster_address);

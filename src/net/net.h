@@ -43,7 +43,10 @@ HF_MUST_CHECK int hf_net_open(struct hf_env *env, const struct hf_net_config *co
 /* A client that came in elsewhere, as on_accept of a listener brings it. */
 struct hf_net_arrival {
     bool is_cluster;
-    struct hf_slice certificate_name; /* as in struct hf_client; lives as long as the stream */
+    const char *address, *own_address; /* "host:port" of both ends, where the stream does not know them; else NULL */
+    const char *program;               /* what CLIENT LIST calls it until it says more, NULL = nothing */
+    bool must_have_password;           /* who needs none is not let in */
+    struct hf_slice certificate_name;  /* as in struct hf_client; lives as long as the stream */
     bool is_certificate_login;
 };
 void hf_net_take(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival);

@@ -383,7 +383,8 @@ void hf_net_want_events(struct hf_net *net, uint32_t classes)
 void hf_net_topics_open(struct hf_net *net)
 {
     hf_dispatcher_listen(net->dispatcher,
-                         &(struct hf_feed_listener){.data = net, .on_feed = on_feed, .on_told = hf_net_census_told});
+                         &(struct hf_feed_listener){
+                             .data = net, .on_feed = on_feed, .on_told = hf_net_census_told, .on_asked = hf_net_asked});
     net->history.bytes_max = net->config.history_bytes;
     if (net->config.history_bytes != 0)
         hf_net_history_restart(&net->history, hf_dispatcher_want_feed(net->dispatcher, HF_FEED_KEYS));

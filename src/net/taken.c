@@ -5,6 +5,7 @@
  * have arrived all the same, if only the confirmation was lost; that takes a network that fails in one direction. */
 #include "net/internal.h"
 
+#include "base/crashpoint.h"
 #include "base/mem.h"
 
 struct hf_net_taken {
@@ -18,6 +19,7 @@ void hf_net_taken_note(struct hf_net_slot *slot)
     struct hf_net_conn *c = slot->conn;
     struct hf_net_taken *t = hf_malloc(sizeof *t);
 
+    hf_crash_point("wait-answered");
     *t = (struct hf_net_taken){c->taken, slot->req.taken, c->net->env->boot_ms(c->net->env)};
     c->taken = t;
     slot->req.taken = NULL;

@@ -322,6 +322,8 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     if (rc == 0) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
+        if (read->offset + bytes.len == hf_snapshot_reader_info(b->reader)->bytes)
+            hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
     } else {
         hf_reply_errorf(&op->reply, "ERR the copy cannot be read: %s; end this backup and start another",
                         hf_strerror(rc));
@@ -396,6 +398,8 @@ void hf_operate_backups_open(struct hf_operator *o, struct hf_stats *stats)
     o->backup_wait_timer = (struct hf_timer){.data = o, .cb = on_wait_timer};
     o->backups_gauge = hf_stats_gauge(stats, "backups_open", NULL, "Backups that clients read from this node now");
     o->backups_total = hf_stats_counter(stats, "backups_total", NULL, "Backups begun on this node");
+    o->backup_last = hf_stats_gauge(stats, "backup_last_seconds", NULL,
+                                    "When a client last got a whole backup, by this node's wall clock; 0 = not yet");
     o->backup_bytes = hf_stats_counter(stats, "backup_bytes_total", NULL, "Bytes of backups given to clients");
 }
 

@@ -42,7 +42,7 @@ struct hf_operator {
     uint32_t n_backups;
     uint64_t last_backup_id;
     struct hf_timer backup_timer, backup_wait_timer;
-    struct hf_gauge *backups_gauge;
+    struct hf_gauge *backups_gauge, *backup_last;
     struct hf_counter *backup_bytes, *backups_total;
 
     struct hf_lane *lane; /* for writes of our own, NULL = none yet */

@@ -57,28 +57,6 @@ void hf_link_free(struct hf_link *link)
     hf_free(link);
 }
 
-/* A stream that nobody listens to any more: closed by us, its on_close still to come. */
-static void ignore_open(struct hf_stream *s)
-{
-    (void)s;
-}
-
-static void ignore_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
-{
-    (void)s;
-    (void)bytes;
-    (void)n;
-}
-
-static void ignore_close(struct hf_stream *s, int rc)
-{
-    (void)s;
-    (void)rc;
-}
-
-static const struct hf_stream_events detached_events = {
-    .on_open = ignore_open, .on_data = ignore_data, .on_drain = ignore_open, .on_close = ignore_close};
-
 void hf_link_detach(struct hf_link *link, bool flush)
 {
     struct hf_env *env = link->p->env;
@@ -91,7 +69,7 @@ void hf_link_detach(struct hf_link *link, bool flush)
     if (flush && link->state != LINK_CONNECTING && link->out.len != 0)
         (void)hf_stream_write(s, link->out.data, link->out.len);
     link->stream = NULL;
-    s->events = &detached_events;
+    s->events = &hf_stream_ignored;
     s->data = NULL;
     hf_stream_close(s, flush);
 }

@@ -21,6 +21,7 @@
 #include "base/util.h"
 #include "propose/clock.h"
 #include "propose/logclock.h"
+#include "trace/trace.h"
 
 #include <inttypes.h>
 
@@ -52,6 +53,7 @@ struct batch {
     size_t bytes;
     uint64_t index, term, nonce;
     uint64_t submitted_ns;
+    uint64_t trace, traced_ns; /* of its first command that has one, and when that came */
     bool is_in_window;
 };
 
@@ -458,7 +460,7 @@ static struct hf_log_entry *seal_batch(struct hf_proposer *p, struct batch *b)
     int64_t stamp_ms = leader_clock_ms(p), error_ms = wall_error_ms(p, stamp_ms);
 
     /* Never 0, which is what a batch without a proposal has. */
-    b->nonce = hf_prng_next(&p->prng) | 1;
+    b->nonce = hf_trace_nonce(b->trace, hf_prng_next(&p->prng));
     if (error_ms != 0) {
         HF_LOG_INFO("propose", "the wall clocks were set: absolute times are read anew",
                     "by_ms=%" PRId64 " offset_ms=%" PRId64, error_ms, p->wall_offset_ms + error_ms);
@@ -547,6 +549,8 @@ static void submit_batches(struct hf_proposer *p)
         }
         b->entry = NULL;
         b->submitted_ns = p->submitted_ns = p->env->boot_ns(p->env);
+        hf_trace_tell(&(struct hf_trace_span){
+            .trace = b->trace, .stage = HF_TRACE_GATHER, .start_ns = b->traced_ns, .end_ns = b->submitted_ns});
         append_batch(&p->pending, b);
         if (p->leads && p->term == b->term) {
             b->is_in_window = true;
@@ -627,6 +631,10 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, const struct h
     }
     if (!hf_entry_add(&b->writer, plan->op, payload))
         HF_UNREACHABLE();
+    if (req->trace != 0 && b->trace == 0) {
+        b->trace = req->trace;
+        b->traced_ns = p->env->boot_ns(p->env);
+    }
     req->next = NULL;
     req->bytes = bytes;
     *b->commands_tail = req;
@@ -723,6 +731,7 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
 {
     struct hf_entry_header header = {0};
     struct batch *b = NULL;
+    uint64_t now_ns;
     bool has_header = e->type == HF_ENTRY_COMMAND && hf_entry_peek(&header, hf_slice(e->data, e->len)) == 0;
 
     if (p->pending.first)
@@ -742,7 +751,10 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
         return NULL;
     if (b->is_in_window)
         leave_window(p, b);
-    hf_histogram_record(p->commit_us, (p->env->boot_ns(p->env) - b->submitted_ns) / 1000);
+    now_ns = p->env->boot_ns(p->env);
+    hf_histogram_record(p->commit_us, (now_ns - b->submitted_ns) / 1000);
+    hf_trace_tell(&(struct hf_trace_span){
+        .trace = b->trace, .stage = HF_TRACE_COMMIT, .start_ns = b->submitted_ns, .end_ns = now_ns, .index = e->index});
     b->apply.data = b;
     b->apply.cb = on_applied;
     b->apply.wants_replies = b->n_commands > 0;

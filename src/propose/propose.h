@@ -23,6 +23,7 @@ enum hf_fate {
 struct hf_propose_req { /* caller-allocated; embed it */
     void *data;
     void (*cb)(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply);
+    uint64_t trace; /* of the command, 0 = none (trace/trace.h) */
     uint64_t index; /* out, with APPLIED: of the entry */
     /* private */
     struct hf_propose_req *next;

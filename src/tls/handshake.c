@@ -316,21 +316,6 @@ static struct hf_tls_shake *shake_new(struct hf_tls_stream *st, const struct hf_
     return st->shake = sh;
 }
 
-static void ignore_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
-{
-    (void)s;
-    (void)bytes;
-    (void)n;
-}
-
-static void ignore_close(struct hf_stream *s, int rc)
-{
-    (void)s;
-    (void)rc;
-}
-
-static const struct hf_stream_events refused_events = {.on_data = ignore_data, .on_close = ignore_close};
-
 static bool has_room(struct hf_tls *tls)
 {
     struct hf_tls_stream *st = tls->silent_first;
@@ -351,7 +336,7 @@ void hf_tls_door_take(struct hf_tls_door *door, struct hf_stream *under, struct 
 
     if (tls->is_closed || !has_room(tls)) {
         hf_counter_add(tls->crowded, 1);
-        under->events = &refused_events;
+        under->events = &hf_stream_ignored;
         hf_stream_close(under, false);
         return;
     }

@@ -1,4 +1,5 @@
 /* holdfast.c: the command-line tool. Finds the subcommand and hands over; see tools.h. */
+#include "tools/secure.h"
 #include "tools/tools.h"
 
 #include <fcntl.h>
@@ -13,6 +14,8 @@ static const struct {
     int (*run)(struct hf_tool *tool, int argc, char **argv);
     bool is_local; /* asks no server and takes none of the common options */
 } subcommands[] = {
+    {"dev", "a cluster on this machine, to try things out: holdfast dev up", hf_tool_dev, true},
+    {"setup", "settings, certificates and commands for a cluster on several machines", hf_tool_setup, true},
     {"cli", "a shell for commands, or one command: holdfast cli SET a b", hf_tool_cli, false},
     {"status", "a table of the nodes: role, term, lag, journal; copies on their way, problems", hf_tool_status, false},
     {"bench", "measure how many requests a cluster answers, and how quickly", hf_tool_bench, false},
@@ -109,6 +112,7 @@ int main(int argc, char **argv)
             }
             code = subcommands[k].run(&tool, argc - i + 1, argv + i - 1);
             hf_tool_disconnect(&tool);
+            hf_secure_finish();
             return code;
         }
     }

@@ -1,4 +1,4 @@
-/* neighbour.c: the cluster that deploy/cluster makes on one machine is asked at its first node when nobody named a
+/* neighbour.c: the cluster that `holdfast dev` makes on one machine is asked at its first node when nobody named a
  * server. When that one is down, another takes its place: a node on one of the next ports, and only if it says itself
  * that the first is a member of its cluster. So no command ever goes to a cluster that was not meant. */
 #include "tools/tools.h"
@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* deploy/cluster gives its nodes, up to five and those added, ports behind each other. */
+/* holdfast dev gives its nodes, up to five and those added, ports behind each other. */
 #define NEIGHBOURS      8
 #define PORT_DEFAULT    7379
 #define LOOK_TIMEOUT_MS 2000u

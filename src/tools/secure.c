@@ -11,12 +11,16 @@
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PART_BYTES 16384
+/* How long the end of this program waits for the ends of its connections. */
+#define FINISH_S 2
 
 /* ---- one connection ------------------------------------------------------------------------------------ */
 
@@ -219,7 +223,13 @@ struct relay {
     SSL *ssl;
     int server, tool;
     char name[HF_TOOL_SERVER_SIZE];
+    pthread_t thread;
+    atomic_bool has_ended;
+    struct relay *next;
 };
+
+/* Those whose threads were not joined yet. */
+static struct relay *relays;
 
 /* Bytes on their way in one direction. */
 struct part {
@@ -294,21 +304,40 @@ static void *relay_main(void *arg)
     close(r->tool);
     hf_free(up);
     hf_free(down);
-    hf_free(r);
+    atomic_store(&r->has_ended, true);
     return NULL;
+}
+
+/* Joins the threads that have ended, or all, for which it waits until then. */
+static void join_relays(const struct timespec *until)
+{
+    for (struct relay **at = &relays, *r; (r = *at) != NULL;) {
+        if ((until == NULL && !atomic_load(&r->has_ended)) || pthread_timedjoin_np(r->thread, NULL, until) != 0) {
+            at = &r->next;
+            continue;
+        }
+        *at = r->next;
+        hf_free(r);
+    }
+}
+
+void hf_secure_finish(void)
+{
+    struct timespec until;
+
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += FINISH_S;
+    join_relays(&until);
 }
 
 static bool start_relay(struct relay *r)
 {
-    pthread_attr_t attr;
-    pthread_t thread;
-    bool ok;
-
-    pthread_attr_init(&attr);
-    pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-    ok = pthread_create(&thread, &attr, relay_main, r) == 0;
-    pthread_attr_destroy(&attr);
-    return ok;
+    join_relays(NULL);
+    if (pthread_create(&r->thread, NULL, relay_main, r) != 0)
+        return false;
+    r->next = relays;
+    relays = r;
+    return true;
 }
 
 redisContext *hf_secure_link(const struct hf_tool *tool, redisContext *link, const char *host, struct timeval limit,

@@ -27,5 +27,7 @@ bool hf_secure_attach(SSL *ssl, struct hf_secure_wire *wire);
 /* The same connection with TLS: hiredis talks to a thread, which encrypts. `link` is gone afterwards. */
 redisContext *hf_secure_link(const struct hf_tool *tool, redisContext *link, const char *host, struct timeval limit,
                              char *why, size_t why_size);
+/* Once all of them are closed: waits until their threads have told the servers. */
+void hf_secure_finish(void);
 
 #endif

@@ -67,6 +67,8 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_recover(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_repair(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_certificates(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_dev(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_setup(struct hf_tool *tool, int argc, char **argv);
 
 /* An option that every subcommand takes (hf_tool_options_help lists them) at argv[*i]: 1 = taken and *i stands on its
  * last word, 0 = not one of them, -1 = wrong and said so on stderr. */

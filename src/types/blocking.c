@@ -49,7 +49,6 @@ static bool waits_for_source(const struct hf_args *args, struct hf_waits *out)
     return waits_at(args, args->n - 1, 1, out);
 }
 
-/* A key that holds something else has an error to tell. */
 static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 {
     const struct hf_command *row = hf_command_find(args->at[0]);
@@ -61,7 +60,8 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
     for (uint32_t i = 0, n = 0; hf_command_next_key(row, args, &i) && (waits.keys_max == 0 || n < waits.keys_max);) {
         n++;
         if (hf_read_peek(cx, args->at[i], &found))
-            return found.type == (row->doc.group == HF_GROUP_LIST ? HF_TYPE_LIST : HF_TYPE_ZSET) ? n : HF_READY_ANYWAY;
+            return found.type == (row->doc.group == HF_GROUP_LIST ? HF_TYPE_LIST : HF_TYPE_ZSET) ? n
+                                                                                                 : HF_READY_WRONG_TYPE;
     }
     return 0;
 }

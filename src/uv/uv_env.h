@@ -1,5 +1,5 @@
-/* uv_env.h: the real world: struct hf_env on libuv, POSIX files and worker threads. Only main, the command line
- * tools and tests include this; everything else sees struct hf_env (base/env.h).
+/* uv_env.h: the real world: struct hf_env on libuv, POSIX files and worker threads. Only main, ui, the command
+ * line tools and tests include this; everything else sees struct hf_env (base/env.h).
  *
  * One env is one event loop. All functions are called on the loop thread (the one that calls hf_uv_env_run),
  * except hf_uv_call. */

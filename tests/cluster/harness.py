@@ -32,6 +32,12 @@ class Skip(Exception):
     """Raised by a test that cannot run here, with the reason."""
 
 
+def need_crash_points():
+    with open(HOLDFASTD, "rb") as f:
+        if b"HOLDFAST_CRASH_AT" not in f.read():
+            raise Skip("this build has no crash points (-Dcrash_points=true)")
+
+
 class Conn:
     """A blocking RESP2/RESP3 connection."""
 
@@ -271,6 +277,10 @@ class Node(Remote):
     def pause(self):
         self.proc.send_signal(signal.SIGSTOP)
 
+    def is_paused(self):
+        with open(f"/proc/{self.proc.pid}/stat", encoding="ascii", errors="replace") as f:
+            return f.read().rsplit(")", 1)[1].split()[0] == "T"
+
     def resume(self):
         self.proc.send_signal(signal.SIGCONT)
 
@@ -441,7 +451,7 @@ class Load:
             value += 1
             try:
                 if conn is None:
-                    conn = Conn(rng.choice(self.cluster.nodes).port, timeout=10)
+                    conn = rng.choice(self.cluster.nodes).conn(timeout=10)
             except OSError:
                 time.sleep(0.01)
                 continue
@@ -498,9 +508,9 @@ class Load:
         conn.close()
 
 
-def run_tests(tests):
-    """Each test is a function named test_...; prints one line each and the closing count."""
-    for program in (HOLDFASTD, HOLDFAST):
+def run_tests(tests, programs=(HOLDFASTD, HOLDFAST)):
+    """Each test is a function named test_...; prints one line each and the closing count. programs: what they need."""
+    for program in programs:
         if not os.access(program, os.X_OK):
             sys.exit(f"{program} is not there: build it, or say with HOLDFASTD=... where the server is")
     chosen = [a for a in sys.argv[1:] if not a.startswith("--")]

@@ -5,7 +5,7 @@ import os
 import random
 import tempfile
 
-from harness import Cluster, Conn, ReplyError, run_tests, wait_for
+from harness import Cluster, Conn, ReplyError, run_tests, wait_for, wait_level
 from test_redis import command_table, redis_server
 
 SEEDS = range(int(os.environ.get("HF_TEST_SEEDS", "40")))
@@ -86,7 +86,7 @@ def has_rule_order(redis):
 
 def test_random_rules_mean_what_they_mean_in_redis():
     with redis_server() as redis, Cluster(1) as c:
-        c.leader()
+        wait_level(c)
         ours = Conn(c.nodes[0].port)
         names = sorted(command_table(redis))  # also those that are not here
         categories = sorted(w.decode() for w in ours.call("ACL", "CAT"))
@@ -146,9 +146,13 @@ def test_a_cluster_begins_with_the_users_of_its_file():
         write(path, FILE)
         with Cluster(3, extra=[f"--aclfile={path}"]) as c:
             # No client is served before they are there: `default` may do nothing from the first moment on.
+            def is_refused(node):
+                said = str(outcome(node.conn(), "SET", "a", 1))
+                assert said.startswith(("NOPERM", "LOADING")), said
+                return said.startswith("NOPERM")
+
             for node in c.nodes:
-                wait_for("an answer", lambda n=node: outcome(n.conn(), "SET", "a", 1))
-                assert str(outcome(node.conn(), "SET", "a", 1)).startswith("NOPERM")
+                wait_for("the users", lambda n=node: is_refused(n))
                 assert listed(boss(node)) == SAVED
             conn = boss(c.nodes[0])
             # From then on the file is read when it is asked for, as a whole or not at all.

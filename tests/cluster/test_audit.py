@@ -225,6 +225,33 @@ def test_logins_by_certificate():
             watch.nothing_else()
 
 
+def test_a_certificate_of_a_new_user_is_good_at_every_node():
+    """A follower hears of a user with the next message of the leader, which may come after the user. Here the client
+    comes first for certain, and says nothing before the user is there."""
+    names = [f"user{i}" for i in range(6)]
+    with tempfile.TemporaryDirectory(prefix="holdfast-audit-") as folder:
+        code, out, err = tool("certificates", folder, "1=127.0.0.1", *(w for name in names for w in ("--client", name)))
+        assert code == 0, out + err
+        own, ports = os.path.join(folder, "node-1"), free_ports(3)
+        c = Cluster(3, extra=["--tls-ca-cert-file", f"{own}/ca.crt", "--tls-cert-file", f"{own}/node.crt",
+                              "--tls-key-file", f"{own}/node.key", "--tls-auth-clients-user", "CN"])
+        for node in c.nodes:
+            node.tls_port = ports + node.number - 1
+            node.extra += ["--tls-port", str(node.tls_port)]
+        with c:
+            wait_level(c)
+            admin = c.leader().conn()
+            for i, name in enumerate(names):
+                conn = SecureConn(c.nodes[i % 3].tls_port, folder, name)
+                admin.call("ACL", "SETUSER", name, "on", "~*", "+get", "+acl|whoami")
+                assert conn.call("ACL", "WHOAMI") == name.encode()
+                assert refused(conn, "SET", "k", "v").startswith("NOPERM")
+            # A certificate that names nobody: asked once, and then `default`.
+            admin.call("ACL", "DELUSER", names[0])
+            conn = SecureConn(c.followers()[0].tls_port, folder, names[0])
+            assert conn.call("ACL", "WHOAMI") == b"default" and conn.call("SET", "k", "v") == "OK"
+
+
 def test_a_file_of_users():
     with tempfile.NamedTemporaryFile("w", prefix="holdfast-users-") as file:
         file.write(f"user default on nopass ~* &* +@all\nuser alice on >{SECRET} ~* +get\n")
@@ -280,5 +307,6 @@ def test_connections_and_a_folder_that_vanishes():
 
 
 if __name__ == "__main__":
-    run_tests([test_each_event_is_a_line, test_a_node_joins, test_logins_by_certificate, test_a_file_of_users,
+    run_tests([test_each_event_is_a_line, test_a_node_joins, test_logins_by_certificate,
+               test_a_certificate_of_a_new_user_is_good_at_every_node, test_a_file_of_users,
                test_a_restore_is_told_by_the_node_that_starts_on_it, test_connections_and_a_folder_that_vanishes])

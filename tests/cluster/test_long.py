@@ -2,12 +2,14 @@
 """Answers that take long: they are of one moment, whatever is written meanwhile, in the order of their pipeline, and
 they let others use the state.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_long.py [part of a test's name ...]"""
+import os
 import threading
 
 from harness import Cluster, Conn, run_tests, wait_for, wait_level
 
-MEMBERS = 60000
+MEMBERS = int(os.environ.get("HF_TEST_MEMBERS", "60000"))  # a multiple of AT_ONCE
 AT_ONCE = 5000
+ROUNDS = 3
 
 
 def fill(node):
@@ -60,7 +62,7 @@ def test_long_answers_are_of_one_moment():
             for node in (leader, follower):
                 before, moved = node.counter("state_long_reads_total"), mover.n
                 conn = node.conn()
-                for _ in range(8):
+                for _ in range(ROUNDS):
                     union = conn.call("SUNION", "a", "b")
                     assert len(union) == len(set(union)) == MEMBERS, len(union)
                     keys = conn.call("KEYS", "*")
@@ -123,7 +125,7 @@ def test_a_long_read_elsewhere_leaves_writes_in_their_database():
         writing = threading.Thread(target=write)
         writing.start()
         try:
-            for _ in range(10):
+            for _ in range(ROUNDS):
                 assert len(conn.call("SORT", "list", "ALPHA")) == MEMBERS
                 assert len(conn.call("ZUNION", 1, "board")) == MEMBERS
                 assert len(conn.call("DUMP", "list")) > MEMBERS

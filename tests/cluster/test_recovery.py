@@ -13,7 +13,7 @@ import subprocess
 import threading
 import time
 
-from harness import (CLEAN, HOLDFAST, HOLDFASTD, Cluster, Node, ReplyError, Skip, at, run_tests, tool, wait_for,
+from harness import (CLEAN, HOLDFAST, Cluster, Node, ReplyError, at, need_crash_points, run_tests, tool, wait_for,
                      wait_level)
 from load import Load, Moments
 from test_operate import (SMALL, cut_journals, done, fill, finish, generation, one_database, role, wait_caught_up,
@@ -360,12 +360,6 @@ def test_lost_quorum_is_recovered_from_a_survivor():
 
 
 # ---- death at every step ------------------------------------------------------------------------------------
-
-def need_crash_points():
-    with open(HOLDFASTD, "rb") as f:
-        if b"HOLDFAST_CRASH_AT" not in f.read():
-            raise Skip("this build has no crash points (-Dcrash_points=true)")
-
 
 def dies(node, point):
     code = node.wait_end(90)

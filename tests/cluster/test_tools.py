@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What people hold in their hands: the command-line tool, deploy/cluster, the HTTP pages, the settings, on real nodes.
+"""What people hold in their hands: the command-line tool, the HTTP pages, the settings, on real nodes.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_tools.py [part of a test's name ...]
 The tool is the program `holdfast` beside the server."""
 import fcntl
@@ -21,7 +21,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, ReplyError, Skip, free_ports, run_tests,  # noqa: E402
+from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, ReplyError, free_ports, run_tests,  # noqa: E402
                      wait_for, wait_level)
 from test_docs import Shell  # noqa: E402
 
@@ -674,6 +674,7 @@ def test_backup_is_a_database_and_verify_knows_it():
 def test_sql_and_export_show_what_the_cluster_answers():
     with Cluster(1) as c:
         node, path = c.node(1), os.path.join(c.dir, "b.zst")
+        wait_level(c)
         fill_some(node)
         node.call("HSET", "hash", *(x for i in range(2000) for x in (f"f{i}", f"v{i}" * (1 + i % 300))))
         node.call("HPEXPIRE", "hash", "1", "FIELDS", "2", "f7", "f8")
@@ -744,6 +745,7 @@ def test_sql_and_export_show_what_the_cluster_answers():
 def test_sql_and_export_show_streams():
     with Cluster(1) as c:
         node, path, plain = c.node(1), os.path.join(c.dir, "b.zst"), os.path.join(c.dir, "plain.db")
+        wait_level(c)
         conn = Conn(node.port)
         conn.raw(b"".join(conn.encode("XADD", "s", f"{i}-1", "n", i, "size", "x" * (i % 40 * 100))
                           for i in range(1, 3001)))
@@ -1049,224 +1051,6 @@ def test_repair_wipes_and_joins_again():
         c.same_digest()
 
 
-# ---- deploy/cluster -------------------------------------------------------------------------------------------
-
-class Deploy:
-    def __init__(self, base, directory, env=None):
-        self.base, self.dir, self.env = base, directory, {**CLEAN, "HOLDFASTD": SERVER, **(env or {})}
-
-    def __call__(self, *words, base=True):
-        args = [os.path.join(TOP, "deploy", "cluster"), "--dir", self.dir]
-        args += ["--base-port", str(self.base)] if base else []
-        p = subprocess.run([*args, *words], capture_output=True, text=True, timeout=PATIENCE * 3, env=self.env,
-                           stdin=subprocess.DEVNULL)
-        return p.returncode, p.stdout, p.stderr
-
-    def ok(self, *words, **options):
-        code, out, err = self(*words, **options)
-        assert code == 0, f"{words}: exit {code}: {out}{err}"
-        return out
-
-    def refused(self, text, *words, **options):
-        code, out, err = self(*words, **options)
-        assert code != 0 and text in err, f"{words}: exit {code}, no '{text}' in: {out}{err}"
-
-    def pid(self, n):
-        with open(os.path.join(self.dir, f"node{n}", "pid"), encoding="ascii") as f:
-            return int(f.read())
-
-    def process(self, n):
-        """The fourth word of the node's line in the table of status: how its process is."""
-        return next(line.split()[2] for line in self.ok("status").split("\n") if line.startswith(str(n)))
-
-    def call(self, n, *args):
-        c = Conn(self.base + n - 1)
-        try:
-            return c.call(*args)
-        finally:
-            c.close()
-
-
-class deployed:
-    def __init__(self, **options):
-        self.dir = tempfile.mkdtemp(prefix="holdfast test ")
-        self.deploy = Deploy(free_ports(5), os.path.join(self.dir, "c"), **options)
-
-    def __enter__(self):
-        return self.deploy
-
-    def __exit__(self, kind, value, trace):
-        code, out, err = self.deploy("wipe")
-        shutil.rmtree(self.dir, ignore_errors=True)
-        assert code == 0 or kind is not None, out + err
-
-
-def test_cluster_script_does_what_it_says():
-    with deployed() as d:
-        d.ok("up")
-        for n in (1, 2, 3):
-            assert d.call(n, "SET", f"k{n}", n) == "OK"
-            os.kill(d.pid(n), 0)
-            assert "CLUSTER" in d.call(n, "INFO").decode().upper()
-        d.ok("up")  # again: nothing to do
-        pid = d.pid(2)
-        d.ok("kill", "2")
-        wait_for("the end of node 2", lambda: d.process(2) == "stopped")
-        d.refused("not running", "kill", "2")
-        d.ok("start", "2")
-        assert d.pid(2) != pid and d.process(2) == "running"
-        d.refused("runs already", "start", "2")
-        wait_for("node 2 to serve", lambda: d.call(2, "GET", "k1") == b"1")
-        d.ok("pause", "3")
-        assert d.process(3) == "paused"
-        d.ok("resume", "3")
-        assert d.process(3) == "running"
-        pid = d.pid(1)
-        d.ok("restart", "1")
-        assert d.pid(1) != pid
-        wait_for("node 1 to serve", lambda: d.call(1, "GET", "k3") == b"3")
-        assert "ready for clients" in d.ok("logs", "1")
-        d.ok("pause", "2")
-        d.ok("down")  # a paused node as well
-        assert [d.process(n) for n in (1, 2, 3)] == ["stopped"] * 3
-        d.ok("up", base=False)  # the ports are remembered
-        assert d.call(1, "GET", "k2") == b"2"
-        d.ok("wipe")
-        assert not os.path.exists(d.dir)
-        d.ok("down")
-        d.ok("wipe")
-
-
-def test_cluster_script_adds_a_node():
-    with deployed() as d:
-        d.ok("up")
-        assert d.call(1, "SET", "k", "v") == "OK"
-        out = d.ok("add")
-        assert "node 4 (name node4) joined" in out, out
-        assert d.call(4, "GET", "k") == b"v"
-        code, out, _ = tool("member", "list", "--server", f"127.0.0.1:{d.base}", "--json")
-        assert code == 0 and [r["role"] for r in json.loads(out)] == ["voter"] * 4, out
-        d.ok("down")
-        d.ok("up")  # all four
-        assert [d.process(n) for n in (1, 2, 3, 4)] == ["running"] * 4
-        wait_for("node 4 to serve", lambda: d.call(4, "GET", "k") == b"v")
-        # One that was removed holds up nothing afterwards.
-        code, out, err = tool("member", "remove", "node4", "--server", f"127.0.0.1:{d.base}")
-        assert code == 0, (out, err)
-        wait_for("node 4 to stop", lambda: d.process(4) == "removed")
-        wait_for("the others to be ready",
-                 lambda: all(b"raft_ready:1" in d.call(n, "INFO", "raft") for n in (1, 2, 3)))
-        out = d.ok("rolling-restart")
-        assert "all nodes restarted" in out and "node 4" not in out, out
-        d.ok("down")
-        assert "node 4 was removed" in d.ok("up")
-
-
-def test_cluster_script_restarts_one_by_one():
-    with tempfile.TemporaryDirectory() as home:
-        server = os.path.join(home, "holdfastd")
-        shutil.copy(SERVER, server)
-        with deployed(env={"HOLDFASTD": server}) as d:
-            d.ok("up")
-            assert d.call(1, "SET", "k", "v") == "OK"
-            pids = [d.pid(n) for n in (1, 2, 3)]
-            assert "another build" not in d.ok("up")
-            shutil.copy(SERVER, server + ".new")
-            os.replace(server + ".new", server)  # as a build does
-            assert "another build" in d.ok("up") and d.process(2) == "outdated"
-            leader = next(n for n in (1, 2, 3) if b"raft_state:leader" in d.call(n, "INFO", "raft"))
-            out = d.ok("rolling-restart")
-            restarted = [int(n) for n in re.findall(r"^node (\d) restarted", out, re.M)]
-            assert sorted(restarted) == [1, 2, 3] and restarted[-1] == leader, out
-            assert not set(pids) & {d.pid(n) for n in (1, 2, 3)}
-            assert "another build" not in d.ok("up") and d.call(3, "GET", "k") == b"v"
-            # One that is away already: no other is taken away.
-            d.ok("kill", "2")
-            pids = [d.pid(n) for n in (1, 3)]
-            d.refused("node 2 is not running", "rolling-restart")
-            assert pids == [d.pid(n) for n in (1, 3)]
-            d.ok("start", "2")
-            # One that does not come back ends it.
-            with open(server + ".new", "w", encoding="ascii") as f:
-                f.write("#!/bin/sh\nexit 1\n")
-            os.chmod(server + ".new", 0o755)
-            os.replace(server + ".new", server)
-            wait_for("all nodes to be ready", lambda: b"raft_ready:1" in d.call(2, "INFO", "raft"))
-            d.refused("has ended", "rolling-restart")
-            assert sorted(d.process(n) for n in (1, 2, 3)) == ["outdated", "outdated", "stopped"]
-
-
-def test_cluster_script_of_five_and_a_neighbour():
-    with deployed() as five, deployed() as three:
-        five.ok("up", "5")
-        three.ok("up", "3")
-        assert five.call(5, "SET", "k", "five") == "OK" and three.call(3, "SET", "k", "three") == "OK"
-        assert (five.call(1, "GET", "k"), three.call(1, "GET", "k")) == (b"five", b"three")
-        three.ok("down")
-        assert five.call(2, "GET", "k") == b"five"
-        five.refused("began with 5 nodes", "up", "3")
-
-
-def test_cluster_script_refuses():
-    with deployed() as d:
-        d.refused("there is no cluster", "status")
-        d.refused("there is no cluster", "kill", "1")
-        d.refused("3 or 5", "up", "4")
-        d.refused("no command", "fly")
-        for base in (0, 55534, 65535, 70000):
-            d.base, saved = base, d.base
-            d.refused("does not fit", "up")
-            d.base = saved
-        d.base, saved = "many", d.base
-        d.refused("must be a number", "up")
-        d.base = saved
-        with socket.create_server(("127.0.0.1", d.base + 1)):
-            d.refused(f"port {d.base + 1} is in use", "up")
-        d.ok("up")
-        d.refused("number of a node, 1 to 3", "kill", "4")
-        d.refused("number of a node, 1 to 3", "kill")
-        d.base += 1
-        d.refused("has base port", "status")
-        d.base -= 1
-    with deployed(env={"HOLDFASTD": "/no/such/holdfastd"}) as d:
-        d.refused("there is no program", "up")
-    with deployed(env={"HOLDFASTD_FLAGS": "--no-such-flag 1"}) as d:
-        d.refused("unknown option", "up")
-
-
-def test_cluster_script_chooses_peer_ports():
-    """None that the kernel gives to outgoing connections; a cluster that was saved without a choice keeps P+10000."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as f:
-        low, high = map(int, f.read().split())
-    if low < 20000:
-        raise Skip("nearly all ports are for outgoing connections")
-    with deployed(env={"HOLDFASTD": "/bin/echo"}) as d:  # it logs how it was started, and ends
-        d.base = low - 9000
-        port = int(re.search(r"--peer-listen 127.0.0.1:(\d+)", d("up")[2])[1])
-        assert not low <= port <= high, port
-        with open(os.path.join(d.dir, "cluster.conf"), "w", encoding="ascii") as f:
-            f.write(f"base_port={d.base}\nnodes=3\nadded=0\n")
-        d.refused(f"--peer-listen 127.0.0.1:{d.base + 10000}", "up")
-
-
-def test_cluster_script_leaves_processes_of_others_alone():
-    """A pid file that outlived its process names a stranger: no command may touch it."""
-    with deployed() as d:
-        d.ok("up")
-        d.ok("kill", "1")
-        stranger = subprocess.Popen(["sleep", "1000"])
-        try:
-            with open(os.path.join(d.dir, "node1", "pid"), "w", encoding="ascii") as f:
-                f.write(f"{stranger.pid}\n")
-            assert d.process(1) == "stopped"
-            d.refused("not running", "kill", "1")
-            d.ok("down")
-            assert stranger.poll() is None
-        finally:
-            stranger.send_signal(signal.SIGKILL)
-            stranger.wait()
-
-
 # ---- holdfast bench -------------------------------------------------------------------------------------------
 
 def test_bench_refuses_nonsense():
@@ -1304,7 +1088,7 @@ def test_bench_counts_from_when_a_request_was_due():
     with Cluster(1) as c:
         node = c.node(1)
         p = subprocess.Popen([TOOL, "bench", *at(node), "--json", "--interval", "-c", "1", "--rate", "100", "--time",
-                              "100", "-t", "get"], stdout=subprocess.PIPE, text=True, env=CLEAN)
+                              "100", "--no-prepare", "-t", "get"], stdout=subprocess.PIPE, text=True, env=CLEAN)
 
         def next_second(condition):
             while True:

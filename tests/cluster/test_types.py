@@ -247,7 +247,7 @@ def test_databases():
 
 def test_watch_in_another_database():
     with Cluster(1) as c:
-        c.leader()
+        wait_level(c)
         one, other = Conn(c.nodes[0].port), Conn(c.nodes[0].port)
         for conn in (one, other):
             conn.call("SELECT", "3")

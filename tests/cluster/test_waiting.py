@@ -5,11 +5,12 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_waiting.py [part of a test's n
 import os
 import random
 import select
+import signal
 import socket
 import threading
 import time
 
-from harness import Cluster, Conn, ReplyError, run_tests, wait_for, wait_level
+from harness import Cluster, Conn, ReplyError, at, need_crash_points, run_tests, tool, wait_for, wait_level
 from test_redis import redis_server
 
 
@@ -86,6 +87,13 @@ def test_time_is_up():
                 assert client.call(*words) is None
                 took = time.monotonic() - began
                 assert seconds <= took < seconds + 5, f"{words}: {took} s"
+        # What is written meanwhile and is no list is none of its business; who comes now hears of it.
+        client.send("BLPOP", "a", 0.4)
+        wait_in_line(c, 1)
+        assert c.leader().call("SET", "a", "no list") == "OK"
+        assert client.read() is None
+        client.send("BLPOP", "a", 0.001)
+        assert str(client.read()).startswith("WRONGTYPE")
         wait_in_line(c, 0)
 
 
@@ -359,10 +367,88 @@ def test_at_most_the_answers_of_a_killed_node_are_missing():
         c.same_digest()
 
 
+# The steps of a hand-over, and whose they are.
+AT_THE_LEADER = ("wait-called", "wait-submitted", "wait-taken")
+AT_THE_CLIENTS_NODE = ("wait-answered", "wait-confirmed")
+
+
+class HandOver:
+    """A client waits at a follower, and its element is on the way to the point, at which its node crashes or pauses."""
+
+    def __init__(self, c, point, variable):
+        self.c = c
+        leader, near, self.far = c.leader(), *c.followers()
+        self.is_at_leader = point in AT_THE_LEADER
+        self.victim = leader if self.is_at_leader else near
+        self.victim.stop()
+        self.victim.start(env={variable: point}).wait_ready()
+        if self.victim is leader:
+            wait_for("the leader of before", lambda: tool("transfer", leader.name, *at(leader))[0] == 0 and
+                     c.leader() is leader)
+        self.client = near.conn()
+        self.client.send("BLPOP", "q", 0)
+        wait_in_line(c, 1)
+        self.pusher = self.far.conn()
+        self.pusher.send("RPUSH", "q", "x")
+
+    def end(self):
+        """What the list has in the end."""
+        pushed = self.pusher.read()
+        # The leader may have been on its way to say so; it is done, else it had not called the client.
+        assert pushed == 1 or str(pushed).startswith("UNKNOWN") and self.is_at_leader, pushed
+        self.pusher.close()
+        self.victim.stop()
+        self.victim.start().wait_ready()
+        left = self.c.leader().call("LRANGE", "q", 0, -1)
+        self.c.leader().call("DEL", "q")
+        return left
+
+
+def all_that_comes(client):
+    """Until the connection ends."""
+    try:
+        return client.file.read()
+    except ConnectionResetError:
+        return b""
+
+
+def test_a_node_is_killed_at_each_step_of_a_hand_over():
+    need_crash_points()
+    with Cluster(3) as c:
+        wait_level(c)
+        for point in AT_THE_LEADER + AT_THE_CLIENTS_NODE:
+            h = HandOver(c, point, "HOLDFAST_CRASH_AT")
+            assert h.victim.wait_end() == -signal.SIGKILL, point
+            if point in AT_THE_LEADER:  # its client is at another node, and notices nothing
+                assert h.client.read() == [b"q", b"x"], point
+                assert h.end() == [], point
+                continue
+            # Nobody can know whether the client has it: it does not return, so that nobody gets it twice.
+            got = all_that_comes(h.client)
+            assert got == (b"" if point == "wait-answered" else Conn.encode("q", "x")), (point, got)
+            assert h.end() == [], point
+
+
+def test_a_client_leaves_at_each_step_of_a_hand_over():
+    need_crash_points()
+    with Cluster(3) as c:
+        wait_level(c)
+        # Nobody takes the pause of the leader for its end: another one would serve the client before it leaves.
+        c.leader().call("CONFIG", "SET", "election-timeout", 5000)
+        for point in AT_THE_LEADER + AT_THE_CLIENTS_NODE[:1]:
+            h = HandOver(c, point, "HOLDFAST_PAUSE_AT")
+            wait_for("the pause", lambda node=h.victim: node.is_paused(), every=0.002)
+            h.client.close()
+            h.victim.resume()
+            wait_for("its return", lambda leader=c.leader(): leader.call("LRANGE", "q", 0, -1) == [b"x"])
+            assert h.end() == [b"x"], point
+
+
 if __name__ == "__main__":
     run_tests([test_first_come_first_served, test_a_clock_that_is_behind_gives_no_better_place, test_time_is_up,
                test_streams_wake_all_readers_and_one_of_a_group, test_client_unblock,
                test_who_waits_gets_what_redis_gives, test_each_gets_what_it_waits_for,
                test_clients_that_leave_take_nothing,
                test_no_element_is_lost_or_doubled_when_leaders_are_killed,
-               test_at_most_the_answers_of_a_killed_node_are_missing])
+               test_at_most_the_answers_of_a_killed_node_are_missing,
+               test_a_node_is_killed_at_each_step_of_a_hand_over, test_a_client_leaves_at_each_step_of_a_hand_over])

@@ -213,8 +213,7 @@ defect("lost-write-is-sent-again", "R3 I6", "a forwarded write whose stream brok
        jepsen="--workload append,bank,lock --faults kill,partition")
 
 defect("forwarded-for-another-term", "R3", "a leader runs commands that were meant for the leader of another term",
-       (RUN, "    if (lane->is_remote && (!leads || term != req->term || req->term <= lane->refused_term)) {",
-        "    if (lane->is_remote &&\n"
+       (RUN, "        (!leads || term != req->term || req->term <= lane->refused_term)) {",
         "        (!leads || (!$forwarded-for-another-term && (term != req->term ||\n"
         "                    (req->term <= lane->refused_term && !$commands-behind-a-refused-one-run))))) {"),
        case="schedules test_r03_a_command_of_an_earlier_term_is_refused")

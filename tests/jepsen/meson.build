@@ -7,11 +7,11 @@ jepsen_check_lib = static_library('hf_jepsen_check', files('history.c', 'text.c'
 jepsen_check_dep = declare_dependency(link_with: jepsen_check_lib, include_directories: [inc, jepsen_inc],
   dependencies: [base_dep])
 # A node's clock that is off, loaded by LD_PRELOAD. Never sanitized: it lies below the sanitizers' own calls.
-shared_module('holdfast_clock', files('clock_shim.c'), install: true, install_dir: get_option('libdir') / 'holdfast',
+shared_module('holdfast_clock', files('clock_shim.c'), install: get_option('jepsen'), install_dir: get_option('libdir') / 'holdfast',
   dependencies: [cc.find_library('dl', required: false)], override_options: ['b_sanitize=none', 'b_lundef=false'])
 # Disks that fail on command (the cluster suite's, under a name of its own) and that lose what was not synced.
 foreach shim : [['holdfast_disk', files('../cluster/disk_shim.c')], ['holdfast_undo', files('undo_shim.c')]]
-  last_shim = shared_module(shim[0], shim[1], install: true, install_dir: get_option('libdir') / 'holdfast',
+  last_shim = shared_module(shim[0], shim[1], install: get_option('jepsen'), install_dir: get_option('libdir') / 'holdfast',
     dependencies: [threads_dep, cc.find_library('dl', required: false)],
     override_options: ['b_sanitize=none', 'b_lundef=false'])
 endforeach
@@ -19,7 +19,7 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
   'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
   'fault_member.c',
-  'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: true,
+  'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.
   c_args: ['-DHJ_SHIMS_FROM_BIN="' + '..' / get_option('libdir') / 'holdfast' + '"',
     '-DHJ_SHIMS_INSTALLED="' + get_option('prefix') / get_option('libdir') / 'holdfast' + '"'],

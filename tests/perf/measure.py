@@ -168,6 +168,19 @@ def tls():
                        ((leader.port, {}), (port + leader.number, {"is_secure": True})))
 
 
+def share_of(process, pattern):
+    """What its functions of such names take of its processor time, in percent; linux-perf samples it."""
+    with tempfile.NamedTemporaryFile() as samples:
+        subprocess.run(["perf", "record", "-q", "-F", "2500", "-p", str(process.pid), "-o", samples.name, "--", "sleep",
+                        str(OPTIONS.seconds / 2)], check=True, capture_output=True)
+        report = subprocess.run(["perf", "report", "-i", samples.name, "--no-children", "-g", "none", "--fields",
+                                 "overhead,symbol", "--percent-limit=0"], check=True, capture_output=True,
+                                text=True).stdout
+    shares = re.findall(r"^ *([0-9.]+)% +\[.\] (\w+)", report, re.M)
+    assert shares, report
+    return sum(float(share) for share, name in shares if re.match(pattern, name))
+
+
 @row
 def users():
     """A user with rules about keys and commands beside `default`, who may do everything."""
@@ -181,6 +194,10 @@ def users():
         for name, clients, pipeline, command in RATES[:4]:
             take_turns(c, f"{name}: a user", clients, pipeline, command,
                        ((leader.port, {}), (leader.port, {"user": "u"})))
+            if shutil.which("perf"):
+                of_user = start_load([leader.port], *command, clients=clients, pipeline=pipeline, user="u")
+                note(f"{name}: rules", percent=round(share_of(leader.proc, "hf_acl_|hf_rights_|hf_glob_"), 2))
+                result(of_user)
 
 
 def compare(name, ways):

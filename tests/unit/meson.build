@@ -21,6 +21,7 @@ subdir('dispatch')
 subdir('operate')
 subdir('net')
 subdir('admin')
+subdir('ui')
 subdir('main')
 subdir('tools')
 # What the suite `threaded` runs: all that the build under TSan needs besides the server.

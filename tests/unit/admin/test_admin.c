@@ -75,7 +75,7 @@ static void open_admin(void)
     for (int tries = 0; tries < 10; tries++) {
         port = free_port();
         snprintf(address, sizeof address, "127.0.0.1:%u", port);
-        if (hf_admin_open(address, &ops, &admin, why, sizeof why) == 0)
+        if (hf_admin_open(address, &ops, NULL, &admin, why, sizeof why) == 0)
             return;
     }
     ck_abort_msg("%s", why);
@@ -276,12 +276,12 @@ START_TEST(test_a_taken_port_and_a_bad_address_are_named)
 {
     struct hf_admin *other = NULL;
 
-    ck_assert_int_eq(hf_admin_open(address, &ops, &other, why, sizeof why), HF_E_ADDRINUSE);
+    ck_assert_int_eq(hf_admin_open(address, &ops, NULL, &other, why, sizeof why), HF_E_ADDRINUSE);
     ck_assert_ptr_nonnull(strstr(why, address));
     ck_assert_ptr_nonnull(strstr(why, "already in use"));
-    ck_assert_int_eq(hf_admin_open("8379", &ops, &other, why, sizeof why), HF_E_INVALID);
+    ck_assert_int_eq(hf_admin_open("8379", &ops, NULL, &other, why, sizeof why), HF_E_INVALID);
     ck_assert_ptr_nonnull(strstr(why, "host:port"));
-    ck_assert_int_eq(hf_admin_open("no host:1", &ops, &other, why, sizeof why), HF_E_NOADDRESS);
+    ck_assert_int_eq(hf_admin_open("no host:1", &ops, NULL, &other, why, sizeof why), HF_E_NOADDRESS);
     ck_assert_ptr_null(other);
 }
 END_TEST

@@ -24,6 +24,22 @@ START_TEST(test_same_name_same_metric)
 }
 END_TEST
 
+START_TEST(test_prometheus_text_of_a_prefix)
+{
+    struct hf_stats *st = hf_stats_new();
+    struct hf_buf out = {0};
+
+    hf_gauge_set(hf_stats_gauge(st, "store_rows", NULL, "Rows."), 1);
+    hf_gauge_set(hf_stats_gauge(st, "restored", NULL, "Other."), 2);
+    hf_stats_prometheus_of(st, "store_", &out);
+    hf_buf_put_u8(&out, 0);
+    ck_assert_str_eq((char *)out.data,
+                     "# HELP holdfast_store_rows Rows.\n# TYPE holdfast_store_rows gauge\nholdfast_store_rows 1\n");
+    hf_buf_free(&out);
+    hf_stats_free(st);
+}
+END_TEST
+
 START_TEST(test_prometheus_text)
 {
     struct hf_stats *st = hf_stats_new();
@@ -200,6 +216,7 @@ TCase *stats_case(void)
 
     tcase_add_test(tc, test_same_name_same_metric);
     tcase_add_test(tc, test_prometheus_text);
+    tcase_add_test(tc, test_prometheus_text_of_a_prefix);
     tcase_add_test(tc, test_quantiles);
     tcase_add_test(tc, test_extremes_fall_into_the_last_bucket);
     tcase_add_test(tc, test_since_the_mark);

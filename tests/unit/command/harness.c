@@ -186,6 +186,18 @@ static void visit_slow(void *data, bool (*cb)(void *arg, const struct hf_slow_co
         c = (struct hf_slow_command){.id = 7, .words = {words, 1}, .client_name = hf_slice_str("me")};
 }
 
+static void tell_history(void *data, uint32_t seconds, struct hf_reply *out)
+{
+    (void)data;
+    hf_reply_errorf(out, "HISTORY %u", seconds);
+}
+
+static void tell_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
+{
+    (void)data;
+    hf_reply_errorf(out, "HOTKEYS %u", n_max);
+}
+
 static void forget_slow(void *data)
 {
     ((struct harness *)data)->is_slow_forgotten = true;
@@ -212,6 +224,8 @@ void harness_open(struct harness *h)
         .data = h,
         .clients = visit_clients,
         .slow_commands = visit_slow,
+        .history = tell_history,
+        .hot_keys = tell_hot_keys,
         .forget_slow = forget_slow,
         .status = get_status,
         .config_get = get_config,

@@ -184,6 +184,7 @@ bool harness_multi(struct harness *h, const struct hf_command *cmd, const struct
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_LISTEN:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_SELECT:
     case HF_SPECIAL_QUIT:
     case HF_SPECIAL_RESET:

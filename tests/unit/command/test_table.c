@@ -22,6 +22,7 @@ static bool is_carried_out_by_net(const struct hf_command *row)
     case HF_SPECIAL_PUBLISH:
     case HF_SPECIAL_LISTEN:
     case HF_SPECIAL_WAIT:
+    case HF_SPECIAL_NODE:
     case HF_SPECIAL_SELECT:
     case HF_SPECIAL_QUIT:
     case HF_SPECIAL_RESET:

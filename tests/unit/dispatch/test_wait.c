@@ -55,10 +55,50 @@ START_TEST(test_a_call_at_the_end_of_the_time_goes_to_the_next)
 }
 END_TEST
 
+static void find_something(struct hf_state *st, struct hf_state_read *read)
+{
+    (void)st;
+    hf_reply_int(&read->reply, 1);
+}
+
+/* A new leader has two elements and gives away nothing yet. The second in line does not leave without one because its
+ * time is up. */
+START_TEST(test_a_time_that_ends_before_the_line_opens)
+{
+    struct hf_lane *lanes[2];
+    struct request *first, *next;
+
+    begin();
+    state.level = HF_LEVEL_MAX;
+    state.on_read = find_something;
+    role(HF_ROLE_LEADER, 1, 1);
+    for (int i = 0; i < 2; i++)
+        lanes[i] = hf_lane_open(d);
+    first = submit(lanes[0], "blpop q 0");
+    next = submit(lanes[1], "blpop q 0.02");
+    settle();
+    test_env_pass(&te, 21);
+    test_consensus_answer_gates(&consensus, 0);
+    settle();
+    ck_assert_int_eq(first->calls, 0);
+    ck_assert_int_eq(next->calls, 0);
+    test_env_pass(&te, 200);
+    settle();
+    hf_taken_arrived(first->req.taken);
+    hf_taken_arrived(next->req.taken);
+    check_done(first, "1.0");
+    check_done(next, "1.1");
+    for (int i = 0; i < 2; i++)
+        hf_lane_close(lanes[i], release);
+    finish();
+}
+END_TEST
+
 TCase *wait_case(void)
 {
     TCase *t = tcase_create("wait");
 
     tcase_add_test(t, test_a_call_at_the_end_of_the_time_goes_to_the_next);
+    tcase_add_test(t, test_a_time_that_ends_before_the_line_opens);
     return t;
 }

@@ -372,6 +372,13 @@ const struct hf_command *hf_command_resolve(const struct hf_args *args, struct h
     return NULL;
 }
 
+unsigned hf_command_access(const struct hf_command *cmd, const struct hf_args *args, uint32_t n)
+{
+    (void)args;
+    (void)n;
+    return cmd->flags & HF_CMD_WRITE ? HF_ACCESS_WRITE : HF_ACCESS_READ;
+}
+
 bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *args, uint32_t *at)
 {
     return cmd->keys.first != 0 && ++*at < args->n;

@@ -1,0 +1,37 @@
+# Completion for bash. The programs are asked for what they take, so this file names no option.
+# shellcheck shell=bash disable=SC2207 # words without blanks
+
+# Options in the help of the command "$@", or the words that begin its list of subcommands.
+_holdfast_options() { "$@" --help 2>/dev/null | grep -oE -- '(^|[ ,])--?[A-Za-z][A-Za-z-]*' | tr -d ' ,' | sort -u; }
+_holdfast_subcommands() { "$1" --help 2>/dev/null | sed -n '/^$/,/^$/s/^  \([a-z]*\)  .*/\1/p'; }
+
+_holdfast() {
+    local program=$1 word=$2 before=$3 i subcommand='' known
+    case $before in
+        --*file | --config | --check | --cacert | --cert | --key | --out | --dir | --tmp)
+            compopt -o default
+            return
+            ;;
+    esac
+    if [ "${program##*/}" = holdfast ]; then
+        known=$(_holdfast_subcommands "$program")
+        for ((i = 1; i < COMP_CWORD; i++)); do
+            if grep -qxF -- "${COMP_WORDS[i]}" <<<"$known"; then
+                subcommand=${COMP_WORDS[i]}
+                break
+            fi
+        done
+        if [ -z "$subcommand" ] && [ "${word#-}" = "$word" ]; then
+            COMPREPLY=($(compgen -W "$known" -- "$word"))
+            return
+        fi
+    fi
+    if [ "${word#-}" != "$word" ]; then
+        # shellcheck disable=SC2086 # no subcommand is no word
+        COMPREPLY=($(compgen -W "$(_holdfast_options "$program" $subcommand)" -- "$word"))
+    else
+        compopt -o default
+    fi
+}
+
+complete -F _holdfast holdfast holdfastd holdfast-jepsen

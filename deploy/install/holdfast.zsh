@@ -1,0 +1,25 @@
+#compdef holdfast holdfastd holdfast-jepsen
+# Completion for zsh. The programs are asked for what they take, so this file names no option.
+
+local program=$words[1] word subcommand
+local -a subcommands options
+
+if [[ ${program:t} == holdfast ]]; then
+    subcommands=(${(f)"$($program --help 2>/dev/null | sed -n '/^$/,/^$/s/^  \([a-z]*\)  *\(.*\)/\1:\2/p')"})
+    for word in $words[2,CURRENT-1]; do
+        if (( $subcommands[(I)$word:*] )); then
+            subcommand=$word
+            break
+        fi
+    done
+    if [[ -z $subcommand && $words[CURRENT] != -* ]]; then
+        _describe -t commands subcommand subcommands
+        return
+    fi
+fi
+if [[ $words[CURRENT] == -* ]]; then
+    options=(${(fu)"$($program $subcommand --help 2>/dev/null | grep -oE -- '(^|[ ,])--?[A-Za-z][A-Za-z-]*' | tr -d ' ,')"})
+    compadd -- $options
+else
+    _files
+fi

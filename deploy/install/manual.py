@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Writes a man page from what a program says of itself, so that the two cannot differ.
+
+usage: manual.py VERSION SECTION NAME SUMMARY PROGRAM [--print-docs | --subcommands]
+
+The page is made from PROGRAM --help. With --subcommands it has a part for each subcommand that this lists, from
+PROGRAM SUBCOMMAND --help; with --print-docs it is made from that output, which is Markdown."""
+import re
+import subprocess
+import sys
+from collections import Counter
+
+SEE_ALSO = [("holdfast", 1), ("holdfastd", 8), ("holdfast.conf", 5), ("holdfast-jepsen", 1), ("redis-cli", 1)]
+
+
+def ask(program, *args):
+    done = subprocess.run([program, *args], capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=60)
+    if done.returncode != 0 or not done.stdout:
+        sys.exit(f"manual.py: {program} {' '.join(args)} ended with status {done.returncode}: {done.stderr}")
+    return done.stdout
+
+
+def escape(text):
+    """Text that groff prints as it is."""
+    text = text.replace("\\", r"\e").replace("-", r"\-").replace("`", r"\(ga").replace("^", r"\(ha")
+    text = text.replace("~", r"\(ti").replace("'", r"\(aq").replace("—", r"\(em")
+    return r"\&" + text if text.startswith(".") else text
+
+
+def bold(text):
+    return r"\fB" + escape(text) + r"\fR"
+
+
+def indent(line):
+    return len(line) - len(line.lstrip())
+
+
+def text_column(lines):
+    """Where the explanations of a list begin: where most lines have something behind a gap."""
+    gaps = [m.end() for line in lines if (m := re.match(r" *\S+(?: \S+)* {2,}(?=\S)", line))]
+    gaps += [indent(line) for line in lines if indent(line) > 8]
+    return Counter(gaps).most_common(1)[0][0] if gaps else None
+
+
+def items(lines):
+    """[indent, term, words of the explanation] of each item in a list of options or words."""
+    column, found = text_column(lines), []
+    for line in lines:
+        if found and indent(line) >= column:
+            found[-1][2].append(line.strip())
+        elif line[column - 1:column] == " " and line[column:column + 1].strip() and line[column - 2] != ",":
+            found.append([indent(line), line[:column].strip(), [line[column:].strip()]])
+        else:
+            term, _, text = re.sub(r" {2,}", "\0", line.strip(), count=1).partition("\0")
+            found.append([indent(line), term, [text] if text else []])
+    return found
+
+
+def lists(lines):
+    """An indented block: a list, or examples when nothing in it has an explanation."""
+    if text_column(lines) is None:
+        return [".PP", ".RS 4", ".EX", *(escape(line.strip()) for line in lines), ".EE", ".RE"]
+    out, is_nested = [], False
+    for at, term, text in items(lines):
+        # Long options stand behind the place of the short ones; other words that do so belong to the option above.
+        wants_nested = at > 4 and not term.startswith("-") and bool(out)
+        if wants_nested != is_nested:
+            out.append(".RS" if wants_nested else ".RE")
+            is_nested = wants_nested
+        out += [".TP", bold(term), escape(" ".join(text)) or r"\&"]
+    return out + [".RE"] * is_nested
+
+
+def paragraphs(text, heading=".PP"):
+    """The text of a help: paragraphs, lists, and titles right above a list."""
+    out = []
+    for block in re.split(r"\n{2,}", text.strip("\n")):
+        lines = block.split("\n")
+        while lines:
+            is_list = lines[0].startswith("  ")
+            n = next((i for i, line in enumerate(lines) if line.startswith("  ") != is_list), len(lines))
+            part, lines = lines[:n], lines[n:]
+            if is_list:
+                out += lists(part)
+            elif heading != ".PP" and lines and len(part) == 1 and not part[0].endswith((":", ".")):
+                out.append(f'{heading} "{escape(part[0])}"')
+            else:
+                out += [".PP", escape(" ".join(part))]
+    return out
+
+
+def usage(text):
+    """(the ways to call the program, as its help shows them behind "usage:"; the rest of the text)"""
+    first, _, rest = text.partition("\n\n")
+    ways = [re.split(" {2,}", line.removeprefix("usage:").strip(), maxsplit=1) for line in first.split("\n")]
+    lines = [part for way in ways for part in (escape(way[0]), ".br")][:-1]
+    explained = [part for way in ways if len(way) > 1 for part in (".TP", bold(way[0]), escape(way[1]))]
+    return lines + explained, rest
+
+
+def subcommands(program, text):
+    """What `holdfast --help` lists, each with its own help. Options that all take stand at the end of the page."""
+    listed, rest = text.split("\n\n", 1)
+    common = set(rest.split("\n")) - {""}
+    out = [".SH COMMANDS"]
+    for _, name, summary in items(listed.split("\n")):
+        lines, own = usage(ask(program, name, "--help"))
+        own = "\n".join(line for line in own.split("\n") if line not in common)
+        out += [f".SS {escape(name)}", f"{escape(' '.join(summary))}", ".PP", *lines, *paragraphs(own)]
+    return [*out, ".SH OPTIONS", *paragraphs(rest)]
+
+
+def inline(text):
+    """Markdown within a line."""
+    text = re.sub(r"\[([^\]]+)\]\([^)]*\)", r"\1", text)
+    parts = re.split(r"(`[^`]+`|\*[^*\s][^*]*\*)", text)
+    return "".join(bold(p[1:-1]) if p[:1] == "`" and p[1:] else rf"\fI{escape(p[1:-1])}\fR" if p[:1] == "*" and p[2:]
+                   else escape(p) for p in parts)
+
+
+def settings(text):
+    """The page of all settings: headings, paragraphs, lists, examples, and tables with a row for each setting."""
+    out, is_code, is_open = [], False, False
+    for line in text.split("\n")[1:]:
+        if line.startswith("```"):
+            is_code = not is_code
+            out += [".PP", ".RS 4", ".EX"] if is_code else [".EE", ".RE"]
+        elif is_code:
+            out.append(escape(line))
+        elif line.startswith("#"):
+            out.append(f'.SH "{escape(line.lstrip("# ").upper())}"')
+            is_open = False
+        elif line.startswith("| `"):
+            name, default, limits, live, what = [cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
+            notes = [f"default {default}" if default else "", limits, f"live: {live}" if live else ""]
+            notes = "; ".join(inline(note.replace(r"\|", "|")) for note in notes if note)
+            out += [".TP", bold(name.strip("`")), inline(what.replace(r"\|", "|")) + (f" ({notes})" if notes else "")]
+        elif line.startswith("- "):
+            out += [r".IP \(bu 2", inline(line[2:])]
+            is_open = True
+        elif line.strip() and not line.startswith("|"):
+            out += [] if is_open else [".PP"]
+            out.append(inline(line.strip()))
+            is_open = True
+        else:
+            is_open = False
+    return out
+
+
+def main():
+    version, section, name, summary, program, *kind = sys.argv[1:]
+    page = [f'.TH "{name.upper()}" {section} "" "Holdfast {version}" "Holdfast"', ".SH NAME",
+            f"{escape(name)} \\- {escape(summary)}"]
+    if kind == ["--print-docs"]:
+        page += [".SH DESCRIPTION", *settings(ask(program, *kind))]
+    else:
+        lines, rest = usage(ask(program, "--help"))
+        page += [".SH SYNOPSIS", *lines]
+        page += subcommands(program, rest) if kind else [".SH DESCRIPTION", *paragraphs(rest, ".SS")]
+    others = [f".BR {escape(other)} ({number})" for other, number in SEE_ALSO if other != name]
+    page += [".SH SEE ALSO", *(line + " ," for line in others[:-1]), others[-1]]
+    # A paragraph right below a heading begins by itself.
+    pairs = zip(["", *page], page)
+    print("\n".join(line for before, line in pairs if line != ".PP" or before[:3] not in (".SH", ".SS")))
+
+
+main()

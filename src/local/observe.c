@@ -1,0 +1,92 @@
+/* observe.c: how a node has fared of late, what it is busy with, and the same of any other node: HF.HISTORY,
+ * HF.HOTKEYS, HF.NODE. The figures are main's and net's; dispatch asks the other nodes. */
+#include "command/args.h"
+#include "local/rows.h"
+
+#define HISTORY_SECONDS_MAX 3600
+#define HOT_KEYS            10
+#define HOT_KEYS_MAX        100
+
+static void local_history(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    int64_t seconds = HISTORY_SECONDS_MAX;
+
+    if (args->n > 2)
+        hf_reply_error(out, "ERR wrong number of arguments for 'hf.history' command");
+    else if (args->n == 2 && (!hf_arg_int64(args, 1, &seconds) || seconds < 0))
+        hf_reply_error(out, "ERR seconds is not an integer or out of range");
+    else
+        cx->ops->history(cx->ops->data, (uint32_t)(seconds < HISTORY_SECONDS_MAX ? seconds : HISTORY_SECONDS_MAX), out);
+}
+
+static void local_hot_keys(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    int64_t n = HOT_KEYS;
+
+    if (args->n > 2)
+        hf_reply_error(out, "ERR wrong number of arguments for 'hf.hotkeys' command");
+    else if (args->n == 2 && (!hf_arg_int64(args, 1, &n) || n < 0))
+        hf_reply_error(out, "ERR count is not an integer or out of range");
+    else
+        cx->ops->hot_keys(cx->ops->data, (uint32_t)(n < HOT_KEYS_MAX ? n : HOT_KEYS_MAX), out);
+}
+
+/* Dispatch takes it out before this could run. */
+static void read_node(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)cx;
+    (void)args;
+    hf_reply_error(out, "ERR HF.NODE cannot be used here");
+}
+
+/* So that the rights to the command are looked at before it leaves. */
+static void visit_node(const struct hf_args *args, const struct hf_inside *inside)
+{
+    if (inside->on_command && args->n > 2)
+        (void)inside->on_command(inside->data, &(struct hf_args){.at = args->at + 2, .n = args->n - 2});
+}
+
+const struct hf_command hf_commands_observe[] = {
+    {
+        .name = "hf.node",
+        .arity = -3,
+        .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI | HF_CMD_LOADING,
+        .special = HF_SPECIAL_NODE,
+        .read = read_node,
+        .visit = visit_node,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Runs a command with which a node tells about itself at another one (name or id), with the "
+                           "rights of the user: INFO, CONFIG GET, SLOWLOG GET, CLIENT LIST, HF.HISTORY, HF.HOTKEYS and "
+                           "others that change nothing.",
+                .since = "0.2.0",
+                .complexity = "That of the command",
+                .args = "node:string command:string [arg:string...]"},
+    },
+    {
+        .name = "hf.history",
+        .categories = HF_CATEGORY_DANGEROUS,
+        .arity = -1,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_OF_NODE,
+        .local = local_history,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Returns how this node has fared in the last hour or so many seconds, a row for every ten: "
+                           "commands and errors a second, clients, bytes, lag, clock, and latencies of each stage in "
+                           "microseconds, nil where nothing was measured.",
+                .since = "0.2.0",
+                .complexity = "O(N) with N the number of rows",
+                .args = "[seconds:integer]"},
+    },
+    {
+        .name = "hf.hotkeys",
+        .arity = -1,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
+        .local = local_hot_keys,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Returns the keys that clients of this node have used most in the last minute, ten or as "
+                           "many as asked for, with estimates of their reads and writes a second.",
+                .since = "0.2.0",
+                .complexity = "O(N log N) with N the number of keys that are counted, some hundred",
+                .args = "[count:integer]"},
+    },
+    {.name = NULL},
+};

@@ -1,0 +1,133 @@
+/* guard.c: see guard.h. */
+#include "ui/guard.h"
+
+#include "base/address.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+/* ---- where a request comes from ------------------------------------------------------------------ */
+
+/* "https://host:port" and "host:port". A port that goes without saying stands in neither. */
+static bool is_same_site(const char *origin, const char *host)
+{
+    const char *at = strstr(origin, "://");
+
+    return at != NULL && host != NULL && strcasecmp(at + 3, host) == 0;
+}
+
+/* Of a Host header: without port and brackets. */
+static bool find_host(const char *header, char out[HF_HOST_MAX])
+{
+    const char *end;
+
+    if (header[0] == '[') {
+        header++;
+        end = strchr(header, ']');
+    } else {
+        end = strrchr(header, ':');
+    }
+    if (end == NULL)
+        end = header + strlen(header);
+    if (end == header || end - header >= HF_HOST_MAX)
+        return false;
+    snprintf(out, HF_HOST_MAX, "%.*s", (int)(end - header), header);
+    return true;
+}
+
+static bool is_address(const char *host)
+{
+    uint8_t bytes[16];
+
+    return inet_pton(AF_INET, host, bytes) == 1 || inet_pton(AF_INET6, host, bytes) == 1;
+}
+
+static bool is_own_name(const struct hf_ui_rules *rules, const char *header)
+{
+    char host[HF_HOST_MAX];
+
+    if (header == NULL || !find_host(header, host))
+        return false;
+    if (is_address(host) || strcasecmp(host, "localhost") == 0)
+        return true;
+    for (unsigned i = 0; i < HF_UI_NAMES_MAX; i++)
+        if (rules->names[i][0] != 0 && strcasecmp(host, rules->names[i]) == 0)
+            return true;
+    return false;
+}
+
+const char *hf_ui_guard_refuses(const struct hf_ui_guard *g, const struct hf_admin_request *r)
+{
+    const struct hf_ui_rules *rules = &g->rules;
+
+    if (!rules->is_on)
+        return "nobody can log in on this page: the setting `ui` is no";
+    if (r->origin != NULL && !is_same_site(r->origin, r->host))
+        return "the request comes from another site than it is for (Origin and Host differ); behind a proxy, let it "
+               "pass on the Host header";
+    if (rules->needs_certificate)
+        return "clients of this node must show a certificate, and this page cannot ask for one: use the command line, "
+               "or set tls-auth-clients optional";
+    if (rules->needs_tls && !r->is_encrypted)
+        return "clients of this node must use TLS, and so must this page: set http-tls yes and come by https";
+    return NULL;
+}
+
+bool hf_ui_guard_is_near(const struct hf_ui_guard *g, const struct hf_admin_request *r)
+{
+    return !r->is_forwarded && hf_address_is_loopback(r->address) && is_own_name(&g->rules, r->host);
+}
+
+/* ---- wrong passwords ----------------------------------------------------------------------------- */
+
+static void find_key(const char *address, uint8_t key[16])
+{
+    char host[HF_HOST_MAX];
+    uint16_t port;
+
+    memset(key, 0, 16);
+    if (!hf_address_split(address, host, &port))
+        return;
+    if (inet_pton(AF_INET6, host, key) == 1)
+        memset(key + 8, 0, 8);
+    else if (inet_pton(AF_INET, host, key) == 1)
+        key[15] = 4;
+}
+
+/* Its place, or one to take: of who was wrong least. */
+static struct hf_ui_wrong *find(struct hf_ui_guard *g, const char *address)
+{
+    struct hf_ui_wrong *least = &g->wrong[0];
+    uint8_t key[16];
+
+    find_key(address, key);
+    for (unsigned i = 0; i < HF_UI_WRONG_ADDRESSES; i++) {
+        if (g->wrong[i].until_ms != 0 && memcmp(g->wrong[i].address, key, sizeof key) == 0)
+            return &g->wrong[i];
+        if (g->wrong[i].until_ms < least->until_ms)
+            least = &g->wrong[i];
+    }
+    memcpy(least->address, key, sizeof key);
+    least->until_ms = 0;
+    return least;
+}
+
+bool hf_ui_guard_may_try(struct hf_ui_guard *g, const char *address, uint64_t now_ms)
+{
+    struct hf_ui_wrong *w = find(g, address);
+    uint64_t from_ms = w->until_ms > now_ms ? w->until_ms : now_ms;
+
+    if (from_ms + HF_UI_WRONG_MS > now_ms + (uint64_t)HF_UI_WRONG_BURST * HF_UI_WRONG_MS)
+        return false;
+    w->until_ms = from_ms + HF_UI_WRONG_MS;
+    return true;
+}
+
+void hf_ui_guard_was_right(struct hf_ui_guard *g, const char *address)
+{
+    struct hf_ui_wrong *w = find(g, address);
+
+    w->until_ms -= w->until_ms > HF_UI_WRONG_MS ? HF_UI_WRONG_MS : w->until_ms;
+}

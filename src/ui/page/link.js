@@ -1,0 +1,35 @@
+/* Addresses of keys within the page, so that reload, back and bookmarks work for them. */
+import { h } from './dom.js';
+import { shown } from './text.js';
+
+/* Adds a text of the server to an address: bytes that are no UTF-8 go by another name. */
+export function put_text(query, name, value) {
+    if (typeof value === 'string') query.set(name, value);
+    else if (value) query.set(`${name}64`, value.base64);
+}
+
+export const take_text = (query, name) =>
+    query.get(name) ?? (query.has(`${name}64`) ? { base64: query.get(`${name}64`) } : null);
+
+export function address_of_key(database, key, query = new URLSearchParams()) {
+    const full = new URLSearchParams(query);
+
+    full.delete('key');
+    full.delete('key64');
+    full.set('db', database);
+    put_text(full, 'key', key);
+    return `#/keys?${full}`;
+}
+
+export const link_to_key = (database, key, query) =>
+    h('a', { class: 'key', href: address_of_key(database, key, query) }, shown(key, { chars: 120, is_name: true }));
+
+/* Ways to change what a view shows: commands that the console has ready, for the user to complete and run. changes:
+ * [name, lines]. */
+export const links_to_console = (changes) =>
+    h(
+        'p',
+        { class: 'changes' },
+        'Change it in the console: ',
+        changes.map(([name, lines]) => [h('a', { href: `#/console?${new URLSearchParams({ lines })}` }, name), ' ']),
+    );

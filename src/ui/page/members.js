@@ -1,0 +1,110 @@
+/* Who belongs to the cluster, and copies of the state on their way. */
+import { at, cluster, learn, learn_members, name_of, reachable } from './cluster.js';
+import { h, show, table } from './dom.js';
+import { links_to_console } from './link.js';
+import { refusals } from './refusal.js';
+import { error_of, number, parts as parts_of } from './reply.js';
+import { run } from './server.js';
+import { count, duration, size } from './text.js';
+
+let parts;
+
+const yes = (value) => value === true || value === 1;
+const or_unknown = (value) => (value === null || value === undefined ? '–' : count(number(value)));
+
+const MEMBERS = [
+    { title: 'Member', cell: (m) => m.name },
+    { title: 'Id', class: 'number', cell: (m) => m.id },
+    { title: 'Role', cell: (m) => [m.role, yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
+    { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
+    { title: 'Log behind', class: 'number', cell: (m) => or_unknown(m.lag) },
+    { title: 'For clients', cell: (m) => m['client-address'] || '–' },
+    { title: 'For nodes', cell: (m) => m.address },
+    { title: 'Feature level', class: 'number', cell: (m) => or_unknown(m.level) },
+];
+
+const COPIES = [
+    { title: 'From', cell: (c) => `node ${name_of(c.is_out ? c.node : c.member)}` },
+    { title: 'To', cell: (c) => `node ${name_of(c.is_out ? c.member : c.node)}` },
+    { title: 'Phase', cell: (c) => c.phase },
+    {
+        title: 'Done',
+        cell: (c) => [
+            h('progress', { max: Number(c.total_bytes) || 1, value: c.done_bytes, 'aria-label': 'done' }),
+            ` ${size(Number(c.done_bytes))} of ${size(Number(c.total_bytes))}`,
+        ],
+    },
+    { title: 'Rate', class: 'number', cell: (c) => `${size(Number(c.bytes_per_second))}/s` },
+    {
+        title: 'Left',
+        class: 'number',
+        cell: (c) =>
+            Number(c.bytes_per_second) ? duration(((c.total_bytes - c.done_bytes) / c.bytes_per_second) * 1000) : '–',
+    },
+];
+
+const CHANGES = [
+    ['Hand over the leadership', 'HF.TRANSFER <member>'],
+    ['Give a vote', 'HF.MEMBER PROMOTE <member>'],
+    ['Take the vote', 'HF.MEMBER DEMOTE <member>'],
+    ['Add', 'HF.MEMBER ADD <name> <address for nodes>'],
+    ['Remove', 'HF.MEMBER REMOVE <member>'],
+    ['Replace', 'HF.MEMBER REPLACE <old> <new>'],
+];
+
+/* Both ends of a copy tell of it; the sender knows more. */
+function copies_of(node, told) {
+    return Object.keys(told)
+        .filter((name) => /^copy\d+$/.test(name))
+        .map((name) => {
+            const copy = parts_of(told[name]);
+
+            return { ...copy, node, is_out: copy.direction === 'out' };
+        });
+}
+
+function only_once(copies) {
+    return copies.filter(
+        (c) => c.is_out || !copies.some((o) => o.is_out && o.node === Number(c.member) && Number(o.member) === c.node),
+    );
+}
+
+export const members_view = {
+    name: 'members',
+    title: 'Members',
+    every_ms: 5000,
+
+    build(section) {
+        parts = { members: h('div', null), copies: h('div', null) };
+        section.append(parts.members, parts.copies);
+    },
+
+    async refresh() {
+        const asked = reachable();
+        const leader = asked.includes(cluster.here.leader_id) ? cluster.here.leader_id : cluster.here.id;
+        /* Only the leader knows how far the others are. */
+        const [list, ...infos] = await run([
+            at(leader, 'HF.MEMBER', 'LIST'),
+            ...asked.map((id) => at(id, 'INFO', 'server', 'raft', 'members', 'copies')),
+        ]);
+        const copies = asked.flatMap((id, i) => (error_of(infos[i]) ? [] : copies_of(id, learn(infos[i]))));
+
+        show(
+            parts.members,
+            table('Members', MEMBERS, learn_members(list), (m) => m.id, 'No member is known.'),
+            links_to_console(CHANGES),
+            refusals([list]),
+        );
+        show(
+            parts.copies,
+            table(
+                'Copies under way',
+                COPIES,
+                only_once(copies),
+                (c) => `${c.node}-${c.direction}-${c.member}`,
+                'None. A member gets a copy of the state when the log does not reach back to where it is.',
+            ),
+            refusals(infos),
+        );
+    },
+};

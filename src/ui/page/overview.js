@@ -1,0 +1,256 @@
+/* The view that answers "how is it?": problems first, then the nodes, then the last hour. */
+import { chart, index_at, range_of } from './chart.js';
+import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
+import { h, show, table } from './dom.js';
+import { History } from './history.js';
+import { error_of } from './reply.js';
+import { run } from './server.js';
+import { clock, count, duration, microseconds, plural, rough, size } from './text.js';
+import { refusals } from './refusal.js';
+
+/* docs/operations.md gives the same limits for alerts. */
+const CLOCK_AHEAD_MAX_MS = 1000;
+/* What is measured over a network is not more exact. */
+const CLOCK_EXACT_MS = 50;
+const LAG_MAX = 10000;
+const CHART_WIDTH = 330,
+    GAP = 24;
+
+const STAGES = [
+    ['request', 'Whole command', 'as clients see it'],
+    ['commit', 'Commit', 'until a majority has stored an entry'],
+    ['sync', 'Journal', 'one write and sync of the disk'],
+    ['apply', 'Apply', 'from the commit to the answer of the state'],
+    ['flush', 'Write back', 'changes into SQLite'],
+];
+
+const history = new History();
+let infos = new Map(); /* node id → its INFO */
+let errors = [];
+let chosen = null; /* the node whose history is shown; null: of all together */
+let chosen_ms = null; /* the moment in the legends; null: the latest */
+let hovered = null; /* an index that goes before it while a pointer is there */
+let parts;
+
+function problems() {
+    const found = [];
+    const peers = new Map(cluster.here?.peers.map((p) => [p.id, p]));
+
+    for (const id of members()) {
+        const told = infos.get(id);
+        const name = `Node ${name_of(id)}`;
+
+        if (peers.get(id)?.connected === false)
+            found.push(['bad', `${name} does not answer node ${name_of(cluster.here.id)}.`]);
+        if (!told) continue;
+        if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
+        if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
+        if (Math.abs(told.clock_ahead_ms) > CLOCK_AHEAD_MAX_MS)
+            found.push(['warn', `${name}: its clock is ${clock_text(told)}.`]);
+        if (lag_of(told) > LAG_MAX)
+            found.push(['warn', `${name} is ${plural(lag_of(told), 'entry', 'entries')} behind.`]);
+    }
+    return found;
+}
+
+/* Entries behind what the cluster is known to have committed. */
+function lag_of(told) {
+    const committed = Math.max(...[...infos.values()].map((i) => Number(i.raft_commit_index)));
+
+    return Math.max(0, committed - Number(told.raft_applied_index));
+}
+
+function clock_text(told) {
+    const ahead = Number(told.clock_ahead_ms);
+
+    return Math.abs(ahead) < CLOCK_EXACT_MS
+        ? 'right'
+        : `${duration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
+}
+
+/* /status knows the roles too: of nodes that cannot be asked, and for users who may not. */
+function role_of(id) {
+    const told = infos.get(id);
+    const peer = cluster.here.peers.find((p) => p.id === id);
+
+    if (peer?.connected === false) return h('span', { class: 'role away' }, 'no answer');
+    const role =
+        (told?.member_role ?? peer?.role) === 'learner'
+            ? 'learner'
+            : (told?.raft_state ?? (cluster.here.leader_id === id ? 'leader' : 'follower'));
+
+    return h('span', { class: `role ${role}` }, role);
+}
+
+const of_info = (format) => (id) => (infos.has(id) ? format(infos.get(id)) : '–');
+
+const COLUMNS = [
+    {
+        title: 'Node',
+        cell: (id) => [name_of(id), id === cluster.here?.id && h('span', { class: 'note' }, ' this page')],
+    },
+    { title: 'Role', cell: role_of },
+    { title: 'Lag', class: 'number', cell: of_info((i) => count(lag_of(i))) },
+    { title: 'Disk free', class: 'number', cell: of_info((i) => size(Number(i.disk_free_bytes))) },
+    { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },
+    { title: 'Clock', class: 'number', cell: of_info(clock_text) },
+    { title: 'Clients', class: 'number', cell: of_info((i) => count(Number(i.connected_clients))) },
+    { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory))) },
+    { title: 'Up for', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
+];
+
+function show_charts() {
+    const inside = parts.charts.clientWidth;
+    const columns = Math.max(1, Math.floor((inside + GAP) / (CHART_WIDTH + GAP)));
+    const width = Math.floor((inside - GAP * (columns - 1)) / columns);
+    const names = ['reads', 'writes', 'errors', ...STAGES.flatMap(([stage]) => [`${stage}_p50`, `${stage}_p99`])];
+    const { times, values } = history.series(chosen, names);
+    const latencies = values.slice(3);
+    const range = range_of(latencies);
+    const last = times.length - 1;
+    let at = chosen_ms === null ? last : times.findIndex((ms) => ms >= chosen_ms);
+
+    parts.hour.hidden = last < 0;
+    if (last < 0 || inside === 0) return;
+    at = hovered ?? (at < 0 ? 0 : at);
+    show(
+        parts.charts,
+        chart({
+            title: 'Commands',
+            about: 'a second',
+            times,
+            format: rough,
+            at,
+            width,
+            series: ['reads', 'writes', 'errors'].map((name, i) => ({ name, values: values[i], class: name })),
+        }),
+        STAGES.map(([, title, about], i) =>
+            chart({
+                title,
+                about,
+                times,
+                format: microseconds,
+                at,
+                width,
+                range,
+                series: [
+                    { name: 'median', values: latencies[2 * i], class: 'median' },
+                    { name: '99 %', values: latencies[2 * i + 1], class: 'slow' },
+                ],
+            }),
+        ),
+    );
+    parts.slider.max = last;
+    parts.slider.value = at;
+    parts.slider.setAttribute('aria-valuetext', clock(times[at]));
+    parts.moment.textContent = at === last ? `${clock(times[at])}, the latest` : clock(times[at]);
+}
+
+function show_all() {
+    const found = problems();
+
+    show(
+        parts.problems,
+        found.length > 0 &&
+            h(
+                'ul',
+                { class: 'problems' },
+                found.map(([kind, text]) => h('li', { class: kind }, text)),
+            ),
+    );
+    show(
+        parts.nodes,
+        table('Nodes', COLUMNS, members(), (id) => id, 'No node is known.'),
+        refusals(errors),
+    );
+    show(
+        parts.of,
+        h('option', { value: '' }, 'all nodes'),
+        members().map((id) => h('option', { value: id, 'data-key': id }, `node ${name_of(id)}`)),
+    );
+    show_charts();
+}
+
+function on_move(event) {
+    const drawing = event.target.closest('svg');
+
+    if (!drawing) return;
+    const box = drawing.getBoundingClientRect();
+
+    hovered = index_at(event.clientX - box.left, box.width, Number(parts.slider.max) + 1);
+    show_charts();
+}
+
+function on_leave(event) {
+    if (event.pointerType === 'touch' && hovered !== null)
+        chosen_ms = history.series(chosen, []).times[hovered]; /* there is no other way to stay there */
+    hovered = null;
+    show_charts();
+}
+
+export const overview = {
+    name: 'overview',
+    title: 'Overview',
+    every_ms: 5000,
+
+    build(section) {
+        parts = {
+            problems: h('div', { 'aria-live': 'polite' }),
+            nodes: h('div', null),
+            of: h('select', {
+                onchange: () => {
+                    chosen = parts.of.value === '' ? null : Number(parts.of.value);
+                    show_charts();
+                },
+            }),
+            slider: h('input', {
+                id: 'history-at',
+                type: 'range',
+                min: 0,
+                max: 0,
+                oninput: () => {
+                    const { times } = history.series(chosen, []);
+                    const at = Number(parts.slider.value);
+
+                    chosen_ms = at === times.length - 1 ? null : times[at];
+                    show_charts();
+                },
+            }),
+            moment: h('output', { for: 'history-at' }),
+            charts: h('div', {
+                class: 'charts',
+                onpointermove: on_move,
+                onpointerdown: on_move,
+                onpointerleave: on_leave,
+            }),
+        };
+        parts.hour = h(
+            'div',
+            { hidden: true },
+            h(
+                'div',
+                { class: 'bar' },
+                h('h2', null, 'The last hour'),
+                h('label', null, 'of', parts.of),
+                h('label', null, 'Values at', parts.slider),
+                parts.moment,
+            ),
+            parts.charts,
+        );
+        section.append(parts.problems, parts.nodes, parts.hour);
+        new ResizeObserver(show_charts).observe(section);
+    },
+
+    async refresh() {
+        const asked = reachable();
+        const replies = await run(asked.flatMap((id) => [at(id, 'INFO'), at(id, 'HF.HISTORY', history.missing(id))]));
+
+        infos = new Map();
+        errors = replies.filter(error_of);
+        asked.forEach((id, i) => {
+            if (!error_of(replies[2 * i])) infos.set(id, learn(replies[2 * i]));
+            history.add(id, replies[2 * i + 1]);
+        });
+        show_all();
+    },
+};

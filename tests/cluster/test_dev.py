@@ -1,0 +1,338 @@
+#!/usr/bin/env python3
+"""holdfast dev, the cluster on one machine, also by its old name deploy/cluster.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_dev.py [part of a test's name ...]"""
+import json
+import os
+import pty
+import re
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+
+from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Conn, Skip, free_ports, run_tests, tool, wait_for
+from test_docs import Shell
+
+TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+SERVER = os.path.abspath(HOLDFASTD)
+DEV = [os.path.abspath(HOLDFAST), "dev"]
+SCRIPT = [os.path.join(TOP, "deploy", "cluster")]
+RELEASED = "0462b04"  # its deploy/cluster did all of this itself
+
+
+class Deploy:
+    """A cluster in a directory, by the commands that `program` takes."""
+
+    def __init__(self, base, directory, program=None, env=None):
+        self.base, self.dir, self.program = base, directory, program or DEV
+        self.env = {**CLEAN, "HOLDFASTD": SERVER, **(env or {})}
+
+    def command(self, *words, base=True):
+        return [*self.program, "--dir", self.dir, *(["--base-port", str(self.base)] if base else []), *words]
+
+    def __call__(self, *words, **options):
+        p = subprocess.run(self.command(*words, **options), capture_output=True, text=True, timeout=PATIENCE * 3,
+                           env=self.env, stdin=subprocess.DEVNULL)
+        return p.returncode, p.stdout, p.stderr
+
+    def ok(self, *words, **options):
+        code, out, err = self(*words, **options)
+        assert code == 0, f"{words}: exit {code}: {out}{err}"
+        return out
+
+    def refused(self, text, *words, **options):
+        code, out, err = self(*words, **options)
+        assert code != 0 and text in err, f"{words}: exit {code}, no '{text}' in: {out}{err}"
+
+    def pid(self, n):
+        with open(os.path.join(self.dir, f"node{n}", "pid"), encoding="ascii") as f:
+            return int(f.read())
+
+    def process(self, n):
+        """The third word of the node's line in the table of status: how its process is."""
+        return next(line.split()[2] for line in self.ok("status").split("\n") if line.startswith(str(n)))
+
+    def call(self, n, *args):
+        c = Conn(self.base + n - 1)
+        try:
+            return c.call(*args)
+        finally:
+            c.close()
+
+
+class deployed:
+    def __init__(self, **options):
+        self.dir = tempfile.mkdtemp(prefix="holdfast test ")
+        self.deploy = Deploy(free_ports(5), os.path.join(self.dir, "c"), **options)
+
+    def __enter__(self):
+        return self.deploy
+
+    def __exit__(self, kind, value, trace):
+        self.deploy.program = DEV
+        code, out, err = self.deploy("wipe")
+        shutil.rmtree(self.dir, ignore_errors=True)
+        assert code == 0 or kind is not None, out + err
+
+
+def test_it_does_what_it_says():
+    with deployed() as d:
+        out = d.ok("up")
+        assert re.search(r"^ready: node \d leads$", out, re.M), out
+        for n in (1, 2, 3):
+            assert d.call(n, "SET", f"k{n}", n) == "OK"
+            os.kill(d.pid(n), 0)
+            assert "CLUSTER" in d.call(n, "INFO").decode().upper()
+        d.ok("up")  # again: nothing to do
+        pid = d.pid(2)
+        d.ok("kill", "2")
+        assert d.process(2) == "stopped"
+        d.refused("not running", "kill", "2")
+        d.ok("start", "2")
+        assert d.pid(2) != pid and d.process(2) == "running"
+        d.refused("runs already", "start", "2")
+        wait_for("node 2 to serve", lambda: d.call(2, "GET", "k1") == b"1")
+        d.ok("pause", "3")
+        assert d.process(3) == "paused"
+        d.ok("resume", "3")
+        assert d.process(3) == "running"
+        pid = d.pid(1)
+        d.ok("restart", "1")
+        assert d.pid(1) != pid
+        wait_for("node 1 to serve", lambda: d.call(1, "GET", "k3") == b"3")
+        assert "ready for clients" in d.ok("logs", "1")
+        d.ok("pause", "2")
+        d.ok("down")  # a paused node as well
+        assert [d.process(n) for n in (1, 2, 3)] == ["stopped"] * 3
+        d.ok("up", base=False)  # the ports are remembered
+        assert d.call(1, "GET", "k2") == b"2"
+        d.ok("wipe")
+        assert not os.path.exists(d.dir)
+        d.ok("down")
+        d.ok("wipe")
+
+
+def test_it_takes_over_what_the_released_script_made():
+    """While it runs and when it is down; and back: the formats are the same."""
+    with deployed() as d:
+        old = os.path.join(os.path.dirname(d.dir), "deploy")
+        try:
+            text = subprocess.run(["git", "-C", TOP, "show", f"{RELEASED}:deploy/cluster"], capture_output=True)
+        except FileNotFoundError:
+            raise Skip("git is not installed") from None
+        if text.returncode != 0:
+            raise Skip(f"this is no clone with the release {RELEASED}")
+        with open(old, "wb") as f:
+            f.write(text.stdout)
+        d.program = ["bash", old]
+        d.ok("up")
+        assert d.call(1, "SET", "k", "v") == "OK"
+        d.ok("kill", "3")
+        pid = d.pid(1)
+        d.program = DEV
+        assert [d.process(n) for n in (1, 2, 3)] == ["running", "running", "stopped"]
+        d.ok("up")
+        assert d.pid(1) == pid and d.call(3, "GET", "k") == b"v"
+        d.ok("down")
+        d.program = ["bash", old]
+        d.ok("up")
+        assert d.call(2, "GET", "k") == b"v"
+        d.ok("down")
+        d.program = SCRIPT
+        assert "ready: node" in d.ok("up") and d.call(2, "GET", "k") == b"v"
+
+
+def test_it_adds_a_node():
+    with deployed() as d:
+        d.ok("up")
+        assert d.call(1, "SET", "k", "v") == "OK"
+        out = d.ok("add")
+        assert "node 4 (name node4) joined" in out, out
+        assert d.call(4, "GET", "k") == b"v"
+        code, out, _ = tool("member", "list", "--server", f"127.0.0.1:{d.base}", "--json")
+        assert code == 0 and [r["role"] for r in json.loads(out)] == ["voter"] * 4, out
+        d.ok("down")
+        d.ok("up")  # all four
+        assert [d.process(n) for n in (1, 2, 3, 4)] == ["running"] * 4
+        wait_for("node 4 to serve", lambda: d.call(4, "GET", "k") == b"v")
+        # One that was removed holds up nothing afterwards.
+        code, out, err = tool("member", "remove", "node4", "--server", f"127.0.0.1:{d.base}")
+        assert code == 0, (out, err)
+        wait_for("node 4 to stop", lambda: d.process(4) == "removed")
+        wait_for("the others to be ready",
+                 lambda: all(b"raft_ready:1" in d.call(n, "INFO", "raft") for n in (1, 2, 3)))
+        out = d.ok("rolling-restart")
+        assert "all nodes restarted" in out and "node 4" not in out, out
+        d.ok("down")
+        assert "node 4 was removed" in d.ok("up")
+
+
+def test_it_restarts_one_by_one():
+    with tempfile.TemporaryDirectory() as home:
+        server = os.path.join(home, "holdfastd")
+        shutil.copy(SERVER, server)
+        with deployed(env={"HOLDFASTD": server}) as d:
+            d.ok("up")
+            assert d.call(1, "SET", "k", "v") == "OK"
+            pids = [d.pid(n) for n in (1, 2, 3)]
+            assert "another build" not in d.ok("up")
+            shutil.copy(SERVER, server + ".new")
+            os.replace(server + ".new", server)  # as a build does
+            assert "another build" in d.ok("up") and d.process(2) == "outdated"
+            leader = next(n for n in (1, 2, 3) if b"raft_state:leader" in d.call(n, "INFO", "raft"))
+            out = d.ok("rolling-restart")
+            restarted = [int(n) for n in re.findall(r"^node (\d) restarted", out, re.M)]
+            assert sorted(restarted) == [1, 2, 3] and restarted[-1] == leader, out
+            assert not set(pids) & {d.pid(n) for n in (1, 2, 3)}
+            assert "another build" not in d.ok("up") and d.call(3, "GET", "k") == b"v"
+            # One that is away already: no other is taken away.
+            d.ok("kill", "2")
+            pids = [d.pid(n) for n in (1, 3)]
+            d.refused("node 2 is not running", "rolling-restart")
+            assert pids == [d.pid(n) for n in (1, 3)]
+            d.ok("start", "2")
+            # One that does not come back ends it.
+            with open(server + ".new", "w", encoding="ascii") as f:
+                f.write("#!/bin/sh\nexit 1\n")
+            os.chmod(server + ".new", 0o755)
+            os.replace(server + ".new", server)
+            wait_for("all nodes to be ready", lambda: b"raft_ready:1" in d.call(2, "INFO", "raft"))
+            d.refused("has ended", "rolling-restart")
+            assert sorted(d.process(n) for n in (1, 2, 3)) == ["outdated", "outdated", "stopped"]
+
+
+def test_five_and_a_neighbour():
+    """By the old name."""
+    with deployed(program=SCRIPT) as five, deployed(program=SCRIPT) as three:
+        five.ok("up", "5")
+        three.ok("up", "3")
+        assert five.call(5, "SET", "k", "five") == "OK" and three.call(3, "SET", "k", "three") == "OK"
+        assert (five.call(1, "GET", "k"), three.call(1, "GET", "k")) == (b"five", b"three")
+        three.ok("down")
+        assert five.call(2, "GET", "k") == b"five"
+        five.refused("deploy/cluster: the cluster in", "up", "3")
+        five.refused("began with 5 nodes", "up", "3")
+
+
+def test_nodes_outlive_the_terminal():
+    with deployed(env={"HOLDFAST_REQUIREPASS": "long and secret"}) as d:
+        pid, terminal = pty.fork()
+        if pid == 0:
+            os.execve(d.program[0], d.command("up"), d.env)
+        said = b""
+        while b"ready: node" not in said:
+            assert select.select([terminal], [], [], PATIENCE * 3)[0], said
+            said += os.read(terminal, 4096)
+        os.close(terminal)  # the kernel sends SIGHUP to whom it controls
+        os.waitpid(pid, 0)
+        assert [d.process(n) for n in (1, 2, 3)] == ["running"] * 3
+        del d.env["HOLDFAST_REQUIREPASS"]
+        code, out, err = d("status")
+        assert code == 0 and "NOAUTH" in err and "HOLDFAST_PASSWORD" in err, (out, err)
+
+
+def test_it_starts_from_a_backup():
+    with deployed() as one, deployed() as two:
+        one.ok("up")
+        assert one.call(1, "SET", "k", "v") == "OK"
+        file = os.path.join(os.path.dirname(one.dir), "backup")
+        code, out, err = tool("backup", "--server", f"127.0.0.1:{one.base}", "--out", file)
+        assert code == 0, (out, err)
+        one.ok("wipe")
+        two.refused("was not restored", "restore", "/no/such/backup")
+        out = two.ok("restore", file)
+        assert "node 3 (name node3) joined" in out and two.call(3, "GET", "k") == b"v", out
+        two.refused("wipe it first", "restore", file)
+
+
+def test_it_refuses():
+    with deployed() as d:
+        code, out, err = d()
+        assert (code, out) == (2, "") and err.startswith("usage: holdfast dev "), err
+        assert d.ok("--help") == err
+        d.refused("there is no cluster", "status")
+        d.refused("there is no cluster", "kill", "1")
+        d.refused("3 or 5", "up", "4")
+        d.refused("no command", "fly")
+        for base in (0, 55534, 65535, 70000):
+            d.base, saved = base, d.base
+            d.refused("does not fit", "up")
+            d.base = saved
+        d.base, saved = "many", d.base
+        d.refused("must be a number", "up")
+        d.base = saved
+        with socket.create_server(("127.0.0.1", d.base + 1)):
+            d.refused(f"port {d.base + 1} is in use by another program", "up")
+        assert not os.path.exists(d.dir)
+        d.base += 1  # another place may be chosen then
+        d.ok("up")
+        neighbour = Deploy(d.base + 2, d.dir + "2")
+        neighbour.refused(f"port {d.base + 2} is in use by the cluster in {d.dir} ", "up")
+        neighbour.refused("One runs in /", "status")
+        d.refused("number of a node, 1 to 3", "kill", "4")
+        d.refused("number of a node, 1 to 3", "kill")
+        d.base += 1
+        d.refused("has base port", "status")
+        d.base -= 1
+    with deployed(env={"HOLDFASTD": "/no/such/holdfastd"}) as d:
+        d.refused("there is no program", "up")
+    with deployed(env={"HOLDFASTD_FLAGS": "--no-such-flag 1"}) as d:
+        d.refused("unknown option", "up")
+
+
+def test_it_chooses_peer_ports():
+    """None that the kernel gives to outgoing connections; a cluster that was saved without a choice keeps P+10000."""
+    # In a network of its own, where no outgoing connection has one of these ports just now.
+    alone = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net"]
+    p = subprocess.run([*alone, "cat", "/proc/sys/net/ipv4/ip_local_port_range"], capture_output=True, text=True)
+    if p.returncode != 0:
+        raise Skip(f"no network namespace can be made here: {p.stderr.strip()}")
+    low, high = map(int, p.stdout.split())
+    if low < 20000:
+        raise Skip("nearly all ports are for outgoing connections")
+    with deployed(program=[*alone, *DEV], env={"HOLDFASTD": "/bin/echo"}) as d:  # it logs how it was started, and ends
+        d.base = low - 9000
+        port = int(re.search(r"--peer-listen 127.0.0.1:(\d+)", d("up")[2])[1])
+        assert not low <= port <= high, port
+        with open(os.path.join(d.dir, "cluster.conf"), "w", encoding="ascii") as f:
+            f.write(f"base_port={d.base}\nnodes=3\nadded=0\n")
+        d.refused(f"--peer-listen 127.0.0.1:{d.base + 10000}", "up")
+
+
+def test_it_finds_ports_beside_the_service():
+    """Where the package is installed, its service has the default ports. The old name goes with these ports only."""
+    shell = Shell()
+    try:
+        shell.run("holdfastd --dir \"$PWD/service\" >log 2>&1 & until holdfast cli PING; do sleep 0.02; done")
+        assert "port 7379 is in use" in shell.run("deploy/cluster up")
+        out = shell.run("holdfast dev up")
+        assert out.startswith("port 7379 is in use") and "HOLDFAST_SERVER=127.0.0.1:7479,127.0.0.1:7480," in out, out
+        assert "running" in shell.run("deploy/cluster status")
+        out = shell.run("mkdir other; cd other; holdfast dev up")
+        assert "HOLDFAST_SERVER=127.0.0.1:7579," in out, out
+    finally:
+        shell.close()
+
+
+def test_it_leaves_processes_of_others_alone():
+    """A pid file that outlived its process names a stranger: no command may touch it."""
+    with deployed() as d:
+        d.ok("up")
+        d.ok("kill", "1")
+        stranger = subprocess.Popen(["sleep", "1000"])
+        try:
+            with open(os.path.join(d.dir, "node1", "pid"), "w", encoding="ascii") as f:
+                f.write(f"{stranger.pid}\n")
+            assert d.process(1) == "stopped"
+            d.refused("not running", "kill", "1")
+            d.ok("down")
+            assert stranger.poll() is None
+        finally:
+            stranger.send_signal(signal.SIGKILL)
+            stranger.wait()
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])

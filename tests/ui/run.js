@@ -1,0 +1,35 @@
+/* Runs the tests of this folder in one browser, one after the other: node run.js [--pictures] [part of a name ...].
+ * test_ui.py starts it and has the cluster. */
+import { browser, cluster } from './browser.js';
+import * as copies from './copies.js';
+import * as failover from './failover.js';
+import * as keys from './keys.js';
+import * as look from './look.js';
+import * as rights from './rights.js';
+
+const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
+const suites = process.argv.includes('--pictures')
+    ? [await import('./pictures.js')]
+    : [look, keys, rights, failover, copies];
+let passed = 0,
+    failed = 0;
+
+await cluster.begin();
+for (const [name, test] of suites.flatMap((suite) => Object.entries(suite))) {
+    const began = Date.now();
+
+    if (wanted.length > 0 && !wanted.some((part) => name.includes(part))) continue;
+    try {
+        await test();
+        await browser.end_test();
+        passed++;
+        console.log(`ok   ${name} (${((Date.now() - began) / 1000).toFixed(1)} s)`);
+    } catch (error) {
+        failed++;
+        console.log(`FAIL ${name}: ${error.stack}`);
+        console.log(await browser.last_words());
+    }
+}
+await browser.close();
+console.log(`${passed} passed, ${failed} failed`);
+process.exit(failed ? 1 : 0);

@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""The page at /ui, driven by a real browser on a real cluster, also while its leader is killed.
+Needs chromium on PATH (or in $CHROMIUM), node, and once `npm ci` in this folder.
+Run: HOLDFASTD=build/holdfastd tests/ui/test_ui.py [part of a test's name ...]
+     HOLDFASTD=build/holdfastd tests/ui/test_ui.py --pictures   takes those of docs/ui.md anew
+
+The tests are in JavaScript (run.js). What they need of the cluster they ask for here, in lines that begin with `> `."""
+import base64
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+from harness import CLEAN, Cluster, ReplyError, wait_level  # noqa: E402
+from test_operate import SMALL, cut_journals, fill  # noqa: E402
+
+
+def from_text(arg):
+    return base64.b64decode(arg["base64"]) if isinstance(arg, dict) else str(arg)
+
+
+def to_text(reply):
+    if isinstance(reply, (list, tuple)):
+        return [to_text(r) for r in reply]
+    if isinstance(reply, bytes):
+        return reply.decode("utf-8", "backslashreplace")
+    return {"error": str(reply)} if isinstance(reply, ReplyError) else reply
+
+
+class Hands:
+    """What the tests may ask for; each method is one such request."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def nodes(self):
+        return [{"number": n.number, "url": f"http://127.0.0.1:{n.http_port}/ui"} for n in self.cluster.nodes]
+
+    def leader(self):
+        return self.cluster.leader().number
+
+    def run(self, *commands):
+        """Their replies, errors too."""
+        conn = self.cluster.leader().conn()
+        for command in commands:
+            conn.send(*map(from_text, command))
+        replies = [to_text(conn.read()) for _ in commands]
+        conn.close()
+        return replies
+
+    def kill(self, number):
+        self.cluster.node(number).kill()
+
+    def start(self, number):
+        self.cluster.node(number).start().wait_ready()
+
+    def add(self, name):
+        """A node that gets a copy of the state, slowly."""
+        leader = self.cluster.leader()
+        fill(leader, 200, 100000)
+        cut_journals(self.cluster)
+        leader.call("CONFIG", "SET", "transfer-rate", "2mb")
+        self.cluster.add(name)
+
+    def end_copies(self):
+        self.cluster.leader().call("CONFIG", "SET", "transfer-rate", "0")
+
+    def processor_ms(self, number):
+        """Of a node, since it was started."""
+        with open(f"/proc/{self.cluster.node(number).proc.pid}/stat", encoding="ascii") as f:
+            ticks = f.read().rpartition(")")[2].split()[11:13]
+        return sum(map(int, ticks)) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
+def main():
+    browser = os.environ.get("CHROMIUM") or shutil.which("chromium") or shutil.which("chromium-browser")
+    if not browser:
+        sys.exit("chromium is not on PATH: apt-get install chromium")
+    if not os.path.isdir(os.path.join(HERE, "node_modules")):
+        sys.exit("playwright-core is not there: npm ci in tests/ui")
+    with Cluster(3, extra=SMALL, room=1) as cluster:
+        wait_level(cluster)
+        hands = Hands(cluster)
+        tests = subprocess.Popen(["node", "run.js", *sys.argv[1:]], cwd=HERE, text=True, stdin=subprocess.PIPE,
+                                 stdout=subprocess.PIPE, env={**CLEAN, "CHROMIUM": browser})
+        try:
+            for line in tests.stdout:
+                if not line.startswith("> "):
+                    print(line, end="", flush=True)
+                    continue
+                name, *args = json.loads(line[2:])
+                tests.stdin.write(json.dumps(getattr(hands, name)(*args)) + "\n")
+                tests.stdin.flush()
+            status = tests.wait()
+        finally:
+            tests.terminate()
+    sys.exit(status)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,10 @@
+/* suites.h: the parts of the tests of src/ui. */
+#ifndef TESTS_UI_SUITES_H
+#define TESTS_UI_SUITES_H
+
+#include <check.h>
+
+void add_json_tests(Suite *s);
+void add_guard_tests(Suite *s);
+
+#endif
