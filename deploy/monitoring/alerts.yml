@@ -1,0 +1,162 @@
+# Alert rules for Prometheus. critical: clients are or will soon be refused; warning: look at it during the day.
+# docs/operations.md has what to do. Check a change with: promtool check rules deploy/monitoring/alerts.yml
+groups:
+  - name: holdfast-service
+    rules:
+      - alert: HoldfastDown
+        expr: max by (cluster) (up{job="holdfast"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of the cluster answers
+          description: Prometheus reaches none of the HTTP ports. Start the nodes, or look at the network.
+      - alert: HoldfastNoLeader
+        expr: max by (cluster) (holdfast_raft_role) < 3
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster has no leader
+          description: Nothing can be written. A majority of the voters has to run and to reach each other.
+      - alert: HoldfastNoSpareNode
+        # With one more failure, no majority is left.
+        expr: |
+          sum by (cluster) (up{job="holdfast"}) <= floor(count by (cluster) (up{job="holdfast"}) / 2) + 1
+          and sum by (cluster) (up{job="holdfast"}) < count by (cluster) (up{job="holdfast"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Only {{ $value }} nodes are up, and one more failure stops the cluster
+          description: Start or replace the missing nodes now.
+      - alert: HoldfastNodeDown
+        expr: up{job="holdfast"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} does not answer
+          description: Start it again, or replace it if its disk is lost.
+      - alert: HoldfastNodeWithoutCluster
+        expr: holdfast_raft_role == 0 or holdfast_raft_role == 2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} runs but finds no leader
+          description: /readyz of its HTTP port says why. Often it does not reach the peer ports of the others.
+      - alert: HoldfastNodeBehind
+        # What was committed two minutes ago is not applied yet.
+        expr: |
+          holdfast_applied_index
+            < on (cluster) group_left max by (cluster) (holdfast_raft_commit_index offset 2m)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} is minutes behind the others
+          description: Its disk or processor may be too slow, or it is getting a copy of the state.
+      - alert: HoldfastLeaderChanges
+        expr: sum by (cluster) (increase(holdfast_raft_leader_terms_total[15m])) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader changed {{ printf "%.0f" $value }} times within 15 minutes
+          description: Look for slow disks, lost packets or busy processors. Each change stops writes for a moment.
+
+      - alert: HoldfastRestarts
+        expr: changes(holdfast_start_time_seconds[1h]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} started {{ $value }} times within an hour
+          description: The end of its log before each start has the reason.
+      - alert: HoldfastReleasesDiffer
+        expr: count by (cluster) (count by (cluster, version) (holdfast_build_info)) > 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes run different releases for hours
+          description: Finish the upgrade. New features wait for the last node.
+
+  - name: holdfast-clients
+    rules:
+      - alert: HoldfastRequestsFail
+        # Not what clients do wrong, but what the cluster could not do.
+        expr: |
+          sum by (cluster) (rate(holdfast_error_replies_by_word_total{word=~"UNKNOWN|NOLEADER|OVERLOADED|NOSPACE|NOQUORUM|CLUSTERDOWN"}[5m]))
+            > 0.01 * sum by (cluster) (rate(holdfast_commands_processed_total[5m]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: More than 1 % of the requests fail
+          description: The dashboard shows the errors by their first word; docs/errors.md explains them.
+      - alert: HoldfastConnectionsRefused
+        expr: increase(holdfast_net_connections_rejected_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has refused clients, because there are too many
+          description: Raise the setting maxclients, or look for clients that do not close their connections.
+
+  - name: holdfast-machines
+    rules:
+      - alert: HoldfastDiskFull
+        expr: holdfast_disk_space_level >= 2 or holdfast_journal_no_space == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Writes are refused, because the disk of {{ $labels.instance }} is full
+          description: Free or add space on the disk of the data directory.
+      - alert: HoldfastDiskFillsUp
+        expr: |
+          holdfast_disk_space_level == 1
+          or predict_linear(holdfast_disk_free_bytes[6h], 86400) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} will be full soon
+          description: It has little space left or, at the pace of the last hours, none tomorrow.
+      - alert: HoldfastDiskSlow
+        expr: histogram_quantile(0.99, rate(holdfast_journal_sync_us_bucket[5m])) > 250000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} takes a quarter of a second to store a write
+          description: Every write waits for a majority of the disks.
+      - alert: HoldfastClockWrong
+        expr: abs(holdfast_clock_ahead_ms) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The wall clock of {{ $labels.instance }} is {{ $value }} ms from the others'
+          description: Look at the time service of that machine.
+      - alert: HoldfastCertificateExpires
+        expr: holdfast_tls_certificate_left_seconds < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          description: Put a new one in its place. The node takes it up by itself.
+      - alert: HoldfastLogLinesLost
+        expr: increase(holdfast_log_lines_lost_total[15m]) > 0 or increase(holdfast_audit_lines_lost_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Lines are missing in the log or the audit log of {{ $labels.instance }}
+          description: Whoever reads the log is too slow, or its disk is full.
+      - alert: HoldfastPeerPortOpen
+        expr: holdfast_peer_port_open == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Any host that reaches the peer port of {{ $labels.instance }} can join the cluster
+          description: Set up certificates or a secret between the nodes, see docs/security.md.
+      - alert: HoldfastBackupsStopped
+        # Of a cluster that once had some: a node forgets it when it starts. For daily backups take 2 days.
+        expr: |
+          time() - max by (cluster) (max_over_time(holdfast_backup_last_seconds[15d]) > 0) > 8 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The last backup is {{ $value | humanizeDuration }} old
+          description: Look at what runs `holdfast backup`.
+      - alert: HoldfastCopiesFail
+        expr: |
+          increase(holdfast_snapshot_copies_failed_total[1h]) > 2
+          or sum without (direction) (increase(holdfast_snapshot_transfers_failed_total[1h])) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: Copies of the state fail on {{ $labels.instance }}
+          description: Members that lag far behind cannot catch up without one. The node's log has the reason.

@@ -1,0 +1,126 @@
+# When each alert of deploy/monitoring/alerts.yml comes, and that it stays away from a healthy cluster.
+# Run: promtool test rules tests/monitoring/alerts.test.yml
+rule_files: [../../deploy/monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a healthy cluster, where node c was restarted and a leader changed once
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast", cluster="main", instance="a"}', values: 1x200}
+      - {series: 'up{job="holdfast", cluster="main", instance="b"}', values: 1x200}
+      - {series: 'up{job="holdfast", cluster="main", instance="c"}', values: 1x50 0 1x150}
+      - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 3x100 2 1x99}
+      - {series: 'holdfast_raft_role{cluster="main", instance="b"}', values: 1x100 3x100}
+      - {series: 'holdfast_raft_role{cluster="main", instance="c"}', values: 1x50 _ 2 1x148}
+      - {series: 'holdfast_raft_leader_terms_total{cluster="main", instance="b"}', values: 0x100 1x100}
+      - {series: 'holdfast_raft_commit_index{cluster="main", instance="a"}', values: 0+1000x200}
+      - {series: 'holdfast_applied_index{cluster="main", instance="b"}', values: 0+1000x200}
+      - {series: 'holdfast_commands_processed_total{cluster="main", instance="a"}', values: 0+60000x200}
+      - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="UNKNOWN"}', values: 0+60x200}
+      - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="ERR"}', values: 0+60000x200}
+      - {series: 'holdfast_net_connections_rejected_total{instance="a"}', values: 7x200}
+      - {series: 'holdfast_disk_space_level{instance="a"}', values: 0x200}
+      - {series: 'holdfast_journal_no_space{instance="a"}', values: 0x200}
+      - {series: 'holdfast_disk_free_bytes{instance="a"}', values: 1e11-1e6x200}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="262144"}', values: 0+100x200}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="131072"}', values: 0+100x200}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="+Inf"}', values: 0+100x200}
+      - {series: 'holdfast_clock_ahead_ms{instance="a"}', values: -20x200}
+      - {series: 'holdfast_log_lines_lost_total{instance="a"}', values: 3x200}
+      - {series: 'holdfast_peer_port_open{instance="a"}', values: 0x200}
+      - {series: 'holdfast_snapshot_copies_failed_total{instance="a"}', values: 1x200}
+      - {series: 'holdfast_start_time_seconds{instance="c"}', values: 100x50 3100x150}
+      - {series: 'holdfast_backup_last_seconds{cluster="main", instance="a"}', values: 0x200}
+      - {series: 'holdfast_build_info{cluster="main", instance="a", version="1.1.0"}', values: 1x200}
+      - {series: 'holdfast_build_info{cluster="main", instance="c", version="1.0.0"}', values: 1x50}
+      - {series: 'holdfast_build_info{cluster="main", instance="c", version="1.1.0"}', values: _x51 1x149}
+      - {series: 'holdfast_tls_certificate_left_seconds{instance="a", certificate="node"}', values: 2000000-60x200}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 49m, exp_samples: [{labels: '{}', value: 0}]}
+      - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 53m, exp_samples: [{labels: '{}', value: 0}]}
+      - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 106m, exp_samples: [{labels: '{}', value: 0}]}
+      - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 199m, exp_samples: [{labels: '{}', value: 0}]}
+
+  - name: one of three nodes is down, and then all
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast", cluster="main", instance="a"}', values: 1x20 0x20}
+      - {series: 'up{job="holdfast", cluster="main", instance="b"}', values: 1x20 0x20}
+      - {series: 'up{job="holdfast", cluster="main", instance="c"}', values: 0x40}
+      - {series: 'up{job="holdfast", cluster="five", instance="1"}', values: 1x40}
+      - {series: 'up{job="holdfast", cluster="five", instance="2"}', values: 1x40}
+      - {series: 'up{job="holdfast", cluster="five", instance="3"}', values: 1x40}
+      - {series: 'up{job="holdfast", cluster="five", instance="4"}', values: 1x40}
+      - {series: 'up{job="holdfast", cluster="five", instance="5"}', values: 0x40}
+    alert_rule_test:
+      - alertname: HoldfastNodeDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, cluster: main, instance: c}
+            exp_annotations:
+              summary: Node c does not answer
+              description: Start it again, or replace it if its disk is lost.
+          - exp_labels: {severity: warning, job: holdfast, cluster: five, instance: "5"}
+            exp_annotations:
+              summary: Node 5 does not answer
+              description: Start it again, or replace it if its disk is lost.
+      - alertname: HoldfastNoSpareNode
+        eval_time: 6m
+        exp_alerts: # not of the cluster of five, which survives another failure
+          - exp_labels: {severity: critical, cluster: main}
+            exp_annotations:
+              summary: Only 2 nodes are up, and one more failure stops the cluster
+              description: Start or replace the missing nodes now.
+      - {alertname: HoldfastDown, eval_time: 20m, exp_alerts: []}
+      - alertname: HoldfastDown
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main}
+            exp_annotations:
+              summary: No node of the cluster answers
+              description: Prometheus reaches none of the HTTP ports. Start the nodes, or look at the network.
+
+  - name: everything else that can be wrong
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 2x60}
+      - {series: 'holdfast_raft_role{cluster="main", instance="b"}', values: 1x60}
+      - {series: 'holdfast_raft_leader_terms_total{cluster="main", instance="b"}', values: 0+1x60}
+      - {series: 'holdfast_raft_commit_index{cluster="main", instance="a"}', values: 0+1000x60}
+      - {series: 'holdfast_applied_index{cluster="main", instance="b"}', values: 0+500x60}
+      - {series: 'holdfast_commands_processed_total{cluster="main", instance="a"}', values: 0+6000x60}
+      - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="NOLEADER"}', values: 0+600x60}
+      - {series: 'holdfast_net_connections_rejected_total{instance="a"}', values: 0+1x60}
+      - {series: 'holdfast_disk_space_level{instance="a"}', values: 2x60}
+      - {series: 'holdfast_journal_no_space{instance="b"}', values: 1x60}
+      - {series: 'holdfast_disk_free_bytes{instance="c"}', values: 1e10-1e7x60}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="262144"}', values: 0+90x60}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="524288"}', values: 0+100x60}
+      - {series: 'holdfast_journal_sync_us_bucket{instance="a", le="+Inf"}', values: 0+100x60}
+      - {series: 'holdfast_clock_ahead_ms{instance="a"}', values: -3300x60}
+      - {series: 'holdfast_log_lines_lost_total{instance="a"}', values: 0+1x60}
+      - {series: 'holdfast_audit_lines_lost_total{instance="b"}', values: 0+1x60}
+      - {series: 'holdfast_peer_port_open{instance="a"}', values: 1x60}
+      - {series: 'holdfast_snapshot_copies_failed_total{instance="a"}', values: 0+1x60}
+      - {series: 'holdfast_start_time_seconds{instance="c"}', values: 0+60x60}
+      - {series: 'holdfast_tls_certificate_left_seconds{instance="a", certificate="node"}', values: 1000000-60x60}
+      - {series: 'holdfast_snapshot_transfers_failed_total{instance="b", direction="send"}', values: 0+1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 59m
+        exp_samples:
+          - {labels: '{alertname="HoldfastNoLeader"}', value: 1}
+          - {labels: '{alertname="HoldfastNodeWithoutCluster"}', value: 1}
+          - {labels: '{alertname="HoldfastNodeBehind"}', value: 1}
+          - {labels: '{alertname="HoldfastLeaderChanges"}', value: 1}
+          - {labels: '{alertname="HoldfastRequestsFail"}', value: 1}
+          - {labels: '{alertname="HoldfastConnectionsRefused"}', value: 1}
+          - {labels: '{alertname="HoldfastDiskFull"}', value: 2}
+          - {labels: '{alertname="HoldfastDiskFillsUp"}', value: 1}
+          - {labels: '{alertname="HoldfastDiskSlow"}', value: 1}
+          - {labels: '{alertname="HoldfastClockWrong"}', value: 1}
+          - {labels: '{alertname="HoldfastLogLinesLost"}', value: 2}
+          - {labels: '{alertname="HoldfastPeerPortOpen"}', value: 1}
+          - {labels: '{alertname="HoldfastCopiesFail"}', value: 2}
+          - {labels: '{alertname="HoldfastRestarts"}', value: 1}
+          - {labels: '{alertname="HoldfastCertificateExpires"}', value: 1}

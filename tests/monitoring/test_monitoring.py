@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""The dashboard and the alert rules in deploy/monitoring fit what nodes export, and Prometheus understands them.
+Run: HOLDFASTD=build/holdfastd tests/monitoring/test_monitoring.py [part of a test's name ...]
+Needs the programs prometheus and promtool; what needs them is skipped without."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import urllib.parse
+import urllib.request
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+import test_tls  # noqa: E402
+from harness import Cluster, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+
+FILES = os.path.join(HERE, "..", "..", "deploy", "monitoring")
+
+
+def text_of(name):
+    with open(os.path.join(FILES, name), encoding="utf-8") as f:
+        return f.read()
+
+
+def program(name):
+    if shutil.which(name) is None:
+        raise Skip(f"no {name} here")
+    return name
+
+
+def panels():
+    return [p for p in json.loads(text_of("dashboard.json"))["panels"] if p["type"] != "row"]
+
+
+def queries():
+    """(panel, expression as Grafana would send it)"""
+    for panel in panels():
+        for target in panel["targets"]:
+            expr = target["expr"].replace("$__rate_interval", "10s")
+            yield panel["title"], re.sub(r"\$(cluster|instance)\b", ".*", expr)
+
+
+def test_every_metric_is_exported():
+    """By each node that has TLS, once it has served a command."""
+    named = {re.sub(r"_(bucket|sum|count)$", "", metric) for name in ("dashboard.json", "alerts.yml")
+             for metric in re.findall(r"\bholdfast_\w+", text_of(name))}
+    assert len(named) > 30, "are the files empty?"
+    with Cluster(3) as c:
+        c.leader().call("SET", "k", "v")
+        for node in c.nodes:
+            node.kill()
+            node.start(*test_tls.settings(free_ports(1), auth="no"))
+            wait_for("the node to be ready", node.is_ready)
+            node.call("GET", "k")
+            exported = set(re.findall(r"(?m)^# TYPE (\w+)", node.http("/metrics")[1]))
+            assert named <= exported, named - exported
+
+
+def test_the_dashboard_can_be_imported():
+    """What Grafana needs to show it with any data source."""
+    board = json.loads(text_of("dashboard.json"))
+    assert [v["name"] for v in board["templating"]["list"]] == ["datasource", "cluster", "instance"]
+    ids = [p["id"] for p in board["panels"]]
+    assert len(set(ids)) == len(ids) and "id" not in board, "an id would replace somebody's dashboard"
+    taken = set()
+    for panel in board["panels"]:
+        at = panel["gridPos"]
+        cells = {(at["x"] + i, at["y"] + k) for i in range(at["w"]) for k in range(at["h"])}
+        assert at["x"] + at["w"] <= 24 and not cells & taken, f"{panel['title']} covers another panel"
+        taken |= cells
+    for panel in panels():
+        assert panel["description"] and panel["title"]
+        assert {t["datasource"]["uid"] for t in panel["targets"]} == {"${datasource}"} == {panel["datasource"]["uid"]}
+
+
+def test_alerts_come_when_they_should():
+    cases = [os.path.join(HERE, name) for name in ("alerts.test.yml", "days.test.yml")]
+    for command in (["check", "config", os.path.join(FILES, "prometheus.yml")], ["test", "rules", *cases]):
+        p = subprocess.run([program("promtool"), *command], capture_output=True, text=True)
+        assert p.returncode == 0, p.stdout + p.stderr
+    alerts, tested = (set(re.findall(r"\bHoldfast\w+", text)) for text in
+                      (text_of("alerts.yml"), "".join(text_of(case) for case in cases)))
+    assert alerts == tested, alerts ^ tested
+
+
+def test_every_panel_shows_something():
+    """Prometheus itself watches a cluster that works, with the files as they are but for ports and times."""
+    program("prometheus")
+    with Cluster(3) as c, tempfile.TemporaryDirectory(prefix="holdfast-prometheus-") as where:
+        port = free_ports(1)
+        config = re.sub(r"targets: .*", f"targets: {[f'127.0.0.1:{n.http_port}' for n in c.nodes]}",
+                        text_of("prometheus.yml")).replace("15s", "1s")
+        for name, text in (("prometheus.yml", config), ("alerts.yml", text_of("alerts.yml"))):
+            with open(os.path.join(where, name), "w", encoding="utf-8") as f:
+                f.write(text)
+        server = subprocess.Popen(["prometheus", f"--config.file={where}/prometheus.yml",
+                                   f"--storage.tsdb.path={where}", f"--web.listen-address=127.0.0.1:{port}"],
+                                  stderr=subprocess.DEVNULL)
+
+        def ask(path, **fields):
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(fields)}") as f:
+                return json.load(f)["data"]
+
+        def work():
+            for node in c.nodes:
+                node.call("SET", "k", "v")
+                node.call("GET", "k")
+                try:
+                    node.call("INCR", "k")
+                except ReplyError:
+                    pass
+
+        def is_ready():
+            try:
+                return len(ask("query", query="up == 1")["result"]) == 3
+            except OSError:
+                return False
+
+        try:
+            wait_for("Prometheus to see all nodes", is_ready)
+            code, _, err = tool("backup", *at(c.node(2)), "--out", os.path.join(where, "backup"))
+            assert code == 0, err
+            for title, query in queries():
+                def has_values():
+                    work()
+                    values = [float(r["value"][1]) for r in ask("query", query=query)["result"]]
+                    return values and all(v == v for v in values)  # NaN is not equal to itself
+                wait_for(f"something in {title}: {query}", has_values)
+            rules = [rule for group in ask("rules")["groups"] for rule in group["rules"]]
+            assert len(rules) > 10 and {r["health"] for r in rules} == {"ok"}, rules
+            assert not [r["name"] for r in rules if r["state"] == "firing"], "nothing is wrong with this cluster"
+        finally:
+            server.kill()
+            server.wait()
+
+
+if __name__ == "__main__":
+    run_tests([f for name, f in sorted(globals().items()) if name.startswith("test_") and callable(f)])
