@@ -1,0 +1,124 @@
+# Three nodes, each with a name and a disk that stay. It needs the secret `holdfast` with peer-secret and password:
+# docs/kubernetes.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast
+  labels: {app.kubernetes.io/name: holdfast}
+spec: # for applications: any node that is ready
+  selector: {app.kubernetes.io/name: holdfast}
+  ports:
+    - {name: redis, port: 7379}
+    - {name: http, port: 8379}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast-nodes
+  labels: {app.kubernetes.io/name: holdfast}
+spec: # gives each node its name, also before it is ready: the cluster forms by these names
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: holdfast}
+  ports:
+    - {name: redis, port: 7379}
+    - {name: peers, port: 17379}
+    - {name: http, port: 8379}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: holdfast}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: holdfast
+  labels: {app.kubernetes.io/name: holdfast}
+spec:
+  serviceName: holdfast-nodes
+  replicas: 3
+  podManagementPolicy: Parallel # a new cluster forms when all are up. Updates still replace one node after the other
+  minReadySeconds: 5
+  selector:
+    matchLabels: {app.kubernetes.io/name: holdfast}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: holdfast}
+    spec:
+      terminationGracePeriodSeconds: 30 # a node that stops hands leadership over first
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints: # on machines of their own, where there are enough
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: holdfast}
+      containers:
+        - name: holdfast
+          image: holdfast
+          # The first three form the cluster. More replicas join it.
+          command: ["/bin/sh", "-ec"]
+          args:
+            - |
+              number=$((${HOSTNAME##*-} + 1))
+              set --
+              for i in 0 1 2; do set -- "$@" "holdfast-$i.holdfast-nodes:17379"; done
+              if [ $number -le 3 ]; then
+                who="--id $number --peers 1=$1,2=$2,3=$3"
+              else
+                who="--name $HOSTNAME --join $1,$2,$3"
+              fi
+              exec holdfastd $who --dir /data \
+                --listen 0.0.0.0:7379 --advertise "$HOSTNAME.holdfast-nodes:7379" \
+                --peer-listen 0.0.0.0:17379 --peer-advertise "$HOSTNAME.holdfast-nodes:17379" \
+                --http-listen 0.0.0.0:8379
+          env: # any setting can stand here
+            - name: HOLDFAST_PEER_SECRET
+              valueFrom: {secretKeyRef: {name: holdfast, key: peer-secret}}
+            - name: HOLDFAST_REQUIREPASS
+              valueFrom: {secretKeyRef: {name: holdfast, key: password}}
+          ports:
+            - {name: redis, containerPort: 7379}
+            - {name: peers, containerPort: 17379}
+            - {name: http, containerPort: 8379}
+          startupProbe: # reading a large state can take a while
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 1
+            failureThreshold: 300
+          livenessProbe: # the process works, whatever the rest of the cluster does
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe: # it can serve: it is in touch with a leader and up to date
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 3
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi} # an eighth of it is for keys; see state-memory
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 10Gi

@@ -1,0 +1,10 @@
+# kubectl apply -k deploy/kubernetes           (docs/kubernetes.md)
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - holdfast.yaml
+# Where you have pushed the image to.
+images:
+  - name: holdfast
+    newName: holdfast
+    newTag: latest
