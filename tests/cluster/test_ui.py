@@ -208,12 +208,10 @@ def test_files_of_the_page():
 
 
 def test_rights_are_those_of_the_user_and_wrong_passwords_are_slowed():
-    with Cluster(2, ["--audit-log", "audit"]) as c:
-        for node in c.nodes:
-            node.kill()
-            node.extra = ["--audit-log", os.path.join(c.dir, f"audit{node.number}")]
-            node.start()
-        c.leader()
+    c = Cluster(2)
+    for node in c.nodes:
+        node.extra = ["--audit-log", os.path.join(c.dir, f"audit{node.number}")]
+    with c:
         wait_level(c)
         node = c.nodes[0]
         node.call("ACL", "SETUSER", "ada", "on", ">pw", "~mine:*", "+get", "+set", "+hf.node", "+role")
