@@ -370,6 +370,12 @@ struct hf_node_status {
 #define HF_METRIC_TRACKED_ITEMS_HELP    "The same, each key counted once for each client"
 #define HF_METRIC_TRACKED_PREFIXES      "tracking_prefixes"
 #define HF_METRIC_TRACKED_PREFIXES_HELP "Prefixes of which such clients want to hear (BCAST)"
+#define HF_METRIC_CHANNELS              "pubsub_channels" /* gauges */
+#define HF_METRIC_CHANNELS_HELP         "Channels to which clients of this node listen"
+#define HF_METRIC_PATTERNS              "pubsub_patterns"
+#define HF_METRIC_PATTERNS_HELP         "Patterns of channels to which clients of this node listen"
+#define HF_METRIC_SHARD_CHANNELS        "pubsub_shard_channels"
+#define HF_METRIC_SHARD_CHANNELS_HELP   "Shard channels to which clients of this node listen"
 #define HF_METRIC_HITS                  "keyspace_hits_total"    /* counter: sum of hf_read_ctx.hits */
 #define HF_METRIC_MISSES                "keyspace_misses_total"  /* counter: sum of hf_read_ctx.misses */
 #define HF_METRIC_EXPIRED               "keyspace_expired_total" /* counter: keys removed because they were due */

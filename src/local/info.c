@@ -160,8 +160,9 @@ static void put_stats(struct info *info)
     put(info, "evicted_keys", 0);
     put(info, "keyspace_hits", counter(info, HF_METRIC_HITS, "Lookups of keys by reads that found one"));
     put(info, "keyspace_misses", counter(info, HF_METRIC_MISSES, "Lookups of keys by reads that found none"));
-    put(info, "pubsub_channels", 0);
-    put(info, "pubsub_patterns", 0);
+    put(info, "pubsub_channels", gauge(info, HF_METRIC_CHANNELS, HF_METRIC_CHANNELS_HELP));
+    put(info, "pubsub_patterns", gauge(info, HF_METRIC_PATTERNS, HF_METRIC_PATTERNS_HELP));
+    put(info, "pubsubshard_channels", gauge(info, HF_METRIC_SHARD_CHANNELS, HF_METRIC_SHARD_CHANNELS_HELP));
     put(info, "latest_fork_usec", 0);
     put(info, "tracking_total_keys", gauge(info, HF_METRIC_TRACKED_KEYS, HF_METRIC_TRACKED_KEYS_HELP));
     put(info, "tracking_total_items", gauge(info, HF_METRIC_TRACKED_ITEMS, HF_METRIC_TRACKED_ITEMS_HELP));

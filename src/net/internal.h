@@ -256,6 +256,8 @@ struct hf_net {
         struct hf_net_topic **buckets, *patterns, *untold;
         uint32_t mask, n;
         uint64_t n_here; /* subscriptions of this node's clients */
+        /* Topics that these have, by kind; NULL where they are not counted. */
+        struct hf_gauge *heard[HF_SUBSCRIPTION_KINDS];
     } topics;
     struct hf_net_history history;
     struct {

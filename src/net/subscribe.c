@@ -173,7 +173,8 @@ struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum
     s->before = t->last;
     *(t->last ? &t->last->behind : &t->first) = s;
     t->last = s;
-    t->n++;
+    if (t->n++ == 0 && net->topics.heard[kind])
+        hf_gauge_add(net->topics.heard[kind], 1);
     c->n_subscriptions++;
     c->subscription_bytes += name.len;
     c->client.n_subscriptions[kind]++;
@@ -200,7 +201,8 @@ static void end_subscription(struct hf_net *net, struct hf_net_subscription **at
     *at = s->next;
     *(s->before ? &s->before->behind : &t->first) = s->behind;
     *(s->behind ? &s->behind->before : &t->last) = s->before;
-    t->n--;
+    if (--t->n == 0 && net->topics.heard[t->kind])
+        hf_gauge_add(net->topics.heard[t->kind], -1);
     c->n_subscriptions--;
     c->subscription_bytes -= t->len;
     c->client.n_subscriptions[t->kind]--;
@@ -382,6 +384,12 @@ void hf_net_want_events(struct hf_net *net, uint32_t classes)
 
 void hf_net_topics_open(struct hf_net *net)
 {
+    struct hf_gauge **heard = net->topics.heard;
+
+    heard[HF_SUBSCRIPTION_CHANNEL] = hf_stats_gauge(net->stats, HF_METRIC_CHANNELS, NULL, HF_METRIC_CHANNELS_HELP);
+    heard[HF_SUBSCRIPTION_PATTERN] = hf_stats_gauge(net->stats, HF_METRIC_PATTERNS, NULL, HF_METRIC_PATTERNS_HELP);
+    heard[HF_SUBSCRIPTION_SHARD] =
+        hf_stats_gauge(net->stats, HF_METRIC_SHARD_CHANNELS, NULL, HF_METRIC_SHARD_CHANNELS_HELP);
     hf_dispatcher_listen(net->dispatcher,
                          &(struct hf_feed_listener){
                              .data = net, .on_feed = on_feed, .on_told = hf_net_census_told, .on_asked = hf_net_asked});

@@ -47,6 +47,27 @@ def test_all_nodes_hand_out_the_same_messages_in_the_same_order():
             n.call("PUBSUB", "NUMSUB", "news") == [b"news", 2] for n in c.nodes))
 
 
+def test_info_counts_what_clients_of_the_node_listen_to():
+    def counts(node):
+        info = node.info("stats")
+        return [int(info[name]) for name in ("pubsub_channels", "pubsub_patterns", "pubsubshard_channels")]
+
+    with Cluster(2) as c:
+        wait_level(c)
+        here, other = c.nodes
+        clients = [subscribe(here, *words.split()) for words in (
+            "SUBSCRIBE a", "SUBSCRIBE a", "SUBSCRIBE b", "SUBSCRIBE c", "PSUBSCRIBE a*", "PSUBSCRIBE b*",
+            "SSUBSCRIBE a", "HF.WATCH a")]
+        wait_for("the other node to know of them", lambda: other.call("PUBSUB", "NUMSUB", "a") == [b"a", 2])
+        assert counts(here) == [3, 2, 1] and counts(other) == [0, 0, 0]
+        clients[0].call("UNSUBSCRIBE")
+        clients[2].call("UNSUBSCRIBE")
+        assert counts(here) == [2, 2, 1]
+        for client in clients:
+            client.close()
+        wait_for("the end of all", lambda: counts(here) == [0, 0, 0])
+
+
 def test_a_slow_reader_is_closed_and_disturbs_nobody():
     with Cluster(3, extra=["--client-output-buffer-limit", "pubsub 1mb 0 0"]) as c:
         wait_level(c)
@@ -198,6 +219,7 @@ def test_history_ends_and_says_so():
 
 if __name__ == "__main__":
     run_tests([test_all_nodes_hand_out_the_same_messages_in_the_same_order,
+               test_info_counts_what_clients_of_the_node_listen_to,
                test_a_slow_reader_is_closed_and_disturbs_nobody, test_keyspace_events_come_in_order_on_every_node,
                test_a_watch_goes_on_at_any_node_and_misses_nothing, test_a_list_and_what_comes_behind_it_are_the_state,
                test_history_ends_and_says_so])
