@@ -37,4 +37,5 @@ if get_option('docs')
   install_data('../README.md', '../CHANGELOG.md', '../LICENSE', install_dir: docdir)
   install_subdir('../docs', install_dir: docdir)
   install_data('holdfast.conf', install_dir: docdir / 'examples')
+  install_subdir('monitoring', install_dir: docdir / 'examples')
 endif

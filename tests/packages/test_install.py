@@ -25,7 +25,9 @@ PARTS = {
     "completions": ["share/bash-completion/completions/holdfast", "share/bash-completion/completions/holdfastd",
                     "share/zsh/site-functions/_holdfast"],
     "docs": ["share/doc/holdfast/README.md", "share/doc/holdfast/LICENSE", "share/doc/holdfast/docs/install.md",
-             "share/doc/holdfast/CHANGELOG.md", "share/doc/holdfast/examples/holdfast.conf"],
+             "share/doc/holdfast/CHANGELOG.md", "share/doc/holdfast/examples/holdfast.conf",
+             *(f"share/doc/holdfast/examples/monitoring/{name}"
+               for name in ("alerts.yml", "dashboard.json", "prometheus.yml"))],
 }
 # Those that need two options.
 BOTH = {"share/man/man1/holdfast-jepsen.1", "share/bash-completion/completions/holdfast-jepsen"}
