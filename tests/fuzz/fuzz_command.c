@@ -9,10 +9,13 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/util.h"
+#include "command/args.h"
 #include "resp/resp.h"
 
 #define COMMANDS_MAX 200u
 #define STEP_MS      7
+#define OFFSET_MAX   100000 /* in a string: bytes, bits or fields */
 
 static bool is_one_value(struct hf_slice reply)
 {
@@ -29,12 +32,36 @@ static bool is_for_net(const struct harness *h, const struct hf_args *args)
     return h->is_in_multi && cmd != NULL && (cmd->flags & HF_CMD_LOCAL) != 0 && cmd->special == HF_SPECIAL_NONE;
 }
 
+static bool is_far_offset(struct hf_slice word)
+{
+    size_t skip = word.len != 0 && word.ptr[0] == '#';
+    int64_t n;
+
+    return hf_parse_int64(hf_slice(word.ptr + skip, word.len - skip), &n) && n > OFFSET_MAX &&
+           (uint64_t)n < 8 * HF_STRING_BYTES_MAX;
+}
+
+/* The model keeps every byte of a string, also zeros that nobody wrote: a short command could take it minutes and
+ * gigabytes. Such a command may stand inside another one. */
+static bool may_write_far(const struct hf_args *args)
+{
+    bool writes_at = false;
+
+    for (uint32_t i = 0; i < args->n; i++) {
+        if (writes_at && is_far_offset(args->at[i]))
+            return true;
+        writes_at = writes_at || hf_arg_is(args, i, "setrange") || hf_arg_is(args, i, "setbit") ||
+                    hf_arg_is(args, i, "bitfield");
+    }
+    return false;
+}
+
 static void run(struct harness *h, const struct hf_args *args)
 {
     struct hf_buf wire = {0};
     struct hf_slice reply;
 
-    if (is_for_net(h, args))
+    if (is_for_net(h, args) || may_write_far(args))
         return;
     reply = harness_run(h, args);
     HF_ASSERT(is_one_value(reply));
