@@ -305,6 +305,10 @@ bool script_next_word(struct hf_slice *words, struct hf_slice *word)
 {
     size_t from = 0, to;
 
+    if (words->len == 0) { /* it may be NULL */
+        *word = *words;
+        return false;
+    }
     while (from < words->len && is_space(words->ptr[from]))
         from++;
     for (to = from; to < words->len && !is_space(words->ptr[to]);)

@@ -34,7 +34,7 @@ static bool is_zero(const struct hf_decimal *d)
 
 enum hf_decimal_parse_result hf_decimal_parse(struct hf_decimal *d, struct hf_slice text)
 {
-    const uint8_t *p = text.ptr, *end = p + text.len, *whole, *fraction;
+    const uint8_t *p = text.ptr, *end, *whole, *fraction;
     size_t n_whole, n_fraction = 0;
     int64_t exponent = 0;
     bool is_negative = false, is_exponent_negative = false;
@@ -42,6 +42,7 @@ enum hf_decimal_parse_result hf_decimal_parse(struct hf_decimal *d, struct hf_sl
     memset(d, 0, sizeof(*d));
     if (text.len == 0 || text.len > HF_DECIMAL_INPUT_MAX)
         return HF_DECIMAL_INVALID;
+    end = p + text.len; /* an empty text may be NULL */
     if (*p == '+' || *p == '-')
         is_negative = *p++ == '-';
     if (hf_slice_is(hf_slice(p, (size_t)(end - p)), "inf") || hf_slice_is(hf_slice(p, (size_t)(end - p)), "infinity"))

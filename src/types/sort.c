@@ -178,7 +178,7 @@ static bool load(struct sort *s, struct hf_slice key)
     } else {
         hf_store_items_walk(s->cx->store, key, is_back ? n - 1 - first : first, count, is_back, load_element, s);
     }
-    for (size_t i = 0, at = 0; i < s->n; at += s->at[i++].name.len)
+    for (size_t i = 0, at = 0; i < s->n && s->names.len > 0; at += s->at[i++].name.len)
         s->at[i].name.ptr = s->names.data + at;
     return s->names.len <= HF_COPY_BYTES_MAX;
 }
@@ -217,7 +217,7 @@ static bool find_texts(struct sort *s)
                 return false;
         }
     }
-    for (size_t i = 0, at = 0; i < s->n && s->order.by.len > 0; at += s->at[i++].text.len)
+    for (size_t i = 0, at = 0; i < s->n && s->texts.len > 0; at += s->at[i++].text.len)
         s->at[i].text.ptr = s->texts.data + at;
     return true;
 }

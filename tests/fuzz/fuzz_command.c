@@ -22,14 +22,19 @@ static bool is_one_value(struct hf_slice reply)
     return reply.len == 0 || hf_reply_is_valid(reply);
 }
 
-/* Behind EXEC net runs what needs no state; the harness does not. */
+/* Behind EXEC net runs what needs no state, and it answers SUBSCRIBE once for each channel; the harness does not. */
 static bool is_for_net(const struct harness *h, const struct hf_args *args)
 {
     struct hf_reply err = {0};
     const struct hf_command *cmd = hf_command_resolve(args, &err);
 
     hf_reply_free(&err);
-    return h->is_in_multi && cmd != NULL && (cmd->flags & HF_CMD_LOCAL) != 0 && cmd->special == HF_SPECIAL_NONE;
+    if (cmd == NULL || !(cmd->flags & HF_CMD_LOCAL))
+        return false;
+    if (cmd->flags & HF_CMD_FRAMING && cmd->flags & HF_CMD_SUBSCRIBED && cmd->special == HF_SPECIAL_NONE)
+        return true;
+    return h->is_in_multi &&
+           (cmd->special == HF_SPECIAL_NONE || cmd->special == HF_SPECIAL_SELECT || cmd->special == HF_SPECIAL_IMPORT);
 }
 
 static bool is_far_offset(struct hf_slice word)
