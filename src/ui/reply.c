@@ -95,7 +95,7 @@ static void put_number(struct hf_buf *out, struct hf_slice digits)
         return;
     }
     hf_buf_printf(out, "{\"integer\":");
-    hf_json_put_text(out, digits);
+    hf_json_put_bytes(out, digits);
     hf_buf_put_u8(out, '}');
 }
 

@@ -33,6 +33,7 @@ fuzz_targets = {
   'snapshot': {'deps': [snapshot_dep, sim_world_dep]},
   'state': {'deps': [entry_dep, resp_dep, store_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
     'sources': fuzz_harness},
+  'ui': {'deps': [ui_dep, jansson_dep]},
 }
 
 foreach name, target : fuzz_targets
