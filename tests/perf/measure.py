@@ -878,6 +878,33 @@ def handover():
              rss_mb=rss_mb(node))
 
 
+@row
+def page():
+    """What idle nodes spend on a browser that shows the overview of /ui; its requests are played here."""
+    from harness import wait_level
+    from test_ui import Page
+    every_s, settle_s = 5, 0.02  # the former as in overview.js
+    with leader_cluster() as c:
+        wait_level(c)
+        nodes = dict(zip(("leader", "node of the page", "third node"), (c.leader(), *c.followers())))
+        browser = Page(nodes["node of the page"]).login()
+        commands = [f"HF.NODE {node.number} {what}" for node in c.nodes for what in ("INFO", "HF.HISTORY 20")]
+        took_us = {who: [] for who in nodes}
+        # Heartbeats cost more than the page and vary, so only the moments of its requests are counted.
+        for _ in range(OPTIONS.runs * 4):
+            time.sleep(every_s)
+            before = {who: busy_us(node.proc) for who, node in nodes.items()}
+            assert browser.request("GET", "/status")[0] == 200
+            replies = browser.run(*commands)
+            assert not any(isinstance(reply, dict) and "error" in reply for reply in replies), replies
+            time.sleep(settle_s)
+            for who, node in nodes.items():
+                took_us[who].append(busy_us(node.proc) - before[who])
+        for who, us in took_us.items():
+            note(f"the page: {who}", us_a_look=int(statistics.mean(us)),
+                 percent=round(statistics.mean(us) / every_s / 1e4, 3))
+
+
 DEFAULT = ["rates", "levels", "once", "failover", "footprint", "catchup"]
 
 
