@@ -86,7 +86,11 @@ async function main() {
   clients.forEach((client, i) => client.on('close', () => { isCut[i] = true; }));
   console.log('READY');
   await until('the death of the leader', () => isCut.includes(true));
-  await Promise.all(cases.map(({ left }) => left([0, 1, 2].filter((i) => !isCut[i]))));
+  // A node that has not noticed it yet sends writes to the dead leader, and their outcome is UNKNOWN.
+  const nodes = [0, 1, 2].filter((i) => !isCut[i]);
+  const leaderAt = async (i) => Number(/raft_leader_id:(\d+)/.exec(await clients[i].info('raft'))[1]) - 1;
+  await until('the next leader', async () => (await Promise.all(nodes.map(leaderAt))).every((i) => nodes.includes(i)));
+  await Promise.all(cases.map(({ left }) => left(nodes)));
   console.log('BACK');
   await until('all nodes', () => clients.every((client) => client.status === 'ready'));
   await Promise.all(cases.map(({ all }) => all([0, 1, 2])));
