@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 from commands import Commands
-from harness import CLEAN, HOLDFAST
+from harness import CLEAN, HOLDFAST, wait_for
 
 # ---- the format ----------------------------------------------------------------------------------------------
 
@@ -345,6 +345,11 @@ def exchange_streams(ours, redis):
     for words in streams_for(redis):
         ours.call(*words)
         redis.call(*words)
+    # RESTORE takes no time that lies ahead of log time, which may be a millisecond behind the clock of Redis.
+    seconds, us = map(int, redis.call("TIME"))
+    wait_for("log time to be as far", lambda: int(ours.call("XADD", "log time", "*", "a", "b").split(b"-")[0]) >
+             seconds * 1000 + us // 1000)
+    ours.call("DEL", "log time")
     for key in sorted({words[1] for words in streams_for(redis) if words[0] == "XADD"} | {"no entries"}):
         ours.call("RESTORE", "copy", 0, redis.call("DUMP", key), "REPLACE")
         check_stream(stream(ours, "copy"), stream(redis, key), key)
