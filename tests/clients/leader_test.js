@@ -15,7 +15,7 @@ const kinds = {
   },
   'ioredis-sentinel': async () => {
     const Redis = require('ioredis');
-    const client = new Redis({ sentinels: nodes, name: 'mymaster', failoverDetector: true });
+    const client = new Redis({ sentinels: nodes, name: 'mymaster' });
     return { client, master: () => String(client.stream?.remotePort), close: () => client.disconnect() };
   },
   'redis-cluster': async () => {
