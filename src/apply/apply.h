@@ -85,6 +85,8 @@ struct hf_state_config {
     uint64_t commit_bytes_max;     /* with this much changed in memory; 0 = 7/16 of the store's memory */
     uint64_t commit_log_bytes_max; /* with so many bytes of entries that are not in the database; 0 = 128 MiB */
     uint64_t write_step_rows;      /* rows that it writes in one step; 0 = 8192 */
+    uint64_t journal_last_index;   /* redo files bring the state no further at its opening */
+    uint64_t redo_free_bytes_min;  /* they leave so much of the disk */
     uint64_t queue_bytes_max; /* entries waiting to be applied, before hf_state_feed asks for a pause; 0 = 128 MiB */
     uint64_t reply_bytes_max; /* as hf_state_set_reply_bytes; 0 = its default */
     bool reads_take_long;     /* for tests: each one is taken for one that does */
@@ -112,8 +114,8 @@ struct hf_state_events {
     void *data;
 };
 
-/* Opens the store synchronously (fills *meta, copied, configuration pointing into memory owned by the state
- * until close) and starts the executor. */
+/* Opens the store synchronously and starts the executor. *meta is what the database has (copied, configuration pointing
+ * into memory owned by the state until close); hf_state_applied_index may be further, by redo files. */
 HF_MUST_CHECK int hf_state_open(struct hf_env *env, const struct hf_state_config *config,
                                 const struct hf_state_events *events, struct hf_stats *stats, struct hf_state **out,
                                 struct hf_store_meta *meta, char *why, size_t why_size);

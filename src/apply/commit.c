@@ -28,6 +28,7 @@
 #define END_COMMIT_MS    1000u
 #define END_COMMIT_BYTES (256ull << 20)
 #define END_STEP_ROWS    2048u
+#define END_REDO_BYTES   (128ull << 20) /* they wait for the disk in memory */
 
 static void go_on(struct hf_state *st);
 
@@ -72,6 +73,7 @@ static void on_write_failed(struct hf_state *st)
         state_fail(st, err, text);
         return;
     }
+    redo_files_cut(st->redo, UINT64_MAX); /* their space is needed */
     HF_LOG_WARN("state", "the database cannot be written now, trying again", "error=\"%s\"", text);
     st->env->timer_start(st->env, &c->retry_timer, RETRY_MS);
 }
@@ -264,6 +266,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     }
     if (j->kind == JOB_SETTLE && !j->is_unfinished) {
         c->is_unsettled = false;
+        redo_files_cut(st->redo, j->meta.applied_index);
         if (st->events.on_durable)
             st->events.on_durable(st->events.data, &j->meta);
     }
@@ -296,13 +299,26 @@ void commit_stop(struct hf_state *st)
         hf_writer_end_soon(st->commits.writer);
 }
 
+static void complete_redo_file(struct hf_state *st)
+{
+    struct hf_redo_piece piece;
+
+    for (uint64_t bytes = 0; bytes < END_REDO_BYTES && hf_store_redo_is_behind(st->store);) {
+        hf_store_redo_piece(st->store, true, &piece);
+        bytes += piece.bytes.len;
+        redo_files_append(st->redo, &piece);
+    }
+}
+
 void commit_end(struct hf_state *st)
 {
-    uint64_t deadline_ms = st->env->boot_ms(st->env);
     struct hf_store *store = st->store;
+    uint64_t deadline_ms;
 
     if (!store)
         return;
+    complete_redo_file(st);
+    deadline_ms = st->env->boot_ms(st->env);
     if (hf_store_changed_bytes(store) + hf_store_frozen_bytes(store) < END_COMMIT_BYTES)
         deadline_ms += END_COMMIT_MS;
     while (hf_store_error(store, NULL) == 0 && !hf_store_is_durable(store)) {
@@ -313,6 +329,7 @@ void commit_end(struct hf_state *st)
         }
         hf_store_commit_some(store, END_STEP_ROWS);
     }
+    redo_files_cut(st->redo, hf_store_durable_index(store));
     if (st->ends_with_process)
         hf_store_leave(store);
     else

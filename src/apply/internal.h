@@ -5,12 +5,14 @@
  *   state.c      the state thread
  *   long_read.c  reads that take long, on another thread
  *   ahead.c      reading the rows that many entries will need
+ *   redo.c       the files that spare a start most of the entries
  *   commit.c     when changes go into the database: the writer's thread */
 #ifndef HF_APPLY_INTERNAL_H
 #define HF_APPLY_INTERNAL_H
 
 #include "apply/apply.h"
 #include "apply/long_read.h"
+#include "apply/redo.h"
 #include "base/buf.h"
 #include "command/feed.h"
 
@@ -29,9 +31,9 @@ void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
  */
 void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, bool is_all,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice value), void *data);
-/* hf_store_open, but refuses a state of a feature level above this release's: HF_E_VERSION. */
-HF_MUST_CHECK int hf_open_supported(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out,
-                                    char *why, size_t why_size);
+/* Before a store that was just opened is used. Refuses a state of a feature level above this release's: HF_E_VERSION.
+ */
+HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
 enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
@@ -48,6 +50,7 @@ struct state_job {
     uint64_t database; /* which one it was meant for when it was given in: counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
+    bool may_make_piece; /* of a redo file */
     /* what the run found */
     uint32_t n_done;
     int err;
@@ -64,8 +67,9 @@ struct state_job {
     bool has_settings;            /* ITEMS, SWAP: `settings` and `level` are filled in */
     struct hf_buf settings;       /* as hf_settings_list writes them */
     uint32_t level;
-    struct hf_feed feed;       /* ITEMS: what the entries have changed */
-    struct hf_store_meta meta; /* SETTLE: what is durable; SWAP: of the new database. Its configuration is in ... */
+    struct hf_redo_piece piece; /* without bytes: none was made */
+    struct hf_feed feed;        /* ITEMS: what the entries have changed */
+    struct hf_store_meta meta;  /* SETTLE: what is durable; SWAP: of the new database. Its configuration is in ... */
     struct hf_buf configuration;
     struct state_job *next; /* in the pool */
 };
@@ -126,6 +130,7 @@ struct hf_state {
     bool is_held;           /* the open one waits for these */
     struct state_job *pool; /* finished jobs, for reuse */
     struct commits commits;
+    struct redo_files *redo;
     struct long_reads longs;
     bool is_failed, is_closing;
     bool wants_room; /* on_room is owed */

@@ -84,26 +84,20 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
     }
 }
 
-int hf_open_supported(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,
-                      size_t why_size)
+int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size)
 {
     struct hf_slice value;
     uint32_t level = 1;
-    int err = hf_store_open(config, stats, out, why, why_size);
 
-    if (err != 0)
-        return err;
-    if (hf_store_setting_get(*out, hf_slice_str(level_name), &value))
+    if (hf_store_setting_get(s, hf_slice_str(level_name), &value))
         level = read_level(value);
     if (level <= HF_LEVEL_MAX) {
-        hf_command_learn(*out);
+        hf_command_learn(s);
         return 0;
     }
     snprintf(why, why_size,
              "%s is a state of feature level %" PRIu32 ", and this release supports levels up to %u: start a newer "
              "release; nothing was changed",
-             config->path, level, HF_LEVEL_MAX);
-    hf_store_abandon(*out);
-    *out = NULL;
+             path, level, HF_LEVEL_MAX);
     return HF_E_VERSION;
 }

@@ -202,12 +202,17 @@ static void run_swap(struct state_job *j)
     j->old_writer = hf_store_abandon_at_work(st->store);
     st->store = NULL;
     config.path = j->swap->path;
-    j->err = hf_open_supported(&config, st->registry, &st->store, j->why, sizeof j->why);
+    j->err = hf_store_open(&config, st->registry, &st->store, j->why, sizeof j->why);
+    if (j->err == 0)
+        j->err = hf_accept_store(st->store, config.path, j->why, sizeof j->why);
     if (j->err == 0)
         tell_swapped_users(j, &users);
     hf_buf_free(&users);
-    if (j->err != 0)
+    if (j->err != 0) {
+        hf_store_abandon(st->store);
+        st->store = NULL;
         return;
+    }
     keep_meta(j, hf_store_meta(st->store));
     hf_settings_list(st->store, &j->settings, &j->level);
     j->is_swapped = j->has_settings = true;
@@ -229,6 +234,8 @@ static void run_in_turn(struct state_job *j)
         run_items(j);
         break;
     case JOB_FREEZE:
+        if (hf_store_redo_is_behind(st->store))
+            hf_store_redo_piece(st->store, true, &j->piece);
         j->is_frozen = hf_store_freeze(st->store);
         break;
     case JOB_SETTLE:
@@ -250,6 +257,8 @@ static void run_in_turn(struct state_job *j)
     if (st->store == NULL)
         return;
     hf_store_rest(st->store);
+    if (j->may_make_piece && j->kind != JOB_FREEZE && !st->is_stopped && hf_store_redo_is_due(st->store))
+        hf_store_redo_piece(st->store, false, &j->piece);
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
@@ -275,6 +284,7 @@ void state_submit(struct hf_state *st, struct state_job *j)
 {
     j->submitted_ns = st->env->boot_ns(st->env);
     j->database = st->database;
+    j->may_make_piece = !redo_files_are_busy(st->redo);
     atomic_fetch_add(&st->longs.n_jobs, 1);
     st->env->executor_submit(st->env, st->executor, &j->job);
 }
@@ -374,6 +384,7 @@ static void deliver_swap(struct state_job *j)
 
     hf_free(st->path);
     st->path = hf_strdup(swap->path);
+    redo_files_swap(st->redo, st->path);
     st->applied_index = j->meta.applied_index;
     if (st->queued_index < st->applied_index)
         st->queued_index = st->applied_index;
@@ -407,6 +418,8 @@ static void finish_job(struct hf_job *job)
     struct state_job *j = job->data;
     struct hf_state *st = j->st;
 
+    if (j->piece.bytes.len != 0)
+        redo_files_append(st->redo, &j->piece);
     if (j->has_settings && j->err == 0 && j->database == st->database)
         tell_settings(st, &j->settings, j->level, j->kind == JOB_SWAP);
     /* Also of a database that is about to be replaced: the swap tells what has changed since its last entry. */
@@ -620,7 +633,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
                   struct hf_stats *stats, struct hf_state **out, struct hf_store_meta *meta, char *why, size_t why_size)
 {
     struct hf_state *st = hf_calloc(1, sizeof *st);
-    int err = hf_open_supported(&config->store, stats, &st->store, why, why_size);
+    int err = hf_store_open(&config->store, stats, &st->store, why, why_size);
 
     *out = NULL;
     if (err != 0)
@@ -630,11 +643,17 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
         err = env->executor_open(env, "hf-writer", &st->write_executor);
     st->env = env;
     if (err == 0)
-        err = long_reads_open(st);
-    if (err != 0) {
-        snprintf(why, why_size, "cannot start the state's threads: %s", hf_strerror(err));
+        err = redo_files_open(env, config->store.path, config->redo_free_bytes_min, stats, &st->redo);
+    if (err != 0)
+        goto lack_threads;
+    err = redo_files_restore(st->redo, st->store, config->journal_last_index, why, why_size);
+    if (err == 0)
+        err = hf_accept_store(st->store, config->store.path, why, why_size);
+    if (err != 0)
         goto close_store;
-    }
+    err = long_reads_open(st);
+    if (err != 0)
+        goto lack_threads;
     /* Nobody waits for it; if it falls behind, the leader slows down. */
     env->executor_give_way(env, st->write_executor);
     st->events = *events;
@@ -651,10 +670,10 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->task = (struct hf_task){.data = st, .cb = on_task};
     commit_start(st, config);
     register_stats(st, stats);
-    *meta = *hf_store_meta(st->store);
+    *meta = *hf_store_durable_meta(st->store);
     hf_buf_put(&st->configuration, meta->configuration.ptr, meta->configuration.len);
     meta->configuration = hf_buf_slice(&st->configuration);
-    st->applied_index = st->queued_index = meta->applied_index;
+    st->applied_index = st->queued_index = hf_store_meta(st->store)->applied_index;
     st->time_ms = hf_store_log_time_ms(st->store);
     st->first_due_ms = hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);
@@ -663,7 +682,10 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     *out = st;
     return 0;
 
+lack_threads:
+    snprintf(why, why_size, "cannot start the state's threads: %s", hf_strerror(err));
 close_store:
+    redo_files_close(st->redo);
     if (st->write_executor)
         env->executor_close(env, st->write_executor);
     if (st->executor)
@@ -690,6 +712,7 @@ void hf_state_close(struct hf_state *st)
         return;
     st->is_closing = true;
     commit_stop(st);
+    redo_files_hurry(st->redo);
     long_reads_close(st);
     st->env->unpost(st->env, &st->task);
     atomic_store(&st->is_in_hurry, st->queued_bytes >= MANY_BYTES);
@@ -697,6 +720,7 @@ void hf_state_close(struct hf_state *st)
     st->env->executor_close(st->env, st->executor);
     st->env->executor_close(st->env, st->write_executor);
     commit_end(st);
+    redo_files_close(st->redo);
     long_reads_free(st);
     while (st->pool) {
         struct state_job *j = st->pool;

@@ -97,8 +97,10 @@ HF_MUST_CHECK int hf_consensus_open(struct hf_env *env, const struct hf_consensu
 uint64_t hf_consensus_generation(const struct hf_consensus *c);
 /* Another one for links that come up from now on. */
 void hf_consensus_set_certificate(struct hf_consensus *c, struct hf_tls_context *context);
-/* applied_index: of the opened state. Starts listening, dialing, and raft (when formed). */
-HF_MUST_CHECK int hf_consensus_start(struct hf_consensus *c, uint64_t applied_index, char *why, size_t why_size);
+/* Starts listening, dialing, and raft (when formed). The opened state is durable up to the first index, and has the
+ * entries up to the second one, which the log has too. */
+HF_MUST_CHECK int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
+                                     size_t why_size);
 void hf_consensus_close(struct hf_consensus *c);
 
 /* ---- leader ------------------------------------------------------------------------------------------- */

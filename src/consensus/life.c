@@ -537,9 +537,10 @@ static int check_parts(struct hf_consensus *c, uint64_t applied_index, char *why
     return 0;
 }
 
-int hf_consensus_start(struct hf_consensus *c, uint64_t applied_index, char *why, size_t why_size)
+int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
+                       size_t why_size)
 {
-    int rc = check_parts(c, applied_index, why, why_size);
+    int rc = check_parts(c, durable_index, why, why_size);
 
     if (rc < 0)
         return rc;
@@ -549,7 +550,7 @@ int hf_consensus_start(struct hf_consensus *c, uint64_t applied_index, char *why
         return rc;
     }
     c->applied_at_start = applied_index;
-    c->state_durable_index = applied_index;
+    c->state_durable_index = durable_index;
     c->started_ms = hf_consensus_now(c);
     c->is_started = true;
     hf_consensus_delete_old(c);

@@ -5,7 +5,8 @@
  * step leaves a directory that starts as it did before, one that is recognisably unfinished, or one that is done:
  *
  *   recover  1. identity: unfinished, the new incarnation, this node as the only listed member
- *            2. a pending install is completed as a start would: journal reset behind the marker, CURRENT not pending
+ *            2. redo files are deleted, and a pending install is completed as a start would: journal reset behind the
+ *               marker, CURRENT not pending
  *            3. journal: term T+1 (T = greatest known), no vote; then the configuration entry of term T+1
  *            4. DIR/restored is deleted, if there is one
  *            5. identity: finished
@@ -300,6 +301,12 @@ static bool is_state(const char *name)
            strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0;
 }
 
+/* If the journal has lost its end, these have entries whose places recovery gives to others. */
+static bool is_redo(const char *name)
+{
+    return strncmp(name, "state-", 6) == 0 && strstr(name, ".db-redo-") != NULL;
+}
+
 static int wipe(struct hf_fs *fs, const char *dir, const char *keep, char *why, size_t why_size)
 {
     char *journal = hf_asprintf("%s/journal", dir);
@@ -469,6 +476,11 @@ static int recover(struct hf_env *env, const struct hf_offline_loop *loop, struc
     id.replaces[0] = '\0';
     rc = save_identity(env->fs, f->dir, &id, HF_UNFINISHED_RECOVER, why, why_size);
     hf_crash_point("offline-recover-begun");
+    if (rc == 0) {
+        rc = delete_files(env->fs, f->dir, is_redo, NULL);
+        if (rc != 0)
+            snprintf(why, why_size, "cannot delete the redo files in %s: %s", f->dir, hf_strerror(rc));
+    }
     if (rc == 0)
         rc = write_recovery(env, loop, f, self, why, why_size);
     hf_crash_point("offline-recover-written");

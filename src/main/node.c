@@ -403,6 +403,8 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
         goto fail;
     path = hf_asprintf("%s/state-%" PRIu64 ".db", node->dir, hf_consensus_generation(node->consensus));
     sc.store.path = path;
+    sc.journal_last_index = hf_consensus_last_index(node->consensus);
+    sc.redo_free_bytes_min = 2 * config->free_bytes_min; /* from there on a lack of space is told */
     rc = hf_state_open(env, &sc, &se, stats, &node->state, &meta, why, why_size);
     hf_free(path);
     if (rc < 0)
@@ -414,7 +416,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     if (rc < 0)
         goto fail;
     hf_snapshots_set_link_of(node->snapshots, state_link, node);
-    rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, meta.log_time_ms,
+    rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, hf_state_time_ms(node->state),
                           &node->proposer);
     if (rc == 0)
         rc = hf_proxy_open(env, &config->limits, stats, &node->proxy);
@@ -433,7 +435,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     }
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
-    rc = hf_consensus_start(node->consensus, meta.applied_index, why, why_size);
+    rc = hf_consensus_start(node->consensus, meta.applied_index, hf_state_applied_index(node->state), why, why_size);
     if (rc < 0)
         goto fail;
     if (meta.applied_index > 0 && meta.configuration.len > 0)

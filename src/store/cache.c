@@ -168,6 +168,18 @@ struct cell *cache_find_node(struct row_cache *c, uint64_t id)
     return find(&c->nodes, hash_node(id), hf_slice(key, sizeof key), true);
 }
 
+struct cell *cache_find_like(struct row_cache *c, const struct row *r)
+{
+    return find(table_of(c, r->is_node), r->hash, row_key(r), r->is_node);
+}
+
+void cache_prefetch(struct row_cache *c, const struct row *r)
+{
+    const struct table *t = table_of(c, r->is_node);
+
+    __builtin_prefetch(&t->cells[home(t, r->hash, r->is_node)]);
+}
+
 /* NULL when another row stands for its key, or none. */
 static struct cell *find_row(struct row_cache *c, const struct row *r)
 {
@@ -220,6 +232,7 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
         c->hand = 0;
     }
     hf_free(c->changed.at);
+    hf_buf_free(&c->removed);
     hf_free(c->due.at);
     hf_free(c->items.at);
     memset(c, 0, sizeof *c);
@@ -264,6 +277,40 @@ static void mark_changed(struct row_cache *c, struct row *r)
     c->changed_bytes += r->size;
 }
 
+/* The row is about to change: it goes behind those that are saved. */
+static void mark_unsaved(struct row_cache *c, struct row *r)
+{
+    struct row_ref *at = c->changed.at, last;
+
+    if (r->generation != c->generation || r->list_pos >= c->n_saved)
+        return;
+    last = at[--c->n_saved];
+    at[c->n_saved] = at[r->list_pos];
+    at[r->list_pos] = last;
+    last.row->list_pos = r->list_pos;
+    r->list_pos = c->n_saved;
+    c->saved_bytes -= r->size;
+}
+
+const struct row *cache_save_next(struct row_cache *c)
+{
+    const struct row *r;
+
+    c->is_saving = true;
+    if (c->n_saved == c->changed.n)
+        return NULL;
+    r = c->changed.at[c->n_saved++].row;
+    c->saved_bytes += r->size;
+    return r;
+}
+
+void cache_save_all(struct row_cache *c)
+{
+    c->is_saving = true;
+    c->n_saved = c->changed.n;
+    c->saved_bytes = c->changed_bytes;
+}
+
 static void unmark_changed(struct row_cache *c, struct row *r)
 {
     struct row_vec *v = &c->changed;
@@ -271,6 +318,12 @@ static void unmark_changed(struct row_cache *c, struct row *r)
 
     if (r->generation != c->generation)
         return;
+    if (c->is_saving) {
+        mark_unsaved(c, r);
+        hf_buf_put_u64(&c->removed, r->hash);
+        hf_buf_put_u8(&c->removed, r->is_node);
+        hf_buf_put_slice(&c->removed, row_key(r));
+    }
     last = v->at[--v->n];
     v->at[r->list_pos] = last;
     last.row->list_pos = r->list_pos;
@@ -296,7 +349,10 @@ void cache_freeze(struct row_cache *c, struct row_vec *out)
     *out = c->changed;
     c->changed = (struct row_vec){0};
     c->frozen_bytes = c->changed_bytes;
-    c->changed_bytes = 0;
+    c->changed_bytes = c->saved_bytes = 0;
+    c->n_saved = 0;
+    c->is_saving = false;
+    hf_buf_free(&c->removed);
     c->generation = c->generation == UINT8_MAX ? 1 : (uint8_t)(c->generation + 1);
 }
 
@@ -368,6 +424,7 @@ static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_le
 
     if (c->undo.is_open)
         undo_save(c, r);
+    mark_unsaved(c, r);
     if (row_is_frozen(c, r)) {
         r = cell->row = row_copy(c, r, value_len, keeps_value);
         c->bytes += r->size;
@@ -425,16 +482,15 @@ void cache_erase(struct row_cache *c, struct cell *cell)
     r->value_len = 0;
 }
 
-void cache_put_back(struct row_cache *c, struct row *r)
+void cache_replace(struct row_cache *c, struct cell *cell, struct row *r)
 {
-    struct cell *cell = find(table_of(c, r->is_node), r->hash, row_key(r), r->is_node);
-
     r->heap_pos = r->due_pos = 0;
     r->generation = 0;
     if (cell) {
         struct row *old = cell->row;
 
         HF_ASSERT(old->generation == c->generation);
+        mark_unsaved(c, old);
         heaps_remove(c, old);
         c->bytes += (uint64_t)r->size - old->size;
         c->changed_bytes += (uint64_t)r->size - old->size;
@@ -446,6 +502,11 @@ void cache_put_back(struct row_cache *c, struct row *r)
         cache_insert(c, r);
         mark_changed(c, r);
     }
+}
+
+void cache_put_back(struct row_cache *c, struct row *r)
+{
+    cache_replace(c, cache_find_like(c, r), r);
     if (r->present)
         heaps_insert(c, r);
 }
@@ -525,8 +586,12 @@ static void check_table(const struct row_cache *c, const struct table *t, uint64
 
 void cache_check(const struct row_cache *c)
 {
-    uint64_t bytes = c->frozen_bytes, changed = 0;
+    uint64_t bytes = c->frozen_bytes, changed = 0, saved = 0;
 
+    HF_ASSERT(c->n_saved <= c->changed.n);
+    for (uint32_t i = 0; i < c->n_saved; i++)
+        saved += c->changed.at[i].row->size;
+    HF_ASSERT(saved == c->saved_bytes);
     check_table(c, &c->keys, &bytes, &changed);
     check_table(c, &c->nodes, &bytes, &changed);
     HF_ASSERT(bytes == c->bytes);

@@ -191,6 +191,10 @@ struct row_cache {
     uint64_t changed_bytes; /* of rows that changed since the last freezing */
     uint64_t frozen_bytes;
     struct row_vec changed;
+    uint32_t n_saved; /* so many at the front of `changed` are in a redo file as they are now */
+    uint64_t saved_bytes;
+    bool is_saving;        /* a redo file has some of this generation ... */
+    struct hf_buf removed; /* ... and has yet to hear of these changed rows that left; see redo_format.h */
     uint8_t generation;
     struct row_heap due;   /* those with an expiry of their own */
     struct row_heap items; /* collections with items that expire */
@@ -216,6 +220,10 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max);
 /* Cell of a key, NULL when it is not cached. Valid until the next insert or remove. */
 struct cell *cache_find(struct row_cache *c, uint64_t hash, struct hf_slice key);
 struct cell *cache_find_node(struct row_cache *c, uint64_t id);
+/* Cell of the row that has the same key as this detached one, or is the same node. */
+struct cell *cache_find_like(struct row_cache *c, const struct row *r);
+/* Makes that quicker, if it comes a little later. */
+void cache_prefetch(struct row_cache *c, const struct row *r);
 /* Of a row that is in its table. */
 struct cell *cache_cell_of(struct row_cache *c, const struct row *r);
 /* A detached node, present, clean. */
@@ -240,7 +248,10 @@ struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, 
 struct row *cache_resize(struct row_cache *c, struct row *r, uint64_t value_len);
 /* The key is gone: the row stays as a sign of that, or leaves the cache when the database never had it. */
 void cache_erase(struct row_cache *c, struct cell *cell);
-/* Puts a row in place of another one of the same key, or of none: undo. */
+/* Makes a detached row a changed one, in place of the changed one in this cell (NULL: the key is not cached). It is in
+ * no heap afterwards. */
+void cache_replace(struct row_cache *c, struct cell *cell, struct row *r);
+/* The same, with the heaps: undo. */
 void cache_put_back(struct row_cache *c, struct row *r);
 /* Drops one clean row, not `keep`. False when the hand met none in a few steps. */
 bool cache_evict_one(struct row_cache *c, const struct row *keep);
@@ -248,6 +259,10 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep);
  * cache. */
 void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
                          void (*cb)(void *data, const struct row *r), void *data);
+/* Returns a changed row that no redo file has as it is now, and takes it for saved. NULL: there is none. */
+const struct row *cache_save_next(struct row_cache *c);
+/* Takes all changed rows for saved. */
+void cache_save_all(struct row_cache *c);
 /* Gives away the changed rows: they are frozen from now on. Nothing may be frozen already. */
 void cache_freeze(struct row_cache *c, struct row_vec *out);
 /* The database has this frozen row as it is. */

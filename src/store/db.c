@@ -238,3 +238,37 @@ void steps_run(struct connection *c, const struct hf_buf *steps)
         connection_step(c, which);
     }
 }
+
+static bool is_step(unsigned which)
+{
+    return (which >= STMT_SETTING_PUT && which <= STMT_RESULT_DELETE) || which == STMT_DROPPED_PUT;
+}
+
+bool steps_are_whole(struct hf_slice steps)
+{
+    struct hf_reader in = hf_reader(steps);
+
+    while (hf_reader_left(&in) > 0 && !in.failed) {
+        if (!is_step(hf_read_u8(&in)))
+            return false;
+        for (unsigned n = hf_read_u8(&in); n != 0; n--) {
+            uint8_t type = hf_read_u8(&in);
+
+            if (type == 'i')
+                (void)hf_read_u64(&in);
+            else if (type != 'n')
+                (void)hf_read_slice(&in);
+        }
+    }
+    return !in.failed;
+}
+
+void steps_describe(struct hf_buf *out)
+{
+    for (unsigned i = 0; i < STMT_N; i++) {
+        if (is_step(i)) {
+            hf_buf_put_u8(out, (uint8_t)i);
+            hf_buf_put_slice(out, hf_slice_str(stmt_sql[i]));
+        }
+    }
+}

@@ -24,7 +24,7 @@ void generation_free(struct generation *g)
 
 uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
-    return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->steps.len;
+    return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->steps.len + s->redo.steps.len;
 }
 
 uint64_t hf_store_frozen_bytes(const struct hf_store *s)
@@ -75,6 +75,14 @@ static void freeze_databases(struct hf_store *s)
     }
 }
 
+void generation_freeze_tables(struct hf_store *s)
+{
+    settings_freeze(s);
+    leases_freeze(s);
+    sessions_freeze(s);
+    freeze_databases(s);
+}
+
 bool hf_store_freeze(struct hf_store *s)
 {
     struct hf_writer *w = s->writer;
@@ -85,14 +93,10 @@ bool hf_store_freeze(struct hf_store *s)
         return false;
     if (s->meta.applied_index == s->durable_meta.applied_index && !s->has_garbage)
         return false;
-    settings_freeze(s);
-    leases_freeze(s);
-    sessions_freeze(s);
-    freeze_databases(s);
+    generation_freeze_tables(s);
+    redo_freeze(s, &g->steps);
     cache_freeze(&s->cache, &g->rows);
     g->n_settled = 0;
-    g->steps = s->steps;
-    s->steps = (struct hf_buf){0};
     g->is_cleared = s->is_cleared;
     s->is_cleared = false;
     g->nodes_made = s->nodes_made;

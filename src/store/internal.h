@@ -9,6 +9,7 @@
  *   ahead.c        reading many keys before their turn, in the order of the database
  *   generation.c   changes on their way into the database: frozen, handed to the writer, taken over
  *   writer.c       the writer: puts a generation into SQLite, commits, checkpoints
+ *   redo.c         changed rows as pieces of redo files; restore.c reads them at a start
  *   pace.c         sends the writer's pages to the disk evenly
  *   synced.c       a note of how much of SQLite's log is on the disk
  *   bulk_write.c   a run of rows written by one statement
@@ -253,12 +254,31 @@ struct changes {
     struct hf_buf keys;
 };
 
+enum redo_phase {
+    REDO_NOT_YET,  /* too few rows have changed */
+    REDO_WANTED,   /* however few: the file before is large */
+    REDO_BEGUN,    /* the file has pieces */
+    REDO_GIVEN_UP, /* until the next freezing: FLUSHALL has come */
+};
+
+/* The redo file that is being written; see redo.h. */
+struct redo {
+    uint32_t rows_min;
+    enum redo_phase phase;
+    uint64_t base_index, point_index;
+    uint64_t link, checksum; /* the latter of the last piece, or the seed */
+    bool is_base_told;       /* a piece says that the base is committed */
+    size_t n_steps_saved;    /* bytes at the front of the store's steps */
+    struct hf_buf steps;     /* for the small tables, made by points since the last freezing */
+};
+
 struct hf_store {
     uint64_t key_seed; /* of the keys' hash: replicated, secret, set by the first log entry */
     struct connection c;
     struct hf_writer *writer;
     char *path;
     uint64_t memory_max;
+    uint32_t level_max;
     struct hf_stats *own_stats; /* when none was given */
 
     int err; /* poisoned */
@@ -291,6 +311,7 @@ struct hf_store {
     bool is_cleared;  /* all that is older is gone */
     bool hides_below; /* nothing that the database has counts any more: the writer has yet to clear it */
     uint64_t nodes_made;
+    struct redo redo;
 
     /* Collections. Ids of nodes are local: they differ from one member of the cluster to the next. */
     uint64_t position_mask;  /* all ones in 48 bits; likewise */
@@ -327,6 +348,7 @@ struct hf_store {
 #define STORE_PAGE_BYTES     4096u
 #define NODE_BYTES_MAX       4000u /* one node fills a page */
 #define NODE_BYTES_MIN       400u
+#define REDO_ROWS_MIN        (128u << 10) /* fewer are applied again in under a second */
 #define STORE_SCHEMA_VERSION 1
 #define STORE_DIGEST_VERSION 1
 #define STORE_APPLICATION_ID 0x48467374 /* "HFst" */
@@ -364,6 +386,15 @@ void store_update_gauges(struct hf_store *s);
 void store_copy_meta(struct hf_store_meta *to, struct hf_buf *bytes, const struct hf_store_meta *from);
 /* The hf_err for an SQLite code. */
 int store_translate(int sqlite_rc);
+
+/* ---- generations and redo files --------------------------------------------------------------------------- */
+
+/* generation.c: what has changed in the small tables (settings, leases, sessions, databases) becomes steps. */
+void generation_freeze_tables(struct hf_store *s);
+/* redo.c: the next piece begins a file at the present state. link: see redo_format.h. */
+void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted);
+/* Before the rows are frozen: ends the file, and moves all steps to *steps. */
+void redo_freeze(struct hf_store *s, struct hf_buf *steps);
 
 /* ---- changes.c ------------------------------------------------------------------------------------------ */
 
@@ -441,6 +472,8 @@ int store_query_int(sqlite3 *db, const char *sql, int64_t *out);
 int store_identify(const struct refusal *r, bool *is_new);
 int store_read_facts(const struct refusal *r, struct facts *out);
 void store_free_facts(struct facts *f);
+/* Replaces all that the store has in memory of table meta and of the small tables. */
+int store_read_tables(const struct refusal *r, struct hf_store *s);
 /* PRAGMA quick_check. */
 int store_quick_check(const struct refusal *r);
 

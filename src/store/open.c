@@ -340,7 +340,7 @@ static int configure(const struct refusal *r, struct hf_writer *w, const struct 
 }
 
 /* Meta row, settings, leases and sessions, and whether this release may go on with them (R26). */
-static int read_state(const struct refusal *r, struct hf_store *s, uint32_t level_max)
+static int read_state(const struct refusal *r, struct hf_store *s)
 {
     struct facts facts = {0};
     uint64_t leases[2] = {0}, sessions[2] = {0};
@@ -353,12 +353,12 @@ static int read_state(const struct refusal *r, struct hf_store *s, uint32_t leve
         err = settings_level(r, &s->settings, &level);
     if (err == 0 && !places_read(&s->settings, &s->places))
         err = store_refuse(r, HF_E_CORRUPT, "setting \"databases\" is none that a release writes");
-    if (err == 0 && level_max != 0 && level > level_max) {
+    if (err == 0 && s->level_max != 0 && level > s->level_max) {
         char what[200];
         snprintf(what, sizeof what,
                  "its state is of feature level %" PRIu32 ", this release knows up to %" PRIu32
                  "; start the newer release",
-                 level, level_max);
+                 level, s->level_max);
         err = store_refuse(r, HF_E_VERSION, what);
     }
     if (err == 0)
@@ -366,9 +366,7 @@ static int read_state(const struct refusal *r, struct hf_store *s, uint32_t leve
     if (err == 0)
         err = sessions_load(r, &s->sessions, sessions);
     if (err == 0) {
-        s->meta = facts.meta;
-        hf_buf_put(&s->configuration, facts.configuration.data, facts.configuration.len);
-        s->meta.configuration = hf_buf_slice(&s->configuration);
+        store_copy_meta(&s->meta, &s->configuration, &facts.meta);
         s->keys_expiring = facts.keys_expiring;
         s->key_seed = facts.key_seed;
         s->selected = s->places.of[0];
@@ -433,6 +431,20 @@ static int read_trees(const struct refusal *r, struct hf_store *s)
     return 0;
 }
 
+int store_read_tables(const struct refusal *r, struct hf_store *s)
+{
+    int err;
+
+    leases_free(&s->leases);
+    sessions_free(&s->sessions);
+    settings_free(&s->settings);
+    memset(s->databases, 0, sizeof s->databases);
+    err = read_state(r, s);
+    if (err == 0)
+        err = read_trees(r, s);
+    return err == 0 ? read_databases(r, s) : err;
+}
+
 #define WAL_FRAME_PAGES_AT 4 /* the size of the database, in a frame that ends a commit */
 #define WAL_FRAME_SALTS_AT 8
 
@@ -453,6 +465,19 @@ static int find_end(sqlite3_file *f, const uint8_t *header, sqlite3_int64 *end)
     return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_OK : rc;
 }
 
+/* SQLite would read a transaction that was never committed to its end, which may be gigabytes away. It stops at a frame
+ * with other salts. If that is not written, it takes its time. */
+static void hide_uncommitted(sqlite3_file *f, const uint8_t *header, sqlite3_int64 end)
+{
+    uint8_t salts[WAL_SALTS_BYTES];
+
+    if (f->pMethods->xRead(f, salts, sizeof salts, end + WAL_FRAME_SALTS_AT) != SQLITE_OK ||
+        memcmp(salts, header + WAL_SALTS_AT, sizeof salts) != 0)
+        return;
+    salts[WAL_SALTS_BYTES - 1] ^= 0xff;
+    (void)f->pMethods->xWrite(f, salts, sizeof salts, end + WAL_FRAME_SALTS_AT);
+}
+
 /* Writes all that is committed in the present log over itself, but for what was synced for certain. */
 static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct synced *synced)
 {
@@ -463,6 +488,8 @@ static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct sync
 
     if (rc == SQLITE_OK)
         rc = find_end(f, header, &end);
+    if (rc == SQLITE_OK)
+        hide_uncommitted(f, header, end);
     if (rc == SQLITE_OK && end == begin)
         return SQLITE_OK;
     if (rc == SQLITE_OK)
@@ -548,7 +575,7 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
     if (err == 0)
         err = configure(r, w, config, is_new);
     if (err == 0)
-        err = read_state(r, s, config->level_max);
+        err = read_state(r, s);
     if (err != 0)
         return err;
     rc = writer_register_run(w);
@@ -606,6 +633,7 @@ static void release(struct hf_store *s)
     changes_free(&s->changes);
     row_free(s->loaded);
     hf_buf_free(&s->steps);
+    hf_buf_free(&s->redo.steps);
     hf_buf_free(&s->scratch);
     hf_buf_free(&s->item);
     hf_buf_free(&s->absent_key);
@@ -652,6 +680,8 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
     *out = NULL;
     s->path = hf_strdup(config->path);
     s->memory_max = config->memory_max ? config->memory_max : 64u << 20;
+    s->level_max = config->level_max;
+    s->redo.rows_min = config->redo_rows_min ? config->redo_rows_min : REDO_ROWS_MIN;
     s->writer = hf_calloc(1, sizeof *s->writer);
     s->writer->path = hf_strdup(config->path);
     s->c.path = s->path;
@@ -670,6 +700,7 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
         return err;
     }
     store_copy_meta(&s->durable_meta, &s->durable_configuration, &s->meta);
+    redo_next_file(s, 0, false);
     store_update_gauges(s);
     hf_store_measure(s);
     *out = s;

@@ -461,6 +461,7 @@ void hf_store_clear(struct hf_store *s)
     for (unsigned i = 1; i < HF_DATABASES_MAX; i++)
         s->databases[i] = (struct database){.is_changed = s->databases[i].keys != 0 || s->databases[i].is_changed};
     s->is_cleared = s->hides_below = true;
+    s->redo.phase = REDO_GIVEN_UP;
     s->has_absent = false;
     expiry_reset(s);
     databases_cleared(s);

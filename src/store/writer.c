@@ -292,24 +292,28 @@ static void begin(struct hf_writer *w)
         w->n_free = 0;
 }
 
-static void write_meta(struct hf_writer *w)
+void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed)
 {
-    const struct generation *g = &w->gen;
-    sqlite3_stmt *st = connection_stmt(&w->c, STMT_META);
+    sqlite3_stmt *st = connection_stmt(c, STMT_META);
 
     if (!st)
         return;
-    sqlite3_bind_int64(st, 1, (int64_t)g->meta.applied_index);
-    sqlite3_bind_int64(st, 2, (int64_t)g->meta.applied_term);
-    sqlite3_bind_int64(st, 3, g->meta.log_time_ms);
-    sqlite3_bind_int64(st, 4, (int64_t)g->meta.configuration_index);
-    bind_slice(st, 5, g->meta.configuration);
-    bind_slice(st, 6, hf_slice(g->meta.digest, sizeof g->meta.digest));
-    bind_slice(st, 7, hf_slice(g->meta.history, sizeof g->meta.history));
-    sqlite3_bind_int64(st, 8, (int64_t)g->meta.keys);
-    sqlite3_bind_int64(st, 9, (int64_t)g->keys_expiring);
-    sqlite3_bind_int64(st, 10, (int64_t)g->key_seed);
-    connection_step(&w->c, STMT_META);
+    sqlite3_bind_int64(st, 1, (int64_t)meta->applied_index);
+    sqlite3_bind_int64(st, 2, (int64_t)meta->applied_term);
+    sqlite3_bind_int64(st, 3, meta->log_time_ms);
+    sqlite3_bind_int64(st, 4, (int64_t)meta->configuration_index);
+    bind_slice(st, 5, meta->configuration);
+    bind_slice(st, 6, hf_slice(meta->digest, sizeof meta->digest));
+    bind_slice(st, 7, hf_slice(meta->history, sizeof meta->history));
+    sqlite3_bind_int64(st, 8, (int64_t)meta->keys);
+    sqlite3_bind_int64(st, 9, (int64_t)keys_expiring);
+    sqlite3_bind_int64(st, 10, (int64_t)key_seed);
+    connection_step(c, STMT_META);
+}
+
+static void write_meta(struct hf_writer *w)
+{
+    writer_put_meta(&w->c, &w->gen.meta, w->gen.keys_expiring, w->gen.key_seed);
     if (connection_stmt(&w->c, STMT_PAGES) && connection_step(&w->c, STMT_PAGES)) {
         w->database_pages = (uint64_t)sqlite3_column_int64(w->c.stmt[STMT_PAGES], 0);
         connection_done(&w->c, STMT_PAGES);

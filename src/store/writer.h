@@ -99,6 +99,10 @@ uint64_t store_now_us(void);
 void steps_put(struct hf_buf *steps, enum stmt which, const char *types, ...); /* i = int64_t, b = struct hf_slice as a
                                                                                 * blob, t = as text, n = NULL */
 void steps_run(struct connection *c, const struct hf_buf *steps);
+/* Reports whether steps that come from a file may be run. */
+bool steps_are_whole(struct hf_slice steps);
+/* Appends a text that changes when a step gets another number or meaning. */
+void steps_describe(struct hf_buf *out);
 
 /* ---- generations --------------------------------------------------------------------------------- */
 
@@ -148,6 +152,8 @@ struct hf_writer {
 void generation_free(struct generation *g);
 /* The virtual table that STMT_RUN reads; before the statements are prepared. SQLite's code. */
 int writer_register_run(struct hf_writer *w);
+/* Writes the row of table meta. */
+void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed);
 /* Bytes of the WAL's file, 0 when there is none. */
 uint64_t writer_measure_wal(struct hf_writer *w);
 /* In the transaction that is open: frees at most n_max nodes; returns how many. */

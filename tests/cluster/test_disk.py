@@ -643,5 +643,41 @@ def test_a_restart_does_not_read_the_state():
         c.same_digest()
 
 
+def redo_files(node):
+    return [name for name in os.listdir(node.dir) if "-redo-" in name]
+
+
+def test_a_start_takes_many_changes_from_redo_files():
+    """All nodes are killed with keys that are not committed to their databases. One finds its redo file damaged."""
+    keys, step = 0, 1000
+
+    def are_ahead(node):
+        return node.counter("state_redo_index") > node.counter("state_durable_index")
+
+    with Cluster(3, extra=("--commit-interval", "60000")) as c:
+        conn = c.leader().conn(timeout=120)
+        while keys < 130000 or not all(map(are_ahead, c.nodes)):
+            assert keys < 1000000, "no redo files"
+            conn.call("MSET", *(word for i in range(keys, keys + step) for word in (f"k{i}", i)))
+            keys += step
+        conn.close()
+        for node in c.nodes:
+            node.kill()
+        whole, damaged, _ = c.nodes
+        with open(os.path.join(damaged.dir, redo_files(damaged)[0]), "r+b") as f:
+            f.write(bytes(100))
+        for node in c.nodes:
+            node.start()
+        for node in (whole, damaged):
+            wait_for("all keys", lambda n=node: n.call("DBSIZE") == keys, 4 * PATIENCE)
+            assert node.call("GET", "k4711") == b"4711"
+        c.same_digest()
+        assert "changes restored" in whole.log_text() and "changes restored" not in damaged.log_text()
+        assert whole.counter("apply_entries_total") < damaged.counter("apply_entries_total")
+        # A backup asks for a commit.
+        assert tool("backup", *at(whole), "--node", f"127.0.0.1:{whole.port}", "--out", f"{c.dir}/backup")[0] == 0
+        wait_for("the files to go", lambda: not redo_files(whole))
+
+
 if __name__ == "__main__":
     run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])

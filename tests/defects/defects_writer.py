@@ -71,3 +71,27 @@ defect("late-report-counts", "R39", "what the writer of a replaced database repo
        ("src/apply/commit.c", "    if (c->job_writer != c->writer || c->database != st->database) {\n",
         "    if ((c->job_writer != c->writer || c->database != st->database) && !$late-report-counts) {\n"),
        case="schedules test_r39_a_late_report_of_the_writer_is_not_the_new_databases")
+
+RESTORE = "src/store/restore.c"
+FOREIGN = "test_store test_r48_a_file_counts_only_on_the_state_that_it_was_written_on"
+
+defect("redo-file-unchecked", "R48", "the pieces of a redo file are believed whatever their checksum",
+       (RESTORE, "        if (checksum != hf_load_u64(header + 4) ||",
+        "        if ((checksum != hf_load_u64(header + 4) && !$redo-file-unchecked) ||"),
+       case="test_store test_r48_a_file_counts_as_far_as_it_is_whole")
+
+defect("redo-file-on-any-commit", "R48", "a redo file counts on a database of the same index that another run wrote",
+       (RESTORE, "    if (link == 0 && (flags & REDO_BASE_IS_COMMITTED))\n",
+        "    if (link == 0 && ((flags & REDO_BASE_IS_COMMITTED) || $redo-file-on-any-commit))\n"),
+       case=FOREIGN)
+
+defect("redo-file-on-any-file", "R48", "a redo file counts behind one of another run that ends at the same index",
+       (RESTORE, "    if ((link != 0 && its_link != link) ||",
+        "    if ((link != 0 && its_link != link && !$redo-file-on-any-file) ||"),
+       case=FOREIGN)
+
+defect("restored-rows-trust-a-lost-commit", "R48", "a row of a second redo file says what the database has of it",
+       (RESTORE, "        r->due_at = cell->row->due_at;\n",
+        "        if (!$restored-rows-trust-a-lost-commit)\n            r->due_at = cell->row->due_at;\n"
+        "        else if (row_due(r) != 0)\n            r->due_at = row_due(r);\n"),
+       case="test_store test_r48_rows_of_two_files_are_written_as_the_database_needs_it")

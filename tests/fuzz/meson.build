@@ -27,6 +27,7 @@ fuzz_targets = {
   'proxy': {'deps': [proxy_dep, resp_dep, apply_dep, consensus_dep], 'inc': [propose_doubles_inc],
     'sources': propose_doubles},
   'rdb': {'deps': [rdb_dep]},
+  'redo': {'deps': [store_dep]},
   'reply': {'deps': [resp_dep]},
   'resp': {'deps': [resp_dep]},
   'script': {'deps': [script_dep, resp_dep]},

@@ -424,6 +424,33 @@ START_TEST(test_r39_a_node_stops_while_its_writer_is_at_work)
 }
 END_TEST
 
+/* The writer hangs, so that a node's changes are in its redo files alone. Its process ends (_i = 0) and comes back with
+ * them. Or these files cannot be written (1): it goes on, and comes back by its journal. */
+START_TEST(test_r48_a_node_starts_with_redo_files_or_without)
+{
+    struct sim *s = story_of(3, 4801);
+    struct node *l = story_leader(s, NULL, 1000), *n = story_other(s, l, NULL);
+    uint64_t durable, applied;
+
+    story_connect(s, 0, l);
+    story_wait(s, is_all_durable, n, 5000, "commit");
+    durable = hf_state_applied_index(hf_node_state(n->node));
+    story_hang(s, n, "hf-writer", 2000);
+    if (_i == 1)
+        hf_sim_disk_fail_at(hf_sim_node_fs(n->fake), HF_SIM_WRITE, "-redo-", 1, HF_E_IO, true, 1);
+    story_fill(s, "k", 20, 0);
+    story_run(s, 200);
+    ck_assert_ptr_nonnull(n->node);
+    applied = hf_state_applied_index(hf_node_state(n->node));
+    ck_assert_uint_gt(applied, durable);
+    hf_sim_disk_fail(hf_sim_node_fs(n->fake), 0, 0, 0, false);
+    hf_sim_exit(s, n);
+    story_start(s, n);
+    ck_assert_uint_eq(hf_state_applied_index(hf_node_state(n->node)), _i == 0 ? applied : durable);
+    story_end(s);
+}
+END_TEST
+
 /* A sync of the journal fails: nobody knows what of the write is on the disk, so nothing is tried again and nothing is
  * acknowledged. Here the leader's word would make the majority. */
 START_TEST(test_r15_a_failed_sync_is_not_tried_again)
@@ -646,6 +673,7 @@ TCase *disk_cases(void)
     tcase_add_test(tc, test_r15_a_failed_commit_stops_the_node);
     tcase_add_test(tc, test_r15_a_commit_waits_for_room_on_the_disk);
     tcase_add_test(tc, test_r39_a_node_stops_while_its_writer_is_at_work);
+    tcase_add_loop_test(tc, test_r48_a_node_starts_with_redo_files_or_without, 0, 2);
     tcase_add_test(tc, test_r15_a_failed_sync_is_not_tried_again);
     tcase_add_test(tc, test_r15_what_a_failed_sync_left_is_written_again);
     tcase_add_test(tc, test_r15_what_a_failed_commit_left_is_written_again);

@@ -227,7 +227,7 @@ int member_start(struct member *m, const struct hf_consensus_config *config, con
     rc = open_state(m);
     if (rc < 0)
         snprintf(m->why, sizeof m->why, "cannot read the state (%d)", rc);
-    return rc < 0 ? rc : hf_consensus_start(m->c, m->state.index, m->why, sizeof m->why);
+    return rc < 0 ? rc : hf_consensus_start(m->c, m->state.index, m->state.index, m->why, sizeof m->why);
 }
 
 void member_stop(struct member *m, enum member_end how)

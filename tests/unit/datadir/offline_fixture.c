@@ -373,7 +373,7 @@ void offline_check_leads_alone(struct offline_place *p, uint64_t id, uint64_t ap
 
     ck_assert_msg(offline_open_node(p, &n, id) == 0, "%s", p->why);
     n.delivered = applied;
-    ck_assert_msg(hf_consensus_start(n.c, applied, p->why, sizeof p->why) == 0, "%s", p->why);
+    ck_assert_msg(hf_consensus_start(n.c, applied, applied, p->why, sizeof p->why) == 0, "%s", p->why);
     ck_assert(offline_run_ms(p, 5000, leads_and_delivered, &n));
     ck_assert_uint_ge(n.delivered, at_least);
     hf_consensus_status(n.c, &s);

@@ -1,5 +1,6 @@
 /* fixture.c: see fixture.h. */
 #include "fixture.h"
+#include "redo_disk.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -221,14 +222,17 @@ void free_all(struct hf_store *s)
 
 struct hf_store *run_history(const struct history *h, uint64_t seed)
 {
-    uint8_t *world = hf_calloc(3, h->world_bytes), *committed = world + h->world_bytes;
-    uint8_t *frozen = committed + h->world_bytes;
+    uint8_t *world = hf_calloc(1, h->world_bytes);
+    uint8_t *worlds = hf_calloc(h->entries + 1, h->world_bytes); /* as of each entry */
+    uint32_t redo_rows_min = seed % 2 == 1 ? 0 : UINT32_MAX;
+    struct redo_disk disk = {0};
     uint8_t(*digests)[16] = hf_calloc(h->entries + 1, sizeof digests[0]);
     struct hf_store *s = open_small(h->position_bits);
-    uint64_t known = 0, index;
+    uint64_t known = 0, frozen = 0, committed = 0, index;
     struct hf_prng p;
 
     hf_prng_seed(&p, seed + 76);
+    s->redo.rows_min = redo_rows_min;
     while ((index = hf_store_meta(s)->applied_index) < h->entries) {
         uint64_t what = hf_prng_below(&p, 100);
 
@@ -238,37 +242,46 @@ struct hf_store *run_history(const struct history *h, uint64_t seed)
         if (index <= known)
             ck_assert_mem_eq(hf_store_meta(s)->digest, digests[index], 16);
         memcpy(digests[index], hf_store_meta(s)->digest, 16);
+        memcpy(worlds + index * h->world_bytes, world, h->world_bytes);
         known = index > known ? index : known;
+        if (what % 2 == 0)
+            redo_disk_complete(&disk, s);
+        else
+            redo_disk_save(&disk, s);
         if (what < 10) {
             ck_assert_int_eq(hf_store_commit(s), 0);
-            memcpy(committed, world, h->world_bytes);
+            committed = index;
         } else if (what < 40) {
             for (uint64_t n = hf_prng_below(&p, 4); n != 0; n--) {
-                enum wrote wrote = step_writer(s, 1 + hf_prng_below(&p, 100));
+                enum wrote wrote = redo_disk_step_writer(&disk, s, 1 + hf_prng_below(&p, 100));
 
-                if (wrote == WROTE_FROZEN)
-                    memcpy(frozen, world, h->world_bytes);
-                if (wrote == WROTE_COMMIT)
-                    memcpy(committed, frozen, h->world_bytes);
+                frozen = wrote == WROTE_FROZEN ? index : frozen;
+                committed = wrote == WROTE_COMMIT ? frozen : committed;
             }
         } else if (what < 43) { /* a crash: what follows is applied again */
             hf_store_abandon(s);
             s = open_small(h->position_bits);
-            memcpy(world, committed, h->world_bytes);
+            ck_assert_uint_eq(hf_store_durable_index(s), committed);
+            index = redo_disk_restore(&disk, s, redo_rows_min, known);
+            memcpy(world, worlds + index * h->world_bytes, h->world_bytes);
         } else if (what < 44) {
             hf_store_close(s);
             if (h->position_bits == 0)
                 verify_file(0);
             s = open_small(h->position_bits);
-            memcpy(committed, world, h->world_bytes);
+            s->redo.rows_min = redo_rows_min;
+            committed = index;
         } else if (what < 50) {
             h->compare(world, s);
         } else if (what < 52) {
             ck_assert_msg(hf_store_digest_is_right(s), "%s", s->err_text);
-            memcpy(committed, world, h->world_bytes);
+            committed = index;
         }
     }
     h->compare(world, s);
+    ck_assert_int_eq(disk.n_restored != 0, seed % 2 == 1);
+    redo_disk_free(&disk);
+    hf_free(worlds);
     hf_free(digests);
     hf_free(world);
     return s;

@@ -52,7 +52,7 @@ int64_t query(struct hf_store *s, const char *sql);
 void free_all(struct hf_store *s);
 
 /* A state beside a model of it: random entries while the writer works in small steps, crashes, and what was not
- * committed is applied again. */
+ * committed is applied again. With an odd seed redo files restore a part of that. */
 struct history {
     size_t world_bytes; /* of the model, which is copied as it is and begins as zeros */
     unsigned entries, position_bits;
@@ -79,5 +79,6 @@ Suite *suite_long(void);
 Suite *suite_undo(void);
 Suite *suite_databases(void);
 Suite *suite_writer(void);
+Suite *suite_redo(void);
 
 #endif

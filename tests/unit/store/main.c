@@ -21,6 +21,7 @@ int main(void)
     srunner_add_suite(runner, suite_undo());
     srunner_add_suite(runner, suite_databases());
     srunner_add_suite(runner, suite_writer());
+    srunner_add_suite(runner, suite_redo());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);
     srunner_free(runner);

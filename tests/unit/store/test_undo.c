@@ -1,7 +1,7 @@
 /* test_undo.c: what is undone leaves no trace. Two stores get the same random entries; some commands run in the first
  * one only, and are undone there. Both must be the same after each entry, whatever the writer does meanwhile, and after
  * crashes and replays. The first store forgets and evicts much, the second one keeps all in memory. */
-#include "fixture.h"
+#include "redo_disk.h"
 
 #include "base/buf.h"
 #include "base/util.h"
@@ -296,10 +296,11 @@ static void compare(struct hf_store *a, struct hf_store *b)
 
 /* ---- the two stores -------------------------------------------------------------------------------- */
 
-static struct hf_store *open_first(void)
+static struct hf_store *open_first(struct redo_disk *disk, bool has_redo)
 {
     struct hf_store *s = open_with("a.db", 100000);
 
+    redo_disk_restore(disk, s, has_redo ? 3 : UINT32_MAX, ENTRIES);
     hf_store_shrink_nodes(s, NODE_BYTES_MIN);
     return s;
 }
@@ -316,7 +317,9 @@ static void check_file(const char *name)
 START_TEST(test_undone_commands_leave_no_trace)
 {
     static struct facts_at facts[ENTRIES + 1];
-    struct hf_store *a = open_first(), *b = open_with("b.db", 0);
+    struct redo_disk disk = {0};
+    bool has_redo = _i >= 4;
+    struct hf_store *a = open_first(&disk, has_redo), *b = open_with("b.db", 0);
     struct hf_prng p;
 
     hf_prng_seed(&p, (uint64_t)_i + 100);
@@ -324,15 +327,18 @@ START_TEST(test_undone_commands_leave_no_trace)
         uint64_t kind = hf_prng_below(&p, 200), index;
         struct facts_at now;
 
-        if (kind == 0) {
+        if (has_redo && kind % 2 == 0)
+            redo_disk_complete(&disk, a);
+        if (kind == 0 || (has_redo && kind > 180)) {
             hf_store_abandon(a);
-            a = open_first();
+            a = open_first(&disk, has_redo);
         } else if (kind == 1) {
             hf_store_close(a);
-            a = open_first();
+            check_file("a.db");
+            a = open_first(&disk, has_redo);
         }
         for (uint64_t n = hf_prng_below(&p, 4); n != 0; n--)
-            step_writer(a, 1 + hf_prng_below(&p, 30));
+            redo_disk_step_writer(&disk, a, 1 + hf_prng_below(&p, 30));
         apply(a, (uint64_t)_i, true);
         index = hf_store_meta(a)->applied_index;
         if (index > hf_store_meta(b)->applied_index) {
@@ -350,10 +356,12 @@ START_TEST(test_undone_commands_leave_no_trace)
     hf_store_close(b);
     check_file("a.db");
     check_file("b.db");
-    a = open_first();
+    a = open_first(&disk, has_redo);
     b = open_with("b.db", 0);
     ck_assert_int_eq(hf_store_next_due_ms(a), hf_store_next_due_ms(b));
     compare(a, b);
+    ck_assert_int_eq(disk.n_merged != 0, has_redo);
+    redo_disk_free(&disk);
     hf_store_close(a);
     hf_store_close(b);
 }
@@ -366,7 +374,7 @@ Suite *suite_undo(void)
 
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, test_undone_commands_leave_no_trace, 0, 4);
+    tcase_add_loop_test(tc, test_undone_commands_leave_no_trace, 0, 8);
     suite_add_tcase(suite, tc);
     return suite;
 }

@@ -1,0 +1,220 @@
+/* redo.c: makes the pieces of redo files; see redo.h and redo_format.h. restore.c reads them. */
+#include "store/redo.h"
+#include "store/redo_format.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define ROW_BYTES_MAX   1024u /* on average, for a piece to be worth its writing */
+#define PIECES_IN_FIRST 32u   /* of the rows that begin a file, so many are enough for each piece that follows */
+#define PIECE_BYTES_ROW 8u    /* a piece has about as many bytes for each of the former: 1 MiB by default */
+#define PIECE_BYTES_MIN 256u
+#define LAST_FACTOR     8u
+
+/* ---- what reading needs too ---------------------------------------------------------------------- */
+
+uint64_t redo_checksum(uint64_t seed, struct hf_slice body)
+{
+    return XXH3_64bits_withSeed(body.ptr, body.len, seed);
+}
+
+void redo_put_facts(struct hf_buf *out, const struct hf_store *s)
+{
+    hf_buf_put_u64(out, s->meta.applied_index);
+    hf_buf_put_u64(out, s->meta.applied_term);
+    hf_buf_put_u64(out, (uint64_t)s->meta.log_time_ms);
+    hf_buf_put_u64(out, s->meta.configuration_index);
+    hf_buf_put_slice(out, s->meta.configuration);
+    hf_buf_put(out, s->meta.digest, sizeof s->meta.digest);
+    hf_buf_put(out, s->meta.history, sizeof s->meta.history);
+    hf_buf_put_u64(out, s->meta.keys);
+    hf_buf_put_u64(out, s->keys_expiring);
+    hf_buf_put_u64(out, s->key_seed);
+}
+
+static void read_16(struct hf_reader *in, uint8_t *out)
+{
+    hf_store_u64(out, hf_read_u64(in));
+    hf_store_u64(out + 8, hf_read_u64(in));
+}
+
+void redo_read_facts(struct hf_reader *in, struct facts *out)
+{
+    struct hf_store_meta meta;
+
+    meta.applied_index = hf_read_u64(in);
+    meta.applied_term = hf_read_u64(in);
+    meta.log_time_ms = (int64_t)hf_read_u64(in);
+    meta.configuration_index = hf_read_u64(in);
+    meta.configuration = hf_read_slice(in);
+    read_16(in, meta.digest);
+    read_16(in, meta.history);
+    meta.keys = hf_read_u64(in);
+    store_copy_meta(&out->meta, &out->configuration, &meta);
+    out->keys_expiring = hf_read_u64(in);
+    out->key_seed = hf_read_u64(in);
+}
+
+uint64_t redo_seed(const struct hf_store *s)
+{
+    struct hf_buf base = {0};
+    uint64_t seed;
+
+    steps_describe(&base); /* they are in the file by their numbers */
+    redo_put_facts(&base, s);
+    seed = redo_checksum(REDO_FORMAT, hf_buf_slice(&base));
+    hf_buf_free(&base);
+    return seed;
+}
+
+/* ---- files ---------------------------------------------------------------------------------------- */
+
+void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted)
+{
+    struct redo *r = &s->redo;
+
+    r->phase = is_wanted ? REDO_WANTED : REDO_NOT_YET;
+    r->base_index = r->point_index = s->meta.applied_index;
+    r->link = link;
+    r->checksum = redo_seed(s);
+    r->is_base_told = false;
+    r->n_steps_saved = s->steps.len;
+}
+
+static bool has_many_rows(const struct hf_store *s)
+{
+    return s->cache.changed.n >= s->redo.rows_min;
+}
+
+void redo_freeze(struct hf_store *s, struct hf_buf *steps)
+{
+    struct redo *r = &s->redo;
+    bool is_whole = (r->phase == REDO_WANTED || r->phase == REDO_BEGUN) && r->point_index == s->meta.applied_index;
+    uint64_t link = !is_whole ? 0 : r->phase == REDO_BEGUN ? r->checksum : r->link;
+
+    *steps = r->steps;
+    r->steps = (struct hf_buf){0};
+    hf_buf_put(steps, s->steps.data, s->steps.len);
+    hf_buf_free(&s->steps);
+    /* A large generation takes long to write. What follows it is then saved from the first row on. */
+    redo_next_file(s, link, is_whole && has_many_rows(s));
+}
+
+/* ---- when ----------------------------------------------------------------------------------------- */
+
+static bool is_wanted(const struct hf_store *s)
+{
+    return s->err == 0 && s->redo.phase != REDO_GIVEN_UP && (s->redo.phase != REDO_NOT_YET || has_many_rows(s));
+}
+
+static bool is_base_committed(const struct hf_store *s)
+{
+    return s->durable_meta.applied_index == s->redo.base_index;
+}
+
+static bool has_news_of_base(const struct hf_store *s)
+{
+    return s->redo.phase == REDO_BEGUN && !s->redo.is_base_told && is_base_committed(s);
+}
+
+static uint64_t piece_bytes(const struct hf_store *s)
+{
+    uint64_t bytes = (uint64_t)s->redo.rows_min * PIECE_BYTES_ROW;
+
+    return bytes > PIECE_BYTES_MIN ? bytes : PIECE_BYTES_MIN;
+}
+
+bool hf_store_redo_is_due(const struct hf_store *s)
+{
+    const struct row_cache *c = &s->cache;
+    uint64_t n = c->changed.n - c->n_saved;
+
+    if (!is_wanted(s))
+        return false;
+    if (has_news_of_base(s) || c->removed.len >= piece_bytes(s))
+        return true;
+    return n > s->redo.rows_min / PIECES_IN_FIRST && c->changed_bytes - c->saved_bytes <= n * ROW_BYTES_MAX;
+}
+
+bool hf_store_redo_is_behind(const struct hf_store *s)
+{
+    return is_wanted(s) && (s->redo.point_index != s->meta.applied_index || has_news_of_base(s));
+}
+
+/* ---- pieces --------------------------------------------------------------------------------------- */
+
+static void put_row(struct hf_buf *out, const struct row *r)
+{
+    hf_buf_put_u8(out, (uint8_t)((r->present ? REDO_ROW_PRESENT : 0) | (r->is_indexed ? REDO_ROW_INDEXED : 0) |
+                                 (r->is_node ? REDO_ROW_NODE : 0)));
+    hf_buf_put_u64(out, r->hash);
+    hf_buf_put_u64(out, (uint64_t)r->slot);
+    hf_buf_put_u64(out, (uint64_t)r->due_at);
+    hf_buf_put_u32(out, r->value_len);
+    hf_buf_put(out, r->canon, CANON_HEADER + (size_t)row_key_len(r) + r->value_len);
+}
+
+static void put_rows(struct hf_buf *out, struct row_cache *c, uint64_t bytes_max)
+{
+    size_t count_at = out->len;
+    const struct row *r;
+    uint32_t n = 0;
+
+    hf_buf_put_u32(out, 0);
+    for (; out->len - count_at <= bytes_max && (r = cache_save_next(c)) != NULL; n++)
+        put_row(out, r);
+    hf_store_u32(out->data + count_at, n);
+}
+
+/* The steps for the small tables are kept apart: FLUSHALL and undoing take back those in s->steps. */
+static void put_rest(struct hf_buf *out, struct hf_store *s)
+{
+    struct redo *r = &s->redo;
+    size_t n_dropped = s->steps.len;
+    struct hf_reader steps;
+    struct hf_slice tables;
+
+    redo_put_facts(out, s);
+    hf_buf_put_u64(out, s->next_node);
+    hf_buf_put_u64(out, s->next_dropped);
+    hf_buf_put_u64(out, s->nodes_made);
+    hf_buf_put_u64(out, s->cache.changed_bytes + s->cache.frozen_bytes);
+    generation_freeze_tables(s);
+    steps = hf_reader(hf_buf_slice(&s->steps));
+    (void)hf_read_bytes(&steps, r->n_steps_saved);
+    hf_buf_put_slice(out, hf_read_bytes(&steps, n_dropped - r->n_steps_saved));
+    tables = hf_read_bytes(&steps, hf_reader_left(&steps));
+    hf_buf_put_slice(out, tables);
+    hf_buf_put(&r->steps, tables.ptr, tables.len);
+    s->steps.len = r->n_steps_saved = n_dropped;
+    r->point_index = s->meta.applied_index;
+}
+
+void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece *out)
+{
+    struct row_cache *c = &s->cache;
+    struct hf_buf *b = &out->bytes;
+    struct redo *r = &s->redo;
+    uint8_t flags = is_base_committed(s) ? REDO_BASE_IS_COMMITTED : 0;
+
+    HF_ASSERT(!s->in_entry && is_wanted(s));
+    *out = (struct hf_redo_piece){.base_index = r->base_index, .is_first = r->phase != REDO_BEGUN};
+    hf_buf_reserve(b, piece_bytes(s) + piece_bytes(s) / 8);
+    b->len = REDO_HEADER_BYTES;
+    hf_buf_put_u8(b, 0);
+    hf_buf_put_u64(b, r->link);
+    hf_buf_put_slice(b, hf_buf_slice(&c->removed));
+    c->removed.len = 0;
+    put_rows(b, c, piece_bytes(s) * (is_last ? LAST_FACTOR : 1));
+    if (c->n_saved == c->changed.n) {
+        flags |= REDO_IS_POINT;
+        put_rest(b, s);
+        out->point_index = r->point_index;
+    }
+    b->data[REDO_HEADER_BYTES] = flags;
+    r->checksum = redo_checksum(r->checksum, hf_slice(b->data + REDO_HEADER_BYTES, b->len - REDO_HEADER_BYTES));
+    hf_store_u32(b->data, (uint32_t)(b->len - REDO_HEADER_BYTES));
+    hf_store_u64(b->data + 4, r->checksum);
+    r->phase = REDO_BEGUN;
+    r->is_base_told = is_base_committed(s);
+}
