@@ -85,6 +85,20 @@ uint64_t hf_consensus_election_due_ms(const struct hf_consensus *c)
     return due;
 }
 
+/* Right after the start. The time that journal and state took to open counts towards the first election timeout. Left
+ * are a heartbeat, in which a leader that is there makes itself known, and enough of chance to keep members apart. */
+void hf_consensus_count_opening(struct hf_consensus *c)
+{
+    uint64_t opening = c->raft.election_timer_start - c->locked_ms, timeout, left;
+
+    if (c->raft.state != RAFT_FOLLOWER)
+        return;
+    timeout = raft_timeout(&c->raft) - c->raft.election_timer_start;
+    left = c->config.heartbeat_ms + (timeout - c->config.election_timeout_ms) / 4;
+    c->raft.election_timer_start -= opening + left < timeout ? opening : timeout - left;
+    hf_consensus_arm(c);
+}
+
 /* Who asked for a vote while this node still waited for its leader was refused, and would ask again after up to two
  * election timeouts. It is heard now, as if the request had been on its way until here. */
 static void hear_again(struct hf_consensus *c)

@@ -221,8 +221,8 @@ struct hf_consensus {
     struct raft raft;
     bool is_raft_open, is_started, is_closing, has_failed;
     bool is_finishing_install; /* start waits for the journal's reset */
-    uint64_t started_ms;
-    uint64_t quiet_until_ms; /* R10 */
+    uint64_t locked_ms;        /* the directory: no earlier process of this node has run since */
+    uint64_t quiet_until_ms;   /* R10 */
     struct hf_timer timer;
     struct hf_pace pace;
     bool has_skipped_turn; /* a late timer was put off once so that waiting messages are read first */
@@ -413,6 +413,7 @@ void hf_consensus_check_self(struct hf_consensus *c);
 
 /* elect.c */
 uint64_t hf_consensus_election_due_ms(const struct hf_consensus *c);
+void hf_consensus_count_opening(struct hf_consensus *c);
 bool hf_consensus_yields(struct hf_consensus *c);
 bool hf_consensus_awaits_winner(const struct hf_consensus *c, const struct raft_request_vote *m);
 void hf_consensus_vote_begins(struct hf_consensus *c);

@@ -423,6 +423,7 @@ int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *conf
         goto fail;
     }
     hf_free(path);
+    c->locked_ms = hf_consensus_now(c);
     rc = open_identity(c, members, n, why, why_size);
     if (rc < 0)
         goto fail;
@@ -551,7 +552,6 @@ int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t 
     }
     c->applied_at_start = applied_index;
     c->state_durable_index = durable_index;
-    c->started_ms = hf_consensus_now(c);
     c->is_started = true;
     hf_consensus_delete_old(c);
     rc = hf_consensus_listen(c, why, why_size);
@@ -563,10 +563,11 @@ int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t 
     } else if (c->identity.is_joining && c->identity.node_id == 0) {
         hf_consensus_join_begin(c);
     } else if (c->identity.is_formed || c->identity.is_joining) {
-        c->quiet_until_ms = c->started_ms + HF_LEASE_MAX_MS;
+        c->quiet_until_ms = c->locked_ms + HF_LEASE_MAX_MS;
         rc = hf_consensus_begin_raft(c, why, why_size);
         if (rc < 0)
             return rc;
+        hf_consensus_count_opening(c);
     } else {
         hf_consensus_try_form(c);
     }

@@ -131,9 +131,9 @@ defect("lease-without-margin", "R10", "lease: no margin for drifting clocks",
        case="schedules test_r10_a_lease_ends_before_the_promises_by_any_clock")
 
 defect("no-quiet-after-a-start", "R10", "lease: no quiet time after a start (restart hold-off)",
-       ("src/consensus/life.c", "        c->quiet_until_ms = c->started_ms + HF_LEASE_MAX_MS;",
-        "        c->quiet_until_ms = c->started_ms + ($no-quiet-after-a-start      ? 0\n"
-        "                                             : $quiet-by-the-own-setting ? c->config.lease_ms\n"
+       ("src/consensus/life.c", "        c->quiet_until_ms = c->locked_ms + HF_LEASE_MAX_MS;",
+        "        c->quiet_until_ms = c->locked_ms + ($no-quiet-after-a-start      ? 0\n"
+        "                                            : $quiet-by-the-own-setting ? c->config.lease_ms\n"
         "                                                                              : HF_LEASE_MAX_MS);"),
        case="schedules test_r10_voters_that_start_keep_quiet_for_the_longest_lease")
 
