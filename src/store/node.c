@@ -55,8 +55,7 @@ static uint64_t power(uint64_t base, uint64_t n)
     uint64_t product = 1;
 
     for (; n != 0; n >>= 1, base *= base)
-        if (n & 1)
-            product *= base;
+        product *= 1 + (n & 1) * (base - 1); /* a branch here would be guessed wrong half of the time */
     return product;
 }
 
@@ -272,9 +271,25 @@ bool item_read(struct hf_slice leaf, uint32_t at, struct item *out)
     return is_right && (out->outside != 0 || out->name_len + out->value_len <= INLINE_MAX);
 }
 
+/* The three functions below pass over items. Where the next one begins depends on the bytes of this one, which makes
+ * the processor wait for each. Neighbours mostly have the same lengths, and over those it can run ahead: this reports
+ * whether a whole item of this size is at `at` and has the same flags and lengths, n bytes at `offset`, as `like`. */
+static inline bool is_alike(struct hf_slice leaf, uint32_t at, uint32_t size, const uint8_t *like, size_t offset,
+                            size_t n)
+{
+    return size <= leaf.len - at && memcmp(leaf.ptr + at + offset, like + offset, n) == 0;
+}
+
+/* Of an element of a list, or of what follows a score. */
+static uint32_t size_of_bytes(const uint8_t *p)
+{
+    return p[0] & FLAG_OUTSIDE ? OUTSIDE_BYTES : 3u + hf_load_u16(p + 1);
+}
+
 uint32_t item_skip(struct hf_slice leaf, uint64_t *n)
 {
     uint32_t before = node_order(leaf) == ORDER_SCORES ? SCORE_BYTES : 0, at = 1;
+    uint64_t left = *n;
     struct item item;
 
     if (node_order(leaf) == ORDER_NAMES) {
@@ -282,35 +297,75 @@ uint32_t item_skip(struct hf_slice leaf, uint64_t *n)
             --*n;
         return at;
     }
-    for (; *n != 0 && leaf.len - at >= before + 3u; --*n) {
-        const uint8_t *p = leaf.ptr + at + before;
-        uint32_t size = before + (p[0] & FLAG_OUTSIDE ? OUTSIDE_BYTES : 3u + hf_load_u16(p + 1));
+    while (left != 0 && leaf.len - at >= before + 3u) {
+        const uint8_t *p = leaf.ptr + at;
+        uint32_t size = before + size_of_bytes(p + before);
 
         if (size > leaf.len - at)
             break;
-        at += size;
+        do
+            at += size;
+        while (--left != 0 && is_alike(leaf, at, size, p, before, 3));
     }
+    *n = left;
+    return at;
+}
+
+uint32_t element_skip(struct hf_slice leaf, const struct item_sum *sum, uint64_t *n)
+{
+    uint64_t size = 3ull + sum->longest, at = 1 + *n * size;
+
+    /* No element takes more than that, also one that is outside. So here all do. */
+    if (sum->count >= leaf.len || sum->count * size != leaf.len - 1 || *n > sum->count)
+        return item_skip(leaf, n);
+    *n = 0;
+    return (uint32_t)at;
+}
+
+static uint32_t seek_score(struct hf_slice leaf, uint64_t score, uint64_t *n)
+{
+    uint32_t at = 1, passed = 0;
+
+    while (leaf.len - at >= SCORE_BYTES + 3 && hf_load_u64(leaf.ptr + at) < score) {
+        const uint8_t *p = leaf.ptr + at;
+        uint32_t size = SCORE_BYTES + size_of_bytes(p + SCORE_BYTES);
+
+        if (size > leaf.len - at)
+            break;
+        do {
+            at += size;
+            passed++;
+        } while (is_alike(leaf, at, size, p, SCORE_BYTES, 3) && hf_load_u64(leaf.ptr + at) < score);
+    }
+    *n += passed;
+    return at;
+}
+
+static uint32_t seek_name(struct hf_slice leaf, uint64_t position, uint64_t *n)
+{
+    uint32_t at = 1, passed = 0;
+
+    while (leaf.len - at >= ITEM_HEADER + 4 && load_u48(leaf.ptr + at) < position) {
+        const uint8_t *p = leaf.ptr + at;
+        uint32_t size = ITEM_HEADER + (p[6] & FLAG_EXPIRES ? 8 : 0);
+
+        size += p[6] & FLAG_OUTSIDE ? 32u : 4u + hf_load_u16(p + 7) + hf_load_u16(p + 9);
+        if (size > leaf.len - at)
+            break;
+        do {
+            at += size;
+            passed++;
+        } while (is_alike(leaf, at, size, p, 6, 5) && load_u48(leaf.ptr + at) < position);
+    }
+    *n += passed;
     return at;
 }
 
 uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n)
 {
-    uint32_t at = 1;
-
-    if (node_order(leaf) != ORDER_NAMES)
-        return at;
-    for (; leaf.len - at >= ITEM_HEADER + 4; ++*n) {
-        const uint8_t *p = leaf.ptr + at;
-        uint32_t size = ITEM_HEADER + (p[6] & FLAG_EXPIRES ? 8 : 0);
-
-        if (load_u48(p) >= position)
-            break;
-        size += p[6] & FLAG_OUTSIDE ? 32u : 4u + hf_load_u16(p + 7) + hf_load_u16(p + 9);
-        if (size > leaf.len - at)
-            break;
-        at += size;
-    }
-    return at;
+    if (node_order(leaf) == ORDER_PLACES)
+        return 1;
+    return node_order(leaf) == ORDER_SCORES ? seek_score(leaf, position, n) : seek_name(leaf, position, n);
 }
 
 static void write_outside(struct hf_buf *to, const struct item *item)
@@ -489,6 +544,18 @@ bool leaf_change(struct hf_slice after, const struct item *gone, const struct it
             leaf->last = put->position;
     }
     leaf->first = first.position;
+    return true;
+}
+
+bool sum_change_part(struct item_sum *sum, const struct item_sum *was, const struct item_sum *is)
+{
+    if (was->due != 0 && was->due == sum->due && (is->due == 0 || is->due > was->due))
+        return false;
+    if (was->longest == sum->longest && is->longest < was->longest)
+        return false;
+    sum->count -= was->count;
+    sum->bytes -= was->bytes;
+    add_rest(sum, is);
     return true;
 }
 

@@ -132,8 +132,10 @@ void child_write(uint8_t *p, const struct child *child);
 bool item_read(struct hf_slice leaf, uint32_t at, struct item *out);
 /* Where the item number *n of a leaf is. *n becomes what is left of it when there are not so many. */
 uint32_t item_skip(struct hf_slice leaf, uint64_t *n);
+/* The same in a list, with the sums of the leaf: one step where all elements have the same length. */
+uint32_t element_skip(struct hf_slice leaf, const struct item_sum *sum, uint64_t *n);
 /* Where the first item of a leaf is that stands at this position or behind it; *n grows by the number of those before.
- * In a leaf that is not ordered by names it may be any item before that one. */
+ * In a list that is the first item. */
 uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n);
 /* Appends an item as it lies in its leaf: item->outside names the node when it is too large for that. */
 void item_write(struct hf_buf *to, const struct item *item);
@@ -154,6 +156,8 @@ bool node_sum(struct hf_slice body, bool hash_is_known, struct child *out);
 /* What the sums of a leaf become, without the hash, when `put` takes the place of `gone` in it; either may be NULL.
  * `after` is the leaf with that. False: that takes all of its items. */
 bool leaf_change(struct hf_slice after, const struct item *gone, const struct item *put, struct child *leaf);
+/* What sums become, without the hash, when those of a part of their items change. False: that takes all parts. */
+bool sum_change_part(struct item_sum *sum, const struct item_sum *was, const struct item_sum *is);
 
 struct ref ref_of_child(const struct child *child, uint8_t height);
 struct ref ref_of_item(uint64_t id, uint64_t position, const uint64_t hash[2]);

@@ -92,9 +92,11 @@ bool tree_start(struct hf_store *s, struct row *root, bool by_score, struct path
 {
     struct hf_slice value = row_value(root), items, scores, body;
 
-    memset(p, 0, offsetof(struct path, item));
+    p->at[0] = (struct step){0};
     p->n = 1;
+    p->is_found = false;
     p->is_last = true;
+    p->rank = 0;
     if (node_roots(value, row_type(root) == HF_TYPE_ZSET, &items, &scores)) {
         body = by_score && scores.len != 0 ? scores : items; /* a stream has but one tree */
         p->at[0] = (struct step){.row = root,
@@ -243,6 +245,18 @@ bool tree_find_from(struct hf_store *s, struct row *root, uint64_t position, str
     return out->is_found;
 }
 
+/* Of the leaf at the path's end, which is not the root of a tree of scores. */
+static struct item_sum sum_of_leaf(const struct path *p)
+{
+    struct child child;
+
+    if (p->n == 1)
+        sum_read(row_value(p->at[0].row).ptr, &child.sum);
+    else
+        step_child(&p->at[p->n - 2], p->at[p->n - 2].index, &child);
+    return child.sum;
+}
+
 bool tree_find_rank(struct hf_store *s, struct row *root, uint64_t rank, struct path *out)
 {
     uint64_t left = rank;
@@ -265,7 +279,13 @@ bool tree_find_rank(struct hf_store *s, struct row *root, uint64_t rank, struct 
     }
     out->rank = left;
     leaf = step_body(&out->at[out->n - 1]);
-    at = item_skip(leaf, &left);
+    if (node_order(leaf) == ORDER_PLACES) {
+        struct item_sum sum = sum_of_leaf(out);
+
+        at = element_skip(leaf, &sum, &left);
+    } else {
+        at = item_skip(leaf, &left);
+    }
     out->is_found = left == 0 && item_read(leaf, at, &out->item);
     return out->is_found;
 }
@@ -334,13 +354,12 @@ static bool is_behind_child(struct hf_store *s, const struct hf_bound *bound, st
 {
     struct hf_bound after = *bound;
     unsigned first = body.ptr[0];
-    struct child child;
+    uint64_t score = hf_load_u64(node_child_at(body, index) + 8);
     struct item item;
 
     after.is_after = bound->is_after || bound->has_name;
-    child_read(node_child_at(body, index), &child);
-    if (child.first != bound->place || !bound->has_name)
-        return is_behind(s, &after, child.first, NULL);
+    if (score != bound->place || !bound->has_name)
+        return is_behind(s, &after, score, NULL);
     while (node_height(body) != 0) {
         const struct row *r = tree_node(s, hf_load_u64(node_child_at(body, index)), --first);
 
@@ -352,11 +371,31 @@ static bool is_behind_child(struct hf_store *s, const struct hf_bound *bound, st
     return item_read(body, 1, &item) && is_behind(s, &after, item.position, &item);
 }
 
+/* Whether the bound is behind the last item of a tree, whose last leaf is at the path's end; *count is that of the
+ * leaf. Streams grow there, many entries with the same score. */
+static bool is_behind_all(struct hf_store *s, const struct hf_bound *bound, const struct path *p, uint64_t *count)
+{
+    struct hf_slice leaf = step_body(&p->at[p->n - 1]);
+    struct child child;
+    struct item last;
+    uint64_t n;
+
+    if (!p->is_last || p->n == 1)
+        return false;
+    step_child(&p->at[p->n - 2], p->at[p->n - 2].index, &child);
+    *count = child.sum.count;
+    if (child.last != bound->place)
+        return child.last < bound->place;
+    n = child.sum.count - 1;
+    return item_read(leaf, item_skip(leaf, &n), &last) && last.at + last.size == leaf.len &&
+           is_behind(s, bound, last.position, &last);
+}
+
 bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound *bound, struct path *out)
 {
     struct hf_item whole;
     struct hf_slice leaf;
-    uint32_t at = 1;
+    uint32_t at;
 
     if (!tree_start(s, root, true, out))
         return false;
@@ -376,6 +415,10 @@ bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound
             return false;
     }
     leaf = step_body(&out->at[out->n - 1]);
+    if (is_behind_all(s, bound, out, &out->rank))
+        return end_at_gap(out, (uint32_t)leaf.len) && s->err == 0;
+    out->rank = 0;
+    at = item_seek(leaf, bound->place, &out->rank);
     while (item_read(leaf, at, &out->item)) {
         if (!is_behind(s, bound, out->item.position, &out->item)) {
             out->is_found = bound->has_name && !bound->is_after && out->item.position == bound->place &&

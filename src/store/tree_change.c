@@ -243,7 +243,20 @@ static bool change_hash(const struct path *p, const struct changed *changed, uns
            sum_change_hash(node_order(step_body(&p->at[i])), sum, changed->rank[i], changed->old, changed->new);
 }
 
-static void settle_root(struct hf_store *s, struct path *p, const struct changed *changed)
+/* The sums of the child of a node that has changed, whatever splitting or merging has made of that child since. */
+struct part {
+    struct item_sum was, is;
+};
+
+/* `node` has the sums of an inner node from before, and gets them, but for the hash, without a look at each child. */
+static bool change_inner(struct hf_slice body, const struct part *part, struct child *node)
+{
+    node->first = hf_load_u64(node_child_at(body, 0) + 8);
+    node->last = hf_load_u64(node_child_at(body, node_children(body) - 1) + 16);
+    return sum_change_part(&node->sum, &part->was, &part->is);
+}
+
+static void settle_root(struct hf_store *s, struct path *p, const struct changed *changed, const struct part *part)
 {
     struct step *root = &p->at[0];
     struct child child = {0};
@@ -257,7 +270,8 @@ static void settle_root(struct hf_store *s, struct path *p, const struct changed
         is_known = change_hash(p, changed, 0, &child.sum);
         if (p->n == 1 && changed->has_leaf) {
             child = changed->leaf;
-        } else if (!node_sum(step_body(root), is_known, &child)) {
+        } else if (!(p->n > 1 && is_known && sum_change_part(&child.sum, &part->was, &part->is)) &&
+                   !node_sum(step_body(root), is_known, &child)) {
             store_damaged(s, "the root of a collection is not right");
             return;
         }
@@ -271,25 +285,31 @@ static void settle_root(struct hf_store *s, struct path *p, const struct changed
 static void settle(struct hf_store *s, struct path *p, const struct changed *changed)
 {
     struct child child = {0};
+    struct part part = {0};
 
     for (unsigned i = p->n - 1; i != 0 && s->err == 0; i--) {
         struct step *step = &p->at[i], *parent = &p->at[i - 1];
         uint32_t len = step->row->value_len;
+        struct item_sum was;
         bool is_known;
 
+        step_child(parent, parent->index, &child);
+        was = child.sum;
         if (len == 1) { /* empty */
+            part = (struct part){.was = was};
             free_node(s, (uint64_t)step->row->slot);
             splice(s, parent, 1 + parent->index * CHILD_BYTES, CHILD_BYTES, NULL, 0);
             continue;
         }
-        step_child(parent, parent->index, &child);
         is_known = change_hash(p, changed, i, &child.sum);
         if (i + 1 == p->n && changed->has_leaf) {
             child = changed->leaf;
-        } else if (!node_sum(row_value(step->row), is_known, &child)) {
+        } else if (!(i + 1 < p->n && is_known && change_inner(row_value(step->row), &part, &child)) &&
+                   !node_sum(row_value(step->row), is_known, &child)) {
             store_damaged(s, "a node of a collection is not right");
             return;
         }
+        part = (struct part){was, child.sum};
         parent->row = cache_resize(&s->cache, parent->row, parent->row->value_len);
         write_child(parent, parent->index, &child);
         if (len > s->node_bytes_max)
@@ -298,7 +318,7 @@ static void settle(struct hf_store *s, struct path *p, const struct changed *cha
             merge(s, parent, parent->index);
     }
     if (s->err == 0)
-        settle_root(s, p, changed);
+        settle_root(s, p, changed, &part);
 }
 
 /* Before the leaf at the path's end changes in this way. The hashes are borrowed. */

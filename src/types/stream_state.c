@@ -70,7 +70,8 @@ bool stream_open_to_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_
 
 void stream_save(struct stream *st)
 {
-    struct hf_buf bytes = {0};
+    uint8_t facts[FACTS_BYTES];
+    struct hf_buf bytes = {facts, 0, sizeof facts};
 
     put_facts(&bytes, &st->facts);
     HF_ASSERT(bytes.len == FACTS_BYTES);
@@ -79,7 +80,6 @@ void stream_save(struct stream *st)
     else
         hf_store_stream_add(st->store, st->key, st->version, 0, hf_buf_slice(&bytes));
     st->is_there = true;
-    hf_buf_free(&bytes);
 }
 
 /* ---- entries ------------------------------------------------------------------------------------- */
