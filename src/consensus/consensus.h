@@ -84,6 +84,9 @@ struct hf_consensus_events {
     uint64_t (*state_stall_ms)(void *data);
     /* How much of the state's memory is taken by changes that are not written, in permille; may be NULL. */
     uint32_t (*state_pressure)(void *data);
+    /* As leader: whether an entry is submitted as soon as the last one is delivered. It tells the others of the commit,
+     * which needs no message of its own then. May be NULL. */
+    bool (*has_next_entry)(void *data);
     /* This node was removed from the cluster: the owner stops it cleanly. */
     void (*on_removed)(void *data, const char *why);
     /* The node cannot go on; err and text say why. Called at most once; the owner stops. */

@@ -258,10 +258,12 @@ static void send_entries(struct hf_consensus *c, struct hf_other *o, const struc
 }
 
 /* The others learn of a commit by the next entries, or by the core's next sign of life. On a quiet cluster that is a
- * heartbeat later, and reads and messages at other nodes would wait for it. */
+ * heartbeat later, and reads and messages at other nodes would wait for it. On a busy one a message of its own would
+ * wake every member twice for each entry. */
 void hf_consensus_tell_commit(struct hf_consensus *c)
 {
-    if (!hf_consensus_is_leader(c) || c->commit_index != hf_journal_next_index(c->journal) - 1)
+    if (!hf_consensus_is_leader(c) || c->commit_index != hf_journal_next_index(c->journal) - 1 ||
+        (c->events.has_next_entry && c->events.has_next_entry(c->events.data)))
         return;
     for (uint32_t i = 0; i < c->n_others; i++) {
         struct raft_append_entries *w = &c->others[i].waiting;

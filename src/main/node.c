@@ -239,6 +239,13 @@ static void on_feed(void *data, struct hf_slice records)
         hf_dispatcher_on_feed(node->dispatcher, records);
 }
 
+static bool has_next_entry(void *data)
+{
+    const struct hf_node *node = data;
+
+    return node->proposer && hf_propose_has_next(node->proposer);
+}
+
 static void on_next_due(void *data, int64_t due_ms)
 {
     struct hf_node *node = data;
@@ -359,6 +366,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                      .on_cluster_clock = on_cluster_clock,
                                      .state_stall_ms = state_stall_ms,
                                      .state_pressure = state_pressure,
+                                     .has_next_entry = has_next_entry,
                                      .on_removed = on_removed,
                                      .on_failed = on_consensus_failed};
     struct hf_snapshots_events sne = {.data = node,

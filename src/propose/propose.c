@@ -77,7 +77,8 @@ struct hf_proposer {
     struct batch *spare;
     uint32_t n_spare, n_window;
     uint32_t commands_in_window;
-    uint64_t submitted_ns; /* the last batch */
+    uint32_t commands_before; /* of the entry that has left the window last */
+    uint64_t submitted_ns;    /* the last batch */
     uint64_t queued_bytes;
 
     /* The cluster's clock, on every node. A leader that is the first one after all nodes were down can't read it before
@@ -177,6 +178,7 @@ static void leave_window(struct hf_proposer *p, struct batch *b)
     b->is_in_window = false;
     p->n_window--;
     p->commands_in_window -= b->n_commands;
+    p->commands_before = b->n_commands;
 }
 
 static void recycle_batch(struct hf_proposer *p, struct batch *b)
@@ -504,14 +506,14 @@ static void pause_a_little(struct hf_proposer *p)
 
 /* Each entry costs every node a write, a sync and some messages, many times what a command costs. So where there are
  * many commands, the next ones wait for the entry under way and go together, unless they are large, or it takes long.
- */
+ * The entry before that one counts too: its clients are about to come back. */
 #define FEW_COMMANDS 8u
 #define GATHER_BYTES (32u << 10)
-#define GATHER_MS    1u
+#define GATHER_MS    3u
 
 static bool should_gather(struct hf_proposer *p)
 {
-    if (p->commands_in_window <= FEW_COMMANDS || p->queued.first || !p->open ||
+    if (p->n_window == 0 || p->commands_in_window + p->commands_before <= FEW_COMMANDS || p->queued.first || !p->open ||
         hf_entry_size(&p->open->writer) >= GATHER_BYTES ||
         p->env->boot_ns(p->env) - p->submitted_ns >= GATHER_MS * UINT64_C(1000000))
         return false;
@@ -520,12 +522,22 @@ static bool should_gather(struct hf_proposer *p)
     return true;
 }
 
+static bool may_submit(const struct hf_proposer *p)
+{
+    return p->leads && p->is_clock_open && !p->is_stalled && !p->is_pausing;
+}
+
+bool hf_propose_has_next(const struct hf_proposer *p)
+{
+    return may_submit(p) && (p->open || p->queued.first);
+}
+
 static void submit_batches(struct hf_proposer *p)
 {
     struct batch *b;
 
-    while (p->leads && p->is_clock_open && !p->is_stalled && !p->is_pausing &&
-           p->n_window < p->config.entries_in_flight && !should_gather(p) && (b = next_batch(p)) != NULL) {
+    while (may_submit(p) && p->n_window < p->config.entries_in_flight && !should_gather(p) &&
+           (b = next_batch(p)) != NULL) {
         int rc;
 
         if (b->entry == NULL)

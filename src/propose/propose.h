@@ -66,6 +66,8 @@ uint64_t hf_propose_queued_bytes(const struct hf_proposer *p);
 /* For each committed entry, in the order of the log, before the state gets it: the request with which the proposer
  * waits for its replies, NULL when it was not proposed here. An entry is matched by index, term and nonce (R21). */
 struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_entry *e);
+/* consensus.has_next_entry. */
+bool hf_propose_has_next(const struct hf_proposer *p);
 /* consensus.on_cluster_clock. */
 void hf_propose_on_cluster_clock(struct hf_proposer *p, int64_t clock_ms, uint64_t term, bool is_leader);
 void hf_propose_on_role(struct hf_proposer *p, enum hf_role role, uint64_t term);

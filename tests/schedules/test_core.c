@@ -114,6 +114,41 @@ START_TEST(test_entries_from_before_a_copy_are_not_refused)
 }
 END_TEST
 
+static enum story_fate count_appends(void *data, const struct story_message *m)
+{
+    *(unsigned *)data += m->type == HF_MSG_APPEND_ENTRIES;
+    return STORY_PASS;
+}
+
+/* The core tells of a commit with the next entry or heartbeat only. Two entries follow each other here: the others hear
+ * of the first commit by the second entry, and of the second by a message of its own. */
+START_TEST(test_a_commit_is_told_at_once_and_only_once)
+{
+    struct sim *s = story_of(3, 77);
+    struct node *l = story_leader(s, NULL, 1000), *f = story_other(s, l, NULL);
+    struct story_answer a[13];
+    unsigned n_appends = 0;
+
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        story_connect(s, i, l);
+        ck_assert_str_eq(story_ask(s, i, "SET k 1"), "OK");
+    }
+    story_run(s, 20);
+    story_judge(count_appends, &n_appends);
+    for (unsigned i = 0; i < 12; i++)
+        story_send(s, i % CLIENTS, "SET k 1", &a[i]);
+    while (n_appends == 0)
+        ck_assert(story_step(s));
+    story_send(s, CLIENTS - 1, "SET k 2", &a[12]);
+    story_await(s, &a[12], 1000);
+    story_run(s, 20);
+    ck_assert_uint_eq(story_member(f)->commit_index, hf_consensus_last_index(story_member(l)));
+    ck_assert_uint_eq(n_appends, 2 * 3);
+    story_judge(NULL, NULL);
+    story_end(s);
+}
+END_TEST
+
 TCase *core_cases(void)
 {
     TCase *t = tcase_create("core");
@@ -121,5 +156,6 @@ TCase *core_cases(void)
     tcase_set_timeout(t, 240);
     tcase_add_test(t, test_answer_to_an_install_of_an_older_term_acknowledges_nothing);
     tcase_add_test(t, test_entries_from_before_a_copy_are_not_refused);
+    tcase_add_test(t, test_a_commit_is_told_at_once_and_only_once);
     return t;
 }

@@ -224,21 +224,22 @@ START_TEST(test_commands_gather_behind_a_large_entry)
     test_env_turn(&te);
     ck_assert_uint_eq(consensus.last_index, 2);
     ck_assert_uint_eq(header_at(2).count, 5);
-    must_ask(&asked[25]); /* few are under way: nobody waits */
+    ck_assert(!hf_propose_has_next(p));
+    must_ask(&asked[25]); /* few are under way, but many were just now */
     test_env_turn(&te);
+    ck_assert_uint_eq(consensus.last_index, 2);
+    ck_assert(hf_propose_has_next(p));
+    test_env_pass(&te, 4);
     ck_assert_uint_eq(consensus.last_index, 3);
-    for (int i = 26; i < 31; i++)
+    test_consensus_commit(&consensus, 3);
+    for (uint64_t i = 26; i < 30; i++) { /* few are left: nobody waits */
         must_ask(&asked[i]);
-    test_env_turn(&te);
-    ck_assert_uint_eq(consensus.last_index, 4);
-    must_ask(&asked[31]);
-    test_env_turn(&te);
-    ck_assert_uint_eq(consensus.last_index, 4);
-    test_env_pass(&te, 2);
-    ck_assert_uint_eq(consensus.last_index, 5);
-    test_consensus_commit(&consensus, 5);
+        test_env_turn(&te);
+        ck_assert_uint_eq(consensus.last_index, i - 22);
+    }
+    test_consensus_commit(&consensus, 7);
     test_state_apply(&state, UINT32_MAX);
-    for (int i = 0; i < 32; i++)
+    for (int i = 0; i < 30; i++)
         ck_assert_int_eq(asked[i].fate, HF_FATE_APPLIED);
     end();
 }
@@ -260,7 +261,7 @@ START_TEST(test_entry_size_is_bounded)
     must_ask(&asked[30]);
     plan.payload.len = 7;
     must_ask(&asked[31]);
-    test_env_pass(&te, 2);
+    test_env_pass(&te, 4);
     for (uint64_t i = 1; i <= consensus.last_index; i++)
         if (header_at(i).count > 1)
             ck_assert_uint_le(consensus.log[i]->len, 200);
