@@ -329,7 +329,8 @@ void hf_consensus_after_step(struct hf_consensus *c)
         c->commit_index = commit;
         hf_gauge_set(c->commit_gauge, (int64_t)commit);
         hf_consensus_send_held(c);
-        hf_consensus_tell_commit(c);
+        c->tell_rounds = 1;
+        c->env->post(c->env, &c->tell_task);
     }
     hf_consensus_transfer_progress(c);
     if (c->operation.is_active || c->requests)
@@ -541,6 +542,17 @@ static void on_delivery_task(struct hf_task *task)
     hf_consensus_deliver(task->data);
 }
 
+/* Commands that came in this turn of the loop get a round to reach the proposer first. */
+static void on_tell_task(struct hf_task *task)
+{
+    struct hf_consensus *c = task->data;
+
+    if (c->tell_rounds-- != 0)
+        c->env->post(c->env, task);
+    else
+        hf_consensus_tell_commit(c);
+}
+
 void hf_consensus_resume(struct hf_consensus *c)
 {
     c->is_delivery_paused = false;
@@ -741,6 +753,7 @@ void hf_consensus_init_callbacks(struct hf_consensus *c)
     c->status_timer.cb = on_status_timer;
     c->delivery_task.data = c;
     c->delivery_task.cb = on_delivery_task;
+    c->tell_task = (struct hf_task){.data = c, .cb = on_tell_task};
     c->journal_events.data = c;
     c->journal_events.on_durable = on_durable;
     c->journal_events.on_vote_durable = on_vote_durable;

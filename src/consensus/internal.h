@@ -254,6 +254,8 @@ struct hf_consensus {
     bool is_delivery_paused, is_delivering, is_delivery_reading;
     struct hf_journal_read delivery_read;
     struct hf_task delivery_task;
+    struct hf_task tell_task; /* tells the others of a commit */
+    unsigned tell_rounds;     /* that it still waits */
 
     enum hf_role role; /* as last told to the owner */
     uint64_t told_term, told_leader;
