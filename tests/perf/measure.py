@@ -696,13 +696,25 @@ def long():
 TYPES = ("lpush", "rpop", "sadd", "hset", "spop", "zadd", "zpopmin", "mset", "lrange_100")
 
 
-def redis_benchmark(port, tests, pipeline, requests):
-    """Requests a second by test, of redis-benchmark with 50 clients."""
-    command = ["redis-benchmark", "-p", str(port), "-t", ",".join(tests), "-n", str(requests), "-c", "50", "-P",
-               str(pipeline), "-r", "100000", "--csv"]
+def rate_of(port, requests, pipeline, *words, keys=1000000):
+    """Requests a second of 50 clients of redis-benchmark that send this command, or run this test of its own."""
+    command = ["redis-benchmark", "-p", str(port), "-n", str(requests), "-c", "50", "-P", str(pipeline),
+               "-r", str(keys), "--csv", *words]
     out = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-    rows = [line.replace('"', "").split(",") for line in out.splitlines()]
-    return {r[0].split(" (")[0]: float(r[1]) for r in rows if r[1][:1].isdigit()}
+    return float(out.splitlines()[-1].rsplit('"', 1)[0].split('","')[1])
+
+
+def in_turns(ports, requests, rate):
+    """Pairs of rates, of the two ports right after each other: the machine changes its speed within seconds."""
+    return [[rate(port, requests // 4) for port in ports] for _ in range(4)]
+
+
+def note_share(name, pairs):
+    """The median of the pairs' ratios, which it returns."""
+    share = statistics.median(ours / theirs for theirs, ours in pairs)
+    redis_per_s, per_s = (int(statistics.median(rates)) for rates in zip(*pairs))
+    note(name, redis_per_s=redis_per_s, per_s=per_s, share=round(share, 2))
+    return share
 
 
 @row
@@ -713,27 +725,14 @@ def types():
     with leader_cluster() as c:
         wait_level(c)
         for pipeline, requests in ((1, 100000), (16, 400000)):
-            shares = []
-            got = {port: [] for port in (redis.port, c.leader().port)}
-            for _ in range(OPTIONS.runs):
-                for port in got:
-                    got[port].append(redis_benchmark(port, TYPES, pipeline, requests))
-            for name in got[redis.port][0]:
-                theirs, ours = (statistics.median(r[name] for r in runs) for runs in got.values())
-                shares.append(ours / theirs)
-                note(f"{name}, pipeline {pipeline}", redis_per_s=int(theirs), per_s=int(ours),
-                     share=round(shares[-1], 2))
+            pairs = {test: [] for test in TYPES}
+            for test in TYPES * OPTIONS.runs:
+                pairs[test] += in_turns((redis.port, c.leader().port), requests,
+                                        lambda port, n: rate_of(port, n, pipeline, "-t", test, keys=100000))
+            shares = [note_share(f"{test.upper()}, pipeline {pipeline}", pairs[test]) for test in TYPES]
             note(f"all of them, pipeline {pipeline}", share=round(statistics.mean(shares), 2))
         c.same_digest()
     redis.close()
-
-
-def rate_of(port, requests, pipeline, *words):
-    """Requests a second of 50 clients that send this command."""
-    command = ["redis-benchmark", "-p", str(port), "-n", str(requests), "-c", "50", "-P", str(pipeline),
-               "-r", "1000000", "--csv", *words]
-    out = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-    return float(out.splitlines()[-1].rsplit('"', 1)[0].split('","')[1])
 
 
 def xadd(port, requests, pipeline=1):
@@ -749,13 +748,10 @@ def streams():
         wait_level(c)
         leader = c.leader()
         for pipeline, requests in ((1, 100000), (16, 400000)):
-            theirs, ours = [], []
+            pairs = []
             for _ in range(OPTIONS.runs):
-                theirs.append(xadd(redis.port, requests, pipeline))
-                ours.append(xadd(leader.port, requests, pipeline))
-            redis_per_s, per_s = statistics.median(theirs), statistics.median(ours)
-            note(f"XADD, pipeline {pipeline}", redis_per_s=int(redis_per_s), per_s=int(per_s),
-                 share=round(per_s / redis_per_s, 2))
+                pairs += in_turns((redis.port, leader.port), requests, lambda port, n: xadd(port, n, pipeline))
+            note_share(f"XADD, pipeline {pipeline}", pairs)
         leader.call("DEL", "mystream")
         small = xadd(leader.port, 200000)
         while (n := leader.call("XLEN", "mystream")) < keys_or(10000000):
