@@ -284,6 +284,10 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
     c->job = (struct hf_job){.data = st, .run = write_step, .done = on_step};
     c->writer = hf_store_writer(st->store);
     c->memory_max = hf_store_memory_max(st->store);
+    /* What redo files have brought is committed even if no entry comes. */
+    c->has_changes = !hf_store_is_durable(st->store);
+    c->changed_bytes = hf_store_changed_bytes(st->store);
+    c->held_bytes = hf_store_held_bytes(st->store);
     c->interval_ms = config->commit_interval_ms ? config->commit_interval_ms : INTERVAL_MS;
     c->bytes_max =
         config->commit_bytes_max ? config->commit_bytes_max : c->memory_max / 16 * 7; /* the next one has as much */

@@ -447,6 +447,7 @@ START_TEST(test_r48_a_node_starts_with_redo_files_or_without)
     hf_sim_exit(s, n);
     story_start(s, n);
     ck_assert_uint_eq(hf_state_applied_index(hf_node_state(n->node)), _i == 0 ? applied : durable);
+    story_wait(s, is_all_durable, n, 5000, "commit");
     story_end(s);
 }
 END_TEST
