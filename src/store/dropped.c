@@ -11,7 +11,7 @@
 
 static void put_row(struct hf_store *s, const struct hf_buf *refs)
 {
-    steps_put(&s->steps, STMT_DROPPED_PUT, "ib", (int64_t)s->next_dropped++, hf_buf_slice(refs));
+    steps_put(&s->dropped_steps, STMT_DROPPED_PUT, "ib", (int64_t)s->next_dropped++, hf_buf_slice(refs));
 }
 
 void dropped_add(struct hf_store *s, const struct row *r)

@@ -24,7 +24,7 @@ void generation_free(struct generation *g)
 
 uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
-    return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->steps.len + s->redo.steps.len;
+    return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->dropped_steps.len + s->table_steps.len;
 }
 
 uint64_t hf_store_frozen_bytes(const struct hf_store *s)
@@ -69,7 +69,7 @@ static void freeze_databases(struct hf_store *s)
             continue;
         hf_store_u64(digest, d->digest[0]);
         hf_store_u64(digest + 8, d->digest[1]);
-        steps_put(&s->steps, STMT_DATABASE_PUT, "iiib", (int64_t)i, (int64_t)d->keys, (int64_t)d->expiring,
+        steps_put(&s->table_steps, STMT_DATABASE_PUT, "iiib", (int64_t)i, (int64_t)d->keys, (int64_t)d->expiring,
                   hf_slice(digest, sizeof digest));
         d->is_changed = false;
     }
@@ -94,7 +94,11 @@ bool hf_store_freeze(struct hf_store *s)
     if (s->meta.applied_index == s->durable_meta.applied_index && !s->has_garbage)
         return false;
     generation_freeze_tables(s);
-    redo_freeze(s, &g->steps);
+    g->steps = s->table_steps;
+    s->table_steps = (struct hf_buf){0};
+    hf_buf_put(&g->steps, s->dropped_steps.data, s->dropped_steps.len);
+    hf_buf_free(&s->dropped_steps);
+    redo_freeze(s);
     cache_freeze(&s->cache, &g->rows);
     g->n_settled = 0;
     g->is_cleared = s->is_cleared;

@@ -266,10 +266,9 @@ struct redo {
     uint32_t rows_min;
     enum redo_phase phase;
     uint64_t base_index, point_index;
-    uint64_t link, checksum; /* the latter of the last piece, or the seed */
-    bool is_base_told;       /* a piece says that the base is committed */
-    size_t n_steps_saved;    /* bytes at the front of the store's steps */
-    struct hf_buf steps;     /* for the small tables, made by points since the last freezing */
+    uint64_t link, checksum;            /* the latter of the last piece, or the seed */
+    bool is_base_told;                  /* a piece says that the base is committed */
+    size_t dropped_saved, tables_saved; /* bytes at the front of the store's steps */
 };
 
 struct hf_store {
@@ -307,9 +306,10 @@ struct hf_store {
     unsigned group_bits; /* STORE_GROUP_BITS; tests have less, to make collisions common */
 
     /* Changes since the last freezing, beside those of rows. */
-    struct hf_buf steps;
-    bool is_cleared;  /* all that is older is gone */
-    bool hides_below; /* nothing that the database has counts any more: the writer has yet to clear it */
+    struct hf_buf dropped_steps; /* for table `dropped`; FLUSHALL and undoing take them back */
+    struct hf_buf table_steps;   /* for the other small tables; nothing does */
+    bool is_cleared;             /* all that is older is gone */
+    bool hides_below;            /* nothing that the database has counts any more: the writer has yet to clear it */
     uint64_t nodes_made;
     struct redo redo;
 
@@ -393,8 +393,8 @@ int store_translate(int sqlite_rc);
 void generation_freeze_tables(struct hf_store *s);
 /* redo.c: the next piece begins a file at the present state. link: see redo_format.h. */
 void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted);
-/* Before the rows are frozen: ends the file, and moves all steps to *steps. */
-void redo_freeze(struct hf_store *s, struct hf_buf *steps);
+/* After the steps were taken and before the rows are frozen: ends the file. */
+void redo_freeze(struct hf_store *s);
 
 /* ---- changes.c ------------------------------------------------------------------------------------------ */
 

@@ -201,11 +201,11 @@ void leases_freeze(struct hf_store *s)
     struct grants *t = &s->leases.t;
 
     for (uint32_t i = 0; i < t->n_removed; i++)
-        steps_put(&s->steps, STMT_LEASE_DELETE, "i", (int64_t)t->removed[i]);
+        steps_put(&s->table_steps, STMT_LEASE_DELETE, "i", (int64_t)t->removed[i]);
     for (uint32_t i = 0; i < t->dirty.n; i++) {
         const struct lease *l = (const struct lease *)t->dirty.at[i];
 
-        steps_put(&s->steps, STMT_LEASE_PUT, "iiii", (int64_t)l->g.id, l->g.ttl_ms, l->g.expires_at_ms,
+        steps_put(&s->table_steps, STMT_LEASE_PUT, "iiii", (int64_t)l->g.id, l->g.ttl_ms, l->g.expires_at_ms,
                   (int64_t)l->n_keys);
     }
     grants_written(t);

@@ -632,8 +632,8 @@ static void release(struct hf_store *s)
     ahead_free(s);
     changes_free(&s->changes);
     row_free(s->loaded);
-    hf_buf_free(&s->steps);
-    hf_buf_free(&s->redo.steps);
+    hf_buf_free(&s->dropped_steps);
+    hf_buf_free(&s->table_steps);
     hf_buf_free(&s->scratch);
     hf_buf_free(&s->item);
     hf_buf_free(&s->absent_key);

@@ -55,6 +55,11 @@ void redo_read_facts(struct hf_reader *in, struct facts *out)
     out->key_seed = hf_read_u64(in);
 }
 
+uint64_t redo_tables_sum(const struct hf_store *s)
+{
+    return s->settings.digest[0] + s->leases.t.digest[0] + s->sessions.t.digest[0];
+}
+
 uint64_t redo_seed(const struct hf_store *s)
 {
     struct hf_buf base = {0};
@@ -78,7 +83,8 @@ void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted)
     r->link = link;
     r->checksum = redo_seed(s);
     r->is_base_told = false;
-    r->n_steps_saved = s->steps.len;
+    r->dropped_saved = s->dropped_steps.len;
+    r->tables_saved = s->table_steps.len;
 }
 
 static bool has_many_rows(const struct hf_store *s)
@@ -86,16 +92,12 @@ static bool has_many_rows(const struct hf_store *s)
     return s->cache.changed.n >= s->redo.rows_min;
 }
 
-void redo_freeze(struct hf_store *s, struct hf_buf *steps)
+void redo_freeze(struct hf_store *s)
 {
-    struct redo *r = &s->redo;
+    const struct redo *r = &s->redo;
     bool is_whole = (r->phase == REDO_WANTED || r->phase == REDO_BEGUN) && r->point_index == s->meta.applied_index;
     uint64_t link = !is_whole ? 0 : r->phase == REDO_BEGUN ? r->checksum : r->link;
 
-    *steps = r->steps;
-    r->steps = (struct hf_buf){0};
-    hf_buf_put(steps, s->steps.data, s->steps.len);
-    hf_buf_free(&s->steps);
     /* A large generation takes long to write. What follows it is then saved from the first row on. */
     redo_next_file(s, link, is_whole && has_many_rows(s));
 }
@@ -166,27 +168,26 @@ static void put_rows(struct hf_buf *out, struct row_cache *c, uint64_t bytes_max
     hf_store_u32(out->data + count_at, n);
 }
 
-/* The steps for the small tables are kept apart: FLUSHALL and undoing take back those in s->steps. */
+static void put_steps(struct hf_buf *out, const struct hf_buf *steps, size_t *saved)
+{
+    hf_buf_put_slice(out,
+                     steps->len > *saved ? hf_slice(steps->data + *saved, steps->len - *saved) : hf_slice(NULL, 0));
+    *saved = steps->len;
+}
+
 static void put_rest(struct hf_buf *out, struct hf_store *s)
 {
     struct redo *r = &s->redo;
-    size_t n_dropped = s->steps.len;
-    struct hf_reader steps;
-    struct hf_slice tables;
 
     redo_put_facts(out, s);
     hf_buf_put_u64(out, s->next_node);
     hf_buf_put_u64(out, s->next_dropped);
     hf_buf_put_u64(out, s->nodes_made);
     hf_buf_put_u64(out, s->cache.changed_bytes + s->cache.frozen_bytes);
+    hf_buf_put_u64(out, redo_tables_sum(s));
     generation_freeze_tables(s);
-    steps = hf_reader(hf_buf_slice(&s->steps));
-    (void)hf_read_bytes(&steps, r->n_steps_saved);
-    hf_buf_put_slice(out, hf_read_bytes(&steps, n_dropped - r->n_steps_saved));
-    tables = hf_read_bytes(&steps, hf_reader_left(&steps));
-    hf_buf_put_slice(out, tables);
-    hf_buf_put(&r->steps, tables.ptr, tables.len);
-    s->steps.len = r->n_steps_saved = n_dropped;
+    put_steps(out, &s->dropped_steps, &r->dropped_saved);
+    put_steps(out, &s->table_steps, &r->tables_saved);
     r->point_index = s->meta.applied_index;
 }
 

@@ -6,7 +6,7 @@
  *   removed  for each row that left the memory without a trace: u64 hash, u8 1 = it is a node, bytes key
  *   row      u8 flags, u64 hash, i64 slot, i64 due_at, u32 length of the value, the canonical encoding (cache.h)
  *   rest     the facts (redo_put_facts), u64 next node, u64 next row of `dropped`, u64 nodes made, u64 memory held,
- *            bytes steps for table `dropped`, bytes steps for the other small tables
+ *            u64 redo_tables_sum, bytes steps for table `dropped`, bytes steps for the other small tables
  *
  * The checksum is XXH3-64. Its seed is the checksum of the piece before, or for the first one a hash of the format and
  * of the facts at the base. So a file counts for one state only, and as far as all its pieces are from one writing.
@@ -26,6 +26,8 @@ enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };
 enum { REDO_ROW_PRESENT = 1, REDO_ROW_INDEXED = 2, REDO_ROW_NODE = 4 };
 
 uint64_t redo_checksum(uint64_t seed, struct hf_slice body);
+/* Return what the small tables add to the digest. Restoring goes by the journal unless it arrives at the same. */
+uint64_t redo_tables_sum(const struct hf_store *s);
 /* Return the seed of a file that begins at the present state. */
 uint64_t redo_seed(const struct hf_store *s);
 /* u64 index, u64 term, i64 log time, u64 index of the configuration, bytes configuration, digest, history, u64 keys,

@@ -15,7 +15,7 @@
 /* What a point has beside rows. */
 struct rest {
     struct facts facts;
-    uint64_t next_node, next_dropped, nodes_made, held_bytes;
+    uint64_t next_node, next_dropped, nodes_made, held_bytes, tables_sum;
     struct hf_slice dropped, tables; /* steps; borrowed from the piece */
 };
 
@@ -30,6 +30,7 @@ struct restore {
     struct rest rest;           /* of the piece that is being read */
     uint64_t link;              /* checksum of the last point, 0 = there was none */
     uint64_t nodes_made_before; /* in earlier files */
+    uint64_t tables_sum;        /* of the last point */
     bool is_base_committed;
 };
 
@@ -123,6 +124,7 @@ static bool read_rest(struct restore *t, struct hf_reader *in)
     r->next_dropped = hf_read_u64(in);
     r->nodes_made = hf_read_u64(in);
     r->held_bytes = hf_read_u64(in);
+    r->tables_sum = hf_read_u64(in);
     r->dropped = hf_read_slice(in);
     r->tables = hf_read_slice(in);
     return hf_reader_done(in) && steps_are_whole(r->dropped) && steps_are_whole(r->tables) &&
@@ -144,11 +146,12 @@ static void reach_point(struct restore *t)
     store_copy_meta(&s->meta, &s->configuration, &r->facts.meta);
     s->keys_expiring = r->facts.keys_expiring;
     s->key_seed = r->facts.key_seed;
+    t->tables_sum = r->tables_sum;
     s->next_node = r->next_node;
     s->next_dropped = r->next_dropped;
     s->nodes_made = t->nodes_made_before + r->nodes_made;
-    hf_buf_put(&s->steps, r->dropped.ptr, r->dropped.len);
-    hf_buf_put(&s->redo.steps, r->tables.ptr, r->tables.len);
+    hf_buf_put(&s->dropped_steps, r->dropped.ptr, r->dropped.len);
+    hf_buf_put(&s->table_steps, r->tables.ptr, r->tables.len);
 }
 
 /* Return false when the file counts no further. link: the one that the file must have, 0 = any. */
@@ -209,7 +212,7 @@ static bool run_steps(struct hf_store *s)
     struct connection *c = &s->writer->c;
 
     connection_step(c, STMT_BEGIN);
-    steps_run(c, &s->redo.steps);
+    steps_run(c, &s->table_steps);
     writer_put_meta(c, &s->meta, s->keys_expiring, s->key_seed);
     return c->err == 0;
 }
@@ -237,8 +240,8 @@ static int go_back(const struct refusal *r, struct hf_store *s)
     s->writer->c.err = 0;
     cache_free(&s->cache);
     cache_init(&s->cache, &s->leases);
-    hf_buf_free(&s->steps);
-    hf_buf_free(&s->redo.steps);
+    hf_buf_free(&s->dropped_steps);
+    hf_buf_free(&s->table_steps);
     s->nodes_made = 0;
     return store_read_tables(r, s);
 }
@@ -266,7 +269,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     connection_reset(&s->writer->c);
     if (err == HF_E_VERSION)
         return err;
-    if (err != 0 || !fill_heaps(s))
+    if (err != 0 || redo_tables_sum(s) != t.tables_sum || !fill_heaps(s))
         return go_back(&refusal, s);
     s->next_node = next_node;
     s->next_dropped = next_dropped;

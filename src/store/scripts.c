@@ -182,13 +182,13 @@ void scripts_freeze(struct hf_store *s)
     if (!t->is_changed)
         return;
     while (hf_reader_left(&removed) != 0)
-        steps_put(&s->steps, STMT_SCRIPT_DELETE, "b", hf_read_slice(&removed));
+        steps_put(&s->table_steps, STMT_SCRIPT_DELETE, "b", hf_read_slice(&removed));
     t->removed.len = 0;
     for (uint32_t i = 0; i < t->n; i++) {
         struct script *e = t->at[i];
 
         if (e->is_changed)
-            steps_put(&s->steps, STMT_SCRIPT_PUT, "bb", name_of(e), text_of(e));
+            steps_put(&s->table_steps, STMT_SCRIPT_PUT, "bb", name_of(e), text_of(e));
         e->is_changed = false;
     }
     t->is_changed = false;

@@ -382,7 +382,7 @@ int sessions_load(const struct refusal *r, struct sessions *out, uint64_t sum[2]
 
 static void delete_results(struct hf_store *s, uint64_t session, int64_t from, int64_t to)
 {
-    steps_put(&s->steps, STMT_RESULT_DELETE, "iii", (int64_t)session, from, to);
+    steps_put(&s->table_steps, STMT_RESULT_DELETE, "iii", (int64_t)session, from, to);
 }
 
 /* Those below lowest_seq. In the column, numbers from 2^63 on are negative. */
@@ -401,8 +401,8 @@ static void freeze_result(struct hf_store *s, struct result *r)
 
     hf_store_u64(hash, r->hash[0]);
     hf_store_u64(hash + 8, r->hash[1]);
-    steps_put(&s->steps, STMT_RESULT_PUT, r->is_dropped ? "iibn" : "iibb", (int64_t)r->session->g.id, (int64_t)r->seq,
-              hf_slice(hash, sizeof hash), hf_slice(r->reply, r->reply_len));
+    steps_put(&s->table_steps, STMT_RESULT_PUT, r->is_dropped ? "iibn" : "iibb", (int64_t)r->session->g.id,
+              (int64_t)r->seq, hf_slice(hash, sizeof hash), hf_slice(r->reply, r->reply_len));
     unlink_unsaved(&s->sessions, r);
     r->is_stored = r->session->has_stored = true;
 }
@@ -413,7 +413,7 @@ void sessions_freeze(struct hf_store *s)
 
     for (uint32_t i = 0; i < t->n_removed; i++) {
         delete_results(s, t->removed[i], INT64_MIN, INT64_MAX);
-        steps_put(&s->steps, STMT_SESSION_DELETE, "i", (int64_t)t->removed[i]);
+        steps_put(&s->table_steps, STMT_SESSION_DELETE, "i", (int64_t)t->removed[i]);
     }
     for (uint32_t i = 0; i < t->dirty.n; i++) {
         struct session *session = (struct session *)t->dirty.at[i];
@@ -421,7 +421,7 @@ void sessions_freeze(struct hf_store *s)
         if (session->has_stored_behind)
             delete_results_behind(s, session);
         session->has_stored_behind = false;
-        steps_put(&s->steps, STMT_SESSION_PUT, "iiii", (int64_t)session->g.id, session->g.ttl_ms,
+        steps_put(&s->table_steps, STMT_SESSION_PUT, "iiii", (int64_t)session->g.id, session->g.ttl_ms,
                   session->g.expires_at_ms, (int64_t)session->lowest_seq);
     }
     while (s->sessions.unsaved_first)

@@ -157,9 +157,9 @@ void settings_freeze(struct hf_store *s)
     scripts_freeze(s);
     if (!t->is_changed)
         return;
-    steps_put(&s->steps, STMT_SETTINGS_CLEAR, "");
+    steps_put(&s->table_steps, STMT_SETTINGS_CLEAR, "");
     for (unsigned i = 0; i < t->n; i++)
-        steps_put(&s->steps, STMT_SETTING_PUT, "tb", t->at[i].name, t->at[i].value);
+        steps_put(&s->table_steps, STMT_SETTING_PUT, "tb", t->at[i].name, t->at[i].value);
     t->is_changed = false;
 }
 

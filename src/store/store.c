@@ -453,7 +453,7 @@ void hf_store_clear(struct hf_store *s)
     old->undo = (struct undo){0};
     s->cache.frozen_bytes = frozen;
     s->cache.bytes += frozen;
-    s->steps.len = 0; /* trees that wait to be freed: theirs are among the nodes that go now */
+    s->dropped_steps.len = 0; /* trees that wait to be freed: theirs are among the nodes that go now */
     dropped_add_all(s);
     leases_forget_keys(&s->leases);
     memcpy(s->digest, s->settings.digest, sizeof s->digest); /* settings are not keys: they stay */

@@ -37,8 +37,8 @@ void undo_save_all(struct hf_store *s, struct row_cache *cleared)
     b->n_rows = s->cache.undo.n;
     b->is_cleared = s->is_cleared;
     b->hides_below = s->hides_below;
-    b->steps = s->steps;
-    s->steps = (struct hf_buf){0};
+    b->steps = s->dropped_steps;
+    s->dropped_steps = (struct hf_buf){0};
     for (const struct grant *g = s->leases.t.first; g; g = g->after)
         save_lease(g, &b->leases);
     memcpy(b->digest, s->digest, sizeof b->digest);
@@ -86,7 +86,7 @@ void hf_store_save(struct hf_store *s)
     HF_ASSERT(s->in_entry && !u->is_open);
     u->is_open = true;
     u->mark++;
-    s->before = (struct before){.steps_len = s->steps.len,
+    s->before = (struct before){.steps_len = s->dropped_steps.len,
                                 .n_changes = s->changes.n,
                                 .next_dropped = s->next_dropped,
                                 .nodes_made = s->nodes_made,
@@ -117,8 +117,8 @@ static void put_back_cleared(struct hf_store *s)
     while (undo.n > b->n_rows)
         row_free(undo.rows[--undo.n]);
     s->cache.undo = undo;
-    hf_buf_free(&s->steps);
-    s->steps = b->steps;
+    hf_buf_free(&s->dropped_steps);
+    s->dropped_steps = b->steps;
     b->steps = (struct hf_buf){0};
     for (unsigned i = 0; i < 2; i++)
         s->digest[i] = b->digest[i] + s->settings.digest[i] - b->settings_digest[i];
@@ -208,7 +208,7 @@ void hf_store_undo(struct hf_store *s)
         while (u->n != 0)
             put_back(s, u->rows[--u->n]);
         remove_undone_leases(s);
-        s->steps.len = s->before.steps_len;
+        s->dropped_steps.len = s->before.steps_len;
         s->next_dropped = s->before.next_dropped;
         s->nodes_made = s->before.nodes_made;
         s->has_absent = false;

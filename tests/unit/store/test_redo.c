@@ -234,6 +234,28 @@ START_TEST(test_r48_rows_of_two_files_are_written_as_the_database_needs_it)
 }
 END_TEST
 
+START_TEST(test_a_result_that_is_forgotten_between_two_points_stays_gone)
+{
+    struct redo_disk d = {0};
+    struct hf_store *s = reopen(&d, NULL, 0, 0);
+    struct hf_session_result result = {.seq = 1};
+
+    begin(s, 1);
+    ck_assert(hf_store_session_put(s, &(struct hf_session){.id = 7, .ttl_ms = 100, .expires_at_ms = 101}));
+    hf_store_session_keep(s, 7, &result);
+    end(s);
+    write_keys(&d, s, "a");
+    begin(s, 1);
+    hf_store_session_forget(s, 7, 1);
+    end(s);
+    redo_disk_complete(&d, s);
+    s = reopen(&d, s, 0, 3);
+    ck_assert_uint_eq(index_of(s), 3);
+    ck_assert(!hf_store_session_result(s, 7, 1, &result));
+    finish(&d, s);
+}
+END_TEST
+
 START_TEST(test_few_rows_and_large_ones_are_left_to_the_journal)
 {
     struct redo_disk d = {0};
@@ -274,6 +296,7 @@ Suite *suite_redo(void)
     tcase_add_test(tc, test_restoring_stays_within_the_journal_and_the_memory);
     tcase_add_loop_test(tc, test_r48_a_file_counts_only_on_the_state_that_it_was_written_on, 0, 2);
     tcase_add_test(tc, test_r48_rows_of_two_files_are_written_as_the_database_needs_it);
+    tcase_add_test(tc, test_a_result_that_is_forgotten_between_two_points_stays_gone);
     tcase_add_test(tc, test_few_rows_and_large_ones_are_left_to_the_journal);
     suite_add_tcase(suite, tc);
     return suite;

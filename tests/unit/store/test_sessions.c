@@ -104,6 +104,27 @@ static void check_sessions(struct hf_store *s, uint64_t from, const char *expect
     hf_buf_free(&list);
 }
 
+START_TEST(test_a_forgotten_result_stays_gone_when_all_keys_are_deleted)
+{
+    struct hf_store *s = open_store();
+
+    begin(s, 1000);
+    ck_assert(open_session(s, 7, 2000, 1));
+    keep(s, 7, 1, "one");
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    begin(s, 1001);
+    hf_store_session_forget(s, 7, 1);
+    hf_store_clear(s);
+    end(s);
+    hf_store_close(s);
+    s = open_store();
+    ck_assert(!is_kept(s, 7, 1, "one"));
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+END_TEST
+
 START_TEST(test_sessions_go_back_to_the_last_commit_with_their_results)
 {
     struct hf_store *s = open_store();
@@ -455,6 +476,7 @@ Suite *suite_sessions(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_results_are_found_until_their_client_has_them);
+    tcase_add_test(tc, test_a_forgotten_result_stays_gone_when_all_keys_are_deleted);
     tcase_add_test(tc, test_sessions_go_back_to_the_last_commit_with_their_results);
     tcase_add_test(tc, test_commit_writes_what_changed_and_stayed);
     tcase_add_test(tc, test_frozen_results_of_a_session_that_closes_are_deleted);
