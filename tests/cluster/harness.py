@@ -231,7 +231,7 @@ class Node(Remote):
         self.dir = os.path.join(cluster.dir, f"node{number}")
         self.log = os.path.join(cluster.dir, f"node{number}.log")
         self.binary, self.extra, self.env = cluster.binary or HOLDFASTD, list(extra), {}
-        self.is_alone = False
+        self.is_alone = self.is_starting = False
         self.proc = None
 
     def command(self, *extra):
@@ -250,7 +250,18 @@ class Node(Remote):
         with open(self.log, "ab") as log:
             self.proc = subprocess.Popen(self.command(*extra), stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                          env={**CLEAN, **self.env, **(env or {})})
+        self.is_starting = True
         return self
+
+    def wait_listening(self):
+        """Once after each start, unless the process ends or is paused."""
+        def is_settled():
+            if self.alive() and not self.is_paused():
+                self.conn().close()
+            return True
+        if self.is_starting:
+            wait_for(f"node {self.number} to listen", is_settled)
+        self.is_starting = False
 
     def run(self, *extra, patience=PATIENCE):
         """Start and wait for the end: (exit code, what it said)."""
@@ -386,7 +397,11 @@ class Cluster:
         self.former.append(node)
 
     def leader(self, among=None):
-        """The node that leads and answers a linearizable read."""
+        """The node that leads and answers a linearizable read. Others that were just started may have been slower
+        than the election: they listen too by then."""
+        for n in among or self.up():
+            n.wait_listening()
+
         def find():
             for n in among or self.up():
                 try:

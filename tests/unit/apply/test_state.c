@@ -717,6 +717,7 @@ START_TEST(test_state_of_a_level_above_ours_is_not_opened)
     struct hf_store *s = open_test_store();
     struct hf_state_config config = {.store.path = test_path()};
     struct hf_state_events events = {.on_failed = on_failed};
+    struct hf_stats *stats = hf_stats_new();
     struct hf_env *env;
     struct hf_state *st;
     struct hf_store_meta meta;
@@ -729,11 +730,12 @@ START_TEST(test_state_of_a_level_above_ours_is_not_opened)
     hf_store_end(s, hf_slice_str("x"));
     hf_store_close(s);
     ck_assert_int_eq(hf_uv_env_open(&env), 0);
-    ck_assert_int_eq(hf_state_open(env, &config, &events, NULL, &st, &meta, why, sizeof why), HF_E_VERSION);
+    ck_assert_int_eq(hf_state_open(env, &config, &events, stats, &st, &meta, why, sizeof why), HF_E_VERSION);
     ck_assert_ptr_nonnull(strstr(why, words));
     ck_assert_ptr_nonnull(strstr(why, test_path()));
     ck_assert_ptr_null(st);
     hf_uv_env_close(env);
+    hf_stats_free(stats);
 }
 END_TEST
 
