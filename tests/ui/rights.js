@@ -1,50 +1,48 @@
 /* Who is logged in decides what the page shows, and a lost login returns to where it was. */
 import assert from 'node:assert/strict';
-
-import {browser, cluster, until, url_of} from './browser.js';
+import { browser, cluster, until, url_of } from './browser.js';
 
 const USERS = [
-    [ 'ACL', 'SETUSER', 'ada', 'reset', 'on', '>long secret', 'allkeys', 'allchannels', '+@all' ],
-    [ 'ACL', 'SETUSER', 'bob', 'reset', 'on', '>word', '~user:*', '+@read', '+select', '-info' ],
-    [ 'SET', 'user:7', 'Grace' ],
-    [ 'SET', 'salary:7', '100' ],
+    ['ACL', 'SETUSER', 'ada', 'reset', 'on', '>long secret', 'allkeys', 'allchannels', '+@all'],
+    ['ACL', 'SETUSER', 'bob', 'reset', 'on', '>word', '~user:*', '+@read', '+select', '-info'],
+    ['SET', 'user:7', 'Grace'],
+    ['SET', 'salary:7', '100'],
 ];
 
-async function log_in(page, user, password)
-{
+async function log_in(page, user, password) {
     await page.fill('#login-user', user);
     await page.fill('#login-password', password);
     await page.keyboard.press('Enter');
 }
 
-async function open_as(user, password, view)
-{
+async function open_as(user, password, view) {
     const page = await browser.open(url_of(1, view));
 
-    await page.getByRole('button', {name : 'Log out'}).click();
+    await page.getByRole('button', { name: 'Log out' }).click();
     await page.locator('#login').waitFor();
     await log_in(page, user, password);
     await page.locator('#user').getByText(user).waitFor();
     return page;
 }
 
-export async function a_wrong_password_is_told()
-{
+export async function a_wrong_password_is_told() {
     const page = await browser.open(url_of(1));
 
     await cluster.run(...USERS);
-    await page.getByRole('button', {name : 'Log out'}).click();
+    await page.getByRole('button', { name: 'Log out' }).click();
     /* What everybody may know is there before. */
-    await page.locator('#login-node').getByText(/^Node 1 of cluster/).waitFor();
+    await page
+        .locator('#login-node')
+        .getByText(/^Node 1 of cluster/)
+        .waitFor();
     await log_in(page, 'ada', 'long guess');
     await page.locator('#login-error').getByText('WRONGPASS').waitFor();
     assert(await page.locator('#views').isHidden());
     await log_in(page, 'ada', 'long secret');
-    await page.getByRole('table', {name : 'Nodes'}).waitFor();
+    await page.getByRole('table', { name: 'Nodes' }).waitFor();
 }
 
-export async function the_form_comes_only_when_the_logout_is_over()
-{
+export async function the_form_comes_only_when_the_logout_is_over() {
     const page = await browser.open(url_of(1));
     let let_go;
     const held = new Promise((resolve) => (let_go = resolve));
@@ -55,22 +53,20 @@ export async function the_form_comes_only_when_the_logout_is_over()
         const form = document.getElementById('login');
 
         new MutationObserver(() => form.hidden || sessionStorage.setItem('form', 'too early')).observe(form, {
-            attributes : true,
+            attributes: true,
         });
     });
-    await page.getByRole('button', {name : 'Log out'}).click();
-    await page.locator('#views').waitFor({state : 'hidden'});
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.locator('#views').waitFor({ state: 'hidden' });
     let_go();
-    await until(
-        'the page is loaded anew',
-        () => page.evaluate(() => performance.getEntriesByType('navigation')[0].type === 'reload').catch(() => false),
+    await until('the page is loaded anew', () =>
+        page.evaluate(() => performance.getEntriesByType('navigation')[0].type === 'reload').catch(() => false),
     );
     await page.locator('#login').waitFor();
     assert.equal(await page.evaluate(() => sessionStorage.getItem('form')), null);
 }
 
-export async function two_users_see_what_they_may()
-{
+export async function two_users_see_what_they_may() {
     await cluster.run(...USERS);
     const ada = await open_as('ada', 'long secret', 'keys?key=salary:7');
     const bob = await open_as('bob', 'word', 'keys?key=salary:7');
@@ -82,29 +78,43 @@ export async function two_users_see_what_they_may()
 
     /* What is missing is told, and the head of the page and the console stay useful. */
     await bob.goto(url_of(1, 'overview'));
-    await bob.getByText(/your rights do not allow it/).first().waitFor();
-    await bob.locator('#state').getByText(/3 of 3 nodes answer/).waitFor();
+    await bob
+        .getByText(/your rights do not allow it/)
+        .first()
+        .waitFor();
+    await bob
+        .locator('#state')
+        .getByText(/3 of 3 nodes answer/)
+        .waitFor();
     await bob.goto(url_of(1, 'console'));
     for (const line of ['GET user:7', 'SET user:7 x']) {
         await bob.fill('#console-line', line);
         await bob.keyboard.press('Enter');
     }
     await bob.locator('.answer').getByText('"Grace"').waitFor();
-    await bob.locator('.answer').getByText(/NOPERM/).waitFor();
+    await bob
+        .locator('.answer')
+        .getByText(/NOPERM/)
+        .waitFor();
 }
 
-export async function a_lost_login_returns_to_the_same_view()
-{
+export async function a_lost_login_returns_to_the_same_view() {
     await cluster.run(...USERS);
     const page = await open_as('ada', 'long secret', 'keys?key=user:7');
 
     await page.locator('#key .value').getByText('Grace').waitFor();
     await cluster.kill(1);
-    await page.locator('#state').getByText(/does not answer/).waitFor();
+    await page
+        .locator('#state')
+        .getByText(/does not answer/)
+        .waitFor();
     /* It can be read on, and leads to the other nodes. */
     assert(await page.locator('#key .value').isVisible());
     await cluster.start(1);
-    await page.locator('#state').getByText(/ leads/).waitFor();
+    await page
+        .locator('#state')
+        .getByText(/ leads/)
+        .waitFor();
     await page.goto(url_of(1, 'keys?match=user:*&key=user:7'));
     await page.locator('#login').waitFor();
     await log_in(page, 'ada', 'long secret');

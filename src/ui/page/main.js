@@ -1,16 +1,16 @@
 /* The frame of the page: which view is open (the address says so, after #), when it asks for news, who is logged in,
  * and the line that tells how the cluster is. */
-import {activity} from './activity.js';
-import {cluster, look, members, name_of, reachable} from './cluster.js';
-import {console_view} from './console.js';
-import {h, show} from './dom.js';
-import {keys} from './keys.js';
-import {members_view} from './members.js';
-import {overview} from './overview.js';
-import {is_new, log_in, log_out, who} from './server.js';
-import {clock, duration} from './text.js';
+import { activity } from './activity.js';
+import { cluster, look, members, name_of, reachable } from './cluster.js';
+import { console_view } from './console.js';
+import { h, show } from './dom.js';
+import { keys } from './keys.js';
+import { members_view } from './members.js';
+import { overview } from './overview.js';
+import { is_new, log_in, log_out, who } from './server.js';
+import { clock, duration } from './text.js';
 
-const VIEWS = [ overview, activity, members_view, keys, console_view ];
+const VIEWS = [overview, activity, members_view, keys, console_view];
 /* How soon to look again while something is wrong. */
 const SOON_MS = 1000;
 
@@ -18,53 +18,51 @@ const by_id = (id) => document.getElementById(id);
 const sections = new Map();
 let view = null;
 let timer = 0;
-let is_asking = false, is_due = false;
+let is_asking = false,
+    is_due = false;
 let leader_told = null; /* the leader that was announced last */
 let login_error = '';
 let is_leaving = false; /* the page is about to load anew, which would lose what was typed into the form */
 
 /* ---- the line that tells how the cluster is ---------------------------------------------------------------------- */
 
-function state_of_cluster()
-{
-    const {here, is_away, heard_ms} = cluster;
+function state_of_cluster() {
+    const { here, is_away, heard_ms } = cluster;
 
     if (is_away)
         return [
             'bad',
-            heard_ms ? `This node does not answer. What you see is from ${clock(heard_ms)}. Trying again…`
-                     : 'This node does not answer. Trying again…',
+            heard_ms
+                ? `This node does not answer. What you see is from ${clock(heard_ms)}. Trying again…`
+                : 'This node does not answer. Trying again…',
         ];
-    if (!here)
-        return [ '', 'Asking the node…' ];
-    const [there, all] = [ reachable().length, members().length ];
+    if (!here) return ['', 'Asking the node…'];
+    const [there, all] = [reachable().length, members().length];
 
     if (!here.leader_id)
-        return [ 'bad', `No leader: writes wait until the nodes have elected one. ${there} of ${all} nodes answer.` ];
-    return [ there < all ? 'warn' : 'good', `Node ${name_of(here.leader_id)} leads. ${there} of ${all} nodes answer.` ];
+        return ['bad', `No leader: writes wait until the nodes have elected one. ${there} of ${all} nodes answer.`];
+    return [there < all ? 'warn' : 'good', `Node ${name_of(here.leader_id)} leads. ${there} of ${all} nodes answer.`];
 }
 
-function show_state()
-{
+function show_state() {
     const [kind, text] = state_of_cluster();
     const leader = cluster.is_away ? 'away' : cluster.here?.leader_id;
 
-    show(by_id('state'), h('span', {class : `dot ${kind}`, 'aria-hidden' : 'true'}), h('span', null, text));
+    show(by_id('state'), h('span', { class: `dot ${kind}`, 'aria-hidden': 'true' }), h('span', null, text));
     if (leader !== undefined && leader !== leader_told) {
         /* Only a change is news to somebody who hears the page. */
-        if (leader_told !== null)
-            by_id('news').textContent = text;
+        if (leader_told !== null) by_id('news').textContent = text;
         leader_told = leader;
     }
     show(
         by_id('elsewhere'),
-        cluster.is_away && cluster.pages.size > 0 &&
-            [
+        cluster.is_away &&
+            cluster.pages.size > 0 && [
                 'Other nodes have this page too: ',
-                [...cluster.pages ].map(
-                    ([ id, address ]) => [h('a', {href : address, 'data-key' : id}, `node ${name_of(id)}`),
-                                          ' ',
-    ]),
+                [...cluster.pages].map(([id, address]) => [
+                    h('a', { href: address, 'data-key': id }, `node ${name_of(id)}`),
+                    ' ',
+                ]),
             ],
     );
     document.body.classList.toggle('stale', cluster.is_away);
@@ -72,30 +70,29 @@ function show_state()
 
 /* ---- who is logged in -------------------------------------------------------------------------------------------- */
 
-function show_login()
-{
+function show_login() {
     const is_out = who() === null;
     const was_out = !by_id('login').hidden;
-    const {here} = cluster;
+    const { here } = cluster;
 
     by_id('login').hidden = !is_out || is_leaving;
     by_id('views').hidden = is_out;
     show(
         by_id('user'),
-        !is_out && [ h('span', {class : 'note'}, who()), h('button', {type : 'button', onclick : leave}, 'Log out') ],
+        !is_out && [h('span', { class: 'note' }, who()), h('button', { type: 'button', onclick: leave }, 'Log out')],
     );
     by_id('login-error').textContent = login_error;
     show(
         by_id('login-node'),
-        here && `Node ${here.id} of cluster ${here.cluster_id.slice(0, 8)}, Holdfast ${here.version}, ${
-                    here.role}, up for ${duration(here.uptime_ms)}${here.ready ? '' : `; not ready: ${here.problem}`}`,
+        here &&
+            `Node ${here.id} of cluster ${here.cluster_id.slice(0, 8)}, Holdfast ${here.version}, ${
+                here.role
+            }, up for ${duration(here.uptime_ms)}${here.ready ? '' : `; not ready: ${here.problem}`}`,
     );
-    if (is_out && !was_out)
-        by_id('login-user').focus();
+    if (is_out && !was_out) by_id('login-user').focus();
 }
 
-async function enter(event)
-{
+async function enter(event) {
     event.preventDefault();
     try {
         await log_in(by_id('login-user').value, by_id('login-password').value);
@@ -112,8 +109,7 @@ async function enter(event)
 }
 
 /* Loads the page anew, so that nothing of what this user has seen stays in it. */
-async function leave()
-{
+async function leave() {
     is_leaving = true;
     await log_out().catch(() => {}); /* the node forgets it by itself */
     location.reload();
@@ -121,28 +117,22 @@ async function leave()
 
 /* ---- asking for news --------------------------------------------------------------------------------------------- */
 
-async function ask()
-{
+async function ask() {
     await look();
     show_state();
-    if (who() === null || cluster.is_away)
-        return;
+    if (who() === null || cluster.is_away) return;
     try {
         await view.refresh();
     } catch (failure) {
-        if (!failure.why)
-            throw failure;
-        if (failure.why === 'login')
-            login_error = failure.message;
-        if (failure.why === 'away')
-            await look();
+        if (!failure.why) throw failure;
+        if (failure.why === 'login') login_error = failure.message;
+        if (failure.why === 'away') await look();
     }
     show_state();
 }
 
 /* One at a time, and none while nobody looks. */
-async function ask_now()
-{
+async function ask_now() {
     clearTimeout(timer);
     if (is_asking || document.hidden) {
         is_due = is_asking;
@@ -161,8 +151,7 @@ async function ask_now()
 
 /* ---- which view is open ------------------------------------------------------------------------------------------ */
 
-function open_view()
-{
+function open_view() {
     const [name, query] = location.hash.replace(/^#\/?/, '').split('?');
     const next = VIEWS.find((v) => v.name === name) ?? overview;
     const has_changed = next !== view;
@@ -170,32 +159,30 @@ function open_view()
     if (!sections.has(next)) {
         const section = h(
             'section',
-            {id : `view-${next.name}`, 'aria-labelledby' : `title-${next.name}`},
-            h('h1', {id : `title-${next.name}`, tabindex : -1}, next.title),
+            { id: `view-${next.name}`, 'aria-labelledby': `title-${next.name}` },
+            h('h1', { id: `title-${next.name}`, tabindex: -1 }, next.title),
         );
 
         by_id('views').append(section);
         sections.set(next, section);
         next.build(section);
     }
-    for (const [each, section] of sections)
-        section.hidden = each !== next;
+    for (const [each, section] of sections) section.hidden = each !== next;
     show(
         by_id('nav'),
-        VIEWS.map((v) => h('a', {href : `#/${v.name}`, 'aria-current' : v === next ? 'page' : null}, v.title)),
+        VIEWS.map((v) => h('a', { href: `#/${v.name}`, 'aria-current': v === next ? 'page' : null }, v.title)),
     );
     document.title = `${next.title} – Holdfast`;
     if (has_changed && view !== null && who() !== null) {
         scrollTo(0, 0);
-        sections.get(next).querySelector('h1').focus({preventScroll : true});
+        sections.get(next).querySelector('h1').focus({ preventScroll: true });
     }
     view = next;
     next.open?.(new URLSearchParams(query));
     ask_now();
 }
 
-async function start()
-{
+async function start() {
     by_id('login').addEventListener('submit', enter);
     by_id('skip').addEventListener('click', (event) => {
         event.preventDefault(); /* the address names the view */
@@ -204,8 +191,7 @@ async function start()
     addEventListener('hashchange', open_view);
     addEventListener('holdfast-login', show_login);
     document.addEventListener('visibilitychange', ask_now);
-    if (is_new())
-        await log_in().catch(() => {}); /* the form is there for everybody else */
+    if (is_new()) await log_in().catch(() => {}); /* the form is there for everybody else */
     open_view();
     show_login();
 }
