@@ -6,6 +6,7 @@
 #include "store/redo.h"
 #include "store/redo_format.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 
 #include <string.h>
@@ -234,8 +235,9 @@ static bool fill_heaps(struct hf_store *s)
     return true;
 }
 
-static int go_back(const struct refusal *r, struct hf_store *s)
+static int go_back(const struct refusal *r, struct hf_store *s, const char *reason)
 {
+    HF_LOG_WARN("store", "redo files are not used, the journal has their changes", "reason=\"%s\"", reason);
     connection_reset(&s->writer->c);
     s->writer->c.err = 0;
     cache_free(&s->cache);
@@ -252,7 +254,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     struct refusal refusal = {s->path, s->writer->c.db, true, why, why_size};
     struct restore t = {.s = s, .source = source, .index_max = index_max};
     uint64_t next_node, next_dropped;
-    int err = HF_E_CORRUPT;
+    int err;
 
     HF_ASSERT(hf_store_is_durable(s) && s->cache.keys.n + s->cache.nodes.n == 0);
     while (take_file(&t) && t.is_base_committed)
@@ -264,13 +266,16 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
         return 0;
     next_node = s->next_node;
     next_dropped = s->next_dropped;
-    if (t.is_base_committed && !hf_store_is_durable(s) && run_steps(s))
-        err = store_read_tables(&refusal, s);
+    if (!t.is_base_committed || hf_store_is_durable(s))
+        return go_back(&refusal, s, "they do not follow from the last commit");
+    if (!run_steps(s))
+        return go_back(&refusal, s, s->writer->c.err_text);
+    err = store_read_tables(&refusal, s);
     connection_reset(&s->writer->c);
     if (err == HF_E_VERSION)
         return err;
     if (err != 0 || redo_tables_sum(s) != t.tables_sum || !fill_heaps(s))
-        return go_back(&refusal, s);
+        return go_back(&refusal, s, "their settings, leases or sessions are not those that were saved");
     s->next_node = next_node;
     s->next_dropped = next_dropped;
     cache_save_all(&s->cache);

@@ -256,6 +256,24 @@ START_TEST(test_a_result_that_is_forgotten_between_two_points_stays_gone)
 }
 END_TEST
 
+/* A change of a small table that makes no step, as a defect would. */
+START_TEST(test_tables_that_differ_from_the_saved_ones_are_not_restored)
+{
+    struct redo_disk d = {0};
+    struct hf_store *s = reopen(&d, NULL, 0, 0);
+
+    begin(s, 1);
+    hf_store_setting_put(s, hf_slice_str("name"), hf_slice_str("value"));
+    end(s);
+    s->settings.is_changed = false;
+    write_keys(&d, s, "a");
+    s = reopen(&d, s, 0, 2);
+    ck_assert_uint_eq(index_of(s), 0);
+    ck_assert(!has(s, "a0"));
+    finish(&d, s);
+}
+END_TEST
+
 START_TEST(test_few_rows_and_large_ones_are_left_to_the_journal)
 {
     struct redo_disk d = {0};
@@ -297,6 +315,7 @@ Suite *suite_redo(void)
     tcase_add_loop_test(tc, test_r48_a_file_counts_only_on_the_state_that_it_was_written_on, 0, 2);
     tcase_add_test(tc, test_r48_rows_of_two_files_are_written_as_the_database_needs_it);
     tcase_add_test(tc, test_a_result_that_is_forgotten_between_two_points_stays_gone);
+    tcase_add_test(tc, test_tables_that_differ_from_the_saved_ones_are_not_restored);
     tcase_add_test(tc, test_few_rows_and_large_ones_are_left_to_the_journal);
     suite_add_tcase(suite, tc);
     return suite;
