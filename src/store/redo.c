@@ -6,8 +6,8 @@
 #include <xxhash.h>
 
 #define ROW_BYTES_MAX   1024u /* on average, for a piece to be worth its writing */
-#define PIECES_IN_FIRST 32u   /* of the rows that begin a file, so many are enough for each piece that follows */
-#define PIECE_BYTES_ROW 8u    /* a piece has about as many bytes for each of the former: 1 MiB by default */
+#define PIECES_IN_FIRST 32u   /* a piece is due when rows_min / this many rows are not saved */
+#define PIECE_BYTES_ROW 8u    /* a piece has about rows_min * this many bytes: 1 MiB by default */
 #define PIECE_BYTES_MIN 256u
 #define LAST_FACTOR     8u
 

@@ -37,7 +37,7 @@ struct hf_redo_source {
     bool (*read)(void *data, uint64_t offset, void *buf, size_t n);
 };
 
-/* Right after hf_store_open: bring the state forward to the last point that follows from the database, is not behind
+/* Right after hf_store_open: bring the state forward to the last point that follows from the database, is not beyond
  * entry index_max and fits into the memory. hf_store_meta then tells which; the files with a base below it are in use.
  * An error, with `why`, is one of the database, or HF_E_VERSION as from hf_store_open. */
 HF_MUST_CHECK int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, uint64_t index_max,
