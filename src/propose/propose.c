@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "propose/clock.h"
+#include "propose/gather.h"
 #include "propose/logclock.h"
 #include "trace/trace.h"
 
@@ -76,9 +77,7 @@ struct hf_proposer {
     struct batch_list queued, pending, applying;
     struct batch *spare;
     uint32_t n_spare, n_window;
-    uint32_t commands_in_window;
-    uint32_t commands_before; /* of the entry that has left the window last */
-    uint64_t submitted_ns;    /* the last batch */
+    struct hf_gather gather;
     uint64_t queued_bytes;
 
     /* The cluster's clock, on every node. A leader that is the first one after all nodes were down can't read it before
@@ -177,8 +176,7 @@ static void leave_window(struct hf_proposer *p, struct batch *b)
 {
     b->is_in_window = false;
     p->n_window--;
-    p->commands_in_window -= b->n_commands;
-    p->commands_before = b->n_commands;
+    hf_gather_decided(&p->gather, b->n_commands);
 }
 
 static void recycle_batch(struct hf_proposer *p, struct batch *b)
@@ -504,22 +502,20 @@ static void pause_a_little(struct hf_proposer *p)
     p->env->timer_start(p->env, &p->pause_timer, us / 1000);
 }
 
-/* Each entry costs every node a write, a sync and some messages, many times what a command costs. So where there are
- * many commands, the next ones wait for the entry under way and go together, unless they are large, or it takes long.
- * The entry before that one counts too: its clients are about to come back. */
-#define FEW_COMMANDS 8u
-#define GATHER_BYTES (32u << 10)
-#define GATHER_MS    3u
-
 static bool should_gather(struct hf_proposer *p)
 {
-    if (p->n_window == 0 || p->commands_in_window + p->commands_before <= FEW_COMMANDS || p->queued.first || !p->open ||
-        hf_entry_size(&p->open->writer) >= GATHER_BYTES ||
-        p->env->boot_ns(p->env) - p->submitted_ns >= GATHER_MS * UINT64_C(1000000))
+    struct hf_gathered open;
+    uint64_t now_ns;
+    uint32_t ms;
+
+    if (p->queued.first || !p->open)
         return false;
-    if (!hf_timer_is_active(&p->gather_timer))
-        p->env->timer_start(p->env, &p->gather_timer, GATHER_MS);
-    return true;
+    open = (struct hf_gathered){p->open->n_commands, hf_entry_size(&p->open->writer), p->n_window};
+    now_ns = p->env->boot_ns(p->env);
+    ms = hf_gather_wait_ms(&p->gather, &open, now_ns);
+    if (ms != 0 && !hf_timer_is_due_by(&p->gather_timer, now_ns / 1000000 + ms + 1))
+        p->env->timer_start(p->env, &p->gather_timer, ms);
+    return ms != 0;
 }
 
 static bool may_submit(const struct hf_proposer *p)
@@ -560,14 +556,15 @@ static void submit_batches(struct hf_proposer *p)
             return;
         }
         b->entry = NULL;
-        b->submitted_ns = p->submitted_ns = p->env->boot_ns(p->env);
+        b->submitted_ns = p->env->boot_ns(p->env);
         hf_trace_tell(&(struct hf_trace_span){
             .trace = b->trace, .stage = HF_TRACE_GATHER, .start_ns = b->traced_ns, .end_ns = b->submitted_ns});
         append_batch(&p->pending, b);
         if (p->leads && p->term == b->term) {
             b->is_in_window = true;
             p->n_window++;
-            p->commands_in_window += b->n_commands;
+            hf_gather_submitted(&p->gather, b->n_commands, b->submitted_ns);
+            p->env->timer_stop(p->env, &p->gather_timer);
         }
         hf_counter_add(p->entries_total, 1);
         hf_counter_add(p->commands_total, b->n_commands);
@@ -761,9 +758,11 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
         p->env->post(p->env, &p->flush_task);
     if (b == NULL)
         return NULL;
-    if (b->is_in_window)
-        leave_window(p, b);
     now_ns = p->env->boot_ns(p->env);
+    if (b->is_in_window) {
+        leave_window(p, b);
+        hf_gather_committed(&p->gather, p->open ? p->open->n_commands : 0, now_ns - b->submitted_ns, now_ns);
+    }
     hf_histogram_record(p->commit_us, (now_ns - b->submitted_ns) / 1000);
     hf_trace_tell(&(struct hf_trace_span){
         .trace = b->trace, .stage = HF_TRACE_COMMIT, .start_ns = b->submitted_ns, .end_ns = now_ns, .index = e->index});
@@ -858,7 +857,8 @@ void hf_propose_on_role(struct hf_proposer *p, enum hf_role role, uint64_t term)
     /* The window is a reign's: what an earlier one left behind is decided by the log, or by time. */
     for (struct batch *b = p->pending.first; b; b = b->next)
         b->is_in_window = false;
-    p->n_window = p->commands_in_window = 0;
+    p->n_window = 0;
+    p->gather = (struct hf_gather){0};
     p->is_clock_open = false;
     p->env->timer_stop(p->env, &p->wall_timer);
     /* With what is in the log and not known here the clock waits for the first entry of our own term. */

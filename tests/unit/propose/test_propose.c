@@ -245,6 +245,35 @@ START_TEST(test_commands_gather_behind_a_large_entry)
 }
 END_TEST
 
+/* Twelve clients are answered while three others have asked. _i of the twelve come back at once. */
+START_TEST(test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered)
+{
+    begin();
+    lead(1);
+    for (int i = 0; i < 15; i++) {
+        must_ask(&asked[i]);
+        if (i >= 11)
+            test_env_turn(&te);
+    }
+    test_env_pass(&te, 2);
+    test_consensus_commit(&consensus, 1);
+    test_state_apply(&state, UINT32_MAX);
+    for (int i = 0; i < _i; i++) {
+        test_env_turn(&te);
+        ck_assert_uint_eq(consensus.last_index, 1);
+        must_ask(&asked[15 + i]);
+    }
+    test_env_turn(&te);
+    ck_assert_uint_eq(consensus.last_index, _i == 12 ? 2 : 1);
+    test_env_pass(&te, 1);
+    ck_assert_uint_eq(consensus.last_index, 2);
+    ck_assert_uint_eq(header_at(2).count, 3 + _i);
+    test_consensus_commit(&consensus, 2);
+    test_state_apply(&state, UINT32_MAX);
+    end();
+}
+END_TEST
+
 /* An entry is closed at its size; a command larger than that goes alone. */
 START_TEST(test_entry_size_is_bounded)
 {
@@ -810,6 +839,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_full_window_gathers_commands);
     tcase_add_test(t, test_entries_keep_their_distance_when_members_ask_for_it);
     tcase_add_test(t, test_commands_gather_behind_a_large_entry);
+    tcase_add_loop_test(t, test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered, 0, 13);
     tcase_add_test(t, test_entry_size_is_bounded);
     tcase_add_test(t, test_queue_is_bounded);
     tcase_add_test(t, test_overwritten_entry_is_refused);
