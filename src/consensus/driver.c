@@ -702,6 +702,7 @@ int hf_consensus_submit_entry(struct hf_consensus *c, struct hf_log_entry *e, ui
     c->step_array[0].batch = batch;
     event.submit.entries = c->step_array;
     event.submit.n = 1;
+    hf_consensus_thrift_submit(c, e);
     rv = hf_consensus_step(c, &event);
     if (rv != 0) {
         raft_free(batch);
@@ -754,6 +755,7 @@ void hf_consensus_init_callbacks(struct hf_consensus *c)
     c->delivery_task.data = c;
     c->delivery_task.cb = on_delivery_task;
     c->tell_task = (struct hf_task){.data = c, .cb = on_tell_task};
+    hf_consensus_thrift_init(c);
     c->journal_events.data = c;
     c->journal_events.on_durable = on_durable;
     c->journal_events.on_vote_durable = on_vote_durable;

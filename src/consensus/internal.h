@@ -3,6 +3,7 @@
  *   driver.c    events into the core, updates out of it: term and vote, entries, commit and delivery, the timer
  *   elect.c     how long elections take on these disks
  *   send.c      messages to the others: AppendEntries filled from the journal, split, bounded
+ *   thrift.c    which members a busy leader sends several entries at a time
  *   receive.c   streams and messages from the others; forming a new cluster
  *   gate.c      the read gate: confirmation rounds
  *   lease.c     leases, by which a gate needs no round; the promises of voters
@@ -101,6 +102,8 @@ struct hf_other {
      * read from disk, or may not leave yet. */
     struct raft_append_entries waiting;
     uint64_t append_sent_ms; /* the last AppendEntries */
+    uint64_t asked_ms;       /* its last question for a read index, 0 = none */
+    bool is_put_off;         /* what waits stays for a moment; see thrift.c */
     bool is_reading;
     struct hf_journal_read read;
 };
@@ -195,6 +198,15 @@ struct hf_pace {
     uint64_t told_ms, probed_ms;         /* what the log said last, 0 = nothing; when the disk was looked at */
 };
 
+/* See thrift.c. */
+struct hf_thrift {
+    struct hf_timer timer; /* runs while entries are put off */
+    uint64_t begun_ms;     /* when it was started */
+    uint64_t bytes;        /* of the entries since then; 0: none is put off */
+    uint64_t submitted_ms; /* the last entry */
+    bool is_quiet;         /* no entry followed the last commit */
+};
+
 /* More at a time are left out of their traces. */
 #define HF_TRACED_MAX 16u
 
@@ -256,6 +268,7 @@ struct hf_consensus {
     struct hf_task delivery_task;
     struct hf_task tell_task; /* tells the others of a commit */
     unsigned tell_rounds;     /* that it still waits */
+    struct hf_thrift thrift;
 
     enum hf_role role; /* as last told to the owner */
     uint64_t told_term, told_leader;
@@ -441,6 +454,13 @@ void hf_consensus_send_held(struct hf_consensus *c);
 /* To the others, when nothing else will soon. */
 void hf_consensus_tell_commit(struct hf_consensus *c);
 bool hf_consensus_is_mute(const struct hf_consensus *c);
+
+/* thrift.c */
+void hf_consensus_thrift_init(struct hf_consensus *c);
+/* Before the core gets this entry: decides for whom it is put off. */
+void hf_consensus_thrift_submit(struct hf_consensus *c, const struct hf_log_entry *e);
+/* What was put off leaves now. */
+void hf_consensus_thrift_end(struct hf_consensus *c);
 
 /* receive.c */
 int hf_consensus_listen(struct hf_consensus *c, char *why, size_t why_size);
