@@ -128,6 +128,9 @@ struct hf_state {
     struct state_job *open; /* collects this turn's items */
     uint32_t n_out;         /* jobs with items that are under way */
     bool is_held;           /* the open one waits for these */
+    bool is_awaited;        /* somebody waits for an item of the open one */
+    uint64_t linger_ms, linger_until_ms;
+    struct hf_timer linger_timer;
     struct state_job *pool; /* finished jobs, for reuse */
     struct commits commits;
     struct redo_files *redo;

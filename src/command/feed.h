@@ -13,6 +13,7 @@ enum hf_feed_wants {
     HF_FEED_READY = 1 << 0,    /* keys that commands can wait for: lists, sorted sets, streams */
     HF_FEED_KEYS = 1 << 1,     /* all keys */
     HF_FEED_MESSAGES = 1 << 2, /* PUBLISH */
+    HF_FEED_SOON = 1 << 3,     /* adds nothing, but a client listens: entries should not linger */
 };
 
 enum hf_feed_kind {

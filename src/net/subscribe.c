@@ -371,9 +371,11 @@ uint64_t hf_net_want_feed(struct hf_net *net)
 {
     bool is_heard = net->topics.n_here != 0, wants_events = is_heard && net->config.events != 0;
     bool wants_keys = net->history.bytes_max != 0 || wants_events || net->tracking.n_clients != 0;
+    unsigned wants = (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
 
-    return hf_dispatcher_want_feed(net->dispatcher,
-                                   (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0));
+    if (is_heard || net->tracking.n_clients != 0)
+        wants |= HF_FEED_SOON;
+    return hf_dispatcher_want_feed(net->dispatcher, wants);
 }
 
 void hf_net_want_events(struct hf_net *net, uint32_t classes)
