@@ -248,6 +248,33 @@ START_TEST(test_broken_messages_change_nothing)
 }
 END_TEST
 
+/* A node whose files took _i times 200 ms to open has waited so long for a leader. */
+START_TEST(test_the_opening_counts_towards_the_first_election_timeout)
+{
+    struct group g;
+    struct member *l = group_open(&g, 3, 0, 600, 5);
+    struct hf_consensus *c;
+    uint64_t now, due, opening = 200u * (unsigned)_i;
+
+    stop(&g, l->number, false);
+    run(&g, 3000);
+    start(&g, l->number, NULL);
+    c = l->c;
+    now = hf_consensus_now(c);
+    due = hf_consensus_election_due_ms(c) - now;
+    ck_assert_uint_ge(due, 600);
+    c->locked_ms -= opening;
+    c->quiet_until_ms -= opening;
+    hf_consensus_count_opening(c);
+    ck_assert(hf_timer_is_due_by(&c->timer, hf_consensus_election_due_ms(c) + 1));
+    if (opening <= 400)
+        ck_assert_uint_eq(hf_consensus_election_due_ms(c) - now, due - opening);
+    if (opening >= 1200) /* a leader that is there still has time to speak */
+        ck_assert_uint_eq(hf_consensus_election_due_ms(c) - now, c->config.heartbeat_ms + (due - 600) / 4);
+    group_close(&g);
+}
+END_TEST
+
 Suite *trouble_suite(void)
 {
     Suite *s = suite_create("trouble");
@@ -259,6 +286,7 @@ Suite *trouble_suite(void)
     tcase_add_test(t, test_a_rotten_journal_is_not_passed_on);
     tcase_add_test(t, test_parts_that_do_not_fit_are_refused);
     tcase_add_test(t, test_broken_messages_change_nothing);
+    tcase_add_loop_test(t, test_the_opening_counts_towards_the_first_election_timeout, 0, 8);
     suite_add_tcase(s, t);
     return s;
 }

@@ -288,6 +288,23 @@ START_TEST(test_recover_makes_the_survivor_a_cluster_of_its_own)
 }
 END_TEST
 
+START_TEST(test_recover_deletes_redo_files)
+{
+    struct hf_offline_summary before;
+    struct offline_place p;
+
+    offline_open_simulated(&p, 1);
+    offline_build(&p);
+    offline_write_file(&p, "/d/state-1.db-redo-5", "rows");
+    ck_assert_msg(recover(&p, "", 7, true, &before) == 0, "%s", p.why);
+    ck_assert(offline_has_file(&p, "/d/state-1.db-redo-5"));
+    ck_assert_msg(recover(&p, "", 7, false, &before) == 0, "%s", p.why);
+    ck_assert(!offline_has_file(&p, "/d/state-1.db-redo-5"));
+    check_recovered(&p, "b:1");
+    offline_close(&p);
+}
+END_TEST
+
 START_TEST(test_recover_takes_another_address_and_another_incarnation)
 {
     struct hf_offline_summary before, one, two;
@@ -684,6 +701,7 @@ Suite *offline_suite(void)
     tcase_add_test(t, test_nothing_is_done_while_a_node_runs);
     tcase_add_test(t, test_directories_without_a_node_are_left_alone);
     tcase_add_test(t, test_recover_makes_the_survivor_a_cluster_of_its_own);
+    tcase_add_test(t, test_recover_deletes_redo_files);
     tcase_add_test(t, test_recover_takes_another_address_and_another_incarnation);
     tcase_add_test(t, test_recover_completes_an_install);
     tcase_add_test(t, test_recover_refuses_what_has_nothing_to_give);

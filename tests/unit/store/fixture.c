@@ -66,6 +66,16 @@ uint64_t file_size(const char *name)
     return stat(path_of(name), &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
+void copy_file(const char *from, const char *to)
+{
+    FILE *in = fopen(path_of(from), "r"), *out = fopen(path_of(to), "w");
+
+    for (int c = fgetc(in); c != EOF; c = fgetc(in))
+        fputc(c, out);
+    fclose(in);
+    fclose(out);
+}
+
 struct hf_store *open_with(const char *name, uint64_t memory_max)
 {
     char why[512] = "";

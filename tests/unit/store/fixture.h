@@ -14,6 +14,7 @@ extern char dir[64];
 void make_dir(void);
 void remove_dir(void);
 void remove_file(const char *name);
+void copy_file(const char *from, const char *to);
 bool file_exists(const char *name);
 uint64_t file_size(const char *name); /* 0 when it is not there */
 /* DIR/name; the last four stay valid. */

@@ -445,16 +445,6 @@ END_TEST
 
 /* ---- files that others use ------------------------------------------------------------------------------- */
 
-static void copy_file(const char *from, const char *to)
-{
-    FILE *in = fopen(path_of(from), "r"), *out = fopen(path_of(to), "w");
-
-    for (int c = fgetc(in); c != EOF; c = fgetc(in))
-        fputc(c, out);
-    fclose(in);
-    fclose(out);
-}
-
 /* After kill -9 most of the state may be in the WAL, which is read where it is and stays as it is. */
 START_TEST(test_a_wal_is_read_and_left_alone)
 {

@@ -255,6 +255,53 @@ START_TEST(test_r34_a_write_runs_once_though_its_result_came_after_the_freezing)
 }
 END_TEST
 
+/* How many frames SQLite has to read of this log: those at its start that have the salts of its header. */
+static unsigned count_frames(const char *name)
+{
+    uint8_t header[WAL_HEADER_BYTES], frame[WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES];
+    FILE *f = fopen(path_of(name), "rb");
+    unsigned n = 0;
+
+    ck_assert_ptr_nonnull(f);
+    ck_assert_uint_eq(fread(header, sizeof header, 1, f), 1);
+    while (fread(frame, sizeof frame, 1, f) == 1 && memcmp(frame + 8, header + WAL_SALTS_AT, WAL_SALTS_BYTES) == 0)
+        n++;
+    fclose(f);
+    return n;
+}
+
+START_TEST(test_a_start_does_not_read_a_transaction_that_was_never_committed)
+{
+    struct hf_store *s = open_store();
+    char key[32], value[1000] = "";
+    unsigned n_committed;
+
+    memset(value, 'v', sizeof value - 1);
+    begin(s, 1);
+    put(s, "old", "1", 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    n_committed = count_frames("a.db-wal");
+    begin(s, 1);
+    for (unsigned i = 0; i < 30000; i++) { /* more than SQLite keeps in memory */
+        snprintf(key, sizeof key, "key:%u", i);
+        put(s, key, value, 0);
+    }
+    end(s);
+    while (count_frames("a.db-wal") < n_committed + 100)
+        ck_assert_int_ne(step_writer(s, 1000), WROTE_COMMIT);
+    copy_file("a.db", "b.db");
+    copy_file("a.db-wal", "b.db-wal");
+    hf_store_abandon(s);
+
+    s = open_with("b.db", 0);
+    ck_assert_uint_eq(count_frames("b.db-wal"), n_committed);
+    ck_assert_uint_eq(hf_store_count(s), 1);
+    ck_assert_str_eq(value_of(s, "old"), "1");
+    hf_store_close(s);
+}
+END_TEST
+
 /* ---- R35 ------------------------------------------------------------------------------------------------ */
 
 /* The power goes before the deletion of a large hash is committed: it is there again, with all its nodes. */
@@ -491,6 +538,7 @@ Suite *suite_writer(void)
     tcase_add_loop_test(tc, test_r33_changes_hold_while_older_ones_are_written, 0, CHANGES);
     tcase_add_test(tc, test_r33_what_is_taken_over_is_seen_in_the_database);
     tcase_add_test(tc, test_all_that_was_cleared_is_freed);
+    tcase_add_test(tc, test_a_start_does_not_read_a_transaction_that_was_never_committed);
     tcase_add_test(tc, test_r34_a_write_runs_once_though_its_result_came_after_the_freezing);
     tcase_add_test(tc, test_r35_a_deleted_hash_is_whole_until_that_is_committed);
     tcase_add_test(tc, test_r37_due_keys_that_are_taken_over_are_not_missed);
