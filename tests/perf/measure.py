@@ -9,8 +9,10 @@
 All nodes and the load, which `holdfast bench` makes, share the machine, on loopback. Values vary: a store may skip
 writes that change nothing. The comparison needs redis-server."""
 import argparse
+import collections
 import json
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -444,6 +446,33 @@ def most_mb(c):
     return max(of(n) for n in c.nodes)
 
 
+def dirty_bytes(node):
+    return int(re.search(r"^holdfast_store_dirty_bytes (\d+)", node.http("/metrics")[1], re.M)[1])
+
+
+def wait_written(c):
+    """Until all changes are in the main files of the databases."""
+    from harness import wait_for
+    wait_for("all changes to be written",
+             lambda: all(dirty_bytes(n) == 0 and n.counter("store_wal_bytes") < 16 << 20 for n in c.nodes), 600)
+
+
+def spent(c):
+    """So far, by all nodes: microseconds of processor time of the two threads that use SQLite and of the others, and
+    the bytes that SQLite has written. Of the machine: the time that was idle or taken by its host."""
+    so_far = collections.Counter()
+    for node in c.nodes:
+        for task in pathlib.Path(f"/proc/{node.proc.pid}/task").iterdir():
+            name = {"hf-state": "state", "hf-writer": "writer"}.get((task / "comm").read_text().strip(), "rest")
+            so_far[f"{name}_us"] += int((task / "schedstat").read_text().split()[0]) / 1000
+            if name == "writer":
+                so_far["writer_bytes"] += int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1])
+    with open("/proc/stat") as f:
+        ticks = [int(n) * 1e6 / os.sysconf("SC_CLK_TCK") for n in f.readline().split()[1:]]
+    so_far.update(idle_us=ticks[3] + ticks[4], stolen_us=ticks[7])
+    return so_far
+
+
 def latencies(got):
     return {name: round(got[name], 2) for name in ("p50_ms", "p99_ms", "p99.9_ms", "max_ms")}
 
@@ -459,11 +488,15 @@ def sizes():
             port, base = c.leader().port, None
             for keys in map(int, OPTIONS.sizes.split(",")):
                 fill(port, keys)
+                before = spent(c)
                 runs = [load([port], *SET, clients=256, keys=keys) for _ in range(OPTIONS.runs)]
+                n_sets = sum(r["per_s"] for r in runs) * OPTIONS.seconds or 1
+                costs = {what: round(much / n_sets, 1) for what, much in sorted((spent(c) - before).items())}
                 rate, p99 = (statistics.median(r[k] for r in runs) for k in ("per_s", "p99_ms"))
                 base = base or rate or 1
                 note(f"SET, {name}, {plot.short(keys)} keys", per_s=int(rate), share=round(rate / base, 2), p99_ms=p99,
                      most_mb=most_mb(c))
+                note("for each of them", **costs)
                 rates.setdefault(name, []).append((keys, rate))
                 p99s.setdefault(name, []).append((keys, p99))
             c.same_digest()
@@ -550,14 +583,16 @@ def restarts():
             wait_for("an answer", lambda: c.nodes[0].call("GET", "key:000000000001"))
             return round(time.monotonic() - began, 2)
 
-        for _ in range(OPTIONS.runs):
+        def restart(name):
             began = time.monotonic()
             for n in c.nodes:
                 n.proc.terminate()
             for n in c.nodes:
                 n.proc.wait()
-            stop_s = round(time.monotonic() - began, 2)
-            note("start after a clean stop", keys=keys, stop_s=stop_s, first_answer_s=start())
+            note(name, keys=keys, stop_s=round(time.monotonic() - began, 2), first_answer_s=start())
+
+        for _ in range(OPTIONS.runs):
+            restart("clean stop right after a load")
             writes = start_load([c.leader().port], *SET, clients=256, keys=keys, seconds=60)
             time.sleep(OPTIONS.seconds + random.random())  # somewhere between two commits
             for n in c.nodes:
@@ -567,6 +602,9 @@ def restarts():
             writes.kill()
             writes.communicate()
             note("start after kill -9", keys=keys, first_answer_s=start())
+        wait_written(c)
+        for _ in range(OPTIONS.runs):
+            restart("clean stop with all written")
         c.same_digest()
 
 
@@ -628,6 +666,7 @@ def deep():
         for n, size in ((small, "small"), (keys, "large")):
             fill(port, n, "RPUSH", f"queue:{size}", "__data__")
             fill(port, n, "ZADD", f"board:{size}", "{scattered}", "member:{scattered}")
+        wait_written(c)
         for name, *words in (("put into the queue", "LPUSH", "queue"), ("take from it", "RPOP", "queue"),
                              ("ZADD", "ZADD", "board", "{n}", "member:{scattered}"),
                              ("ZRANK", "ZRANK", "board", "member:{scattered}"),
@@ -646,10 +685,6 @@ LONG = {"KEYS": ("MSET", lambda i: (f"key:{i}", "value"), "KEYS *"),
         "LRANGE": ("RPUSH list", lambda i: (f"element:{i}",), "LRANGE list 0 -1"),
         "ZUNION": ("ZADD zset", lambda i: (str(i * 7919 % 1000003), f"member:{i}"), "ZUNION 2 zset set WITHSCORES"),
         "SORT": (None, None, "SORT list ALPHA")}
-
-
-def dirty_bytes(node):
-    return int(re.search(r"^holdfast_store_dirty_bytes (\d+)", node.http("/metrics")[1], re.M)[1])
 
 
 def ask(port, stopping, words, took):
