@@ -69,6 +69,8 @@ static void on_write_failed(struct hf_state *st)
     const char *text;
     int err = hf_writer_error(c->writer, &text);
 
+    if (err == HF_E_CANCELED) /* by commit_stop */
+        return;
     if (!hf_writer_retry(c->writer)) {
         state_fail(st, err, text);
         return;
@@ -325,14 +327,11 @@ void commit_end(struct hf_state *st)
     deadline_ms = st->env->boot_ms(st->env);
     if (hf_store_changed_bytes(store) + hf_store_frozen_bytes(store) < END_COMMIT_BYTES)
         deadline_ms += END_COMMIT_MS;
-    while (hf_store_error(store, NULL) == 0 && !hf_store_is_durable(store)) {
-        if (st->env->boot_ms(st->env) > deadline_ms) {
-            HF_LOG_INFO("state", "stopping without a commit, the journal has the changes", "entries=%" PRIu64,
-                        hf_store_meta(store)->applied_index - hf_store_durable_index(store));
-            break;
-        }
+    while (hf_store_error(store, NULL) == 0 && !hf_store_is_durable(store) && st->env->boot_ms(st->env) <= deadline_ms)
         hf_store_commit_some(store, END_STEP_ROWS);
-    }
+    if (!hf_store_is_durable(store))
+        HF_LOG_INFO("state", "stopping without a commit, the journal has the changes", "entries=%" PRIu64,
+                    hf_store_meta(store)->applied_index - hf_store_durable_index(store));
     redo_files_cut(st->redo, hf_store_durable_index(store));
     if (st->ends_with_process)
         hf_store_leave(store);

@@ -159,7 +159,7 @@ bool hf_store_commit_some(struct hf_store *s, uint64_t n_max)
         return true;
     if (w->phase == PHASE_IDLE && !w->is_committed && !hf_store_freeze(s))
         return true;
-    if (w->phase != PHASE_IDLE)
+    if (w->phase != PHASE_IDLE && w->c.err == 0)
         hf_writer_work(w, n_max);
     if (w->c.err != 0) {
         hf_store_fail(s, w->c.err, w->c.err_text);

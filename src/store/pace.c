@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -18,10 +19,13 @@
 #define STEP_JUMPS  128u
 #define REST_FACTOR 3u /* rests for so many times as long as the disk took for a step ... */
 #define REST_MAX_US 50000u
+#define PAGE_BYTES  4096
 
 struct pace {
     _Atomic uint64_t *n_writes; /* NULL: not the writer's thread */
     atomic_bool *is_in_hurry;   /* ... unless there is no time for that */
+    atomic_bool *is_ending;
+    size_t ending_bytes; /* written since that was seen */
     int fd;
     off_t from, end; /* written and not sent yet: all that is between */
     off_t next;      /* behind the last write */
@@ -66,11 +70,24 @@ static void send_off(struct pace *p)
     p->n_jumps = 0;
 }
 
+/* What the disk will write because of n bytes there. When SQLite renews the checksums in its log it writes a few bytes
+ * into one page after the other. */
+static size_t weigh(const struct pace *p, size_t n, off_t at)
+{
+    return n < PAGE_BYTES && at == p->next + PAGE_BYTES ? n + PAGE_BYTES : n;
+}
+
 static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
 {
-    ssize_t rc = pwrite(fd, bytes, n, at);
     struct pace *p = &pace;
+    size_t weight;
+    ssize_t rc;
 
+    if (p->ending_bytes > PACE_ENDING_BYTES) {
+        errno = ECANCELED;
+        return -1;
+    }
+    rc = pwrite(fd, bytes, n, at);
     if (p->n_writes == NULL || rc <= 0)
         return rc;
     atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
@@ -83,8 +100,11 @@ static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
     }
     p->from = at < p->from ? at : p->from;
     p->end = at + rc > p->end ? at + rc : p->end;
-    p->bytes += (size_t)rc;
-    p->n_jumps += at != p->next;
+    weight = weigh(p, (size_t)rc, at);
+    p->bytes += weight;
+    p->n_jumps += at != p->next && weight == (size_t)rc;
+    if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
+        p->ending_bytes += weight;
     p->next = at + rc;
     if (is_step(p))
         send_off(p);
@@ -103,15 +123,19 @@ void pace_setup(void)
     HF_ASSERT(is_set);
 }
 
-void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry)
+void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending)
 {
     pace.n_writes = n_writes;
     pace.is_in_hurry = is_in_hurry;
+    pace.is_ending = is_ending;
 }
 
 /* What is left is little, and its file may be closed before the next time. */
-void pace_end(void)
+bool pace_end(void)
 {
-    pace.bytes = 0;
+    bool has_refused = pace.ending_bytes > PACE_ENDING_BYTES;
+
+    pace.bytes = pace.ending_bytes = 0;
     pace.n_writes = NULL;
+    return has_refused;
 }

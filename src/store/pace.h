@@ -10,8 +10,10 @@
 /* Once a process, before any database is opened. */
 void pace_setup(void);
 /* Between these two, this thread's writes by way of SQLite are paced, with rests unless it is in a hurry, and counted:
- * a number that stands still says that the disk does. */
-void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry);
-void pace_end(void);
+ * a number that stands still says that the disk does. Once *is_ending is set, writes beyond PACE_ENDING_BYTES fail:
+ * nothing else interrupts a commit. pace_end reports whether it has come to that. */
+#define PACE_ENDING_BYTES (96u << 20)
+void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending);
+bool pace_end(void);
 
 #endif

@@ -19,7 +19,8 @@ void hf_store_fail(struct hf_store *s, int err, const char *text)
     s->err = err;
     s->in_entry = false;
     snprintf(s->err_text, sizeof s->err_text, "%s", text);
-    HF_LOG_ERROR("store", "failed", "error=\"%s\"", s->err_text);
+    if (err != HF_E_CANCELED) /* see hf_writer_end_soon */
+        HF_LOG_ERROR("store", "failed", "error=\"%s\"", s->err_text);
     connection_reset(&s->c);
 }
 

@@ -391,7 +391,7 @@ int hf_writer_error(const struct hf_writer *w, const char **text);
 /* Between steps: space is so short that commits should not wait, because they free some and keep the WAL small. */
 bool hf_writer_is_disk_short(const struct hf_writer *w);
 /* Any thread, as long as it is not freed: the node is about to stop, and waits for no long checkpoint. The next start
- * goes on from the WAL as it is. */
+ * goes on from the WAL as it is. A step that has much left to write fails with HF_E_CANCELED, as if by a crash. */
 void hf_writer_end_soon(struct hf_writer *w);
 /* Any thread: whether it should leave the disk to others most of the time, as it does by itself, or be done soon. */
 void hf_writer_hurry(struct hf_writer *w, bool is_in_hurry);

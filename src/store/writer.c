@@ -18,6 +18,9 @@
 #define CHECKPOINT_PAGES     4096   /* 16 MiB of WAL */
 #define END_CHECKPOINT_PAGES 16384u /* a longer one is left to the next start */
 #define RUN_ROWS_MAX         256u
+#define TOUCH_ROWS           512u  /* change far fewer pages than SQLite's cache has */
+#define TOUCH_PAGES          8192u /* fewer than are below any page two levels above the leaves ... */
+#define TOUCH_REACH          24u   /* ... and so many times that are more than are below two of them */
 #define RESTART_WAIT_MS      100
 #define FREED_FOR_ONE_MADE   2u      /* by each commit, as long as there is garbage ... */
 #define FREED_MIN            20000u  /* ... and this many at least: so garbage ends, however fast it is made (R36) */
@@ -248,6 +251,30 @@ static void write_row(struct hf_writer *w, struct row *r)
     }
 }
 
+/* A page that changes again after it has left SQLite's cache is overwritten in the WAL. Then the commit computes the
+ * checksums of all frames behind it anew, and the disk takes nearly the whole generation a second time. Rows come in
+ * order, so only the top of a large tree changes twice, when pages are spread over their neighbours. Looking for some
+ * places around this row keeps those in the cache. */
+static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
+{
+    uint64_t n_places = w->database_pages / TOUCH_PAGES, span, here;
+    unsigned database = hash_database(r->hash);
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_SLOT);
+
+    if (n_places < 2 || r->is_node || !st)
+        return;
+    span = UINT64_MAX / n_places;
+    here = r->hash / span;
+    for (uint64_t i = here > TOUCH_REACH ? here - TOUCH_REACH : 0; i <= here + TOUCH_REACH && i <= n_places; i++) {
+        int64_t slot = slot_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
+
+        sqlite3_bind_int64(st, 1, slot);
+        sqlite3_bind_int64(st, 2, slot);
+        if (connection_step(&w->c, STMT_LAST_SLOT))
+            connection_done(&w->c, STMT_LAST_SLOT);
+    }
+}
+
 /* Runs are for generations with a row for each page of the database or more. */
 static void write_rows(struct hf_writer *w, uint64_t n_max)
 {
@@ -256,6 +283,10 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
     uint64_t started = store_now_us();
 
     while (w->next < rows->n && n_max != 0 && w->c.err == 0) {
+        if (w->next >= w->next_touch) {
+            touch_top_of_tree(w, rows->at[w->next].row);
+            w->next_touch = w->next + TOUCH_ROWS;
+        }
         for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {
             if (!has_new_content_only(rows->at[w->run_end].row))
                 break;
@@ -278,7 +309,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 static void begin(struct hf_writer *w)
 {
     w->started_us = store_now_us();
-    w->next = w->run_end = 0;
+    w->next = w->run_end = w->next_touch = 0;
     sort_refs(w->gen.rows.at, w->gen.rows.n);
     run(w, STMT_BEGIN);
     if (w->gen.is_cleared) {
@@ -465,9 +496,10 @@ enum hf_written hf_writer_work(struct hf_writer *w, uint64_t n_max)
 {
     enum hf_written written;
 
-    pace_begin(&w->n_writes, &w->is_in_hurry);
+    pace_begin(&w->n_writes, &w->is_in_hurry, &w->is_ending);
     written = work(w, n_max);
-    pace_end();
+    if (pace_end() && w->c.err != 0)
+        w->c.err = HF_E_CANCELED;
     return written;
 }
 

@@ -3,8 +3,10 @@
 #include "fixture.h"
 
 #include "store/internal.h"
+#include "store/pace.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -255,53 +257,6 @@ START_TEST(test_r34_a_write_runs_once_though_its_result_came_after_the_freezing)
 }
 END_TEST
 
-/* How many frames SQLite has to read of this log: those at its start that have the salts of its header. */
-static unsigned count_frames(const char *name)
-{
-    uint8_t header[WAL_HEADER_BYTES], frame[WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES];
-    FILE *f = fopen(path_of(name), "rb");
-    unsigned n = 0;
-
-    ck_assert_ptr_nonnull(f);
-    ck_assert_uint_eq(fread(header, sizeof header, 1, f), 1);
-    while (fread(frame, sizeof frame, 1, f) == 1 && memcmp(frame + 8, header + WAL_SALTS_AT, WAL_SALTS_BYTES) == 0)
-        n++;
-    fclose(f);
-    return n;
-}
-
-START_TEST(test_a_start_does_not_read_a_transaction_that_was_never_committed)
-{
-    struct hf_store *s = open_store();
-    char key[32], value[1000] = "";
-    unsigned n_committed;
-
-    memset(value, 'v', sizeof value - 1);
-    begin(s, 1);
-    put(s, "old", "1", 0);
-    end(s);
-    ck_assert_int_eq(hf_store_commit(s), 0);
-    n_committed = count_frames("a.db-wal");
-    begin(s, 1);
-    for (unsigned i = 0; i < 30000; i++) { /* more than SQLite keeps in memory */
-        snprintf(key, sizeof key, "key:%u", i);
-        put(s, key, value, 0);
-    }
-    end(s);
-    while (count_frames("a.db-wal") < n_committed + 100)
-        ck_assert_int_ne(step_writer(s, 1000), WROTE_COMMIT);
-    copy_file("a.db", "b.db");
-    copy_file("a.db-wal", "b.db-wal");
-    hf_store_abandon(s);
-
-    s = open_with("b.db", 0);
-    ck_assert_uint_eq(count_frames("b.db-wal"), n_committed);
-    ck_assert_uint_eq(hf_store_count(s), 1);
-    ck_assert_str_eq(value_of(s, "old"), "1");
-    hf_store_close(s);
-}
-END_TEST
-
 /* ---- R35 ------------------------------------------------------------------------------------------------ */
 
 /* The power goes before the deletion of a large hash is committed: it is there again, with all its nodes. */
@@ -509,6 +464,103 @@ START_TEST(test_a_node_that_stops_leaves_a_long_log_to_the_next_start)
 }
 END_TEST
 
+/* How many frames SQLite has to read of this log: those at its start that have the salts of its header. */
+static unsigned count_frames(const char *name)
+{
+    uint8_t header[WAL_HEADER_BYTES], frame[WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES];
+    FILE *f = fopen(path_of(name), "rb");
+    unsigned n = 0;
+
+    ck_assert_ptr_nonnull(f);
+    ck_assert_uint_eq(fread(header, sizeof header, 1, f), 1);
+    while (fread(frame, sizeof frame, 1, f) == 1 && memcmp(frame + 8, header + WAL_SALTS_AT, WAL_SALTS_BYTES) == 0)
+        n++;
+    fclose(f);
+    return n;
+}
+
+START_TEST(test_a_start_does_not_read_a_transaction_that_was_never_committed)
+{
+    struct hf_store *s = open_store();
+    char key[32], value[1000] = "";
+    unsigned n_committed;
+
+    memset(value, 'v', sizeof value - 1);
+    begin(s, 1);
+    put(s, "old", "1", 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    n_committed = count_frames("a.db-wal");
+    begin(s, 1);
+    for (unsigned i = 0; i < 30000; i++) { /* more than SQLite keeps in memory */
+        snprintf(key, sizeof key, "key:%u", i);
+        put(s, key, value, 0);
+    }
+    end(s);
+    while (count_frames("a.db-wal") < n_committed + 100)
+        ck_assert_int_ne(step_writer(s, 1000), WROTE_COMMIT);
+    copy_file("a.db", "b.db");
+    copy_file("a.db-wal", "b.db-wal");
+    hf_store_abandon(s);
+
+    s = open_with("b.db", 0);
+    ck_assert_uint_eq(count_frames("b.db-wal"), n_committed);
+    ck_assert_uint_eq(hf_store_count(s), 1);
+    ck_assert_str_eq(value_of(s, "old"), "1");
+    hf_store_close(s);
+}
+END_TEST
+
+/* A frame without the header's salts says that SQLite has overwritten a page, and will go over its log again. The table
+ * needs four levels for that, which takes more than a gigabyte. */
+START_TEST(test_a_generation_for_a_large_table_goes_into_the_log_once)
+{
+    struct hf_store_config config = {.path = path_of("a.db")}; /* with the page cache of a node */
+    char value[2100] = "", why[512];                           /* one row a page */
+    struct hf_store *s;
+
+    ck_assert_msg(hf_store_open(&config, NULL, &s, why, sizeof why) == 0, "%s", why);
+    memset(value, 'v', sizeof value - 1);
+    for (unsigned from = 0; from < 200000; from += 100000) {
+        ck_assert_int_eq(hf_store_commit(s), 0);
+        begin(s, 1);
+        for (unsigned i = from; i < from + 100000; i++)
+            put(s, text_of(i), value, 0);
+        end(s);
+    }
+    while (s->writer->phase != PHASE_COMMIT)
+        ck_assert_int_ne(step_writer(s, 8192), WROTE_COMMIT);
+    ck_assert_uint_eq(count_frames("a.db-wal"), file_size("a.db-wal") / (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES));
+    hf_store_abandon(s);
+}
+END_TEST
+
+START_TEST(test_a_node_that_stops_gives_up_a_step_with_much_to_write)
+{
+    static char value[40000];
+    struct hf_store *s;
+
+    hf_store_setup();
+    s = open_store();
+    memset(value, 'x', sizeof value - 1);
+    begin(s, 1);
+    put(s, "old", "1", 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    begin(s, 1);
+    for (unsigned i = 0; i < 2 * PACE_ENDING_BYTES / sizeof value; i++)
+        put(s, text_of(i), value, 0);
+    end(s);
+    hf_writer_end_soon(s->writer);
+    ck_assert_int_eq(hf_store_commit(s), HF_E_CANCELED);
+    ck_assert_uint_lt(file_size("a.db-wal"), PACE_ENDING_BYTES + (1u << 20));
+    s = lose_power(s);
+    ck_assert_uint_eq(hf_store_meta(s)->applied_index, 1);
+    ck_assert_uint_eq(hf_store_count(s), 1);
+    hf_store_close(s);
+}
+END_TEST
+
 /* S18: to write a long log once more takes seconds. */
 START_TEST(test_a_log_that_was_synced_is_not_written_again)
 {
@@ -538,13 +590,16 @@ Suite *suite_writer(void)
     tcase_add_loop_test(tc, test_r33_changes_hold_while_older_ones_are_written, 0, CHANGES);
     tcase_add_test(tc, test_r33_what_is_taken_over_is_seen_in_the_database);
     tcase_add_test(tc, test_all_that_was_cleared_is_freed);
-    tcase_add_test(tc, test_a_start_does_not_read_a_transaction_that_was_never_committed);
     tcase_add_test(tc, test_r34_a_write_runs_once_though_its_result_came_after_the_freezing);
     tcase_add_test(tc, test_r35_a_deleted_hash_is_whole_until_that_is_committed);
     tcase_add_test(tc, test_r37_due_keys_that_are_taken_over_are_not_missed);
     tcase_add_test(tc, test_r37_keys_that_expire_together_are_passed_once);
     tcase_add_test(tc, test_r38_the_log_of_the_database_begins_again_beside_reads);
     tcase_add_test(tc, test_a_node_that_stops_leaves_a_long_log_to_the_next_start);
+    tcase_add_test(tc, test_a_start_does_not_read_a_transaction_that_was_never_committed);
+    tcase_add_test(tc, test_a_node_that_stops_gives_up_a_step_with_much_to_write);
+    if (getenv("HOLDFAST_LONG"))
+        tcase_add_test(tc, test_a_generation_for_a_large_table_goes_into_the_log_once);
     tcase_add_test(tc, test_a_log_that_was_synced_is_not_written_again);
     suite_add_tcase(suite, tc);
     return suite;
