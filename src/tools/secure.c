@@ -68,7 +68,8 @@ static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_s
     cx = SSL_CTX_new(TLS_client_method());
     ERR_clear_error();
     SSL_CTX_set_min_proto_version(cx, TLS1_2_VERSION);
-    SSL_CTX_set_mode(cx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_CTX_set_mode(cx,
+                     SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_read_ahead(cx, 1);
     SSL_CTX_set_verify(cx, tool->is_insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     if (!load_files(cx, tool, why, why_size)) {
@@ -163,6 +164,14 @@ bool hf_secure_attach(SSL *ssl, struct hf_secure_wire *wire)
 
 /* ---- reading and writing ----------------------------------------------------------------------------------- */
 
+/* To look at OpenSSL's queue of errors costs much less than to clear it. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+    errno = 0;
+}
+
 static ssize_t failed(const SSL *ssl, int rc)
 {
     int reason = SSL_get_error(ssl, rc), was = errno;
@@ -183,8 +192,7 @@ ssize_t hf_secure_read(SSL *ssl, uint8_t *to, size_t room)
     do {
         int rc;
 
-        ERR_clear_error();
-        errno = 0;
+        forget_errors();
         rc = SSL_read(ssl, to + n, (int)(room - n));
         if (rc <= 0)
             return n > 0 ? (ssize_t)n : failed(ssl, rc);
@@ -197,8 +205,7 @@ ssize_t hf_secure_write(SSL *ssl, const uint8_t *bytes, size_t n)
 {
     int rc;
 
-    ERR_clear_error();
-    errno = 0;
+    forget_errors();
     rc = SSL_write(ssl, bytes, n > INT32_MAX ? INT32_MAX : (int)n);
     return rc > 0 ? rc : failed(ssl, rc);
 }
