@@ -257,14 +257,12 @@ static void write_row(struct hf_writer *w, struct row *r)
  * places around this row keeps those in the cache. */
 static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
 {
-    uint64_t n_places = w->database_pages / TOUCH_PAGES, span, here;
+    uint64_t n_places = w->database_pages / TOUCH_PAGES + 1, span = UINT64_MAX / n_places, here = r->hash / span;
     unsigned database = hash_database(r->hash);
-    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_SLOT);
+    sqlite3_stmt *st = n_places > 1 && !r->is_node ? connection_stmt(&w->c, STMT_LAST_SLOT) : NULL;
 
-    if (n_places < 2 || r->is_node || !st)
+    if (!st)
         return;
-    span = UINT64_MAX / n_places;
-    here = r->hash / span;
     for (uint64_t i = here > TOUCH_REACH ? here - TOUCH_REACH : 0; i <= here + TOUCH_REACH && i <= n_places; i++) {
         int64_t slot = slot_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
 
