@@ -479,7 +479,7 @@ static bool should_hold(const struct hf_state *st)
  * comes stands behind them in the same job and takes them along. */
 static bool should_linger(const struct hf_state *st)
 {
-    return st->open && !st->is_awaited && st->open->entry_bytes < LINGER_BYTES &&
+    return st->open && !st->is_awaited && !st->commits.is_asked && st->open->entry_bytes < LINGER_BYTES &&
            !(atomic_load(&st->feed_wants) & (HF_FEED_READY | HF_FEED_SOON)) &&
            st->env->boot_ms(st->env) < st->linger_until_ms;
 }

@@ -232,7 +232,7 @@ START_TEST(test_entries_linger_until_somebody_needs_them)
     struct world w;
     struct request it;
 
-    world_open(&w, 1000);
+    world_open(&w, 100 * (uint64_t)LIMIT_MS);
     w.st->linger_ms = 100 * (uint64_t)LIMIT_MS;
     feed_entry(&w, 1, "one"); /* the first after a quiet time does not */
     run_until(&w, is_applied);
@@ -246,9 +246,12 @@ START_TEST(test_entries_linger_until_somebody_needs_them)
     feed_entry(&w, 3, "three");
     run_until(&w, is_applied);
     hf_state_want_feed(w.st, 0);
+    feed_entry(&w, 4, "four");
+    hf_state_commit(w.st);
+    run_until(&w, is_durable);
     w.st->linger_ms = 50;
     w.st->linger_until_ms = w.env->boot_ms(w.env) + 50;
-    feed_entry(&w, 4, "four"); /* nobody ever does */
+    feed_entry(&w, 5, "five"); /* nobody ever does */
     run_until(&w, is_applied);
     free_item(&it);
     world_close(&w);
