@@ -1,7 +1,9 @@
-/* ahead.c: when many entries wait, as after a start, the rows of their keys are read before any is applied. */
+/* ahead.c: when many entries wait, as after a start, or lookups wait for the disk, the rows of a job's keys are read
+ * before any of its commands runs. */
 #include "apply/internal.h"
 
-#define ROW_BYTES 100u /* a row takes about that much more than its key and value */
+#define ROW_BYTES     100u /* a row takes about that much more than its key and value */
+#define READ_KEYS_MAX 256u /* a read with more takes long, and has to give way to others meanwhile */
 
 struct window {
     struct hf_store *store;
@@ -16,6 +18,31 @@ static void expect(void *data, unsigned database, struct hf_slice key)
     hf_store_expect(w->store, database, key);
 }
 
+/* What is wrong with an entry is told when it is applied. */
+static void expect_entry(struct window *w, const struct hf_log_entry *e)
+{
+    struct hf_entry_reader reader;
+    struct hf_slice payload;
+    uint16_t op;
+
+    if (e->type != HF_ENTRY_COMMAND || hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
+        return;
+    w->bytes += e->len;
+    while (hf_entry_next(&reader, &op, &payload))
+        hf_planned_keys(op, payload, expect, w);
+}
+
+/* A read of another database than 0 comes inside a command that has no keys. */
+static void expect_read(struct window *w, const struct hf_state_read *req)
+{
+    uint32_t at = 0;
+
+    if (req->phase != HF_READ_NEW)
+        return;
+    for (unsigned n = 0; n < READ_KEYS_MAX && hf_command_next_key(req->command, &req->args, &at); n++)
+        expect(w, 0, req->args.at[at]);
+}
+
 uint32_t state_read_ahead(struct state_job *j, uint32_t from)
 {
     struct window w = {.store = j->st->store};
@@ -23,20 +50,14 @@ uint32_t state_read_ahead(struct state_job *j, uint32_t from)
     uint32_t i = from;
 
     do {
-        const struct hf_log_entry *e =
-            j->items[i] & ITEM_IS_READ ? NULL : ((struct hf_state_entry *)j->items[i])->entry;
-        struct hf_entry_reader reader;
-        struct hf_slice payload;
-        uint16_t op;
+        uintptr_t item = j->items[i];
 
-        /* What is wrong with an entry is told when it is applied. */
-        if (!e || e->type != HF_ENTRY_COMMAND || hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
-            continue;
-        w.bytes += e->len;
-        while (hf_entry_next(&reader, &op, &payload))
-            hf_planned_keys(op, payload, expect, &w);
+        if (item & ITEM_IS_READ)
+            expect_read(&w, (const struct hf_state_read *)(item & ~ITEM_IS_READ));
+        else
+            expect_entry(&w, ((const struct hf_state_entry *)item)->entry);
     } while (++i < j->n && w.bytes < bytes_max);
-    hf_store_read_ahead(w.store);
+    hf_store_read_ahead(w.store, &j->st->is_in_hurry);
     hf_store_rest(w.store);
     return i;
 }

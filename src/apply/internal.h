@@ -50,7 +50,6 @@ struct state_job {
     uint64_t database; /* which one it was meant for when it was given in: counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
-    bool may_make_piece; /* of a redo file */
     /* what the run found */
     uint32_t n_done;
     int err;

@@ -18,12 +18,12 @@ struct redo_files {
     struct hf_executor *executor;
     uint64_t free_bytes_min;
     atomic_bool is_in_hurry;
+    _Atomic uint64_t queued_bytes;
 
     /* the loop's */
     char *prefix;    /* of the paths, up to the base */
     uint64_t *bases; /* of the files that may be there */
     size_t n_bases;
-    uint64_t queued_bytes;
     bool is_closing;
     struct hf_counter *written;
     struct hf_gauge *index;
@@ -75,7 +75,7 @@ static int begin_file(struct redo_files *f, const char *path)
     return 0;
 }
 
-static int write_piece(struct redo_files *f, struct hf_slice bytes)
+static int write_part(struct redo_files *f, struct hf_slice bytes)
 {
     struct hf_fs *fs = f->env->fs;
     uint64_t free_bytes = 0;
@@ -99,8 +99,10 @@ static void run_append(struct hf_job *job)
 
     if (j->piece.is_first)
         j->err = begin_file(f, j->path);
-    if (f->file)
-        j->err = write_piece(f, hf_buf_slice(&j->piece.bytes));
+    for (size_t at = 0, n; f->file && j->err == 0 && at < j->piece.bytes.len; at += n) {
+        n = j->piece.bytes.len - at < SYNC_BYTES ? j->piece.bytes.len - at : SYNC_BYTES;
+        j->err = write_part(f, hf_slice(j->piece.bytes.data + at, n));
+    }
     if (j->err != 0)
         close_file(f);
     j->is_written = f->file != NULL;

@@ -1,5 +1,5 @@
 /* redo.h: the redo files of the state on the disk (store/redo.h): DATABASE-redo-BASE. A thread of their own writes and
- * deletes them. Nobody waits for it, and no error of it is one of the node. All functions are the loop's. */
+ * deletes them. Nobody waits for it, and no error of it is one of the node. Its functions are the loop's. */
 #ifndef HF_APPLY_REDO_H
 #define HF_APPLY_REDO_H
 
@@ -14,7 +14,7 @@ HF_MUST_CHECK int redo_files_open(struct hf_env *env, const char *database, uint
 /* hf_store_restore with the files that are there. Those that it does not use are deleted. */
 HF_MUST_CHECK int redo_files_restore(struct redo_files *f, struct hf_store *s, uint64_t index_max, char *why,
                                      size_t why_size);
-/* Report whether so much waits for the disk that no more pieces should be made. */
+/* Report whether so much waits for the disk that no more pieces should be made. Any thread. */
 bool redo_files_are_busy(const struct redo_files *f);
 /* Takes the piece's bytes. */
 void redo_files_append(struct redo_files *f, struct hf_redo_piece *piece);

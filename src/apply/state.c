@@ -26,10 +26,13 @@
 #define QUEUE_BYTES_MAX (128ull << 20)
 #define REPLY_BYTES_MAX (4ull << 30)
 #define MANY_BYTES      (1ull << 20) /* of entries: they had better come together */
-#define LINGER_MS       4u           /* between two jobs for which nobody waits */
-#define LINGER_BYTES    (64u << 10)  /* so much is worth waking the thread */
-#define SETTLE_ROWS     4096u        /* taken over by one job: less than a millisecond */
-#define FREE_ROWS       16384u       /* likewise */
+/* What waits is still applied when memory is reported full, so it must fit into the eighth that is left then. */
+#define QUEUE_SHARE  16u
+#define QUEUE_JOBS   4u          /* a full queue has so many */
+#define LINGER_MS    4u          /* between two jobs for which nobody waits */
+#define LINGER_BYTES (64u << 10) /* so much is worth waking the thread */
+#define SETTLE_ROWS  4096u       /* taken over by one job: less than a millisecond */
+#define FREE_ROWS    16384u      /* likewise */
 
 static void finish_job(struct hf_job *job);
 static void run_job(struct hf_job *job);
@@ -122,6 +125,7 @@ static void note_changes(struct hf_state *st, bool is_on)
 static void run_items(struct state_job *j)
 {
     uint64_t started = j->st->env->boot_ns(j->st->env), now_ms = started / 1000000;
+    bool reads_ahead = hf_store_is_cold(j->st->store) || j->entry_bytes >= MANY_BYTES;
     uint32_t looked_up = 0;
 
     hf_histogram_record(j->st->stats.wait_us, (started - j->submitted_ns) / 1000);
@@ -130,12 +134,12 @@ static void run_items(struct state_job *j)
     for (; j->n_done < j->n; j->n_done++) {
         uintptr_t item = j->items[j->n_done];
 
+        if (j->n_done == looked_up && reads_ahead)
+            looked_up = state_read_ahead(j, looked_up);
         if (atomic_load_explicit(&j->st->is_in_hurry, memory_order_relaxed)) {
             j->st->is_stopped = true;
             break;
         }
-        if (j->n_done == looked_up && j->entry_bytes >= MANY_BYTES)
-            looked_up = state_read_ahead(j, looked_up);
         if (item & ITEM_IS_READ)
             j->err = run_read(j, (struct hf_state_read *)(item & ~ITEM_IS_READ), now_ms);
         else
@@ -143,6 +147,8 @@ static void run_items(struct state_job *j)
         if (j->err != 0)
             break;
     }
+    if (j->entry_bytes >= MANY_BYTES)
+        hf_store_redo_keep_up(j->st->store, j->entry_bytes);
     (void)state_guess_clock_ms(j->st, now_ms); /* notes that log time has moved */
     if (j->has_settings)
         hf_settings_list(j->st->store, &j->settings, &j->level);
@@ -259,7 +265,7 @@ static void run_in_turn(struct state_job *j)
     if (st->store == NULL)
         return;
     hf_store_rest(st->store);
-    if (j->may_make_piece && j->kind != JOB_FREEZE && !st->is_stopped && hf_store_redo_is_due(st->store))
+    if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
@@ -286,7 +292,6 @@ void state_submit(struct hf_state *st, struct state_job *j)
 {
     j->submitted_ns = st->env->boot_ns(st->env);
     j->database = st->database;
-    j->may_make_piece = !redo_files_are_busy(st->redo);
     atomic_fetch_add(&st->longs.n_jobs, 1);
     st->env->executor_submit(st->env, st->executor, &j->job);
 }
@@ -468,11 +473,18 @@ static void submit_open(struct hf_state *st)
     state_submit(st, j);
 }
 
+static uint64_t queue_share(const struct hf_state *st)
+{
+    uint64_t bytes = st->commits.memory_max / QUEUE_SHARE;
+
+    return bytes > QUEUE_JOBS * MANY_BYTES ? bytes : QUEUE_JOBS * MANY_BYTES;
+}
+
 /* Entries come faster than they are applied: the more of them are in one job, the less each costs (ahead.c). */
 static bool should_hold(const struct hf_state *st)
 {
     return st->open && st->n_out >= 2 && st->queued_bytes >= MANY_BYTES &&
-           st->open->entry_bytes < st->commits.memory_max / 4;
+           st->open->entry_bytes < queue_share(st) / QUEUE_JOBS;
 }
 
 /* On a busy follower nobody waits for most entries, and to wake the thread costs more than to apply one. A read that
@@ -685,7 +697,6 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->store_config.vfs = st->vfs;
     st->store_config.path = NULL;
     st->registry = stats;
-    st->queue_bytes_max = config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX;
     st->ends_with_process = config->ends_with_process;
     st->reads_take_long = config->reads_take_long;
     hf_state_set_reply_bytes(st, config->reply_bytes_max ? config->reply_bytes_max : REPLY_BYTES_MAX);
@@ -693,6 +704,9 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->linger_ms = LINGER_MS;
     st->linger_timer = (struct hf_timer){.data = st, .cb = on_linger_timer};
     commit_start(st, config);
+    st->queue_bytes_max = config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX;
+    if (st->queue_bytes_max > queue_share(st))
+        st->queue_bytes_max = queue_share(st);
     register_stats(st, stats);
     *meta = *hf_store_durable_meta(st->store);
     hf_buf_put(&st->configuration, meta->configuration.ptr, meta->configuration.len);

@@ -897,6 +897,7 @@ static int run(struct server *s)
     apply_live(s);
     hf_commands_init();
     hf_store_setup();
+    hf_store_set_warm_bytes(hf_memory_there() / 4); /* the database and its log: half */
     rc = hf_uv_signal(s->env, SIGTERM, on_signal, s);
     if (rc == 0)
         rc = hf_uv_signal(s->env, SIGINT, on_signal, s);

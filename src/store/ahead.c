@@ -2,14 +2,19 @@
  * keys is looked for in the database, which costs several times as much as the change itself. Together, in the order of
  * the database, they take a fraction of that: neighbours share a page. Rows that are found go into the cache. For the
  * others it is noted that the database has nothing at their scan position, until the writer's next generation is taken
- * over: from then on rows may leave the cache that the note does not know of. */
+ * over: from then on rows may leave the cache that the note does not know of.
+ *
+ * A key whose page has to come from the disk is passed over while that page is on its way (warm.h). So the disk reads
+ * many at once, where lookups in their turn would wait for one after the other. */
 #include "store/internal.h"
+#include "store/warm.h"
 
 #include "base/mem.h"
 
 #include <string.h>
 
-#define STEPS_MAX 4u /* so many rows cost less than finding the place again */
+#define STEPS_MAX  4u  /* so many rows cost less than finding the place again */
+#define COLD_TURNS 16u /* after a page has come from the disk, more are expected for so long */
 
 /* Where the statement stands: there is no row from `from` up to `slot`. */
 struct place {
@@ -17,6 +22,7 @@ struct place {
     sqlite3_stmt *st;
     int64_t from, slot;
     bool is_open, is_end;
+    bool is_lost; /* a page was not there: nothing is known */
 };
 
 /* ---- notes ---------------------------------------------------------------------------------------- */
@@ -76,10 +82,34 @@ void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key)
     a->keys[a->n++] = key;
 }
 
+bool hf_store_is_cold(struct hf_store *s)
+{
+    struct ahead *a = &s->ahead;
+
+    if (a->n_misses != warm_count_misses())
+        a->cold_turns = COLD_TURNS;
+    else if (a->cold_turns != 0)
+        a->cold_turns--;
+    a->n_misses = warm_count_misses();
+    return a->cold_turns != 0;
+}
+
 static void step(struct place *p)
 {
-    p->is_end = !store_step(p->s, STMT_AHEAD);
+    bool is_usable = store_stmt(p->s, STMT_AHEAD) != NULL; /* begins the transaction again */
+    int rc;
+
+    warm_never_wait();
+    rc = is_usable ? sqlite3_step(p->st) : SQLITE_DONE;
+    p->is_lost = warm_wait_again() && rc != SQLITE_ROW;
+    p->is_end = rc != SQLITE_ROW;
     p->slot = p->is_end ? INT64_MAX : sqlite3_column_int64(p->st, 0);
+    if (p->is_end && rc != SQLITE_DONE && !p->is_lost)
+        store_poison(p->s, rc, sqlite3_sql(p->st));
+    if (p->is_end)
+        sqlite3_reset(p->st);
+    if (p->is_lost)
+        p->s->is_reading = !sqlite3_get_autocommit(p->s->c.db);
 }
 
 static void end(struct place *p)
@@ -92,7 +122,7 @@ static void end(struct place *p)
 /* To the first row from this slot on. */
 static void go_to(struct place *p, int64_t slot)
 {
-    if (p->is_open && slot >= p->from) {
+    if (p->is_open && !p->is_lost && slot >= p->from) {
         for (unsigned i = 0; p->slot < slot && i < STEPS_MAX; i++) {
             p->from = p->slot + 1;
             step(p);
@@ -119,6 +149,7 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
                 row_free(r);
                 return;
             }
+            hf_counter_add(p->s->stats.misses, 1);
             cache_insert(&p->s->cache, r);
             store_make_room(p->s, r);
             return;
@@ -128,7 +159,7 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
     }
 }
 
-void hf_store_read_ahead(struct hf_store *s)
+void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
 {
     struct place place = {.s = s, .st = store_stmt(s, STMT_AHEAD)};
     struct ahead *a = &s->ahead;
@@ -148,9 +179,13 @@ void hf_store_read_ahead(struct hf_store *s)
         struct hf_slice key = a->keys[a->refs[i].at];
         int64_t first = first_slot(s, hash);
 
+        if (is_ending && atomic_load_explicit(is_ending, memory_order_relaxed))
+            break;
         if (cache_find(&s->cache, hash, key))
             continue;
         go_to(&place, first);
+        if (place.is_lost)
+            continue;
         if (place.slot > (first | (int64_t)STORE_ORDINAL_MAX) && s->err == 0)
             *find_note(a, first) = first;
         else

@@ -234,6 +234,8 @@ struct ahead {
     uint32_t n, cap;
     int64_t *absent;      /* open addressing, at most half full: scan positions of which the database has no row */
     unsigned absent_bits; /* 0 = nothing is known */
+    uint64_t n_misses;    /* of the page cache, when hf_store_is_cold was last asked */
+    unsigned cold_turns;
 };
 
 struct noted {
@@ -269,6 +271,7 @@ struct redo {
     uint64_t link, checksum;            /* the latter of the last piece, or the seed */
     bool is_base_told;                  /* a piece says that the base is committed */
     size_t dropped_saved, tables_saved; /* bytes at the front of the store's steps */
+    uint64_t bytes_more;                /* that the next piece may have */
 };
 
 struct hf_store {

@@ -9,6 +9,7 @@
  * Nothing here reads a table from end to end: a start takes as long for 4 GiB as for none. */
 #include "store/internal.h"
 #include "store/pace.h"
+#include "store/warm.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -668,6 +669,7 @@ void hf_store_setup(void)
     count_no_memory();
     wait_for_descriptors();
     pace_setup();
+    warm_setup();
 }
 
 int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,

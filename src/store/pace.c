@@ -3,8 +3,6 @@
 #include "store/pace.h"
 #include "store/writer.h"
 
-#include "base/assert.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -113,14 +111,7 @@ static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
 
 void pace_setup(void)
 {
-    static const char *const names[] = {"pwrite64",
-                                        "pwrite"}; /* which of them SQLite uses depends on how it is built */
-    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    bool is_set = false;
-
-    for (unsigned i = 0; vfs && i < 2; i++)
-        is_set = vfs->xSetSystemCall(vfs, names[i], (sqlite3_syscall_ptr)paced_pwrite) == SQLITE_OK || is_set;
-    HF_ASSERT(is_set);
+    store_replace_call("pwrite", (sqlite3_syscall_ptr)paced_pwrite);
 }
 
 void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending)

@@ -10,6 +10,8 @@
 #define PIECE_BYTES_ROW 8u    /* a piece has about rows_min * this many bytes: 1 MiB by default */
 #define PIECE_BYTES_MIN 256u
 #define LAST_FACTOR     8u
+#define ENTRY_FACTOR    4u  /* a small row takes up to so many times the bytes of the command that wrote it */
+#define MORE_SHARE      32u /* of the memory, for the largest piece */
 
 /* ---- what reading needs too ---------------------------------------------------------------------- */
 
@@ -143,6 +145,13 @@ bool hf_store_redo_is_behind(const struct hf_store *s)
     return is_wanted(s) && (s->redo.point_index != s->meta.applied_index || has_news_of_base(s));
 }
 
+void hf_store_redo_keep_up(struct hf_store *s, uint64_t entry_bytes)
+{
+    uint64_t bytes = s->redo.bytes_more + entry_bytes * ENTRY_FACTOR, most = s->memory_max / MORE_SHARE;
+
+    s->redo.bytes_more = !is_wanted(s) ? 0 : bytes < most ? bytes : most;
+}
+
 /* ---- pieces --------------------------------------------------------------------------------------- */
 
 static void put_row(struct hf_buf *out, const struct row *r)
@@ -206,7 +215,8 @@ void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece 
     hf_buf_put_u64(b, r->link);
     hf_buf_put_slice(b, hf_buf_slice(&c->removed));
     c->removed.len = 0;
-    put_rows(b, c, piece_bytes(s) * (is_last ? LAST_FACTOR : 1));
+    put_rows(b, c, piece_bytes(s) * (is_last ? LAST_FACTOR : 1) + r->bytes_more);
+    r->bytes_more = 0;
     if (c->n_saved == c->changed.n) {
         flags |= REDO_IS_POINT;
         put_rest(b, s);

@@ -25,6 +25,9 @@ struct hf_redo_piece {
 bool hf_store_redo_is_due(const struct hf_store *s);
 /* Report whether the file lacks anything of the present state. False when there is no file and none is worth making. */
 bool hf_store_redo_is_behind(const struct hf_store *s);
+/* Entries of so many bytes were applied in one go: the next piece may be larger by what they have changed. Else a node
+ * that lags would never complete a piece with all of its state, and a start would have to apply all of it again. */
+void hf_store_redo_keep_up(struct hf_store *s, uint64_t entry_bytes);
 /* Make the next piece, between entries, when one of the two above is true. is_last: a freezing or the end follows, so
  * it may be several times as large as usual. */
 void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece *out);

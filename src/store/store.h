@@ -15,6 +15,7 @@
 #include "base/stats.h"
 #include "base/util.h"
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -60,6 +61,9 @@ struct hf_store_meta {
 
 /* Once a process, before anything of it uses SQLite; later it does nothing. */
 void hf_store_setup(void);
+/* For the whole process: the page cache has room for a file of this size. Such a database is read from the disk in
+ * large pieces, a larger one page by page. 0, as at first: none is. */
+void hf_store_set_warm_bytes(uint64_t bytes);
 /* Opens or creates. HF_E_CORRUPT (quick check of the header and meta failed), HF_E_VERSION (newer schema or feature
  * level), HF_E_IO, HF_E_NOSPC, HF_E_LOCKED; `why` says which file, what is known and what to do. The time it takes
  * depends on the WAL, which is bounded, and not on the size of the state. */
@@ -170,9 +174,13 @@ bool hf_store_random(struct hf_store *s, uint64_t rnd, struct hf_slice *key);
 uint64_t hf_store_work(const struct hf_store *s);
 
 /* Many keys are about to be looked up: hf_store_expect notes each (borrowed until the next call of read_ahead), and
- * hf_store_read_ahead reads them together, which costs a fraction of reading each in its turn. Between entries. */
+ * hf_store_read_ahead reads them together, which costs a fraction of reading each in its turn. Between entries.
+ * It leaves the rest out when another thread sets *is_ending (NULL: none does). */
 void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key);
-void hf_store_read_ahead(struct hf_store *s);
+void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending);
+/* Report whether lookups have lately waited for the disk: then even a few keys are better read ahead. Once for each
+ * group of commands, always by the same thread. */
+bool hf_store_is_cold(struct hf_store *s);
 
 /* ---- changes of keys ----------------------------------------------------------------------------- */
 

@@ -608,6 +608,33 @@ def test_the_journal_stays_within_its_bound():
         assert most_tail <= tail_bound, (most_tail, tail_bound)
 
 
+def test_a_state_that_the_page_cache_has_lost_gives_the_same_answers():
+    """Keys are read ahead then, and those are passed over whose pages are still on their way."""
+    keys, step = 20000, 200
+
+    def value(i):
+        return b"%d" % i * 100 if i % 4 else None
+
+    with Cluster(1) as c:
+        node = c.leader()
+        for start in range(0, keys, step):
+            node.call("MSET", *[word for i in range(start, start + step) if value(i) for word in (f"k{i}", value(i))])
+        node.stop()
+        node.start("--state-memory", "1mb", "--store-page-cache-bytes", "256kb")
+        conn = c.leader().conn()
+        with open(os.path.join(node.dir, "state-1.db"), "rb") as state:
+            for start in range(0, keys, step):
+                batch = range(start, start + step)
+                os.posix_fadvise(state.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                if start // step % 2:
+                    assert conn.call("MGET", *[f"k{i}" for i in batch]) == [value(i) for i in batch]
+                for i in batch:
+                    conn.send("SET", f"k{i}", "new", "GET")
+                assert [conn.read() for _ in batch] == [value(i) for i in batch]
+        assert conn.call("DBSIZE") == keys
+        conn.close()
+
+
 def test_a_restart_does_not_read_the_state():
     """The time until a node serves again depends on the log since its last commit, not on what it keeps."""
     value = 16384

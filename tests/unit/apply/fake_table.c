@@ -189,6 +189,15 @@ void hf_planned_keys(uint16_t op, struct hf_slice payload,
         cb(data, 0, hf_read_slice(&in));
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): as in the real table */
+bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *args, uint32_t *at)
+{
+    (void)cmd;
+    (void)args;
+    (void)at;
+    return false;
+}
+
 void put_payload(struct hf_buf *out, const char *key, const char *value, int64_t expiry)
 {
     hf_buf_put_slice(out, hf_slice_str(key));

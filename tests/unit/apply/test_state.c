@@ -84,10 +84,8 @@ static void on_room(void *data)
     ck_assert_uint_le(hf_state_queued_bytes(w->st), QUEUE_BYTES_MAX / 2);
 }
 
-static void world_open(struct world *w, uint64_t commit_interval_ms)
+static void world_open_with(struct world *w, const struct hf_state_config *config)
 {
-    struct hf_state_config config = {
-        .store.path = test_path(), .commit_interval_ms = commit_interval_ms, .queue_bytes_max = QUEUE_BYTES_MAX};
     struct hf_state_events events = {.on_durable = on_durable,
                                      .on_setting = on_setting,
                                      .on_user = on_user,
@@ -101,8 +99,16 @@ static void world_open(struct world *w, uint64_t commit_interval_ms)
     memset(w, 0, sizeof *w);
     ck_assert_int_eq(hf_uv_env_open(&w->env), 0);
     w->stats = hf_stats_new();
-    rc = hf_state_open(w->env, &config, &events, w->stats, &w->st, &w->meta, why, sizeof why);
+    rc = hf_state_open(w->env, config, &events, w->stats, &w->st, &w->meta, why, sizeof why);
     ck_assert_msg(rc == 0, "%s", why);
+}
+
+static void world_open(struct world *w, uint64_t commit_interval_ms)
+{
+    struct hf_state_config config = {
+        .store.path = test_path(), .commit_interval_ms = commit_interval_ms, .queue_bytes_max = QUEUE_BYTES_MAX};
+
+    world_open_with(w, &config);
 }
 
 static void world_close(struct world *w)
@@ -515,7 +521,8 @@ START_TEST(test_many_entries_come_together)
         free_item(&it[i]);
     world_close(&w);
 
-    world_open(&w, 1000000);
+    world_open_with(&w, &(struct hf_state_config){.store = {.path = test_path(), .memory_max = 1u << 30},
+                                                  .commit_interval_ms = 1000000});
     fake_gate_close();
     give_entry(&w, &it[N], 'a', entry_op(N / 2 + 1, OP_GATE, hf_slice(NULL, 0)));
     w.wanted = 0;
@@ -623,6 +630,24 @@ START_TEST(test_full_queue_asks_for_a_pause)
     run_until(&w, is_durable);
     ck_assert_uint_eq(w.n_rooms, 1);
     free_item(&it);
+    world_close(&w);
+}
+END_TEST
+
+/* Whatever the setting allows: all that waits is applied, also when memory is full by then. */
+START_TEST(test_the_queue_fits_into_the_memory_that_is_left)
+{
+    struct hf_state_config config = {.store = {.path = test_path(), .memory_max = 128u << 20}};
+    struct world w;
+    static char value[10000];
+
+    memset(value, 'v', sizeof value - 1);
+    world_open_with(&w, &config);
+    for (uint64_t index = 1; !hf_state_is_full(w.st); index++) {
+        ck_assert_uint_lt(hf_state_queued_bytes(w.st), config.store.memory_max / 8);
+        feed_entry(&w, index, value);
+    }
+    ck_assert_uint_gt(hf_state_queued_bytes(w.st), config.store.memory_max / 32);
     world_close(&w);
 }
 END_TEST
@@ -1089,6 +1114,7 @@ TCase *state_case(void)
     tcase_add_test(tc, test_many_entries_come_together);
     tcase_add_test(tc, test_close_leaves_many_entries_to_the_next_start);
     tcase_add_test(tc, test_full_queue_asks_for_a_pause);
+    tcase_add_test(tc, test_the_queue_fits_into_the_memory_that_is_left);
     tcase_add_test(tc, test_failure_is_told_once_and_nothing_is_answered_after_it);
     tcase_add_test(tc, test_a_failed_store_answers_no_read);
     tcase_add_test(tc, test_many_turns_with_commits_between_them);

@@ -81,5 +81,6 @@ Suite *suite_undo(void);
 Suite *suite_databases(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);
+Suite *suite_warm(void);
 
 #endif

@@ -301,6 +301,29 @@ START_TEST(test_few_rows_and_large_ones_are_left_to_the_journal)
 }
 END_TEST
 
+/* A node that lags applies many entries in one go, and makes one piece behind them. */
+START_TEST(test_a_piece_keeps_up_with_many_entries)
+{
+    struct redo_disk d = {0};
+    struct hf_store *s = reopen(&d, NULL, 0, 0);
+    char key[16];
+
+    begin(s, 1);
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        put(s, key, "v", 0);
+    }
+    end(s);
+    redo_disk_save(&d, s);
+    ck_assert(hf_store_redo_is_behind(s));
+    hf_store_redo_keep_up(s, 20000);
+    redo_disk_save(&d, s);
+    s = reopen(&d, s, 0, 1);
+    ck_assert_uint_eq(hf_store_count(s), 1000);
+    finish(&d, s);
+}
+END_TEST
+
 Suite *suite_redo(void)
 {
     Suite *suite = suite_create("redo");
@@ -317,6 +340,7 @@ Suite *suite_redo(void)
     tcase_add_test(tc, test_a_result_that_is_forgotten_between_two_points_stays_gone);
     tcase_add_test(tc, test_tables_that_differ_from_the_saved_ones_are_not_restored);
     tcase_add_test(tc, test_few_rows_and_large_ones_are_left_to_the_journal);
+    tcase_add_test(tc, test_a_piece_keeps_up_with_many_entries);
     suite_add_tcase(suite, tc);
     return suite;
 }

@@ -42,7 +42,7 @@ static void read_ahead(struct hf_store *s, struct hf_prng *p)
     for (unsigned i = 0; i < MODEL_KEYS; i++)
         if (hf_prng_below(p, 3) == 0)
             hf_store_expect(s, 0, model_key_bytes(i, &keys[i]));
-    hf_store_read_ahead(s);
+    hf_store_read_ahead(s, NULL);
     for (unsigned i = 0; i < MODEL_KEYS; i++)
         hf_buf_free(&keys[i]);
 }
@@ -148,7 +148,7 @@ START_TEST(test_what_is_read_ahead_is_not_looked_up)
     s = open_store();
     for (unsigned i = 0; i < 400; i++)
         hf_store_expect(s, 0, hf_slice_str(keys[i]));
-    hf_store_read_ahead(s);
+    hf_store_read_ahead(s, NULL);
     ck_assert_uint_eq(s->cache.keys.n, 200);
     begin(s, 2);
     for (unsigned i = 0; i < 400; i++) {
