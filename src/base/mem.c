@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 /* Sizes of 0 are rounded up to 1, so that NULL can never be a good answer. */
 static void *check_block(void *ptr, size_t size)
@@ -33,6 +34,18 @@ void *hf_calloc(size_t n, size_t size)
     if (n <= SMALL_BYTES && size <= SMALL_BYTES / n)
         return memset(hf_malloc(n * size), 0, n * size);
     return check_block(calloc(n, size), n > SIZE_MAX / size ? SIZE_MAX : n * size);
+}
+
+#define HUGE_PAGE_BYTES ((size_t)2 << 20)
+
+void *hf_calloc_table(size_t n, size_t size)
+{
+    uint8_t *table = hf_calloc(n, size);
+    size_t before = (0 - (uintptr_t)table) % HUGE_PAGE_BYTES;
+
+    if (n * size >= before + HUGE_PAGE_BYTES)
+        (void)madvise(table + before, (n * size - before) / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES, MADV_HUGEPAGE);
+    return table;
 }
 
 void *hf_realloc(void *ptr, size_t size)

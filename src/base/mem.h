@@ -8,6 +8,9 @@
 
 void *hf_malloc(size_t size);
 void *hf_calloc(size_t n, size_t size);
+/* As hf_calloc, for a table that is used all over at random. A large one gets huge pages where the kernel has them:
+ * else most accesses miss the TLB, which in a virtual machine costs more than the access itself. */
+void *hf_calloc_table(size_t n, size_t size);
 void *hf_realloc(void *ptr, size_t size);
 void *hf_memdup(const void *ptr, size_t size);
 char *hf_strdup(const char *s);

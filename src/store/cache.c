@@ -14,6 +14,8 @@
 
 #define TABLE_BITS_MIN 10u
 #define EVICT_STEPS    64u
+#define GROUP_BITS     3u  /* cells that the hand passes in a row: two cache lines */
+#define CROWDED_64THS  47u /* a table doubles at 48 */
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
@@ -101,7 +103,7 @@ static struct table *table_of(struct row_cache *c, bool is_node)
 
 static void table_alloc(struct row_cache *c, struct table *t, unsigned bits)
 {
-    t->cells = hf_calloc(1ull << bits, sizeof t->cells[0]);
+    t->cells = hf_calloc_table(1ull << bits, sizeof t->cells[0]);
     t->bits = bits;
     c->bytes += (1ull << bits) * sizeof t->cells[0];
 }
@@ -513,24 +515,45 @@ void cache_put_back(struct row_cache *c, struct row *r)
 
 /* ---- eviction ------------------------------------------------------------------------------------ */
 
-bool cache_evict_one(struct row_cache *c, const struct row *keep)
+bool cache_is_crowded(const struct row_cache *c, uint64_t bytes_max)
 {
+    uint64_t n_cells = mask_of(&c->keys) + 1;
+
+    return c->keys.n * 64 > n_cells * CROWDED_64THS && c->bytes + 2 * n_cells * sizeof(struct cell) > bytes_max;
+}
+
+/* The hand jumps from one group of cells to a distant one. If it went straight on, the table would be thin behind it
+ * and twice as full before it, where a lookup would then pass hundreds of cells. */
+static struct cell *cell_of_hand(const struct table *t, uint64_t hand)
+{
+    uint64_t jump = 0x9e3779b97f4a7c15ull >> (64u - (t->bits - GROUP_BITS)) | 1;
+
+    return &t->cells[((hand >> GROUP_BITS) * jump << GROUP_BITS | hand % (1u << GROUP_BITS)) & mask_of(t)];
+}
+
+bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes)
+{
+    uint64_t n_keys = mask_of(&c->keys) + 1, n_cells = spares_nodes ? n_keys : n_keys + mask_of(&c->nodes) + 1;
+    struct cell *victim = NULL;
+
+    if (c->hand >= n_cells)
+        c->hand = 0;
     for (unsigned i = 0; i < EVICT_STEPS; i++) {
-        uint64_t n_keys = mask_of(&c->keys) + 1;
-        struct table *t = c->hand < n_keys ? &c->keys : &c->nodes;
-        struct cell *cell = &t->cells[c->hand < n_keys ? c->hand : c->hand - n_keys];
+        struct cell *cell =
+            c->hand < n_keys ? cell_of_hand(&c->keys, c->hand) : cell_of_hand(&c->nodes, c->hand - n_keys);
         struct row *r = cell->row;
 
         if (r && r != keep && row_is_clean(r)) {
-            if (!r->referenced) {
-                cache_remove(c, cell); /* the next row may have moved into this cell: the hand stays */
-                return true;
-            }
+            victim = cell; /* also if all are in use: a whole round over millions of rows would hold up the clients */
+            if (!r->referenced)
+                break; /* the next row may move into this cell: the hand stays */
             r->referenced = false;
         }
-        c->hand = (c->hand + 1) % (n_keys + mask_of(&c->nodes) + 1);
+        c->hand = c->hand + 1 < n_cells ? c->hand + 1 : 0;
     }
-    return false;
+    if (victim)
+        cache_remove(c, victim);
+    return victim != NULL;
 }
 
 void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,

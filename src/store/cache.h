@@ -186,7 +186,7 @@ struct undo {
 
 struct row_cache {
     struct table keys, nodes;
-    uint64_t hand;          /* clock hand: a cell, those of the nodes behind those of the keys */
+    uint64_t hand;          /* clock hand: counts cells, those of the nodes behind those of the keys */
     uint64_t bytes;         /* memory of the tables and of all rows, those included that only the writer still has */
     uint64_t changed_bytes; /* of rows that changed since the last freezing */
     uint64_t frozen_bytes;
@@ -253,8 +253,10 @@ void cache_erase(struct row_cache *c, struct cell *cell);
 void cache_replace(struct row_cache *c, struct cell *cell, struct row *r);
 /* The same, with the heaps: undo. */
 void cache_put_back(struct row_cache *c, struct row *r);
+/* Report whether the table of keys is about to double, and old and new table together would not fit into bytes_max. */
+bool cache_is_crowded(const struct row_cache *c, uint64_t bytes_max);
 /* Drops one clean row, not `keep`. False when the hand met none in a few steps. */
-bool cache_evict_one(struct row_cache *c, const struct row *keep);
+bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes);
 /* Calls cb for each row of a key that is not clean and has its hash in this range, in no order. cb may not change the
  * cache. */
 void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,

@@ -130,9 +130,11 @@ void store_make_room(struct hf_store *s, const struct row *keep)
         /* With little left that is clean the hand would walk far for each row: the writer is to make more room. */
         if (taken + s->memory_max / 16 > c->bytes)
             break;
-        if (!cache_evict_one(c, keep) && ++n_vain > n_cells / 16) /* `keep` is all that is left */
+        if (!cache_evict_one(c, keep, false) && ++n_vain > n_cells / 16) /* `keep` is all that is left */
             break;
     }
+    while (cache_is_crowded(c, s->memory_max) && cache_evict_one(c, keep, true))
+        continue;
 }
 
 void store_copy_meta(struct hf_store_meta *to, struct hf_buf *bytes, const struct hf_store_meta *from)

@@ -174,6 +174,41 @@ END_TEST
 
 /* ---- single facts -------------------------------------------------------------------------------- */
 
+/* The most cells that a lookup may have to pass. */
+static uint64_t longest_run(const struct table *t)
+{
+    uint64_t longest = 0, n = 0;
+
+    for (uint64_t i = 0; i < 1ull << t->bits; i++) {
+        n = t->cells[i].row ? n + 1 : 0;
+        longest = n > longest ? n : longest;
+    }
+    return longest;
+}
+
+/* Memory would have room for just more rows than the table takes, but not for a larger table. */
+START_TEST(test_rows_leave_evenly_and_before_the_table_doubles)
+{
+    enum { BITS = 15, CELLS = 1 << BITS, ROW_BYTES = 96 };
+    struct hf_store *s = open_with("a.db", (uint64_t)CELLS * (sizeof(struct cell) + ROW_BYTES * 13 / 16));
+    char key[16];
+
+    for (unsigned i = 0; i < 4 * CELLS;) {
+        begin(s, 1);
+        for (unsigned last = i + 1024; i < last; i++) {
+            snprintf(key, sizeof key, "k%u", i);
+            put(s, key, "v", 0);
+        }
+        end(s);
+        ck_assert_int_eq(hf_store_commit(s), 0);
+        ck_assert_uint_le(s->cache.keys.bits, BITS);
+        ck_assert_uint_lt(longest_run(&s->cache.keys), 1000);
+    }
+    ck_assert_uint_gt(s->cache.keys.n, CELLS * 7 / 10);
+    hf_store_close(s);
+}
+END_TEST
+
 START_TEST(test_empty_store_has_nothing_at_index_0)
 {
     struct hf_store *s = open_store();
@@ -302,7 +337,7 @@ START_TEST(test_indexes_follow_a_row_that_expires_and_one_that_no_longer_does)
         put(s, "loaded", i % 2 ? "odd" : "even", expiries[i]);
         end(s);
         ck_assert_int_eq(hf_store_commit(s), 0);
-        while (cache_evict_one(&s->cache, NULL))
+        while (cache_evict_one(&s->cache, NULL, false))
             ;
         begin(s, 1);
         put(s, "cached", "dirty", expiries[i]);
@@ -1064,6 +1099,7 @@ Suite *suite_store(void)
 
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 300);
+    tcase_add_test(tc, test_rows_leave_evenly_and_before_the_table_doubles);
     tcase_add_test(tc, test_empty_store_has_nothing_at_index_0);
     tcase_add_test(tc, test_files_are_not_readable_by_everyone);
     tcase_add_test(tc, test_log_time_never_goes_back);
