@@ -469,7 +469,7 @@ def spent(c):
                 so_far["writer_bytes"] += int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1])
     with open("/proc/stat") as f:
         ticks = [int(n) * 1e6 / os.sysconf("SC_CLK_TCK") for n in f.readline().split()[1:]]
-    so_far.update(idle_us=ticks[3] + ticks[4], stolen_us=ticks[7])
+    so_far.update(idle_us=ticks[3] + ticks[4], stolen_us=stolen_us())
     return so_far
 
 
@@ -504,17 +504,20 @@ def sizes():
         plot.write(OPTIONS.plot, rates, p99s)
 
 
+def write_new_keys(c, keys):
+    *seconds, whole = result(start_load([c.leader().port], *FILL, clients=50, pipeline=16, keys=keys, requests=keys,
+                                        interval=True))
+    # The last second is not whole.
+    slowest = min((s["ok"] for s in seconds[:-1]), default=int(whole["per_s"]))
+    note("new keys", keys=keys, per_s=int(whole["per_s"]), slowest_second=slowest, **latencies(whole),
+         most_mb=most_mb(c))
+
+
 @row
 def newkeys():
     """10 M new keys by 50 clients with pipeline 16: the whole, and the slowest second."""
     with leader_cluster() as c:
-        keys = keys_or(10000000)
-        *seconds, whole = result(start_load([c.leader().port], *FILL, clients=50, pipeline=16, keys=keys,
-                                            requests=keys, interval=True))
-        # The last second is not whole.
-        slowest = min((s["ok"] for s in seconds[:-1]), default=int(whole["per_s"]))
-        note("new keys", keys=keys, per_s=int(whole["per_s"]), slowest_second=slowest, **latencies(whole),
-             most_mb=most_mb(c))
+        write_new_keys(c, keys_or(10000000))
         c.same_digest()
 
 
@@ -540,6 +543,21 @@ def is_removed(leader, name):
         return False
 
 
+def stolen_us():
+    """So far: the processor time that the host of a virtual machine has kept from it."""
+    with open("/proc/stat") as f:
+        return int(f.readline().split()[8]) * 1e6 / os.sysconf("SC_CLK_TCK")
+
+
+def watch_host(stolen, is_over):
+    """Appends its share of each second, in percent. A fixed rate is beyond the highest one when the host takes half."""
+    before = stolen_us()
+    while not is_over.wait(1):
+        now = stolen_us()
+        stolen.append(round((now - before) / 1e4 / os.cpu_count()))
+        before = now
+
+
 @row
 def steady():
     """SET over 3 M keys for --minutes at half the highest rate, while backups are taken and nodes copy the state."""
@@ -552,6 +570,9 @@ def steady():
         peak = load([leader.port], *SET, clients=256, keys=keys, seconds=max(30, OPTIONS.seconds))["per_s"]
         seconds, began = OPTIONS.minutes * 60, time.monotonic()
         writes = start_load([leader.port], *SET, clients=256, keys=keys, rate=int(peak / 2) or 1, seconds=seconds)
+        stolen, is_over = [], threading.Event()
+        watch = threading.Thread(target=watch_host, args=(stolen, is_over), daemon=True)
+        watch.start()
         while time.monotonic() < began + seconds * 0.8:
             path, name = os.path.join(c.dir, f"backup{copies}"), f"late{copies}"
             code, _, err = tool("backup", *at(leader), "--out", path)
@@ -564,6 +585,9 @@ def steady():
             copies += 1
             time.sleep(max(0, began + min(copies * every_s, seconds * 0.8) - time.monotonic()))
         got = result(writes, may_fail=True)[-1]
+        is_over.set()
+        watch.join()
+        note("taken by the host, percent", mean=round(statistics.mean(stolen or [0])), most=max(stolen, default=0))
         note("steady", peak_per_s=int(peak), asked_per_s=got["rate"], per_s=int(got["per_s"]), **latencies(got),
              copies=copies, errors=got["errors"], unsent=got["unsent"], most_mb=most_mb(c))
 
@@ -574,7 +598,7 @@ def restarts():
     from harness import wait_for
     with leader_cluster() as c:
         keys = keys_or(10000000)
-        fill(c.leader().port, keys)
+        write_new_keys(c, keys)
 
         def start():
             began = time.monotonic()
@@ -728,7 +752,11 @@ def long():
         c.same_digest()
 
 
-TYPES = ("lpush", "rpop", "sadd", "hset", "spop", "zadd", "zpopmin", "mset", "lrange_100")
+# The tests of redis-benchmark, and what they send.
+TYPES = {"lpush": "LPUSH mylist __data__", "rpop": "RPOP mylist", "sadd": "SADD myset element:__rand_int__",
+         "hset": "HSET myhash element:__rand_int__ __data__", "spop": "SPOP myset",
+         "zadd": "ZADD myzset 0 element:__rand_int__", "zpopmin": "ZPOPMIN myzset",
+         "mset": "MSET" + " key:__rand_int__ __data__" * 10, "lrange_100": "LRANGE mylist 0 99"}
 
 
 def rate_of(port, requests, pipeline, *words, keys=1000000):
@@ -737,6 +765,13 @@ def rate_of(port, requests, pipeline, *words, keys=1000000):
                "-r", str(keys), "--csv", *words]
     out = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     return float(out.splitlines()[-1].rsplit('"', 1)[0].split('","')[1])
+
+
+def rate_of_mix(port, requests, pipeline):
+    """50 clients that send all TYPES at the same time, which redis-benchmark cannot do."""
+    defined = [word for name, command in TYPES.items() for word in ("--define", f"my_{name}={command}")]
+    return load([port], *defined, "--mix", ",".join(f"my_{name}:1" for name in TYPES), clients=50, pipeline=pipeline,
+                requests=requests, keys=100000, size=3)["per_s"]
 
 
 def in_turns(ports, requests, rate):
@@ -761,11 +796,16 @@ def types():
         wait_level(c)
         for pipeline, requests in ((1, 100000), (16, 400000)):
             pairs = {test: [] for test in TYPES}
-            for test in TYPES * OPTIONS.runs:
+            for test in list(TYPES) * OPTIONS.runs:
                 pairs[test] += in_turns((redis.port, c.leader().port), requests,
                                         lambda port, n: rate_of(port, n, pipeline, "-t", test, keys=100000))
             shares = [note_share(f"{test.upper()}, pipeline {pipeline}", pairs[test]) for test in TYPES]
-            note(f"all of them, pipeline {pipeline}", share=round(statistics.mean(shares), 2))
+            note(f"their mean, pipeline {pipeline}", share=round(statistics.mean(shares), 2))
+            for port in (redis.port, c.leader().port):  # so that pops find something
+                rate_of(port, 100000, 16, "-t", "sadd,zadd", keys=100000)
+            mixed = [pair for _ in range(2 * OPTIONS.runs) for pair in
+                     in_turns((redis.port, c.leader().port), requests, lambda port, n: rate_of_mix(port, n, pipeline))]
+            note_share(f"all mixed, pipeline {pipeline}", mixed)
         c.same_digest()
     redis.close()
 
