@@ -87,10 +87,11 @@ struct hf_state_config {
     uint64_t write_step_rows;      /* rows that it writes in one step; 0 = 8192 */
     uint64_t journal_last_index;   /* redo files bring the state no further at its opening */
     uint64_t redo_free_bytes_min;  /* they leave so much of the disk */
-    uint64_t queue_bytes_max; /* entries waiting to be applied, before hf_state_feed asks for a pause; 0 = 128 MiB */
-    uint64_t reply_bytes_max; /* as hf_state_set_reply_bytes; 0 = its default */
-    bool reads_take_long;     /* for tests: each one is taken for one that does */
-    bool ends_with_process;   /* the process ends right after hf_state_close: see hf_store_leave */
+    uint64_t queue_bytes_max;      /* entries waiting to be applied, before hf_state_feed asks for a pause; 0 = 128 MiB.
+                                    * Fewer when memory is short: room.h */
+    uint64_t reply_bytes_max;      /* as hf_state_set_reply_bytes; 0 = its default */
+    bool reads_take_long;          /* for tests: each one is taken for one that does */
+    bool ends_with_process;        /* the process ends right after hf_state_close: see hf_store_leave */
 };
 
 struct hf_state_events {
@@ -180,7 +181,7 @@ uint64_t hf_state_stall_ms(struct hf_state *st);
 uint32_t hf_state_pressure(const struct hf_state *st);
 uint64_t hf_state_queued_index(const struct hf_state *st);
 uint64_t hf_state_queued_bytes(const struct hf_state *st);
-/* Whether queue_bytes_max is reached; if so, on_room follows. */
+/* Whether the queue or the memory is full; if so, on_room follows. */
 bool hf_state_is_full(struct hf_state *st);
 
 #endif

@@ -13,6 +13,7 @@
 #include "apply/apply.h"
 #include "apply/long_read.h"
 #include "apply/redo.h"
+#include "apply/room.h"
 #include "base/buf.h"
 #include "command/feed.h"
 
@@ -56,6 +57,7 @@ struct state_job {
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, held_bytes;
+    uint64_t grown_bytes;         /* ITEMS: what they have added to the changes */
     bool has_changes;             /* that the database does not have */
     bool has_old;                 /* memory of before a FLUSHALL is still to be freed */
     bool is_frozen;               /* FREEZE: there was something */
@@ -100,7 +102,7 @@ struct hf_state {
     struct hf_env *env;
     struct hf_state_events events;
     struct hf_executor *executor, *write_executor;
-    uint64_t queue_bytes_max;
+    struct room room;
     bool ends_with_process, reads_take_long;
     _Atomic uint64_t reply_bytes_max;
     _Atomic unsigned feed_wants; /* hf_feed_wants */

@@ -26,13 +26,11 @@
 #define QUEUE_BYTES_MAX (128ull << 20)
 #define REPLY_BYTES_MAX (4ull << 30)
 #define MANY_BYTES      (1ull << 20) /* of entries: they had better come together */
-/* What waits is still applied when memory is reported full, so it must fit into the eighth that is left then. */
-#define QUEUE_SHARE  16u
-#define QUEUE_JOBS   4u          /* a full queue has so many */
-#define LINGER_MS    4u          /* between two jobs for which nobody waits */
-#define LINGER_BYTES (64u << 10) /* so much is worth waking the thread */
-#define SETTLE_ROWS  4096u       /* taken over by one job: less than a millisecond */
-#define FREE_ROWS    16384u      /* likewise */
+#define QUEUE_JOBS      4u           /* a full queue has so many */
+#define LINGER_MS       4u           /* between two jobs for which nobody waits */
+#define LINGER_BYTES    (64u << 10)  /* so much is worth waking the thread */
+#define SETTLE_ROWS     4096u        /* taken over by one job: less than a millisecond */
+#define FREE_ROWS       16384u       /* likewise */
 
 static void finish_job(struct hf_job *job);
 static void run_job(struct hf_job *job);
@@ -52,7 +50,7 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->job = (struct hf_job){.data = j, .run = run_job, .done = finish_job};
     j->kind = kind;
     j->n = j->n_done = 0;
-    j->entry_bytes = 0;
+    j->entry_bytes = j->grown_bytes = 0;
     j->err = 0;
     j->is_unfinished = j->is_swapped = j->has_settings = false;
     j->swap = NULL;
@@ -126,6 +124,7 @@ static void run_items(struct state_job *j)
 {
     uint64_t started = j->st->env->boot_ns(j->st->env), now_ms = started / 1000000;
     bool reads_ahead = hf_store_is_cold(j->st->store) || j->entry_bytes >= MANY_BYTES;
+    uint64_t changed_bytes = hf_store_changed_bytes(j->st->store);
     uint32_t looked_up = 0;
 
     hf_histogram_record(j->st->stats.wait_us, (started - j->submitted_ns) / 1000);
@@ -147,6 +146,8 @@ static void run_items(struct state_job *j)
         if (j->err != 0)
             break;
     }
+    if (hf_store_changed_bytes(j->st->store) > changed_bytes)
+        j->grown_bytes = hf_store_changed_bytes(j->st->store) - changed_bytes;
     if (j->entry_bytes >= MANY_BYTES)
         hf_store_redo_keep_up(j->st->store, j->entry_bytes);
     (void)state_guess_clock_ms(j->st, now_ms); /* notes that log time has moved */
@@ -410,9 +411,14 @@ void state_fail(struct hf_state *st, int err, const char *why)
         st->events.on_failed(st->events.data, err, why);
 }
 
+static uint64_t queue_limit(const struct hf_state *st)
+{
+    return room_for_queue(&st->room, st->commits.held_bytes);
+}
+
 void state_give_room(struct hf_state *st)
 {
-    if (!st->wants_room || st->is_closing || st->is_failed || st->queued_bytes > st->queue_bytes_max / 2 ||
+    if (!st->wants_room || st->is_closing || st->is_failed || st->queued_bytes > queue_limit(st) / 2 ||
         commit_is_memory_full(st))
         return;
     st->wants_room = false;
@@ -439,6 +445,7 @@ static void finish_job(struct hf_job *job)
         st->events.on_feed(st->events.data, hf_buf_slice(&j->feed.records));
     if (j->kind == JOB_ITEMS) {
         st->n_out--;
+        room_note_applied(&st->room, j->entry_bytes, j->grown_bytes);
         deliver_items(j);
         if (st->is_held && !st->is_closing)
             st->env->post(st->env, &st->task);
@@ -473,18 +480,11 @@ static void submit_open(struct hf_state *st)
     state_submit(st, j);
 }
 
-static uint64_t queue_share(const struct hf_state *st)
-{
-    uint64_t bytes = st->commits.memory_max / QUEUE_SHARE;
-
-    return bytes > QUEUE_JOBS * MANY_BYTES ? bytes : QUEUE_JOBS * MANY_BYTES;
-}
-
 /* Entries come faster than they are applied: the more of them are in one job, the less each costs (ahead.c). */
 static bool should_hold(const struct hf_state *st)
 {
     return st->open && st->n_out >= 2 && st->queued_bytes >= MANY_BYTES &&
-           st->open->entry_bytes < queue_share(st) / QUEUE_JOBS;
+           st->open->entry_bytes < queue_limit(st) / QUEUE_JOBS;
 }
 
 /* On a busy follower nobody waits for most entries, and to wake the thread costs more than to apply one. A read that
@@ -631,7 +631,7 @@ uint64_t hf_state_queued_bytes(const struct hf_state *st)
 
 bool hf_state_is_full(struct hf_state *st)
 {
-    if (st->queued_bytes > st->queue_bytes_max || commit_is_memory_full(st))
+    if (st->queued_bytes > queue_limit(st) || commit_is_memory_full(st))
         st->wants_room = true;
     return st->wants_room;
 }
@@ -704,9 +704,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->linger_ms = LINGER_MS;
     st->linger_timer = (struct hf_timer){.data = st, .cb = on_linger_timer};
     commit_start(st, config);
-    st->queue_bytes_max = config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX;
-    if (st->queue_bytes_max > queue_share(st))
-        st->queue_bytes_max = queue_share(st);
+    room_init(&st->room, st->commits.memory_max, config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX);
     register_stats(st, stats);
     *meta = *hf_store_durable_meta(st->store);
     hf_buf_put(&st->configuration, meta->configuration.ptr, meta->configuration.len);

@@ -47,5 +47,6 @@ struct hf_store *open_store_at(const char *path);
 TCase *apply_case(void);
 TCase *state_case(void);
 TCase *redo_files_case(void);
+TCase *room_case(void);
 
 #endif
