@@ -653,6 +653,7 @@ def bighash():
         def others():
             return start_load([port], *SET, clients=50, rate=2000)
 
+        wait_written(c)
         idle, busy = result(others())[-1], others()
         time.sleep(OPTIONS.seconds / 4)
         began = time.monotonic()
@@ -699,6 +700,8 @@ def deep():
             compare(name, {size: lambda size=size, n=n: load([port], words[0], f"{words[1]}:{size}", *more, clients=50,
                                                              keys=n)
                            for n, size in ((small, "small"), (keys, "large"))})
+            wait_written(c)  # or the next command pays for this one
+        note("memory", most_mb=most_mb(c))
         c.same_digest()
 
 
