@@ -56,11 +56,13 @@ static ssize_t warming_pread(int fd, void *bytes, size_t n, off_t at)
     if (rc < 0 && errno != EAGAIN) /* some file systems cannot tell */
         return pread(fd, bytes, n, at);
     thread.n_misses++;
-    if (thread.never_waits) /* older kernels have not begun to read it */
-        (void)posix_fadvise(fd, at, (off_t)n, POSIX_FADV_WILLNEED);
-    ask_for_piece(fd, at);
-    if (!thread.never_waits)
+    /* Only a thread that waits asks for pieces, so that the disk sets their pace. Hundreds at once would stand before
+     * the journal's next sync. */
+    if (!thread.never_waits) {
+        ask_for_piece(fd, at);
         return pread(fd, bytes, n, at);
+    }
+    (void)posix_fadvise(fd, at, (off_t)n, POSIX_FADV_WILLNEED); /* older kernels have not begun to read it */
     thread.has_refused = true;
     errno = EAGAIN;
     return -1;

@@ -146,9 +146,11 @@ START_TEST(test_reading_ahead_passes_over_pages_that_are_not_there)
     (void)hf_store_is_cold(s);
     hf_prng_seed(&kernel.prng, (uint64_t)_i);
     kernel.one_in = 1u << _i;
-    hf_store_set_warm_bytes(1);
+    hf_store_set_warm_bytes(UINT64_MAX);
     expect_keys(s);
     hf_store_read_ahead(s, NULL);
+    ck_assert_uint_eq(kernel.n_pieces, 0);
+    hf_store_set_warm_bytes(1);
     ck_assert_uint_lt(s->cache.keys.n, KEYS / 2);
     ck_assert_int_eq(s->cache.keys.n != 0, kernel.one_in != 1);
     check_keys(s);
