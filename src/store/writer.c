@@ -349,6 +349,11 @@ static void write_meta(struct hf_writer *w)
     }
 }
 
+static void show_wal_bytes(struct hf_writer *w)
+{
+    hf_gauge_set(w->stats.wal_bytes, (int64_t)w->wal_pages * (STORE_PAGE_BYTES + WAL_FRAME_HEADER_BYTES));
+}
+
 static void commit(struct hf_writer *w)
 {
     write_meta(w);
@@ -364,6 +369,7 @@ static void commit(struct hf_writer *w)
     w->is_retry = false;
     hf_histogram_record(w->stats.commit_us, store_now_us() - w->started_us);
     hf_gauge_set(w->stats.database_bytes, (int64_t)(w->database_pages * STORE_PAGE_BYTES));
+    show_wal_bytes(w);
 }
 
 uint64_t writer_measure_wal(struct hf_writer *w)
@@ -482,7 +488,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         if (w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages))
             checkpoint(w);
         w->phase = PHASE_IDLE;
-        hf_gauge_set(w->stats.wal_bytes, (int64_t)w->wal_pages * (STORE_PAGE_BYTES + 24));
+        show_wal_bytes(w);
         break;
     }
     if (w->c.err != 0)

@@ -645,6 +645,9 @@ START_TEST(test_gauges_do_not_wait_for_a_commit)
     hf_store_rest(s);
     ck_assert_int_eq(hf_gauge_get(s->stats.keys), 2);
     ck_assert_int_gt(hf_gauge_get(s->stats.dirty_bytes), (int64_t)hf_store_changed_bytes(s)); /* what is frozen, too */
+    while (s->writer->phase != PHASE_CHECKPOINT)
+        ck_assert_int_ne(hf_writer_work(s->writer, 100), HF_WRITE_FAILED);
+    ck_assert_int_gt(hf_gauge_get(s->writer->stats.wal_bytes), 0); /* a checkpoint may take seconds */
     ck_assert_int_eq(hf_store_commit(s), 0);
     hf_store_rest(s);
     ck_assert_int_eq(hf_gauge_get(s->stats.dirty_bytes), 0);
