@@ -546,9 +546,6 @@ void hf_writer_free(struct hf_writer *w)
     connection_reset(&w->c);
     if ((unsigned)w->wal_pages >= END_CHECKPOINT_PAGES)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-    /* To delete gigabytes takes the file system a second, and the next start would need the file again. */
-    if (w->wal_file_bytes > STORE_WAL_KEEP_BYTES)
-        sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){1});
     connection_close(&w->c);
     generation_free(&w->gen);
     hf_free(w->path);

@@ -464,25 +464,6 @@ START_TEST(test_a_node_that_stops_leaves_a_long_log_to_the_next_start)
 }
 END_TEST
 
-START_TEST(test_a_node_that_stops_keeps_a_large_file_for_its_log)
-{
-    struct hf_store *s;
-
-    leave_a_long_log();
-    s = open_store();
-    begin(s, 1);
-    end(s);
-    hf_store_close(s);
-    ck_assert_uint_gt(file_size("a.db-wal"), 64u << 20);
-    copy_file("a.db", "b.db"); /* has all without it */
-    s = open_with("b.db", 0);
-    ck_assert_uint_eq(hf_store_meta(s)->applied_index, 2);
-    ck_assert(hf_store_digest_is_right(s));
-    hf_store_close(s);
-    ck_assert(!file_exists("b.db-wal"));
-}
-END_TEST
-
 /* How many frames SQLite has to read of this log: those at its start that have the salts of its header. */
 static unsigned count_frames(const char *name)
 {
@@ -615,7 +596,6 @@ Suite *suite_writer(void)
     tcase_add_test(tc, test_r37_keys_that_expire_together_are_passed_once);
     tcase_add_test(tc, test_r38_the_log_of_the_database_begins_again_beside_reads);
     tcase_add_test(tc, test_a_node_that_stops_leaves_a_long_log_to_the_next_start);
-    tcase_add_test(tc, test_a_node_that_stops_keeps_a_large_file_for_its_log);
     tcase_add_test(tc, test_a_start_does_not_read_a_transaction_that_was_never_committed);
     tcase_add_test(tc, test_a_node_that_stops_gives_up_a_step_with_much_to_write);
     if (getenv("HOLDFAST_LONG"))
