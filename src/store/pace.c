@@ -24,10 +24,8 @@ struct pace {
     atomic_bool *is_in_hurry;   /* ... unless there is no time for that */
     atomic_bool *is_ending;
     size_t ending_bytes; /* written since that was seen */
-    int fd;
-    off_t from, end; /* written and not sent yet: all that is between */
-    off_t next;      /* behind the last write */
-    size_t bytes;
+    off_t next;          /* behind the last write */
+    size_t bytes;        /* written and not sent yet */
     unsigned n_jumps;
 };
 
@@ -53,19 +51,18 @@ static void rest(const struct pace *p, uint64_t step_us)
         nanosleep(&t, NULL);
 }
 
-/* Errors are met again by the sync that follows. */
-static void send_off(struct pace *p)
+/* False: the disk has lost pages of the file. Linux reports that once, so the sync that follows would succeed. */
+static bool send_off(struct pace *p, int fd)
 {
     uint64_t started_us = store_now_us();
 
-    if (p->bytes == 0)
-        return;
-    (void)sync_file_range(p->fd, p->from, p->end - p->from,
-                          SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-    if (is_step(p))
-        rest(p, store_now_us() - started_us);
     p->bytes = 0;
     p->n_jumps = 0;
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) !=
+        0)
+        return errno == ENOSYS || errno == EPERM; /* a sandbox lacks or forbids the call */
+    rest(p, store_now_us() - started_us);
+    return true;
 }
 
 /* What the disk will write because of n bytes there. When SQLite renews the checksums in its log it writes a few bytes
@@ -89,23 +86,16 @@ static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
     if (p->n_writes == NULL || rc <= 0)
         return rc;
     atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
-    if (p->bytes != 0 && p->fd != fd)
-        send_off(p);
-    if (p->bytes == 0) {
-        p->fd = fd;
-        p->from = at;
-        p->end = at + rc;
-    }
-    p->from = at < p->from ? at : p->from;
-    p->end = at + rc > p->end ? at + rc : p->end;
     weight = weigh(p, (size_t)rc, at);
     p->bytes += weight;
     p->n_jumps += at != p->next && weight == (size_t)rc;
     if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
         p->ending_bytes += weight;
     p->next = at + rc;
-    if (is_step(p))
-        send_off(p);
+    if (is_step(p) && !send_off(p, fd)) {
+        errno = EIO; /* never ENOSPC, after which the writer would go on with this file */
+        return -1;
+    }
     return rc;
 }
 
@@ -121,7 +111,6 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
     pace.is_ending = is_ending;
 }
 
-/* What is left is little, and its file may be closed before the next time. */
 bool pace_end(void)
 {
     bool has_refused = pace.ending_bytes > PACE_ENDING_BYTES;

@@ -82,5 +82,6 @@ Suite *suite_databases(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);
 Suite *suite_warm(void);
+Suite *suite_pace(void);
 
 #endif

@@ -1,0 +1,125 @@
+/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in sync_file_range. */
+#include "fixture.h"
+
+#include "store/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ROWS 24000u /* of 1,000 bytes */
+
+static struct {
+    unsigned n_calls;
+    unsigned failing_call; /* counted from 1; as in Linux, no later call hears of that failure */
+    int error;
+} kernel;
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): those of libc are reserved */
+int sync_file_range(int fd, off_t at, off_t n, unsigned flags)
+{
+    (void)fd;
+    (void)at;
+    (void)n;
+    (void)flags;
+    if (++kernel.n_calls != kernel.failing_call)
+        return 0;
+    errno = kernel.error;
+    return -1;
+}
+
+static void set_up(void)
+{
+    make_dir();
+    hf_store_setup();
+    memset(&kernel, 0, sizeof kernel);
+}
+
+static void tear_down(void)
+{
+    kernel.failing_call = 0;
+    remove_dir();
+}
+
+static struct hf_store *open_with_changes(void)
+{
+    static char value[1001];
+    struct hf_store_config config = {.path = path_of("a.db"), .memory_max = 256u << 20};
+    struct hf_store *s;
+    char key[16], why[600];
+
+    ck_assert_msg(hf_store_open(&config, NULL, &s, why, sizeof why) == 0, "%s", why);
+    memset(value, 'v', sizeof value - 1);
+    begin(s, 1);
+    for (unsigned i = 0; i < ROWS; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        put(s, key, value, 0);
+    }
+    end(s);
+    hf_writer_hurry(s->writer, true);
+    return s;
+}
+
+static void check_file(void)
+{
+    struct hf_store *s = open_store();
+
+    ck_assert_uint_eq(hf_store_count(s), ROWS);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+
+/* Also for lack of space: pages that are lost are no reason to try again. */
+START_TEST(test_pages_that_the_disk_has_lost_fail_the_commit)
+{
+    struct hf_store *s = open_with_changes();
+
+    kernel.failing_call = 2;
+    kernel.error = _i == 0 ? EIO : ENOSPC;
+    ck_assert_int_eq(hf_store_commit(s), HF_E_IO);
+    ck_assert_uint_eq(hf_store_durable_index(s), 0);
+    hf_store_abandon(s);
+}
+END_TEST
+
+START_TEST(test_pages_that_the_disk_has_lost_fail_the_checkpoint)
+{
+    struct hf_store *s = open_with_changes();
+
+    while (step_writer(s, UINT64_MAX) != WROTE_COMMIT)
+        continue;
+    kernel.failing_call = kernel.n_calls + 2;
+    kernel.error = EIO;
+    ck_assert_int_eq(hf_store_commit(s), HF_E_IO);
+    hf_store_abandon(s);
+    check_file();
+}
+END_TEST
+
+START_TEST(test_a_system_without_the_call_commits_all_the_same)
+{
+    struct hf_store *s = open_with_changes();
+
+    kernel.failing_call = 1;
+    kernel.error = ENOSYS;
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_uint_gt(kernel.n_calls, 0);
+    hf_store_close(s);
+    check_file();
+}
+END_TEST
+
+Suite *suite_pace(void)
+{
+    Suite *suite = suite_create("pace");
+    TCase *tc = tcase_create("pace");
+
+    tcase_add_checked_fixture(tc, set_up, tear_down);
+    tcase_set_timeout(tc, 120);
+    tcase_add_loop_test(tc, test_pages_that_the_disk_has_lost_fail_the_commit, 0, 2);
+    tcase_add_test(tc, test_pages_that_the_disk_has_lost_fail_the_checkpoint);
+    tcase_add_test(tc, test_a_system_without_the_call_commits_all_the_same);
+    suite_add_tcase(suite, tc);
+    return suite;
+}
