@@ -24,6 +24,7 @@
 #define JSON_BYTES_MAX   65536u
 #define HASH_TEXT        33
 #define FRAME_HEAD_BYTES 8u
+#define SYNC_BYTES       (4u << 20) /* one sync of the whole file would hold up a node on the same disk */
 /* Beyond that, files of this file system do not keep their numbers. */
 #define OPEN_ATTEMPTS_MAX 10u
 #define SUMS_BYTES_MAX    256 /* of the last frame; it has about 170 */
@@ -112,7 +113,7 @@ static void put_frame(struct hf_buf *out, uint32_t magic, const struct hf_buf *j
 struct hf_backup_writer {
     char *path, *part;
     int fd;
-    uint64_t expected, taken, written;
+    uint64_t expected, taken, written, synced;
     ZSTD_CStream *zstd;
     uint8_t *out;
     size_t out_size;
@@ -154,7 +155,10 @@ static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, ch
         p += done;
         n -= (size_t)done;
     }
-    return 0;
+    if (w->written - w->synced < SYNC_BYTES)
+        return 0;
+    w->synced = w->written;
+    return fdatasync(w->fd) == 0 ? 0 : fail_errno(why, why_size, "cannot sync", w->part);
 }
 
 static void put_info(struct hf_buf *out, const struct hf_backup_info *info)

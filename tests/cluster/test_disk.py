@@ -205,6 +205,25 @@ def test_a_backup_gets_its_name_without_hard_links():
         assert backup("EOPNOTSUPP")[0] == 1, "there is one"
 
 
+def test_a_backup_goes_to_the_disk_while_it_grows():
+    with ShimCluster(1) as c:
+        node, path, ended = c.leader(), os.path.join(c.dir, "b"), []
+        env = {"LD_PRELOAD": SHIM, "HF_SHIM_CONTROL": node.control, "HF_SHIM_LOG": node.shim_log,
+               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        for i in range(8):
+            node.call("SET", f"k{i}", os.urandom(MIB))
+        node.rules(f"sync {path}.part hang")
+        backup = threading.Thread(target=lambda: ended.extend(tool("backup", *at(node), "--out", path, env=env)))
+        backup.start()
+        wait_for("its first sync", node.calls)
+        size = os.path.getsize(path + ".part")
+        node.rules(f"sync {path}.part EIO once")
+        backup.join()
+        assert size < 5 * MIB, size
+        assert ended[0] == 1 and "cannot sync" in ended[2], ended
+        assert not os.path.exists(path) and not os.path.exists(path + ".part")
+
+
 def test_a_hung_disk_is_announced_and_costs_no_service():
     with ShimCluster() as c:
         load = Load(c, writers=4).start()
