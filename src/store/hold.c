@@ -23,6 +23,7 @@
  * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
  * hundreds of MiB at once would hold up the store for a second and more. */
 #include "store/internal.h"
+#include "store/pace.h"
 
 #include "base/mem.h"
 
@@ -90,12 +91,25 @@ static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
     return rc == SQLITE_OK ? 0 : fail(h, *out, rc, "cannot read the state database");
 }
 
+/* In steps like the writer's, but without rests: the writer cannot begin the WAL again meanwhile. */
+static int run_checkpoint(struct hf_store_hold *h, int *n_log, int *n_done)
+{
+    _Atomic uint64_t n_writes = 0;
+    atomic_bool is_in_hurry = true, is_ending = false;
+    int rc;
+
+    pace_begin(&n_writes, &is_in_hurry, &is_ending);
+    rc = sqlite3_wal_checkpoint_v2(h->writer, NULL, SQLITE_CHECKPOINT_PASSIVE, n_log, n_done);
+    pace_end();
+    return rc;
+}
+
 /* *is_whole: all of the WAL is in the main file. *is_busy: another checkpoint goes on; like anything else in the way
  * that is no error. */
 static int checkpoint(struct hf_store_hold *h, bool *is_whole, bool *is_busy)
 {
     int n_log = -1, n_done = -1;
-    int rc = sqlite3_wal_checkpoint_v2(h->writer, NULL, SQLITE_CHECKPOINT_PASSIVE, &n_log, &n_done);
+    int rc = run_checkpoint(h, &n_log, &n_done);
 
     *is_whole = rc == SQLITE_OK && n_log >= 0 && n_log == n_done;
     *is_busy = (rc & 0xff) == SQLITE_BUSY;
@@ -259,7 +273,7 @@ void hf_store_hold_close(struct hf_store_hold *h)
      * next checkpoint finds little left and starts the WAL again. A failure changes nothing: SQLite counts nothing as
      * done, so the store writes all of it again, and meets the trouble itself if it lasts. */
     if (was_held && begin(h, &pages) == SQLITE_OK)
-        sqlite3_wal_checkpoint_v2(h->writer, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+        run_checkpoint(h, NULL, NULL);
     if (h->db && !sqlite3_get_autocommit(h->db))
         execute(h->db, "ROLLBACK");
     sqlite3_close(h->db);

@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STEP_BYTES (4 << 20)
 /* Pages here and there, as a checkpoint writes them, take the disk much longer. In a hurry that does not count: many at
  * once are written faster. */
 #define STEP_JUMPS  128u
@@ -20,7 +19,7 @@
 #define PAGE_BYTES  4096
 
 struct pace {
-    _Atomic uint64_t *n_writes; /* NULL: not the writer's thread */
+    _Atomic uint64_t *n_writes; /* NULL: writes are not paced now */
     atomic_bool *is_in_hurry;   /* ... unless there is no time for that */
     atomic_bool *is_ending;
     size_t ending_bytes; /* written since that was seen */
@@ -38,7 +37,7 @@ static bool is_in_hurry(const struct pace *p)
 
 static bool is_step(const struct pace *p)
 {
-    return p->bytes >= STEP_BYTES || (p->n_jumps >= STEP_JUMPS && !is_in_hurry(p));
+    return p->bytes >= PACE_STEP_BYTES || (p->n_jumps >= STEP_JUMPS && !is_in_hurry(p));
 }
 
 /* Others sync their journals on the same disk: they get most of it. */
@@ -111,11 +110,12 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
     pace.is_ending = is_ending;
 }
 
+/* What is not sent yet counts on: a step of the writer may be shorter than one of these. */
 bool pace_end(void)
 {
     bool has_refused = pace.ending_bytes > PACE_ENDING_BYTES;
 
-    pace.bytes = pace.ending_bytes = 0;
+    pace.ending_bytes = 0;
     pace.n_writes = NULL;
     return has_refused;
 }

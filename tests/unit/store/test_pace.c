@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "store/internal.h"
+#include "store/pace.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -110,6 +111,34 @@ START_TEST(test_a_system_without_the_call_commits_all_the_same)
 }
 END_TEST
 
+START_TEST(test_pages_are_sent_however_small_the_steps_of_the_writer)
+{
+    struct hf_store *s = open_with_changes();
+
+    while (s->writer->phase != PHASE_COMMIT)
+        step_writer(s, 100);
+    ck_assert_uint_ge(file_size("a.db-wal"), 2 * (uint64_t)PACE_STEP_BYTES);
+    ck_assert_uint_ge(kernel.n_calls, file_size("a.db-wal") / PACE_STEP_BYTES - 1);
+    hf_store_abandon(s);
+}
+END_TEST
+
+START_TEST(test_the_checkpoint_at_the_end_of_a_hold_goes_in_steps)
+{
+    struct hf_store *s = open_with_changes();
+    struct hf_store_hold *hold;
+    char why[600];
+
+    ck_assert_msg(hf_store_hold_open(path_of("a.db"), NULL, &hold, why, sizeof why) == 0, "%s", why);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    kernel.n_calls = 0;
+    hf_store_hold_close(hold);
+    ck_assert_uint_ge(kernel.n_calls, ROWS * 1000 / PACE_STEP_BYTES);
+    hf_store_close(s);
+    check_file();
+}
+END_TEST
+
 Suite *suite_pace(void)
 {
     Suite *suite = suite_create("pace");
@@ -120,6 +149,8 @@ Suite *suite_pace(void)
     tcase_add_loop_test(tc, test_pages_that_the_disk_has_lost_fail_the_commit, 0, 2);
     tcase_add_test(tc, test_pages_that_the_disk_has_lost_fail_the_checkpoint);
     tcase_add_test(tc, test_a_system_without_the_call_commits_all_the_same);
+    tcase_add_test(tc, test_pages_are_sent_however_small_the_steps_of_the_writer);
+    tcase_add_test(tc, test_the_checkpoint_at_the_end_of_a_hold_goes_in_steps);
     suite_add_tcase(suite, tc);
     return suite;
 }
