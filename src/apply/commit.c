@@ -97,8 +97,7 @@ static void on_step(struct hf_job *job)
         submit_step(st);
         break;
     case HF_WRITTEN_COMMIT:
-        c->is_unsettled = true;
-        submit_step(st);
+        c->is_unsettled = c->awaits_reader = true;
         break;
     case HF_WRITTEN:
         c->is_writing = false;
@@ -244,7 +243,7 @@ static void on_swap(struct hf_state *st)
     struct commits *c = &st->commits;
 
     st->env->timer_stop(st->env, &c->retry_timer);
-    c->is_writing = c->is_unsettled = false;
+    c->is_writing = c->is_unsettled = c->awaits_reader = false;
     c->pause_ms = 0;
 }
 
@@ -264,6 +263,12 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     c->has_old = j->has_old;
     if (j->kind == JOB_FREEZE && j->is_frozen) {
         c->is_writing = true;
+        submit_step(st);
+    }
+    /* A read that began before the commit would keep it out of the checkpoint, and the WAL would grow by the next one.
+     */
+    if (j->kind == JOB_SETTLE && c->awaits_reader) {
+        c->awaits_reader = false;
         submit_step(st);
     }
     if (j->kind == JOB_SETTLE && !j->is_unfinished) {

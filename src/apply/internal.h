@@ -88,6 +88,7 @@ struct commits {
     bool is_writing;              /* from FREEZE on, until all is written */
     bool is_job_out;              /* the writer's thread has the job */
     bool is_unsettled;            /* committed, and not taken over by the store */
+    bool awaits_reader;           /* the checkpoint waits until the state's thread sees that commit */
     bool is_asked;                /* the next generation shall begin as soon as it can */
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
