@@ -170,6 +170,17 @@ struct row_vec {
     uint32_t n, cap;
 };
 
+/* For a walk that is at row i: rows lie anywhere in memory. */
+static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
+{
+    const uint32_t ahead = 12;
+
+    if (i + ahead >= v->n)
+        return;
+    __builtin_prefetch(v->at[i + ahead].row);
+    __builtin_prefetch(v->at[i + ahead].row->canon + CANON_HEADER);
+}
+
 struct row_heap { /* present rows that are not clean, least (expiry, key) first; at[0] unused */
     struct row **at;
     uint32_t n, cap;

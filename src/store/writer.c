@@ -286,6 +286,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
             w->next_touch = w->next + TOUCH_ROWS;
         }
         for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {
+            row_vec_prefetch(rows, w->run_end);
             if (!has_new_content_only(rows->at[w->run_end].row))
                 break;
             n_max--;
@@ -296,6 +297,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
             w->next = w->run_end;
             continue;
         }
+        row_vec_prefetch(rows, w->next);
         write_row(w, rows->at[w->next++].row);
         n_max--;
     }
