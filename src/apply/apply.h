@@ -176,8 +176,7 @@ void hf_state_commit(struct hf_state *st);
 uint64_t hf_state_applied_index(const struct hf_state *st);
 /* For how long the writer has not finished a step, 0 = it has nothing to do: a hung disk shows here. Loop thread. */
 uint64_t hf_state_stall_ms(struct hf_state *st);
-/* How much of the store's memory is taken by changes that are not written, in permille: from 875 on no entry is
- * applied. Loop thread. */
+/* How far changes are ahead of the writer, on the scale of pressure.h. Loop thread. */
 uint32_t hf_state_pressure(const struct hf_state *st);
 uint64_t hf_state_queued_index(const struct hf_state *st);
 uint64_t hf_state_queued_bytes(const struct hf_state *st);

@@ -12,6 +12,7 @@
  *   somebody asks, as a backup does. */
 #include "apply/internal.h"
 
+#include "apply/pressure.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -97,7 +98,7 @@ static void on_step(struct hf_job *job)
         submit_step(st);
         break;
     case HF_WRITTEN_COMMIT:
-        c->is_unsettled = c->awaits_reader = true;
+        c->is_committed = c->is_unsettled = c->awaits_reader = true;
         break;
     case HF_WRITTEN:
         c->is_writing = false;
@@ -129,7 +130,7 @@ bool commit_is_memory_full(const struct hf_state *st)
 
 static bool wants_freeze(const struct commits *c)
 {
-    /* Above half of the memory writes are about to be slowed down (consensus/pressure.c). */
+    /* Above half of the memory writes are about to be slowed down (pressure.h). */
     return c->has_changes &&
            (c->is_asked || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4));
 }
@@ -258,11 +259,14 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     if (j->database != st->database) /* a swap is on its way */
         return;
     c->changed_bytes = j->changed_bytes;
+    c->frozen_bytes = j->frozen_bytes;
     c->held_bytes = j->held_bytes;
     c->has_changes = j->has_changes;
     c->has_old = j->has_old;
     if (j->kind == JOB_FREEZE && j->is_frozen) {
         c->is_writing = true;
+        c->is_committed = false;
+        c->generation_bytes = j->frozen_bytes;
         submit_step(st);
     }
     /* A read that began before the commit would keep it out of the checkpoint, and the WAL would grow by the next one.
@@ -373,7 +377,15 @@ uint64_t hf_state_stall_ms(struct hf_state *st)
 uint32_t hf_state_pressure(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
-    uint64_t permille = c->held_bytes / (c->memory_max / 1000 + 1);
+    struct pressure_facts f = {.memory_max = c->memory_max,
+                               .held_bytes = c->held_bytes,
+                               .changed_bytes = c->changed_bytes,
+                               .frozen_bytes = c->frozen_bytes};
 
-    return permille < 1000 ? (uint32_t)permille : 1000;
+    if (c->is_writing && c->writer) {
+        f.stage = c->is_committed ? WRITER_CHECKPOINTS : WRITER_COMMITS;
+        f.generation_bytes = c->generation_bytes;
+        f.done_permille = hf_writer_done_permille(c->writer, c->is_committed);
+    }
+    return pressure_of(&f);
 }

@@ -56,7 +56,7 @@ struct state_job {
     int err;
     char why[512];
     int64_t next_due_ms, log_time_ms;
-    uint64_t changed_bytes, held_bytes;
+    uint64_t changed_bytes, frozen_bytes, held_bytes;
     uint64_t grown_bytes;         /* ITEMS: what they have added to the changes */
     bool has_changes;             /* that the database does not have */
     bool has_old;                 /* memory of before a FLUSHALL is still to be freed */
@@ -87,15 +87,17 @@ struct commits {
     bool is_maintaining;          /* a FREEZE, SETTLE or FREE job is under way */
     bool is_writing;              /* from FREEZE on, until all is written */
     bool is_job_out;              /* the writer's thread has the job */
+    bool is_committed;            /* of that, only the checkpoint is left */
     bool is_unsettled;            /* committed, and not taken over by the store */
     bool awaits_reader;           /* the checkpoint waits until the state's thread sees that commit */
     bool is_asked;                /* the next generation shall begin as soon as it can */
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
     uint64_t stepped_ms, progress; /* when the writer's thread was last seen to do something, and how far it was */
+    uint64_t generation_bytes;     /* memory of the last one that was frozen */
     uint64_t log_bytes;            /* of entries since the last freezing */
     /* as the last job of the state's thread has seen it */
-    uint64_t changed_bytes, held_bytes, memory_max;
+    uint64_t changed_bytes, frozen_bytes, held_bytes, memory_max;
     bool has_changes, has_old;
 };
 

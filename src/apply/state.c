@@ -271,6 +271,7 @@ static void run_in_turn(struct state_job *j)
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
+    j->frozen_bytes = hf_store_frozen_bytes(st->store);
     j->held_bytes = hf_store_held_bytes(st->store);
     j->has_changes =
         hf_store_meta(st->store)->applied_index != hf_store_durable_index(st->store) || hf_store_has_garbage(st->store);

@@ -82,7 +82,7 @@ struct hf_consensus_events {
     void (*on_cluster_clock)(void *data, int64_t clock_ms, uint64_t term, bool is_leader);
     /* For how long a commit of the state has been under way (R23); may be NULL. */
     uint64_t (*state_stall_ms)(void *data);
-    /* How much of the state's memory is taken by changes that are not written, in permille; may be NULL. */
+    /* How far changes are ahead of the state's writer, 0 to 1000 (see pressure.c); may be NULL. */
     uint32_t (*state_pressure)(void *data);
     /* As leader: whether an entry is submitted as soon as the last one is delivered. It tells the others of the commit,
      * which needs no message of its own then. May be NULL. */

@@ -231,10 +231,14 @@ bool hf_consensus_awaits_winner(const struct hf_consensus *c, const struct raft_
 void hf_consensus_send_pace(struct hf_consensus *c, uint64_t to)
 {
     struct hf_buf buf = {0};
+    struct hf_other *o = hf_consensus_other(c, to);
     uint64_t ms = hf_journal_vote_ms(c->journal);
+    uint32_t pressure = hf_consensus_own_pressure(c);
 
+    if (o)
+        o->told_pressure = pressure;
     hf_buf_put_u32(&buf, ms < HF_DISK_HUNG_EXIT_MS ? (uint32_t)ms : HF_DISK_HUNG_EXIT_MS);
-    hf_buf_put_u16(&buf, (uint16_t)hf_consensus_own_pressure(c));
+    hf_buf_put_u16(&buf, (uint16_t)pressure);
     if (hf_peers_link(c->peers, to, HF_CHANNEL_RAFT))
         hf_consensus_send_simple(c, to, HF_MSG_PACE, hf_buf_slice(&buf));
     hf_buf_free(&buf);

@@ -91,11 +91,12 @@ struct hf_other {
     uint32_t level;          /* feature level it announced, 0 = not heard */
     uint32_t vote_ms;        /* what it needs to store a vote: it said so (has_pace), or was found out */
     bool has_pace;
-    uint32_t pressure;   /* how full its memory of changes is, in permille; see pressure.c */
-    uint64_t voted_term; /* last of ours in which it answered our request for a vote */
-    bool is_added;       /* to the peers */
-    bool is_leaving;     /* no member any more: gone once its read is back */
-    char refused[200];   /* why it refused us last, and when that was logged */
+    uint32_t pressure;      /* how far changes are ahead of its writer; see pressure.c */
+    uint32_t told_pressure; /* what it knows of ours */
+    uint64_t voted_term;    /* last of ours in which it answered our request for a vote */
+    bool is_added;          /* to the peers */
+    bool is_leaving;        /* no member any more: gone once its read is back */
+    char refused[200];      /* why it refused us last, and when that was logged */
     uint64_t refused_ms;
     char hello_address[256]; /* how it says it is reached; "" = not heard */
     /* Outgoing entries: n_entries are still to be sent after prev_log_index, up to where the core is with it. They are
@@ -436,7 +437,10 @@ void hf_consensus_vote_stored(struct hf_consensus *c);
 void hf_consensus_campaign_again(struct hf_consensus *c);
 void hf_consensus_note_vote(struct hf_consensus *c, uint64_t from, const struct raft_request_vote_result *m);
 void hf_consensus_send_pace(struct hf_consensus *c, uint64_t to);
-uint32_t hf_consensus_own_pressure(const struct hf_consensus *c); /* pressure.c */
+/* pressure.c */
+uint32_t hf_consensus_own_pressure(const struct hf_consensus *c);
+/* Tell the leader, unless what it knows is still about right. */
+void hf_consensus_tell_pressure(struct hf_consensus *c, uint64_t leader);
 void hf_consensus_on_pace(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 uint64_t hf_consensus_hung_ms(const struct hf_consensus *c);
 /* "votes take N ms to store", or "" where that is no news. */

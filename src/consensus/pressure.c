@@ -1,12 +1,12 @@
-/* pressure.c: members that can't write their state as fast as it changes. Each tells the others how full its memory of
- * changes is (HF_MSG_PACE); the leader slows its entries down before anybody has to stop. What most voters suffer from
- * counts in full: without them nothing is committed. A single one that is slower than the others gets a little help,
- * and lags behind otherwise, with its entries in the journal. */
+/* pressure.c: members that can't write their state as fast as it changes. Each tells the others how far changes are
+ * ahead of its writer (HF_MSG_PACE, apply/pressure.h); the leader slows its entries down before anybody has to stop.
+ * What most voters suffer from counts in full: without them nothing is committed. A single one that is slower than the
+ * others gets a little help, and lags behind otherwise, with its entries in the journal. */
 #include "consensus/internal.h"
 
 #include <stdlib.h>
 
-/* Up to here nobody need wait: a generation on its way, and the beginning of the next. At FULL a member applies nothing
+/* Up to FROM nobody need wait. At FULL a member applies nothing
  * more, so that clients might wait too long for a commit: just before it entries become rare. */
 #define FROM_PERMILLE   600u
 #define NEARLY_PERMILLE 800u
@@ -15,10 +15,23 @@
 #define LAST_PAUSE_US   1000000u
 #define HELP_MAX_US     3000u
 #define VOTERS_MAX      16u
+#define NEWS_PERMILLE   10u
 
 uint32_t hf_consensus_own_pressure(const struct hf_consensus *c)
 {
     return c->events.state_pressure ? c->events.state_pressure(c->events.data) : 0;
+}
+
+/* The status that members send each second is too late: large rows fill a tenth of the memory meanwhile. */
+void hf_consensus_tell_pressure(struct hf_consensus *c, uint64_t leader)
+{
+    const struct hf_other *o = hf_consensus_other(c, leader);
+    uint32_t own = hf_consensus_own_pressure(c);
+
+    if (!o || (own <= FROM_PERMILLE && o->told_pressure <= FROM_PERMILLE))
+        return;
+    if (own >= o->told_pressure + NEWS_PERMILLE || own + NEWS_PERMILLE <= o->told_pressure)
+        hf_consensus_send_pace(c, leader);
 }
 
 /* Grows with the square: the first steps are hardly felt. */

@@ -608,6 +608,7 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
             c->leader_id = from;
             c->leader_term = m.append_entries.term;
             c->append_heard_ms = hf_consensus_now(c);
+            hf_consensus_tell_pressure(c, from);
             if (m.append_entries.term > c->lease.promised_term)
                 hf_consensus_void_promise(c);
         }

@@ -109,6 +109,7 @@ bool hf_store_freeze(struct hf_store *s)
     store_copy_meta(&g->meta, &g->configuration, &s->meta);
     g->keys_expiring = s->keys_expiring;
     g->key_seed = s->key_seed;
+    w->rows_permille = 0;
     w->phase = PHASE_BEGIN;
     return true;
 }

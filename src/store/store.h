@@ -405,6 +405,8 @@ void hf_writer_end_soon(struct hf_writer *w);
 void hf_writer_hurry(struct hf_writer *w, bool is_in_hurry);
 /* Any thread: a number that changes while a long step goes on, unless the disk stands still. */
 uint64_t hf_writer_progress(const struct hf_writer *w);
+/* Any thread: about how much of the generation's rows is written, or of its checkpoint. */
+uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint);
 /* After HF_WRITE_FAILED: nothing was lost, and it begins again with the next step. False: not with this error. */
 bool hf_writer_retry(struct hf_writer *w);
 /* The store reads nothing for now: whoever has the writer calls this a few times a second at least, after reads and

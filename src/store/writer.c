@@ -284,6 +284,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
         if (w->next >= w->next_touch) {
             touch_top_of_tree(w, rows->at[w->next].row);
             w->next_touch = w->next + TOUCH_ROWS;
+            w->rows_permille = (uint32_t)(1000ull * w->next / rows->n);
         }
         for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {
             row_vec_prefetch(rows, w->run_end);
@@ -369,6 +370,8 @@ static void commit(struct hf_writer *w)
     w->committed_dropped = w->gen.last_dropped;
     w->is_committed = true;
     w->is_retry = false;
+    w->committed_writes = w->n_writes;
+    w->committed_pages = (uint64_t)w->wal_pages;
     hf_histogram_record(w->stats.commit_us, store_now_us() - w->started_us);
     hf_gauge_set(w->stats.database_bytes, (int64_t)(w->database_pages * STORE_PAGE_BYTES));
     show_wal_bytes(w);
@@ -522,6 +525,15 @@ bool hf_writer_is_disk_short(const struct hf_writer *w)
 uint64_t hf_writer_progress(const struct hf_writer *w)
 {
     return atomic_load_explicit(&w->n_writes, memory_order_relaxed);
+}
+
+uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint)
+{
+    uint64_t before = w->committed_writes, permille = 1000 * (w->n_writes - before) / (w->committed_pages + 1);
+
+    if (!of_checkpoint)
+        return w->rows_permille;
+    return permille < 1000 ? (uint32_t)permille : 1000;
 }
 
 int hf_writer_error(const struct hf_writer *w, const char **text)

@@ -131,17 +131,19 @@ struct hf_writer {
     bool is_committed; /* the generation is, and was not taken over yet */
     bool is_retry;     /* its transaction was rolled back: slots may be wrong */
     uint64_t started_us;
-    unsigned group_bits;        /* as the store's */
-    uint32_t next, run_end;     /* of gen.rows; see bulk_write.c */
-    uint32_t next_touch;        /* see touch_top_of_tree */
-    uint64_t n_free;            /* nodes to be freed in this transaction */
-    uint64_t committed_dropped; /* rows of table `dropped` up to this id are committed: their nodes may be freed */
-    bool has_garbage;           /* some of those are left */
-    uint64_t database_pages;    /* as of the last commit */
-    int wal_pages;              /* told by the last commit */
-    uint64_t wal_file_bytes;    /* as of the last checkpoint */
-    bool is_disk_short;         /* as of the last commit */
-    _Atomic uint64_t n_writes;  /* to files */
+    unsigned group_bits;            /* as the store's */
+    uint32_t next, run_end;         /* of gen.rows; see bulk_write.c */
+    uint32_t next_touch;            /* see touch_top_of_tree */
+    uint64_t n_free;                /* nodes to be freed in this transaction */
+    uint64_t committed_dropped;     /* rows of table `dropped` up to this id are committed: their nodes may be freed */
+    bool has_garbage;               /* some of those are left */
+    uint64_t database_pages;        /* as of the last commit */
+    int wal_pages;                  /* told by the last commit */
+    uint64_t wal_file_bytes;        /* as of the last checkpoint */
+    bool is_disk_short;             /* as of the last commit */
+    _Atomic uint64_t n_writes;      /* to files */
+    _Atomic uint32_t rows_permille; /* of gen.rows that are written */
+    _Atomic uint64_t committed_writes, committed_pages; /* n_writes and wal_pages at the last commit */
     _Atomic bool is_ending, is_checkpointing;
     atomic_bool is_in_hurry; /* it takes no rests */
     struct {

@@ -48,5 +48,6 @@ TCase *apply_case(void);
 TCase *state_case(void);
 TCase *redo_files_case(void);
 TCase *room_case(void);
+TCase *pressure_case(void);
 
 #endif

@@ -11,6 +11,7 @@ int main(void)
     suite_add_tcase(suite, state_case());
     suite_add_tcase(suite, redo_files_case());
     suite_add_tcase(suite, room_case());
+    suite_add_tcase(suite, pressure_case());
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);
