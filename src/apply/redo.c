@@ -4,14 +4,14 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sync_steps.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <string.h>
 
 #define BUSY_BYTES  (8u << 20)
-#define SYNC_BYTES  (4u << 20) /* the system would write far more at once, and hold up the journal's syncs */
-#define FREE_FACTOR 8u         /* the disk has so many times the size of a file left, or the file goes */
+#define FREE_FACTOR 8u /* the disk has so many times the size of a file left, or the file goes */
 
 struct redo_files {
     struct hf_env *env;
@@ -32,7 +32,8 @@ struct redo_files {
     char *dir;
     char *path;
     struct hf_file *file; /* NULL: pieces are dropped until the next file begins */
-    uint64_t size, synced;
+    uint64_t size;
+    struct hf_sync_steps steps;
 };
 
 struct file_job {
@@ -71,7 +72,7 @@ static int begin_file(struct redo_files *f, const char *path)
         return err;
     f->file = file;
     f->path = hf_strdup(path);
-    f->size = f->synced = 0;
+    f->size = 0;
     return 0;
 }
 
@@ -86,10 +87,9 @@ static int write_part(struct redo_files *f, struct hf_slice bytes)
     if (err == 0)
         err = fs->write(fs, f->file, f->size, bytes.ptr, bytes.len);
     f->size += bytes.len;
-    if (err != 0 || f->size - f->synced < SYNC_BYTES || atomic_load(&f->is_in_hurry))
+    if (err != 0 || atomic_load(&f->is_in_hurry))
         return err;
-    f->synced = f->size;
-    return fs->sync(fs, f->file);
+    return hf_sync_steps_wrote(&f->steps, f->env, f->file, bytes.len);
 }
 
 static void run_append(struct hf_job *job)
@@ -100,7 +100,7 @@ static void run_append(struct hf_job *job)
     if (j->piece.is_first)
         j->err = begin_file(f, j->path);
     for (size_t at = 0, n; f->file && j->err == 0 && at < j->piece.bytes.len; at += n) {
-        n = j->piece.bytes.len - at < SYNC_BYTES ? j->piece.bytes.len - at : SYNC_BYTES;
+        n = j->piece.bytes.len - at < HF_SYNC_STEP_BYTES ? j->piece.bytes.len - at : HF_SYNC_STEP_BYTES;
         j->err = write_part(f, hf_slice(j->piece.bytes.data + at, n));
     }
     if (j->err != 0)

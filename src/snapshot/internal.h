@@ -17,6 +17,7 @@
 #define HF_SNAPSHOT_INTERNAL_H
 
 #include "base/mem.h"
+#include "base/sync_steps.h"
 #include "base/util.h"
 #include "snapshot/hash.h"
 #include "snapshot/snapshot.h"
@@ -31,13 +32,12 @@
 #define HF_COPY_READ_BYTES_MAX   (4 * HF_COPY_CHUNK_BYTES) /* of a copy, in one job */
 #define HF_COPY_QUEUE_BYTES_MAX  (2u << 20)                /* unsent in a link when no more is read */
 #define HF_COPY_WINDOW_BYTES_MAX (64u << 20)               /* whatever is configured or asked for */
-#define HF_COPY_SYNC_BYTES       (4u << 20)   /* a file is synced each time it grew by so much: journals wait */
-#define HF_COPY_HOLD_WAL_BYTES   (256u << 20) /* default of hold_wal_bytes */
-#define HF_COPY_HOLD_WAL_TIMES   4u           /* for a large database, so many times that */
-#define HF_COPY_FILES_MAX        3u           /* copies at once: one per index that somebody still reads */
-#define HF_COPY_ATTEMPTS_MAX     10u          /* copies made for one transfer that came out too old */
-#define HF_COPY_RETRY_MS         500u         /* after one that came out too old, or when there is no live database */
-#define HF_COPY_RESTARTS_MAX     2u           /* after a wrong hash */
+#define HF_COPY_HOLD_WAL_BYTES   (256u << 20)              /* default of hold_wal_bytes */
+#define HF_COPY_HOLD_WAL_TIMES   4u                        /* for a large database, so many times that */
+#define HF_COPY_FILES_MAX        3u                        /* copies at once: one per index that somebody still reads */
+#define HF_COPY_ATTEMPTS_MAX     10u                       /* copies made for one transfer that came out too old */
+#define HF_COPY_RETRY_MS         500u /* after one that came out too old, or when there is no live database */
+#define HF_COPY_RESTARTS_MAX     2u   /* after a wrong hash */
 #define HF_COPY_TICK_MS          1000u
 #define HF_COPY_LINK_RETRY_MS    50u /* when a link took no more */
 
@@ -90,7 +90,8 @@ struct copy {
     /* The executor's. The bytes are those of `hold`, until `file` has them all. */
     struct hf_store_hold *hold;
     struct hf_file *file;
-    uint64_t bytes, settled, unsynced;
+    uint64_t bytes, settled;
+    struct hf_sync_steps steps;
     /* Whoever reads the next byte feeds the hash. */
     struct hf_file_hash *hash;
     uint64_t hashed;
@@ -192,12 +193,8 @@ struct incoming {
     struct hf_file_hash *running;
     _Atomic bool cancel;
     _Atomic uint64_t verify_done, verify_total;
-    /* The other executor's: early write-back through a handle of its own, so that the stream does not wait for it; at
-     * the end the last sync, and its part of verifying. */
-    struct hf_job sync_job, verify_job;
-    bool is_syncing;
-    bool owes_ack; /* what was written is not acknowledged yet: a sync is under way and the next one due already */
-    uint64_t synced;
+    struct hf_sync_steps steps;
+    struct hf_job verify_job; /* the other executor's: the last sync, and its part of verifying */
     struct hf_store_digest *digest;
     unsigned verifiers; /* jobs that are not done */
     int sync_rc;

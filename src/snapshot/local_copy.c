@@ -218,13 +218,9 @@ static int settle_piece(struct copy *c, uint8_t *buf)
     if (rc != 0)
         return rc;
     c->settled += n;
-    c->unsynced += n;
-    /* Otherwise gigabytes of dirty pages pile up in the kernel, and a sync of the journal waits for all of them. */
-    if (c->unsynced >= HF_COPY_SYNC_BYTES || c->settled == c->bytes) {
-        c->unsynced = 0;
-        rc = fs->sync(fs, c->file);
-    }
-    return rc;
+    if (c->settled == c->bytes)
+        return fs->sync(fs, c->file);
+    return hf_sync_steps_wrote(&c->steps, c->s->env, c->file, n);
 }
 
 static void settle_run(struct hf_job *job)

@@ -3,8 +3,9 @@
 #include "store/pace.h"
 #include "store/writer.h"
 
+#include "base/sync_steps.h"
+
 #include <errno.h>
-#include <fcntl.h>
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,7 +15,6 @@
 /* Pages here and there, as a checkpoint writes them, take the disk much longer. In a hurry that does not count: many at
  * once are written faster. */
 #define STEP_JUMPS  128u
-#define REST_FACTOR 3u /* rests for so many times as long as the disk took for a step ... */
 #define REST_MAX_US 50000u
 #define PAGE_BYTES  4096
 
@@ -24,7 +24,7 @@ struct pace {
     atomic_bool *is_ending;
     size_t ending_bytes; /* written since that was seen */
     off_t next;          /* behind the last write */
-    size_t bytes;        /* written and not sent yet */
+    struct hf_sync_steps steps;
     unsigned n_jumps;
 };
 
@@ -35,32 +35,32 @@ static bool is_in_hurry(const struct pace *p)
     return atomic_load_explicit(p->is_in_hurry, memory_order_relaxed);
 }
 
-static bool is_step(const struct pace *p)
+static bool is_step(struct pace *p, size_t weight)
 {
-    return p->bytes >= PACE_STEP_BYTES || (p->n_jumps >= STEP_JUMPS && !is_in_hurry(p));
+    return hf_sync_steps_add(&p->steps, weight) || (p->n_jumps >= STEP_JUMPS << p->steps.doublings && !is_in_hurry(p));
 }
 
-/* Others sync their journals on the same disk: they get most of it. */
+/* Others sync their journals on the same disk: they get half of the time. */
 static void rest(const struct pace *p, uint64_t step_us)
 {
-    uint64_t us = step_us * REST_FACTOR < REST_MAX_US ? step_us * REST_FACTOR : REST_MAX_US;
+    uint64_t us = step_us < REST_MAX_US ? step_us : REST_MAX_US;
     struct timespec t = {.tv_nsec = (long)us * 1000};
 
     if (!is_in_hurry(p))
         nanosleep(&t, NULL);
 }
 
-/* False: the disk has lost pages of the file. Linux reports that once, so the sync that follows would succeed. */
+/* False: the disk has lost pages of the file. Linux reports that once, so SQLite's own sync would succeed. */
 static bool send_off(struct pace *p, int fd)
 {
-    uint64_t started_us = store_now_us();
+    uint64_t started_us = store_now_us(), took_us;
 
-    p->bytes = 0;
+    if (fdatasync(fd) != 0)
+        return false;
+    took_us = store_now_us() - started_us;
+    hf_sync_steps_done(&p->steps, took_us / 1000);
     p->n_jumps = 0;
-    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) !=
-        0)
-        return errno == ENOSYS || errno == EPERM; /* a sandbox lacks or forbids the call */
-    rest(p, store_now_us() - started_us);
+    rest(p, took_us);
     return true;
 }
 
@@ -86,12 +86,11 @@ static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
         return rc;
     atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
     weight = weigh(p, (size_t)rc, at);
-    p->bytes += weight;
     p->n_jumps += at != p->next && weight == (size_t)rc;
     if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
         p->ending_bytes += weight;
     p->next = at + rc;
-    if (is_step(p) && !send_off(p, fd)) {
+    if (is_step(p, weight) && !send_off(p, fd)) {
         errno = EIO; /* never ENOSPC, after which the writer would go on with this file */
         return -1;
     }

@@ -7,8 +7,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PACE_STEP_BYTES (4u << 20)
-
 /* Once a process, before any database is opened. */
 void pace_setup(void);
 /* Between these two, this thread's writes by way of SQLite are paced, with rests unless it is in a hurry, and counted:

@@ -3,7 +3,9 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "base/sync_steps.h"
 #include "base/util.h"
+#include "tools/tools.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -24,7 +26,6 @@
 #define JSON_BYTES_MAX   65536u
 #define HASH_TEXT        33
 #define FRAME_HEAD_BYTES 8u
-#define SYNC_BYTES       (4u << 20) /* one sync of the whole file would hold up a node on the same disk */
 /* Beyond that, files of this file system do not keep their numbers. */
 #define OPEN_ATTEMPTS_MAX 10u
 #define SUMS_BYTES_MAX    256 /* of the last frame; it has about 170 */
@@ -113,7 +114,8 @@ static void put_frame(struct hf_buf *out, uint32_t magic, const struct hf_buf *j
 struct hf_backup_writer {
     char *path, *part;
     int fd;
-    uint64_t expected, taken, written, synced;
+    uint64_t expected, taken, written;
+    struct hf_sync_steps steps; /* one sync of the whole file would hold up a node on the same disk */
     ZSTD_CStream *zstd;
     uint8_t *out;
     size_t out_size;
@@ -139,9 +141,20 @@ void hf_backup_abandon(struct hf_backup_writer *w)
     free_writer(w);
 }
 
+static int sync_step(struct hf_backup_writer *w, char *why, size_t why_size)
+{
+    uint64_t began_ms = hf_tool_now_ms();
+
+    if (fdatasync(w->fd) != 0)
+        return fail_errno(why, why_size, "cannot sync", w->part);
+    hf_sync_steps_done(&w->steps, hf_tool_now_ms() - began_ms);
+    return 0;
+}
+
 static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size)
 {
     const uint8_t *p = bytes;
+    bool is_sync_due = hf_sync_steps_add(&w->steps, n);
 
     XXH3_128bits_update(w->file, bytes, n);
     w->written += n;
@@ -155,10 +168,7 @@ static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, ch
         p += done;
         n -= (size_t)done;
     }
-    if (w->written - w->synced < SYNC_BYTES)
-        return 0;
-    w->synced = w->written;
-    return fdatasync(w->fd) == 0 ? 0 : fail_errno(why, why_size, "cannot sync", w->part);
+    return is_sync_due ? sync_step(w, why, why_size) : 0;
 }
 
 static void put_info(struct hf_buf *out, const struct hf_backup_info *info)

@@ -219,7 +219,7 @@ def test_a_backup_goes_to_the_disk_while_it_grows():
         size = os.path.getsize(path + ".part")
         node.rules(f"sync {path}.part EIO once")
         backup.join()
-        assert size < 5 * MIB, size
+        assert size < 2 * MIB, size
         assert ended[0] == 1 and "cannot sync" in ended[2], ended
         assert not os.path.exists(path) and not os.path.exists(path + ".part")
 

@@ -102,6 +102,7 @@ ALLOWED_CALLS = {
     ("src/base/mem.c", "realloc"): "this is hf_realloc",
     ("src/store/db.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
     ("src/store/pace.c", "pwrite"): "stands in for the one that SQLite calls on the writer's thread",
+    ("src/store/pace.c", "fdatasync"): "of the file that SQLite writes there",
     ("src/store/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
     ("src/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
     ("src/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",

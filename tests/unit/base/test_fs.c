@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/sync_steps.h"
 #include "base/util.h"
 
 struct hf_file {
@@ -222,6 +223,29 @@ START_TEST(test_small_file_damage_is_seen)
 }
 END_TEST
 
+/* Return the size of the last step of a long file. */
+static uint64_t write_in_steps(struct hf_sync_steps *s, uint64_t ms_a_sync, uint64_t ms_a_mib)
+{
+    uint64_t step = 0;
+
+    for (unsigned i = 0; i < 4000; i++)
+        if (hf_sync_steps_add(s, 64 << 10)) {
+            step = s->unsynced_bytes;
+            hf_sync_steps_done(s, ms_a_sync + ms_a_mib * (step >> 20));
+        }
+    return step;
+}
+
+START_TEST(test_steps_are_large_only_while_syncs_are_slow)
+{
+    struct hf_sync_steps s = {0};
+
+    ck_assert_uint_eq(write_in_steps(&s, 1, 8), HF_SYNC_STEP_BYTES);
+    ck_assert_uint_eq(write_in_steps(&s, 200, 8), 16 * HF_SYNC_STEP_BYTES);
+    ck_assert_uint_eq(write_in_steps(&s, 0, 0), HF_SYNC_STEP_BYTES);
+}
+END_TEST
+
 TCase *fs_case(void)
 {
     TCase *tc = tcase_create("fs");
@@ -229,5 +253,6 @@ TCase *fs_case(void)
     tcase_add_test(tc, test_small_file_order_of_effects);
     tcase_add_test(tc, test_small_file_failures_keep_the_old_content);
     tcase_add_test(tc, test_small_file_damage_is_seen);
+    tcase_add_test(tc, test_steps_are_large_only_while_syncs_are_slow);
     return tc;
 }

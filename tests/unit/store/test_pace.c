@@ -1,29 +1,29 @@
-/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in sync_file_range. */
+/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in fdatasync. */
 #include "fixture.h"
 
+#include "base/sync_steps.h"
 #include "store/internal.h"
-#include "store/pace.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #define ROWS 24000u /* of 1,000 bytes */
 
 static struct {
+    bool is_played; /* else the call is the real one, for the other suites */
     unsigned n_calls;
     unsigned failing_call; /* counted from 1; as in Linux, no later call hears of that failure */
     int error;
 } kernel;
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): those of libc are reserved */
-int sync_file_range(int fd, off_t at, off_t n, unsigned flags)
+int fdatasync(int fd)
 {
-    (void)fd;
-    (void)at;
-    (void)n;
-    (void)flags;
+    if (!kernel.is_played)
+        return (int)syscall(SYS_fdatasync, fd);
     if (++kernel.n_calls != kernel.failing_call)
         return 0;
     errno = kernel.error;
@@ -35,11 +35,12 @@ static void set_up(void)
     make_dir();
     hf_store_setup();
     memset(&kernel, 0, sizeof kernel);
+    kernel.is_played = true;
 }
 
 static void tear_down(void)
 {
-    kernel.failing_call = 0;
+    kernel.is_played = false;
     remove_dir();
 }
 
@@ -76,7 +77,7 @@ START_TEST(test_pages_that_the_disk_has_lost_fail_the_commit)
 {
     struct hf_store *s = open_with_changes();
 
-    kernel.failing_call = 2;
+    kernel.failing_call = kernel.n_calls + 3;
     kernel.error = _i == 0 ? EIO : ENOSPC;
     ck_assert_int_eq(hf_store_commit(s), HF_E_IO);
     ck_assert_uint_eq(hf_store_durable_index(s), 0);
@@ -90,23 +91,10 @@ START_TEST(test_pages_that_the_disk_has_lost_fail_the_checkpoint)
 
     while (step_writer(s, UINT64_MAX) != WROTE_COMMIT)
         continue;
-    kernel.failing_call = kernel.n_calls + 2;
+    kernel.failing_call = kernel.n_calls + 3;
     kernel.error = EIO;
     ck_assert_int_eq(hf_store_commit(s), HF_E_IO);
     hf_store_abandon(s);
-    check_file();
-}
-END_TEST
-
-START_TEST(test_a_system_without_the_call_commits_all_the_same)
-{
-    struct hf_store *s = open_with_changes();
-
-    kernel.failing_call = 1;
-    kernel.error = ENOSYS;
-    ck_assert_int_eq(hf_store_commit(s), 0);
-    ck_assert_uint_gt(kernel.n_calls, 0);
-    hf_store_close(s);
     check_file();
 }
 END_TEST
@@ -115,10 +103,11 @@ START_TEST(test_pages_are_sent_however_small_the_steps_of_the_writer)
 {
     struct hf_store *s = open_with_changes();
 
+    kernel.n_calls = 0;
     while (s->writer->phase != PHASE_COMMIT)
         step_writer(s, 100);
-    ck_assert_uint_ge(file_size("a.db-wal"), 2 * (uint64_t)PACE_STEP_BYTES);
-    ck_assert_uint_ge(kernel.n_calls, file_size("a.db-wal") / PACE_STEP_BYTES - 1);
+    ck_assert_uint_ge(file_size("a.db-wal"), 8 * HF_SYNC_STEP_BYTES);
+    ck_assert_uint_ge(kernel.n_calls, file_size("a.db-wal") / HF_SYNC_STEP_BYTES / 2);
     hf_store_abandon(s);
 }
 END_TEST
@@ -133,7 +122,7 @@ START_TEST(test_the_checkpoint_at_the_end_of_a_hold_goes_in_steps)
     ck_assert_int_eq(hf_store_commit(s), 0);
     kernel.n_calls = 0;
     hf_store_hold_close(hold);
-    ck_assert_uint_ge(kernel.n_calls, ROWS * 1000 / PACE_STEP_BYTES);
+    ck_assert_uint_ge(kernel.n_calls, (uint64_t)ROWS * 1000 / HF_SYNC_STEP_BYTES / 2);
     hf_store_close(s);
     check_file();
 }
@@ -148,7 +137,6 @@ Suite *suite_pace(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_pages_that_the_disk_has_lost_fail_the_commit, 0, 2);
     tcase_add_test(tc, test_pages_that_the_disk_has_lost_fail_the_checkpoint);
-    tcase_add_test(tc, test_a_system_without_the_call_commits_all_the_same);
     tcase_add_test(tc, test_pages_are_sent_however_small_the_steps_of_the_writer);
     tcase_add_test(tc, test_the_checkpoint_at_the_end_of_a_hold_goes_in_steps);
     suite_add_tcase(suite, tc);
