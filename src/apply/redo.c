@@ -10,8 +10,10 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#define BUSY_BYTES  (8u << 20)
-#define FREE_FACTOR 8u /* the disk has so many times the size of a file left, or the file goes */
+#define BUSY_BYTES     (8u << 20)
+#define SHRINK_BYTES   (4u << 20) /* of a file that goes, at a time: syncs wait while the disk frees blocks */
+#define SHRINK_REST_MS 50u
+#define FREE_FACTOR    8u /* the disk has so many times the size of a file left, or the file goes */
 
 struct redo_files {
     struct hf_env *env;
@@ -24,6 +26,8 @@ struct redo_files {
     char *prefix;    /* of the paths, up to the base */
     uint64_t *bases; /* of the files that may be there */
     size_t n_bases;
+    char *old_path; /* of a file that shrinks until it is gone */
+    struct hf_timer shrink_timer;
     bool is_closing;
     struct hf_counter *written;
     struct hf_gauge *index;
@@ -41,7 +45,7 @@ struct file_job {
     struct redo_files *files;
     char *path;
     struct hf_redo_piece piece;
-    bool is_written;
+    bool is_written, is_gone;
     int err;
 };
 
@@ -119,7 +123,32 @@ static void run_delete(struct hf_job *job)
     j->err = atomic_load(&f->is_in_hurry) ? fs->unlink(fs, j->path) : hf_fs_unlink_large(fs, j->path);
 }
 
+static void run_shrink(struct hf_job *job)
+{
+    struct file_job *j = job->data;
+    struct redo_files *f = j->files;
+    struct hf_fs *fs = f->env->fs;
+
+    if (f->path && strcmp(f->path, j->path) == 0)
+        close_file(f);
+    j->is_gone = atomic_load(&f->is_in_hurry) || !hf_fs_shrink(fs, j->path, SHRINK_BYTES);
+    if (j->is_gone)
+        j->err = fs->unlink(fs, j->path);
+}
+
 /* ---- on the loop ---------------------------------------------------------------------------------- */
+
+static void on_shrunk(struct redo_files *f, const struct file_job *j)
+{
+    if (!f->old_path || strcmp(f->old_path, j->path) != 0)
+        return;
+    if (j->is_gone) {
+        hf_free(f->old_path);
+        f->old_path = NULL;
+    } else {
+        f->env->timer_start(f->env, &f->shrink_timer, SHRINK_REST_MS);
+    }
+}
 
 static void on_done(struct hf_job *job)
 {
@@ -139,21 +168,47 @@ static void on_done(struct hf_job *job)
     } else if (j->err != 0 && j->err != HF_E_NOENT) {
         HF_LOG_WARN("state", "cannot delete a redo file", "file=%s error=\"%s\"", j->path, hf_strerror(j->err));
     }
+    if (job->run == run_shrink)
+        on_shrunk(f, j);
     hf_buf_free(&j->piece.bytes);
     hf_free(j->path);
     hf_free(j);
 }
 
-static void submit(struct redo_files *f, void (*run)(struct hf_job *), struct hf_redo_piece piece)
+/* The job takes the path and the piece. */
+static void submit(struct redo_files *f, void (*run)(struct hf_job *), char *path, struct hf_redo_piece piece)
 {
     struct file_job *j = hf_calloc(1, sizeof *j);
 
     j->job = (struct hf_job){.data = j, .run = run, .done = on_done};
     j->files = f;
-    j->path = path_of(f, piece.base_index);
+    j->path = path;
     j->piece = piece;
     f->queued_bytes += piece.bytes.len;
     f->env->executor_submit(f->env, f->executor, &j->job);
+}
+
+static void shrink_old(struct hf_timer *timer)
+{
+    struct redo_files *f = timer->data;
+
+    submit(f, run_shrink, hf_strdup(f->old_path), (struct hf_redo_piece){0});
+}
+
+static void delete_old(struct redo_files *f)
+{
+    f->env->timer_stop(f->env, &f->shrink_timer);
+    if (f->old_path)
+        submit(f, run_delete, f->old_path, (struct hf_redo_piece){0});
+    f->old_path = NULL;
+}
+
+/* Only for a file that a commit has left behind: no other will get its name. One at a time, so they cannot pile up. */
+static void delete_slowly(struct redo_files *f, uint64_t base)
+{
+    delete_old(f);
+    f->old_path = path_of(f, base);
+    shrink_old(&f->shrink_timer);
 }
 
 static void add_base(struct redo_files *f, uint64_t base)
@@ -170,9 +225,13 @@ static void keep(struct redo_files *f, uint64_t first, uint64_t end)
     for (size_t i = 0; i < f->n_bases; i++) {
         if (f->bases[i] >= first && f->bases[i] < end)
             f->bases[n++] = f->bases[i];
+        else if (f->bases[i] < first && first != UINT64_MAX)
+            delete_slowly(f, f->bases[i]);
         else
-            submit(f, run_delete, (struct hf_redo_piece){.base_index = f->bases[i]});
+            submit(f, run_delete, path_of(f, f->bases[i]), (struct hf_redo_piece){0});
     }
+    if (first == UINT64_MAX)
+        delete_old(f);
     f->n_bases = n;
     if (n == 0)
         hf_gauge_set(f->index, 0);
@@ -187,7 +246,7 @@ void redo_files_append(struct redo_files *f, struct hf_redo_piece *piece)
 {
     if (piece->is_first)
         add_base(f, piece->base_index);
-    submit(f, run_append, *piece);
+    submit(f, run_append, path_of(f, piece->base_index), *piece);
     *piece = (struct hf_redo_piece){0};
 }
 
@@ -278,6 +337,7 @@ int redo_files_open(struct hf_env *env, const char *database, uint64_t free_byte
         return err;
     }
     f->env = env;
+    f->shrink_timer = (struct hf_timer){.data = f, .cb = shrink_old};
     f->free_bytes_min = free_bytes_min;
     f->dir = slash ? hf_asprintf("%.*s", (int)(slash - database) + (slash == database), database) : hf_strdup(".");
     f->written = hf_stats_counter(stats, "state_redo_bytes_total", NULL, "Bytes written to redo files");
@@ -293,6 +353,7 @@ void redo_files_close(struct redo_files *f)
         return;
     f->is_closing = true;
     redo_files_hurry(f);
+    delete_old(f);
     f->env->executor_close(f->env, f->executor);
     close_file(f);
     hf_free(f->bases);

@@ -18,7 +18,7 @@ HF_MUST_CHECK int redo_files_restore(struct redo_files *f, struct hf_store *s, u
 bool redo_files_are_busy(const struct redo_files *f);
 /* Takes the piece's bytes. */
 void redo_files_append(struct redo_files *f, struct hf_redo_piece *piece);
-/* Delete the files with a base below this index. */
+/* Delete the files with a base below this index: a large one bit by bit over some seconds, unless it is UINT64_MAX. */
 void redo_files_cut(struct redo_files *f, uint64_t index);
 /* Delete all files, and go on with those of another database. */
 void redo_files_swap(struct redo_files *f, const char *database);

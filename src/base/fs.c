@@ -125,27 +125,23 @@ int hf_fs_read_small(struct hf_fs *fs, const char *path, size_t n_max, uint8_t *
 
 #define CUT_BYTES (8u << 20)
 
-/* Errors do not matter: the file goes in any case. */
-static void cut_off(struct hf_fs *fs, const char *path)
+bool hf_fs_shrink(struct hf_fs *fs, const char *path, uint64_t bytes)
 {
     struct hf_file *f;
     uint64_t size = 0;
-    int rc = fs->open(fs, path, HF_FS_WRITE, &f);
+    bool has_shrunk;
 
-    if (rc != 0)
-        return;
-    rc = fs->size(fs, f, &size);
-    while (rc == 0 && size > CUT_BYTES) {
-        size -= CUT_BYTES;
-        rc = fs->truncate(fs, f, size);
-        if (rc == 0)
-            rc = fs->sync(fs, f);
-    }
+    if (fs->open(fs, path, HF_FS_WRITE, &f) != 0)
+        return false;
+    has_shrunk =
+        fs->size(fs, f, &size) == 0 && size > bytes && fs->truncate(fs, f, size - bytes) == 0 && fs->sync(fs, f) == 0;
     fs->close(fs, f);
+    return has_shrunk;
 }
 
 int hf_fs_unlink_large(struct hf_fs *fs, const char *path)
 {
-    cut_off(fs, path);
+    while (hf_fs_shrink(fs, path, CUT_BYTES))
+        continue;
     return fs->unlink(fs, path);
 }

@@ -59,5 +59,7 @@ HF_MUST_CHECK int hf_fs_read_small(struct hf_fs *fs, const char *path, size_t n_
 /* unlink, for a file that may be large and that nobody else has open: it is cut off bit by bit before. What a file
  * system does to free a gigabyte at once can hold up the syncs of others by a fifth of a second. */
 HF_MUST_CHECK int hf_fs_unlink_large(struct hf_fs *fs, const char *path);
+/* One step of that. False: the file has no more than so many bytes, or something failed; it is time to unlink it. */
+bool hf_fs_shrink(struct hf_fs *fs, const char *path, uint64_t bytes);
 
 #endif

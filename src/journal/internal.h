@@ -260,6 +260,7 @@ struct hf_journal {
     struct hf_task pump_task;
     struct hf_timer idle_timer;
     struct hf_timer spare_timer;
+    struct hf_timer delete_timer; /* runs during the rest between two deletes */
     bool idle_wanted;
 
     enum hf_jspare_state spare_state;

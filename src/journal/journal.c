@@ -315,6 +315,11 @@ static void idle_cb(struct hf_timer *timer)
     hf_journal_pump(j);
 }
 
+static void delete_rested_cb(struct hf_timer *timer)
+{
+    hf_jsegments_clean(timer->data);
+}
+
 static void spare_retry_cb(struct hf_timer *timer)
 {
     struct hf_journal *j = timer->data;
@@ -850,6 +855,7 @@ static struct hf_journal *new_journal(struct hf_env *env, const struct hf_journa
     j->pump_task = (struct hf_task){.data = j, .cb = pump_cb};
     j->idle_timer = (struct hf_timer){.data = j, .cb = idle_cb};
     j->spare_timer = (struct hf_timer){.data = j, .cb = spare_retry_cb};
+    j->delete_timer = (struct hf_timer){.data = j, .cb = delete_rested_cb};
     j->prepare.env = env;
     j->prepare.fs = j->fs;
     j->prepare.dir = j->dir;
@@ -909,6 +915,7 @@ void hf_journal_close(struct hf_journal *j)
     atomic_store(&j->stopping, true);
     j->env->timer_stop(j->env, &j->idle_timer);
     j->env->timer_stop(j->env, &j->spare_timer);
+    j->env->timer_stop(j->env, &j->delete_timer);
     j->env->unpost(j->env, &j->pump_task);
     close_executors(j);
 

@@ -8,6 +8,11 @@
 
 /* While the disk is full the next segment is tried again this often; the present one may have room for long. */
 #define SPARE_RETRY_MS 1000
+/* A file system may tell the disk of each block that it frees, and syncs wait meanwhile: a quarter of a second for all
+ * segments that one commit of the state releases. So there is a rest after so many bytes, unless many segments wait. */
+#define DELETE_BYTES   (4u << 20)
+#define DELETE_REST_MS 100
+#define DELETE_BACKLOG 32u
 
 void hf_jsegments_push(struct hf_journal *j, struct hf_jsegment *s)
 {
@@ -80,6 +85,7 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
     if (j->failed || atomic_load(&j->stopping))
         return;
     j->env->timer_stop(j->env, &j->spare_timer);
+    hf_jsegments_clean(j); /* if space may be short, what waits to be deleted goes first */
     p->in_place = j->spare != NULL;
     if (p->in_place) {
         HF_ASSERT(bytes > j->spare->capacity);
@@ -142,6 +148,7 @@ static void cleanup_done(struct hf_job *job)
     struct hf_jcleanup *c = HF_CONTAINER_OF(job, struct hf_jcleanup, job);
     struct hf_journal *j = c->j;
     size_t n_deleted = 0;
+    uint64_t deleted_bytes = 0;
     char name[HF_JSEG_NAME_BYTES] = "";
 
     j->cleanup_busy = false;
@@ -161,6 +168,7 @@ static void cleanup_done(struct hf_job *job)
         if (item->cut)
             s->capacity = s->end;
         if (item->is_delete) {
+            deleted_bytes += s->capacity;
             hf_jsegment_free(s);
             n_deleted++;
         }
@@ -174,6 +182,8 @@ static void cleanup_done(struct hf_job *job)
         hf_journal_fail(j, c->rc, c->items[c->n_done].is_delete ? "deleting" : "sealing", name);
         return;
     }
+    if (deleted_bytes >= DELETE_BYTES && !atomic_load(&j->stopping))
+        j->env->timer_start(j->env, &j->delete_timer, DELETE_REST_MS);
     hf_jsegments_clean(j);
 }
 
@@ -185,6 +195,19 @@ static struct hf_jcleanup_item *add_cleanup(struct hf_jcleanup *c, struct hf_jse
     return item;
 }
 
+static void add_deletes(struct hf_journal *j, struct hf_jcleanup *c)
+{
+    bool is_urgent = j->n_doomed > DELETE_BACKLOG || j->spare_state == HF_JSPARE_FAILED || j->blocked_ms != 0;
+    uint64_t bytes = hf_timer_is_active(&j->delete_timer) ? DELETE_BYTES : 0;
+
+    for (size_t i = 0; i < j->n_doomed && j->doomed[i]->reads == 0 && c->n < HF_JCLEANUP_MAX; i++) {
+        if (bytes >= DELETE_BYTES && !is_urgent)
+            break;
+        bytes += j->doomed[i]->capacity;
+        add_cleanup(c, j->doomed[i])->is_delete = true;
+    }
+}
+
 void hf_jsegments_clean(struct hf_journal *j)
 {
     struct hf_jcleanup *c = &j->cleanup;
@@ -192,8 +215,7 @@ void hf_jsegments_clean(struct hf_journal *j)
     if (j->cleanup_busy || j->failed || atomic_load(&j->stopping))
         return;
     c->n = 0;
-    for (size_t i = 0; i < j->n_doomed && j->doomed[i]->reads == 0 && c->n < HF_JCLEANUP_MAX; i++)
-        add_cleanup(c, j->doomed[i])->is_delete = true;
+    add_deletes(j, c);
     /* All but the active segment; and its predecessor only once the active one has a batch on disk. A segment left
      * early (truncation, restart, a large entry) gives its space back; a full one keeps its size for reuse. */
     for (size_t i = 0; i + 1 < j->n_segments && c->n < HF_JCLEANUP_MAX; i++) {

@@ -267,6 +267,28 @@ START_TEST(prefix_truncation_frees_whole_segments)
 }
 END_TEST
 
+START_TEST(large_segments_are_deleted_with_rests_between)
+{
+    const uint64_t segment_bytes = 4u << 20;
+    struct fixture f;
+    uint64_t before;
+
+    fixture_init(&f, 11, segment_bytes);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 60, 500000);
+    fixture_wait_durable(&f, 60);
+    fixture_run_ms(&f, 2000);
+    fixture_set_job_ms(&f, 1);
+    before = hf_journal_disk_bytes(f.journal);
+    hf_journal_truncate_prefix(f.journal, 59);
+    fixture_run_ms(&f, 150);
+    ck_assert_uint_ge(hf_journal_disk_bytes(f.journal), before - 2 * segment_bytes);
+    fixture_run_ms(&f, 1000);
+    ck_assert_uint_le(hf_journal_disk_bytes(f.journal), before - 5 * segment_bytes);
+    fixture_free(&f);
+}
+END_TEST
+
 /* The end of the log is cut away, and then its beginning, up to there. As long as the disk has not heard of the first,
  * what is on it is the old log, and a power loss must not find that one with a hole. */
 START_TEST(crash_while_both_ends_are_cut)
@@ -627,6 +649,7 @@ Suite *journal_suite(void)
     tcase_add_test(t, crash_at_every_step_of_a_truncation);
     tcase_add_test(t, reset_forgets_the_log_and_keeps_the_vote);
     tcase_add_test(t, prefix_truncation_frees_whole_segments);
+    tcase_add_test(t, large_segments_are_deleted_with_rests_between);
     tcase_add_test(t, crash_while_both_ends_are_cut);
     tcase_add_test(t, segments_are_reused);
     tcase_add_test(t, entry_larger_than_a_segment);
