@@ -13,8 +13,10 @@
 #include <xxhash.h>
 
 #define TABLE_BITS_MIN 10u
-#define EVICT_STEPS    64u
-#define GROUP_BITS     3u  /* cells that the hand passes in a row: two cache lines */
+#define STRIPES        16u
+#define STRIPE_BITS    18u /* 256 KiB of memory */
+#define STRIPED_BYTES  (16u << 20)
+#define EVICT_STEPS    (64u * STRIPES)
 #define CROWDED_64THS  47u /* a table doubles at 48 */
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -522,13 +524,13 @@ bool cache_is_crowded(const struct row_cache *c, uint64_t bytes_max)
     return c->keys.n * 64 > n_cells * CROWDED_64THS && c->bytes + 2 * n_cells * sizeof(struct cell) > bytes_max;
 }
 
-/* The hand jumps from one group of cells to a distant one. If it went straight on, the table would be thin behind it
- * and twice as full before it, where a lookup would then pass hundreds of cells. */
-static struct cell *cell_of_hand(const struct table *t, uint64_t hand)
+/* In each round the hand looks only at the rows of one stripe of the memory. So rows that lie side by side leave at
+ * about the same time, and their gaps join: otherwise those of small rows would be of no use for larger ones. It also
+ * keeps the table about as full behind the hand as before it. A small cache goes by hashes, so that a simulated run
+ * repeats. */
+static unsigned stripe_of(const struct row_cache *c, const struct cell *cell)
 {
-    uint64_t jump = 0x9e3779b97f4a7c15ull >> (64u - (t->bits - GROUP_BITS)) | 1;
-
-    return &t->cells[((hand >> GROUP_BITS) * jump << GROUP_BITS | hand % (1u << GROUP_BITS)) & mask_of(t)];
+    return (c->bytes < STRIPED_BYTES ? cell->hash : (uintptr_t)cell->row) >> STRIPE_BITS & (STRIPES - 1);
 }
 
 bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes)
@@ -536,20 +538,22 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_no
     uint64_t n_keys = mask_of(&c->keys) + 1, n_cells = spares_nodes ? n_keys : n_keys + mask_of(&c->nodes) + 1;
     struct cell *victim = NULL;
 
-    if (c->hand >= n_cells)
-        c->hand = 0;
-    for (unsigned i = 0; i < EVICT_STEPS; i++) {
-        struct cell *cell =
-            c->hand < n_keys ? cell_of_hand(&c->keys, c->hand) : cell_of_hand(&c->nodes, c->hand - n_keys);
-        struct row *r = cell->row;
+    for (unsigned i = 0; i < EVICT_STEPS; i++, c->hand++) {
+        struct cell *cell;
+        struct row *r;
 
-        if (r && r != keep && row_is_clean(r)) {
+        if (c->hand >= n_cells) {
+            c->hand = 0;
+            c->stripe = (c->stripe + 1) % STRIPES;
+        }
+        cell = c->hand < n_keys ? &c->keys.cells[c->hand] : &c->nodes.cells[c->hand - n_keys];
+        r = cell->row;
+        if (stripe_of(c, cell) == c->stripe && r && r != keep && row_is_clean(r)) {
             victim = cell; /* also if all are in use: a whole round over millions of rows would hold up the clients */
             if (!r->referenced)
                 break; /* the next row may move into this cell: the hand stays */
             r->referenced = false;
         }
-        c->hand = c->hand + 1 < n_cells ? c->hand + 1 : 0;
     }
     if (victim)
         cache_remove(c, victim);

@@ -198,6 +198,7 @@ struct undo {
 struct row_cache {
     struct table keys, nodes;
     uint64_t hand;          /* clock hand: counts cells, those of the nodes behind those of the keys */
+    unsigned stripe;        /* of the memory, whose rows it looks at in this round */
     uint64_t bytes;         /* memory of the tables and of all rows, those included that only the writer still has */
     uint64_t changed_bytes; /* of rows that changed since the last freezing */
     uint64_t frozen_bytes;

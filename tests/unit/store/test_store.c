@@ -337,8 +337,8 @@ START_TEST(test_indexes_follow_a_row_that_expires_and_one_that_no_longer_does)
         put(s, "loaded", i % 2 ? "odd" : "even", expiries[i]);
         end(s);
         ck_assert_int_eq(hf_store_commit(s), 0);
-        while (cache_evict_one(&s->cache, NULL, false))
-            ;
+        while (s->cache.keys.n != 0)
+            cache_evict_one(&s->cache, NULL, false);
         begin(s, 1);
         put(s, "cached", "dirty", expiries[i]);
         end(s);
@@ -1095,6 +1095,43 @@ START_TEST(test_a_database_waits_for_descriptors)
 }
 END_TEST
 
+static int compare_addresses(const void *a, const void *b)
+{
+    uint64_t x = ((const struct row_ref *)a)->at, y = ((const struct row_ref *)b)->at;
+
+    return x < y ? -1 : x > y;
+}
+
+/* The gap of a single small row is of no use for the node of a tree. */
+START_TEST(test_rows_that_lie_side_by_side_leave_together)
+{
+    const unsigned n = 250000;
+    struct row_ref *rows = hf_calloc(n, sizeof rows[0]);
+    struct hf_slice key = hf_slice_str("k");
+    struct row_cache c;
+    unsigned n_gaps = 0;
+    bool was_there = true;
+
+    cache_init(&c, NULL);
+    for (unsigned i = 0; i < n; i++) {
+        rows[i].hash = i * UINT64_C(0x9e3779b97f4a7c15);
+        rows[i].at = (size_t)cache_insert(&c, row_new(rows[i].hash, key, 100))->row;
+    }
+    while (c.keys.n > n / 2)
+        cache_evict_one(&c, NULL, false);
+    qsort(rows, n, sizeof rows[0], compare_addresses);
+    for (unsigned i = 0; i < n; i++) {
+        bool is_there = cache_find(&c, rows[i].hash, key) != NULL;
+
+        n_gaps += was_there && !is_there;
+        was_there = is_there;
+    }
+    ck_assert_uint_lt(n_gaps, n / 16); /* at random there would be n / 4 */
+    cache_free(&c);
+    hf_free(rows);
+}
+END_TEST
+
 Suite *suite_store(void)
 {
     Suite *suite = suite_create("store");
@@ -1132,6 +1169,7 @@ Suite *suite_store(void)
     tcase_add_test(tc, test_random_entries_match_the_model_whatever_the_cache_does);
     tcase_add_test(tc, test_random_entries_match_the_model_when_positions_collide);
     tcase_add_test(tc, test_what_is_read_ahead_is_not_looked_up);
+    tcase_add_test(tc, test_rows_that_lie_side_by_side_leave_together);
     suite_add_tcase(suite, tc);
     tcase_add_checked_fixture(descriptors, make_dir, remove_dir);
     tcase_add_test(descriptors, test_a_database_waits_for_descriptors);
