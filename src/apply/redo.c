@@ -303,18 +303,38 @@ static bool read_source(void *data, uint64_t offset, void *buf, size_t n)
     return f->env->fs->read(f->env->fs, f->file, offset, buf, n, &got) == 0 && got == n;
 }
 
-int redo_files_restore(struct redo_files *f, struct hf_store *s, uint64_t index_max, char *why, size_t why_size)
-{
-    struct hf_redo_source source = {.data = f, .open = open_source, .read = read_source};
-    uint64_t began_ms = f->env->boot_ms(f->env), durable = hf_store_durable_index(s), restored;
+struct restoring {
+    struct hf_store *store;
+    struct hf_redo_source source;
+    uint64_t index_max;
+    char *why;
+    size_t why_size;
     int err;
+};
+
+static void run_restore(void *data)
+{
+    struct restoring *r = data;
+
+    r->err = hf_store_restore(r->store, &r->source, r->index_max, r->why, r->why_size);
+}
+
+int redo_files_restore(struct redo_files *f, struct hf_store *s, struct hf_executor *thread, uint64_t index_max,
+                       char *why, size_t why_size)
+{
+    struct restoring r = {.store = s,
+                          .source = {.data = f, .open = open_source, .read = read_source},
+                          .index_max = index_max,
+                          .why_size = why_size};
+    uint64_t began_ms = f->env->boot_ms(f->env), durable = hf_store_durable_index(s), restored;
 
     if (f->env->fs->list(f->env->fs, f->dir, on_name, f) != 0 || f->n_bases == 0)
         return 0;
-    err = hf_store_restore(s, &source, index_max, why, why_size);
+    r.why = why;
+    f->env->executor_call(f->env, thread, run_restore, &r);
     close_file(f);
-    if (err != 0)
-        return err;
+    if (r.err != 0)
+        return r.err;
     restored = hf_store_meta(s)->applied_index;
     hf_gauge_set(f->index, (int64_t)restored);
     keep(f, durable, restored);

@@ -11,9 +11,11 @@ struct redo_files;
 /* A file grows only while the disk has free_bytes_min left. */
 HF_MUST_CHECK int redo_files_open(struct hf_env *env, const char *database, uint64_t free_bytes_min,
                                   struct hf_stats *stats, struct redo_files **out);
-/* hf_store_restore with the files that are there. Those that it does not use are deleted. */
-HF_MUST_CHECK int redo_files_restore(struct redo_files *f, struct hf_store *s, uint64_t index_max, char *why,
-                                     size_t why_size);
+/* hf_store_restore with the files that are there. Those that it does not use are deleted. It runs on the thread that
+ * will use the store: malloc has an arena for each thread, and what these rows leave behind later must be there for the
+ * next ones. */
+HF_MUST_CHECK int redo_files_restore(struct redo_files *f, struct hf_store *s, struct hf_executor *thread,
+                                     uint64_t index_max, char *why, size_t why_size);
 /* Report whether so much waits for the disk that no more pieces should be made. Any thread. */
 bool redo_files_are_busy(const struct redo_files *f);
 /* Takes the piece's bytes. */

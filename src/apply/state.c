@@ -681,7 +681,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
         err = redo_files_open(env, config->store.path, config->redo_free_bytes_min, stats, &st->redo);
     if (err != 0)
         goto lack_threads;
-    err = redo_files_restore(st->redo, st->store, config->journal_last_index, why, why_size);
+    err = redo_files_restore(st->redo, st->store, st->executor, config->journal_last_index, why, why_size);
     if (err == 0)
         err = hf_accept_store(st->store, config->store.path, why, why_size);
     if (err != 0)

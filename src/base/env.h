@@ -183,6 +183,8 @@ struct hf_env {
     HF_MUST_CHECK int (*executor_open)(struct hf_env *env, const char *name, struct hf_executor **out);
     /* From now on its jobs give way to other threads where processors are scarce: for work that nobody waits for. */
     void (*executor_give_way)(struct hf_env *env, struct hf_executor *ex);
+    /* Runs a function on its thread and waits for it: only while a node starts, before the first job. */
+    void (*executor_call)(struct hf_env *env, struct hf_executor *ex, void (*run)(void *data), void *data);
     /* Waits for all submitted jobs to run, delivers their done callbacks, joins the thread, frees. */
     void (*executor_close)(struct hf_env *env, struct hf_executor *ex);
     void (*executor_submit)(struct hf_env *env, struct hf_executor *ex, struct hf_job *job);

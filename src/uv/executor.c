@@ -7,12 +7,13 @@
 #include "uv/internal.h"
 
 #include <errno.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-/* The least weight there is, a seventieth of that of other threads (sched(7)): what gives way takes the time that they
- * leave, and still gets on where they leave none. */
+/* A ninth of the weight of other threads (sched(7)): what gives way takes the time that they leave, and still gets on
+ * where they leave none. */
 #define GIVE_WAY_NICE 10 /* still before what others on the machine run in the background */
 
 struct job_list {
@@ -186,6 +187,40 @@ static void executor_give_way(struct hf_env *env, struct hf_executor *ex)
     executor_submit(env, ex, &ex->give_way);
 }
 
+struct call {
+    struct hf_job job;
+    void (*run)(void *data);
+    void *data;
+    sem_t has_run;
+};
+
+static void call_run(struct hf_job *job)
+{
+    struct call *c = job->data;
+
+    c->run(c->data);
+    sem_post(&c->has_run);
+}
+
+static void call_done(struct hf_job *job)
+{
+    struct call *c = job->data;
+
+    sem_destroy(&c->has_run);
+    hf_free(c);
+}
+
+static void executor_call(struct hf_env *env, struct hf_executor *ex, void (*run)(void *data), void *data)
+{
+    struct call *c = hf_malloc(sizeof *c);
+
+    *c = (struct call){.job = {.data = c, .run = call_run, .done = call_done}, .run = run, .data = data};
+    sem_init(&c->has_run, 0, 0);
+    executor_submit(env, ex, &c->job);
+    while (sem_wait(&c->has_run) != 0) /* a signal */
+        continue;
+}
+
 static void take_done_of(struct uv_env *e, struct hf_executor *ex)
 {
     for (struct hf_job *job = ex->done.first; job != NULL; job = job->next)
@@ -257,6 +292,7 @@ void hf_uv_executor_run_done(struct uv_env *e)
 void hf_uv_executor_init(struct uv_env *e)
 {
     e->env.executor_open = executor_open;
+    e->env.executor_call = executor_call;
     e->env.executor_give_way = executor_give_way;
     e->env.executor_close = executor_close;
     e->env.executor_submit = executor_submit;

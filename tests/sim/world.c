@@ -378,6 +378,13 @@ static void env_executor_give_way(struct hf_env *env, struct hf_executor *ex)
     (void)ex;
 }
 
+static void env_executor_call(struct hf_env *env, struct hf_executor *ex, void (*run)(void *data), void *data)
+{
+    (void)env;
+    (void)ex;
+    run(data);
+}
+
 static int env_executor_open(struct hf_env *env, const char *name, struct hf_executor **out)
 {
     struct hf_sim_node *n = self(env);
@@ -859,6 +866,7 @@ struct hf_sim_node *hf_sim_node_new(struct hf_sim_world *w, unsigned number)
                              .unpost = env_unpost,
                              .executor_open = env_executor_open,
                              .executor_give_way = env_executor_give_way,
+                             .executor_call = env_executor_call,
                              .executor_close = env_executor_close,
                              .executor_submit = env_executor_submit,
                              .connect = env_connect,

@@ -305,6 +305,22 @@ START_TEST(test_what_gives_way_is_nicer_than_the_loop)
 }
 END_TEST
 
+static void note_thread(void *data)
+{
+    *(pid_t *)data = gettid();
+}
+
+START_TEST(test_a_call_has_run_on_the_executors_thread_when_it_returns)
+{
+    pid_t thread = 0;
+
+    jobs_open();
+    env->executor_call(env, jobs.ex, note_thread, &thread);
+    ck_assert(thread != 0 && thread != gettid());
+    env->executor_close(env, jobs.ex);
+}
+END_TEST
+
 static void done_and_next(struct hf_job *job)
 {
     done_numbered(job);
@@ -469,6 +485,7 @@ TCase *loop_case(void)
     tcase_add_test(tc, test_jobs_run_in_order_and_are_done_in_order);
     tcase_add_test(tc, test_one_job_at_a_time_never_gets_lost);
     tcase_add_test(tc, test_what_gives_way_is_nicer_than_the_loop);
+    tcase_add_test(tc, test_a_call_has_run_on_the_executors_thread_when_it_returns);
     tcase_add_test(tc, test_executor_close_runs_everything);
     tcase_add_test(tc, test_done_may_submit_while_closing);
     tcase_add_test(tc, test_done_may_close_executors);
