@@ -12,12 +12,13 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define TABLE_BITS_MIN 10u
-#define STRIPES        16u
-#define STRIPE_BITS    18u /* 256 KiB of memory */
-#define STRIPED_BYTES  (16u << 20)
-#define EVICT_STEPS    (64u * STRIPES)
-#define CROWDED_64THS  47u /* a table doubles at 48 */
+#define TABLE_BITS_MIN   10u
+#define STRIPES          16u
+#define STRIPE_BITS      18u /* 256 KiB of memory */
+#define STRIPED_BYTES    (16u << 20)
+#define EVICT_STEPS      (64u * STRIPES)
+#define CACHED_BYTES_MAX 1032u /* see reallocate */
+#define CROWDED_64THS    47u   /* a table doubles at 48 */
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
@@ -418,6 +419,20 @@ static void set_size(struct row_cache *c, struct row *r, uint32_t size)
     r->size = size;
 }
 
+/* A small block may have come from the arena of another thread, by way of glibc's cache of what this one has freed.
+ * realloc would stay in that arena and put the block back into the cache for the next new row: all rows would move
+ * there, and the process have room for twice as many. */
+static struct row *reallocate(struct row *r, uint32_t size)
+{
+    struct row *moved;
+
+    if (r->size > CACHED_BYTES_MAX)
+        return hf_realloc(r, size);
+    moved = memcpy(hf_malloc(size), r, r->size < size ? r->size : size);
+    row_free(r);
+    return moved;
+}
+
 /* The row in the cell, to be changed: with room for so many bytes of value. The old ones stay as far as they fit, or
  * not at all. */
 static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_len, bool keeps_value)
@@ -434,8 +449,8 @@ static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_le
         c->bytes += r->size;
         heaps_move(c, r);
     } else if (need > r->size || r->size > 2 * (uint64_t)size + 256) {
+        r = cell->row = reallocate(r, size);
         set_size(c, r, size);
-        r = cell->row = hf_realloc(r, size);
         if (r->generation == c->generation)
             c->changed.at[r->list_pos].row = r;
         heaps_move(c, r);
