@@ -135,10 +135,12 @@ static bool wants_freeze(const struct commits *c)
            (c->is_asked || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4));
 }
 
-/* The next generation is due already, or memory gets short. */
-static bool is_late(const struct commits *c)
+/* The next generation is due already, or memory gets short, or clients wait for the writer. */
+static bool is_late(const struct hf_state *st)
 {
-    return c->is_asked || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4);
+    const struct commits *c = &st->commits;
+
+    return c->is_asked || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4) || hf_state_pressure(st) > PRESSURE_EASY;
 }
 
 static void submit_maintenance(struct hf_state *st, enum job_kind kind)
@@ -173,7 +175,7 @@ static void go_on(struct hf_state *st)
     if (st->is_closing || st->is_failed)
         return;
     if (c->is_writing)
-        hf_writer_hurry(c->writer, is_late(c));
+        hf_writer_hurry(c->writer, is_late(st));
     if (c->is_maintaining)
         return;
     if (c->is_unsettled)

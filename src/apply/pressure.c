@@ -6,9 +6,10 @@
 #define SAFE_TO    790 /* from here on the pressure rises whatever the plan says */
 #define GAIN       2   /* pressure for each permille beyond the plan */
 /* Percent of the room for changes that the next generation may have at the commit of the present one, and at the end of
- * its checkpoint, when it is frozen. The two fit into the room together. */
-#define AT_COMMIT 40
-#define AT_FREEZE 60
+ * its checkpoint, when it is frozen. The two fit into the room together. Clients keep the same rate through both if a
+ * commit takes three times as long as its checkpoint. */
+#define AT_COMMIT 43
+#define AT_FREEZE 57
 
 static int64_t least(int64_t a, int64_t b)
 {
@@ -25,10 +26,10 @@ static int64_t share_of(const struct pressure_facts *f, uint64_t bytes)
     return (int64_t)(bytes / (f->memory_max / 1000 + 1));
 }
 
-/* A third is given in advance, for a writer that stalls for a moment. */
+/* A quarter is given in advance, for a writer that stalls for a moment. */
 static int64_t given_out(int64_t room, uint32_t done_permille)
 {
-    return room * (1000 + 2 * (int64_t)done_permille) / 3000;
+    return room * (1000 + 3 * (int64_t)done_permille) / 4000;
 }
 
 /* Return how much the next generation may have by now. */
