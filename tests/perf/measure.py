@@ -558,6 +558,16 @@ def watch_host(stolen, is_over):
         before = now
 
 
+def watch_disk(path, syncs, is_over):
+    """Appends the milliseconds of a sync of 4 KiB, twenty times a second: no write is acknowledged faster."""
+    with open(path, "wb", buffering=0) as f:
+        while not is_over.wait(0.05):
+            began = time.monotonic()
+            os.pwrite(f.fileno(), bytes(4096), 0)
+            os.fdatasync(f.fileno())
+            syncs.append((time.monotonic() - began) * 1000)
+
+
 @row
 def steady():
     """SET over 3 M keys for --minutes at half the highest rate, while backups are taken and nodes copy the state."""
@@ -569,24 +579,36 @@ def steady():
         # Long enough for the writer's turns: each of them takes a part of the disk and of the processors.
         peak = load([leader.port], *SET, clients=256, keys=keys, seconds=max(30, OPTIONS.seconds))["per_s"]
         seconds, began = OPTIONS.minutes * 60, time.monotonic()
-        writes = start_load([leader.port], *SET, clients=256, keys=keys, rate=int(peak / 2) or 1, seconds=seconds)
-        stolen, is_over = [], threading.Event()
-        watch = threading.Thread(target=watch_host, args=(stolen, is_over), daemon=True)
-        watch.start()
+        writes = start_load([leader.port], *SET, clients=256, keys=keys, rate=int(peak / 2) or 1, seconds=seconds,
+                            interval=True)
+        lines, stolen, syncs, with_four, is_over = [], [], [], set(), threading.Event()
+        watches = [threading.Thread(target=lambda: lines.extend(result(writes, may_fail=True)), daemon=True),
+                   threading.Thread(target=watch_host, args=(stolen, is_over), daemon=True),
+                   threading.Thread(target=watch_disk, args=(f"{c.dir}/probe", syncs, is_over), daemon=True)]
+        for watch in watches:
+            watch.start()
         while time.monotonic() < began + seconds * 0.8:
             path, name = os.path.join(c.dir, f"backup{copies}"), f"late{copies}"
             code, _, err = tool("backup", *at(leader), "--out", path)
             assert code == 0, err
-            node = c.add(name)
+            added, node = time.monotonic(), c.add(name)
             wait_for("the new node to vote", lambda: leader.members().get(name, {}).get("role") == "voter", 600)
             wait_for("its removal", lambda: is_removed(leader, name))
             wait_for("its end", lambda: not node.alive())
             c.forget(node)
+            with_four.update(range(int(added - began), int(time.monotonic() - began) + 3))  # and what piled up
             copies += 1
             time.sleep(max(0, began + min(copies * every_s, seconds * 0.8) - time.monotonic()))
-        got = result(writes, may_fail=True)[-1]
+        watches[0].join()
         is_over.set()
-        watch.join()
+        for watch in watches:
+            watch.join()
+        *each, got = lines
+        for name, has_four in (("seconds with three nodes", False), ("seconds with a fourth", True)):
+            longest = [s["max_ms"] for s in each if (s["second"] in with_four) == has_four]
+            note(name, n=len(longest), over_250_ms=sum(ms > 250 for ms in longest), max_ms=max(longest, default=0))
+        note("a lone sync on that disk", n=len(syncs), over_250_ms=sum(ms > 250 for ms in syncs),
+             max_ms=round(max(syncs, default=0)))
         note("taken by the host, percent", mean=round(statistics.mean(stolen or [0])), most=max(stolen, default=0))
         note("steady", peak_per_s=int(peak), asked_per_s=got["rate"], per_s=int(got["per_s"]), **latencies(got),
              copies=copies, errors=got["errors"], unsent=got["unsent"], most_mb=most_mb(c))
