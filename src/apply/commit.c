@@ -271,8 +271,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
         c->generation_bytes = j->frozen_bytes;
         submit_step(st);
     }
-    /* A read that began before the commit would keep it out of the checkpoint, and the WAL would grow by the next one.
-     */
+    /* A read from before the commit would keep it out of the checkpoint, and the WAL would grow by the next one. */
     if (j->kind == JOB_SETTLE && c->awaits_reader) {
         c->awaits_reader = false;
         submit_step(st);

@@ -87,7 +87,7 @@ struct commits {
     bool is_maintaining;          /* a FREEZE, SETTLE or FREE job is under way */
     bool is_writing;              /* from FREEZE on, until all is written */
     bool is_job_out;              /* the writer's thread has the job */
-    bool is_committed;            /* of that, only the checkpoint is left */
+    bool is_committed;            /* while it is writing: only the checkpoint is left */
     bool is_unsettled;            /* committed, and not taken over by the store */
     bool awaits_reader;           /* the checkpoint waits until the state's thread sees that commit */
     bool is_asked;                /* the next generation shall begin as soon as it can */

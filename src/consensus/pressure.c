@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-/* Up to FROM nobody need wait. At FULL a member applies nothing
- * more, so that clients might wait too long for a commit: just before it entries become rare. */
+/* Up to FROM nobody need wait. At FULL a member applies nothing more, so that clients might wait too long for a commit:
+ * just before it entries become rare. */
 #define FROM_PERMILLE   600u
 #define NEARLY_PERMILLE 800u
 #define FULL_PERMILLE   875u

@@ -16,6 +16,7 @@ Suite *readindex_suite(void);
 Suite *review_suite(void);
 Suite *rules_suite(void);
 Suite *thrift_suite(void);
+Suite *pressure_suite(void);
 Suite *trouble_suite(void);
 
 #endif
