@@ -205,7 +205,7 @@ static const struct commits *commits_of(const struct node *n)
 /* The generation is committed, and the writer has only its checkpoint left to do. */
 static bool is_last_step_out(const struct node *n)
 {
-    return commits_of(n)->is_job_out && commits_of(n)->is_unsettled;
+    return commits_of(n)->is_job_out && commits_of(n)->is_committed;
 }
 
 static bool is_all_written(struct sim *s, void *data)
