@@ -32,6 +32,7 @@
 #define HF_COPY_READ_BYTES_MAX   (4 * HF_COPY_CHUNK_BYTES) /* of a copy, in one job */
 #define HF_COPY_QUEUE_BYTES_MAX  (2u << 20)                /* unsent in a link when no more is read */
 #define HF_COPY_WINDOW_BYTES_MAX (64u << 20)               /* whatever is configured or asked for */
+#define HF_COPY_SYNC_BYTES       (4u << 20)                /* what arrives is synced each time it grew by so much */
 #define HF_COPY_HOLD_WAL_BYTES   (256u << 20)              /* default of hold_wal_bytes */
 #define HF_COPY_HOLD_WAL_TIMES   4u                        /* for a large database, so many times that */
 #define HF_COPY_FILES_MAX        3u                        /* copies at once: one per index that somebody still reads */
@@ -193,8 +194,12 @@ struct incoming {
     struct hf_file_hash *running;
     _Atomic bool cancel;
     _Atomic uint64_t verify_done, verify_total;
-    struct hf_sync_steps steps;
-    struct hf_job verify_job; /* the other executor's: the last sync, and its part of verifying */
+    /* The other executor's: early write-back through a handle of its own, so that the stream does not wait for it; at
+     * the end the last sync, and its part of verifying. */
+    struct hf_job sync_job, verify_job;
+    bool is_syncing;
+    bool owes_ack; /* what was written is not acknowledged yet: a sync is under way and the next one due already */
+    uint64_t synced;
     struct hf_store_digest *digest;
     unsigned verifiers; /* jobs that are not done */
     int sync_rc;
