@@ -90,3 +90,25 @@ void hf_buf_consume(struct hf_buf *b, size_t n)
     if (b->len != 0)
         memmove(b->data, b->data + n, b->len);
 }
+
+void hf_buf_move(struct hf_buf *to, struct hf_buf *from)
+{
+    bool is_large = from->len > HF_BUF_LARGE_BYTES;
+
+    if (is_large && to->len < from->len) {
+        struct hf_buf front = *to;
+
+        hf_buf_reserve(from, front.len);
+        memmove(from->data + front.len, from->data, from->len);
+        if (front.len != 0)
+            memcpy(from->data, front.data, front.len);
+        from->len += front.len;
+        *to = *from;
+        *from = front;
+    } else {
+        hf_buf_put(to, from->data, from->len);
+    }
+    from->len = 0;
+    if (is_large)
+        hf_buf_free(from);
+}

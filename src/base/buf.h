@@ -134,6 +134,10 @@ void hf_buf_put_slice(struct hf_buf *b, struct hf_slice s);
 void hf_buf_printf(struct hf_buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Drop the first n bytes (n <= len). */
 void hf_buf_consume(struct hf_buf *b, size_t n);
+/* More bytes than this are worth the trouble of not having them twice in memory. */
+#define HF_BUF_LARGE_BYTES (1u << 20)
+/* Append all of `from` and empty it. A large one gives up its memory, and `to` uses that if it is the smaller. */
+void hf_buf_move(struct hf_buf *to, struct hf_buf *from);
 
 static inline struct hf_slice hf_buf_slice(const struct hf_buf *b)
 {

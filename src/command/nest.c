@@ -102,7 +102,8 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
     }
     hf_plan_needs(plan, plan->inner->level);
     hf_buf_put_u16(&plan->payload, plan->inner->op);
-    hf_plan_put_bytes(plan, hf_buf_slice(&plan->inner->payload));
+    hf_buf_put_u32(&plan->payload, (uint32_t)plan->inner->payload.len);
+    hf_buf_move(&plan->payload, &plan->inner->payload);
     return check_size(plan);
 }
 

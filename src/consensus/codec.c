@@ -161,16 +161,20 @@ void hf_codec_put_install(struct hf_buf *out, uint64_t term, uint64_t index, uin
     hf_buf_put_slice(out, configuration);
 }
 
-void hf_codec_put_entry(struct hf_buf *out, const struct hf_log_entry *e)
+void hf_codec_put_entry_header(struct hf_buf *out, const struct hf_log_entry *e)
 {
-    uint8_t *p = hf_buf_reserve(out, ENTRY_HEADER_BYTES + (size_t)e->len);
+    uint8_t *p = hf_buf_reserve(out, ENTRY_HEADER_BYTES);
 
     hf_store_u64(p, e->term);
     p[8] = (uint8_t)e->type;
     hf_store_u32(p + 9, e->len);
-    if (e->len != 0)
-        memcpy(p + ENTRY_HEADER_BYTES, e->data, e->len);
-    out->len += ENTRY_HEADER_BYTES + (size_t)e->len;
+    out->len += ENTRY_HEADER_BYTES;
+}
+
+void hf_codec_put_entry(struct hf_buf *out, const struct hf_log_entry *e)
+{
+    hf_codec_put_entry_header(out, e);
+    hf_buf_put(out, e->data, e->len);
 }
 
 /* ---- checks -------------------------------------------------------------------------------------- */
@@ -229,7 +233,8 @@ static bool check_entries(struct hf_reader in, uint32_t n, uint64_t prev_term, u
     return hf_reader_done(&in);
 }
 
-static struct hf_log_entry **take_entries(struct hf_reader in, uint32_t n, uint64_t prev_log_index)
+static struct hf_log_entry **take_entries(struct hf_reader in, uint32_t n, uint64_t prev_log_index,
+                                          struct hf_buf *block)
 {
     struct hf_log_entry **entries;
     struct entry_view e;
@@ -239,17 +244,22 @@ static struct hf_log_entry **take_entries(struct hf_reader in, uint32_t n, uint6
     entries = hf_calloc(n, sizeof(struct hf_log_entry *));
     for (uint32_t i = 0; i < n; i++) {
         bool is_read = read_entry(&in, &e);
+        enum hf_entry_type type = (enum hf_entry_type)e.type;
 
         HF_ASSERT(is_read); /* check_entries has walked the same bytes */
-        entries[i] =
-            hf_log_entry_new((enum hf_entry_type)e.type, prev_log_index + 1 + i, e.term, (uint32_t)e.payload.len);
+        if (block && n == 1 && e.payload.len > HF_BUF_LARGE_BYTES) {
+            entries[0] = hf_log_entry_adopt(type, prev_log_index + 1, e.term, e.payload, block);
+            break;
+        }
+        entries[i] = hf_log_entry_new(type, prev_log_index + 1 + i, e.term, (uint32_t)e.payload.len);
         if (e.payload.len != 0)
             memcpy(entries[i]->data, e.payload.ptr, e.payload.len);
     }
     return entries;
 }
 
-static bool decode_append_entries(struct hf_reader *in, struct raft_append_entries *m, struct hf_log_entry ***entries)
+static bool decode_append_entries(struct hf_reader *in, struct hf_buf *block, struct raft_append_entries *m,
+                                  struct hf_log_entry ***entries)
 {
     uint32_t n;
 
@@ -267,7 +277,7 @@ static bool decode_append_entries(struct hf_reader *in, struct raft_append_entri
         return false;
     if (!check_entries(*in, n, m->prev_log_term, m->term))
         return false;
-    *entries = take_entries(*in, n, m->prev_log_index);
+    *entries = take_entries(*in, n, m->prev_log_index, block);
     m->n_entries = n;
     m->entries = NULL;
     return true;
@@ -366,7 +376,8 @@ static bool decode_install_snapshot(struct hf_reader *in, struct raft_install_sn
     return true;
 }
 
-int hf_codec_decode(uint8_t type, struct hf_slice bytes, struct raft_message *m, struct hf_log_entry ***entries)
+int hf_codec_decode_block(uint8_t type, struct hf_slice bytes, struct hf_buf *block, struct raft_message *m,
+                          struct hf_log_entry ***entries)
 {
     struct hf_reader in = hf_reader(bytes);
     bool is_good;
@@ -375,7 +386,7 @@ int hf_codec_decode(uint8_t type, struct hf_slice bytes, struct raft_message *m,
     *entries = NULL;
     m->type = (enum raft_message_type)type;
     if (type == HF_MSG_APPEND_ENTRIES)
-        is_good = decode_append_entries(&in, &m->append_entries, entries);
+        is_good = decode_append_entries(&in, block, &m->append_entries, entries);
     else if (type == HF_MSG_APPEND_ENTRIES_RESULT)
         is_good = decode_append_entries_result(&in, &m->append_entries_result);
     else if (type == HF_MSG_REQUEST_VOTE)
@@ -389,4 +400,9 @@ int hf_codec_decode(uint8_t type, struct hf_slice bytes, struct raft_message *m,
     else
         is_good = false;
     return is_good ? 0 : HF_E_INVALID;
+}
+
+int hf_codec_decode(uint8_t type, struct hf_slice bytes, struct raft_message *m, struct hf_log_entry ***entries)
+{
+    return hf_codec_decode_block(type, bytes, NULL, m, entries);
 }

@@ -52,6 +52,8 @@ void hf_codec_put_install(struct hf_buf *out, uint64_t term, uint64_t index, uin
                           uint64_t configuration_index, struct hf_slice configuration);
 /* u64 term, u8 type, u32 length, payload. Index follows from prev_log_index + position. */
 void hf_codec_put_entry(struct hf_buf *out, const struct hf_log_entry *e);
+/* The same without the payload. */
+void hf_codec_put_entry_header(struct hf_buf *out, const struct hf_log_entry *e);
 
 /* Decode a message of `type` from bytes into *m (server_id, server_address are the caller's to set). For
  * AppendEntries with entries, *entries gets n_entries new log entries (one reference each; hf_malloc'ed array, NULL
@@ -61,5 +63,8 @@ void hf_codec_put_entry(struct hf_buf *out, const struct hf_log_entry *e);
  * An INSTALL_SNAPSHOT brings its own configuration and data, which the core takes with the step. */
 HF_MUST_CHECK int hf_codec_decode(uint8_t type, struct hf_slice bytes, struct raft_message *m,
                                   struct hf_log_entry ***entries);
+/* The same for bytes that lie in block (NULL = in none). A single large entry takes its memory and leaves it empty. */
+HF_MUST_CHECK int hf_codec_decode_block(uint8_t type, struct hf_slice bytes, struct hf_buf *block,
+                                        struct raft_message *m, struct hf_log_entry ***entries);
 
 #endif

@@ -534,6 +534,7 @@ void hf_consensus_deliver(struct hf_consensus *c)
         upto = deliverable_index(c);
     }
     c->is_delivering = false;
+    hf_journal_await(c->journal, c->delivered_index + 1);
     hf_consensus_gate_delivered(c);
 }
 

@@ -322,6 +322,9 @@ static void on_progress(void *data, struct hf_link *link)
         c->progress_ms = hf_consensus_now(c);
 }
 
+static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, struct hf_slice payload,
+                         struct hf_buf *block);
+
 static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf_slice payload)
 {
     struct hf_consensus *c = data;
@@ -363,7 +366,10 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         c->deferred_bytes += payload.len;
         return;
     }
-    hf_consensus_dispatch(c, hf_link_node_id(link), type, payload);
+    if (type == HF_MSG_APPEND_ENTRIES)
+        receive_raft(c, hf_link_node_id(link), type, payload, hf_link_message_block(link));
+    else
+        hf_consensus_dispatch(c, hf_link_node_id(link), type, payload);
 }
 
 /* ---- raft messages ------------------------------------------------------------------------------------ */
@@ -543,7 +549,9 @@ static void correct_result(const struct hf_consensus *c, uint64_t from, struct r
         r->last_log_index = match;
 }
 
-static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, struct hf_slice payload)
+/* block: see hf_codec_decode_block. */
+static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, struct hf_slice payload,
+                         struct hf_buf *block)
 {
     struct raft_event event = {.type = RAFT_RECEIVE};
     struct raft_message m;
@@ -556,7 +564,7 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
     size_t len;
     int rc;
 
-    rc = hf_codec_decode(type, payload, &m, &entries);
+    rc = hf_codec_decode_block(type, payload, block, &m, &entries);
     if (rc < 0) {
         HF_LOG_WARN("consensus", "malformed message dropped", "member=%" PRIu64 " type=%d", from, (int)type);
         return;
@@ -665,7 +673,7 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
     case HF_MSG_REQUEST_VOTE_RESULT:
     case HF_MSG_TIMEOUT_NOW:
     case HF_MSG_INSTALL_SNAPSHOT:
-        receive_raft(c, from, type, payload);
+        receive_raft(c, from, type, payload, NULL);
         return;
     case HF_MSG_PING:
         hf_consensus_on_ping(c, from, payload);

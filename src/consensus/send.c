@@ -53,12 +53,39 @@ static void stay_behind(const struct hf_consensus *c, const struct hf_link *link
     m->prev_log_term = t->records[find_term(t, match)].term;
 }
 
+static void release_entry(void *entry)
+{
+    hf_log_entry_unref(entry);
+}
+
+/* buf has the header of the message. All links send the entry from where it is. */
+static int send_large(struct hf_link *link, struct hf_buf *buf, struct hf_log_entry *e)
+{
+    struct hf_link_loan loan = {.bytes = hf_slice(e->data, e->len), .release = release_entry, .data = e};
+    int rc;
+
+    hf_codec_put_entry_header(buf, e);
+    rc = hf_link_send_loan(link, HF_MSG_APPEND_ENTRIES, hf_buf_slice(buf), &loan);
+    if (rc == 0)
+        hf_log_entry_ref(e);
+    return rc;
+}
+
+static int send_copied(struct hf_link *link, struct hf_buf *buf, struct hf_log_entry *const *entries, uint32_t n)
+{
+    struct hf_slice part;
+
+    for (uint32_t i = 0; i < n; i++)
+        hf_codec_put_entry(buf, entries[i]);
+    part = hf_buf_slice(buf);
+    return hf_link_send(link, HF_MSG_APPEND_ENTRIES, n == 0, &part, 1);
+}
+
 static bool send_append(struct hf_consensus *c, struct hf_link *link, const struct raft_append_entries *header,
                         struct hf_log_entry *const *entries, uint32_t n)
 {
     struct raft_message m = {.type = RAFT_APPEND_ENTRIES};
     struct hf_buf *buf = hf_consensus_message(c);
-    struct hf_slice part;
     int rc;
 
     m.append_entries = *header;
@@ -69,10 +96,8 @@ static bool send_append(struct hf_consensus *c, struct hf_link *link, const stru
     if (m.append_entries.leader_commit > m.append_entries.prev_log_index + n)
         m.append_entries.leader_commit = m.append_entries.prev_log_index + n;
     hf_codec_put_message(buf, &m);
-    for (uint32_t i = 0; i < n; i++)
-        hf_codec_put_entry(buf, entries[i]);
-    part = hf_buf_slice(buf);
-    rc = hf_link_send(link, HF_MSG_APPEND_ENTRIES, n == 0, &part, 1);
+    rc = n == 1 && hf_log_entry_is_large(entries[0]) ? send_large(link, buf, entries[0])
+                                                     : send_copied(link, buf, entries, n);
     if (rc < 0)
         hf_counter_add(c->appends_dropped, 1);
     return rc == 0;

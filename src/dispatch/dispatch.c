@@ -389,6 +389,8 @@ static void on_run(struct hf_task *task)
         hf_dispatch_open_gate(d);
         hand_out(d);
     } while (d->ready.first || d->wakes_all);
+    if (d->plan.payload.cap > HF_BUF_LARGE_BYTES) /* of a command that was not proposed */
+        hf_plan_free(&d->plan);
     if ((d->wait_leader.first || d->wait_link.first || d->wait_room.first || d->wait_rights.first) &&
         !hf_timer_is_active(&d->poll_timer))
         d->env->timer_start(d->env, &d->poll_timer, POLL_MS);

@@ -23,9 +23,10 @@ enum {
 
 /* ---- the block ----------------------------------------------------------------------------------- */
 
-struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len)
+static struct hf_log_entry *init_entry(void *block, enum hf_entry_type type, uint64_t index, uint64_t term,
+                                       uint32_t len)
 {
-    struct hf_log_entry *e = hf_malloc(sizeof *e + len);
+    struct hf_log_entry *e = block;
 
     atomic_init(&e->refs, 1);
     e->type = type;
@@ -33,6 +34,24 @@ struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, u
     e->term = term;
     e->len = len;
     return e;
+}
+
+struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len)
+{
+    return init_entry(hf_malloc(sizeof(struct hf_log_entry) + len), type, index, term, len);
+}
+
+struct hf_log_entry *hf_log_entry_adopt(enum hf_entry_type type, uint64_t index, uint64_t term, struct hf_slice payload,
+                                        struct hf_buf *block)
+{
+    size_t at = (size_t)(payload.ptr - block->data), size = sizeof(struct hf_log_entry) + payload.len;
+    uint8_t *bytes;
+
+    HF_ASSERT(at <= block->len && payload.len <= block->len - at && payload.len <= UINT32_MAX);
+    bytes = hf_realloc(block->data, size > block->len ? size : block->len);
+    *block = (struct hf_buf){0};
+    memmove(bytes + offsetof(struct hf_log_entry, data), bytes + at, payload.len);
+    return init_entry(bytes, type, index, term, (uint32_t)payload.len);
 }
 
 struct hf_log_entry *hf_log_entry_ref(struct hf_log_entry *e)
@@ -71,15 +90,31 @@ void hf_entry_begin(struct hf_entry_writer *w)
     w->buf.len = HF_ENTRY_HEADER_BYTES;
 }
 
-bool hf_entry_add(struct hf_entry_writer *w, uint16_t op, struct hf_slice payload)
+static bool begin_command(struct hf_entry_writer *w, uint16_t op, size_t len)
 {
     HF_ASSERT(w->buf.len >= HF_ENTRY_HEADER_BYTES);
-    HF_ASSERT(payload.len <= UINT32_MAX);
+    HF_ASSERT(len <= UINT32_MAX);
     if (w->count == HF_ENTRY_COMMANDS_MAX)
         return false;
     hf_buf_put_u16(&w->buf, op);
-    hf_buf_put_slice(&w->buf, payload);
+    hf_buf_put_u32(&w->buf, (uint32_t)len);
     w->count++;
+    return true;
+}
+
+bool hf_entry_add(struct hf_entry_writer *w, uint16_t op, struct hf_slice payload)
+{
+    if (!begin_command(w, op, payload.len))
+        return false;
+    hf_buf_put(&w->buf, payload.ptr, payload.len);
+    return true;
+}
+
+bool hf_entry_move(struct hf_entry_writer *w, uint16_t op, struct hf_buf *payload)
+{
+    if (!begin_command(w, op, payload->len))
+        return false;
+    hf_buf_move(&w->buf, payload);
     return true;
 }
 
@@ -112,9 +147,13 @@ struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, 
     hf_store_u64(p + AT_STAMP, (uint64_t)stamp_ms);
     hf_store_u64(p + AT_SEED, seed);
 
-    e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, (uint32_t)size);
-    memcpy(e->data, p, w->buf.len);
-    hf_store_u32(e->data + w->buf.len, hf_crc32c(0, p, w->buf.len));
+    hf_buf_put_u32(&w->buf, hf_crc32c(0, p, w->buf.len));
+    if (size > HF_BUF_LARGE_BYTES) {
+        e = hf_log_entry_adopt(HF_ENTRY_COMMAND, 0, 0, hf_buf_slice(&w->buf), &w->buf);
+    } else {
+        e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, (uint32_t)size);
+        memcpy(e->data, w->buf.data, size);
+    }
     w->buf.len = 0;
     w->count = 0;
     w->has_offset = false;

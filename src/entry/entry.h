@@ -42,6 +42,14 @@ struct hf_log_entry {
 
 /* New entry with one reference and len uninitialised payload bytes. */
 struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len);
+/* The same with `payload`, which lies in `block`. The entry is made of that memory, and block is empty afterwards. */
+struct hf_log_entry *hf_log_entry_adopt(enum hf_entry_type type, uint64_t index, uint64_t term, struct hf_slice payload,
+                                        struct hf_buf *block);
+/* Report whether it is so large that those who handle it avoid copies. */
+static inline bool hf_log_entry_is_large(const struct hf_log_entry *e)
+{
+    return e->len > HF_BUF_LARGE_BYTES;
+}
 struct hf_log_entry *hf_log_entry_ref(struct hf_log_entry *e);
 void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
 
@@ -99,12 +107,14 @@ struct hf_entry_writer {
 void hf_entry_begin(struct hf_entry_writer *w);
 /* Append one planned command; bytes are copied. False (nothing added) at HF_ENTRY_COMMANDS_MAX. */
 bool hf_entry_add(struct hf_entry_writer *w, uint16_t op, struct hf_slice payload);
+/* The same, and empties payload as hf_buf_move does. */
+bool hf_entry_move(struct hf_entry_writer *w, uint16_t op, struct hf_buf *payload);
 /* The wall clock is ahead of the log clock by this much, for the commands of this entry and of all that follow. */
 void hf_entry_set_offset(struct hf_entry_writer *w, int64_t offset_ms);
 /* Bytes the finished entry will have. */
 size_t hf_entry_size(const struct hf_entry_writer *w);
-/* Stamp and seal: returns a new log entry (type COMMAND, index 0, term 0) and empties the writer (keeping its
- * memory for the next one). */
+/* Stamp and seal: returns a new log entry (type COMMAND, index 0, term 0) and empties the writer, which keeps
+ * its memory for the next one unless the entry is large. */
 struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, int64_t stamp_ms, uint64_t seed);
 void hf_entry_writer_free(struct hf_entry_writer *w);
 

@@ -157,15 +157,20 @@ int hf_jbatch_decode(struct hf_jbatch *b, const uint8_t *in, size_t n)
 
 /* ---- records ------------------------------------------------------------------------------------- */
 
+void hf_jrecord_encode_header(uint8_t out[HF_JRECORD_BYTES], const struct hf_log_entry *e)
+{
+    hf_store_u32(out, e->len);
+    hf_store_u32(out + 4, (uint32_t)e->type); /* type and the three zero bytes */
+    hf_store_u64(out + 8, e->index);
+    hf_store_u64(out + 16, e->term);
+}
+
 void hf_jrecord_put(struct hf_buf *out, const struct hf_log_entry *e)
 {
     size_t size = (size_t)hf_jrecord_size(e->len);
     uint8_t *p = hf_buf_reserve(out, size);
 
-    hf_store_u32(p, e->len);
-    hf_store_u32(p + 4, (uint32_t)e->type); /* type and the three zero bytes */
-    hf_store_u64(p + 8, e->index);
-    hf_store_u64(p + 16, e->term);
+    hf_jrecord_encode_header(p, e);
     if (e->len > 0)
         memcpy(p + HF_JRECORD_BYTES, e->data, e->len);
     memset(p + HF_JRECORD_BYTES + e->len, 0, size - HF_JRECORD_BYTES - e->len);

@@ -148,6 +148,8 @@ static inline bool hf_jbatch_has_magic(const uint8_t *in)
 
 /* Append one record to out. */
 void hf_jrecord_put(struct hf_buf *out, const struct hf_log_entry *e);
+/* Write only what stands before its payload. */
+void hf_jrecord_encode_header(uint8_t out[HF_JRECORD_BYTES], const struct hf_log_entry *e);
 
 struct hf_jrecord {
     enum hf_entry_type type;

@@ -223,6 +223,7 @@ struct hf_journal {
     struct hf_fs *fs;
     char *dir;
     uint64_t segment_bytes, tail_bytes_max, reserve_bytes;
+    uint64_t awaited_index; /* see hf_journal_await */
     const struct hf_journal_events *events;
     struct hf_executor *writer, *reader, *files;
     struct hf_prng prng; /* salts */

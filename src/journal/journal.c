@@ -43,39 +43,81 @@ void hf_journal_fail(struct hf_journal *j, int rc, const char *doing, const char
 
 /* ---- one write ----------------------------------------------------------------------------------- */
 
-static void run_write(struct hf_job *job)
+/* Encode the batch as one part. */
+static unsigned encode_batch(struct hf_jwrite *w, struct hf_slice *parts)
 {
-    struct hf_jwrite *w = HF_CONTAINER_OF(job, struct hf_jwrite, job);
     struct hf_jbatch *h = &w->header;
-    uint64_t began_ns;
 
-    w->buf.len = 0;
     (void)hf_buf_reserve(&w->buf, HF_JBATCH_HEADER_BYTES + h->body_bytes);
     w->buf.len = HF_JBATCH_HEADER_BYTES;
     for (uint32_t i = 0; i < h->count; i++)
         hf_jrecord_put(&w->buf, w->entries[i]);
     HF_ASSERT(w->buf.len == HF_JBATCH_HEADER_BYTES + h->body_bytes);
     h->body_crc = hf_crc32c(0, w->buf.data + HF_JBATCH_HEADER_BYTES, h->body_bytes);
-    hf_jbatch_encode(w->buf.data, h);
+    parts[0] = hf_buf_slice(&w->buf);
+    return 1;
+}
+
+/* Encode a batch of one large entry as the headers, the payload where it lies, and the padding. */
+static unsigned encode_large_batch(struct hf_jwrite *w, struct hf_slice *parts)
+{
+    static const uint8_t zeroes[8];
+    const struct hf_log_entry *e = w->entries[0];
+    struct hf_jbatch *h = &w->header;
+    uint8_t *record = hf_buf_reserve(&w->buf, HF_JBATCH_HEADER_BYTES + HF_JRECORD_BYTES) + HF_JBATCH_HEADER_BYTES;
+    size_t n_padding = h->body_bytes - HF_JRECORD_BYTES - e->len;
+
+    hf_jrecord_encode_header(record, e);
+    h->body_crc = hf_crc32c(hf_crc32c(hf_crc32c(0, record, HF_JRECORD_BYTES), e->data, e->len), zeroes, n_padding);
+    parts[0] = hf_slice(w->buf.data, HF_JBATCH_HEADER_BYTES + HF_JRECORD_BYTES);
+    parts[1] = hf_slice(e->data, e->len);
+    parts[2] = hf_slice(zeroes, n_padding);
+    return n_padding != 0 ? 3 : 2;
+}
+
+static void run_write(struct hf_job *job)
+{
+    struct hf_jwrite *w = HF_CONTAINER_OF(job, struct hf_jwrite, job);
+    bool is_large = w->header.count == 1 && hf_log_entry_is_large(w->entries[0]);
+    uint64_t offset = w->header.offset, began_ns;
+    struct hf_slice parts[3];
+    unsigned n_parts;
+
+    w->buf.len = 0;
+    n_parts = is_large ? encode_large_batch(w, parts) : encode_batch(w, parts);
+    hf_jbatch_encode(w->buf.data, &w->header);
 
     began_ns = w->env->boot_ns(w->env);
     w->what = "writing";
-    w->rc = w->fs->write(w->fs, w->file, h->offset, w->buf.data, w->buf.len);
+    w->rc = HF_OK;
+    for (unsigned i = 0; i < n_parts && w->rc == HF_OK; offset += parts[i++].len)
+        w->rc = w->fs->write(w->fs, w->file, offset, parts[i].ptr, parts[i].len);
     if (w->rc == HF_OK) {
         w->what = "syncing";
         w->rc = w->fs->sync(w->fs, w->file);
     }
     w->sync_us = (w->env->boot_ns(w->env) - began_ns) / 1000;
-    /* One huge entry must not keep its buffer for ever. */
-    if (w->buf.cap > 2 * WRITE_BYTES_MAX)
-        hf_buf_free(&w->buf);
+}
+
+/* A large entry that is about to be asked for stays beyond the limit, or it would be in memory twice soon after. */
+static bool is_first_awaited(const struct hf_journal *j)
+{
+    const struct hf_log_entry *e = hf_jtail_at(&j->tail, j->tail.first)->entry;
+
+    return hf_log_entry_is_large(e) && e->index >= j->awaited_index && j->tail.bytes - e->len <= j->tail_bytes_max;
 }
 
 static void evict(struct hf_journal *j)
 {
     while (j->tail.bytes > j->tail_bytes_max && j->tail.first < j->next_index && j->tail.first <= j->durable_index &&
-           j->tail.first <= j->submitted_index)
+           j->tail.first <= j->submitted_index && !is_first_awaited(j))
         hf_jtail_drop_first(&j->tail);
+}
+
+void hf_journal_await(struct hf_journal *j, uint64_t from_index)
+{
+    j->awaited_index = from_index;
+    evict(j);
 }
 
 /* The disk took so long for what a vote costs. */
@@ -847,6 +889,7 @@ static struct hf_journal *new_journal(struct hf_env *env, const struct hf_journa
     j->segment_bytes = config->segment_bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : config->segment_bytes;
     j->segment_bytes = (j->segment_bytes + HF_JSEG_HEADER_BYTES - 1) & ~(uint64_t)(HF_JSEG_HEADER_BYTES - 1);
     j->tail_bytes_max = config->tail_bytes_max;
+    j->awaited_index = UINT64_MAX;
     j->reserve_bytes = config->reserve_bytes == HF_JOURNAL_NO_RESERVE ? 0
                        : config->reserve_bytes == 0                   ? j->segment_bytes
                                                                       : config->reserve_bytes;

@@ -82,6 +82,10 @@ void hf_journal_reset(struct hf_journal *j, uint64_t next_index);
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
+/* The owner will soon ask for the entries from this index on. One large entry among them may then stay in memory
+ * beyond tail_bytes_max. */
+void hf_journal_await(struct hf_journal *j, uint64_t from_index);
+
 uint64_t hf_journal_first_index(const struct hf_journal *j);
 uint64_t hf_journal_next_index(const struct hf_journal *j);
 uint64_t hf_journal_durable_index(const struct hf_journal *j);

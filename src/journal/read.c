@@ -13,9 +13,8 @@
 struct window {
     struct hf_fs *fs;
     struct hf_file *file;
-    uint64_t at, end; /* file offset of data[0]; end of the segment's batches */
-    uint8_t *data;
-    size_t len, cap;
+    uint64_t at, end; /* file offset of the first byte; end of the segment's batches */
+    struct hf_buf bytes;
 };
 
 /* n bytes at offset, or NULL with *rc set. */
@@ -25,29 +24,29 @@ static const uint8_t *see(struct window *w, uint64_t offset, size_t n, int *rc)
         *rc = HF_E_CORRUPT;
         return NULL;
     }
-    if (offset < w->at || offset + n > w->at + w->len) {
+    if (offset < w->at || offset + n > w->at + w->bytes.len) {
         uint64_t left = w->end - offset;
         size_t want = left < WINDOW_BYTES ? (size_t)left : WINDOW_BYTES;
 
         if (want < n)
             want = n;
-        if (want > w->cap) {
-            hf_free(w->data);
-            w->data = hf_malloc(want);
-            w->cap = want;
+        if (want > w->bytes.cap) {
+            hf_buf_free(&w->bytes);
+            w->bytes = (struct hf_buf){.data = hf_malloc(want), .cap = want};
         }
         w->at = offset;
-        w->len = 0;
-        *rc = w->fs->read(w->fs, w->file, offset, w->data, want, &w->len);
-        if (*rc == HF_OK && w->len < n)
+        w->bytes.len = 0;
+        *rc = w->fs->read(w->fs, w->file, offset, w->bytes.data, want, &w->bytes.len);
+        if (*rc == HF_OK && w->bytes.len < n)
             *rc = HF_E_CORRUPT;
         if (*rc != HF_OK)
             return NULL;
     }
-    return w->data + (offset - w->at);
+    return w->bytes.data + (offset - w->at);
 }
 
-static int hand_out(const struct hf_jwalk *w, const struct hf_jbatch *b, const uint8_t *body,
+/* body lies in `window`, which a batch of one large entry takes for that. */
+static int hand_out(const struct hf_jwalk *w, const struct hf_jbatch *b, const uint8_t *body, struct hf_buf *window,
                     int (*cb)(void *data, struct hf_log_entry *e), void *data)
 {
     struct hf_reader in = hf_reader(hf_slice(body, b->body_bytes));
@@ -61,9 +60,13 @@ static int hand_out(const struct hf_jwalk *w, const struct hf_jbatch *b, const u
             return HF_E_CORRUPT;
         if (rec.index < w->first || rec.index > w->last)
             continue;
-        e = hf_log_entry_new(rec.type, rec.index, rec.term, (uint32_t)rec.payload.len);
-        if (rec.payload.len > 0)
-            memcpy(e->data, rec.payload.ptr, rec.payload.len);
+        if (b->count == 1 && rec.payload.len > HF_BUF_LARGE_BYTES) {
+            e = hf_log_entry_adopt(rec.type, rec.index, rec.term, rec.payload, window);
+        } else {
+            e = hf_log_entry_new(rec.type, rec.index, rec.term, (uint32_t)rec.payload.len);
+            if (rec.payload.len > 0)
+                memcpy(e->data, rec.payload.ptr, rec.payload.len);
+        }
         rc = cb(data, e);
         hf_log_entry_unref(e);
     }
@@ -96,12 +99,12 @@ int hf_jwalk_run(const struct hf_jwalk *w, int (*cb)(void *data, struct hf_log_e
             break;
         rc = hf_jbatch_check_body(&b, p);
         if (rc == HF_OK)
-            rc = hand_out(w, &b, p, cb, data);
+            rc = hand_out(w, &b, p, &win.bytes, cb, data);
         at += HF_JBATCH_HEADER_BYTES + b.body_bytes;
         next = b.first_index + b.count;
     }
     w->fs->close(w->fs, win.file);
-    hf_free(win.data);
+    hf_buf_free(&win.bytes);
     /* The caller knows that the entries up to `last` are there. */
     if (rc == HF_OK && next <= w->last)
         rc = HF_E_CORRUPT;

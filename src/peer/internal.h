@@ -44,7 +44,8 @@ enum link_state { LINK_CONNECTING = 1, LINK_HELLO, LINK_PROVING, LINK_ANSWERED, 
 struct hf_queued { /* an ordinary message, not or partly sent */
     struct hf_queued *next;
     uint8_t type;
-    size_t sent, len;
+    size_t sent, len; /* of `bytes` and the loan together */
+    struct hf_link_loan loan;
     uint8_t bytes[];
 };
 

@@ -42,6 +42,8 @@ static void pop_queued(struct hf_link *link)
     if (link->queue_head == NULL)
         link->queue_tail = NULL;
     link->queue_bytes -= sizeof(*m) + (m->len - m->sent);
+    if (m->loan.release != NULL)
+        m->loan.release(m->loan.data);
     hf_free(m);
 }
 
@@ -93,10 +95,16 @@ static void frame_queued(struct hf_link *link)
     struct hf_queued *m = link->queue_head;
     size_t left = m->len - m->sent;
     size_t n = left < HF_PEER_FRAME_BYTES ? left : HF_PEER_FRAME_BYTES;
-    struct hf_slice part = hf_slice(m->bytes + m->sent, n);
+    size_t n_own = m->len - m->loan.bytes.len, end = m->sent + n;
+    size_t middle = n_own < m->sent ? m->sent : n_own > end ? end : n_own;
     unsigned flags = (m->sent != 0 ? HF_FRAME_CONTINUED : 0u) | (n < left ? HF_FRAME_MORE : 0u);
+    struct hf_slice parts[2] = {{0}};
 
-    hf_frame_put(&link->out, m->type, (uint8_t)flags, link->sequence++, &part, 1);
+    if (m->sent < middle)
+        parts[0] = hf_slice(m->bytes + m->sent, middle - m->sent);
+    if (middle < end)
+        parts[1] = hf_slice(m->loan.bytes.ptr + (middle - n_own), end - middle);
+    hf_frame_put(&link->out, m->type, (uint8_t)flags, link->sequence++, parts, 2);
     m->sent += n;
     link->queue_bytes -= n;
     if (m->sent == m->len)
@@ -204,25 +212,37 @@ static bool is_full(const struct hf_link *link, bool urgent, size_t len)
     return queued != 0 && queued + len > queue_bytes_max(link);
 }
 
-int hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const struct hf_slice *parts, size_t n)
+/* On 0 the message is counted, and the caller has to queue it. */
+static int admit(struct hf_link *link, uint8_t type, bool urgent, size_t len)
 {
     struct hf_peers *p = link->p;
     struct channel_stats *stats = &p->stats[link->channel];
-    size_t len = 0;
 
     HF_ASSERT(type <= HF_PEER_TYPE_MAX);
     if (link->state != LINK_UP)
         return HF_E_CLOSED;
-    for (size_t i = 0; i < n; i++)
-        len += parts[i].len;
     if (len > hf_link_message_bytes_max(link))
         return HF_E_LIMIT;
-    urgent = urgent && len <= HF_LINK_URGENT_MAX;
     if (is_full(link, urgent, len)) {
         hf_counter_add(stats->dropped, 1);
         return HF_E_BUSY;
     }
     hf_counter_add(stats->messages_sent, 1);
+    p->env->post(p->env, &link->flush);
+    return 0;
+}
+
+int hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const struct hf_slice *parts, size_t n)
+{
+    size_t len = 0;
+    int rc;
+
+    for (size_t i = 0; i < n; i++)
+        len += parts[i].len;
+    urgent = urgent && len <= HF_LINK_URGENT_MAX;
+    rc = admit(link, type, urgent, len);
+    if (rc != 0)
+        return rc;
     if (urgent)
         hf_frame_put(&link->out, type, HF_FRAME_URGENT, link->sequence++, parts, n);
     else if (link->queue_head == NULL && len <= HF_PEER_FRAME_BYTES &&
@@ -230,7 +250,19 @@ int hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const struct h
         hf_frame_put(&link->out, type, 0, link->sequence++, parts, n);
     else
         enqueue(link, type, parts, n, len);
-    p->env->post(p->env, &link->flush);
+    return 0;
+}
+
+int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan)
+{
+    int rc = admit(link, type, false, head.len + loan->bytes.len);
+
+    if (rc != 0)
+        return rc;
+    enqueue(link, type, &head, 1, head.len);
+    link->queue_tail->loan = *loan;
+    link->queue_tail->len += loan->bytes.len;
+    link->queue_bytes += loan->bytes.len;
     return 0;
 }
 
@@ -254,6 +286,11 @@ static void take_message(struct hf_link *link, const struct hf_frame_message *m)
         return;
     hf_counter_add(p->stats[link->channel].messages_received, 1);
     p->events.on_message(p->events.data, link, m->type, m->payload);
+}
+
+struct hf_buf *hf_link_message_block(struct hf_link *link)
+{
+    return link->reader.is_bulk_spent ? &link->reader.bulk : NULL;
 }
 
 static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)

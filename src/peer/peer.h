@@ -156,6 +156,19 @@ struct hf_link *hf_peers_link(struct hf_peers *p, uint64_t node_id, enum hf_chan
  * when `urgent` is set, and have room of their own (about 1 MiB beyond queue_bytes_max), so that bulk cannot silence
  * a heartbeat; else order is kept. Writes are collected per loop turn. */
 HF_MUST_CHECK int hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const struct hf_slice *parts, size_t n);
+/* Bytes that a link sends from where they are. They stay as they are until it calls release(data), which is never
+ * inside the call that lends them. */
+struct hf_link_loan {
+    struct hf_slice bytes;
+    void (*release)(void *data);
+    void *data;
+};
+/* Send a message that is not urgent: head (copied), then the loan. On an error release is not called. */
+HF_MUST_CHECK int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head,
+                                    const struct hf_link_loan *loan);
+/* Inside on_message: return the buffer that holds the payload and nothing else, NULL when there is none. The caller may
+ * take its memory and leave it empty. */
+struct hf_buf *hf_link_message_block(struct hf_link *link);
 uint64_t hf_link_node_id(const struct hf_link *link); /* accepted JOIN link: 0 unless it says that it has an id */
 enum hf_channel hf_link_channel(const struct hf_link *link);
 bool hf_link_is_dialed(const struct hf_link *link);

@@ -619,15 +619,14 @@ static bool takes_commands(const struct hf_proposer *p)
     return p->leads && !p->is_closed && (!p->is_stalled || p->queued.first != NULL);
 }
 
-int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, const struct hf_plan *plan)
+int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan)
 {
-    struct hf_slice payload = hf_buf_slice(&plan->payload);
-    size_t bytes = payload.len + HF_ENTRY_COMMAND_HEADER_BYTES;
+    size_t bytes = plan->payload.len + HF_ENTRY_COMMAND_HEADER_BYTES;
     struct batch *b;
 
     if (!takes_commands(p))
         return HF_E_NOT_LEADER;
-    if (payload.len > COMMAND_BYTES_MAX)
+    if (plan->payload.len > COMMAND_BYTES_MAX)
         return HF_E_LIMIT;
     if (p->queued_bytes > 0 && p->queued_bytes + bytes > p->config.queue_bytes_max)
         return HF_E_BUSY;
@@ -638,7 +637,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, const struct h
         p->open = NULL;
         b = open_batch(p);
     }
-    if (!hf_entry_add(&b->writer, plan->op, payload))
+    if (!hf_entry_move(&b->writer, plan->op, &plan->payload))
         HF_UNREACHABLE();
     if (req->trace != 0 && b->trace == 0) {
         b->trace = req->trace;

@@ -44,10 +44,10 @@ HF_MUST_CHECK int hf_proposer_open(struct hf_env *env, const struct hf_proposer_
 /* Everything still pending gets UNKNOWN (submitted) or REFUSED. */
 void hf_proposer_close(struct hf_proposer *p);
 
-/* Queue a planned command. Plan bytes are copied. On 0 the request belongs to propose until cb, which comes exactly
- * once and never before this returns; reply is borrowed for the length of cb and empty unless APPLIED.
- * On error cb never comes: HF_E_NOT_LEADER, HF_E_BUSY (queue_bytes_max), HF_E_LIMIT (larger than an entry may be). */
-HF_MUST_CHECK int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, const struct hf_plan *plan);
+/* Queue a planned command. On 0 the plan's payload is empty, and the request belongs to propose until cb, which comes
+ * exactly once and never before this returns; reply is borrowed for the length of cb and empty unless APPLIED. On error
+ * cb never comes: HF_E_NOT_LEADER, HF_E_BUSY (queue_bytes_max), HF_E_LIMIT (larger than an entry may be). */
+HF_MUST_CHECK int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan);
 /* Propose an entry that only moves log time to the leader's clock; requests that come together share one.
  * Same contract as hf_propose; the reply is empty. */
 HF_MUST_CHECK int hf_propose_tick(struct hf_proposer *p, struct hf_propose_req *req);

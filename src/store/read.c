@@ -62,6 +62,8 @@ void hf_store_rest(struct hf_store *s)
     if (s->is_reading && s->err == 0)
         store_step(s, STMT_READ_END);
     s->is_reading = false;
+    row_free(s->loaded);
+    s->loaded = NULL;
     store_update_gauges(s);
 }
 

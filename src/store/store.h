@@ -410,7 +410,7 @@ uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint);
 /* After HF_WRITE_FAILED: nothing was lost, and it begins again with the next step. False: not with this error. */
 bool hf_writer_retry(struct hf_writer *w);
 /* The store reads nothing for now: whoever has the writer calls this a few times a second at least, after reads and
- * entries, so that the database's log can start again from its beginning. */
+ * entries, so that the database's log can start again from its beginning. What reads have lent is gone then. */
 void hf_store_rest(struct hf_store *s);
 /* The generation is durable: takes over about n_max rows. True when it is done. */
 bool hf_store_settle(struct hf_store *s, uint64_t n_max);

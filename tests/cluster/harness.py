@@ -295,10 +295,11 @@ class Node(Remote):
     def resume(self):
         self.proc.send_signal(signal.SIGCONT)
 
-    def rss(self):
-        """Bytes of memory in use."""
+    def rss(self, is_peak=False):
+        """Bytes of memory in use, now or at most so far."""
+        name = "VmHWM:" if is_peak else "VmRSS:"
         with open(f"/proc/{self.proc.pid}/status", encoding="ascii") as f:
-            return next(int(line.split()[1]) << 10 for line in f if line.startswith("VmRSS:"))
+            return next(int(line.split()[1]) << 10 for line in f if line.startswith(name))
 
     def log_text(self):
         with open(self.log, encoding="utf-8", errors="replace") as f:

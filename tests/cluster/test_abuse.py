@@ -53,6 +53,25 @@ def test_bulk_limit_at_its_edge():
         assert c.nodes[0].call("STRLEN", "k") == 1 << 20
 
 
+def test_a_large_value_is_not_copied_all_along_its_way():
+    value = os.urandom(40 << 20)
+    c = Cluster(3)
+    for node in c.nodes:  # AddressSanitizer would keep what is freed
+        node.env = {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0"}
+    with c:
+        wait_level(c)
+        before = [node.rss() for node in c.nodes]
+        conn = next(node for node in c.nodes if node is not c.leader()).conn()
+        conn.call("SELECT", 1)  # then the command travels inside another one
+        assert conn.call("SET", "k", value) == "OK"
+        c.same_digest()
+        assert conn.call("GET", "k") == value
+        for node, rss in zip(c.nodes, before):
+            # The command, the entry and the rows; the sanitizer adds a copy whenever a block grows.
+            assert node.rss(is_peak=True) - rss < 6 * len(value), (node.rss(is_peak=True) - rss) / len(value)
+            wait_for("all but the rows to be freed", lambda: node.rss() - rss < 2.5 * len(value))
+
+
 def test_garbage_on_every_port():
     rng = random.Random(5)
     with Cluster(3) as c:

@@ -194,12 +194,34 @@ START_TEST(test_memory)
 }
 END_TEST
 
+START_TEST(test_a_moved_buffer_is_appended_and_a_large_one_keeps_no_memory)
+{
+    static const size_t sizes[] = {0, 5, HF_BUF_LARGE_BYTES, HF_BUF_LARGE_BYTES + 1, 2 * HF_BUF_LARGE_BYTES};
+    size_t n_front = sizes[_i / 5], n_back = sizes[_i % 5];
+    uint8_t *bytes = hf_malloc(n_front + n_back);
+    struct hf_buf to = {0}, from = {0};
+
+    for (size_t i = 0; i < n_front + n_back; i++)
+        bytes[i] = (uint8_t)(i % 251);
+    hf_buf_put(&to, bytes, n_front);
+    hf_buf_put(&from, bytes + n_front, n_back);
+    hf_buf_move(&to, &from);
+    ck_assert(hf_slice_eq(hf_buf_slice(&to), hf_slice(bytes, n_front + n_back)));
+    ck_assert_uint_eq(from.len, 0);
+    ck_assert_uint_le(from.cap, HF_BUF_LARGE_BYTES);
+    hf_buf_free(&to);
+    hf_buf_free(&from);
+    hf_free(bytes);
+}
+END_TEST
+
 TCase *buf_case(void)
 {
     TCase *tc = tcase_create("buf");
 
     tcase_add_test(tc, test_slice_order_and_equality);
     tcase_add_test(tc, test_buf_grows_and_keeps_bytes);
+    tcase_add_loop_test(tc, test_a_moved_buffer_is_appended_and_a_large_one_keeps_no_memory, 0, 25);
     tcase_add_test(tc, test_buf_printf_of_any_length);
     tcase_add_test(tc, test_integers_are_little_endian);
     tcase_add_test(tc, test_reader_stops_at_the_end);

@@ -88,6 +88,23 @@ START_TEST(size_is_known_before_the_end)
 }
 END_TEST
 
+/* The payload begins before, at or behind the place that it has in an entry. */
+START_TEST(an_entry_is_made_of_the_block_that_holds_its_payload)
+{
+    struct hf_slice payload = hf_slice_str("a payload that is longer than the fields of an entry");
+    struct hf_buf block = {0};
+    struct hf_log_entry *e;
+
+    hf_buf_printf(&block, "%*s", _i, "");
+    hf_buf_put(&block, payload.ptr, payload.len);
+    e = hf_log_entry_adopt(HF_ENTRY_COMMAND, 7, 3, hf_slice(block.data + _i, payload.len), &block);
+    ck_assert_ptr_null(block.data);
+    ck_assert(e->type == HF_ENTRY_COMMAND && e->index == 7 && e->term == 3);
+    ck_assert(hf_slice_eq(hf_slice(e->data, e->len), payload));
+    hf_log_entry_unref(e);
+}
+END_TEST
+
 START_TEST(no_more_than_65535_commands)
 {
     struct hf_entry_writer w = {0};
@@ -225,6 +242,7 @@ int main(void)
 
     tcase_add_test(t, round_trip_keeps_every_command);
     tcase_add_test(t, size_is_known_before_the_end);
+    tcase_add_loop_test(t, an_entry_is_made_of_the_block_that_holds_its_payload, 0, 40);
     tcase_add_test(t, no_more_than_65535_commands);
     tcase_add_test(t, every_flipped_bit_and_every_cut_is_refused);
     tcase_add_test(t, unknown_version_or_flags_are_told_from_damage);

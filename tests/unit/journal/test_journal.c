@@ -357,6 +357,61 @@ START_TEST(entry_larger_than_a_segment)
 }
 END_TEST
 
+/* With each length of padding. */
+START_TEST(large_entry_stays_in_memory_only_while_it_is_awaited)
+{
+    struct fixture f;
+    struct hf_log_entry *e;
+    uint64_t n;
+
+    fixture_init(&f, 13, 16384);
+    fixture_must_open(&f);
+    hf_journal_await(f.journal, 1);
+    fixture_append(&f, 1, 1, HF_BUF_LARGE_BYTES + 1 + (uint32_t)_i);
+    fixture_wait_durable(&f, 1);
+    ck_assert_int_eq(hf_journal_get(f.journal, 1, &e), HF_OK);
+    hf_log_entry_unref(e);
+    fixture_append(&f, 1, 1, HF_BUF_LARGE_BYTES + 1);
+    fixture_wait_durable(&f, 2);
+    ck_assert_int_eq(hf_journal_get(f.journal, 1, &e), HF_E_AGAIN); /* one at most */
+    hf_journal_await(f.journal, 2);
+    ck_assert_uint_gt(hf_journal_tail_bytes(f.journal), HF_BUF_LARGE_BYTES);
+    hf_journal_await(f.journal, 3);
+    ck_assert_uint_eq(hf_journal_tail_bytes(f.journal), 0);
+    ck_assert_int_eq(fixture_read(&f, 1, 1, 1, &n), HF_OK);
+    ck_assert_uint_eq(n, 1);
+    fixture_append(&f, 1, 1, 10);
+    fixture_wait_durable(&f, 3);
+    fixture_crash(&f, LOSS_ALL);
+    fixture_must_open(&f);
+    fixture_check_scan(&f, 1, 4);
+    fixture_free(&f);
+}
+END_TEST
+
+/* It takes three writes and a sync. */
+START_TEST(large_entry_is_whole_or_absent_after_a_crash)
+{
+    struct fixture f;
+
+    fixture_init(&f, 100 + (uint64_t)_i, 2 * HF_BUF_LARGE_BYTES);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 1, 10);
+    fixture_wait_durable(&f, 1);
+    fixture_run_ms(&f, 5000); /* nothing else is left to write */
+    fixture_crash_at(&f, CHANGES, 1 + (uint64_t)_i % 4, LOSS_EACH);
+    fixture_append(&f, 1, 1, HF_BUF_LARGE_BYTES + 1);
+    while (!fixture_is_dead(&f))
+        ck_assert(fixture_step(&f));
+    ck_assert_uint_eq(f.durable, 1);
+    fixture_crash(&f, LOSS_EACH);
+    fixture_must_open(&f);
+    ck_assert_uint_ge(hf_journal_next_index(f.journal), 2);
+    fixture_check_scan(&f, 1, hf_journal_next_index(f.journal));
+    fixture_free(&f);
+}
+END_TEST
+
 START_TEST(old_entries_leave_memory_and_are_read_from_disk)
 {
     struct fixture f;
@@ -653,6 +708,8 @@ Suite *journal_suite(void)
     tcase_add_test(t, crash_while_both_ends_are_cut);
     tcase_add_test(t, segments_are_reused);
     tcase_add_test(t, entry_larger_than_a_segment);
+    tcase_add_loop_test(t, large_entry_stays_in_memory_only_while_it_is_awaited, 0, 8);
+    tcase_add_loop_test(t, large_entry_is_whole_or_absent_after_a_crash, 0, 16);
     tcase_add_test(t, old_entries_leave_memory_and_are_read_from_disk);
     tcase_add_test(t, read_meets_a_truncation_on_its_way);
     tcase_add_test(t, prefix_truncation_waits_for_running_reads);

@@ -48,7 +48,7 @@ static struct hf_propose_req *proposed;
 static uint32_t n_proposed, proposed_level;
 static int propose_rc;
 
-int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, const struct hf_plan *plan)
+int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan)
 {
     (void)p;
     ck_assert_uint_eq(plan->payload.len, 4);

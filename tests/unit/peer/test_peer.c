@@ -207,6 +207,41 @@ START_TEST(test_urgent_messages_overtake_a_large_one)
 }
 END_TEST
 
+static void count_release(void *data)
+{
+    ++*(int *)data;
+}
+
+/* The head ends in the first frame, at its end, or in the second. */
+START_TEST(test_a_loan_is_released_once_when_it_is_sent_or_its_link_ends)
+{
+    static const size_t heads[] = {0, 50, HF_PEER_FRAME_BYTES, HF_PEER_FRAME_BYTES + 50};
+    struct node *a = start(0), *b = start(1);
+    size_t n = 33 * MB, n_head = heads[_i];
+    uint8_t *bytes = pattern(n, 4);
+    int n_released = 0;
+    struct hf_link_loan loan = {hf_slice(bytes + n_head, n - n_head), count_release, &n_released};
+
+    add(a, 1);
+    run(100);
+    ck_assert_int_eq(hf_link_send_loan(link_to(a, 1), 'L', hf_slice(bytes, n_head), &loan), 0);
+    ck_assert_uint_ge(hf_link_queued(link_to(a, 1)), n);
+    ck_assert_int_eq(hf_link_send_loan(link_to(a, 1), 'L', hf_slice(bytes, n_head), &loan), HF_E_BUSY);
+    ck_assert_int_eq(n_released, 0);
+    for (int i = 0; i < 1000 && b->last_type != 'L'; i++)
+        run(1);
+    ck_assert_uint_eq(b->last_len, n);
+    ck_assert_uint_eq(b->last_crc, hf_crc32c(0, bytes, n));
+    ck_assert_int_eq(n_released, 1);
+    ck_assert_int_eq(hf_link_send_loan(link_to(a, 1), 'L', hf_slice(bytes, n_head), &loan), 0);
+    hf_link_close(link_to(a, 1));
+    run(100);
+    ck_assert_int_eq(n_released, 2);
+    ck_assert_str_eq(b->order, "L");
+    hf_free(bytes);
+}
+END_TEST
+
 /* Who leads no more still sends small messages, and some of those come in pieces. */
 START_TEST(test_small_messages_in_pieces_are_no_progress)
 {
@@ -534,6 +569,7 @@ Suite *peer_suite(void)
     tcase_add_test(t, test_no_common_protocol_version_is_refused_naming_both);
     tcase_add_test(t, test_overlapping_protocol_versions_meet);
     tcase_add_test(t, test_urgent_messages_overtake_a_large_one);
+    tcase_add_loop_test(t, test_a_loan_is_released_once_when_it_is_sent_or_its_link_ends, 0, 4);
     tcase_add_test(t, test_small_messages_in_pieces_are_no_progress);
     tcase_add_test(t, test_ordinary_messages_keep_their_order);
     tcase_add_test(t, test_full_queue_refuses_but_leaves_room_for_urgent_ones);
