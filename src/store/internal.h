@@ -304,7 +304,7 @@ struct hf_store {
     struct changes changes;
     struct hf_pauses *pauses; /* of the read that runs, NULL = it has none */
     struct scan *scan;        /* of one that pauses: it wants to know what happens to keys */
-    struct row *loaded;       /* a row that is too large to be kept clean: lives until the next one is loaded */
+    struct row *loaded;       /* a row that is too large to be kept clean: lives until the next read, or a rest */
     struct hf_buf scratch;
     unsigned group_bits; /* STORE_GROUP_BITS; tests have less, to make collisions common */
 
@@ -461,7 +461,7 @@ void sort_refs(struct row_ref *at, uint32_t n);
 
 /* ---- looking at a database that is being opened ------------------------------------------------------ */
 
-#define STORE_WAL_KEEP_BYTES  (32u << 20) /* a WAL file larger than this is cut off after its checkpoint */
+#define STORE_WAL_KEEP_BYTES  (32u << 20) /* a WAL file that is larger than needed is cut to this */
 #define STORE_BUSY_TIMEOUT_MS 2000        /* someone looks at the live file, against advice */
 
 /* Write the text, return err. */

@@ -41,12 +41,12 @@ static bool is_step(struct pace *p, size_t weight)
 }
 
 /* Others sync their journals on the same disk: they get half of the time. */
-static void rest(const struct pace *p, uint64_t step_us)
+void pace_rest(uint64_t step_us)
 {
     uint64_t us = step_us < REST_MAX_US ? step_us : REST_MAX_US;
     struct timespec t = {.tv_nsec = (long)us * 1000};
 
-    if (!is_in_hurry(p))
+    if (!is_in_hurry(&pace))
         nanosleep(&t, NULL);
 }
 
@@ -60,7 +60,7 @@ static bool send_off(struct pace *p, int fd)
     took_us = store_now_us() - started_us;
     hf_sync_steps_done(&p->steps, took_us / 1000);
     p->n_jumps = 0;
-    rest(p, took_us);
+    pace_rest(took_us);
     return true;
 }
 

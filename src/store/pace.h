@@ -15,5 +15,7 @@ void pace_setup(void);
 #define PACE_ENDING_BYTES (96u << 20)
 void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending);
 bool pace_end(void);
+/* Between them too: rest after something else that kept the disk busy for so long. */
+void pace_rest(uint64_t step_us);
 
 #endif

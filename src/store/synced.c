@@ -50,12 +50,11 @@ struct synced synced_read(const char *db_path, const char *vfs_name)
 
 void synced_write(struct hf_writer *w)
 {
-    sqlite3_file *wal = NULL, *f;
+    sqlite3_file *wal = writer_wal_file(w), *f;
     sqlite3_vfs *vfs = NULL;
     uint8_t note[NOTE_BYTES];
 
-    if (w->wal_pages == 0 || sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
-        !wal || !wal->pMethods || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK ||
+    if (w->wal_pages == 0 || !wal || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK ||
         sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs) != SQLITE_OK || !vfs)
         return;
     hf_store_u64(note + WAL_SALTS_BYTES,

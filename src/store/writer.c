@@ -21,6 +21,7 @@
 #define TOUCH_ROWS           512u  /* change far fewer pages than SQLite's cache has */
 #define TOUCH_PAGES          8192u /* fewer than are below any page two levels above the leaves ... */
 #define TOUCH_REACH          24u   /* ... and so many times that are more than are below two of them */
+#define CUT_BYTES            (4u << 20)
 #define RESTART_WAIT_MS      100
 #define FREED_FOR_ONE_MADE   2u      /* by each commit, as long as there is garbage ... */
 #define FREED_MIN            20000u  /* ... and this many at least: so garbage ends, however fast it is made (R36) */
@@ -377,15 +378,21 @@ static void commit(struct hf_writer *w)
     show_wal_bytes(w);
 }
 
-uint64_t writer_measure_wal(struct hf_writer *w)
+sqlite3_file *writer_wal_file(struct hf_writer *w)
 {
     sqlite3_file *wal = NULL;
+
+    if (sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK)
+        return NULL;
+    return wal && wal->pMethods ? wal : NULL;
+}
+
+uint64_t writer_measure_wal(struct hf_writer *w)
+{
+    sqlite3_file *wal = writer_wal_file(w);
     sqlite3_int64 size = 0;
 
-    if (sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || !wal ||
-        !wal->pMethods || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
-        return 0;
-    return (uint64_t)size;
+    return wal && wal->pMethods->xFileSize(wal, &size) == SQLITE_OK ? (uint64_t)size : 0;
 }
 
 /* All of the WAL is in the database. A small transaction makes SQLite begin it again now, not with the next generation:
@@ -418,9 +425,29 @@ static bool is_wal_too_large(const struct hf_writer *w, uint64_t n_pages)
     return w->wal_file_bytes > STORE_WAL_KEEP_BYTES && n_pages * STORE_PAGE_BYTES * 4 < w->wal_file_bytes;
 }
 
-static void checkpoint(struct hf_writer *w)
+/* Cut a piece off the end of the WAL's file, and report whether to go on. A file system may tell the disk of each freed
+ * block, and all syncs wait for that: a second for a GiB. Only after a commit that began the WAL again: its header is
+ * synced, so the old frames count for nothing. With the old header a start would take a part of them for all. */
+static bool cut_wal(struct hf_writer *w)
+{
+    uint64_t used = WAL_HEADER_BYTES + (uint64_t)w->wal_pages * (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES);
+    uint64_t kept = used > STORE_WAL_KEEP_BYTES ? used : STORE_WAL_KEEP_BYTES, started_us = store_now_us();
+    uint64_t size = w->wal_file_bytes > kept + CUT_BYTES ? w->wal_file_bytes - CUT_BYTES : kept;
+    sqlite3_file *wal = writer_wal_file(w);
+
+    HF_ASSERT(w->wal_pages != 0);
+    if (!wal || size >= w->wal_file_bytes || wal->pMethods->xTruncate(wal, (sqlite3_int64)size) != SQLITE_OK)
+        return false;
+    w->wal_file_bytes = size;
+    pace_rest(store_now_us() - started_us);
+    return size > kept && !atomic_load(&w->is_in_hurry); /* or the next checkpoint comes back to it */
+}
+
+/* Report whether cut_wal is to follow. */
+static bool checkpoint(struct hf_writer *w)
 {
     uint64_t started = store_now_us();
+    bool is_cut_due = false;
     int rc = SQLITE_INTERRUPT, n_log = 0, n_done = 0;
 
     atomic_store(&w->is_checkpointing, true);
@@ -429,17 +456,17 @@ static void checkpoint(struct hf_writer *w)
         rc = sqlite3_wal_checkpoint_v2(w->c.db, NULL, SQLITE_CHECKPOINT_PASSIVE, &n_log, &n_done);
     atomic_store(&w->is_checkpointing, false);
     if (rc == SQLITE_OK && n_log == n_done) {
-        bool is_large = is_wal_too_large(w, (uint64_t)n_log);
+        int mode = w->is_disk_short ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART;
 
         /* The next transaction begins at the start of the WAL, if no read of ours that is older goes on (R38): they are
          * short. */
         sqlite3_busy_timeout(w->c.db, RESTART_WAIT_MS);
-        rc = sqlite3_wal_checkpoint_v2(w->c.db, NULL, is_large ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART,
-                                       NULL, NULL);
+        rc = sqlite3_wal_checkpoint_v2(w->c.db, NULL, mode, NULL, NULL);
         sqlite3_busy_timeout(w->c.db, STORE_BUSY_TIMEOUT_MS);
         w->wal_pages = 0;
-        if (rc == SQLITE_OK && !is_large)
+        if (rc == SQLITE_OK && !w->is_disk_short)
             begin_wal_again(w);
+        is_cut_due = w->wal_pages != 0 && is_wal_too_large(w, (uint64_t)n_log);
     }
     w->wal_file_bytes = writer_measure_wal(w);
     /* Without room for the table file all stays in the WAL, and the next commit comes back to it. */
@@ -448,6 +475,7 @@ static void checkpoint(struct hf_writer *w)
         connection_fail(&w->c, rc, "checkpoint failed");
     hf_crash_point("state-checkpointed");
     hf_histogram_record(w->stats.checkpoint_us, store_now_us() - started);
+    return is_cut_due;
 }
 
 void hf_writer_end_soon(struct hf_writer *w)
@@ -490,10 +518,14 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     case PHASE_CHECKPOINT:
         w->is_disk_short = is_disk_short(w);
-        if (w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages))
-            checkpoint(w);
         w->phase = PHASE_IDLE;
+        if ((w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages)) && checkpoint(w))
+            w->phase = PHASE_CUT;
         show_wal_bytes(w);
+        break;
+    case PHASE_CUT:
+        if (!cut_wal(w))
+            w->phase = PHASE_IDLE;
         break;
     }
     if (w->c.err != 0)

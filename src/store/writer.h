@@ -121,7 +121,7 @@ struct generation {
     uint64_t keys_expiring, key_seed;
 };
 
-enum phase { PHASE_IDLE, PHASE_BEGIN, PHASE_ROWS, PHASE_FREE, PHASE_COMMIT, PHASE_CHECKPOINT };
+enum phase { PHASE_IDLE, PHASE_BEGIN, PHASE_ROWS, PHASE_FREE, PHASE_COMMIT, PHASE_CHECKPOINT, PHASE_CUT };
 
 struct hf_writer {
     struct connection c;
@@ -159,6 +159,8 @@ void generation_free(struct generation *g);
 int writer_register_run(struct hf_writer *w);
 /* Writes the row of table meta. */
 void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed);
+/* Return SQLite's own handle of the WAL, NULL when there is none. */
+sqlite3_file *writer_wal_file(struct hf_writer *w);
 /* Bytes of the WAL's file, 0 when there is none. */
 uint64_t writer_measure_wal(struct hf_writer *w);
 /* In the transaction that is open: frees at most n_max nodes; returns how many. */

@@ -511,6 +511,66 @@ START_TEST(test_a_start_does_not_read_a_transaction_that_was_never_committed)
 }
 END_TEST
 
+/* Write a small generation after a large one, as far as the cut of the log's file. */
+static struct hf_store *reach_the_cut(void)
+{
+    struct hf_store *s;
+
+    leave_a_long_log();
+    s = open_store();
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_int_eq(hf_store_commit(s), 0);
+        begin(s, 1);
+        put(s, "new", text_of(i), 0);
+        end(s);
+    }
+    hf_writer_hurry(s->writer, false);
+    for (unsigned i = 0; s->writer->phase != PHASE_CUT; i++) {
+        ck_assert_uint_lt(i, 100);
+        step_writer(s, 1000);
+    }
+    return s;
+}
+
+START_TEST(test_a_large_log_is_cut_in_steps_and_a_crash_between_them_loses_nothing)
+{
+    struct hf_store *s = reach_the_cut();
+    uint64_t before = file_size("a.db-wal");
+
+    ck_assert_uint_gt(before, 64u << 20);
+    ck_assert_uint_eq(count_frames("a.db-wal"), 1); /* the others count no more */
+    step_writer(s, 1001);
+    ck_assert_uint_eq(file_size("a.db-wal"), before - (4u << 20));
+    copy_file("a.db", "b.db");
+    copy_file("a.db-wal", "b.db-wal");
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_uint_eq(file_size("a.db-wal"), STORE_WAL_KEEP_BYTES);
+    hf_store_close(s);
+
+    s = open_with("b.db", 0);
+    ck_assert_str_eq(value_of(s, "new"), text_of(1));
+    ck_assert_uint_eq(hf_store_count(s), 2001);
+    ck_assert(hf_store_digest_is_right(s));
+    hf_store_close(s);
+}
+END_TEST
+
+START_TEST(test_a_writer_in_a_hurry_leaves_the_cut_to_the_next_generation)
+{
+    struct hf_store *s = reach_the_cut();
+
+    hf_writer_hurry(s->writer, true);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_uint_gt(file_size("a.db-wal"), 64u << 20);
+    hf_writer_hurry(s->writer, false);
+    begin(s, 1);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_uint_eq(file_size("a.db-wal"), STORE_WAL_KEEP_BYTES);
+    hf_store_close(s);
+}
+END_TEST
+
 /* A frame without the header's salts says that SQLite has overwritten a page, and will go over its log again. The table
  * needs four levels for that, which takes more than a gigabyte. */
 START_TEST(test_a_generation_for_a_large_table_goes_into_the_log_once)
@@ -597,6 +657,8 @@ Suite *suite_writer(void)
     tcase_add_test(tc, test_r38_the_log_of_the_database_begins_again_beside_reads);
     tcase_add_test(tc, test_a_node_that_stops_leaves_a_long_log_to_the_next_start);
     tcase_add_test(tc, test_a_start_does_not_read_a_transaction_that_was_never_committed);
+    tcase_add_test(tc, test_a_large_log_is_cut_in_steps_and_a_crash_between_them_loses_nothing);
+    tcase_add_test(tc, test_a_writer_in_a_hurry_leaves_the_cut_to_the_next_generation);
     tcase_add_test(tc, test_a_node_that_stops_gives_up_a_step_with_much_to_write);
     if (getenv("HOLDFAST_LONG"))
         tcase_add_test(tc, test_a_generation_for_a_large_table_goes_into_the_log_once);
