@@ -190,7 +190,7 @@ const struct hf_setting hf_settings_table[] = {
      "how much the journal grows before it is cut"},
     {"state-memory", BYTES, AT(state_memory), "0", 0, 1024 * GB, FIXED, NULL, NULL, "State",
      "memory for keys: those in use, and changes that are not in the database yet; see docs/operations.md. 0 = an "
-     "eighth of the memory of the machine or container, from 64mb to 1gb"},
+     "eighth of the memory of the machine or container, from 64mb to 1280mb"},
     {"commit-interval", MILLIS, AT(commit_interval_ms), "1000", 10, 60000, CLUSTER, NULL, NULL, NULL,
      "time between commits of the database; longer when they are slow, shorter when much changes. Nothing is lost "
      "in between"},

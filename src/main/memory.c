@@ -6,6 +6,10 @@
 #include <unistd.h>
 
 #define MIB (UINT64_C(1) << 20)
+/* What the setting has beyond the first stays free, up to the second. A value of 64 MiB is in memory two or three times
+ * on its way, and its chunks do not fit into the gaps of small rows. Evicting those would give no pages back. */
+#define WITHOUT_RESERVE_BYTES (1024 * MIB)
+#define RESERVE_BYTES         (256 * MIB)
 
 uint64_t hf_memory_there(void)
 {
@@ -27,20 +31,22 @@ uint64_t hf_memory_there(void)
 
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there)
 {
-    uint64_t share = there / 8;
+    uint64_t share = there / 8, most = WITHOUT_RESERVE_BYTES + RESERVE_BYTES;
 
     if (state_memory != 0)
         return state_memory < MIB ? MIB : state_memory;
     if (cache_bytes != 0 || dirty_bytes != 0)
         return (cache_bytes ? cache_bytes : 32 * MIB) + (dirty_bytes ? dirty_bytes : 16 * MIB);
-    return share < 64 * MIB ? 64 * MIB : share > 1024 * MIB ? 1024 * MIB : share;
+    return share < 64 * MIB ? 64 * MIB : share > most ? most : share;
 }
 
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
 {
-    uint64_t other = state_memory / 10 * 3 + 2 * page_cache_bytes;
+    uint64_t beyond = state_memory > WITHOUT_RESERVE_BYTES ? state_memory - WITHOUT_RESERVE_BYTES : 0;
+    uint64_t bytes = state_memory - (beyond < RESERVE_BYTES ? beyond : RESERVE_BYTES);
+    uint64_t other = bytes / 10 * 3 + 2 * page_cache_bytes;
 
-    return other < state_memory / 2 ? state_memory - other : state_memory / 2;
+    return other < bytes / 2 ? bytes - other : bytes / 2;
 }
 
 void hf_memory_resident(uint64_t *rss, uint64_t *peak)

@@ -11,8 +11,8 @@ uint64_t hf_memory_there(void);
  * or a share of what is there. */
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there);
 
-/* What of that is for the rows themselves: memory that is allocated in pieces takes more than their bytes, and SQLite
- * has two page caches. */
+/* What of that is for the rows themselves: memory that is allocated in pieces takes more than their bytes, SQLite has
+ * two page caches, and a large setting includes room for a large value on its way. */
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes);
 
 /* Of this process, in bytes, now and at most so far. Reads a file of the kernel. */

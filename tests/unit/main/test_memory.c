@@ -27,14 +27,16 @@ START_TEST(test_share_of_the_machine)
 {
     ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 4 * GIB), 512 * MIB);
     ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB), 64 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB), GIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB), 1280 * MIB);
     ck_assert_uint_gt(hf_memory_there(), 0);
 }
 END_TEST
 
 START_TEST(test_rows_have_most_of_it)
 {
-    ck_assert_uint_eq(hf_memory_for_rows(1200 * MIB, 16 * MIB), 808 * MIB);
+    ck_assert_uint_eq(hf_memory_for_rows(1000 * MIB, 16 * MIB), 668 * MIB);
+    ck_assert_uint_eq(hf_memory_for_rows(1200 * MIB, 16 * MIB), hf_memory_for_rows(GIB, 16 * MIB));
+    ck_assert_uint_eq(hf_memory_for_rows(2256 * MIB, 16 * MIB), 1368 * MIB);
     ck_assert_uint_eq(hf_memory_for_rows(64 * MIB, 16 * MIB), 32 * MIB);
     ck_assert_uint_eq(hf_memory_for_rows(MIB, GIB), MIB / 2);
 }
