@@ -389,9 +389,10 @@ def one_catchup(c, name, is_loaded):
     from harness import wait_for
     leader = c.leader()
     state = next(os.path.join(leader.dir, f) for f in os.listdir(leader.dir) if f.endswith(".db"))
+    wait_written(c)
     writes = Writes(leader.port) if is_loaded else None
     started = time.monotonic()
-    time.sleep(4 if is_loaded else 1)
+    time.sleep(4 * OPTIONS.seconds if is_loaded else 1)  # the rate varies threefold with the turns of the writers
     copied = time.monotonic()
     plain = [copy_seconds(state, "cp1")]
     time.sleep(5)  # the disk goes on with that for a while, and holds up the journals
@@ -440,10 +441,7 @@ def keys_or(default):
 
 def most_mb(c):
     """The most memory that a node ever had."""
-    def of(node):
-        with open(f"/proc/{node.proc.pid}/status") as f:
-            return next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) // 1024
-    return max(of(n) for n in c.nodes)
+    return max(n.rss(is_peak=True) for n in c.nodes) >> 20
 
 
 def dirty_bytes(node):
@@ -509,7 +507,9 @@ def write_new_keys(c, keys):
                                         interval=True))
     # The last second is not whole.
     slowest = min((s["ok"] for s in seconds[:-1]), default=int(whole["per_s"]))
-    note("new keys", keys=keys, per_s=int(whole["per_s"]), slowest_second=slowest, **latencies(whole),
+    slowest_five = min((sum(s["ok"] for s in seconds[i:i + 5]) // 5 for i in range(len(seconds) - 5)), default=slowest)
+    note("new keys", keys=keys, per_s=int(whole["per_s"]), slowest_second=slowest, slowest_five=slowest_five,
+         seconds=len(seconds), below_15000=sum(s["ok"] < 15000 for s in seconds[:-1]), **latencies(whole),
          most_mb=most_mb(c))
 
 
@@ -568,6 +568,38 @@ def watch_disk(path, syncs, is_over):
             syncs.append((time.monotonic() - began) * 1000)
 
 
+def overwrite(path, mb_per_s, is_over, steps):
+    """As a node's writer does: a MiB of a large file, then a sync. Appends 1 for each."""
+    piece, began, n = os.urandom(1 << 20), time.monotonic(), 0
+    with open(path, "wb", buffering=0) as f:
+        while not is_over.wait(max(0, began + n / mb_per_s - time.monotonic())):
+            os.pwrite(f.fileno(), piece, n % OPTIONS.megabytes << 20)
+            os.fdatasync(f.fileno())
+            steps.append(1)
+            n += 1
+
+
+@row
+def disk():
+    """Without Holdfast: what three writers get from the disk, and lone syncs for --minutes while they write 135 MB/s."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-perf-disk-") as folder:
+        for name, mb_per_s, seconds in (("as fast as they can", 1e6, 4 * OPTIONS.seconds),
+                                        ("at the pace of `steady`", 45, 60 * OPTIONS.minutes)):
+            steps, syncs, is_over = [], [], threading.Event()
+            threads = [threading.Thread(target=overwrite, args=(f"{folder}/{mb_per_s}-{i}", mb_per_s, is_over, steps))
+                       for i in range(3)]
+            threads.append(threading.Thread(target=watch_disk, args=(f"{folder}/probe", syncs, is_over)))
+            for thread in threads:
+                thread.start()
+            time.sleep(seconds)
+            is_over.set()
+            for thread in threads:
+                thread.join()
+            note(f"three writers {name}", mb_per_s=round(len(steps) / seconds), syncs=len(syncs),
+                 p50_ms=round(statistics.median(syncs), 1), over_100_ms=sum(ms > 100 for ms in syncs),
+                 over_250_ms=sum(ms > 250 for ms in syncs), max_ms=round(max(syncs)))
+
+
 @row
 def steady():
     """SET over 3 M keys for --minutes at half the highest rate, while backups are taken and nodes copy the state."""
@@ -614,6 +646,21 @@ def steady():
              copies=copies, errors=got["errors"], unsent=got["unsent"], most_mb=most_mb(c))
 
 
+def wait_just_before_a_commit(c):
+    """Under load: until the leader has nearly as many changes again as at its last commit. Return their bytes."""
+    from harness import wait_for
+    leader, peaks = c.leader(), [0]
+
+    def is_time():
+        now = dirty_bytes(leader)
+        if now < peaks[-1] * 0.8:
+            peaks.append(0)
+        peaks[-1] = max(peaks[-1], now)
+        return len(peaks) > 2 and now > peaks[-2] * 0.9 and now  # the first commit after a start may be small
+
+    return wait_for("the moment before a commit", is_time, 900, 0.2)
+
+
 @row
 def restarts():
     """With 10 M keys: the time to stop, and to the first answer after a clean stop and after kill -9 at peak load."""
@@ -639,15 +686,15 @@ def restarts():
 
         for _ in range(OPTIONS.runs):
             restart("clean stop right after a load")
-            writes = start_load([c.leader().port], *SET, clients=256, keys=keys, seconds=60)
-            time.sleep(OPTIONS.seconds + random.random())  # somewhere between two commits
+            writes = start_load([c.leader().port], *SET, clients=256, keys=keys, seconds=3600)
+            unwritten = wait_just_before_a_commit(c)
             for n in c.nodes:
                 n.proc.kill()
             for n in c.nodes:
                 n.proc.wait()
             writes.kill()
             writes.communicate()
-            note("start after kill -9", keys=keys, first_answer_s=start())
+            note("start after kill -9", keys=keys, unwritten_mb=unwritten >> 20, first_answer_s=start())
         wait_written(c)
         for _ in range(OPTIONS.runs):
             restart("clean stop with all written")
@@ -661,9 +708,26 @@ def has_hashes(c):
     return is_known
 
 
+def use_all_at_once(c, keys, seconds):
+    """Writes to all small hashes and to the large one, while a value of 64 MiB is set and read at each node in turn."""
+    port, took = c.leader().port, []
+    loads = [start_load([port], "HSET", *words, "__data__", clients=128, keys=keys, seconds=seconds)
+             for words in (("small:__rand_int__", "f"), ("one", "f:__rand_int__"))]
+    for node in c.nodes:
+        time.sleep(seconds / 5)
+        conn, value, began = node.conn(60), os.urandom(64 << 20), time.monotonic()
+        conn.call("SET", "value", value)
+        took.append(round(time.monotonic() - began, 1))
+        assert conn.call("GET", "value") == value
+        conn.close()
+    got = [result(process, may_fail=True)[-1] for process in loads]
+    note("all at once", set_s=took, others_per_s=int(sum(g["per_s"] for g in got)), errors=[g["errors"] for g in got],
+         most_mb=most_mb(c))
+
+
 @row
 def bighash():
-    """HSET into one hash of 10 M fields against many small ones; what other clients notice while it is deleted."""
+    """HSET into one hash of 10 M fields against many small ones; both beside a value of 64 MiB; DEL of the hash."""
     with leader_cluster() as c:
         port, keys = c.leader().port, keys_or(10000000)
         if not has_hashes(c):
@@ -675,6 +739,9 @@ def bighash():
         def others():
             return start_load([port], *SET, clients=50, rate=2000)
 
+        note("memory", most_mb=most_mb(c))
+        wait_written(c)
+        use_all_at_once(c, keys, 10 * OPTIONS.seconds)
         wait_written(c)
         idle, busy = result(others())[-1], others()
         time.sleep(OPTIONS.seconds / 4)
@@ -1016,7 +1083,7 @@ def main():
     p.add_argument("--trials", type=int, default=20)
     p.add_argument("--keys", type=int, help="another number than the row's own")
     p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys of the row sizes")
-    p.add_argument("--megabytes", type=int, default=1024, help="state of catchup")
+    p.add_argument("--megabytes", type=int, default=1024, help="state of catchup; each file of disk")
     p.add_argument("--minutes", type=float, default=10)
     p.add_argument("--json", metavar="FILE")
     p.add_argument("--plot", metavar="FILE.svg")
