@@ -425,6 +425,11 @@ static bool is_wal_too_large(const struct hf_writer *w, uint64_t n_pages)
     return w->wal_file_bytes > STORE_WAL_KEEP_BYTES && n_pages * STORE_PAGE_BYTES * 4 < w->wal_file_bytes;
 }
 
+static bool is_checkpoint_due(const struct hf_writer *w)
+{
+    return w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages);
+}
+
 /* Cut a piece off the end of the WAL's file, and report whether to go on. A file system may tell the disk of each freed
  * block, and all syncs wait for that: a second for a GiB. Only after a commit that began the WAL again: its header is
  * synced, so the old frames count for nothing. With the old header a start would take a part of them for all. */
@@ -518,9 +523,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     case PHASE_CHECKPOINT:
         w->is_disk_short = is_disk_short(w);
-        w->phase = PHASE_IDLE;
-        if ((w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages)) && checkpoint(w))
-            w->phase = PHASE_CUT;
+        w->phase = is_checkpoint_due(w) && checkpoint(w) ? PHASE_CUT : PHASE_IDLE;
         show_wal_bytes(w);
         break;
     case PHASE_CUT:

@@ -581,7 +581,7 @@ def overwrite(path, mb_per_s, is_over, steps):
 
 @row
 def disk():
-    """Without Holdfast: what three writers get from the disk, and lone syncs for --minutes while they write 135 MB/s."""
+    """Without Holdfast: what three writers get from the disk, and lone syncs for --minutes beside 135 MB/s."""
     with tempfile.TemporaryDirectory(prefix="holdfast-perf-disk-") as folder:
         for name, mb_per_s, seconds in (("as fast as they can", 1e6, 4 * OPTIONS.seconds),
                                         ("at the pace of `steady`", 45, 60 * OPTIONS.minutes)):

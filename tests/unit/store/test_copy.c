@@ -116,6 +116,7 @@ START_TEST(test_hold_is_one_state_whatever_is_written_meanwhile)
      * with the next commit it is back within its bound. */
     hf_store_hold_close(h);
     ck_assert_uint_gt(file_size("a.db"), before + (4u << 20));
+    hf_writer_hurry(s->writer, false);
     write_some(s, 10, 1);
     commit(s);
     ck_assert_uint_le(file_size("a.db-wal"), STORE_WAL_KEEP_BYTES);
