@@ -717,11 +717,12 @@ START_TEST(test_wal_stays_within_its_bound)
     ck_assert_uint_lt(peak, 128u << 20);
     ck_assert_uint_eq(largest, peak); /* it keeps its size while there is much to write */
     ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_writer_hurry(s->writer, false);
     begin(s, 1);
     put(s, "little", "v", 0);
     end(s);
     ck_assert_int_eq(hf_store_commit(s), 0);
-    ck_assert_uint_lt(file_size("a.db-wal"), 1u << 20);
+    ck_assert_uint_le(file_size("a.db-wal"), STORE_WAL_KEEP_BYTES);
     hf_store_close(s);
 }
 END_TEST
