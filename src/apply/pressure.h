@@ -10,7 +10,7 @@
 
 /* As in consensus/pressure.c, which turns the pressure into pauses. */
 #define PRESSURE_EASY 600u /* up to here nobody waits */
-#define PRESSURE_HIGH 725u /* the most that comes of being ahead of the writer: pauses of 40 ms */
+#define PRESSURE_HIGH 800u /* the most that comes of being ahead of the writer */
 #define PRESSURE_FULL 875u /* changes have so many permille of the memory: no entry is applied */
 
 enum writer_stage { WRITER_IDLE, WRITER_COMMITS, WRITER_CHECKPOINTS };
