@@ -1006,6 +1006,7 @@ int main(int argc, char **argv)
     const char *prefix;
     int code;
 
+    hf_memory_setup();
     if (hf_config_load(&s.config, argc, argv, &want, err, sizeof err) < 0) {
         fprintf(stderr, "holdfastd: %s\n", err);
         return EXIT_CONFIG;

@@ -2,6 +2,7 @@
 #include "main/memory.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -10,6 +11,17 @@
  * on its way, and its chunks do not fit into the gaps of small rows. Evicting those would give no pages back. */
 #define WITHOUT_RESERVE_BYTES (1024 * MIB)
 #define RESERVE_BYTES         (256 * MIB)
+
+/* Left to itself, glibc puts blocks of up to 32 MiB among the rows. Each leaves a gap that a few rows make too small
+ * for the next one: the pieces of redo files on a node that lags cost 240 MB that way. To set one threshold stops the
+ * other from adapting too. */
+void hf_memory_setup(void)
+{
+#ifdef M_MMAP_THRESHOLD
+    mallopt(M_MMAP_THRESHOLD, 4 << 20);
+    mallopt(M_TRIM_THRESHOLD, 32 << 20);
+#endif
+}
 
 uint64_t hf_memory_there(void)
 {

@@ -4,6 +4,9 @@
 
 #include <stdint.h>
 
+/* Give large blocks mappings of their own. Once, before there are other threads. */
+void hf_memory_setup(void);
+
 /* What this process can have: the machine's memory, or the limit of its control group when that is less. Reads files of
  * the kernel. */
 uint64_t hf_memory_there(void);

@@ -754,6 +754,26 @@ def bighash():
 
 
 @row
+def lagging():
+    """The memory of a follower that catches up with a growing hash, after it was stopped for a while."""
+    from harness import wait_for, wait_level
+    with leader_cluster() as c:
+        wait_level(c)
+        leader = c.leader()
+        follower = next(n for n in c.nodes if n is not leader)
+        writes = start_load([leader.port], "HSET", "one", "f:{scattered}", "__data__", clients=50, pipeline=16,
+                            keys=keys_or(10000000), seconds=22 * OPTIONS.seconds)
+        time.sleep(14 * OPTIONS.seconds)
+        follower.pause()
+        time.sleep(2.5 * OPTIONS.seconds)
+        follower.resume()
+        result(writes)
+        index = leader.counter("applied_index")
+        wait_for("it to catch up", lambda: follower.counter("applied_index") >= index, 600)
+        note("memory", leader_mb=leader.rss(is_peak=True) >> 20, follower_mb=follower.rss(is_peak=True) >> 20)
+
+
+@row
 def hashes():
     """HSET of 10 fields and HGETALL by 50 clients, in turns with one Redis that syncs always."""
     with leader_cluster() as c:
