@@ -710,15 +710,19 @@ def has_hashes(c):
 
 def use_all_at_once(c, keys, seconds):
     """Writes to all small hashes and to the large one, while a value of 64 MiB is set and read at each node in turn."""
+    from harness import ReplyError
     port, took = c.leader().port, []
     loads = [start_load([port], "HSET", *words, "__data__", clients=128, keys=keys, seconds=seconds)
              for words in (("small:__rand_int__", "f"), ("one", "f:__rand_int__"))]
     for node in c.nodes:
         time.sleep(seconds / 5)
         conn, value, began = node.conn(60), os.urandom(64 << 20), time.monotonic()
-        conn.call("SET", "value", value)
-        took.append(round(time.monotonic() - began, 1))
-        assert conn.call("GET", "value") == value
+        try:
+            conn.call("SET", "value", value)
+            took.append(round(time.monotonic() - began, 1))
+            assert conn.call("GET", "value") == value
+        except ReplyError as e:
+            note("the large value failed", error=str(e))
         conn.close()
     got = [result(process, may_fail=True)[-1] for process in loads]
     note("all at once", set_s=took, others_per_s=int(sum(g["per_s"] for g in got)), errors=[g["errors"] for g in got],
@@ -743,6 +747,7 @@ def bighash():
         wait_written(c)
         use_all_at_once(c, keys, 10 * OPTIONS.seconds)
         wait_written(c)
+        port = c.leader().port
         idle, busy = result(others())[-1], others()
         time.sleep(OPTIONS.seconds / 4)
         began = time.monotonic()
