@@ -7,10 +7,12 @@
 #include <unistd.h>
 
 #define MIB (UINT64_C(1) << 20)
-/* What the setting has beyond the first stays free, up to the second. A value of 64 MiB is in memory two or three times
- * on its way, and its chunks do not fit into the gaps of small rows. Evicting those would give no pages back. */
+/* Rows get nothing of what the setting has beyond the first, up to the second. A value of 64 MiB is in memory two or
+ * three times on its way, and its chunks do not fit into the gaps of small rows. Evicting those gives no pages back. */
 #define WITHOUT_RESERVE_BYTES (1024 * MIB)
 #define RESERVE_BYTES         (256 * MIB)
+#define MAPPED_BYTES_MIN      (4 << 20)  /* above the usual entries, messages and pieces of redo files */
+#define UNTRIMMED_BYTES_MAX   (32 << 20) /* free at the end of a heap */
 
 /* Left to itself, glibc puts blocks of up to 32 MiB among the rows. Each leaves a gap that a few rows make too small
  * for the next one: the pieces of redo files on a node that lags cost 240 MB that way. To set one threshold stops the
@@ -18,8 +20,8 @@
 void hf_memory_setup(void)
 {
 #ifdef M_MMAP_THRESHOLD
-    mallopt(M_MMAP_THRESHOLD, 4 << 20);
-    mallopt(M_TRIM_THRESHOLD, 32 << 20);
+    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
+    mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BYTES_MAX);
 #endif
 }
 
