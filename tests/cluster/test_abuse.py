@@ -55,11 +55,13 @@ def test_bulk_limit_at_its_edge():
 
 def test_a_large_value_is_not_copied_all_along_its_way():
     value = os.urandom(40 << 20)
-    c = Cluster(3)
+    c = Cluster(3, extra=["--unknown-timeout", "60000"])
     for node in c.nodes:  # AddressSanitizer would keep what is freed
         node.env = {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0"}
     with c:
         wait_level(c)
+        # On a busy machine a value of this size takes longer than a command may, and than followers may be silent.
+        assert c.leader().call("CONFIG", "SET", "election-timeout", "15000") == "OK"
         before = [node.rss() for node in c.nodes]
         conn = next(node for node in c.nodes if node is not c.leader()).conn()
         conn.call("SELECT", 1)  # then the command travels inside another one
