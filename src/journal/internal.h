@@ -170,9 +170,9 @@ struct hf_jwrite {
     struct hf_log_entry **entries; /* referenced */
     size_t cap_entries;
     struct hf_buf buf;
-    uint64_t truncations; /* of the journal when it was formed (R12) */
-    uint64_t began_ms;
-    uint64_t sync_us; /* write and sync */
+    uint64_t truncations;      /* of the journal when it was formed (R12) */
+    _Atomic uint64_t began_ms; /* of a large entry: its latest step */
+    uint64_t sync_us;          /* write and sync */
     struct hf_env *env;
     int rc;
     const char *what;

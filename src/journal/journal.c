@@ -19,7 +19,8 @@
 #define IDLE_VOTES 4
 /* The longest sync of the last one or two times this long tells how slow the disk is. */
 #define PACE_MS 10000
-/* Entries of one write, besides the first: bounds how long a write that came just after has to wait. */
+/* Entries of one write, besides the first: bounds how long a write that came just after has to wait. A larger entry is
+ * synced in steps of this size, so that a disk that works on it is not taken for one that hangs. */
 #define WRITE_BYTES_MAX   (4u * 1024u * 1024u)
 #define SEGMENT_BYTES_MIN (16u * 1024u)
 
@@ -75,6 +76,27 @@ static unsigned encode_large_batch(struct hf_jwrite *w, struct hf_slice *parts)
     return n_padding != 0 ? 3 : 2;
 }
 
+static void sync_file(struct hf_jwrite *w)
+{
+    w->what = "syncing";
+    w->rc = w->fs->sync(w->fs, w->file);
+}
+
+/* The last step is left without a sync. */
+static void write_in_steps(struct hf_jwrite *w, uint64_t offset, struct hf_slice bytes, size_t step_bytes)
+{
+    for (size_t at = 0; w->rc == HF_OK; at += step_bytes) {
+        bool is_last = bytes.len - at <= step_bytes;
+
+        w->what = "writing";
+        w->rc = w->fs->write(w->fs, w->file, offset + at, bytes.ptr + at, is_last ? bytes.len - at : step_bytes);
+        if (is_last || w->rc != HF_OK)
+            return;
+        sync_file(w);
+        atomic_store(&w->began_ms, w->env->boot_ms(w->env));
+    }
+}
+
 static void run_write(struct hf_job *job)
 {
     struct hf_jwrite *w = HF_CONTAINER_OF(job, struct hf_jwrite, job);
@@ -88,14 +110,11 @@ static void run_write(struct hf_job *job)
     hf_jbatch_encode(w->buf.data, &w->header);
 
     began_ns = w->env->boot_ns(w->env);
-    w->what = "writing";
     w->rc = HF_OK;
-    for (unsigned i = 0; i < n_parts && w->rc == HF_OK; offset += parts[i++].len)
-        w->rc = w->fs->write(w->fs, w->file, offset, parts[i].ptr, parts[i].len);
-    if (w->rc == HF_OK) {
-        w->what = "syncing";
-        w->rc = w->fs->sync(w->fs, w->file);
-    }
+    for (unsigned i = 0; i < n_parts; offset += parts[i++].len)
+        write_in_steps(w, offset, parts[i], is_large ? WRITE_BYTES_MAX : parts[i].len);
+    if (w->rc == HF_OK)
+        sync_file(w);
     w->sync_us = (w->env->boot_ns(w->env) - began_ns) / 1000;
 }
 
@@ -186,7 +205,7 @@ static void write_done(struct hf_job *job)
     struct hf_jwrite *w = &j->write;
     bool is_due = settle_write(j);
 
-    note_vote_ms(j, 2 * (j->env->boot_ms(j->env) - w->began_ms));
+    note_vote_ms(j, 2 * (j->env->boot_ms(j->env) - atomic_load(&w->began_ms)));
     if (w->rc != HF_OK) {
         char name[HF_JSEG_NAME_BYTES];
 
@@ -233,7 +252,7 @@ static void begin_batch(struct hf_journal *j, enum hf_jbatch_kind kind, uint64_t
     w->file = s->file;
     w->env = j->env;
     w->truncations = j->truncations;
-    w->began_ms = j->env->boot_ms(j->env);
+    atomic_store(&w->began_ms, j->env->boot_ms(j->env));
     w->job.run = run_write;
     w->job.done = write_done;
     s->end += HF_JBATCH_HEADER_BYTES;
@@ -600,8 +619,8 @@ uint64_t hf_journal_stall_ms(const struct hf_journal *j)
 {
     uint64_t since = UINT64_MAX, now = j->env->boot_ms(j->env);
 
-    if (j->write_busy && j->write.began_ms < since)
-        since = j->write.began_ms;
+    if (j->write_busy)
+        since = atomic_load(&j->write.began_ms);
     if (j->vote_busy && j->vote_write.began_ms < since)
         since = j->vote_write.began_ms;
     if (j->blocked_ms != 0) { /* for a segment, which is made in many steps */

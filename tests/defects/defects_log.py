@@ -85,10 +85,10 @@ defect("leader-hint-of-an-older-term", "R30", "who led an older term is taken fo
 # ---- the journal ---------------------------------------------------------------------------------------------
 
 defect("journal-no-sync", "I1", "the journal does not sync what it writes",
-       (JOURNAL, "        w->rc = w->fs->sync(w->fs, w->file);\n",
-        "        if (!$journal-no-sync)\n            w->rc = w->fs->sync(w->fs, w->file);\n"
-        "        if (w->rc != HF_OK && $failed-sync-is-retried)\n"
-        "            w->rc = w->fs->sync(w->fs, w->file);\n"),
+       (JOURNAL, "    w->rc = w->fs->sync(w->fs, w->file);\n",
+        "    if (!$journal-no-sync)\n        w->rc = w->fs->sync(w->fs, w->file);\n"
+        "    if (w->rc != HF_OK && $failed-sync-is-retried)\n"
+        "        w->rc = w->fs->sync(w->fs, w->file);\n"),
        case="schedules test_r11_a_torn_tail_is_cut_and_the_node_starts",
        jepsen="--workload register,append --faults kill,disk")
 

@@ -357,6 +357,33 @@ START_TEST(entry_larger_than_a_segment)
 }
 END_TEST
 
+/* A crash between two steps leaves the log as it was before that entry. */
+START_TEST(large_entry_is_synced_in_steps)
+{
+    for (uint64_t crash_at = 0; crash_at <= 3; crash_at++) {
+        struct fixture f;
+        uint64_t syncs;
+
+        fixture_init(&f, 13, 16u << 20);
+        fixture_must_open(&f);
+        fixture_append(&f, 1, 2, 10);
+        fixture_run_ms(&f, 5000);
+        syncs = hf_sim_disk_syncs(f.disk);
+        if (crash_at != 0)
+            fixture_crash_at(&f, HF_SIM_SYNC, crash_at, LOSS_ALL);
+        fixture_append(&f, 1, 1, 9u << 20);
+        while (f.durable < 3 && !fixture_is_dead(&f))
+            ck_assert(fixture_step(&f));
+        if (crash_at == 0)
+            ck_assert_uint_eq(hf_sim_disk_syncs(f.disk) - syncs, 3);
+        fixture_crash(&f, LOSS_ALL);
+        fixture_must_open(&f);
+        fixture_check_scan(&f, 1, crash_at == 0 ? 4 : 3);
+        fixture_free(&f);
+    }
+}
+END_TEST
+
 /* With each length of padding. */
 START_TEST(large_entry_stays_in_memory_only_while_it_is_awaited)
 {
@@ -708,6 +735,7 @@ Suite *journal_suite(void)
     tcase_add_test(t, crash_while_both_ends_are_cut);
     tcase_add_test(t, segments_are_reused);
     tcase_add_test(t, entry_larger_than_a_segment);
+    tcase_add_test(t, large_entry_is_synced_in_steps);
     tcase_add_loop_test(t, large_entry_stays_in_memory_only_while_it_is_awaited, 0, 8);
     tcase_add_loop_test(t, large_entry_is_whole_or_absent_after_a_crash, 0, 16);
     tcase_add_test(t, old_entries_leave_memory_and_are_read_from_disk);
