@@ -184,6 +184,18 @@ static void carry_out(struct hf_consensus *c)
             hf_consensus_send(c, &c->update.messages.batch[i]);
 }
 
+/* A leader steps down when no majority has answered for an election timeout. One that stood still has asked nobody
+ * meanwhile, so that time begins anew: once, until the core has heard a majority and moves it on itself. */
+static void excuse_stall(struct hf_consensus *c, uint64_t now)
+{
+    uint64_t gap_ms = now - c->stepped_ms;
+
+    c->stepped_ms = now;
+    if (c->raft.state == RAFT_LEADER && gap_ms >= c->config.heartbeat_ms + c->config.election_timeout_ms / 2 &&
+        c->raft.election_timer_start != c->excused_ms)
+        c->raft.election_timer_start = c->excused_ms = now;
+}
+
 /* Feed the core; the update is carried out at once, or after term and vote are durable (R13). */
 int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
 {
@@ -192,6 +204,7 @@ int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
     HF_ASSERT(hf_consensus_can_step(c));
     event->time = hf_consensus_now(c);
     event->capacity = UINT16_MAX;
+    excuse_stall(c, event->time);
     memset(&c->update, 0, sizeof c->update);
     c->is_stepping = true;
     rv = raft_step(&c->raft, event, &c->update);
@@ -309,6 +322,7 @@ static void tell_role(struct hf_consensus *c)
         c->confirmed_sequence = c->ping_sequence;
         for (uint32_t i = 0; i < c->n_others; i++) {
             c->others[i].acked_sequence = 0;
+            c->others[i].large_index = 0;
             c->others[i].needs_copy = false;
         }
         hf_consensus_lease_reset(c);

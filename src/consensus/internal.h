@@ -102,6 +102,7 @@ struct hf_other {
     /* Outgoing entries: n_entries are still to be sent after prev_log_index, up to where the core is with it. They are
      * read from disk, or may not leave yet. */
     struct raft_append_entries waiting;
+    uint64_t large_index;    /* the last large entry that it was sent, unless it has said that it lacks it; 0 = none */
     uint64_t append_sent_ms; /* the last AppendEntries */
     uint64_t asked_ms;       /* its last question for a read index, 0 = none */
     bool is_put_off;         /* what waits stays for a moment; see thrift.c */
@@ -239,6 +240,8 @@ struct hf_consensus {
     struct hf_timer timer;
     struct hf_pace pace;
     bool has_skipped_turn; /* a late timer was put off once so that waiting messages are read first */
+    uint64_t stepped_ms;   /* the core's last event */
+    uint64_t excused_ms;   /* the end of the last stall that it was excused for as leader */
     uint64_t progress_ms;  /* last bytes of a large message from the present leader */
 
     /* the update being carried out */
@@ -453,6 +456,8 @@ void hf_consensus_send(struct hf_consensus *c, const struct raft_message *m);
 struct hf_buf *hf_consensus_message(struct hf_consensus *c);
 void hf_consensus_send_simple(struct hf_consensus *c, uint64_t to, uint8_t type, struct hf_slice bytes);
 void hf_consensus_drop_sends(struct hf_other *o);
+/* This member lacks our entry at `index`; 0 says nothing. */
+void hf_consensus_note_refusal(struct hf_consensus *c, uint64_t from, uint64_t index);
 /* More of the log is stored here, or committed: what waited for that leaves. */
 void hf_consensus_send_held(struct hf_consensus *c);
 /* To the others, when nothing else will soon. */

@@ -625,8 +625,10 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
         c->timeout_now_term = m.timeout_now.term;
         break;
     case RAFT_APPEND_ENTRIES_RESULT:
-        if (hf_consensus_is_leader(c) && m.append_entries_result.term == raft_current_term(&c->raft))
+        if (hf_consensus_is_leader(c) && m.append_entries_result.term == raft_current_term(&c->raft)) {
             correct_result(c, from, &m.append_entries_result);
+            hf_consensus_note_refusal(c, from, m.append_entries_result.rejected);
+        }
         break;
     case RAFT_REQUEST_VOTE_RESULT:
         hf_consensus_note_vote(c, from, &m.request_vote_result);

@@ -106,9 +106,10 @@ static bool send_append(struct hf_consensus *c, struct hf_link *link, const stru
 /* Send the first n entries of what waits, cut where a message would grow too long, and so that a configuration entry
  * always starts its own message (the core's book-keeping of uncommitted configurations is wrong otherwise). Returns
  * false when the link refused. */
-static bool send_in_pieces(struct hf_consensus *c, struct hf_link *link, struct raft_append_entries *waiting,
+static bool send_in_pieces(struct hf_consensus *c, struct hf_other *o, struct hf_link *link,
                            struct hf_log_entry *const *entries, uint32_t n)
 {
+    struct raft_append_entries *waiting = &o->waiting;
     uint32_t from = 0;
 
     while (from < n) {
@@ -124,6 +125,8 @@ static bool send_in_pieces(struct hf_consensus *c, struct hf_link *link, struct 
         }
         if (!send_append(c, link, waiting, entries + from, to - from))
             return false;
+        if (hf_log_entry_is_large(entries[from]))
+            o->large_index = entries[from]->index;
         waiting->prev_log_index = entries[to - 1]->index;
         waiting->prev_log_term = entries[to - 1]->term;
         waiting->n_entries -= to - from;
@@ -160,7 +163,7 @@ static bool send_ready(struct hf_consensus *c, struct hf_other *o, struct hf_lin
                        struct hf_log_entry *const *entries, uint32_t n)
 {
     n = count_ready(c, o, entries, n < o->waiting.n_entries ? n : o->waiting.n_entries);
-    if (n > 0 && !send_in_pieces(c, link, &o->waiting, entries, n)) {
+    if (n > 0 && !send_in_pieces(c, o, link, entries, n)) {
         hf_consensus_drop_sends(o);
         return false;
     }
@@ -176,6 +179,24 @@ static struct hf_link *link_to(struct hf_consensus *c, struct hf_other *o)
         return link;
     hf_consensus_drop_sends(o);
     return NULL;
+}
+
+/* The core sends everything again when a member was silent for a heartbeat, and one that takes in a large entry often
+ * is. So an empty message asks instead whether it has that entry. If it says no, it gets it
+ * (hf_consensus_note_refusal). Return false when nothing of what waits was sent before. */
+static bool pass_over_large(struct hf_consensus *c, struct hf_other *o, struct hf_link *link)
+{
+    const struct raft_trail *t = &c->raft.trail;
+    struct raft_append_entries *w = &o->waiting;
+    uint64_t end = w->prev_log_index + w->n_entries, index = o->large_index < end ? o->large_index : end;
+
+    if (index <= w->prev_log_index || index <= t->offset)
+        return false;
+    w->n_entries = (unsigned)(end - index);
+    w->prev_log_index = index;
+    w->prev_log_term = t->records[find_term(t, index)].term;
+    (void)!send_append(c, link, w, NULL, 0);
+    return true;
 }
 
 static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **entries, size_t n);
@@ -194,6 +215,8 @@ static void pump(struct hf_consensus *c, struct hf_other *o)
 
         if (!link)
             return;
+        if (pass_over_large(c, o, link))
+            continue;
         while (n < o->waiting.n_entries && n < HF_INFLIGHT_ENTRIES_MAX) {
             rc = hf_journal_get(c->journal, first + n, &entries[n]);
             if (rc < 0)
@@ -245,6 +268,14 @@ static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **e
         hf_log_entry_unref(entries[i]);
     if (is_wanted && goes_on)
         pump(c, o);
+}
+
+void hf_consensus_note_refusal(struct hf_consensus *c, uint64_t from, uint64_t index)
+{
+    struct hf_other *o = hf_consensus_other(c, from);
+
+    if (o && index != 0 && index <= o->large_index)
+        o->large_index = 0;
 }
 
 void hf_consensus_send_held(struct hf_consensus *c)

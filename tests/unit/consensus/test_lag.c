@@ -119,6 +119,71 @@ START_TEST(test_a_large_entry_is_sent_once)
 }
 END_TEST
 
+/* It is on its way to a member that falls silent, and the core begins again each heartbeat. One that it is lost for
+ * gets it once more. */
+START_TEST(test_a_large_entry_is_sent_again_only_when_it_was_lost)
+{
+    const uint32_t len = 3u << 20;
+    struct group g;
+    struct member *l = group_open(&g, 3, 0, 2000, 35), *f = &g.m[(l->number + 1) % 3];
+    struct hf_counter *sent = hf_stats_counter(l->stats, "peer_bytes_sent_total", "channel=\"raft\"", "");
+
+    for (unsigned is_lost = 0; is_lost < 2; is_lost++) {
+        uint64_t index, before = hf_counter_get(sent);
+
+        hf_sim_node_pause(f->fake);
+        index = submit(l, 1, len);
+        run(&g, 1000);
+        if (is_lost)
+            crash(&g, f->number);
+        else
+            hf_sim_node_resume(f->fake);
+        run(&g, 5000);
+        ck_assert_uint_eq(f->state.index, index);
+        if (!is_lost)
+            ck_assert_uint_lt(hf_counter_get(sent) - before, 2ull * len + len / 2);
+    }
+    group_close(&g);
+}
+END_TEST
+
+/* A leader that stood still for longer than an election timeout has followers that answer when it asks again. Without
+ * them it steps down, however often it stands still. */
+START_TEST(test_a_leader_does_not_blame_others_for_its_own_stall)
+{
+    struct group g;
+    struct member *l = group_open(&g, 3, 0, 600, 36);
+    uint64_t term = hf_consensus_term(l->c);
+
+    for (unsigned i = 0; i < 3; i++) /* they would wait for it longer than it waits for them */
+        if (&g.m[i] != l)
+            raft_set_election_timeout(&g.m[i].c->raft, g.m[i].c->config.election_timeout_ms = 5000);
+    run(&g, 1000);
+    /* Entries take the place of heartbeats. It stops when it has just counted the answers, and none is on its way. */
+    for (unsigned ms = 0; ms < 2000 || hf_consensus_now(l->c) - l->c->raft.election_timer_start > 1; ms++) {
+        ck_assert_uint_lt(ms, 5000);
+        if (ms % 43 == 0)
+            must_submit(l);
+        run(&g, 1);
+    }
+    hf_sim_node_pause(l->fake);
+    run(&g, 900);
+    hf_sim_node_resume(l->fake);
+    run(&g, 1000);
+    ck_assert(hf_consensus_is_leader(l->c));
+    ck_assert_uint_eq(hf_consensus_term(l->c), term);
+    cut_off(&g, l->number, GROUP_MAX);
+    for (unsigned i = 0; i < 4; i++) {
+        hf_sim_node_pause(l->fake);
+        run(&g, 900);
+        hf_sim_node_resume(l->fake);
+        run(&g, 50);
+    }
+    ck_assert(!hf_consensus_is_leader(l->c));
+    group_close(&g);
+}
+END_TEST
+
 /* One of two that lost their leader has an entry that the other lacks, and campaigns first: it is refused, for the
  * other waits for the leader still. When that one campaigns too, it cannot win, and the first leads at once. */
 START_TEST(test_the_newer_log_does_not_wait_for_another_timeout)
@@ -158,6 +223,8 @@ Suite *lag_suite(void)
     tcase_add_test(t, test_a_conflicting_end_costs_a_few_messages);
     tcase_add_test(t, test_a_leader_that_reads_is_heard);
     tcase_add_test(t, test_a_large_entry_is_sent_once);
+    tcase_add_test(t, test_a_large_entry_is_sent_again_only_when_it_was_lost);
+    tcase_add_test(t, test_a_leader_does_not_blame_others_for_its_own_stall);
     tcase_add_test(t, test_the_newer_log_does_not_wait_for_another_timeout);
     suite_add_tcase(s, t);
     return s;
