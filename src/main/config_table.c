@@ -161,7 +161,7 @@ const struct hf_setting hf_settings_table[] = {
      "in a cluster with users: how long a node that is cut off goes on with reads that may be old. It would not "
      "hear that somebody lost a right. 0 = without end"},
     {"unknown-timeout", MILLIS, AT(unknown_timeout_ms), "5000", 100, 3600000, FIXED, NULL, NULL, NULL,
-     "how long a write may stay uncommitted before the client gets UNKNOWN"},
+     "how long a write may stay uncommitted before the client gets UNKNOWN; a second more for each 8 MB that wait"},
     {"entry-bytes", BYTES, AT(entry_bytes_max), "256kb", KB, 64 * MB, FIXED, NULL, NULL, NULL,
      "size of a log entry at which a new one is started"},
     {"entries-in-flight", NUMBER, AT(entries_in_flight), "4", 1, 256, FIXED, NULL, NULL, NULL,

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "peer/internal.h"
 
 #include <inttypes.h>
@@ -209,7 +210,7 @@ static bool is_full(const struct hf_link *link, bool urgent, size_t len)
      * much, must not keep a heartbeat back. */
     if (urgent)
         return queued - link->queue_bytes + len > HF_LINK_URGENT_QUEUE_MAX;
-    return queued != 0 && queued + len > queue_bytes_max(link);
+    return !hf_queue_takes(queued, len, queue_bytes_max(link));
 }
 
 /* On 0 the message is counted, and the caller has to queue it. */

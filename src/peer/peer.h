@@ -151,7 +151,7 @@ const char *hf_peers_why(const struct hf_peers *p, uint64_t node_id);
 struct hf_link *hf_peers_link(struct hf_peers *p, uint64_t node_id, enum hf_channel channel);
 
 /* Send one message made of n parts (copied); type is at most HF_PEER_TYPE_MAX. HF_E_BUSY: queue_bytes_max would be
- * passed (nothing was sent; raft resends later; a link with nothing queued takes any message), HF_E_LIMIT: longer
+ * passed (nothing was sent; raft resends later; a message counts as half of that at most), HF_E_LIMIT: longer
  * than message_bytes_max, HF_E_CLOSED. Small messages (up to 16 KiB) may overtake the unsent frames of larger ones
  * when `urgent` is set, and have room of their own (about 1 MiB beyond queue_bytes_max), so that bulk cannot silence
  * a heartbeat; else order is kept. Writes are collected per loop turn. */

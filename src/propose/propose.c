@@ -38,6 +38,8 @@
 #define OFFSET_AGE_US 100000u
 /* How often a leader that has nothing to write looks whether the wall clocks were set. */
 #define WALL_LOOK_MS 100u
+/* An entry has a millisecond more to be committed for so many bytes that it and the pending ones before it have. */
+#define BYTES_PER_MS 8192u
 /* Batches kept for use again, and the memory that each may keep. */
 #define SPARE_BATCHES_MAX 256u
 #define SPARE_BYTES_MAX   (1u << 20)
@@ -53,8 +55,8 @@ struct batch {
     uint32_t n_commands;
     size_t bytes;
     uint64_t index, term, nonce;
-    uint64_t submitted_ns;
-    uint64_t trace, traced_ns; /* of its first command that has one, and when that came */
+    uint64_t submitted_ns, unknown_ns; /* the latter: when it is given up */
+    uint64_t trace, traced_ns;         /* of its first command that has one, and when that came */
     bool is_in_window;
 };
 
@@ -428,15 +430,26 @@ static void on_wall_tick(struct hf_propose_req *req, enum hf_fate fate, struct h
 
 /* ---- submitting --------------------------------------------------------------------------------------- */
 
+/* Return how long the last pending entry may take. */
+static uint64_t allowed_ms(const struct hf_proposer *p)
+{
+    uint64_t bytes = 0;
+
+    for (const struct batch *b = p->pending.first; b; b = b->next)
+        bytes += b->bytes;
+    return p->config.unknown_timeout_ms + bytes / BYTES_PER_MS;
+}
+
 static void arm_unknown(struct hf_proposer *p)
 {
     uint64_t now_ms, due_ms;
 
-    if (p->pending.first == NULL || hf_timer_is_active(&p->unknown_timer))
+    if (p->pending.first == NULL)
         return;
     now_ms = p->env->boot_ms(p->env);
-    due_ms = p->pending.first->submitted_ns / 1000000 + p->config.unknown_timeout_ms + 1;
-    p->env->timer_start(p->env, &p->unknown_timer, due_ms > now_ms ? due_ms - now_ms : 0);
+    due_ms = p->pending.first->unknown_ns / 1000000 + 1;
+    if (!hf_timer_is_due_by(&p->unknown_timer, due_ms))
+        p->env->timer_start(p->env, &p->unknown_timer, due_ms > now_ms ? due_ms - now_ms : 0);
 }
 
 static void on_unknown_timer(struct hf_timer *timer)
@@ -445,7 +458,7 @@ static void on_unknown_timer(struct hf_timer *timer)
     uint64_t now_ns = p->env->boot_ns(p->env);
     struct batch *b;
 
-    while ((b = p->pending.first) != NULL && now_ns - b->submitted_ns >= p->config.unknown_timeout_ms * 1000000) {
+    while ((b = p->pending.first) != NULL && now_ns >= b->unknown_ns) {
         HF_LOG_WARN("propose", "a submitted entry was not committed in time: its outcome is unknown",
                     "index=%" PRIu64 " term=%" PRIu64 " commands=%" PRIu32, b->index, b->term, b->n_commands);
         remove_batch(&p->pending, b);
@@ -560,6 +573,7 @@ static void submit_batches(struct hf_proposer *p)
         hf_trace_tell(&(struct hf_trace_span){
             .trace = b->trace, .stage = HF_TRACE_GATHER, .start_ns = b->traced_ns, .end_ns = b->submitted_ns});
         append_batch(&p->pending, b);
+        b->unknown_ns = b->submitted_ns + allowed_ms(p) * 1000000;
         if (p->leads && p->term == b->term) {
             b->is_in_window = true;
             p->n_window++;
@@ -628,7 +642,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         return HF_E_NOT_LEADER;
     if (plan->payload.len > COMMAND_BYTES_MAX)
         return HF_E_LIMIT;
-    if (p->queued_bytes > 0 && p->queued_bytes + bytes > p->config.queue_bytes_max)
+    if (!hf_queue_takes(p->queued_bytes, bytes, p->config.queue_bytes_max))
         return HF_E_BUSY;
     b = open_batch(p);
     if (b->n_commands == HF_ENTRY_COMMANDS_MAX ||

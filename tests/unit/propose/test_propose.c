@@ -452,6 +452,34 @@ START_TEST(test_no_commit_in_time_is_unknown)
 }
 END_TEST
 
+/* So has what waits behind it. Those that come after its commit have the usual time. */
+START_TEST(test_a_large_entry_has_more_time)
+{
+    struct hf_proposer_config config = default_config();
+    static uint8_t large[16u << 20];
+
+    config.queue_bytes_max = 64u << 20;
+    begin_with(&config);
+    lead(1);
+    hf_buf_put(&plan.payload, large, sizeof large);
+    must_ask(&asked[0]);
+    test_env_turn(&te);
+    must_ask(&asked[1]);
+    test_env_pass(&te, 1500);
+    ck_assert_int_eq(asked[0].calls + asked[1].calls, 0);
+    test_consensus_commit(&consensus, 2);
+    test_state_apply(&state, UINT32_MAX);
+    must_ask(&asked[2]);
+    test_env_pass(&te, 1010);
+    ck_assert_int_eq(asked[2].fate, HF_FATE_UNKNOWN);
+    hf_buf_put(&plan.payload, large, sizeof large);
+    must_ask(&asked[3]);
+    test_env_pass(&te, 3100);
+    ck_assert_int_eq(asked[3].fate, HF_FATE_UNKNOWN);
+    end();
+}
+END_TEST
+
 /* Committed entries that wait for the state are never unknown, however long they wait. */
 START_TEST(test_committed_entry_does_not_time_out)
 {
@@ -847,6 +875,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_loss_refuses_only_what_was_not_submitted);
     tcase_add_test(t, test_new_term_refuses_what_was_queued);
     tcase_add_test(t, test_no_commit_in_time_is_unknown);
+    tcase_add_test(t, test_a_large_entry_has_more_time);
     tcase_add_test(t, test_committed_entry_does_not_time_out);
     tcase_add_test(t, test_entry_of_a_state_that_failed_is_unknown);
     tcase_add_test(t, test_skipped_index_is_unknown);
