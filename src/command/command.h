@@ -35,6 +35,8 @@ struct hf_plan {
     uint8_t database;        /* in which the command runs */
 };
 void hf_plan_free(struct hf_plan *p);
+/* Report whether it, or one inside it, holds too much memory to be kept for the next command. */
+bool hf_plan_is_large(const struct hf_plan *p);
 
 /* ---- apply --------------------------------------------------------------------------------------- */
 

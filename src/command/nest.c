@@ -71,6 +71,24 @@ static int check_size(struct hf_plan *plan)
     return -1;
 }
 
+/* Memory that was made ready for a large command goes to the plan that copies it. hf_buf_move brings it back. */
+static void lend_memory(struct hf_plan *plan, const struct hf_args *words)
+{
+    struct hf_buf ready = plan->payload;
+    size_t bytes = 0;
+
+    if (ready.cap <= HF_BUF_LARGE_BYTES || ready.len > HF_BUF_LARGE_BYTES)
+        return;
+    for (uint32_t i = 0; i < words->n; i++)
+        bytes += words->at[i].len;
+    if (bytes <= HF_BUF_LARGE_BYTES)
+        return;
+    plan->payload = plan->inner->payload;
+    plan->payload.len = 0;
+    hf_buf_put(&plan->payload, ready.data, ready.len);
+    plan->inner->payload = ready;
+}
+
 int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t allow, const char *outer)
 {
     const struct hf_command *row = hf_nested_resolve(words, allow, outer, &plan->refusal);
@@ -90,6 +108,7 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
         plan->inner = hf_calloc(1, sizeof *plan->inner);
     plan->inner->depth = plan->depth + 1;
     plan->inner->database = plan->database;
+    lend_memory(plan, words);
     if (hf_command_plan(row, plan->inner, words) != 0) {
         struct hf_slice flat = hf_buf_slice(&plan->inner->refusal.buf);
 

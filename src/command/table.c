@@ -417,6 +417,13 @@ int hf_command_plan(const struct hf_command *cmd, struct hf_plan *plan, const st
     return rc;
 }
 
+bool hf_plan_is_large(const struct hf_plan *p)
+{
+    while (p != NULL && p->payload.cap <= HF_BUF_LARGE_BYTES)
+        p = p->inner;
+    return p != NULL;
+}
+
 void hf_plan_free(struct hf_plan *p)
 {
     if (p->inner != NULL) {

@@ -242,6 +242,7 @@ static void free_lane(struct hf_lane *lane)
             hf_proxy_end(d->proxy, link, lane->id);
     }
     remove_lane(lane);
+    hf_dispatch_drop_memory(d, lane);
     if (lane->all_prev)
         lane->all_prev->all_next = lane->all_next;
     else
@@ -316,6 +317,8 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         return WAIT_NOTHING;
     }
     wait = start_waiting(d, lane);
+    if (wait != WAIT_MEMORY)
+        hf_dispatch_drop_memory(d, lane);
     switch (wait) {
     case WAIT_NOTHING:
     case WAIT_LANE:
@@ -334,6 +337,9 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         break;
     case WAIT_RIGHTS:
         append_lane(&d->wait_rights, lane);
+        break;
+    case WAIT_MEMORY:
+        append_lane(&d->wait_memory, lane);
         break;
     }
     if (lane->is_full && wait != WAIT_ROOM && lane->n <= d->config.lane_queue_max / 2) {
@@ -389,11 +395,25 @@ static void on_run(struct hf_task *task)
         hf_dispatch_open_gate(d);
         hand_out(d);
     } while (d->ready.first || d->wakes_all);
-    if (d->plan.payload.cap > HF_BUF_LARGE_BYTES) /* of a command that was not proposed */
+    if (hf_plan_is_large(&d->plan)) /* of a command that was not proposed */
         hf_plan_free(&d->plan);
     if ((d->wait_leader.first || d->wait_link.first || d->wait_room.first || d->wait_rights.first) &&
         !hf_timer_is_active(&d->poll_timer))
         d->env->timer_start(d->env, &d->poll_timer, POLL_MS);
+    if (d->wait_memory.first && !hf_timer_is_active(&d->memory.timer))
+        d->env->timer_start(d->env, &d->memory.timer, 0);
+}
+
+/* One step in each turn of the loop, so that sockets are read between two. */
+static void on_memory(struct hf_timer *timer)
+{
+    struct hf_dispatcher *d = timer->data;
+
+    if (d->memory.lane == NULL)
+        d->memory.lane = d->wait_memory.first;
+    if (d->memory.lane)
+        move_lane(d, d->memory.lane);
+    on_run(&d->run_task);
 }
 
 static void on_poll(struct hf_timer *timer)
@@ -528,10 +548,11 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
     hf_dispatch_reads_init(d);
     hf_dispatch_waits_init(d, config->seed);
     hf_dispatch_rights_init(d);
-    d->run_task.data = d->poll_timer.data = d->former_timer.data = d;
+    d->run_task.data = d->poll_timer.data = d->former_timer.data = d->memory.timer.data = d;
     d->run_task.cb = on_run;
     d->poll_timer.cb = on_poll;
     d->former_timer.cb = on_former;
+    d->memory.timer.cb = on_memory;
     d->no_leader_total =
         hf_stats_counter(stats, "dispatch_no_leader_total", NULL, "Commands given up because no leader was reached");
     d->overloaded_total = hf_stats_counter(stats, "dispatch_overloaded_total", NULL,
@@ -562,6 +583,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
     d->env->timer_stop(d->env, &d->poll_timer);
     d->env->timer_stop(d->env, &d->former_timer);
     d->env->timer_stop(d->env, &d->await_timer);
+    d->env->timer_stop(d->env, &d->memory.timer);
     for (struct hf_lane *lane = d->lanes; lane; lane = lane->all_next) {
         struct hf_dispatch_req *req;
 

@@ -2,6 +2,7 @@
  *
  *   dispatch.c   lanes: what starts when, what waits for what, answers on their way out
  *   start.c        one command's run: proposed or forwarded, and what its end means
+ *   memory.c     memory for the copy of a large command, made ready bit by bit
  *   read.c       reads: which state may answer them, and when it is new enough
  *   remote.c     lanes of other nodes' clients, which arrive over the proxy
  *   wait.c       commands that wait for a key: BLPOP, XREAD BLOCK and the like
@@ -34,6 +35,7 @@ enum hf_wait {
     WAIT_LINK,   /* a leader is known, the way to it is closed or full */
     WAIT_ROOM,   /* this node leads, its queue is full */
     WAIT_RIGHTS, /* a change of users is under way, or not applied here yet */
+    WAIT_MEMORY, /* for its copy */
 };
 
 struct lane_list {
@@ -116,7 +118,7 @@ struct hf_dispatcher {
     struct hf_prng prng;
 
     struct hf_lane *lanes;
-    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights;
+    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory;
     struct req_list done;
     struct req_list gate_reads; /* started in this run: they share the next gate */
     struct gate_batch *spare_gates;
@@ -135,6 +137,13 @@ struct hf_dispatcher {
     struct hf_timer former_timer;
     uint64_t remote_bytes, remote_came_ms; /* the latter: when the last one came (boot clock), 0 = none did */
     bool wakes_all, wakes_link, wakes_room, wakes_rights, is_waking_room, is_stopped, is_closed;
+
+    /* memory.c */
+    struct {
+        struct hf_lane *lane; /* whose turn it is; NULL = nobody's */
+        struct hf_buf buf;    /* its length is what has been touched */
+        struct hf_timer timer;
+    } memory;
 
     /* rights.c */
     struct {
@@ -212,6 +221,15 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
 enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req);
 /* The role, the term or the leader changed, or time passed: see to commands that a former leader does not answer. */
 void hf_dispatch_watch_former(struct hf_dispatcher *d);
+
+/* memory.c */
+/* Return about how much memory a copy of this command takes. */
+size_t hf_dispatch_copy_bytes(const struct hf_args *args);
+/* False: the lane has to wait (WAIT_MEMORY). True: the copy can be made; for a large one *out was replaced by an empty
+ * buffer that has the memory. */
+bool hf_dispatch_take_memory(struct hf_dispatcher *d, struct hf_lane *lane, size_t bytes, struct hf_buf *out);
+/* The lane does not wait for it any more. */
+void hf_dispatch_drop_memory(struct hf_dispatcher *d, const struct hf_lane *lane);
 
 /* read.c */
 void hf_dispatch_reads_init(struct hf_dispatcher *d);

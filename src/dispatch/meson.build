@@ -1,2 +1,2 @@
-dispatch_lib = static_library('hf_dispatch', files('dispatch.c', 'node.c', 'read.c', 'remote.c', 'rights.c', 'start.c', 'trace.c', 'wait.c'), include_directories: inc, dependencies: [trace_dep, base_dep, command_dep, propose_dep, proxy_dep, consensus_dep, apply_dep, acl_dep])
+dispatch_lib = static_library('hf_dispatch', files('dispatch.c', 'memory.c', 'node.c', 'read.c', 'remote.c', 'rights.c', 'start.c', 'trace.c', 'wait.c'), include_directories: inc, dependencies: [trace_dep, base_dep, command_dep, propose_dep, proxy_dep, consensus_dep, apply_dep, acl_dep])
 dispatch_dep = declare_dependency(link_with: dispatch_lib, include_directories: inc, dependencies: [trace_dep, base_dep, command_dep, propose_dep, proxy_dep, consensus_dep, apply_dep, acl_dep])

@@ -1,5 +1,5 @@
 /* remote.c: clients of other nodes. Each has a lane here like any other; its commands arrive over the proxy, are
- * copied (their stream's buffer goes on), and are never forwarded again: a command that is not for this node in this
+ * copied or given their message's buffer, and are never forwarded again: a command that is not for this node in this
  * term goes back as refused, which means that it did not happen. */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -14,6 +14,7 @@ struct remote_req {
     struct hf_dispatch_req req; /* first: the lane releases the block by it */
     uint64_t sequence;
     size_t bytes;
+    struct hf_buf message; /* has the words of a large command; those of others follow `words` */
     struct hf_slice words[];
 };
 
@@ -24,6 +25,7 @@ static void free_remote_req(struct hf_dispatch_req *req)
     HF_ASSERT(req->lane->d->remote_bytes >= r->bytes);
     req->lane->d->remote_bytes -= r->bytes;
     hf_reply_free(&req->reply);
+    hf_buf_free(&r->message);
     hf_free(r);
 }
 
@@ -56,14 +58,16 @@ static void answer_error(struct hf_lane *lane, uint64_t sequence, const char *te
     hf_reply_free(&reply);
 }
 
-/* Copies the words, which are the caller's. False: too much waits here; that is the answer. */
-static bool submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, const struct hf_command *command,
+/* The words are the proxy's, and the command keeps them. False: too much waits here; that is the answer. */
+static bool submit_kept(struct hf_lane *lane, uint64_t sequence, uint64_t term, const struct hf_command *command,
                         const struct hf_args *args, struct hf_slice user, uint64_t user_index,
                         struct hf_dispatch_req **out)
 {
     struct hf_dispatcher *d = lane->d;
-    size_t bytes = sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + user.len;
+    size_t head_bytes = sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + user.len, bytes = head_bytes;
+    struct hf_buf message = {0};
     struct remote_req *r;
+    bool is_kept;
     uint8_t *at;
 
     for (uint32_t i = 0; i < args->n; i++)
@@ -74,12 +78,15 @@ static bool submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
                      "OVERLOADED Too many commands wait at the leader; the command was not executed; retry later");
         return false;
     }
-    r = hf_malloc(bytes);
+    is_kept = hf_proxy_take_words(lane->remote, &message);
+    r = hf_malloc(is_kept ? head_bytes : bytes);
     memset(r, 0, sizeof *r);
     r->sequence = sequence;
     r->bytes = bytes;
+    r->message = message;
     at = (uint8_t *)(r->words + args->n);
-    for (uint32_t i = 0; i < args->n; i++) {
+    memcpy(r->words, args->at, args->n * sizeof r->words[0]);
+    for (uint32_t i = 0; i < args->n && !is_kept; i++) {
         if (args->at[i].len > 0)
             memcpy(at, args->at[i].ptr, args->at[i].len);
         r->words[i] = hf_slice(at, args->at[i].len);
@@ -110,7 +117,7 @@ static void take_ask(struct hf_lane *lane, uint64_t sequence, const struct hf_ar
     if (hf_dispatch_take_ask(lane->d, args, user, user_index, &command, &reply))
         hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&reply.buf));
     else
-        (void)submit_copy(lane, sequence, UINT64_MAX, command, args, hf_slice(NULL, 0), 0, &req);
+        (void)submit_kept(lane, sequence, UINT64_MAX, command, args, hf_slice(NULL, 0), 0, &req);
     hf_reply_free(&reply);
 }
 
@@ -169,7 +176,7 @@ static void take_command(void *state, uint64_t sequence, uint64_t term, const st
         answer_error(lane, sequence, "ERR the command belongs to the node that its client is connected to");
         return;
     }
-    if (!submit_copy(lane, sequence, term, command, args, user, (uint64_t)user_index, &req))
+    if (!submit_kept(lane, sequence, term, command, args, user, (uint64_t)user_index, &req))
         return;
     req->trace = trace;
     if (header.len != 0) /* else it is as if its time were up at once */

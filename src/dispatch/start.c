@@ -203,6 +203,8 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     /* Those that wait already come first. */
     if ((d->wait_room.first && !d->is_waking_room) || hf_propose_queued_bytes(d->proposer) > d->config.overload_bytes)
         return WAIT_ROOM;
+    if (!hf_dispatch_take_memory(d, lane, hf_dispatch_copy_bytes(&req->args), &d->plan.payload))
+        return WAIT_MEMORY;
     if (hf_command_plan(req->command, &d->plan, &req->args) != 0) {
         struct hf_slice refusal = hf_buf_slice(&d->plan.refusal.buf);
 
@@ -375,7 +377,9 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
 enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                  uint64_t leader, uint64_t term)
 {
+    size_t bytes = hf_dispatch_copy_bytes(&req->args);
     struct hf_args words = req->args;
+    struct hf_buf memory = {0};
     struct hf_link *link;
     int rc;
 
@@ -384,8 +388,10 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     if (hf_dispatch_is_refusing(d, term))
         return WAIT_LEADER;
     link = hf_consensus_proxy_link(d->consensus, leader);
-    if (link == NULL)
+    if (link == NULL || (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes)))
         return WAIT_LINK;
+    if (!hf_dispatch_take_memory(d, lane, bytes, &memory))
+        return WAIT_MEMORY;
     if (lane->forwarded_to && lane->forwarded_to != leader) {
         struct hf_link *old = hf_consensus_proxy_link(d->consensus, lane->forwarded_to);
 
@@ -398,6 +404,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     req->op.call.cb = on_forwarded;
     req->op.call.wants_index = hf_state_level(d->state) >= HF_LEVEL_READS;
     req->op.call.before = hf_dispatch_words_before(req);
+    req->op.call.memory = memory;
     if (req->waiter && req->command->flags & HF_CMD_WRITE)
         words = hf_dispatch_wait_words(req);
     rc = hf_proxy_send(d->proxy, link, lane->id, term, &words, &req->op.call);

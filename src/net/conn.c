@@ -449,7 +449,18 @@ static void set_stopped(struct hf_net_conn *c, bool is_stopped)
         hf_stream_read_start(c->stream);
 }
 
-/* Run what is complete in these bytes, as far as the limits allow; returns how many bytes are done with. */
+/* A large command has the memory of c->in now: what follows it there is the input from here on. */
+static void renew_input(struct hf_net_conn *c, size_t from)
+{
+    struct hf_buf given = c->in;
+
+    c->is_input_given = false;
+    c->in = hf_net_take_buf(c->net);
+    hf_buf_put(&c->in, given.data + from, given.len - from);
+}
+
+/* Run what is complete in these bytes, as far as the limits allow; returns how many bytes are done with. If they are
+ * those of c->in, that may be another buffer afterwards, and the number is of that one. */
 static size_t take_commands(struct hf_net_conn *c, const uint8_t *bytes, size_t n)
 {
     size_t at = 0, used;
@@ -480,6 +491,12 @@ static size_t take_commands(struct hf_net_conn *c, const uint8_t *bytes, size_t 
                 }
             }
             at += used;
+            if (c->is_input_given) {
+                renew_input(c, at);
+                bytes = c->in.data;
+                n = c->in.len;
+                at = 0;
+            }
             continue;
         case HF_RESP_MORE:
             goto out;

@@ -146,7 +146,8 @@ struct hf_net_slot {
     struct hf_net_conn *conn;
     struct hf_net_slot *next;
     struct hf_net_txn *txn;         /* EXEC: owns the bytes of the words. NULL for all others */
-    size_t bytes;                   /* of the block */
+    uint8_t *input;                 /* a large command: the input that has its words, owned. NULL for all others */
+    size_t bytes, input_bytes;      /* of the block, and of that input */
     size_t in_flight_bytes;         /* the block, and what it owns */
     int protocol;                   /* in force when the command was read */
     uint32_t watch_era;             /* WATCH: the connection's when it was read, else 0 */
@@ -164,8 +165,9 @@ struct hf_net_conn {
     struct hf_stream *stream;
     struct hf_lane *lane; /* NULL until the first command that needs it: an idle client has none */
     struct hf_resp_parser parser;
-    struct hf_buf in;  /* received, not consumed; empty (and no memory) most of the time */
-    struct hf_buf out; /* to be written in this turn */
+    struct hf_buf in;    /* received, not consumed; empty (and no memory) most of the time */
+    struct hf_buf out;   /* to be written in this turn */
+    bool is_input_given; /* the command that was just run has made the memory of `in` its own */
     struct hf_net_slot *head, *tail;
     uint32_t in_flight;             /* slots given to the lane and not answered */
     size_t in_flight_bytes;         /* their blocks */
@@ -449,7 +451,7 @@ void hf_net_audit_slot(const struct hf_net_slot *slot, struct hf_slice answer);
 struct hf_net_slot *hf_net_slot_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
                                     size_t n_bytes);
 /* A slot with a copy of these words, for the database that the client has selected: behind its number, if it has one
- * (hf_net_slot_words). */
+ * (hf_net_slot_words). Large words that lie in c->in stay there, and the slot owns that memory (c->is_input_given). */
 struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_command *command,
                                      const struct hf_args *args);
 struct hf_args hf_net_slot_words(const struct hf_net_slot *slot);

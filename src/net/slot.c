@@ -36,6 +36,7 @@ static void free_slot(struct hf_net *net, struct hf_net_slot *slot)
     hf_reply_free(&slot->req.reply);
     hf_net_txn_free(slot->txn);
     hf_net_reading_free(slot->reading);
+    hf_free(slot->input);
     if (slot->bytes == HF_NET_SLOT_BYTES && net->n_free_slots != HF_NET_FREE_SLOTS_MAX) {
         slot->next = net->free_slots;
         net->free_slots = slot;
@@ -53,13 +54,14 @@ static void release_orphan(struct hf_dispatch_req *req)
     hf_reply_free(&req->reply);
     hf_net_txn_free(slot->txn);
     hf_net_reading_free(slot->reading);
+    hf_free(slot->input);
     hf_free(slot);
 }
 
 /* What an answer costs until it is encoded: a small one costs little more than its block. */
 static size_t held_bytes_of(const struct hf_net_slot *slot)
 {
-    return slot->bytes + slot->req.reply.buf.len - slot->place.at;
+    return slot->bytes + slot->input_bytes + slot->req.reply.buf.len - slot->place.at;
 }
 
 /* So many bytes more, or fewer (modulo 2^64). */
@@ -284,6 +286,14 @@ struct hf_args hf_net_slot_words(const struct hf_net_slot *slot)
     return (struct hf_args){slot->req.args.at + skip, slot->req.args.n - skip};
 }
 
+static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)
+{
+    for (uint32_t i = 0; i < args->n; i++)
+        if ((uintptr_t)args->at[i].ptr - (uintptr_t)c->in.data >= c->in.len)
+            return false;
+    return true;
+}
+
 struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_command *command,
                                      const struct hf_args *args)
 {
@@ -293,9 +303,13 @@ struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_comm
     struct hf_slice *words;
     uint8_t *bytes;
     size_t n_bytes = 0;
+    bool stays;
 
     for (uint32_t i = 0; i < args->n; i++)
         n_bytes += args->at[i].len;
+    stays = n_bytes > HF_BUF_LARGE_BYTES && !c->is_input_given && are_in_input(c, args);
+    if (stays)
+        n_bytes = 0;
     slot = hf_net_slot_new(c, carrier ? carrier : command, args->n + (carrier ? 2 : 0),
                            n_bytes + (carrier ? HF_CARRIER_BYTES + what.user.len : 0));
     words = slot->req.args.at;
@@ -304,6 +318,14 @@ struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_comm
         bytes = (uint8_t *)(words + 1 + args->n) + n_bytes;
         *words++ = hf_slice(bytes, hf_carrier_print(&what, bytes));
         slot->req.counts_as = command;
+    }
+    if (stays) {
+        memcpy(words, args->at, args->n * sizeof *words);
+        slot->input = c->in.data;
+        slot->input_bytes = c->in.len;
+        slot->in_flight_bytes += c->in.len;
+        c->is_input_given = true;
+        return slot;
     }
     bytes = (uint8_t *)(words + args->n);
     for (uint32_t i = 0; i < args->n; i++) {

@@ -17,7 +17,7 @@
  * up. So an answer finds the one call that it names, or none, and then the stream is closed: a peer that answers what
  * was not asked is not to be believed.
  *
- * Limits: a stream carries at most WINDOW_BYTES of unanswered commands (or one larger); the caller's node makes its
+ * Limits: a stream carries at most WINDOW_BYTES of unanswered commands (hf_queue_takes); the caller's node makes its
  * clients wait beyond that. The answering side closes a stream on which more than REMOTES_MAX clients are open or
  * SERVED_MAX commands unanswered, or on which REPLIES_BYTES_MAX of answers wait because the other side does not
  * read. */
@@ -26,6 +26,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 
@@ -97,7 +98,7 @@ struct hf_proxy {
     uint64_t calls;
     struct hf_slice *words; /* of the command being handed over */
     uint32_t words_cap;
-    struct hf_buf scratch;
+    bool are_words_alone; /* in their message */
     struct hf_task flush_task;
     struct hf_timer retry_timer;
     struct hf_counter *calls_total, *lost_total, *refused_total, *served_total;
@@ -302,8 +303,25 @@ static void put_call(struct hf_buf *out, uint64_t term, const struct hf_proxy_ca
         hf_buf_put_slice(out, args->at[i]);
 }
 
-int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
-                  const struct hf_args *args, struct hf_proxy_call *call)
+/* On its own at once, so that a command which no message can carry is known to be one here and now. */
+static int send_alone(struct hf_proxy_stream *s, uint64_t term, struct hf_proxy_call *call, const struct hf_args *args)
+{
+    struct hf_link_loan loan = {.release = hf_free};
+    int rc = s->calls.len > 0 ? send_records(s, &s->calls) : 0;
+
+    if (rc < 0)
+        return rc;
+    put_call(&call->memory, term, call, args);
+    loan.bytes = hf_buf_slice(&call->memory);
+    loan.data = call->memory.data;
+    rc = hf_link_send_loan(s->link, MESSAGE_RECORDS, hf_slice(NULL, 0), &loan);
+    if (rc == 0)
+        call->memory = (struct hf_buf){0};
+    return rc;
+}
+
+static int send_call(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
+                     const struct hf_args *args, struct hf_proxy_call *call)
 {
     struct hf_proxy_stream *s = find_stream(p, link);
     uint64_t bytes = RECORD_HEADER_BYTES + CALL_HEADER_BYTES;
@@ -318,7 +336,7 @@ int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection,
         bytes += 4 + (uint64_t)args->at[i].len;
     if (bytes > RECORD_BYTES_MAX)
         return HF_E_LIMIT;
-    if (s->window_bytes > 0 && s->window_bytes + bytes > WINDOW_BYTES)
+    if (!hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES))
         return HF_E_BUSY;
     if (!take_slot(p, &slot))
         return HF_E_BUSY;
@@ -331,18 +349,8 @@ int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection,
         put_call(&s->calls, term, call, args);
         p->env->post(p->env, &p->flush_task);
     } else {
-        /* On its own at once, so that a command which no message can carry is known to be one here and now. */
-        int rc = s->calls.len > 0 ? send_records(s, &s->calls) : 0;
+        int rc = send_alone(s, term, call, args);
 
-        if (rc == 0) {
-            struct hf_slice part;
-
-            p->scratch.len = 0;
-            put_call(&p->scratch, term, call, args);
-            part = hf_buf_slice(&p->scratch);
-            rc = hf_link_send(s->link, MESSAGE_RECORDS, false, &part, 1);
-            hf_buf_free(&p->scratch);
-        }
         if (rc < 0) {
             p->slots[slot].next_free = p->first_free;
             p->first_free = slot;
@@ -365,6 +373,22 @@ int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection,
     s->window_bytes += call->bytes;
     hf_counter_add(p->calls_total, 1);
     return 0;
+}
+
+int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
+                  const struct hf_args *args, struct hf_proxy_call *call)
+{
+    int rc = send_call(p, link, connection, term, args, call);
+
+    hf_buf_free(&call->memory);
+    return rc;
+}
+
+bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes)
+{
+    const struct hf_proxy_stream *s = find_stream(p, link);
+
+    return s != NULL && hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES);
 }
 
 void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection)
@@ -534,6 +558,17 @@ void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t
     answer(remote, sequence, HF_PROXY_ANSWERED, index, reply);
 }
 
+bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
+{
+    struct hf_buf *block = remote->stream->p->are_words_alone ? hf_link_message_block(remote->stream->link) : NULL;
+
+    if (block == NULL || block->len <= HF_BUF_LARGE_BYTES)
+        return false;
+    *out = *block;
+    *block = (struct hf_buf){0};
+    return true;
+}
+
 uint64_t hf_proxy_remote_node(const struct hf_proxy_remote *remote)
 {
     return hf_link_node_id(remote->stream->link);
@@ -629,6 +664,7 @@ void hf_proxy_on_message(struct hf_proxy *p, struct hf_link *link, uint8_t type,
         switch (kind = hf_read_u8(&record)) {
         case RECORD_CALL:
         case RECORD_CALL_INDEXED:
+            p->are_words_alone = record_size(payload.ptr) == payload.len;
             why = p->has_handler ? take_call(s, &record, kind == RECORD_CALL_INDEXED)
                                  : "a command, which this node does not take";
             break;
@@ -727,7 +763,6 @@ void hf_proxy_close(struct hf_proxy *p)
     while (p->streams)
         end_stream(p, p->streams);
     p->env->unpost(p->env, &p->flush_task);
-    hf_buf_free(&p->scratch);
     hf_free(p->slots);
     hf_free(p->words);
     hf_free(p);

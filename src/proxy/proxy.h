@@ -31,6 +31,7 @@ struct hf_proxy_call {
     void (*cb)(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply);
     bool wants_index;      /* in: the other side is of feature level 3, and may say which index its answers reflect */
     struct hf_args before; /* in: words that go in front of those of the command; borrowed for hf_proxy_send */
+    struct hf_buf memory;  /* in: empty; the record of a large command is made in it. hf_proxy_send frees it */
     uint64_t index;        /* out, with ANSWERED: of the log, that the reply reflects; 0 = the other side did not say */
     /* private */
     struct hf_proxy_call *next, *prev;
@@ -46,6 +47,8 @@ struct hf_proxy_call {
  * waited in this node when its stream broke comes back as REFUSED. */
 HF_MUST_CHECK int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
                                 const struct hf_args *args, struct hf_proxy_call *call);
+/* Report whether so little is unanswered on this link that a command of this size is let through. */
+bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes);
 /* The client is gone, or goes to another leader from now on: tells the other side, which ends the client's lane there.
  * Only when all its calls on that link are answered. */
 void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection);
@@ -64,6 +67,9 @@ struct hf_proxy_handler {
     /* The client or its stream is gone: no answer is wanted any more; remote is freed after this. */
     void (*close)(void *state);
 };
+/* Inside the handler's `command`: if the words are large and alone in their buffer, move that to *out and return true.
+ * They then stay valid until the caller frees it, which it does not do inside that call. */
+bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out);
 /* The node that its client is connected to. */
 uint64_t hf_proxy_remote_node(const struct hf_proxy_remote *remote);
 /* index: of the log, that the reply reflects, 0 = says nothing about the state; told to those who want it. */

@@ -147,6 +147,42 @@ START_TEST(test_a_large_value_arrives_whole)
 }
 END_TEST
 
+/* Each keeps the input that it came in, also when the next one begins in the same read, or its client goes. */
+START_TEST(test_large_commands_keep_their_words)
+{
+    size_t n = 3 << 19;
+    struct hf_buf in = {NULL, 0, 0};
+    struct fake *f = fake_new();
+    struct fake_client *c;
+
+    f->config.limits.bulk_bytes_max = n;
+    fake_open(f);
+    c = fake_connect(f);
+    for (int k = 0; k < 2; k++) {
+        hf_buf_printf(&in, "*3\r\n$3\r\nSET\r\n$1\r\n%d\r\n$%zu\r\n", k, n);
+        memset(hf_buf_reserve(&in, n), 'a' + k, n);
+        in.len += n;
+        hf_buf_printf(&in, "\r\nGET %d\r\n", k);
+    }
+    for (size_t at = 0; at < in.len; at += 30011)
+        fake_send_bytes(c, in.data + at, in.len - at < 30011 ? in.len - at : 30011);
+    ck_assert_uint_eq(fake_pending(f), 4);
+    for (unsigned k = 0; k < 2; k++) {
+        const struct hf_slice *words = fake_req(f, 2 * k)->args.at;
+
+        ck_assert_uint_eq(words[2].len, n);
+        ck_assert(words[2].ptr[0] == 'a' + k && words[2].ptr[n - 1] == 'a' + k);
+        ck_assert_mem_eq(words[2].ptr + n, "\r\n", 2); /* no copy has these */
+        ck_assert(hf_slice_eq(fake_req(f, 2 * k + 1)->args.at[1], words[1]));
+    }
+    fake_answer(f, 0);
+    fake_turn(f);
+    fake_expect(c, "+OK\r\n");
+    hf_buf_free(&in);
+    fake_free(f);
+}
+END_TEST
+
 /* ---- endings ------------------------------------------------------------------------------------- */
 
 START_TEST(test_malformed_input_is_answered_in_turn_and_ends_the_connection)
@@ -703,6 +739,7 @@ int main(void)
         test_hello_changes_the_protocol_of_later_answers_only,
         test_reply_modes_silence_the_right_answers,
         test_a_large_value_arrives_whole,
+        test_large_commands_keep_their_words,
         test_malformed_input_is_answered_in_turn_and_ends_the_connection,
         test_an_oversize_bulk_is_refused_by_its_length_line,
         test_quit_answers_everything_before_it_and_nothing_after,

@@ -502,6 +502,20 @@ int hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const struct h
     return 0;
 }
 
+int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan)
+{
+    int rc = hf_link_send(link, type, false, (struct hf_slice[]){head, loan->bytes}, 2);
+
+    if (rc == 0)
+        loan->release(loan->data);
+    return rc;
+}
+
+struct hf_buf *hf_link_message_block(struct hf_link *link)
+{
+    return link->block;
+}
+
 uint64_t hf_link_node_id(const struct hf_link *link)
 {
     return link->node_id;
