@@ -27,13 +27,6 @@ struct place {
 
 /* ---- notes ---------------------------------------------------------------------------------------- */
 
-static int64_t first_slot(const struct hf_store *s, uint64_t hash)
-{
-    unsigned database = hash_database(hash);
-
-    return slot_at(database, hash_group(hash, store_group_bits(s, database)), 0);
-}
-
 /* The cell that has this position, or an empty one. */
 static int64_t *find_note(const struct ahead *a, int64_t slot)
 {
@@ -47,7 +40,7 @@ static int64_t *find_note(const struct ahead *a, int64_t slot)
 
 bool ahead_is_absent(const struct hf_store *s, uint64_t hash)
 {
-    return s->ahead.absent_bits != 0 && *find_note(&s->ahead, first_slot(s, hash)) != 0;
+    return s->ahead.absent_bits != 0 && *find_note(&s->ahead, store_first_slot(s, hash)) != 0;
 }
 
 void ahead_forget(struct hf_store *s)
@@ -177,11 +170,11 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
     for (uint32_t i = 0; i < n && s->err == 0; i++) {
         uint64_t hash = a->refs[i].hash;
         struct hf_slice key = a->keys[a->refs[i].at];
-        int64_t first = first_slot(s, hash);
+        int64_t first = store_first_slot(s, hash);
 
         if (is_ending && atomic_load_explicit(is_ending, memory_order_relaxed))
             break;
-        if (cache_find(&s->cache, hash, key))
+        if (cache_find(&s->cache, hash, key) || filter_is_absent(s, hash))
             continue;
         go_to(&place, first);
         if (place.is_lost)

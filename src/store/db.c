@@ -14,6 +14,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_PEEK] = "SELECT slot, type, version, expires_at FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
     [STMT_AHEAD] = "SELECT slot, type, version, expires_at, value, key FROM keys WHERE slot >= ?1 ORDER BY slot",
     [STMT_SCAN] = "SELECT slot, type, version, expires_at, key FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
+    [STMT_FILTER] = "SELECT slot FROM keys WHERE slot > ?1 ORDER BY slot",
     /* SQLite begins at the lower bound that is named first; the index is one of rows with expires_at > 0. */
     [STMT_DUE] = "SELECT slot, expires_at, key FROM keys WHERE (expires_at, key) >= (?2, ?3) AND expires_at <= ?1 "
                  "AND expires_at > 0 ORDER BY expires_at, key, slot",

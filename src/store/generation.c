@@ -142,6 +142,7 @@ bool hf_store_settle(struct hf_store *s, uint64_t n_max)
             return false;
         row_vec_prefetch(&g->rows, g->n_settled);
         expiry_note_settled(s, r);
+        filter_note_settled(s, r);
         cache_settle(&s->cache, r);
     }
     generation_free(g);

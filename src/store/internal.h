@@ -7,6 +7,7 @@
  *   db.c           one connection to SQLite: statements and errors
  *   read.c         what the store reads of the database
  *   ahead.c        reading many keys before their turn, in the order of the database
+ *   filter.c       which keys the database does not have
  *   generation.c   changes on their way into the database: frozen, handed to the writer, taken over
  *   writer.c       the writer: puts a generation into SQLite, commits, checkpoints
  *   redo.c         changed rows as pieces of redo files; restore.c reads them at a start
@@ -238,6 +239,19 @@ struct ahead {
     unsigned cold_turns;
 };
 
+/* See filter.c. */
+struct bloom {
+    uint64_t *words; /* NULL: there is none */
+    uint32_t n_words;
+    uint64_t n_rows;   /* about so many were added; it has room for one a byte */
+    int64_t last_slot; /* it has all rows up to here */
+};
+struct filter {
+    struct bloom present, old;
+    uint32_t rows_min;
+    unsigned rest; /* absent keys until the next step */
+};
+
 struct noted {
     size_t key_at; /* in changes.keys */
     uint32_t key_len;
@@ -301,6 +315,7 @@ struct hf_store {
     uint64_t absent_hash;
     struct hf_buf absent_key;
     struct ahead ahead;
+    struct filter filter;
     struct changes changes;
     struct hf_pauses *pauses; /* of the read that runs, NULL = it has none */
     struct scan *scan;        /* of one that pauses: it wants to know what happens to keys */
@@ -352,6 +367,7 @@ struct hf_store {
 #define NODE_BYTES_MAX       4000u /* one node fills a page */
 #define NODE_BYTES_MIN       400u
 #define REDO_ROWS_MIN        (128u << 10) /* fewer are applied again in under a second */
+#define FILTER_ROWS_MIN      (128u << 10) /* fewer are in SQLite's cache of pages */
 #define STORE_SCHEMA_VERSION 1
 #define STORE_DIGEST_VERSION 1
 #define STORE_APPLICATION_ID 0x48467374 /* "HFst" */
@@ -364,6 +380,14 @@ uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key);
 static inline unsigned store_group_bits(const struct hf_store *s, unsigned database)
 {
     return group_bits_in(s->group_bits, database);
+}
+
+/* Where the rows of this hash's scan position begin. */
+static inline int64_t store_first_slot(const struct hf_store *s, uint64_t hash)
+{
+    unsigned database = hash_database(hash);
+
+    return slot_at(database, hash_group(hash, store_group_bits(s, database)), 0);
 }
 
 /* read.c. The first error counts, and poisons the store. */
@@ -381,6 +405,14 @@ bool ahead_is_absent(const struct hf_store *s, uint64_t hash);
 /* The database is about to have rows that the cache lacks. */
 void ahead_forget(struct hf_store *s);
 void ahead_free(struct hf_store *s);
+/* filter.c: the same question. */
+bool filter_is_absent(const struct hf_store *s, uint64_t hash);
+/* A key has turned out to be absent. */
+void filter_learn(struct hf_store *s);
+/* Before the row is taken over. */
+void filter_note_settled(struct hf_store *s, const struct row *r);
+uint64_t filter_bytes(const struct filter *f);
+void filter_free(struct filter *f);
 /* From a statement whose columns are slot, type, version, expires_at, value. */
 struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key);
 /* Evicts clean rows until the cache is within its bound, as far as there are any. */

@@ -631,6 +631,7 @@ static void release(struct hf_store *s)
     settings_free(&s->settings);
     expiry_free(s);
     ahead_free(s);
+    filter_free(&s->filter);
     changes_free(&s->changes);
     row_free(s->loaded);
     hf_buf_free(&s->dropped_steps);
@@ -684,6 +685,7 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
     s->memory_max = config->memory_max ? config->memory_max : 64u << 20;
     s->level_max = config->level_max;
     s->redo.rows_min = config->redo_rows_min ? config->redo_rows_min : REDO_ROWS_MIN;
+    s->filter.rows_min = config->filter_rows_min ? config->filter_rows_min : FILTER_ROWS_MIN;
     s->writer = hf_calloc(1, sizeof *s->writer);
     s->writer->path = hf_strdup(config->path);
     s->c.path = s->path;

@@ -104,18 +104,19 @@ struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_sl
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
     sqlite3_stmt *st = store_stmt(s, STMT_GET);
-    unsigned database = hash_database(hash);
-    uint64_t group = hash_group(hash, store_group_bits(s, database));
+    int64_t first = store_first_slot(s, hash);
     struct row *r = NULL;
 
     if (!st)
         return NULL;
-    sqlite3_bind_int64(st, 1, slot_at(database, group, 0));
-    sqlite3_bind_int64(st, 2, slot_at(database, group, STORE_ORDINAL_MAX));
+    sqlite3_bind_int64(st, 1, first);
+    sqlite3_bind_int64(st, 2, first | (int64_t)STORE_ORDINAL_MAX);
     bind_slice(st, 3, key);
     if (store_step(s, STMT_GET)) {
         r = store_row_from_columns(st, hash, key);
         store_done(s, STMT_GET);
+    } else {
+        filter_learn(s);
     }
     return r;
 }
@@ -124,9 +125,9 @@ void store_make_room(struct hf_store *s, const struct row *keep)
 {
     struct row_cache *c = &s->cache;
     uint64_t n_cells = (1ull << c->keys.bits) + (1ull << c->nodes.bits);
-    uint64_t n_vain = 0;
+    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter), n_vain = 0;
 
-    while (c->bytes > s->memory_max) {
+    while (c->bytes > bytes_max) {
         uint64_t taken = n_cells * sizeof(struct cell) + c->changed_bytes + c->frozen_bytes;
 
         /* With little left that is clean the hand would walk far for each row: the writer is to make more room. */
@@ -135,7 +136,7 @@ void store_make_room(struct hf_store *s, const struct row *keep)
         if (!cache_evict_one(c, keep, false) && ++n_vain > n_cells / 16) /* `keep` is all that is left */
             break;
     }
-    while (cache_is_crowded(c, s->memory_max) && cache_evict_one(c, keep, true))
+    while (cache_is_crowded(c, bytes_max) && cache_evict_one(c, keep, true))
         continue;
 }
 

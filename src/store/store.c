@@ -220,6 +220,15 @@ static bool is_known_absent(const struct hf_store *s, uint64_t hash, struct hf_s
     return s->has_absent && s->absent_hash == hash && hf_slice_eq(hf_buf_slice(&s->absent_key), key);
 }
 
+/* Of a key that the cache does not have. */
+static bool needs_no_lookup(struct hf_store *s, uint64_t hash)
+{
+    if (!filter_is_absent(s, hash) && !ahead_is_absent(s, hash))
+        return false;
+    filter_learn(s);
+    return true;
+}
+
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
     struct cell *cell = cache_find(&s->cache, hash, key);
@@ -229,7 +238,7 @@ struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_
         hf_counter_add(s->stats.hits, 1);
         return cell->row->present ? cell : NULL;
     }
-    if (is_known_absent(s, hash, key) || ahead_is_absent(s, hash))
+    if (is_known_absent(s, hash, key) || needs_no_lookup(s, hash))
         return NULL;
     hf_counter_add(s->stats.misses, 1);
     r = store_load(s, hash, key);
@@ -260,9 +269,9 @@ static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
         r->referenced = true;
         return r->present ? r : NULL;
     }
-    hf_counter_add(s->stats.misses, 1);
-    if (ahead_is_absent(s, hash))
+    if (needs_no_lookup(s, hash))
         return NULL;
+    hf_counter_add(s->stats.misses, 1);
     r = store_load(s, hash, key);
     if (!r) {
         note_absent(s, hash, key);
@@ -314,6 +323,8 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
         row->value = hf_slice(NULL, 0);
         return found;
     }
+    if (needs_no_lookup(s, hash))
+        return false;
     hf_counter_add(s->stats.misses, 1);
     st = store_stmt(s, STMT_PEEK);
     if (!st)
@@ -329,6 +340,7 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
         store_done(s, STMT_PEEK);
     } else {
         note_absent(s, hash, key);
+        filter_learn(s);
     }
     return found;
 }

@@ -45,6 +45,7 @@ struct hf_store_config {
     uint64_t page_cache_bytes; /* SQLite's (default 16 MiB) */
     uint32_t level_max;        /* the feature level this release knows: a state above is refused (0 = no check) */
     uint32_t redo_rows_min;    /* changed rows from which on they go to a redo file (default 131,072) */
+    uint32_t filter_rows_min;  /* rows from which on a filter spares lookups of absent keys (default 131,072) */
 };
 
 /* Kept in the database itself, in the same transaction as the rows. */

@@ -20,6 +20,7 @@ enum stmt {
     STMT_PEEK,       /* the same without the value */
     STMT_AHEAD,      /* first slot -> whole rows from there on, ascending */
     STMT_SCAN,       /* slot range -> rows without values, ascending */
+    STMT_FILTER,     /* slot -> the slots behind it, ascending */
     STMT_DUE,        /* time, place to go on from (expiry, key, slot) -> rows in this order */
     STMT_DUE_LEASE,  /* -(lease id), place to go on from (key, slot) -> its rows in this order */
     STMT_NEXT_DUE,   /* time -> earliest expiry after it */

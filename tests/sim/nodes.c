@@ -70,6 +70,7 @@ static void set_sizes(const struct sim *s, struct hf_node_config *c)
     c->snapshot_window_bytes = 4 * s->chunk_bytes;
     c->state.store.memory_max = 64u << 10;
     c->state.store.page_cache_bytes = 256u << 10;
+    c->state.store.filter_rows_min = s->seed % 4 == 0 ? 0 : 1;
     c->state.store.redo_rows_min = s->seed % 3 == 0 ? 0 : 1 + (uint32_t)(s->seed / 3 % 4);
     c->state.commit_interval_ms = 500;
     c->state.commit_log_bytes_max = 16u << 10;

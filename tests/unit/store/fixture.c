@@ -79,7 +79,8 @@ void copy_file(const char *from, const char *to)
 struct hf_store *open_with(const char *name, uint64_t memory_max)
 {
     char why[512] = "";
-    struct hf_store_config config = {.path = path_of(name), .memory_max = memory_max, .page_cache_bytes = 256u << 10};
+    struct hf_store_config config = {
+        .path = path_of(name), .memory_max = memory_max, .page_cache_bytes = 256u << 10, .filter_rows_min = 1};
     struct hf_store *s;
     int rc = hf_store_open(&config, NULL, &s, why, sizeof why);
 
