@@ -132,7 +132,7 @@ static void table_resize(struct row_cache *c, struct table *t, unsigned bits)
         if (old[i].row)
             table_place(t, old[i], t == &c->nodes);
     hf_free(old);
-    c->hand = 0;
+    c->hand.at = 0;
 }
 
 /* Backward-shift deletion: no tombstones in the table, so lookups stay short however long the node runs. */
@@ -223,8 +223,8 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
 
         if (!t->cells)
             continue;
-        for (; c->hand <= mask_of(t); c->hand++) {
-            struct row *r = t->cells[c->hand].row;
+        for (; c->hand.at <= mask_of(t); c->hand.at++) {
+            struct row *r = t->cells[c->hand.at].row;
 
             if (!r || row_is_frozen(c, r))
                 continue;
@@ -234,7 +234,7 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
         }
         hf_free(t->cells);
         t->cells = NULL;
-        c->hand = 0;
+        c->hand.at = 0;
     }
     hf_free(c->changed.at);
     hf_buf_free(&c->removed);
@@ -246,7 +246,7 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
 
 void cache_free(struct row_cache *c)
 {
-    c->hand = 0;
+    c->hand.at = 0;
     cache_free_some(c, UINT64_MAX);
 }
 
@@ -551,19 +551,20 @@ static unsigned stripe_of(const struct row_cache *c, const struct cell *cell)
 bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes)
 {
     uint64_t n_keys = mask_of(&c->keys) + 1, n_cells = spares_nodes ? n_keys : n_keys + mask_of(&c->nodes) + 1;
+    struct hand *hand = spares_nodes ? &c->keys_hand : &c->hand;
     struct cell *victim = NULL;
 
-    for (unsigned i = 0; i < EVICT_STEPS; i++, c->hand++) {
+    for (unsigned i = 0; i < EVICT_STEPS; i++, hand->at++) {
         struct cell *cell;
         struct row *r;
 
-        if (c->hand >= n_cells) {
-            c->hand = 0;
-            c->stripe = (c->stripe + 1) % STRIPES;
+        if (hand->at >= n_cells) {
+            hand->at = 0;
+            hand->stripe = (hand->stripe + 1) % STRIPES;
         }
-        cell = c->hand < n_keys ? &c->keys.cells[c->hand] : &c->nodes.cells[c->hand - n_keys];
+        cell = hand->at < n_keys ? &c->keys.cells[hand->at] : &c->nodes.cells[hand->at - n_keys];
         r = cell->row;
-        if (stripe_of(c, cell) == c->stripe && r && r != keep && row_is_clean(r)) {
+        if (stripe_of(c, cell) == hand->stripe && r && r != keep && row_is_clean(r)) {
             victim = cell; /* also if all are in use: a whole round over millions of rows would hold up the clients */
             if (!r->referenced)
                 break; /* the next row may move into this cell: the hand stays */

@@ -195,10 +195,16 @@ struct undo {
     uint32_t n, cap;
 };
 
+/* Of a clock that evicts rows. */
+struct hand {
+    uint64_t at;     /* counts cells, those of the nodes behind those of the keys */
+    unsigned stripe; /* of the memory, whose rows it looks at in this round */
+};
+
 struct row_cache {
     struct table keys, nodes;
-    uint64_t hand;          /* clock hand: counts cells, those of the nodes behind those of the keys */
-    unsigned stripe;        /* of the memory, whose rows it looks at in this round */
+    /* The second goes round the keys alone. If the first did that too, it would lose its place among the nodes. */
+    struct hand hand, keys_hand;
     uint64_t bytes;         /* memory of the tables and of all rows, those included that only the writer still has */
     uint64_t changed_bytes; /* of rows that changed since the last freezing */
     uint64_t frozen_bytes;
@@ -227,7 +233,7 @@ static inline bool row_is_frozen(const struct row_cache *c, const struct row *r)
 void cache_init(struct row_cache *c, struct leases *leases);
 /* Not the rows that are frozen: they are the writer's. */
 void cache_free(struct row_cache *c);
-/* The same, at most n_max rows a call; true when it is done. c->hand must be 0 before the first one. */
+/* The same, at most n_max rows a call; true when it is done. c->hand.at must be 0 before the first one. */
 bool cache_free_some(struct row_cache *c, uint64_t n_max);
 /* Cell of a key, NULL when it is not cached. Valid until the next insert or remove. */
 struct cell *cache_find(struct row_cache *c, uint64_t hash, struct hf_slice key);

@@ -456,7 +456,7 @@ void hf_store_clear(struct hf_store *s)
     if (s->cache.undo.is_open)
         undo_save_all(s, old);
     *old = s->cache;
-    old->hand = 0;
+    old->hand.at = 0;
     old->next = s->old_caches;
     s->old_caches = old;
     cache_init(&s->cache, &s->leases);

@@ -111,9 +111,9 @@ static void put_back_cleared(struct hf_store *s)
     since.next = b->cleared->next;
     s->cache = *b->cleared;
     s->cache.next = NULL;
-    s->cache.hand = 0;
+    s->cache.hand.at = 0;
     *b->cleared = since; /* these rows are to be freed now */
-    b->cleared->hand = 0;
+    b->cleared->hand.at = 0;
     while (undo.n > b->n_rows)
         row_free(undo.rows[--undo.n]);
     s->cache.undo = undo;

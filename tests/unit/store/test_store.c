@@ -1133,6 +1133,29 @@ START_TEST(test_rows_that_lie_side_by_side_leave_together)
 }
 END_TEST
 
+/* The table of keys is about to double and all its rows are changed, so each look for a clean one is in vain. */
+START_TEST(test_a_crowded_table_of_keys_does_not_slow_the_eviction_of_nodes)
+{
+    struct hf_slice key = hf_slice_str("k");
+    struct row_cache c;
+    unsigned n_vain = 0;
+
+    cache_init(&c, NULL);
+    for (unsigned i = 0; i < 97000; i++)
+        cache_set(&c, cache_insert(&c, row_new(i * UINT64_C(0x9e3779b97f4a7c15), key, 1)), 1, 0, HF_TYPE_STRING, &key);
+    for (unsigned i = 1; i <= 20000; i++)
+        cache_insert(&c, node_new(i, 100));
+    ck_assert(cache_is_crowded(&c, c.bytes));
+    while (c.nodes.n > 18000) {
+        while (!cache_evict_one(&c, NULL, false))
+            n_vain++;
+        ck_assert(!cache_evict_one(&c, NULL, true));
+    }
+    ck_assert_uint_lt(n_vain, 10000); /* a walk over all keys for each node would be 256,000 */
+    cache_free(&c);
+}
+END_TEST
+
 Suite *suite_store(void)
 {
     Suite *suite = suite_create("store");
@@ -1171,6 +1194,7 @@ Suite *suite_store(void)
     tcase_add_test(tc, test_random_entries_match_the_model_when_positions_collide);
     tcase_add_test(tc, test_what_is_read_ahead_is_not_looked_up);
     tcase_add_test(tc, test_rows_that_lie_side_by_side_leave_together);
+    tcase_add_test(tc, test_a_crowded_table_of_keys_does_not_slow_the_eviction_of_nodes);
     suite_add_tcase(suite, tc);
     tcase_add_checked_fixture(descriptors, make_dir, remove_dir);
     tcase_add_test(descriptors, test_a_database_waits_for_descriptors);
