@@ -269,6 +269,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
         c->is_writing = true;
         c->is_committed = false;
         c->generation_bytes = j->frozen_bytes;
+        room_note_frozen(&st->room);
         submit_step(st);
     }
     /* A read from before the commit would keep it out of the checkpoint, and the WAL would grow by the next one. */

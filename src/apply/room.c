@@ -16,7 +16,6 @@ void room_init(struct room *r, uint64_t memory_max, uint64_t queue_bytes_max)
                        .growth = GROWTH_AT_FIRST};
 }
 
-/* The estimate rises at once and falls slowly: after each freezing all that is changed takes new memory again. */
 void room_note_applied(struct room *r, uint64_t entry_bytes, uint64_t changed_bytes)
 {
     uint64_t seen;
@@ -26,8 +25,18 @@ void room_note_applied(struct room *r, uint64_t entry_bytes, uint64_t changed_by
     if (r->entry_bytes < SAMPLE_BYTES)
         return;
     seen = r->changed_bytes / r->entry_bytes + 1;
-    r->growth = seen >= r->growth ? seen : r->growth - (r->growth - seen + 15) / 16;
+    r->most = seen > r->most ? seen : r->most;
+    r->growth = seen > r->growth ? seen : r->growth;
     r->entry_bytes = r->changed_bytes = 0;
+}
+
+/* Late in a generation entries may change only what is changed already, and take no memory. Behind the freezing the
+ * same entries copy all of it. So the estimate falls only here, to the most that a whole generation has seen. */
+void room_note_frozen(struct room *r)
+{
+    if (r->most != 0)
+        r->growth = r->most;
+    r->most = 0;
 }
 
 uint64_t room_for_queue(const struct room *r, uint64_t held_bytes)

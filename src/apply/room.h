@@ -9,6 +9,7 @@
 struct room {
     uint64_t memory_max, queue_bytes_max;
     uint64_t growth;                     /* bytes of memory that a byte of an entry is expected to take; at least 1 */
+    uint64_t most;                       /* that it has taken since the last freezing; 0 = not reckoned yet */
     uint64_t entry_bytes, changed_bytes; /* since that was reckoned */
 };
 
@@ -16,6 +17,7 @@ struct room {
 void room_init(struct room *r, uint64_t memory_max, uint64_t queue_bytes_max);
 /* Entries of so many bytes were applied, and the changes in memory have grown by so many. */
 void room_note_applied(struct room *r, uint64_t entry_bytes, uint64_t changed_bytes);
+void room_note_frozen(struct room *r);
 /* Return the limit while held_bytes of the memory cannot be freed. */
 uint64_t room_for_queue(const struct room *r, uint64_t held_bytes);
 

@@ -11,8 +11,8 @@ START_TEST(test_the_limit_follows_what_entries_take)
     struct room r;
 
     room_init(&r, MEMORY, 128 * MIB);
-    for (unsigned i = 0; i < 100; i++)
-        room_note_applied(&r, MIB, MIB * 3 / 2);
+    room_note_applied(&r, MIB, MIB * 3 / 2);
+    room_note_frozen(&r);
     ck_assert_uint_eq(room_for_queue(&r, MEMORY / 2), MEMORY / 16);
 
     for (unsigned i = 0; i < 2000; i++) /* one by one, as on a node that does not lag yet */
@@ -21,8 +21,12 @@ START_TEST(test_the_limit_follows_what_entries_take)
         ck_assert_uint_le(held + 40 * room_for_queue(&r, held), MEMORY);
         ck_assert_uint_ge(held + 80 * room_for_queue(&r, held), MEMORY);
     }
-    room_note_applied(&r, MIB, 0); /* the same leaves once more */
-    ck_assert_uint_le(30 * room_for_queue(&r, 0), MEMORY);
+    for (unsigned i = 0; i < 100; i++) /* the same leaves again and again; what waits meets them frozen */
+        room_note_applied(&r, MIB, 0);
+    ck_assert_uint_le(40 * room_for_queue(&r, 0), MEMORY);
+    room_note_frozen(&r);
+    room_note_frozen(&r); /* one of a few commands says nothing */
+    ck_assert_uint_le(40 * room_for_queue(&r, 0), MEMORY);
 }
 END_TEST
 
