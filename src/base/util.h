@@ -33,9 +33,8 @@ void hf_format_hex(char *out, const uint8_t *bytes, size_t n);
 /* Redis' glob (stringmatchlen): * ? [a-c] [^x] \x. Iterative, bounded work: O(pattern * string). */
 bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase);
 
-/* Report whether a queue with `queued` of at most `max` bytes takes one more item. An empty one takes any. An item
- * counts as half of `max` at most: else a large one would wait for a moment without small ones, which may never come.
- */
+/* Report whether a queue with `queued` of at most `max` bytes takes one more item. An item counts as half of `max` at
+ * most: else a large one would wait for a moment without small ones, which may never come. */
 static inline bool hf_queue_takes(uint64_t queued, uint64_t bytes, uint64_t max)
 {
     return queued + (bytes < max / 2 ? bytes : max / 2) <= max;

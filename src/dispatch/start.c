@@ -186,6 +186,16 @@ static bool is_level_reached(struct hf_dispatcher *d, const struct hf_dispatch_r
 
 /* ---- writes on the leader ------------------------------------------------------------------------------ */
 
+/* Those that wait already come first. A command whose memory is being made has had its turn among them. */
+static bool must_wait_for_room(const struct hf_dispatcher *d, const struct hf_lane *lane)
+{
+    bool is_overloaded = hf_propose_queued_bytes(d->proposer) > d->config.overload_bytes;
+
+    if (d->memory.lane == lane)
+        return is_overloaded && d->memory.buf.len == 0;
+    return is_overloaded || (d->wait_room.first && !d->is_waking_room);
+}
+
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
@@ -200,8 +210,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         hf_dispatch_finish_error(req, OUTCOME_REJECTED, d->refuse_text);
         return WAIT_NOTHING;
     }
-    /* Those that wait already come first. */
-    if ((d->wait_room.first && !d->is_waking_room) || hf_propose_queued_bytes(d->proposer) > d->config.overload_bytes)
+    if (must_wait_for_room(d, lane))
         return WAIT_ROOM;
     if (!hf_dispatch_take_memory(d, lane, hf_dispatch_copy_bytes(&req->args), &d->plan.payload))
         return WAIT_MEMORY;

@@ -91,6 +91,30 @@ START_TEST(test_a_client_that_goes_leaves_its_turn_to_the_next)
 }
 END_TEST
 
+START_TEST(test_small_commands_that_fill_the_queue_do_not_take_its_memory_away)
+{
+    struct hf_lane *lanes[2];
+
+    begin_with(600, 1000);
+    role(HF_ROLE_LEADER, 1, 1);
+    lanes[0] = hf_lane_open(d);
+    lanes[1] = hf_lane_open(d);
+    submit_large(lanes[0], "set a value", VALUE_BYTES);
+    test_env_turn(&te);
+    next_turn();
+    for (int i = 0; i < 100; i++)
+        submit(lanes[1], "set small one");
+    test_env_turn(&te);
+    ck_assert(hf_lane_is_full(lanes[1]));
+    for (int i = 0; i < 3; i++)
+        next_turn();
+    ck_assert(!hf_lane_is_full(lanes[0]));
+    hf_lane_close(lanes[0], release);
+    hf_lane_close(lanes[1], release);
+    finish();
+}
+END_TEST
+
 /* It is larger than all that may be unanswered, and a small command always is. */
 START_TEST(test_a_large_command_is_forwarded_among_small_ones)
 {
@@ -122,6 +146,7 @@ TCase *large_case(void)
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_others_go_on_while_a_large_command_gets_its_memory);
     tcase_add_test(t, test_a_client_that_goes_leaves_its_turn_to_the_next);
+    tcase_add_test(t, test_small_commands_that_fill_the_queue_do_not_take_its_memory_away);
     tcase_add_test(t, test_a_large_command_is_forwarded_among_small_ones);
     return t;
 }
