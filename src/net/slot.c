@@ -1,6 +1,7 @@
 /* slot.c: commands in flight. Each has one block: the request for dispatch, the words, and a copy of their bytes
- * (the lane needs them longer than the input buffer lives). The slots of a connection form a list in the order of the
- * requests; an answer is encoded when all before it are, a long one in parts, as the client takes them. */
+ * (the lane needs them longer than the input buffer lives); a large one takes that buffer instead. The slots of a
+ * connection form a list in the order of the requests; an answer is encoded when all before it are, a long one in
+ * parts, as the client takes them. */
 #include "net/internal.h"
 
 #include "base/assert.h"
