@@ -513,7 +513,8 @@ int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, 
 
 struct hf_buf *hf_link_message_block(struct hf_link *link)
 {
-    return link->block;
+    (void)link;
+    return NULL;
 }
 
 uint64_t hf_link_node_id(const struct hf_link *link)

@@ -99,7 +99,6 @@ struct hf_link {
     int send_rc;
     size_t message_max; /* 0 = none */
     uint32_t sent;
-    struct hf_buf *block;                     /* what hf_link_message_block returns */
     struct test_message *inbox, **inbox_tail; /* on their way to this side */
 };
 void test_link_pair(struct hf_link *a, uint64_t a_id, struct hf_link *b, uint64_t b_id);
