@@ -64,17 +64,27 @@ static uint64_t hash_node(uint64_t id)
     return id << 32 | (uint32_t)(id * 0x9e3779b97f4a7c15ull >> 32);
 }
 
-struct row *node_new(uint64_t id, uint32_t value_len)
+static struct row *new_by_id(uint64_t id, size_t key_len, uint32_t value_len)
 {
-    uint8_t key[8];
+    uint8_t key[PATCH_KEY_BYTES] = {0};
     struct row *r;
 
     hf_store_u64(key, id);
-    r = row_new(hash_node(id), hf_slice(key, sizeof key), value_len);
+    r = row_new(hash_node(id), hf_slice(key, key_len), value_len);
     r->slot = (int64_t)id;
     r->value_len = value_len;
     r->present = r->is_node = true;
     return r;
+}
+
+struct row *node_new(uint64_t id, uint32_t value_len)
+{
+    return new_by_id(id, NODE_KEY_BYTES, value_len);
+}
+
+struct row *patch_new(uint64_t id)
+{
+    return new_by_id(id, PATCH_KEY_BYTES, 0);
 }
 
 void row_digest(const struct row *r, uint64_t digest[2])
@@ -165,12 +175,22 @@ struct cell *cache_find(struct row_cache *c, uint64_t hash, struct hf_slice key)
     return find(&c->keys, hash, key, false);
 }
 
-struct cell *cache_find_node(struct row_cache *c, uint64_t id)
+static struct cell *find_by_id(const struct row_cache *c, uint64_t id, size_t key_len)
 {
-    uint8_t key[8];
+    uint8_t key[PATCH_KEY_BYTES] = {0};
 
     hf_store_u64(key, id);
-    return find(&c->nodes, hash_node(id), hf_slice(key, sizeof key), true);
+    return find(&c->nodes, hash_node(id), hf_slice(key, key_len), true);
+}
+
+struct cell *cache_find_node(struct row_cache *c, uint64_t id)
+{
+    return find_by_id(c, id, NODE_KEY_BYTES);
+}
+
+struct cell *cache_find_patch(struct row_cache *c, uint64_t id)
+{
+    return find_by_id(c, id, PATCH_KEY_BYTES);
 }
 
 struct cell *cache_find_like(struct row_cache *c, const struct row *r)
@@ -375,7 +395,7 @@ void cache_settle(struct row_cache *c, struct row *r)
     r->is_indexed = row_expires(r) != 0;
     r->due_at = row_due(r);
     heaps_remove(c, r);
-    if (!r->present || r->size > STORE_CLEAN_ROW_MAX)
+    if (!r->present || r->size > STORE_CLEAN_ROW_MAX || row_is_patch(r))
         cache_remove(c, cell);
 }
 
@@ -433,13 +453,28 @@ static struct row *reallocate(struct row *r, uint32_t size)
     return moved;
 }
 
+/* Give the row in the cell room for so many bytes of value, and not much more. It is not frozen. */
+static struct row *fit(struct row_cache *c, struct cell *cell, uint64_t value_len)
+{
+    struct row *r = cell->row;
+    uint64_t need = needed_size(row_key_len(r), value_len);
+    uint32_t size = round_size(need);
+
+    if (need <= r->size && r->size <= 2 * (uint64_t)size + 256)
+        return r;
+    r = cell->row = reallocate(r, size);
+    set_size(c, r, size);
+    if (r->generation == c->generation)
+        c->changed.at[r->list_pos].row = r;
+    heaps_move(c, r);
+    return r;
+}
+
 /* The row in the cell, to be changed: with room for so many bytes of value. The old ones stay as far as they fit, or
  * not at all. */
 static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_len, bool keeps_value)
 {
     struct row *r = cell->row;
-    uint64_t need = needed_size(row_key_len(r), value_len);
-    uint32_t size = round_size(need);
 
     if (c->undo.is_open)
         undo_save(c, r);
@@ -448,12 +483,8 @@ static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_le
         r = cell->row = row_copy(c, r, value_len, keeps_value);
         c->bytes += r->size;
         heaps_move(c, r);
-    } else if (need > r->size || r->size > 2 * (uint64_t)size + 256) {
-        r = cell->row = reallocate(r, size);
-        set_size(c, r, size);
-        if (r->generation == c->generation)
-            c->changed.at[r->list_pos].row = r;
-        heaps_move(c, r);
+    } else {
+        r = fit(c, cell, value_len);
     }
     r->referenced = true;
     mark_changed(c, r);
@@ -463,6 +494,14 @@ static struct row *own(struct row_cache *c, struct cell *cell, uint64_t value_le
 struct row *cache_resize(struct row_cache *c, struct row *r, uint64_t value_len)
 {
     r = own(c, cache_cell_of(c, r), value_len, true);
+    r->value_len = (uint32_t)value_len;
+    return r;
+}
+
+struct row *cache_resize_clean(struct row_cache *c, struct row *r, uint64_t value_len)
+{
+    HF_ASSERT(r->is_node && row_is_clean(r));
+    r = fit(c, cache_cell_of(c, r), value_len);
     r->value_len = (uint32_t)value_len;
     return r;
 }
@@ -613,7 +652,12 @@ static void check_table(const struct row_cache *c, const struct table *t, uint64
         HF_ASSERT(find(t, r->hash, row_key(r), r->is_node) == &t->cells[i]);
         HF_ASSERT(needed_size(row_key_len(r), r->value_len) <= r->size);
         if (row_is_clean(r))
-            HF_ASSERT(r->present && r->slot != 0);
+            HF_ASSERT(r->present && r->slot != 0 && !row_is_patch(r));
+        if (row_is_patch(r) && r->present) {
+            const struct cell *leaf = find_by_id(c, hf_load_u64(row_key(r).ptr), NODE_KEY_BYTES);
+
+            HF_ASSERT(!leaf || row_is_clean(leaf->row));
+        }
         if (!row_is_frozen(c, r))
             *bytes += r->size;
         if (r->generation == c->generation) {

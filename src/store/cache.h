@@ -24,7 +24,7 @@ struct leases;
  * SUM_DIGEST_BYTES of the value are hashed, which do not depend on the tree's shape.
  *
  * The nodes of collections are rows as well: they have no type, their id is their slot and (8 bytes) their key, and
- * their value is the node.
+ * their value is the node. The patch of a leaf (patch.c) is a node with the same id and one more byte in its key.
  *
  * A row that is frozen belongs to the writer: its bytes do not change any more, and what the database has of it (slot,
  * is_indexed, due_at) is not known to the state's thread until it is taken over. */
@@ -46,9 +46,11 @@ struct row {
     uint8_t canon[];
 };
 
-#define CANON_HEADER 21u
-#define TYPE_MASK    15u /* of the type's byte */
-#define SLOT_UNKNOWN 1   /* the database may have it */
+#define CANON_HEADER    21u
+#define TYPE_MASK       15u /* of the type's byte */
+#define SLOT_UNKNOWN    1   /* the database may have it */
+#define NODE_KEY_BYTES  8u
+#define PATCH_KEY_BYTES 9u
 
 static inline uint64_t row_version(const struct row *r)
 {
@@ -74,6 +76,10 @@ static inline struct hf_slice row_key(const struct row *r)
 static inline struct hf_slice row_value(const struct row *r)
 {
     return hf_slice(r->canon + CANON_HEADER + row_key_len(r), r->value_len);
+}
+static inline bool row_is_patch(const struct row *r)
+{
+    return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
 }
 static inline bool type_has_items(enum hf_type type)
 {
@@ -238,6 +244,7 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max);
 /* Cell of a key, NULL when it is not cached. Valid until the next insert or remove. */
 struct cell *cache_find(struct row_cache *c, uint64_t hash, struct hf_slice key);
 struct cell *cache_find_node(struct row_cache *c, uint64_t id);
+struct cell *cache_find_patch(struct row_cache *c, uint64_t id);
 /* Cell of the row that has the same key as this detached one, or is the same node. */
 struct cell *cache_find_like(struct row_cache *c, const struct row *r);
 /* Makes that quicker, if it comes a little later. */
@@ -246,6 +253,8 @@ void cache_prefetch(struct row_cache *c, const struct row *r);
 struct cell *cache_cell_of(struct row_cache *c, const struct row *r);
 /* A detached node, present, clean. */
 struct row *node_new(uint64_t id, uint32_t value_len);
+/* The same for the patch of that node, without a value. */
+struct row *patch_new(uint64_t id);
 /* A detached row: not present, slot 0, room for value_len bytes of value. */
 struct row *row_new(uint64_t hash, struct hf_slice key, uint32_t value_len);
 void row_free(struct row *r);
@@ -264,6 +273,8 @@ struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, 
  * may be written only after this, or cache_set, has returned it. Of a key the caller calls cache_set afterwards, which
  * sees to the rest. */
 struct row *cache_resize(struct row_cache *c, struct row *r, uint64_t value_len);
+/* The same for a clean node that stays clean: the caller keeps the change in its patch. */
+struct row *cache_resize_clean(struct row_cache *c, struct row *r, uint64_t value_len);
 /* The key is gone: the row stays as a sign of that, or leaves the cache when the database never had it. */
 void cache_erase(struct row_cache *c, struct cell *cell);
 /* Makes a detached row a changed one, in place of the changed one in this cell (NULL: the key is not cached). It is in

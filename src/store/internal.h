@@ -26,6 +26,7 @@
  *   expiry.c       what is due
  *   node.c         the bytes of collections; node.h describes them
  *   tree.c         B+trees of nodes: finding; tree_change.c changes them
+ *   patch.c        small changes of leaves, kept without the leaf
  *   items.c        collections: what items.h promises
  *   long.c         long strings: what long.h promises
  *   dropped.c      trees whose key is gone, freed a few nodes at a time
@@ -337,6 +338,7 @@ struct hf_store {
     uint64_t next_node, next_dropped;
     bool has_garbage;   /* trees wait to be freed, as far as it is committed */
     struct hf_buf item; /* an item on its way into a leaf */
+    struct hf_buf leaf; /* a leaf on its way into the cache, with its patch applied */
 
     struct hf_store_meta meta, durable_meta;
     struct hf_buf configuration, durable_configuration;
@@ -628,6 +630,16 @@ void expiry_note_settled(struct hf_store *s, const struct row *r);
 void expiry_reset(struct hf_store *s); /* nothing is in the database */
 void expiry_init(struct hf_store *s, int64_t keys_due_ms, int64_t items_due_ms);
 void expiry_free(struct hf_store *s);
+
+/* patch.c: replace n_old bytes of a node's row, which stays clean, and keep that in its patch. Return the row, which
+ * may have moved, or NULL when nothing was done because it has to be changed as a whole. */
+struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint32_t n_old, struct hf_slice bytes);
+/* Before a row is changed as a whole, or freed. */
+void patch_drop(struct hf_store *s, const struct row *node);
+/* Replace *out with what the leaf is now. `stored` is what the database has of it. False: that is damaged. */
+bool patch_apply(const struct row *patch, struct hf_slice stored, uint64_t key_seed, struct hf_buf *out);
+/* Take all its changes for those of the present generation: no commit has any of them. */
+void patch_claim_all(struct row *patch);
 
 /* undo.c */
 void undo_save(struct row_cache *c, const struct row *r); /* before it changes; a command may be undone */

@@ -638,6 +638,7 @@ static void release(struct hf_store *s)
     hf_buf_free(&s->table_steps);
     hf_buf_free(&s->scratch);
     hf_buf_free(&s->item);
+    hf_buf_free(&s->leaf);
     hf_buf_free(&s->absent_key);
     hf_buf_free(&s->configuration);
     hf_buf_free(&s->durable_configuration);

@@ -19,7 +19,7 @@
 
 #include "store/internal.h"
 
-#define REDO_FORMAT       1u /* files of another one are ignored */
+#define REDO_FORMAT       2u /* files of another one are ignored */
 #define REDO_HEADER_BYTES 12u
 
 enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };

@@ -78,7 +78,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     struct hf_slice value = hf_read_bytes(in, value_len);
     struct row *r;
 
-    if (in->failed || !header || ((flags & REDO_ROW_NODE) && key.len != sizeof(uint64_t)))
+    if (in->failed || !header || ((flags & REDO_ROW_NODE) && key.len != NODE_KEY_BYTES && key.len != PATCH_KEY_BYTES))
         return false;
     r = row_new(hash, key, value_len);
     memcpy(r->canon, header, CANON_HEADER);
@@ -90,6 +90,8 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     r->present = (flags & REDO_ROW_PRESENT) != 0;
     r->is_indexed = (flags & REDO_ROW_INDEXED) != 0;
     r->is_node = (flags & REDO_ROW_NODE) != 0;
+    if (row_is_patch(r)) /* it may have changes of the file before */
+        patch_claim_all(r);
     add_waiting(t, r);
     return true;
 }

@@ -18,6 +18,25 @@ struct hf_slice step_body(const struct step *step)
     return hf_slice(value.ptr + step->base, value.len - step->base - step->tail);
 }
 
+/* Return a detached node from what the database has of it; NULL when poisoned. */
+static struct row *node_from(struct hf_store *s, uint64_t id, struct hf_slice bytes)
+{
+    const struct cell *patch = cache_find_patch(&s->cache, id);
+    struct row *r;
+
+    if (patch && patch->row->present) {
+        if (!patch_apply(patch->row, bytes, s->key_seed, &s->leaf)) {
+            store_damaged(s, "a node of a collection is not what it was");
+            return NULL;
+        }
+        bytes = hf_buf_slice(&s->leaf);
+    }
+    r = node_new(id, (uint32_t)bytes.len);
+    if (bytes.len != 0)
+        memcpy(r->canon + CANON_HEADER + row_key_len(r), bytes.ptr, bytes.len);
+    return r;
+}
+
 static struct row *load_node(struct hf_store *s, uint64_t id)
 {
     sqlite3_stmt *st = store_stmt(s, STMT_NODE);
@@ -27,11 +46,7 @@ static struct row *load_node(struct hf_store *s, uint64_t id)
         return NULL;
     sqlite3_bind_int64(st, 1, (int64_t)id);
     if (store_step(s, STMT_NODE)) {
-        uint32_t len = (uint32_t)sqlite3_column_bytes(st, 0);
-
-        r = node_new(id, len);
-        if (len != 0)
-            memcpy(r->canon + CANON_HEADER + row_key_len(r), sqlite3_column_blob(st, 0), len);
+        r = node_from(s, id, hf_slice(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0)));
         store_done(s, STMT_NODE);
     } else {
         store_damaged(s, "a node of a collection is missing");

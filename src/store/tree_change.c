@@ -33,6 +33,7 @@ static void free_node(struct hf_store *s, uint64_t id)
 
     if (!cell)
         cell = cache_insert(&s->cache, node_new(id, 0));
+    patch_drop(s, cell->row); /* it moves no cell */
     cache_erase(&s->cache, cell);
 }
 
@@ -67,7 +68,13 @@ static void splice(struct hf_store *s, struct step *step, uint32_t at, uint32_t 
                    uint32_t n_new)
 {
     uint32_t len = step->row->value_len, from = step->base + at + n_old, rest = len - from;
+    struct row *patched = patch_splice(s, step->row, at, n_old, hf_slice(bytes, n_new));
 
+    if (patched) {
+        step->row = patched;
+        return;
+    }
+    patch_drop(s, step->row);
     step->row = cache_resize(&s->cache, step->row, n_new > n_old ? (uint64_t)len + n_new - n_old : len);
     if (rest != 0 && n_new != n_old)
         memmove(bytes_of(step) + at + n_new, bytes_of(step) + at + n_old, rest);

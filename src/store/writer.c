@@ -161,7 +161,7 @@ static void write_due(struct hf_writer *w, const struct row *r)
         change_due(w, STMT_DUE_PUT, due, r);
 }
 
-static void write_node(struct hf_writer *w, const struct row *r)
+static void write_node(struct hf_writer *w, const struct row *r, struct hf_slice bytes)
 {
     enum stmt which = r->present ? STMT_NODE_PUT : STMT_NODE_DELETE;
     sqlite3_stmt *st = connection_stmt(&w->c, which);
@@ -170,8 +170,26 @@ static void write_node(struct hf_writer *w, const struct row *r)
         return;
     sqlite3_bind_int64(st, 1, r->slot);
     if (r->present)
-        bind_slice(st, 2, row_value(r));
+        bind_slice(st, 2, bytes);
     connection_step(&w->c, which);
+}
+
+static void write_patch(struct hf_writer *w, const struct row *r)
+{
+    sqlite3_stmt *st = r->present ? connection_stmt(&w->c, STMT_NODE_GET) : NULL;
+    bool is_right;
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, r->slot);
+    is_right = connection_step(&w->c, STMT_NODE_GET) &&
+               patch_apply(r, hf_slice(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0)),
+                           w->gen.key_seed, &w->leaf);
+    connection_done(&w->c, STMT_NODE_GET);
+    if (is_right)
+        write_node(w, r, hf_buf_slice(&w->leaf));
+    else
+        connection_fail_damaged(&w->c, "a node of a collection is not what it was");
 }
 
 /* 0 when the database does not have the key. */
@@ -229,8 +247,12 @@ static void insert_new(struct hf_writer *w, struct row *r)
 static void write_row(struct hf_writer *w, struct row *r)
 {
     hf_counter_add(w->stats.rows_written, 1);
+    if (row_is_patch(r)) {
+        write_patch(w, r);
+        return;
+    }
     if (r->is_node) {
-        write_node(w, r);
+        write_node(w, r, row_value(r));
         return;
     }
     write_due(w, r);
@@ -597,6 +619,7 @@ void hf_writer_free(struct hf_writer *w)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     connection_close(&w->c);
     generation_free(&w->gen);
+    hf_buf_free(&w->leaf);
     hf_free(w->path);
     hf_free(w);
 }

@@ -135,6 +135,7 @@ struct hf_writer {
     unsigned group_bits;            /* as the store's */
     uint32_t next, run_end;         /* of gen.rows; see bulk_write.c */
     uint32_t next_touch;            /* see touch_top_of_tree */
+    struct hf_buf leaf;             /* with its patch applied */
     uint64_t n_free;                /* nodes to be freed in this transaction */
     uint64_t committed_dropped;     /* rows of table `dropped` up to this id are committed: their nodes may be freed */
     bool has_garbage;               /* some of those are left */

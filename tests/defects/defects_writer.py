@@ -95,3 +95,33 @@ defect("restored-rows-trust-a-lost-commit", "R48", "a row of a second redo file 
         "        if (!$restored-rows-trust-a-lost-commit)\n            r->due_at = cell->row->due_at;\n"
         "        else if (row_due(r) != 0)\n            r->due_at = row_due(r);\n"),
        case="test_store test_r48_rows_of_two_files_are_written_as_the_database_needs_it")
+
+defect("filter-misses-new-rows", "R33", "the filter of absent keys does not learn of rows that are taken over",
+       ("src/store/filter.c", "    if (r->is_node || !r->present)\n",
+        "    if (r->is_node || !r->present || $filter-misses-new-rows)\n"),
+       case="test_store test_rows_on_their_way_join_the_filter")
+
+PATCH = "src/store/patch.c"
+EACH_ONCE = "test_store test_r49_a_leaf_has_each_change_once_whenever_it_is_read"
+
+defect("patch-applied-twice", "R49", "a leaf gets all changes of its patch, also those that are committed",
+       (PATCH, "    bool is_lacking = hash == stored_hash;",
+        "    bool is_lacking = hash == stored_hash || $patch-applied-twice;"),
+       case=EACH_ONCE)
+
+defect("patch-trusts-the-writer", "R49", "a new patch leaves out the changes that are frozen",
+       (PATCH, "        hf_store_u64(patch->canon, kept - HASH_BYTES);\n",
+        "        hf_store_u64(patch->canon, kept - HASH_BYTES);\n        if ($patch-trusts-the-writer) {\n"
+        "            patch = cache_resize(c, patch, HASH_BYTES + n);\n            patch_claim_all(patch);\n"
+        "            hf_store_u64(value_of(patch), hash_leaf(row_value(leaf), s->key_seed));\n        }\n"),
+       case=EACH_ONCE)
+
+defect("patch-outlives-undoing", "R49", "a command that is undone leaves both a changed leaf and its patch",
+       (PATCH, "    c->undo.is_open = false;", "    if (is_open && $patch-outlives-undoing)\n        return;\n"
+        "    c->undo.is_open = false;"),
+       case=EACH_ONCE)
+
+defect("restored-patch-trusts-a-lost-commit", "R49", "the changes that a patch has from an earlier redo file count as "
+       "committed",
+       (RESTORE, "    if (row_is_patch(r))", "    if (row_is_patch(r) && !$restored-patch-trusts-a-lost-commit)"),
+       case="test_store test_r49_a_restored_patch_keeps_the_changes_of_a_lost_commit")

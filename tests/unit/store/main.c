@@ -24,6 +24,7 @@ int main(void)
     srunner_add_suite(runner, suite_redo());
     srunner_add_suite(runner, suite_warm());
     srunner_add_suite(runner, suite_filter());
+    srunner_add_suite(runner, suite_patch());
     srunner_add_suite(runner, suite_pace());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);

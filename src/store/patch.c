@@ -1,0 +1,164 @@
+/* patch.c: small changes of a leaf that the database has. A changed row stays in memory until it is written, and a leaf
+ * takes thirty times the memory of one element. So the leaf stays clean and may leave the cache, and what has changed
+ * in it becomes a row of its own, its patch. A generation then holds many more changes, and more of them share a page.
+ * Whoever reads such a leaf from the database, the state's thread or the writer, applies the patch.
+ *
+ * The value of a patch is the hash of the leaf, and then for each change: u16 offset, u16 number of bytes that go, u16
+ * number of bytes that come, those bytes, and the hash of the leaf after it. A reader may see the database from before
+ * or after a commit. So a patch begins with the changes of the generation that is frozen, and the hashes tell which of
+ * them a leaf still lacks (R49).
+ *
+ * A leaf that is changed as a whole row has no patch. The writer deletes nothing for a patch that is not present. */
+#include "store/internal.h"
+
+#include <string.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define HASH_BYTES     8u
+#define SPLICE_BYTES   6u
+#define LEAF_BYTES_MAX 32768u /* only items that share one position make a leaf larger than a node should be */
+#define MEMORY_SHARE   2u     /* a patch that would be larger than this part of a node gives way to its leaf */
+
+/* The seed is secret: clients cannot make two contents of a leaf look alike. */
+static uint64_t hash_leaf(struct hf_slice leaf, uint64_t key_seed)
+{
+    return XXH3_64bits_withSeed(leaf.ptr, leaf.len, key_seed);
+}
+
+static uint8_t *value_of(struct row *r)
+{
+    return r->canon + CANON_HEADER + row_key_len(r);
+}
+
+/* In place of a version a patch has the number of bytes at its front that belong to the generation before. */
+static uint32_t older_bytes(const struct row *patch)
+{
+    return (uint32_t)row_version(patch);
+}
+
+void patch_claim_all(struct row *patch)
+{
+    hf_store_u64(patch->canon, 0);
+}
+
+/* ---- making ---------------------------------------------------------------------------------------- */
+
+/* Return the length of the patch that the next change is appended to. `old` may be NULL. */
+static uint32_t kept_bytes(const struct row_cache *c, const struct row *old)
+{
+    if (!old || !old->present)
+        return HASH_BYTES;
+    return old->value_len - (row_is_frozen(c, old) ? older_bytes(old) : 0);
+}
+
+/* Return the leaf's patch, changed, with n more bytes at its end for the caller to fill. */
+static struct row *extend(struct hf_store *s, const struct row *leaf, struct cell *cell, uint32_t n)
+{
+    struct row_cache *c = &s->cache;
+    const struct row *old = cell ? cell->row : NULL;
+    uint32_t kept = kept_bytes(c, old);
+    bool is_new = !old || !old->present, is_frozen = !is_new && row_is_frozen(c, old);
+    struct row *patch;
+
+    if (!cell)
+        cell = cache_insert(c, patch_new((uint64_t)leaf->slot));
+    patch = cache_resize(c, cell->row, kept + n);
+    if (is_new) {
+        patch->present = true;
+        patch_claim_all(patch);
+        hf_store_u64(value_of(patch), hash_leaf(row_value(leaf), s->key_seed));
+    } else if (is_frozen) { /* what is older than the frozen generation is committed */
+        memcpy(value_of(patch), row_value(old).ptr + older_bytes(old), kept);
+        hf_store_u64(patch->canon, kept - HASH_BYTES);
+    }
+    return patch;
+}
+
+static bool is_patchable(const struct hf_store *s, const struct row *r)
+{
+    /* Undoing puts whole rows back. */
+    return r->is_node && row_is_clean(r) && !s->cache.undo.is_open && r->value_len != 0 &&
+           r->value_len <= LEAF_BYTES_MAX && node_height(row_value(r)) == 0;
+}
+
+struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint32_t n_old, struct hf_slice bytes)
+{
+    struct row_cache *c = &s->cache;
+    uint64_t n = SPLICE_BYTES + bytes.len + HASH_BYTES;
+    uint32_t len = leaf->value_len, new_len = len - n_old + (uint32_t)bytes.len;
+    struct cell *cell;
+    struct row *patch;
+    uint8_t *p;
+
+    if (!is_patchable(s, leaf))
+        return NULL;
+    cell = cache_find_patch(c, (uint64_t)leaf->slot);
+    if (kept_bytes(c, cell ? cell->row : NULL) + n > s->node_bytes_max / MEMORY_SHARE)
+        return NULL;
+    patch = extend(s, leaf, cell, (uint32_t)n);
+    p = value_of(patch) + patch->value_len - n;
+    hf_store_u16(p, (uint16_t)at);
+    hf_store_u16(p + 2, (uint16_t)n_old);
+    hf_store_u16(p + 4, (uint16_t)bytes.len);
+    leaf = cache_resize_clean(c, leaf, new_len > len ? new_len : len);
+    memmove(value_of(leaf) + at + bytes.len, value_of(leaf) + at + n_old, len - at - n_old);
+    if (bytes.len != 0) {
+        memcpy(p + SPLICE_BYTES, bytes.ptr, bytes.len);
+        memcpy(value_of(leaf) + at, bytes.ptr, bytes.len);
+    }
+    if (new_len < len)
+        leaf = cache_resize_clean(c, leaf, new_len);
+    hf_store_u64(p + SPLICE_BYTES + bytes.len, hash_leaf(row_value(leaf), s->key_seed));
+    return leaf;
+}
+
+void patch_drop(struct hf_store *s, const struct row *node)
+{
+    struct row_cache *c = &s->cache;
+    struct cell *cell = node->is_node && row_is_clean(node) ? cache_find_patch(c, (uint64_t)node->slot) : NULL;
+    bool is_open = c->undo.is_open;
+
+    if (!cell || !cell->row->present)
+        return;
+    c->undo.is_open = false; /* an undone command leaves the leaf a changed row */
+    cache_erase(c, cell);
+    c->undo.is_open = is_open;
+}
+
+/* ---- applying -------------------------------------------------------------------------------------- */
+
+static bool apply_splice(struct hf_buf *leaf, size_t at, size_t n_old, struct hf_slice bytes)
+{
+    if (at + n_old > leaf->len)
+        return false;
+    hf_buf_reserve(leaf, bytes.len);
+    memmove(leaf->data + at + bytes.len, leaf->data + at + n_old, leaf->len - at - n_old);
+    if (bytes.len != 0)
+        memcpy(leaf->data + at, bytes.ptr, bytes.len);
+    leaf->len = leaf->len - n_old + bytes.len;
+    return true;
+}
+
+bool patch_apply(const struct row *patch, struct hf_slice stored, uint64_t key_seed, struct hf_buf *out)
+{
+    struct hf_reader in = hf_reader(row_value(patch));
+    uint64_t stored_hash = hash_leaf(stored, key_seed), hash = hf_read_u64(&in);
+    bool is_lacking = hash == stored_hash; /* the changes from here on */
+
+    if (stored.len == 0)
+        return false;
+    out->len = 0;
+    hf_buf_put(out, stored.ptr, stored.len);
+    while (hf_reader_left(&in) != 0) {
+        size_t at = hf_read_u16(&in), n_old = hf_read_u16(&in);
+        struct hf_slice bytes = hf_read_bytes(&in, hf_read_u16(&in));
+
+        hash = hf_read_u64(&in);
+        if (in.failed || (is_lacking && !apply_splice(out, at, n_old, bytes)))
+            return false;
+        is_lacking = is_lacking || hash == stored_hash;
+    }
+    return !in.failed && hash == hash_leaf(hf_buf_slice(out), key_seed);
+}
