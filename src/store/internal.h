@@ -12,6 +12,7 @@
  *   writer.c       the writer: puts a generation into SQLite, commits, checkpoints
  *   redo.c         changed rows as pieces of redo files; restore.c reads them at a start
  *   pace.c         sends the writer's pages to the disk evenly
+ *   gather.c       joins the writer's small writes to SQLite's log
  *   synced.c       a note of how much of SQLite's log is on the disk
  *   bulk_write.c   a run of rows written by one statement
  *   open.c         opening and closing, the schema, refusals

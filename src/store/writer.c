@@ -332,6 +332,10 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 
 static void begin(struct hf_writer *w)
 {
+    sqlite3_file *wal = writer_wal_file(w);
+
+    if (wal)
+        gather_begin(&w->gather, wal);
     w->started_us = store_now_us();
     w->next = w->run_end = w->next_touch = 0;
     sort_refs(w->gen.rows.at, w->gen.rows.n);
@@ -387,6 +391,7 @@ static void commit(struct hf_writer *w)
     run(w, STMT_COMMIT);
     if (w->c.err != 0)
         return;
+    HF_ASSERT(w->gather.len == 0);
     synced_write(w);
     hf_crash_point("state-committed");
     w->has_garbage = w->has_garbage || w->committed_dropped != w->gen.last_dropped;
@@ -553,8 +558,10 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
             w->phase = PHASE_IDLE;
         break;
     }
-    if (w->c.err != 0)
+    if (w->c.err != 0) {
+        gather_cancel(&w->gather);
         return HF_WRITE_FAILED;
+    }
     return w->phase == PHASE_IDLE ? HF_WRITTEN : HF_WRITTEN_PART;
 }
 
@@ -615,6 +622,7 @@ void hf_writer_free(struct hf_writer *w)
     if (!w)
         return;
     connection_reset(&w->c);
+    gather_cancel(&w->gather);
     if ((unsigned)w->wal_pages >= END_CHECKPOINT_PAGES)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     connection_close(&w->c);

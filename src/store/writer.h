@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/stats.h"
 #include "store/cache.h"
+#include "store/gather.h"
 #include "store/store.h"
 
 #include <sqlite3.h>
@@ -153,6 +154,7 @@ struct hf_writer {
         struct hf_gauge *wal_bytes, *database_bytes;
         struct hf_counter *rows_written;
     } stats;
+    struct gather gather;
 };
 
 /* Frees the generation's rows that the cache does not have; see cache_free. */

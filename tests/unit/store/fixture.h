@@ -85,5 +85,6 @@ Suite *suite_warm(void);
 Suite *suite_filter(void);
 Suite *suite_patch(void);
 Suite *suite_pace(void);
+Suite *suite_gather(void);
 
 #endif

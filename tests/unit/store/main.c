@@ -26,6 +26,7 @@ int main(void)
     srunner_add_suite(runner, suite_filter());
     srunner_add_suite(runner, suite_patch());
     srunner_add_suite(runner, suite_pace());
+    srunner_add_suite(runner, suite_gather());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);
     srunner_free(runner);
