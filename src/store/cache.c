@@ -17,8 +17,9 @@
 #define STRIPE_BITS      18u /* 256 KiB of memory */
 #define STRIPED_BYTES    (16u << 20)
 #define EVICT_STEPS      (64u * STRIPES)
-#define CACHED_BYTES_MAX 1032u /* see reallocate */
-#define CROWDED_64THS    47u   /* a table doubles at 48 */
+#define EVICT_AHEAD      (16u * STRIPES) /* cells: the rows that the hand looks at lie anywhere in memory */
+#define CACHED_BYTES_MAX 1032u           /* see reallocate */
+#define CROWDED_64THS    47u             /* a table doubles at 48 */
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
@@ -587,6 +588,13 @@ static unsigned stripe_of(const struct row_cache *c, const struct cell *cell)
     return (c->bytes < STRIPED_BYTES ? cell->hash : (uintptr_t)cell->row) >> STRIPE_BITS & (STRIPES - 1);
 }
 
+static struct cell *cell_at(const struct row_cache *c, uint64_t at)
+{
+    uint64_t n_keys = mask_of(&c->keys) + 1;
+
+    return at < n_keys ? &c->keys.cells[at] : &c->nodes.cells[at - n_keys];
+}
+
 bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes)
 {
     uint64_t n_keys = mask_of(&c->keys) + 1, n_cells = spares_nodes ? n_keys : n_keys + mask_of(&c->nodes) + 1;
@@ -601,7 +609,12 @@ bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_no
             hand->at = 0;
             hand->stripe = (hand->stripe + 1) % STRIPES;
         }
-        cell = hand->at < n_keys ? &c->keys.cells[hand->at] : &c->nodes.cells[hand->at - n_keys];
+        if (hand->at + EVICT_AHEAD < n_cells) {
+            cell = cell_at(c, hand->at + EVICT_AHEAD);
+            if (stripe_of(c, cell) == hand->stripe && cell->row)
+                __builtin_prefetch(&cell->row->generation);
+        }
+        cell = cell_at(c, hand->at);
         r = cell->row;
         if (stripe_of(c, cell) == hand->stripe && r && r != keep && row_is_clean(r)) {
             victim = cell; /* also if all are in use: a whole round over millions of rows would hold up the clients */

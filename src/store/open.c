@@ -543,7 +543,8 @@ static int open_connection(struct refusal *r, struct connection *c, const struct
     return 0;
 }
 
-/* The connection that the state's thread reads with. */
+/* The connection that the state's thread reads with. It does without cell_size_check, which looks at all rows of a page
+ * for a lookup of one: that keeps damage from spreading, and only the writer could spread it. */
 static int open_reader(struct refusal *r, struct hf_store *s, const struct hf_store_config *config)
 {
     char sql[256];
@@ -554,7 +555,7 @@ static int open_reader(struct refusal *r, struct hf_store *s, const struct hf_st
     sqlite3_db_config(s->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof sql,
              "PRAGMA query_only = ON; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -%" PRIu64
-             "; PRAGMA mmap_size = 0; PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF",
+             "; PRAGMA mmap_size = 0; PRAGMA trusted_schema = OFF",
              (config->page_cache_bytes ? config->page_cache_bytes : 16u << 20) / 1024);
     rc = sqlite3_exec(s->c.db, sql, NULL, NULL, NULL);
     if (rc == SQLITE_OK)
