@@ -83,7 +83,7 @@ struct hf_state_config {
     /* When the writer begins with the next generation of changes; see commit.c. */
     uint64_t commit_interval_ms;   /* after this time, while there is little to write (default 1000) */
     uint64_t commit_bytes_max;     /* with this much changed in memory; 0 = 7/16 of the store's memory */
-    uint64_t commit_log_bytes_max; /* with so many bytes of entries that are not in the database; 0 = 128 MiB */
+    uint64_t commit_log_bytes_max; /* with so many bytes of entries that are not in the database; 0 = 192 MiB */
     uint64_t write_step_rows;      /* rows that it writes in one step; 0 = 8192 */
     uint64_t journal_last_index;   /* redo files bring the state no further at its opening */
     uint64_t redo_free_bytes_min;  /* they leave so much of the disk */
@@ -145,7 +145,7 @@ bool hf_state_wall_offset(const struct hf_state *st, int64_t *offset_ms);
 
 /* Live: count from the next commit on. */
 void hf_state_set_commit_interval(struct hf_state *st, uint64_t commit_interval_ms);
-void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes); /* at most 128 MiB */
+void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes); /* at most 192 MiB */
 /* Live: a read whose reply of many values grows longer ends with an error, so that no reply takes memory without a
  * bound. At most 4 GiB, which is the default. */
 void hf_state_set_reply_bytes(struct hf_state *st, uint64_t reply_bytes_max);

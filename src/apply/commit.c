@@ -22,7 +22,7 @@
 #define INTERVAL_MS   1000u
 #define PAUSE_FACTOR  29u
 #define PAUSE_MAX_MS  60000u
-#define LOG_BYTES_MAX (128ull << 20)
+#define LOG_BYTES_MAX (192ull << 20)
 #define STEP_ROWS     8192u
 #define RETRY_MS      1000u
 /* At the end: as long as that, if there is so little left that it should be enough. */
