@@ -455,9 +455,16 @@ def wait_written(c):
              lambda: all(dirty_bytes(n) == 0 and n.counter("store_wal_bytes") < 16 << 20 for n in c.nodes), 600)
 
 
+def unused():
+    """So far: the processor time that was idle, and what the host of a virtual machine has kept from it."""
+    with open("/proc/stat") as f:
+        us = [int(n) * 1e6 / os.sysconf("SC_CLK_TCK") for n in f.readline().split()[1:]]
+    return collections.Counter(idle_us=us[3] + us[4], stolen_us=us[7])
+
+
 def spent(c):
     """So far, by all nodes: microseconds of processor time of the two threads that use SQLite and of the others, and
-    the bytes that SQLite has written. Of the machine: the time that was idle or taken by its host."""
+    the bytes that SQLite has written. Of the machine: what was unused."""
     so_far = collections.Counter()
     for node in c.nodes:
         for task in pathlib.Path(f"/proc/{node.proc.pid}/task").iterdir():
@@ -465,9 +472,7 @@ def spent(c):
             so_far[f"{name}_us"] += int((task / "schedstat").read_text().split()[0]) / 1000
             if name == "writer":
                 so_far["writer_bytes"] += int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1])
-    with open("/proc/stat") as f:
-        ticks = [int(n) * 1e6 / os.sysconf("SC_CLK_TCK") for n in f.readline().split()[1:]]
-    so_far.update(idle_us=ticks[3] + ticks[4], stolen_us=stolen_us())
+    so_far.update(unused())
     return so_far
 
 
@@ -543,29 +548,30 @@ def is_removed(leader, name):
         return False
 
 
-def stolen_us():
-    """So far: the processor time that the host of a virtual machine has kept from it."""
-    with open("/proc/stat") as f:
-        return int(f.readline().split()[8]) * 1e6 / os.sysconf("SC_CLK_TCK")
-
-
-def watch_host(stolen, is_over):
-    """Appends its share of each second, in percent. A fixed rate is beyond the highest one when the host takes half."""
-    before = stolen_us()
-    while not is_over.wait(1):
-        now = stolen_us()
-        stolen.append(round((now - before) / 1e4 / os.cpu_count()))
+def watch_machine(seconds, is_over):
+    """Appends what was unused of each second. Where nothing is idle, a fixed rate is beyond the highest one."""
+    began, before = time.monotonic(), unused()
+    while not is_over.wait(began + len(seconds) + 1 - time.monotonic()):
+        now = unused()
+        seconds.append(now - before)
         before = now
 
 
-def watch_disk(path, syncs, is_over):
-    """Appends the milliseconds of a sync of 4 KiB, twenty times a second: no write is acknowledged faster."""
+def percent_of_machine(seconds, what):
+    return round(statistics.median([s[what] for s in seconds] or [0]) / 1e4 / os.cpu_count())
+
+
+def watch_disk(path, waits, is_over, every_s=0.02):
+    """The least that a log does: a write comes every so often, and a sync of 4 KiB takes all that have come before it.
+    Appends for each sync the milliseconds that its first write has waited, also for the sync before."""
+    due = time.monotonic()
     with open(path, "wb", buffering=0) as f:
-        while not is_over.wait(0.05):
-            began = time.monotonic()
+        while not is_over.wait(max(0, due - time.monotonic())):
+            n_taken = max(0, time.monotonic() - due) // every_s + 1
             os.pwrite(f.fileno(), bytes(4096), 0)
             os.fdatasync(f.fileno())
-            syncs.append((time.monotonic() - began) * 1000)
+            waits.append((time.monotonic() - due) * 1000)
+            due += n_taken * every_s
 
 
 def overwrite(path, mb_per_s, is_over, steps):
@@ -581,7 +587,7 @@ def overwrite(path, mb_per_s, is_over, steps):
 
 @row
 def disk():
-    """Without Holdfast: what three writers get from the disk, and lone syncs for --minutes beside 135 MB/s."""
+    """Without Holdfast: what three writers get from the disk, and a bare log for --minutes beside 135 MB/s."""
     with tempfile.TemporaryDirectory(prefix="holdfast-perf-disk-") as folder:
         for name, mb_per_s, seconds in (("as fast as they can", 1e6, 4 * OPTIONS.seconds),
                                         ("at the pace of `steady`", 45, 60 * OPTIONS.minutes)):
@@ -600,12 +606,31 @@ def disk():
                  over_250_ms=sum(ms > 250 for ms in syncs), max_ms=round(max(syncs)))
 
 
+def join_and_leave(c, leader, name):
+    from harness import wait_for
+    node = c.add(name)
+    wait_for("the new node to vote", lambda: leader.members().get(name, {}).get("role") == "voter", 600)
+    wait_for("its removal", lambda: is_removed(leader, name))
+    wait_for("its end", lambda: not node.alive())
+    c.forget(node)
+
+
+def highest_beside_a_fourth(c, leader, keys):
+    """What clients that never rest get while a node joins: a fixed rate above that piles up."""
+    writes = start_load([leader.port], *SET, clients=256, keys=keys, seconds=3600, interval=True)
+    join_and_leave(c, leader, "rival")
+    writes.send_signal(signal.SIGINT)
+    rates = [s["ok"] for s in result(writes, may_fail=True)[:-2]] or [0]  # the last second is not whole
+    note("highest rate with a fourth", seconds=len(rates), median_per_s=int(statistics.median(rates)),
+         slowest_second=min(rates))
+
+
 @row
 def steady():
     """SET over 3 M keys for --minutes at half the highest rate, while backups are taken and nodes copy the state."""
-    from harness import at, tool, wait_for
+    from harness import at, tool
     every_s = 60  # a backup and a copy
-    with leader_cluster(room=int(OPTIONS.minutes * 60 / every_s) + 1) as c:
+    with leader_cluster(room=int(OPTIONS.minutes * 60 / every_s) + 2) as c:
         leader, keys, copies = c.leader(), keys_or(3000000), 0
         fill(leader.port, keys)
         # Long enough for the writer's turns: each of them takes a part of the disk and of the processors.
@@ -613,9 +638,9 @@ def steady():
         seconds, began = OPTIONS.minutes * 60, time.monotonic()
         writes = start_load([leader.port], *SET, clients=256, keys=keys, rate=int(peak / 2) or 1, seconds=seconds,
                             interval=True)
-        lines, stolen, syncs, with_four, is_over = [], [], [], set(), threading.Event()
+        lines, machine, syncs, with_four, is_over = [], [], [], set(), threading.Event()
         watches = [threading.Thread(target=lambda: lines.extend(result(writes, may_fail=True)), daemon=True),
-                   threading.Thread(target=watch_host, args=(stolen, is_over), daemon=True),
+                   threading.Thread(target=watch_machine, args=(machine, is_over), daemon=True),
                    threading.Thread(target=watch_disk, args=(f"{c.dir}/probe", syncs, is_over), daemon=True)]
         for watch in watches:
             watch.start()
@@ -623,11 +648,8 @@ def steady():
             path, name = os.path.join(c.dir, f"backup{copies}"), f"late{copies}"
             code, _, err = tool("backup", *at(leader), "--out", path)
             assert code == 0, err
-            added, node = time.monotonic(), c.add(name)
-            wait_for("the new node to vote", lambda: leader.members().get(name, {}).get("role") == "voter", 600)
-            wait_for("its removal", lambda: is_removed(leader, name))
-            wait_for("its end", lambda: not node.alive())
-            c.forget(node)
+            added = time.monotonic()
+            join_and_leave(c, leader, name)
             with_four.update(range(int(added - began), int(time.monotonic() - began) + 3))  # and what piled up
             copies += 1
             time.sleep(max(0, began + min(copies * every_s, seconds * 0.8) - time.monotonic()))
@@ -638,16 +660,18 @@ def steady():
         *each, got = lines
         for name, has_four in (("seconds with three nodes", False), ("seconds with a fourth", True)):
             longest = [s["max_ms"] for s in each if (s["second"] in with_four) == has_four]
-            note(name, n=len(longest), over_250_ms=sum(ms > 250 for ms in longest), max_ms=max(longest, default=0))
-        note("a lone sync on that disk", n=len(syncs), over_250_ms=sum(ms > 250 for ms in syncs),
+            used = [m for second, m in enumerate(machine, 1) if (second in with_four) == has_four]
+            note(name, n=len(longest), over_250_ms=sum(ms > 250 for ms in longest), max_ms=max(longest, default=0),
+                 idle_percent=percent_of_machine(used, "idle_us"), stolen_percent=percent_of_machine(used, "stolen_us"))
+        note("a bare log on that disk", n=len(syncs), over_250_ms=sum(ms > 250 for ms in syncs),
              max_ms=round(max(syncs, default=0)))
-        note("taken by the host, percent", mean=round(statistics.mean(stolen or [0])), most=max(stolen, default=0))
         note("steady", peak_per_s=int(peak), asked_per_s=got["rate"], per_s=int(got["per_s"]), **latencies(got),
              copies=copies, errors=got["errors"], unsent=got["unsent"], most_mb=most_mb(c))
+        highest_beside_a_fourth(c, leader, keys)
 
 
 def wait_just_before_a_commit(c):
-    """Under load: until the leader has nearly as many changes again as at its last commit. Return their bytes."""
+    """Under load: until the leader has nearly as many changes again as at its largest commit. Return their bytes."""
     from harness import wait_for
     leader, peaks = c.leader(), [0]
 
@@ -656,7 +680,8 @@ def wait_just_before_a_commit(c):
         if now < peaks[-1] * 0.8:
             peaks.append(0)
         peaks[-1] = max(peaks[-1], now)
-        return len(peaks) > 2 and now > peaks[-2] * 0.9 and now  # the first commit after a start may be small
+        # The first commit after a start has what was restored, and the second may be small.
+        return len(peaks) > 3 and now > max(peaks[1:-1]) * 0.85 and now
 
     return wait_for("the moment before a commit", is_time, 900, 0.2)
 
