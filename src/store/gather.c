@@ -107,7 +107,7 @@ void gather_begin(struct gather *g, sqlite3_file *wal)
     g->is_on = true;
 }
 
-void gather_cancel(struct gather *g)
+void gather_end(struct gather *g)
 {
     g->len = 0;
     g->rc = SQLITE_OK;

@@ -25,7 +25,7 @@ struct gather {
  * error of a write may then come from a later call on the file: the transaction has to be rolled back after any error.
  */
 void gather_begin(struct gather *g, sqlite3_file *wal);
-/* The transaction was rolled back: drop what waits. Others may write there now. */
-void gather_cancel(struct gather *g);
+/* The transaction is over. What waits was rolled back, and is dropped: others may write there now. */
+void gather_end(struct gather *g);
 
 #endif

@@ -392,6 +392,7 @@ static void commit(struct hf_writer *w)
     if (w->c.err != 0)
         return;
     HF_ASSERT(w->gather.len == 0);
+    gather_end(&w->gather); /* a commit that changes no page has no sync */
     synced_write(w);
     hf_crash_point("state-committed");
     w->has_garbage = w->has_garbage || w->committed_dropped != w->gen.last_dropped;
@@ -559,7 +560,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     }
     if (w->c.err != 0) {
-        gather_cancel(&w->gather);
+        gather_end(&w->gather);
         return HF_WRITE_FAILED;
     }
     return w->phase == PHASE_IDLE ? HF_WRITTEN : HF_WRITTEN_PART;
@@ -622,7 +623,7 @@ void hf_writer_free(struct hf_writer *w)
     if (!w)
         return;
     connection_reset(&w->c);
-    gather_cancel(&w->gather);
+    gather_end(&w->gather);
     if ((unsigned)w->wal_pages >= END_CHECKPOINT_PAGES)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     connection_close(&w->c);

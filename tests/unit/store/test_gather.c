@@ -149,7 +149,7 @@ START_TEST(test_no_sync_succeeds_behind_a_write_that_failed)
     ck_assert_int_eq(sync_file(), SQLITE_FULL);
     ck_assert_uint_eq(disk.n_syncs, 0);
 
-    gather_cancel(&gather);
+    gather_end(&gather);
     gather_begin(&gather, &disk.file);
     ck_assert_int_eq(write_frame(0, 3), SQLITE_OK);
     ck_assert_int_eq(write_frame(1, 4), SQLITE_OK);
@@ -161,7 +161,7 @@ END_TEST
 START_TEST(test_what_was_rolled_back_is_never_written)
 {
     ck_assert_int_eq(write_frame(0, 1), SQLITE_OK);
-    gather_cancel(&gather);
+    gather_end(&gather);
     ck_assert_int_eq(sync_file(), SQLITE_OK);
     ck_assert_uint_eq(disk.n_writes, 0);
 }
