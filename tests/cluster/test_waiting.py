@@ -248,6 +248,9 @@ def test_who_waits_gets_what_redis_gives():
                 serve()
                 wait_for(f"{len(waiting)} clients that wait, at last for {waits}",
                          lambda: sum(blocked(node) for node in c.nodes) == len(waiting))
+                # A client counts as blocked before `$` has become an id. XREAD stands in line at its own node.
+                wait_for("all to stand in line",
+                         lambda: sum(node.counter("dispatch_waiting") for node in c.nodes) == len(waiting))
             else:
                 actor.waits_for = does
                 actor.send(does)
