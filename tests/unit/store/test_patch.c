@@ -21,10 +21,16 @@ static struct hf_slice name_of(unsigned field)
     return hf_slice(name, (size_t)snprintf(name, sizeof name, "f%u", field));
 }
 
+/* They differ, so that a change does harm when it is applied twice. */
+static size_t length_of(char letter)
+{
+    return VALUE_BYTES - (size_t)letter % 4;
+}
+
 static void write_field(struct hf_store *s, unsigned field, char letter)
 {
     char value[VALUE_BYTES];
-    struct hf_item item = {.name = name_of(field), .value = hf_slice(value, sizeof value)};
+    struct hf_item item = {.name = name_of(field), .value = hf_slice(value, length_of(letter))};
 
     memset(value, letter, sizeof value);
     if (letter != 0)
@@ -70,7 +76,8 @@ static void check_fields(struct hf_store *s)
         bool is_there = hf_store_item_get(s, hf_slice_str("hash"), name_of(i), &item);
 
         ck_assert_msg(s->err == 0, "%s", s->err_text);
-        ck_assert_int_eq(is_there ? item.value.ptr[VALUE_BYTES - 1] : 0, letters[i]);
+        ck_assert_int_eq(is_there ? item.value.ptr[0] : 0, letters[i]);
+        ck_assert(!is_there || item.value.len == length_of(letters[i]));
     }
     store_check(s);
     hf_store_rest(s);
@@ -113,7 +120,7 @@ START_TEST(test_a_patch_does_not_grow_from_one_generation_to_the_next)
     set(s, 0, 'A');
     for (unsigned i = 1; i < 25; i++) {
         ck_assert_int_eq(step_writer(s, 1), WROTE_FROZEN);
-        set(s, 0, (char)('A' + i));
+        set(s, 0, (char)('A' + i % 2 * 4)); /* of one length */
         second = second != 0 ? second : hf_store_changed_bytes(s);
         ck_assert_uint_eq(hf_store_changed_bytes(s), second);
         while (s->writer->phase != PHASE_IDLE || s->writer->is_committed)
