@@ -491,6 +491,8 @@ def sizes():
             port, base = c.leader().port, None
             for keys in map(int, OPTIONS.sizes.split(",")):
                 fill(port, keys)
+                # The same load first, while the generations that the filling has left are written.
+                load([port], *SET, clients=256, keys=keys, seconds=min(OPTIONS.seconds, max(1, keys // 200000)))
                 before = spent(c)
                 runs = [load([port], *SET, clients=256, keys=keys) for _ in range(OPTIONS.runs)]
                 n_sets = sum(r["per_s"] for r in runs) * OPTIONS.seconds or 1
