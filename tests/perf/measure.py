@@ -550,13 +550,14 @@ def is_removed(leader, name):
         return False
 
 
-def watch_machine(seconds, is_over):
-    """Appends what was unused of each second. Where nothing is idle, a fixed rate is beyond the highest one."""
-    began, before = time.monotonic(), unused()
+def watch_machine(seconds, waits, is_over):
+    """Appends for each second what was unused, and the longest and the mean of the waits that watch_disk has added."""
+    began, before, n_before = time.monotonic(), unused(), 0
     while not is_over.wait(began + len(seconds) + 1 - time.monotonic()):
-        now = unused()
+        now, new = unused(), waits[n_before:]
         seconds.append(now - before)
-        before = now
+        seconds[-1].update(log_max_ms=max(new, default=0), log_mean_ms=statistics.mean(new or [0]))
+        before, n_before = now, n_before + len(new)
 
 
 def percent_of_machine(seconds, what):
@@ -642,7 +643,7 @@ def steady():
                             interval=True)
         lines, machine, syncs, with_four, is_over = [], [], [], set(), threading.Event()
         watches = [threading.Thread(target=lambda: lines.extend(result(writes, may_fail=True)), daemon=True),
-                   threading.Thread(target=watch_machine, args=(machine, is_over), daemon=True),
+                   threading.Thread(target=watch_machine, args=(machine, syncs, is_over), daemon=True),
                    threading.Thread(target=watch_disk, args=(f"{c.dir}/probe", syncs, is_over), daemon=True)]
         for watch in watches:
             watch.start()
@@ -665,6 +666,12 @@ def steady():
             used = [m for second, m in enumerate(machine, 1) if (second in with_four) == has_four]
             note(name, n=len(longest), over_250_ms=sum(ms > 250 for ms in longest), max_ms=max(longest, default=0),
                  idle_percent=percent_of_machine(used, "idle_us"), stolen_percent=percent_of_machine(used, "stolen_us"))
+        for s, then, next_one in zip(each, machine, each[1:]):
+            if max(s["max_ms"], next_one["max_ms"]) > 250:
+                note(f"second {s['second']}", nodes=4 if s["second"] in with_four else 3, ok=s["ok"],
+                     max_ms=round(s["max_ms"]), idle_percent=percent_of_machine([then], "idle_us"),
+                     stolen_percent=percent_of_machine([then], "stolen_us"), log_max_ms=round(then["log_max_ms"]),
+                     log_mean_ms=round(then["log_mean_ms"], 1))
         note("a bare log on that disk", n=len(syncs), over_250_ms=sum(ms > 250 for ms in syncs),
              max_ms=round(max(syncs, default=0)))
         note("steady", peak_per_s=int(peak), asked_per_s=got["rate"], per_s=int(got["per_s"]), **latencies(got),
