@@ -380,7 +380,6 @@ static void check_id(struct sim *s, struct node *n, uint64_t id)
 static void look_at(struct sim *s, struct node *n)
 {
     struct hf_consensus_status st;
-    uint64_t pinned;
 
     hf_consensus_status(hf_node_consensus(n->node), &st);
     if (n->is_ghost) {
@@ -389,15 +388,11 @@ static void look_at(struct sim *s, struct node *n)
         return;
     }
     check_id(s, n, st.node_id);
-    if (n->generation != 0 && hf_consensus_generation(hf_node_consensus(n->node)) > n->generation) {
+    if (n->generation != 0 && hf_consensus_generation(hf_node_consensus(n->node)) > n->generation)
         s->installs++;
-        n->copy_index = st.snapshot_index;
-    }
     n->generation = hf_consensus_generation(hf_node_consensus(n->node));
-    /* What the leader has kept behind a copy may come at once, before the node knows that it is committed. */
-    pinned = n->copy_index != 0 && st.first_index <= n->copy_index + 1 ? s->journal_pin : 0;
     /* Segments that are cut off wait for a disk that may hang here. */
-    if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + pinned + JOURNAL_SLACK)
+    if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + JOURNAL_SLACK)
         hf_sim_complain(s, "the journal of node %u has %" PRIu64 " bytes and should have %" PRIu64 " at most",
                         n->number + 1, st.journal_bytes, st.journal_bytes_max);
     n->view.n = 0;

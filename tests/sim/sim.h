@@ -178,8 +178,7 @@ struct node {
     char name[24];           /* --name */
     char replaces[24];       /* --replaces */
     uint64_t ghost_until_ms, generation;
-    uint64_t copy_index; /* of the state that it installed last, 0 = none */
-    struct view view;    /* when it was last looked at */
+    struct view view; /* when it was last looked at */
     /* faults_disk.c's */
     struct {
         uint64_t full_until_ms, seen; /* 0 = not full; failed operations */
