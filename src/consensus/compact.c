@@ -207,20 +207,35 @@ uint64_t hf_consensus_journal_bytes_max(const struct hf_consensus *c)
     return bytes_max(c, c->pin_index != 0 || c->was_pinned);
 }
 
-/* Of what is committed only: the rest may need the very entries that would be refused to become so. */
-static uint64_t committed_after(const struct hf_consensus *c, uint64_t index)
+static uint64_t bytes_between(const struct hf_consensus *c, uint64_t index, uint64_t last)
 {
-    return index < c->commit_index
-               ? hf_journal_bytes_after(c->journal, index) - hf_journal_bytes_after(c->journal, c->commit_index)
-               : 0;
+    return index < last ? hf_journal_bytes_after(c->journal, index) - hf_journal_bytes_after(c->journal, last) : 0;
+}
+
+/* By what is committed only: the rest may need the very entries that would be refused to become so. */
+static bool is_full(const struct hf_consensus *c, uint64_t bytes, uint64_t commit_index)
+{
+    uint64_t step = c->config.snapshot_journal_bytes;
+
+    return bytes + c->config.journal_segment_bytes > hf_consensus_journal_bytes_max(c) &&
+           (bytes_between(c, c->state_durable_index, commit_index) >= step ||
+            bytes_between(c, c->marker.index, commit_index) >= 2 * step);
 }
 
 bool hf_consensus_is_journal_full(const struct hf_consensus *c)
 {
-    uint64_t step = c->config.snapshot_journal_bytes;
+    return is_full(c, hf_journal_disk_bytes(c->journal), c->commit_index);
+}
 
-    return hf_journal_disk_bytes(c->journal) + c->config.journal_segment_bytes > hf_consensus_journal_bytes_max(c) &&
-           (committed_after(c, c->state_durable_index) >= step || committed_after(c, c->marker.index) >= 2 * step);
+/* A follower's commit index waits for its own disk, and entries may come much faster than that. So the leader's counts,
+ * as far as the entry before the new ones: if the logs differ there, the core refuses them anyway. */
+bool hf_consensus_has_room_for(const struct hf_consensus *c, const struct raft_append_entries *m)
+{
+    uint64_t told = m->leader_commit < m->prev_log_index ? m->leader_commit : m->prev_log_index;
+    uint64_t waiting = hf_journal_waiting_bytes(c->journal);
+    uint64_t bytes = hf_journal_disk_bytes(c->journal) + 2 * waiting; /* large entries leave half a segment empty */
+
+    return waiting <= HF_UNWRITTEN_BYTES_MAX && !is_full(c, bytes, told > c->commit_index ? told : c->commit_index);
 }
 
 bool hf_consensus_is_throttled(const struct hf_consensus *c)

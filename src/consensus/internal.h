@@ -524,6 +524,8 @@ uint64_t hf_consensus_needed_from(const struct hf_consensus *c);
 uint64_t hf_consensus_journal_bytes_max(const struct hf_consensus *c);
 /* The journal has grown to its limit because the state is not durable yet: nothing is appended meanwhile. */
 bool hf_consensus_is_journal_full(const struct hf_consensus *c);
+/* Report whether a follower's journal takes the entries of this message now. */
+bool hf_consensus_has_room_for(const struct hf_consensus *c, const struct raft_append_entries *m);
 /* R17: writes slow down when the journal behind a copy on its way nears its limit. */
 bool hf_consensus_is_throttled(const struct hf_consensus *c);
 void hf_consensus_throttle(struct hf_consensus *c, uint64_t bytes);

@@ -428,6 +428,41 @@ START_TEST(test_writes_slow_down_behind_a_copy)
 }
 END_TEST
 
+/* A follower counts as committed only what it has stored. Entries that come faster than that do not outgrow the limit.
+ */
+START_TEST(test_burst_stays_within_a_followers_limit)
+{
+    struct group g;
+    struct hf_consensus_status st;
+    struct member *l, *slow;
+    uint64_t before;
+
+    members_open(&g, (uint64_t)_i + 960);
+    l = leader(&g, 5000);
+    slow = &g.m[(l->number + 1) % LISTED];
+    write_some(&g, 50);
+    before = l->state.index;
+    hf_sim_node_hang(slow->fake, "hf-journal", hf_sim_world_now_ms(g.w) + 400);
+    for (unsigned ms = 0; ms < 3000; ms++) {
+        if (ms < 400 && ms % 2 == 0) {
+            struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, 4u << 10);
+            uint64_t index, term;
+
+            memset(e->data, 1, e->len);
+            if (hf_consensus_submit(l->c, e, &index, &term) < 0)
+                hf_log_entry_unref(e);
+        }
+        run(&g, 1);
+        hf_consensus_status(slow->c, &st);
+        ck_assert_uint_le(st.journal_bytes, st.journal_bytes_max);
+    }
+    ck_assert_uint_gt((l->state.index - before) * (4u << 10), st.journal_bytes_max); /* the others went on */
+    write_some(&g, 20);
+    check_equal(&g);
+    group_close(&g);
+}
+END_TEST
+
 /* The log may not outgrow its limit while the states of all members are slow; afterwards it goes on. */
 START_TEST(test_full_journals_take_nothing)
 {
@@ -984,6 +1019,7 @@ Suite *operate_suite(void)
     tcase_add_loop_test(t, test_leader_changes_during_a_copy, 0, 5);
     tcase_add_loop_test(t, test_writes_slow_down_behind_a_copy, 0, 2);
     tcase_add_loop_test(t, test_full_journals_take_nothing, 0, 2);
+    tcase_add_loop_test(t, test_burst_stays_within_a_followers_limit, 0, 4);
     tcase_add_loop_test(t, test_nodes_join_and_become_voters, 0, 4);
     tcase_add_test(t, test_joins_by_another_when_the_first_finds_no_leader);
     tcase_add_loop_test(t, test_crashes_while_joining, 0, 20);
