@@ -254,7 +254,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
 {
     struct commits *c = &st->commits;
 
-    if (j->kind != JOB_ITEMS && j->kind != JOB_SWAP)
+    if (j->kind == JOB_FREEZE || j->kind == JOB_SETTLE || j->kind == JOB_FREE)
         c->is_maintaining = false;
     if (j->is_swapped)
         on_swap(st);

@@ -4,7 +4,7 @@
  *   settings.c   replicated settings: lists of them, their differences, the feature level
  *   state.c      the state thread
  *   long_read.c  reads that take long, on another thread
- *   ahead.c      reading the rows that many entries will need
+ *   ahead.c      reading the rows that commands will need
  *   redo.c       the files that spare a start most of the entries
  *   commit.c     when changes go into the database: the writer's thread */
 #ifndef HF_APPLY_INTERNAL_H
@@ -36,7 +36,7 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
  */
 HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
-enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
+enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
 /* An entry or a read, by the lowest bit of its address. */
 #define ITEM_IS_READ ((uintptr_t)1)
@@ -48,7 +48,8 @@ struct state_job {
     uintptr_t *items;
     uint32_t n, cap;
     uint64_t entry_bytes;
-    uint64_t database; /* which one it was meant for when it was given in: counts swaps */
+    struct hf_buf keys; /* KEYS: n of them, each as u8 database, u32 length, bytes */
+    uint64_t database;  /* which one it was meant for when it was given in: counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
     /* what the run found */
@@ -57,6 +58,7 @@ struct state_job {
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, frozen_bytes, held_bytes;
+    uint64_t n_loaded;            /* rows of keys that have come from the database */
     uint64_t grown_bytes;         /* ITEMS: what they have added to the changes */
     bool has_changes;             /* that the database does not have */
     bool has_old;                 /* memory of before a FLUSHALL is still to be freed */
@@ -135,7 +137,9 @@ struct hf_state {
     bool is_awaited;        /* somebody waits for an item of the open one */
     uint64_t linger_ms, linger_until_ms;
     struct hf_timer linger_timer;
-    struct state_job *pool; /* finished jobs, for reuse */
+    struct state_job *expected; /* collects this turn's keys of commands that are not committed yet */
+    uint32_t n_to_expect;       /* so many more of those are worth looking for */
+    struct state_job *pool;     /* finished jobs, for reuse */
     struct commits commits;
     struct redo_files *redo;
     struct long_reads longs;
@@ -154,6 +158,7 @@ struct hf_state {
 };
 
 struct state_job *state_job_new(struct hf_state *st, enum job_kind kind);
+void state_job_recycle(struct state_job *j);
 /* Log time, and what has passed since it moved here: about what the leader's clock is now. */
 int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms);
 /* With the items of this turn of the loop. */
@@ -167,6 +172,12 @@ void state_give_room(struct hf_state *st);
 /* On the state's thread, with many entries in a job: reads the rows that its items from this one on will need, as many
  * as the memory has room for. The item to do it again at. */
 uint32_t state_read_ahead(struct state_job *j, uint32_t from);
+/* On the state's thread: a job of kind KEYS. */
+void state_read_expected(struct state_job *j);
+/* At the end of the loop's turn. */
+void state_submit_expected(struct hf_state *st);
+/* A job that is done has read so many rows from the database. */
+void state_note_loaded(struct hf_state *st, uint64_t n_rows);
 
 void commit_start(struct hf_state *st, const struct hf_state_config *config);
 /* Nothing more is begun. */

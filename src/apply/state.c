@@ -50,12 +50,12 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->job = (struct hf_job){.data = j, .run = run_job, .done = finish_job};
     j->kind = kind;
     j->n = j->n_done = 0;
-    j->entry_bytes = j->grown_bytes = 0;
+    j->entry_bytes = j->grown_bytes = j->n_loaded = 0;
     j->err = 0;
     j->is_unfinished = j->is_swapped = j->has_settings = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
-    j->settings.len = 0;
+    j->settings.len = j->keys.len = 0;
     j->feed.index = j->feed.begun = 0;
     if (j->feed.records.cap > FEED_KEPT_BYTES)
         hf_buf_free(&j->feed.records);
@@ -64,6 +64,12 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
         hf_buf_free(&j->feed.users);
     j->feed.users.len = 0;
     return j;
+}
+
+void state_job_recycle(struct state_job *j)
+{
+    j->next = j->st->pool;
+    j->st->pool = j;
 }
 
 static void job_push(struct state_job *j, uintptr_t item)
@@ -242,6 +248,9 @@ static void run_in_turn(struct state_job *j)
     case JOB_ITEMS:
         run_items(j);
         break;
+    case JOB_KEYS:
+        state_read_expected(j);
+        break;
     case JOB_FREEZE:
         if (hf_store_redo_is_behind(st->store))
             hf_store_redo_piece(st->store, true, &j->piece);
@@ -268,6 +277,7 @@ static void run_in_turn(struct state_job *j)
     hf_store_rest(st->store);
     if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
+    j->n_loaded = hf_store_take_loaded(st->store);
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
@@ -432,6 +442,7 @@ static void finish_job(struct hf_job *job)
     struct state_job *j = job->data;
     struct hf_state *st = j->st;
 
+    state_note_loaded(st, j->n_loaded);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
     if (j->has_settings && j->err == 0 && j->database == st->database)
@@ -462,8 +473,7 @@ static void finish_job(struct hf_job *job)
             report_due(st, j->next_due_ms);
         commit_on_job(st, j);
     }
-    j->next = st->pool;
-    st->pool = j;
+    state_job_recycle(j);
     state_give_room(st);
 }
 
@@ -513,6 +523,7 @@ static void on_task(struct hf_task *task)
         submit_open(st);
     else if (!st->is_held && !hf_timer_is_active(&st->linger_timer))
         st->env->timer_start(st->env, &st->linger_timer, st->linger_ms);
+    state_submit_expected(st); /* behind the items, for which clients wait */
     tell_first_settings(st);
     if (st->first_due_ms != 0) {
         int64_t due_ms = st->first_due_ms;
@@ -754,6 +765,7 @@ void hf_state_close(struct hf_state *st)
     st->env->unpost(st->env, &st->task);
     atomic_store(&st->is_in_hurry, st->queued_bytes >= MANY_BYTES);
     submit_open(st);
+    state_submit_expected(st);
     st->env->executor_close(st->env, st->executor);
     st->env->executor_close(st->env, st->write_executor);
     commit_end(st);
@@ -763,6 +775,7 @@ void hf_state_close(struct hf_state *st)
         struct state_job *j = st->pool;
         st->pool = j->next;
         hf_free(j->items);
+        hf_buf_free(&j->keys);
         hf_buf_free(&j->configuration);
         hf_buf_free(&j->settings);
         hf_buf_free(&j->feed.records);

@@ -651,6 +651,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         p->open = NULL;
         b = open_batch(p);
     }
+    hf_state_expect(p->state, plan->op, hf_buf_slice(&plan->payload));
     if (!hf_entry_move(&b->writer, plan->op, &plan->payload))
         HF_UNREACHABLE();
     if (req->trace != 0 && b->trace == 0) {

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #define STEPS_MAX  4u  /* so many rows cost less than finding the place again */
+#define FAR_ROWS   32u /* with more between two keys, those steps are nearly always in vain */
 #define COLD_TURNS 16u /* after a page has come from the disk, more are expected for so long */
 
 /* Where the statement stands: there is no row from `from` up to `slot`. */
@@ -21,6 +22,7 @@ struct place {
     struct hf_store *s;
     sqlite3_stmt *st;
     int64_t from, slot;
+    unsigned steps_max; /* towards a slot, before it is looked for from the root */
     bool is_open, is_end;
     bool is_lost; /* a page was not there: nothing is known */
 };
@@ -87,6 +89,14 @@ bool hf_store_is_cold(struct hf_store *s)
     return a->cold_turns != 0;
 }
 
+uint64_t hf_store_take_loaded(struct hf_store *s)
+{
+    uint64_t n = s->ahead.n_loaded;
+
+    s->ahead.n_loaded = 0;
+    return n;
+}
+
 static void step(struct place *p)
 {
     bool is_usable = store_stmt(p->s, STMT_AHEAD) != NULL; /* begins the transaction again */
@@ -116,7 +126,7 @@ static void end(struct place *p)
 static void go_to(struct place *p, int64_t slot)
 {
     if (p->is_open && !p->is_lost && slot >= p->from) {
-        for (unsigned i = 0; p->slot < slot && i < STEPS_MAX; i++) {
+        for (unsigned i = 0; p->slot < slot && i < p->steps_max; i++) {
             p->from = p->slot + 1;
             step(p);
         }
@@ -143,6 +153,7 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
                 return;
             }
             hf_counter_add(p->s->stats.misses, 1);
+            p->s->ahead.n_loaded++;
             cache_insert(&p->s->cache, r);
             store_make_room(p->s, r);
             return;
@@ -167,6 +178,7 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
         a->absent_bits++;
     a->absent = hf_calloc(1ull << a->absent_bits, sizeof a->absent[0]);
     sort_refs(a->refs, n);
+    place.steps_max = s->durable_meta.keys / n <= FAR_ROWS ? STEPS_MAX : 0;
     for (uint32_t i = 0; i < n && s->err == 0; i++) {
         uint64_t hash = a->refs[i].hash;
         struct hf_slice key = a->keys[a->refs[i].at];

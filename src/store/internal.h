@@ -239,6 +239,7 @@ struct ahead {
     unsigned absent_bits; /* 0 = nothing is known */
     uint64_t n_misses;    /* of the page cache, when hf_store_is_cold was last asked */
     unsigned cold_turns;
+    uint64_t n_loaded; /* see hf_store_take_loaded */
 };
 
 /* See filter.c. */

@@ -115,6 +115,7 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
     if (store_step(s, STMT_GET)) {
         r = store_row_from_columns(st, hash, key);
         store_done(s, STMT_GET);
+        s->ahead.n_loaded += r->size <= STORE_CLEAN_ROW_MAX;
     } else {
         filter_learn(s);
     }

@@ -182,6 +182,8 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending);
 /* Report whether lookups have lately waited for the disk: then even a few keys are better read ahead. Once for each
  * group of commands, always by the same thread. */
 bool hf_store_is_cold(struct hf_store *s);
+/* Return how many rows of keys have come from the database since the last call, but for those too large to be kept. */
+uint64_t hf_store_take_loaded(struct hf_store *s);
 
 /* ---- changes of keys ----------------------------------------------------------------------------- */
 
