@@ -25,6 +25,8 @@ import tempfile
 import threading
 import time
 
+from machine import overwrite, percent_of_machine, sync_beside_busy_cores, unused, watch_disk, watch_machine
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 
@@ -455,13 +457,6 @@ def wait_written(c):
              lambda: all(dirty_bytes(n) == 0 and n.counter("store_wal_bytes") < 16 << 20 for n in c.nodes), 600)
 
 
-def unused():
-    """So far: the processor time that was idle, and what the host of a virtual machine has kept from it."""
-    with open("/proc/stat") as f:
-        us = [int(n) * 1e6 / os.sysconf("SC_CLK_TCK") for n in f.readline().split()[1:]]
-    return collections.Counter(idle_us=us[3] + us[4], stolen_us=us[7])
-
-
 def spent(c):
     """So far, by all nodes: microseconds of processor time of the two threads that use SQLite and of the others, and
     the bytes that SQLite has written. Of the machine: what was unused."""
@@ -509,6 +504,33 @@ def sizes():
         plot.write(OPTIONS.plot, rates, p99s)
 
 
+@row
+def tails():
+    """p99 of SET by 256 clients over 100 k keys, in turns with nodes whose files are in memory, and with bare logs."""
+    from harness import Cluster
+    clients, waits = 256, []
+    with tempfile.TemporaryDirectory(prefix="holdfast-perf-", dir="/dev/shm") as folder, \
+            Cluster(3) as on_disk, Cluster(3, dir=folder) as in_memory:
+        ports = {"on the disk": on_disk.leader().port, "files in memory": in_memory.leader().port}
+        runs = {name: [] for name in ports}
+        for port in ports.values():
+            fill(port, 100000)
+        for _ in range(OPTIONS.runs):
+            for name, port in ports.items():
+                runs[name].append(load([port], *SET, clients=clients))
+            waits += sync_beside_busy_cores(on_disk.dir, OPTIONS.seconds)
+    for name, got in runs.items():
+        note(f"SET, {name}", per_s=int(statistics.median(r["per_s"] for r in got)),
+             **{k: round(statistics.median(r[k] for r in got), 1) for k in ("p50_ms", "p99_ms")},
+             each_p99_ms=[round(r["p99_ms"], 1) for r in got])
+    # A sync that hangs holds up one request of each client: so many of them make a hundredth of all requests.
+    n_slow = max(1, int(sum(r["ok"] for r in runs["on the disk"]) / 100 / clients))
+    seconds = OPTIONS.runs * OPTIONS.seconds
+    note("a bare log beside busy cores", p50_ms=round(statistics.median(waits), 1),
+         over_4_ms_a_second=round(sum(ms > 4 for ms in waits) / seconds, 1), enough_for_p99=round(n_slow / seconds, 1),
+         so_many_wait_ms=round(sorted(waits)[-n_slow:][0], 1))
+
+
 def write_new_keys(c, keys):
     *seconds, whole = result(start_load([c.leader().port], *FILL, clients=50, pipeline=16, keys=keys, requests=keys,
                                         interval=True))
@@ -550,44 +572,6 @@ def is_removed(leader, name):
         return False
 
 
-def watch_machine(seconds, waits, is_over):
-    """Appends for each second what was unused, and the longest and the mean of the waits that watch_disk has added."""
-    began, before, n_before = time.monotonic(), unused(), 0
-    while not is_over.wait(began + len(seconds) + 1 - time.monotonic()):
-        now, new = unused(), waits[n_before:]
-        seconds.append(now - before)
-        seconds[-1].update(log_max_ms=max(new, default=0), log_mean_ms=statistics.mean(new or [0]))
-        before, n_before = now, n_before + len(new)
-
-
-def percent_of_machine(seconds, what):
-    return round(statistics.median([s[what] for s in seconds] or [0]) / 1e4 / os.cpu_count())
-
-
-def watch_disk(path, waits, is_over, every_s=0.02):
-    """The least that a log does: a write comes every so often, and a sync of 4 KiB takes all that have come before it.
-    Appends for each sync the milliseconds that its first write has waited, also for the sync before."""
-    due = time.monotonic()
-    with open(path, "wb", buffering=0) as f:
-        while not is_over.wait(max(0, due - time.monotonic())):
-            n_taken = max(0, time.monotonic() - due) // every_s + 1
-            os.pwrite(f.fileno(), bytes(4096), 0)
-            os.fdatasync(f.fileno())
-            waits.append((time.monotonic() - due) * 1000)
-            due += n_taken * every_s
-
-
-def overwrite(path, mb_per_s, is_over, steps):
-    """As a node's writer does: a MiB of a large file, then a sync. Appends 1 for each."""
-    piece, began, n = os.urandom(1 << 20), time.monotonic(), 0
-    with open(path, "wb", buffering=0) as f:
-        while not is_over.wait(max(0, began + n / mb_per_s - time.monotonic())):
-            os.pwrite(f.fileno(), piece, n % OPTIONS.megabytes << 20)
-            os.fdatasync(f.fileno())
-            steps.append(1)
-            n += 1
-
-
 @row
 def disk():
     """Without Holdfast: what three writers get from the disk, and a bare log for --minutes beside 135 MB/s."""
@@ -595,7 +579,8 @@ def disk():
         for name, mb_per_s, seconds in (("as fast as they can", 1e6, 4 * OPTIONS.seconds),
                                         ("at the pace of `steady`", 45, 60 * OPTIONS.minutes)):
             steps, syncs, is_over = [], [], threading.Event()
-            threads = [threading.Thread(target=overwrite, args=(f"{folder}/{mb_per_s}-{i}", mb_per_s, is_over, steps))
+            threads = [threading.Thread(target=overwrite,
+                                        args=(f"{folder}/{mb_per_s}-{i}", OPTIONS.megabytes, mb_per_s, is_over, steps))
                        for i in range(3)]
             threads.append(threading.Thread(target=watch_disk, args=(f"{folder}/probe", syncs, is_over)))
             for thread in threads:
