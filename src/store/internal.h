@@ -11,7 +11,7 @@
  *   generation.c   changes on their way into the database: frozen, handed to the writer, taken over
  *   writer.c       the writer: puts a generation into SQLite, commits, checkpoints
  *   redo.c         changed rows as pieces of redo files; restore.c reads them at a start
- *   pace.c         sends the writer's pages to the disk evenly
+ *   pace.c         lets the writer share the disk and the processors
  *   gather.c       joins the writer's small writes to SQLite's log
  *   synced.c       a note of how much of SQLite's log is on the disk
  *   bulk_write.c   a run of rows written by one statement

@@ -6,6 +6,7 @@
 #include "base/sync_steps.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,6 +18,7 @@
 #define STEP_JUMPS  128u
 #define REST_MAX_US 50000u
 #define PAGE_BYTES  4096
+#define TURN_US     300u /* of work, before others get the processor */
 
 struct pace {
     _Atomic uint64_t *n_writes; /* NULL: writes are not paced now */
@@ -26,6 +28,7 @@ struct pace {
     off_t next;          /* behind the last write */
     struct hf_sync_steps steps;
     unsigned n_jumps;
+    uint64_t turn_ends_us;
 };
 
 static _Thread_local struct pace pace;
@@ -48,6 +51,24 @@ void pace_rest(uint64_t step_us)
 
     if (!is_in_hurry(&pace))
         nanosleep(&t, NULL);
+}
+
+/* The writer is nice, but once it runs Linux leaves it the processor until a tick, up to 4 ms, and each batch of
+ * commands meets that at several threads. A turn is at least a quarter of the wait for it, so that a machine that is
+ * busy with other programs does not starve the writer. */
+void pace_give_way(void)
+{
+    uint64_t offered_us, now_us, earned_us;
+
+    if (is_in_hurry(&pace))
+        return;
+    offered_us = store_now_us();
+    if (offered_us < pace.turn_ends_us)
+        return;
+    sched_yield();
+    now_us = store_now_us();
+    earned_us = (now_us - offered_us) / 4;
+    pace.turn_ends_us = now_us + (earned_us > TURN_US ? earned_us : TURN_US);
 }
 
 /* False: the disk has lost pages of the file. Linux reports that once, so SQLite's own sync would succeed. */
@@ -94,6 +115,7 @@ static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
         errno = EIO; /* never ENOSPC, after which the writer would go on with this file */
         return -1;
     }
+    pace_give_way();
     return rc;
 }
 
@@ -107,6 +129,7 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
     pace.n_writes = n_writes;
     pace.is_in_hurry = is_in_hurry;
     pace.is_ending = is_ending;
+    pace.turn_ends_us = store_now_us() + TURN_US;
 }
 
 /* What is not sent yet counts on: a step of the writer may be shorter than one of these. */

@@ -1,5 +1,5 @@
-/* pace.h: lets the writer send its pages to the disk evenly. SQLite leaves all of them to one sync at the end, which
- * would hold up the journal's small syncs on the same disk for half a second. Any thread. */
+/* pace.h: lets the writer share the disk and the processors. SQLite leaves all pages to one sync at the end, which
+ * would hold up the journal's small syncs on the same disk for half a second: here they are sent evenly. Any thread. */
 #ifndef HF_STORE_PACE_H
 #define HF_STORE_PACE_H
 
@@ -17,5 +17,7 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
 bool pace_end(void);
 /* Between them too: rest after something else that kept the disk busy for so long. */
 void pace_rest(uint64_t step_us);
+/* And often during long work: let threads run that wait for this processor, unless it is in a hurry. */
+void pace_give_way(void);
 
 #endif
