@@ -471,6 +471,10 @@ def spent(c):
     return so_far
 
 
+def spent_since(c, before, n_commands):
+    return {what: round(much / n_commands, 1) for what, much in sorted((spent(c) - before).items())}
+
+
 def latencies(got):
     return {name: round(got[name], 2) for name in ("p50_ms", "p99_ms", "p99.9_ms", "max_ms")}
 
@@ -491,7 +495,7 @@ def sizes():
                 before = spent(c)
                 runs = [load([port], *SET, clients=256, keys=keys) for _ in range(OPTIONS.runs)]
                 n_sets = sum(r["per_s"] for r in runs) * OPTIONS.seconds or 1
-                costs = {what: round(much / n_sets, 1) for what, much in sorted((spent(c) - before).items())}
+                costs = spent_since(c, before, n_sets)
                 rate, p99 = (statistics.median(r[k] for r in runs) for k in ("per_s", "p99_ms"))
                 base = base or rate or 1
                 note(f"SET, {name}, {plot.short(keys)} keys", per_s=int(rate), share=round(rate / base, 2), p99_ms=p99,
@@ -756,8 +760,13 @@ def bighash():
         if not has_hashes(c):
             return
         one, small = ("HSET", "one", "f:{scattered}", "__data__"), ("HSET", "small:{scattered}", "f", "__data__")
-        compare("HSET", {"many small hashes": lambda: fill(port, keys, *small),
-                         "one hash": lambda: fill(port, keys, *one)})
+
+        def write(*command):
+            before, got = spent(c), fill(port, keys, *command)
+            note(f"for each {command[1]}", **spent_since(c, before, keys))
+            return got
+
+        compare("HSET", {"many small hashes": lambda: write(*small), "one hash": lambda: write(*one)})
 
         def others():
             return start_load([port], *SET, clients=50, rate=2000)
