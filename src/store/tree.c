@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define SEARCH_WAYS 8u /* parts that each round of a search divides the children into */
+
 uint64_t tree_position(const struct hf_store *s, struct hf_slice name)
 {
     return position_of_name(name, s->key_seed, s->position_mask);
@@ -131,18 +133,20 @@ static bool is_above_leaf(const struct path *p)
     return node_height(step_body(&p->at[p->n - 1])) != 0;
 }
 
-/* The last child that begins at this position or before it, or the first. */
+/* Return the last child that begins at this position or before it, or the first. A node of a large tree is seldom in
+ * the processor's cache: halving would wait for memory at each step, while the loads of one round here overlap. */
 static uint32_t child_for(struct hf_slice body, uint64_t position)
 {
     uint32_t low = 0, high = node_children(body);
 
     while (high - low > 1) {
-        uint32_t middle = (low + high) / 2;
+        uint32_t stride = (high - low + SEARCH_WAYS - 1) / SEARCH_WAYS, n_before = 0;
 
-        if (hf_load_u64(node_child_at(body, middle) + 8) <= position)
-            low = middle;
-        else
-            high = middle;
+        for (uint32_t i = low + stride; i < high; i += stride)
+            n_before += hf_load_u64(node_child_at(body, i) + 8) <= position;
+        low += n_before * stride;
+        if (high > low + stride)
+            high = low + stride;
     }
     return low;
 }
