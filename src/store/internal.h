@@ -67,7 +67,7 @@ struct setting {
 };
 
 #define STORE_USER_LETTER 'u' /* begins the names of users, and no others */
-struct room {
+struct script_room {
     uint32_t n;
     uint64_t bytes; /* names and texts */
 };
@@ -77,9 +77,9 @@ struct script;
 struct scripts {
     struct script **at; /* in byte order of the names */
     uint32_t n, cap;
-    struct room room, users_room; /* what is taken, by scripts and by users */
-    struct hf_buf removed;        /* names, since the last freezing */
-    bool is_changed;              /* likewise */
+    struct script_room room, users_room; /* what is taken, by scripts and by users */
+    struct hf_buf removed;               /* names, since the last freezing */
+    bool is_changed;                     /* likewise */
 };
 
 struct settings {

@@ -33,7 +33,7 @@ static bool is_user(struct hf_slice name)
     return name.len != 0 && name.ptr[0] == STORE_USER_LETTER;
 }
 
-static struct room *room_of(struct scripts *t, struct hf_slice name)
+static struct script_room *room_of(struct scripts *t, struct hf_slice name)
 {
     return is_user(name) ? &t->users_room : &t->room;
 }
@@ -41,7 +41,7 @@ static struct room *room_of(struct scripts *t, struct hf_slice name)
 /* old: what is there under this name, or NULL. */
 static bool has_room(struct scripts *t, const struct script *old, struct hf_slice name, struct hf_slice text)
 {
-    struct room taken = *room_of(t, name);
+    struct script_room taken = *room_of(t, name);
 
     if (old) {
         taken.n--;
@@ -93,7 +93,7 @@ static uint32_t find(const struct scripts *t, struct hf_slice name, bool *is_the
 
 static void count_in(struct settings *all, const struct script *e)
 {
-    struct room *room = room_of(&all->scripts, name_of(e));
+    struct script_room *room = room_of(&all->scripts, name_of(e));
 
     room->n++;
     room->bytes += e->name_len + e->text_len;
@@ -103,7 +103,7 @@ static void count_in(struct settings *all, const struct script *e)
 
 static void count_out(struct settings *all, const struct script *e)
 {
-    struct room *room = room_of(&all->scripts, name_of(e));
+    struct script_room *room = room_of(&all->scripts, name_of(e));
 
     room->n--;
     room->bytes -= e->name_len + e->text_len;
