@@ -467,6 +467,16 @@ static const char *type_name(const struct model_row *r)
     return r ? names[r->type] : "none";
 }
 
+/* Scripted cases ask only while no key is dead and yet to be removed. */
+static int64_t count_keys(struct hf_model *m, uint64_t index)
+{
+    int64_t n = 0;
+
+    for (const struct model_key *k = m->newest_key; k; k = k->newer)
+        n += row_of(m, k, index) != NULL;
+    return n;
+}
+
 static bool is_word(const struct hf_args *args, uint32_t i, const char *word)
 {
     return i < args->n && hf_slice_is(args->at[i], word);
@@ -513,6 +523,10 @@ bool hf_model_read(struct hf_model *m, uint64_t index, const struct hf_args *arg
             hf_reply_int(out, MODEL_SOME_TIME);
         else
             hf_reply_int(out, end + m->entries[index - m->first].offset_ms);
+    } else if (is_word(args, 0, "DBSIZE")) {
+        hf_reply_int(out, count_keys(m, index));
+    } else if (is_word(args, 0, "OBJECT") && is_word(args, 1, "ENCODING")) {
+        return hf_model_read_encoding(hf_model_row_at(m, args->at[2], index), index, out);
     } else if (is_word(args, 0, "TYPE")) {
         hf_reply_status(out, type_name(r));
     } else if (is_word(args, 0, "_versions")) {

@@ -363,12 +363,12 @@ static void run_hgetdel(struct hf_model *m, struct hf_slice key, struct hf_reade
 static void run_hsetex(struct hf_model *m, unsigned condition, uint8_t kind, struct hf_slice key, struct hf_reader *in,
                        struct hf_reply *out)
 {
-    int64_t end = (int64_t)hf_read_u64(in) + m->now_ms;
+    int64_t end = (int64_t)hf_read_u64(in) + (kind == HF_EXPIRY_ABSOLUTE ? -m->offset_ms : m->now_ms);
     uint32_t n = hf_read_u32(in);
     struct hf_reader fields = *in;
     bool may = true;
 
-    if (kind == HF_EXPIRY_ABSOLUTE)
+    if (kind == HF_EXPIRY_ABSOLUTE && end <= m->now_ms)
         m->problem = "an expiry of a kind that no client sends";
     for (uint32_t i = 0; i < n; i++) {
         bool is_there = find_live(m, hf_model_row(m, key), hf_read_slice(in), m->revision >> 16) != NULL;
@@ -385,7 +385,7 @@ static void run_hsetex(struct hf_model *m, unsigned condition, uint8_t kind, str
         else if (kind == HF_EXPIRY_RELATIVE && end <= m->now_ms)
             delete_field(m, key, name);
         else
-            put_field(m, key, name, value, kind == HF_EXPIRY_RELATIVE ? end : 0);
+            put_field(m, key, name, value, kind == HF_EXPIRY_RELATIVE || kind == HF_EXPIRY_ABSOLUTE ? end : 0);
     }
     hf_reply_int(out, may);
 }
@@ -484,6 +484,24 @@ static void read_ends(struct hf_model *m, const struct model_row *r, uint64_t in
         else
             hf_reply_int(out, v->expires_at_ms + m->entries[index - m->first].offset_ms);
     }
+}
+
+bool hf_model_read_encoding(const struct model_row *r, uint64_t index, struct hf_reply *out)
+{
+    enum { SHORT_FIELDS_MAX = 512, SHORT_BYTES_MAX = 64 }; /* the defaults of Redis */
+    bool is_short, has_expiry = false;
+
+    if (!r || r->type != HF_TYPE_HASH)
+        return false;
+    is_short = count_at(r, index) <= SHORT_FIELDS_MAX;
+    for (uint32_t i = 0; i < r->hash->n; i++) {
+        const struct model_value *v = value_at(&r->hash->fields[i], index);
+
+        is_short = is_short && (!v || (v->len <= SHORT_BYTES_MAX && r->hash->fields[i].len <= SHORT_BYTES_MAX));
+        has_expiry = has_expiry || (v && v->expires_at_ms != 0);
+    }
+    hf_reply_bulk_str(out, !is_short ? "hashtable" : has_expiry ? "listpackex" : "listpack");
+    return true;
 }
 
 bool hf_model_read_hash(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out)

@@ -47,6 +47,13 @@ static void run_del(struct hf_model *m, struct hf_reader *in, struct hf_reply *o
     hf_reply_int(out, n);
 }
 
+static void run_flushall(struct hf_model *m, struct hf_reply *out)
+{
+    for (const struct model_key *k = m->newest_key; k; k = k->newer)
+        hf_model_remove(m, name_of(k));
+    hf_reply_ok(out);
+}
+
 bool hf_model_may_expire(unsigned flags, int64_t old, int64_t expires_at_ms)
 {
     /* Without an expiry a key lives for ever. */
@@ -154,6 +161,9 @@ bool hf_model_run_key(struct hf_model *m, uint16_t op, struct hf_reader *in, str
     switch (op) {
     case HF_OP_DEL:
         run_del(m, in, out);
+        return true;
+    case HF_OP_FLUSHALL:
+        run_flushall(m, out);
         return true;
     case HF_OP_PEXPIRE:
         run_expire(m, in, out);

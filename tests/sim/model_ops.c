@@ -553,8 +553,10 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
         break;
     case HF_OP_ACL_SETUSER: /* scripted cases only, which look for themselves */
     case HF_OP_SETTING:     /* the cluster's own; not shown to clients */
-    case HF_OP_LEVEL:
         hf_reply_ok(out);
+        break;
+    case HF_OP_LEVEL: /* scripted cases only raise it */
+        hf_reply_int(out, hf_read_u32(&in));
         break;
     default:
         if (!hf_model_run_key(m, op, &in, out) && !hf_model_run_hash(m, op, &in, out) &&

@@ -152,6 +152,8 @@ void hf_model_free_taken(struct hf_model *m);
 
 /* model_hash.c: false when it is another command. */
 bool hf_model_run_hash(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
+/* OBJECT ENCODING. False: this is no hash. */
+bool hf_model_read_encoding(const struct model_row *r, uint64_t index, struct hf_reply *out);
 bool hf_model_read_hash(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
 /* Another hash, for a key that is yet to be put, with the live fields of this one. NULL: there are none. */
 struct model_hash *hf_model_copy_fields(struct hf_model *m, const struct model_hash *from);

@@ -71,6 +71,8 @@ struct hf_sim_node {
     bool is_halted; /* paused, until it crashes or exits; not even the rest of this event happens outside */
     char hung[24];  /* the executor whose jobs do not end before hung_until_us */
     uint64_t hung_until_us;
+    char rationed[24]; /* the executor that runs only `ration` more jobs */
+    uint64_t ration;
     uint64_t sync_us; /* of each sync, see hf_sim_node_slow */
 };
 
@@ -308,10 +310,22 @@ static bool is_hung(const struct hf_executor *ex)
     return ex->node->hung_until_us > ex->node->world->now_us && strcmp(ex->name, ex->node->hung) == 0;
 }
 
+static bool is_rationed(const struct hf_executor *ex)
+{
+    return strcmp(ex->name, ex->node->rationed) == 0;
+}
+
+static bool has_to_wait(const struct hf_executor *ex)
+{
+    return is_rationed(ex) && ex->node->ration == 0;
+}
+
 static void executor_finish_head(struct hf_executor *ex)
 {
     struct hf_job *job = ex->head;
 
+    if (is_rationed(ex) && ex->node->ration != 0)
+        ex->node->ration--;
     if (!ex->has_run_head)
         run_job(job);
     ex->has_run_head = false;
@@ -348,7 +362,7 @@ static void on_job(void *arg)
         hf_free(ex);
         return;
     }
-    if (ex->head && !is_hung(ex)) {
+    if (ex->head && !is_hung(ex) && !has_to_wait(ex)) {
         if (is_syncing(ex))
             return;
         executor_finish_head(ex);
@@ -361,7 +375,7 @@ static void executor_schedule(struct hf_executor *ex)
     struct hf_sim_world *w = ex->node->world;
     uint64_t us;
 
-    if (ex->is_scheduled || !ex->head || ex->is_closed)
+    if (ex->is_scheduled || !ex->head || ex->is_closed || has_to_wait(ex))
         return;
     us = between(w, w->rules.job_min_us, w->rules.job_max_us);
     if (w->rules.slow_job_per_mille > 0 && hf_prng_below(&w->prng, 1000) < w->rules.slow_job_per_mille)
@@ -931,7 +945,7 @@ static void cut_short(struct hf_sim_node *n)
 {
     hf_sim_disk_stop_syncing(n->fs);
     for (struct hf_executor *ex = n->executors; ex; ex = ex->next)
-        if (ex->head && !ex->has_run_head && hf_prng_below(&n->world->prng, 2) == 0) {
+        if (ex->head && !ex->has_run_head && !has_to_wait(ex) && hf_prng_below(&n->world->prng, 2) == 0) {
             ex->has_run_head = true;
             hf_sim_disk_stop_syncing(n->fs);
             run_job(ex->head);
@@ -1058,6 +1072,19 @@ void hf_sim_node_hang(struct hf_sim_node *n, const char *executor, uint64_t unti
 {
     snprintf(n->hung, sizeof n->hung, "%s", executor);
     n->hung_until_us = until_ms * 1000;
+}
+
+void hf_sim_node_ration(struct hf_sim_node *n, const char *executor, uint64_t n_jobs)
+{
+    snprintf(n->rationed, sizeof n->rationed, "%s", executor);
+    n->ration = n_jobs;
+    for (struct hf_executor *ex = n->executors; ex; ex = ex->next)
+        executor_schedule(ex);
+}
+
+uint64_t hf_sim_node_ration_left(const struct hf_sim_node *n)
+{
+    return n->ration;
 }
 
 void hf_sim_node_slow(struct hf_sim_node *n, uint64_t sync_ms)

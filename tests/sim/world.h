@@ -53,6 +53,9 @@ void hf_sim_node_pause(struct hf_sim_node *n);
 void hf_sim_node_resume(struct hf_sim_node *n);
 /* A disk that hangs: no job of the executors of this name ends before then. */
 void hf_sim_node_hang(struct hf_sim_node *n, const char *executor, uint64_t until_ms);
+/* The executors of this name run so many more jobs, and then none until the next call, or until they are closed. */
+void hf_sim_node_ration(struct hf_sim_node *n, const char *executor, uint64_t n_jobs);
+uint64_t hf_sim_node_ration_left(const struct hf_sim_node *n);
 /* A slow disk: from now on each sync of a worker takes so long, and its job ends when all have; 0 = no longer than jobs
  * do. What it wrote is durable before that, as on a disk that is slow to say so. */
 void hf_sim_node_slow(struct hf_sim_node *n, uint64_t sync_ms);
