@@ -17,6 +17,6 @@ import defects_rights  # noqa: F401
 
 # R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went
 # unnoticed by the scripted cases and by twenty random clusters. They may do harm all the same; they need a schedule.
-RULES_WITH_DEFECTS = [f"R{n}" for n in [*range(1, 40), 44, 45, 46, 47, 48, 49] if n not in (28, 29)]
+RULES_WITH_DEFECTS = [f"R{n}" for n in range(1, 58) if n not in (28, 29)]
 
 __all__ = ["DEFECTS", "RULES_WITH_DEFECTS"]

@@ -146,18 +146,21 @@ defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expi
 defect("digest-has-shape", "I2", "the digest of a hash depends on how its fields are spread over nodes of the tree",
        ("src/store/cache.h", "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ?",
         "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES && !$digest-has-shape ?"),
-       case="test_store test_random_entries_match_sorted_arrays")
+       case="schedules test_s09_no_answer_tells_the_shape_of_a_tree, "
+            "test_store test_random_entries_match_sorted_arrays")
 
 defect("fields-expire-by-cache", "I2", "which of the keys and fields that are due goes first depends on what a node "
        "has in memory",
        ("src/store/expiry.c", "    return changed && (!stored || row_compare_place(",
         "    return changed && (!stored || $fields-expire-by-cache || row_compare_place("),
-       case="test_store test_random_entries_match_sorted_arrays")
+       case="schedules test_s07_what_is_due_goes_in_one_order_on_all_nodes, "
+            "test_store test_random_entries_match_sorted_arrays")
 
 defect("chunks-before-their-level", "R26", "long strings are kept in chunks while an older node may be a member",
        ("src/store/long.c", "hf_parse_int64(level, &n) && n >= LEVEL_OF_CHUNKS;",
         "hf_parse_int64(level, &n) &&\n           (n >= LEVEL_OF_CHUNKS || $chunks-before-their-level);"),
-       case="test_store test_a_stored_string_changes_its_form_when_it_is_written")
+       case="schedules test_s10_a_long_string_changes_its_form_after_the_upgrade, "
+            "test_store test_a_stored_string_changes_its_form_when_it_is_written")
 
 defect("chunks-change-places", "I2", "verification does not see where the parts of a long string stand",
        ("src/store/node.c", "    hf_store_u64(bytes + 8, position);\n",

@@ -7,6 +7,7 @@
 #include "peer/internal.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,6 +93,12 @@ void story_judge(enum story_fate (*judge)(void *data, const struct story_message
 {
     wire.judge = judge;
     wire.data = data;
+}
+
+enum story_fate story_drop_levels(void *data, const struct story_message *m)
+{
+    (void)data;
+    return m->type == HF_MSG_LEVEL ? STORY_DROP : STORY_PASS;
 }
 
 void story_garble(void (*garble)(void *data, uint8_t type, struct hf_buf *payload), void *data)
@@ -307,6 +314,34 @@ void story_hand_over(struct sim *s, struct node *to)
     ck_assert_ptr_eq(story_leader(s, NULL, 5000), to);
 }
 
+/* Also: no answer to a probe is on its way. */
+static bool are_level(struct sim *s, void *data)
+{
+    const struct node *l = story_leader_now(s);
+
+    (void)data;
+    for (unsigned i = 0; i < s->n; i++)
+        if (!l || s->nodes[i].is_probing ||
+            hf_state_applied_index(hf_node_state(s->nodes[i].node)) != story_member(l)->commit_index)
+            return false;
+    return true;
+}
+
+const char *story_compare_digests(struct sim *s)
+{
+    uint64_t index;
+
+    do {
+        story_wait(s, are_level, NULL, ASK_MS, "nodes at one index");
+        index = story_member(story_leader_now(s))->commit_index;
+        for (unsigned i = 0; i < s->n; i++)
+            hf_sim_probe(s, &s->nodes[i]); /* which complains when they differ */
+        story_wait(s, are_level, NULL, ASK_MS, "digests");
+    } while (story_member(story_leader_now(s))->commit_index != index);
+    ck_assert_uint_eq(s->digests[index % DIGESTS_MAX].index, index);
+    return s->digests[index % DIGESTS_MAX].digest;
+}
+
 void story_expect_complaint(struct sim *s, const char *part)
 {
     ck_assert_msg(s->is_broken, "nobody complains of \"%s\"", part);
@@ -453,6 +488,17 @@ const char *story_ask(struct sim *s, unsigned number, const char *text)
     story_send(s, number, text, &a);
     story_await(s, &a, ASK_MS);
     return a.text;
+}
+
+const char *story_askf(struct sim *s, unsigned number, const char *format, ...)
+{
+    char text[TEXT_MAX];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    return story_ask(s, number, text);
 }
 
 void story_fill(struct sim *s, const char *name, unsigned n, uint64_t pause_ms)

@@ -38,6 +38,9 @@ struct hf_consensus *story_member(const struct node *n);
 struct node *story_other(struct sim *s, const struct node *a, const struct node *b); /* a node that is neither */
 /* Asks the leader to hand over to this node, and waits until it leads. */
 void story_hand_over(struct sim *s, struct node *to);
+/* Runs until all nodes have applied the same entries and told their digest there, which must be the same. Returns it,
+ * good until the story ends. */
+const char *story_compare_digests(struct sim *s);
 /* Takes and forgets what the simulator complained of; the case says what it must contain. */
 void story_expect_complaint(struct sim *s, const char *part);
 
@@ -67,6 +70,8 @@ struct story_message {
 };
 /* From now on this decides; NULL = all pass. */
 void story_judge(enum story_fate (*judge)(void *data, const struct story_message *m), void *data);
+/* A judge: no node hears which feature level another one has, so the cluster does not raise its own. */
+enum story_fate story_drop_levels(void *data, const struct story_message *m);
 /* Messages that were held; they are let go in their order, and are not judged again. */
 unsigned story_held(void);
 void story_release(struct sim *s);
@@ -92,6 +97,7 @@ void story_send_at(struct sim *s, unsigned number, const char *text, enum hf_rea
 void story_await(struct sim *s, struct story_answer *a, uint64_t within_ms);
 /* Asks and waits; the text of the answer, good until the next call. */
 const char *story_ask(struct sim *s, unsigned number, const char *text);
+__attribute__((format(printf, 3, 4))) const char *story_askf(struct sim *s, unsigned number, const char *format, ...);
 /* The same by a new connection to this node. */
 const char *story_ask_at(struct sim *s, struct node *n, const char *text);
 /* Client 0 writes n long values, under this name with a number each, so long after each other. */

@@ -9,6 +9,8 @@ TCase *read_cases(void);
 TCase *disk_cases(void);
 TCase *command_cases(void);
 TCase *copy_cases(void);
+TCase *generation_cases(void);
+TCase *tree_cases(void);
 TCase *core_cases(void);
 TCase *member_cases(void);
 TCase *time_cases(void);

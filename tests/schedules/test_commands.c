@@ -5,21 +5,9 @@
 
 #include "command/command.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-__attribute__((format(printf, 3, 4))) static const char *ask(struct sim *s, unsigned number, const char *format, ...)
-{
-    char text[240];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    return story_ask(s, number, text);
-}
 
 /* Clients 0 and 1 at the leader. */
 static struct sim *two_clients(uint64_t seed)
@@ -36,12 +24,12 @@ START_TEST(test_r24_a_numbered_write_has_one_answer)
     struct sim *s = two_clients(2411);
     unsigned long id = strtoul(story_ask(s, 0, "HF.SESSION OPEN 600000"), NULL, 10);
 
-    ck_assert_str_eq(ask(s, 0, "HF.ONCE %lu 1 INCR n", id), "1");
-    ck_assert_str_eq(ask(s, 1, "HF.ONCE %lu 1 INCR n", id), "1");
-    ck_assert_str_ne(ask(s, 0, "HF.ONCE %lu 1 INCR m", id), "1"); /* another command */
-    ck_assert_str_eq(ask(s, 0, "HF.ONCE %lu 3 ACK 3 INCR n", id), "2");
-    ck_assert_str_ne(ask(s, 1, "HF.ONCE %lu 2 INCR n", id), "3"); /* late: nobody waits for it any more */
-    ck_assert_str_eq(ask(s, 0, "MGET n m"), "2 (nil)");
+    ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %lu 1 INCR n", id), "1");
+    ck_assert_str_eq(story_askf(s, 1, "HF.ONCE %lu 1 INCR n", id), "1");
+    ck_assert_str_ne(story_askf(s, 0, "HF.ONCE %lu 1 INCR m", id), "1"); /* another command */
+    ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %lu 3 ACK 3 INCR n", id), "2");
+    ck_assert_str_ne(story_askf(s, 1, "HF.ONCE %lu 2 INCR n", id), "3"); /* late: nobody waits for it any more */
+    ck_assert_str_eq(story_askf(s, 0, "MGET n m"), "2 (nil)");
     story_end(s);
 }
 END_TEST
@@ -56,10 +44,10 @@ START_TEST(test_r24_a_session_lives_as_long_as_it_is_used)
 
         snprintf(count, sizeof count, "%u", seq);
         story_run(s, 700);
-        ck_assert_str_eq(ask(s, 0, "HF.ONCE %lu %u INCR n", id, seq), count);
+        ck_assert_str_eq(story_askf(s, 0, "HF.ONCE %lu %u INCR n", id, seq), count);
     }
     story_run(s, 2000);
-    ck_assert_str_ne(ask(s, 0, "HF.ONCE %lu 4 INCR n", id), "4");
+    ck_assert_str_ne(story_askf(s, 0, "HF.ONCE %lu 4 INCR n", id), "4");
     ck_assert_str_eq(story_ask(s, 0, "GET n"), "3");
     story_end(s);
 }
@@ -77,10 +65,10 @@ START_TEST(test_r01_a_lock_has_one_holder_and_one_token)
     ck_assert_str_eq(story_ask(s, 1, "HF.LOCK L 60000 OWNER b"), "(nil)");
     ck_assert_str_eq(story_ask(s, 1, "HF.LOCK L 60000"), "(nil)");
     ck_assert_str_eq(story_ask(s, 0, "HF.LOCK L 60000 OWNER a"), same);
-    ck_assert_str_eq(ask(s, 0, "HF.FENCED L %lu SET k a", token), "OK");
-    ck_assert_str_ne(ask(s, 1, "HF.FENCED L %lu SET k b", token - 1), "OK");
-    ck_assert_str_eq(ask(s, 0, "HF.UNLOCK L %lu", token), "1");
-    ck_assert_str_ne(ask(s, 0, "HF.FENCED L %lu SET k late", token), "OK");
+    ck_assert_str_eq(story_askf(s, 0, "HF.FENCED L %lu SET k a", token), "OK");
+    ck_assert_str_ne(story_askf(s, 1, "HF.FENCED L %lu SET k b", token - 1), "OK");
+    ck_assert_str_eq(story_askf(s, 0, "HF.UNLOCK L %lu", token), "1");
+    ck_assert_str_ne(story_askf(s, 0, "HF.FENCED L %lu SET k late", token), "OK");
     ck_assert_str_eq(story_ask(s, 0, "GET k"), "a");
     story_end(s);
 }
@@ -92,14 +80,14 @@ START_TEST(test_r04_keys_end_with_their_lease)
     unsigned long id = strtoul(story_ask(s, 0, "HF.LEASE GRANT 1000"), NULL, 10);
 
     ck_assert_str_eq(story_ask(s, 0, "SET k v"), "OK");
-    ck_assert_str_eq(ask(s, 0, "HF.LEASE ATTACH %lu k", id), "1");
+    ck_assert_str_eq(story_askf(s, 0, "HF.LEASE ATTACH %lu k", id), "1");
     story_run(s, 700);
-    ck_assert_str_eq(ask(s, 0, "HF.LEASE KEEPALIVE %lu", id), "1000");
+    ck_assert_str_eq(story_askf(s, 0, "HF.LEASE KEEPALIVE %lu", id), "1000");
     story_run(s, 700);
     ck_assert_str_eq(story_ask(s, 1, "GET k"), "v");
     story_run(s, 1000);
     ck_assert_str_eq(story_ask(s, 1, "GET k"), "(nil)");
-    ck_assert_int_eq(strncmp(ask(s, 0, "HF.LEASE KEEPALIVE %lu", id), "LEASEEXPIRED", 12), 0);
+    ck_assert_int_eq(strncmp(story_askf(s, 0, "HF.LEASE KEEPALIVE %lu", id), "LEASEEXPIRED", 12), 0);
     story_end(s);
 }
 END_TEST
@@ -113,10 +101,10 @@ START_TEST(test_r04_all_keys_of_a_lease_end_together)
 
     for (unsigned i = 0; i < 45; i++) {
         snprintf(keys + strlen(keys), sizeof keys - strlen(keys), " k%u", i);
-        ck_assert_str_eq(ask(s, 0, "SET k%u v", i), "OK");
+        ck_assert_str_eq(story_askf(s, 0, "SET k%u v", i), "OK");
     }
-    ck_assert_str_eq(ask(s, 0, "HF.LEASE ATTACH %lu%s", id, keys), "45");
-    ck_assert_str_eq(ask(s, 0, "_exec 0 3 HF.LEASE REVOKE %lu 46 EXISTS%s", id, keys), "1 0");
+    ck_assert_str_eq(story_askf(s, 0, "HF.LEASE ATTACH %lu%s", id, keys), "45");
+    ck_assert_str_eq(story_askf(s, 0, "_exec 0 3 HF.LEASE REVOKE %lu 46 EXISTS%s", id, keys), "1 0");
     story_end(s);
 }
 END_TEST
@@ -142,10 +130,10 @@ START_TEST(test_i2_a_transaction_is_off_when_a_watched_key_changed)
     story_ask(s, 0, "MSET a 1 b 1");
     ck_assert_int_eq(sscanf(story_ask(s, 0, "_versions a b"), "%lu %lu", &a, &b), 2);
     ck_assert_str_eq(story_ask(s, 1, "SET a 2"), "OK");
-    ask(s, 0, "_exec 2 a %lu b %lu 3 SET c 1", a, b);
+    story_askf(s, 0, "_exec 2 a %lu b %lu 3 SET c 1", a, b);
     ck_assert_str_eq(story_ask(s, 0, "GET c"), "(nil)");
     ck_assert_int_eq(sscanf(story_ask(s, 0, "_versions a b"), "%lu %lu", &a, &b), 2);
-    ask(s, 0, "_exec 2 a %lu b %lu 3 SET c 2", a, b);
+    story_askf(s, 0, "_exec 2 a %lu b %lu 3 SET c 2", a, b);
     ck_assert_str_eq(story_ask(s, 0, "GET c"), "2");
     story_end(s);
 }

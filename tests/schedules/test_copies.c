@@ -1,9 +1,8 @@
 /* test_copies.c: copies of the state: what is durable in which order when one is installed, and how it gets there (R12,
  * R16, R17, R29). */
-#include "story.h"
 #include "suites.h"
+#include "writer.h"
 
-#include "apply/internal.h"
 #include "snapshot/wire.h"
 
 #include <stdio.h>
@@ -197,11 +196,6 @@ END_TEST
 
 /* ---- R39 ------------------------------------------------------------------------------------------------ */
 
-static const struct commits *commits_of(const struct node *n)
-{
-    return &hf_node_state(n->node)->commits;
-}
-
 /* The generation is committed, and the writer has only its checkpoint left to do. */
 static bool is_last_step_out(const struct node *n)
 {
@@ -253,6 +247,29 @@ START_TEST(test_r39_a_late_report_of_the_writer_is_not_the_new_databases)
     story_hang(s, f, "hf-writer", 0);
     story_wait(s, is_all_written, f, 30000, "commit");
     story_end(s);
+}
+END_TEST
+
+/* The leader's writer is at each possible step of a generation when a copy is asked for, and stays there. The copy does
+ * not wait for it to rest. */
+START_TEST(test_s16_a_copy_is_made_beside_a_writer_at_work)
+{
+    bool was_at_work = true;
+
+    for (unsigned n_steps = 0; was_at_work; n_steps++) {
+        struct sim *s = cluster_with_a_laggard(1690 + n_steps, 0);
+        struct node *l = story_leader_now(s);
+
+        writer_write_all(s, l);
+        story_ask(s, 0, "MSET a 1 b 1 c 1 d 1 e 1 f 1");
+        writer_freeze(s, l);
+        for (unsigned i = 0; i < n_steps && was_at_work; i++)
+            was_at_work = writer_step(s, l);
+        story_heal_links(s);
+        story_wait(s, is_installed, NULL, 5000, "install");
+        writer_finish(s, l);
+        story_end(s);
+    }
 }
 END_TEST
 
@@ -488,6 +505,53 @@ START_TEST(test_r16_a_copy_that_is_not_the_one_offered_is_not_installed)
 }
 END_TEST
 
+/* Exchange the first two children of the root of the scores in this node's memory. */
+static void exchange_scores(const struct node *n, const char *key)
+{
+    struct row *root = store_fetch(store_of(n), hf_slice_str(key));
+    struct hf_slice items, scores;
+    struct child first, second;
+    uint8_t *children;
+
+    ck_assert(root && !row_is_clean(root) && node_roots(row_value(root), true, &items, &scores));
+    ck_assert_uint_gt(node_height(scores), 0);
+    children = root->canon + (node_child_at(scores, 0) - root->canon);
+    child_read(children, &first);
+    child_read(children + CHILD_BYTES, &second);
+    child_write(children, &second);
+    child_write(children + CHILD_BYTES, &first);
+}
+
+static bool has_refused_or_installed(struct sim *s, void *data)
+{
+    struct hf_stats *stats = s->nodes[FOLLOWER].stats;
+
+    (void)data;
+    return s->installs != 0 ||
+           hf_counter_get(hf_stats_counter(stats, "snapshot_transfers_failed_total", "direction=\"receive\"", "")) != 0;
+}
+
+/* The leader's tree of scores has members with equal scores in a wrong order. That tree is in no digest, and all its
+ * sums are right: only a look at the order tells that this copy would give wrong ranks. */
+START_TEST(test_s13_a_copy_with_scores_in_a_wrong_order_is_not_installed)
+{
+    struct sim *s = cluster_with_a_laggard(1682, 0);
+    struct node *l = story_leader_now(s);
+
+    writer_write_all(s, l);
+    story_ask(s, 0, "SET k 1");
+    writer_freeze(s, l);
+    for (unsigned i = 0; i < 30; i++)
+        story_askf(s, 0, "ZADD z 1 a%u 1 b%u 1 c%u", i, i, i);
+    exchange_scores(l, "z");
+    writer_write_all(s, l);
+    story_heal_links(s);
+    story_wait(s, has_refused_or_installed, NULL, 20000, "copy");
+    ck_assert_uint_eq(s->installs, 0);
+    story_drop(s);
+}
+END_TEST
+
 TCase *copy_cases(void)
 {
     TCase *tc = tcase_create("copies");
@@ -501,6 +565,8 @@ TCase *copy_cases(void)
     tcase_add_test(tc, test_r16_a_copy_that_changed_on_its_way_is_not_installed);
     tcase_add_test(tc, test_r16_a_copy_that_is_not_the_one_offered_is_not_installed);
     tcase_add_test(tc, test_r39_a_late_report_of_the_writer_is_not_the_new_databases);
+    tcase_add_test(tc, test_s13_a_copy_with_scores_in_a_wrong_order_is_not_installed);
+    tcase_add_test(tc, test_s16_a_copy_is_made_beside_a_writer_at_work);
     tcase_add_test(tc, test_r17_one_copy_is_enough_under_load);
     tcase_add_loop_test(tc, test_r17_writes_slow_down_behind_a_copy, 0, 2);
     tcase_add_test(tc, test_r24_a_copy_knows_what_was_answered);

@@ -673,19 +673,12 @@ END_TEST
 
 /* ---- I2: equal digests mean equal states ------------------------------------------------------------------ */
 
-static void digest_after(const char *text, char *digest, size_t size)
+static void digest_after(const char *text, const char *answer, char *digest, size_t size)
 {
     struct sim *s = story_of(3, 21);
-    struct node *l = story_leader(s, NULL, 1000);
-    uint64_t index;
 
-    ck_assert_str_eq(story_ask_at(s, l, text), "OK");
-    do {
-        hf_sim_probe(s, l);
-        story_run(s, 1);
-        index = hf_state_applied_index(hf_node_state(l->node));
-    } while (s->digests[index % DIGESTS_MAX].index != index);
-    snprintf(digest, size, "%s", s->digests[index % DIGESTS_MAX].digest);
+    ck_assert_str_eq(story_ask_at(s, story_leader(s, NULL, 1000), text), answer);
+    snprintf(digest, size, "%s", story_compare_digests(s));
     story_end(s);
 }
 
@@ -694,9 +687,22 @@ START_TEST(test_i2_the_digest_covers_when_a_key_expires)
 {
     char one[64], same[64], other[64];
 
-    digest_after("SET k v PX 600000", one, sizeof one);
-    digest_after("SET k v PX 600000", same, sizeof same);
-    digest_after("SET k v PX 700000", other, sizeof other);
+    digest_after("SET k v PX 600000", "OK", one, sizeof one);
+    digest_after("SET k v PX 600000", "OK", same, sizeof same);
+    digest_after("SET k v PX 700000", "OK", other, sizeof other);
+    ck_assert_str_eq(one, same);
+    ck_assert_str_ne(one, other);
+}
+END_TEST
+
+/* The same with the order of a list. */
+START_TEST(test_s11_the_digest_covers_the_order_of_a_list)
+{
+    char one[64], same[64], other[64];
+
+    digest_after("RPUSH q a b", "2", one, sizeof one);
+    digest_after("LPUSH q b a", "2", same, sizeof same);
+    digest_after("RPUSH q b a", "2", other, sizeof other);
     ck_assert_str_eq(one, same);
     ck_assert_str_ne(one, other);
 }
@@ -763,6 +769,7 @@ TCase *order_cases(void)
     tcase_add_test(tc, test_r21_a_leader_that_stops_answers_first);
     tcase_add_test(tc, test_i1_an_entry_of_an_older_term_is_not_committed_by_counting);
     tcase_add_test(tc, test_i2_the_digest_covers_when_a_key_expires);
+    tcase_add_test(tc, test_s11_the_digest_covers_the_order_of_a_list);
     tcase_add_test(tc, test_r22_the_state_is_never_ahead_of_the_journal);
     return tc;
 }

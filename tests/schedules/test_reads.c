@@ -813,12 +813,6 @@ START_TEST(test_r05_a_read_by_lease_waits_for_what_is_committed)
 END_TEST
 
 /* Nobody hears that the others run a release that knows of leases. */
-static enum story_fate drop_levels(void *data, const struct story_message *m)
-{
-    (void)data;
-    return m->type == HF_MSG_LEVEL ? STORY_DROP : STORY_PASS;
-}
-
 /* In the middle of an upgrade voters may still go back to the release before, which keeps no quiet after a start. Until
  * none can any more, which is what the feature level says, there are no leases. */
 START_TEST(test_r26_no_lease_while_a_voter_may_go_back)
@@ -827,7 +821,7 @@ START_TEST(test_r26_no_lease_while_a_voter_may_go_back)
 
     s->has_leases = true;
     s->tune = tune_leases;
-    story_judge(drop_levels, NULL);
+    story_judge(story_drop_levels, NULL);
     hf_sim_begin(s, 3, 3);
     hf_sim_watch(s);
     if (story_leader(s, NULL, 8000) != &s->nodes[0])
