@@ -183,14 +183,14 @@ static bool load(struct sort *s, struct hf_slice key)
     return s->names.len <= HF_COPY_BYTES_MAX;
 }
 
-/* False: a weight is no number. What has none weighs 0. */
+/* False: a weight is no number. What has none, or an empty one, weighs 0. */
 static bool find_numbers(struct sort *s)
 {
     struct pattern by = parse_pattern(s->order.by.len > 0 ? s->order.by : hf_slice_str("#"));
     struct hf_slice text;
 
     for (uint32_t i = 0; i < s->n; i++)
-        if (look_up(s->cx, &by, s->at[i].name, NUMBER_BYTES_MAX, &s->key, &text) &&
+        if (look_up(s->cx, &by, s->at[i].name, NUMBER_BYTES_MAX, &s->key, &text) && text.len != 0 &&
             !hf_parse_score(text, &s->at[i].number))
             return false;
     return true;

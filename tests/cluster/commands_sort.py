@@ -36,8 +36,6 @@ class Sorts(Commands):
         by = self.pick(([], ["ALPHA"], ["BY", "w*"], ["BY", "m*->f"], ["BY", "n*", "ALPHA"], ["BY", "nosort"],
                         ["BY", "w*", "ALPHA"]))
         get = [word for pattern in self.some(("#", "w*", "m*->f", "n*", "*", "none")) for word in ("GET", pattern)]
-        if not by and key == "k" and self.version < (8, 0):
-            by = ["ALPHA"]  # it may hold empty elements, which were the number 0
         if by[1:] == ["w*", "ALPHA"]:
             key = "h"  # elements of equal texts: only a list has an order for them ...
         if by[2:] and key in "hk":
