@@ -45,7 +45,9 @@ class Hashes(Commands):
                           ["HRANDFIELD", key, n], ["HRANDFIELD", key, n, "WITHVALUES"]))
 
     def expiry(self, key):
-        fields, pairs, at = self.some(), self.pairs(), self.pick(self.TIMES)
+        fields, at = self.some(), self.pick(self.TIMES)
+        # Redis 8.6.2 may end with a failed assertion when HSETEX names a field twice.
+        pairs = [word for field in dict.fromkeys(self.some()) for word in (field, self.pick(self.VALUES))]
         some, values = ["FIELDS", str(len(fields)), *fields], ["FIELDS", str(len(pairs) // 2), *pairs]
         when = self.pick(([], ["EXAT", str(at)], ["PXAT", str(at * 1000)]))
         return self.pick((["HEXPIREAT", key, str(at), *some], ["HPEXPIREAT", key, str(at * 1000 + 7), *some],
