@@ -23,7 +23,7 @@ defect("apply-twice-after-restart", "I3", "entries are applied again after a res
         "    if ($apply-twice-after-restart && index <= s->meta.applied_index) {\n"
         "        s->meta.applied_index = index - 1;\n        s->meta.applied_term = 0;\n    }\n"
         "    HF_ASSERT(index == s->meta.applied_index + 1);\n"),
-       case="schedules test_r11_a_torn_tail_is_cut_and_the_node_starts")
+       case="schedules test_s02_a_result_that_came_after_the_freezing_is_not_written")
 
 defect("versions-without-position", "R1", "versions and tokens are indexes, without the position in the entry",
        (APPLY, "        cx.revision = e->index << 16 | position;\n",
@@ -100,7 +100,7 @@ defect("durable-before-commit", "R14 I4", "the state claims to be durable before
         "    if ($durable-before-commit && j->kind == JOB_FREEZE && j->is_frozen && st->events.on_durable)\n"
         "        st->events.on_durable(st->events.data, &j->meta);\n"
         "    if (j->kind == JOB_FREEZE && j->is_frozen) {\n"),
-       case="schedules test_r11_a_torn_tail_is_cut_and_the_node_starts")
+       case="schedules test_r15_a_commit_waits_for_room_on_the_disk")
 
 defect("commit-error-ignored", "R15 R14", "a commit that failed counts as durable",
        ("src/store/db.c", "    if (rc == SQLITE_DONE)\n        sqlite3_reset(c->stmt[which]);\n",
@@ -128,7 +128,7 @@ defect("failed-store-answers", "R15", "a read that a failed store answered becom
         "        snprintf(j->why, sizeof j->why, \"%s\", text);\n    return err;\n}\n\nstatic void note_changes",
         "    err = $failed-store-answers ? 0 : hf_store_error(j->st->store, &text);\n    if (err != 0)\n"
         "        snprintf(j->why, sizeof j->why, \"%s\", text);\n    return err;\n}\n\nstatic void note_changes"),
-       case="schedules test_r15_what_cannot_be_read_is_not_absent")
+       case="test_apply test_a_failed_store_answers_no_read")
 
 defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expires",
        ("src/store/cache.c", "    XXH128_hash_t h =\n        XXH3_128bits(r->canon, CANON_HEADER + "

@@ -33,7 +33,7 @@ defect("current-before-its-file", "R16", "CURRENT names a new database before th
        (INSTALL, "    submit(c, place_files, on_placed);\n",
         "    if ($current-before-its-file)\n        submit(c, name_files, on_named);\n    else\n"
         "        submit(c, place_files, on_placed);\n"),
-       case="schedules test_r16_power_loss_at_each_step_of_an_install")
+       case="schedules test_r16_power_loss_between_the_files_of_an_install")
 
 defect("copy-over-the-live-database", "R16", "a copy is renamed over the live database, beside its WAL",
        (INSTALL, "    c->install.marker.generation = c->marker.generation + 1;\n",

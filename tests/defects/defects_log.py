@@ -128,7 +128,7 @@ defect("damage-is-cut-off", "R11", "damage inside the journal is cut off like a 
        case="schedules test_r11_damage_in_the_middle_is_refused")
 
 defect("torn-tail-is-damage", "R11", "any good batch behind a bad one makes a torn tail damage",
-       case="schedules test_r11_a_torn_tail_is_cut_and_the_node_starts")
+       case="test_journal last_batch_before_publication_is_cut")
 
 defect("tail-not-synced-at-start", "R11", "the end of the log found at a start is believed before it is synced",
        (JOURNAL, "    if (rc == HF_OK)\n        rc = j->fs->sync(j->fs, f);\n    j->fs->close(j->fs, f);\n"

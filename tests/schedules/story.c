@@ -342,6 +342,20 @@ const char *story_compare_digests(struct sim *s)
     return s->digests[index % DIGESTS_MAX].digest;
 }
 
+static bool has_no_probe(struct sim *s, void *data)
+{
+    const struct node *n = data;
+
+    (void)s;
+    return !n->is_probing;
+}
+
+void story_stop_probes(struct sim *s, struct node *n)
+{
+    story_wait(s, has_no_probe, n, 3000, "end of a probe");
+    n->is_probing = true;
+}
+
 void story_expect_complaint(struct sim *s, const char *part)
 {
     ck_assert_msg(s->is_broken, "nobody complains of \"%s\"", part);

@@ -41,6 +41,9 @@ void story_hand_over(struct sim *s, struct node *to);
 /* Runs until all nodes have applied the same entries and told their digest there, which must be the same. Returns it,
  * good until the story ends. */
 const char *story_compare_digests(struct sim *s);
+/* The simulator does not ask this node for its digest until it starts again: it is about to end, or the case counts the
+ * jobs of its state. */
+void story_stop_probes(struct sim *s, struct node *n);
 /* Takes and forgets what the simulator complained of; the case says what it must contain. */
 void story_expect_complaint(struct sim *s, const char *part);
 

@@ -104,6 +104,20 @@ START_TEST(test_r16_power_loss_at_each_step_of_an_install)
 }
 END_TEST
 
+/* The same after each job that renames a file or writes CURRENT. */
+START_TEST(test_r16_power_loss_between_the_files_of_an_install)
+{
+    struct sim *s = cluster_with_a_laggard(1645 + (uint64_t)_i, 0);
+
+    story_heal_links(s);
+    reach(s, HF_INSTALL_FILES);
+    hf_sim_node_ration(s->nodes[FOLLOWER].fake, "hf-meta", (uint64_t)_i);
+    story_run(s, 100);
+    power_loss(s);
+    story_end(s);
+}
+END_TEST
+
 /* The journal's disk hangs while it is to be reset: CURRENT must not say before that the install is done. The power
  * goes; the node finds the install pending and finishes it. */
 START_TEST(test_r16_the_state_is_not_swapped_before_the_journal_is_reset)
@@ -442,44 +456,50 @@ START_TEST(test_r16_a_copy_of_another_index_is_not_installed)
 }
 END_TEST
 
-/* A bit of the first message of this type is another one: where it has this text, or, without a text, at this place. */
+/* A bit is another one in so many messages of this type: wherever they have this text, or, without a text, at this
+ * place. */
 struct slip {
     uint8_t type;
     const char *text;
     size_t offset;
-    bool is_done;
+    unsigned n_left;
 };
+
+static uint8_t *find_text(const struct hf_buf *payload, const uint8_t *from, const char *text)
+{
+    return memmem(from, (size_t)(payload->data + payload->len - from), text, strlen(text));
+}
 
 static void slip(void *data, uint8_t type, struct hf_buf *payload)
 {
     struct slip *s = data;
     uint8_t *at;
 
-    if (s->is_done || type != s->type)
+    if (s->n_left == 0 || type != s->type)
         return;
-    at = s->text ? memmem(payload->data, payload->len, s->text, strlen(s->text)) : payload->data + s->offset;
-    if (!at)
-        return;
-    *at ^= 1;
-    s->is_done = true;
+    at = s->text ? find_text(payload, payload->data, s->text) : payload->data + s->offset;
+    s->n_left -= at != NULL;
+    for (; at; at = s->text ? find_text(payload, at, s->text) : NULL)
+        *at ^= 1;
 }
 
 static bool has_slipped(struct sim *s, void *data)
 {
     (void)s;
-    return ((struct slip *)data)->is_done;
+    return ((struct slip *)data)->n_left == 0;
 }
 
-/* The sender's memory fails: a bit of a value in the copy is another one when it leaves than when it was read. */
+/* The sender's memory fails: values in the copy are others when they leave than when they were read. One
+ * message would not do, since a page may have such bytes where no row is any more. */
 START_TEST(test_r16_a_copy_that_changed_on_its_way_is_not_installed)
 {
     struct sim *s = cluster_with_a_laggard(1680, 0);
-    struct slip bit = {.type = HF_TRANSFER_DATA, .text = "vvvvvvvv"};
+    struct slip bit = {.type = HF_TRANSFER_DATA, .text = "vvvvvvvv", .n_left = 3};
 
     story_garble(slip, &bit);
     story_heal_links(s);
     story_wait(s, has_installed, NULL, 20000, "copy");
-    ck_assert(bit.is_done);
+    ck_assert_uint_eq(bit.n_left, 0);
     for (unsigned i = 0; i < 65; i++) { /* each answer is compared with what was written */
         char text[16];
 
@@ -494,7 +514,7 @@ END_TEST
 START_TEST(test_r16_a_copy_that_is_not_the_one_offered_is_not_installed)
 {
     struct sim *s = cluster_with_a_laggard(1681, 0);
-    struct slip index = {.type = HF_TRANSFER_OFFER, .offset = 5 * sizeof(uint64_t)};
+    struct slip index = {.type = HF_TRANSFER_OFFER, .offset = 5 * sizeof(uint64_t), .n_left = 1};
 
     story_garble(slip, &index);
     story_heal_links(s);
@@ -559,6 +579,7 @@ TCase *copy_cases(void)
     tcase_set_timeout(tc, 20);
     tcase_add_test(tc, test_r12_nothing_is_stored_while_a_copy_is_installed);
     tcase_add_loop_test(tc, test_r16_power_loss_at_each_step_of_an_install, 0, 5);
+    tcase_add_loop_test(tc, test_r16_power_loss_between_the_files_of_an_install, 0, 4);
     tcase_add_test(tc, test_r16_the_state_is_not_swapped_before_the_journal_is_reset);
     tcase_add_test(tc, test_r16_a_pending_install_is_finished_before_anything_else);
     tcase_add_test(tc, test_r16_a_copy_of_another_index_is_not_installed);

@@ -473,21 +473,6 @@ START_TEST(test_r15_a_failed_sync_is_not_tried_again)
 }
 END_TEST
 
-static bool has_no_probe(struct sim *s, void *data)
-{
-    const struct node *n = data;
-
-    (void)s;
-    return !n->is_probing;
-}
-
-/* The simulator's probes ask the node that is about to end, and would not be answered. */
-static void stop_probes(struct sim *s, struct node *n)
-{
-    story_wait(s, has_no_probe, n, 3000, "end of a probe");
-    n->is_probing = true; /* until it starts again */
-}
-
 /* A sync fails, and with it some of the write is lost; the memory of the machine still shows it, and counts it as
  * written. The process starts again, finds the write, and acknowledges it after another sync, which succeeds. When the
  * power goes, it must be there. */
@@ -499,7 +484,7 @@ static void play_forgotten_write(uint64_t seed)
 
     story_connect(s, 0, l);
     ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
-    stop_probes(s, f);
+    story_stop_probes(s, f);
     hf_sim_disk_fail_at(hf_sim_node_fs(f->fake), HF_SIM_SYNC, "journal", 1, HF_E_IO, false, seed);
     story_send(s, 0, "SET k 2", &a);
     story_wait(s, has_ended, f, 3000, "end of the node");
@@ -532,7 +517,7 @@ static void play_forgotten_commit(uint64_t seed)
     story_connect(s, 0, l);
     ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
     story_run(s, 1000);
-    stop_probes(s, f);
+    story_stop_probes(s, f);
     hf_sim_disk_fail_at(hf_sim_node_fs(f->fake), HF_SIM_SYNC, ".db-wal", 1, HF_E_IO, false, seed);
     ck_assert_str_eq(story_ask(s, 0, "SET k 2"), "OK");
     story_wait(s, has_ended, f, 3000, "end of the node");
@@ -564,7 +549,7 @@ START_TEST(test_r15_what_cannot_be_read_is_not_absent)
     story_crash(s, f);
     story_start(s, f);
     story_run(s, 1500);
-    stop_probes(s, f);
+    story_stop_probes(s, f);
     hf_sim_disk_fail_at(hf_sim_node_fs(f->fake), HF_SIM_READ, ".db", 1, HF_E_IO, true, s->seed);
     story_connect(s, 1, f);
     story_send(s, 1, "GET k30", &a);

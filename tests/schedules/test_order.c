@@ -2,6 +2,9 @@
 #include "story.h"
 #include "suites.h"
 
+#include "apply/internal.h"
+#include "dispatch/internal.h"
+
 #include "base/mem.h"
 #include "command/command.h"
 
@@ -326,10 +329,8 @@ END_TEST
 /* ---- I7: two reads of one connection, the first of which waits for log time -------------------------------- */
 
 /* A key is due and x is written, and neither the tick that says so nor the write is committed, for entries do not
- * travel. Client 0 of this node asks for both keys, and then, without waiting, for x alone. The state that answers (of
- * `by`) is done with the first, which waits for the tick; it needs `hang_ms` more for the second. */
-static void read_past_a_due_key(struct sim *s, struct node *at, struct node *by, uint64_t hang_ms,
-                                struct story_answer *both, struct story_answer *x)
+ * travel. Client 0 is at this node. If another one is to answer it (`by`), it has asked for both keys already. */
+static void let_a_key_fall_due(struct sim *s, struct node *at, struct node *by, struct story_answer *both)
 {
     static struct story_answer y, write;
     struct node *l = story_leader(s, NULL, 1000);
@@ -350,6 +351,14 @@ static void read_past_a_due_key(struct sim *s, struct node *at, struct node *by,
     story_judge(drop_entries, NULL);
     story_run(s, 40);
     story_send(s, 1, "SET x new", &write);
+}
+
+/* Client 0 asks for both keys, and then, without waiting, for x alone. The state that answers is done with the first,
+ * which waits for the tick; it needs `hang_ms` more for the second. */
+static void read_past_a_due_key(struct sim *s, struct node *at, struct node *by, uint64_t hang_ms,
+                                struct story_answer *both, struct story_answer *x)
+{
+    let_a_key_fall_due(s, at, by, both);
     hf_sim_world_rules(s->world)->job_min_us = hf_sim_world_rules(s->world)->job_max_us = 10000;
     if (at == by)
         story_send(s, 0, "MGET due x", both);
@@ -389,11 +398,28 @@ START_TEST(test_r04_a_read_from_before_the_tick_is_not_answered_behind_it)
 {
     struct sim *s = story_of(3, 407);
     struct node *f = story_other(s, story_leader_now(s), NULL);
+    struct hf_state *state = hf_node_state(f->node);
     struct story_answer both, x;
+    uint64_t before;
 
-    read_past_a_due_key(s, f, f, 60, &both, &x);
+    state->reads_take_long = false; /* such a read would run behind the entries */
+    story_stop_probes(s, f);
+    let_a_key_fall_due(s, f, f, &both);
+    hf_sim_node_ration(f->fake, "hf-state", 0);
+    story_send(s, 0, "MGET due x", &both);
+    story_run(s, 5);
+    story_send(s, 0, "GET x", &x);
+    story_run(s, 5);
+    ck_assert_uint_eq(state->n_out, 2);
+    hf_sim_node_ration(f->fake, "hf-state", 1);
+    story_run(s, 5);
+    ck_assert(s->clients[0].lane->ticking && s->clients[0].lane->n_in_state == 1);
+    before = hf_state_queued_index(state);
     story_judge(NULL, NULL);
     story_run(s, 40);
+    ck_assert_uint_ge(hf_state_queued_index(state), before + 2); /* the tick and the write */
+    ck_assert(!both.is_done && !x.is_done);
+    hf_sim_node_ration(f->fake, "hf-state", UINT64_MAX);
     end_in_order(s, &both, &x);
 }
 END_TEST

@@ -325,13 +325,18 @@ START_TEST(test_r06_a_new_leader_shows_what_the_last_one_acknowledged)
 {
     struct sim *s = patient_leader(3, 601 + (uint64_t)_i, _i == 1); /* by a round of pings, and by a lease */
     struct story_answer a, read[2];
+    uint64_t place = hf_journal_next_index(story_member(&s->nodes[0])->journal);
     struct node *n;
 
     story_send(s, 0, "SET k new", &a);
-    while (!a.is_done)
+    while (hf_journal_next_index(story_member(&s->nodes[1])->journal) == place &&
+           hf_journal_next_index(story_member(&s->nodes[2])->journal) == place)
         story_step(s);
+    story_judge(drop_appends, s); /* nothing tells of the commit */
+    story_await(s, &a, 100);
     ck_assert_str_eq(a.text, "OK");
-    story_judge(drop_appends, s); /* what tells of the commit is not out yet */
+    for (unsigned i = 1; i < 3; i++)
+        ck_assert_uint_lt(story_member(&s->nodes[i])->commit_index, place);
     story_crash(s, &s->nodes[0]);
     story_judge(drop_results, NULL); /* the next one's own entry is not confirmed either */
     while ((n = story_leader_now(s)) == NULL)
