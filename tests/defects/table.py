@@ -248,7 +248,9 @@ def table(results, page):
     old = {m[1]: m[0] for m in re.finditer(r"^\| `([a-z0-9-]+)` \|.*$", page, re.M)}
 
     def line(name, d):
-        return old[name] if name in old and name not in results.rows else line_of(results, name, d)
+        new = line_of(results, name, d)
+        cells = zip(new.split("|"), old.get(name, new).split("|"))
+        return "|".join(before if cell == " ? " else cell for cell, before in cells)
     head = ["| `HOLDFAST_DEFECT=` | What is broken | Rule | Scripted cases | Simulated clusters | Fault harness |",
             "| --- | --- | --- | --- | --- | --- |", line(NOTHING, None)]
     lines = [line(d.id, d) for d in DEFECTS]
