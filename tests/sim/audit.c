@@ -507,6 +507,17 @@ void hf_sim_audit_log(struct sim *s)
             check_promise(s, p);
 }
 
+/* A leader makes its clock the cluster's. It may lead for less than a turn, so that is looked at now. */
+void __real_hf_consensus_tell_clock(struct hf_consensus *c);
+void __wrap_hf_consensus_tell_clock(struct hf_consensus *c);
+
+void __wrap_hf_consensus_tell_clock(struct hf_consensus *c)
+{
+    if (listening)
+        hf_sim_check_clock(listening);
+    __real_hf_consensus_tell_clock(c);
+}
+
 /* ---- life --------------------------------------------------------------------------------------------- */
 
 void hf_sim_audit_begin(struct sim *s)

@@ -31,7 +31,8 @@ void hf_sim_check_clock(struct sim *s)
             continue;
         n->counts_since = n->starts;
         n->clock_from = from;
-        if (hf_consensus_role(c) != HF_ROLE_LEADER || hf_consensus_term(c) < term)
+        /* Until a leader has made its clock the cluster's, it stamps no entry and tells nobody. */
+        if (hf_consensus_role(c) != HF_ROLE_LEADER || from != hf_consensus_term(c) || from < term)
             continue;
         term = hf_consensus_term(c);
         leader = n;

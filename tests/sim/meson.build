@@ -16,7 +16,8 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.
 hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc, sim_inc],
   link_args: ['-Wl,--wrap=hf_state_apply', '-Wl,--wrap=hf_log_write', '-Wl,--wrap=hf_link_send',
-    '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_journal_append', '-Wl,--wrap=hf_store_open'], dependencies: hf_sim_deps)
+    '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_journal_append', '-Wl,--wrap=hf_store_open',
+    '-Wl,--wrap=hf_consensus_tell_clock'], dependencies: hf_sim_deps)
 # Sanitizers have a heap of their own.
 sim_heap = get_option('b_sanitize') == 'none' ? files('heap.c') : []
 # A quarter of the work is SQLite's. Linked statically it takes less: no table stands between its own functions.
