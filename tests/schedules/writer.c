@@ -10,7 +10,8 @@ static void never_freeze(const struct sim *s, struct hf_node_config *c)
     c->state.commit_interval_ms = 3600000;
     c->state.commit_log_bytes_max = 0;
     c->state.store.memory_max = 16u << 20;
-    c->state.store.redo_rows_min = c->state.store.filter_rows_min = 0; /* neither hides what the database has */
+    /* These defaults are far above a case: a start goes by the journal, and each lookup asks the database. */
+    c->state.store.redo_rows_min = c->state.store.filter_rows_min = 0;
 }
 
 struct sim *writer_story_new(uint64_t seed)
