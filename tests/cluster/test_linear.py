@@ -19,6 +19,7 @@ import os
 import random
 import selectors
 import socket
+import struct
 import sys
 import threading
 import time
@@ -314,6 +315,21 @@ class Half:
         self.waiting = b""
 
 
+def socket_name(port, peer_port):
+    """Return what /proc calls the socket on loopback between these ports, or None. See sock_diag(7): to read all of
+    /proc/net/tcp takes longer than a node waits for its hello when other tests have left thousands of sockets."""
+    netlink_sock_diag, by_family, inode_at = 4, 20, 84
+    host = socket.inet_aton("127.0.0.1")
+    request = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1) +
+               struct.pack("!HH16s16s4xq", port, peer_port, host, host, -1))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, netlink_sock_diag) as s:
+        s.send(struct.pack("=IHH8x", 16 + len(request), by_family, 1) + request)
+        reply = s.recv(4096)
+    if struct.unpack_from("=H", reply, 4)[0] != by_family:
+        return None
+    return f"socket:[{struct.unpack_from('=I', reply, inode_at)[0]}]"
+
+
 class Relays:
     """One listening socket for each node, one thread for all. `stalled` holds (from, to) pairs."""
 
@@ -339,12 +355,7 @@ class Relays:
 
     def dialer(self, port, listen_port):
         """Which node's process owns the socket from `port`."""
-        inode = None
-        with open("/proc/net/tcp", encoding="ascii") as f:
-            for line in f:
-                words = line.split()
-                if words[1].endswith(f":{port:04X}") and words[2].endswith(f":{listen_port:04X}"):
-                    inode = f"socket:[{words[9]}]"
+        inode = socket_name(port, listen_port)
         for node in self.cluster.nodes:
             if not inode or not node.alive():
                 continue
