@@ -277,8 +277,7 @@ START_TEST(test_s16_a_copy_is_made_beside_a_writer_at_work)
         writer_write_all(s, l);
         story_ask(s, 0, "MSET a 1 b 1 c 1 d 1 e 1 f 1");
         writer_freeze(s, l);
-        for (unsigned i = 0; i < n_steps && was_at_work; i++)
-            was_at_work = writer_step(s, l);
+        was_at_work = writer_steps(s, l, n_steps);
         story_heal_links(s);
         story_wait(s, is_installed, NULL, 5000, "install");
         writer_finish(s, l);

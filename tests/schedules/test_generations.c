@@ -9,16 +9,6 @@
 
 #define DUE_KEYS (5 * HF_APPLY_EXPIRE_MAX)
 
-/* Do so many steps of the writer. Report whether it is still at work. */
-static bool step_writer(struct sim *s, struct node *n, unsigned n_steps)
-{
-    bool is_at_work = true;
-
-    for (unsigned i = 0; i < n_steps && is_at_work; i++)
-        is_at_work = writer_step(s, n);
-    return is_at_work;
-}
-
 static void lose_power(struct sim *s, struct node *n)
 {
     story_crash(s, n);
@@ -60,7 +50,7 @@ START_TEST(test_s01_keys_change_while_the_writer_has_them)
         story_ask(s, 0, "MSET both 2 new 2 a 2 b 2 c 2 d 2 e 2 f 2");
         story_ask(s, 0, "DEL gone");
         writer_freeze(s, n);
-        was_at_work = step_writer(s, n, after);
+        was_at_work = writer_steps(s, n, after);
         story_ask(s, 0, changes[_i].change);
         do
             ck_assert_str_eq(story_ask_at(s, n, "MGET old both new gone"), changes[_i].values);
@@ -90,7 +80,7 @@ START_TEST(test_s02_a_result_that_came_after_the_freezing_is_not_written)
         writer_freeze(s, n);
         story_askf(s, 0, "HF.ONCE %lu %u INCR n", id, ++seq);
         writer_catch_up(s, n);
-        was_at_work = step_writer(s, n, round / 4);
+        was_at_work = writer_steps(s, n, round / 4);
         lose_power(s, n);
         ck_assert_uint_eq(strtoul(story_ask_at(s, n, "GET n"), NULL, 10), 100 + seq);
         story_compare_digests(s);
@@ -167,7 +157,7 @@ START_TEST(test_s05_a_write_knows_what_it_replaces)
     ck_assert_str_eq(story_askf(s, 0, "HF.LEASE ATTACH %lu a b", lease), "2");
     writer_restart_cold(s, n);
     story_ask(s, 0, "MSET a 2 c 2 d 2");
-    story_askf(s, 0, "HF.ONCE %lu 1 HF.TXN IF 0 THEN 1 1 DBSIZE", session);
+    ck_assert_mem_eq(story_askf(s, 0, "HF.ONCE %lu 1 HF.TXN IF 0 THEN 1 1 DBSIZE", session), "1 4 ", 4);
     story_compare_digests(s);
     ck_assert_str_eq(story_ask_at(s, n, "DBSIZE"), "4");
     story_askf(s, 0, "HF.LEASE REVOKE %lu", lease);

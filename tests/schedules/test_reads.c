@@ -817,7 +817,6 @@ START_TEST(test_r05_a_read_by_lease_waits_for_what_is_committed)
 }
 END_TEST
 
-/* Nobody hears that the others run a release that knows of leases. */
 /* In the middle of an upgrade voters may still go back to the release before, which keeps no quiet after a start. Until
  * none can any more, which is what the feature level says, there are no leases. */
 START_TEST(test_r26_no_lease_while_a_voter_may_go_back)

@@ -42,8 +42,7 @@ START_TEST(test_s03_a_deleted_hash_is_whole_until_that_is_committed)
         ck_assert_str_eq(story_ask(s, 0, "HINCRBY h e0007 1"), "2");
         ck_assert_str_eq(story_ask(s, 0, "DEL h"), "1");
         writer_freeze(s, n);
-        for (unsigned i = 0; i < n_steps && was_at_work; i++)
-            was_at_work = writer_step(s, n);
+        was_at_work = writer_steps(s, n, n_steps);
         story_crash(s, n);
         story_start(s, n);
         writer_verify(s, n);
@@ -83,7 +82,8 @@ START_TEST(test_s09_no_answer_tells_the_shape_of_a_tree)
 
     add_elements(s, "HSET h", " 1", 100);
     story_compare_digests(s);
-    story_askf(s, 0, "HF.ONCE %lu 1 HF.TXN IF 0 THEN 2 3 OBJECT ENCODING h 2 HGETALL h", session);
+    ck_assert_mem_eq(story_askf(s, 0, "HF.ONCE %lu 1 HF.TXN IF 0 THEN 2 3 OBJECT ENCODING h 2 HGETALL h", session),
+                     "1 listpack ", 11);
     story_compare_digests(s);
     for (unsigned i = 0; i < s->n; i++) {
         writer_write_all(s, &s->nodes[i]);

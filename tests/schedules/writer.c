@@ -96,6 +96,15 @@ bool writer_step(struct sim *s, struct node *n)
     return commits_of(n)->is_writing;
 }
 
+bool writer_steps(struct sim *s, struct node *n, unsigned n_steps)
+{
+    bool is_at_work = true;
+
+    for (unsigned i = 0; i < n_steps && is_at_work; i++)
+        is_at_work = writer_step(s, n);
+    return is_at_work;
+}
+
 void writer_finish(struct sim *s, struct node *n)
 {
     hf_sim_node_ration(n->fake, WRITER, UINT64_MAX);

@@ -21,10 +21,11 @@ int64_t writer_query(const struct node *n, const char *sql);
 
 /* Run until the node has applied all that the leader has committed. */
 void writer_catch_up(struct sim *s, struct node *n);
-/* Catch up and freeze the changes. The writer does nothing but for the three functions below. */
+/* Catch up and freeze the changes. The writer then waits for the functions below. */
 void writer_freeze(struct sim *s, struct node *n);
 /* Let the writer do one step, and the node react to it. Return false when the generation is written. */
 bool writer_step(struct sim *s, struct node *n);
+bool writer_steps(struct sim *s, struct node *n, unsigned n_steps);
 /* Let it finish the generation, and work freely from then on. */
 void writer_finish(struct sim *s, struct node *n);
 /* Catch up, and write everything. */
