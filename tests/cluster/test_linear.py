@@ -349,6 +349,7 @@ class Relays:
             s.listen(64)
             s.setblocking(False)
             self.selector.register(s, selectors.EVENT_READ, node.number)
+        assert socket_name(self.base, 0), "this kernel does not tell of sockets (tcp_diag), so no link could be cut"
         self.peers = ",".join(f"{i}=127.0.0.1:{self.base + i - 1}" for i in range(1, cluster.n + 1))
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
