@@ -340,10 +340,14 @@ class Cluster:
         self.expects_fatal = False
 
     def __enter__(self):
-        for node in self.nodes:
-            node.start()
-        if self.nodes:
-            self.leader()
+        try:
+            for node in self.nodes:
+                node.start()
+            if self.nodes:
+                self.leader()
+        except BaseException:
+            self.__exit__(*sys.exc_info())  # Python does not call it after a failure in here
+            raise
         return self
 
     def __exit__(self, kind, value, trace):
