@@ -213,29 +213,44 @@ static uint64_t bytes_between(const struct hf_consensus *c, uint64_t index, uint
 }
 
 /* By what is committed only: the rest may need the very entries that would be refused to become so. */
-static bool is_full(const struct hf_consensus *c, uint64_t bytes, uint64_t commit_index)
+static bool is_full(const struct hf_consensus *c, uint64_t offered_bytes, uint64_t commit_index)
 {
     uint64_t step = c->config.snapshot_journal_bytes;
 
-    return bytes + c->config.journal_segment_bytes > hf_consensus_journal_bytes_max(c) &&
+    return hf_journal_bytes_ahead(c->journal, offered_bytes) > hf_consensus_journal_bytes_max(c) &&
            (bytes_between(c, c->state_durable_index, commit_index) >= step ||
             bytes_between(c, c->marker.index, commit_index) >= 2 * step);
 }
 
 bool hf_consensus_is_journal_full(const struct hf_consensus *c)
 {
-    return is_full(c, hf_journal_disk_bytes(c->journal), c->commit_index);
+    return is_full(c, c->offered_bytes, c->commit_index);
 }
 
 /* A follower's commit index waits for its own disk, and entries may come much faster than that. So the leader's counts,
  * as far as the entry before the new ones: if the logs differ there, the core refuses them anyway. */
-bool hf_consensus_has_room_for(const struct hf_consensus *c, const struct raft_append_entries *m)
+bool hf_consensus_takes_message(struct hf_consensus *c, const struct raft_append_entries *m,
+                                struct hf_log_entry *const *entries)
 {
     uint64_t told = m->leader_commit < m->prev_log_index ? m->leader_commit : m->prev_log_index;
-    uint64_t waiting = hf_journal_waiting_bytes(c->journal);
-    uint64_t bytes = hf_journal_disk_bytes(c->journal) + 2 * waiting; /* large entries leave half a segment empty */
 
-    return waiting <= HF_UNWRITTEN_BYTES_MAX && !is_full(c, bytes, told > c->commit_index ? told : c->commit_index);
+    c->offered_bytes = 0;
+    for (unsigned i = 0; i < m->n_entries; i++)
+        c->offered_bytes += hf_journal_bytes_for(c->journal, entries[i]->len);
+    if (hf_journal_waiting_bytes(c->journal) > HF_UNWRITTEN_BYTES_MAX ||
+        is_full(c, c->offered_bytes, told > c->commit_index ? told : c->commit_index))
+        return false;
+    c->offered_bytes = 0;
+    return true;
+}
+
+bool hf_consensus_takes_command(struct hf_consensus *c, const struct hf_log_entry *e)
+{
+    c->offered_bytes = hf_journal_bytes_for(c->journal, e->len);
+    if (hf_consensus_is_throttled(c))
+        return false;
+    c->offered_bytes = 0;
+    return true;
 }
 
 bool hf_consensus_is_throttled(const struct hf_consensus *c)

@@ -738,7 +738,7 @@ int hf_consensus_submit(struct hf_consensus *c, struct hf_log_entry *e, uint64_t
     int rc;
 
     HF_ASSERT(e->type == HF_ENTRY_COMMAND);
-    if (hf_consensus_is_throttled(c))
+    if (!hf_consensus_takes_command(c, e))
         return HF_E_AGAIN;
     rc = hf_consensus_submit_entry(c, e, index, term);
     if (rc == 0)

@@ -306,7 +306,8 @@ struct hf_consensus {
 
     struct hf_install install;
     uint64_t pin_index;
-    bool was_pinned; /* there was a pin, and the journal is still longer than it may be without */
+    bool was_pinned;        /* there was a pin, and the journal is still longer than it may be without */
+    uint64_t offered_bytes; /* space for the entries that were refused last: a marker is taken to make it */
     uint64_t throttled_until_ms, throttle_owed_us;
     bool is_throttling;
     uint32_t level;      /* the cluster's, from the state, once the identity says so too */
@@ -525,7 +526,10 @@ uint64_t hf_consensus_journal_bytes_max(const struct hf_consensus *c);
 /* The journal has grown to its limit because the state is not durable yet: nothing is appended meanwhile. */
 bool hf_consensus_is_journal_full(const struct hf_consensus *c);
 /* Report whether a follower's journal takes the entries of this message now. */
-bool hf_consensus_has_room_for(const struct hf_consensus *c, const struct raft_append_entries *m);
+bool hf_consensus_takes_message(struct hf_consensus *c, const struct raft_append_entries *m,
+                                struct hf_log_entry *const *entries);
+/* Report whether a leader's journal takes this entry now. */
+bool hf_consensus_takes_command(struct hf_consensus *c, const struct hf_log_entry *e);
 /* R17: writes slow down when the journal behind a copy on its way nears its limit. */
 bool hf_consensus_is_throttled(const struct hf_consensus *c);
 void hf_consensus_throttle(struct hf_consensus *c, uint64_t bytes);

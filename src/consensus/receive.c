@@ -599,7 +599,7 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
         if (is_past(c, &m.append_entries))
             tell_how_far(c, from); /* before the core's refusal, which is late then */
         /* The core hears the leader, but takes nothing for now: it will be sent again. */
-        if (entries && !hf_consensus_has_room_for(c, &m.append_entries)) {
+        if (entries && !hf_consensus_takes_message(c, &m.append_entries, entries)) {
             free_entries(entries, m.append_entries.n_entries);
             m.append_entries.n_entries = 0;
             entries = NULL;

@@ -575,6 +575,23 @@ uint64_t hf_journal_disk_bytes(const struct hf_journal *j)
     return sum;
 }
 
+/* Entries that fill a little more than half a segment leave the rest of it empty. */
+uint64_t hf_journal_bytes_for(const struct hf_journal *j, uint32_t entry_bytes)
+{
+    uint64_t size = hf_jrecord_size(entry_bytes);
+
+    return size + (size < j->segment_bytes ? size : j->segment_bytes);
+}
+
+uint64_t hf_journal_bytes_ahead(const struct hf_journal *j, uint64_t more_bytes)
+{
+    bool has_spare = j->spare != NULL || j->spare_state == HF_JSPARE_PREPARING;
+    uint64_t now = hf_journal_disk_bytes(j) + 2 * (uint64_t)HF_JVOTE_SLOT_BYTES + (has_spare ? 0 : j->segment_bytes);
+
+    /* The smallest entry may be the one that begins a segment. */
+    return now + 2 * hf_journal_waiting_bytes(j) + more_bytes + j->segment_bytes;
+}
+
 uint64_t hf_journal_tail_bytes(const struct hf_journal *j)
 {
     return j->tail.bytes;

@@ -92,6 +92,11 @@ uint64_t hf_journal_durable_index(const struct hf_journal *j);
 /* Bytes of the journal's files on disk, those kept for reuse and the reserve among them; bytes of the tail in memory.
  */
 uint64_t hf_journal_disk_bytes(const struct hf_journal *j);
+/* Return the space on disk to reckon with for an entry of this length. */
+uint64_t hf_journal_bytes_for(const struct hf_journal *j, uint32_t entry_bytes);
+/* Return the size that the directory may reach through the entries that wait for the disk, and through others that take
+ * more_bytes (hf_journal_bytes_for). It includes the vote's file and the segment that is prepared behind them. */
+uint64_t hf_journal_bytes_ahead(const struct hf_journal *j, uint64_t more_bytes);
 uint64_t hf_journal_tail_bytes(const struct hf_journal *j);
 /* Bytes of the records in (index, last], without what stores them: how much log a follower at `index` still needs. Says
  * nothing about space on disk, where a batch of one small entry takes several times its size. */

@@ -13,6 +13,13 @@
 #define DELETE_BYTES   (4u << 20)
 #define DELETE_REST_MS 100
 #define DELETE_BACKLOG 32u
+#define BLOCK_BYTES    4096u
+
+/* A file system gives out whole blocks, so only a file of such a size takes the space that is counted for it. */
+static uint64_t in_whole_blocks(uint64_t bytes)
+{
+    return (bytes + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+}
 
 void hf_jsegments_push(struct hf_journal *j, struct hf_jsegment *s)
 {
@@ -96,7 +103,7 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
         p->id = j->segments[j->n_segments - 1]->id + 1;
         p->salt = hf_prng_next(&j->prng);
     }
-    p->bytes = bytes > j->segment_bytes ? bytes : j->segment_bytes;
+    p->bytes = bytes > j->segment_bytes ? in_whole_blocks(bytes) : j->segment_bytes;
     p->rc = HF_OK;
     p->job.data = p;
     p->job.run = run_prepare;
@@ -133,7 +140,7 @@ static void run_cleanup(struct hf_job *job)
         struct hf_jsegment *s = item->segment;
 
         if (item->cut)
-            c->rc = j->fs->truncate(j->fs, s->file, s->end);
+            c->rc = j->fs->truncate(j->fs, s->file, in_whole_blocks(s->end));
         if (s->file != NULL)
             j->fs->close(j->fs, s->file);
         if (c->rc == HF_OK && item->is_delete)
@@ -166,7 +173,7 @@ static void cleanup_done(struct hf_job *job)
         if (item->is_kept)
             j->recycle_bytes = s->capacity;
         if (item->cut)
-            s->capacity = s->end;
+            s->capacity = in_whole_blocks(s->end);
         if (item->is_delete) {
             deleted_bytes += s->capacity;
             hf_jsegment_free(s);
@@ -223,7 +230,7 @@ void hf_jsegments_clean(struct hf_journal *j)
 
         if (s->file == NULL || s->id >= j->durable_segment)
             continue;
-        add_cleanup(c, s)->cut = s->capacity - s->end > j->segment_bytes / 4;
+        add_cleanup(c, s)->cut = s->capacity > in_whole_blocks(s->end) + j->segment_bytes / 4;
     }
     if (c->n == 0)
         return;

@@ -127,22 +127,20 @@ START_TEST(test_a_large_entry_is_sent_again_only_when_it_was_lost)
     struct group g;
     struct member *l = group_open(&g, 3, 0, 2000, 35), *f = &g.m[(l->number + 1) % 3];
     struct hf_counter *sent = hf_stats_counter(l->stats, "peer_bytes_sent_total", "channel=\"raft\"", "");
+    uint64_t index, before = hf_counter_get(sent);
+    bool is_lost = _i == 1;
 
-    for (unsigned is_lost = 0; is_lost < 2; is_lost++) {
-        uint64_t index, before = hf_counter_get(sent);
-
-        hf_sim_node_pause(f->fake);
-        index = submit(l, 1, len);
-        run(&g, 1000);
-        if (is_lost)
-            crash(&g, f->number);
-        else
-            hf_sim_node_resume(f->fake);
-        run(&g, 5000);
-        ck_assert_uint_eq(f->state.index, index);
-        if (!is_lost)
-            ck_assert_uint_lt(hf_counter_get(sent) - before, 2ull * len + len / 2);
-    }
+    hf_sim_node_pause(f->fake);
+    index = submit(l, 1, len);
+    run(&g, 1000);
+    if (is_lost)
+        crash(&g, f->number);
+    else
+        hf_sim_node_resume(f->fake);
+    run(&g, 5000);
+    ck_assert_uint_eq(f->state.index, index);
+    if (!is_lost)
+        ck_assert_uint_lt(hf_counter_get(sent) - before, 2ull * len + len / 2);
     group_close(&g);
 }
 END_TEST
@@ -223,7 +221,7 @@ Suite *lag_suite(void)
     tcase_add_test(t, test_a_conflicting_end_costs_a_few_messages);
     tcase_add_test(t, test_a_leader_that_reads_is_heard);
     tcase_add_test(t, test_a_large_entry_is_sent_once);
-    tcase_add_test(t, test_a_large_entry_is_sent_again_only_when_it_was_lost);
+    tcase_add_loop_test(t, test_a_large_entry_is_sent_again_only_when_it_was_lost, 0, 2);
     tcase_add_test(t, test_a_leader_does_not_blame_others_for_its_own_stall);
     tcase_add_test(t, test_the_newer_log_does_not_wait_for_another_timeout);
     suite_add_tcase(s, t);

@@ -376,9 +376,28 @@ START_TEST(test_leader_changes_during_a_copy)
 }
 END_TEST
 
+#define VOTE_BYTES 8192u /* the file beside the segments */
+
+/* Report whether the leader takes an entry of this length now. */
+static bool offer(struct member *l, uint32_t len)
+{
+    struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, len);
+    uint64_t index, term;
+    int rc;
+
+    memset(e->data, 1, e->len);
+    rc = hf_consensus_submit(l->c, e, &index, &term);
+    if (rc < 0) {
+        ck_assert_int_eq(rc, HF_E_AGAIN);
+        hf_log_entry_unref(e);
+    }
+    return rc == 0;
+}
+
 /* R17: what is written while a copy travels does not outrun the journal's limit. */
 START_TEST(test_writes_slow_down_behind_a_copy)
 {
+    const uint32_t len = (16u << 10) - 512; /* with its headers it fills five blocks */
     struct group g;
     struct hf_consensus_status st;
     struct member *l;
@@ -391,19 +410,10 @@ START_TEST(test_writes_slow_down_behind_a_copy)
     hf_consensus_pin(l->c, l->state.index);
     began = hf_sim_world_now_ms(g.w);
     while (hf_sim_world_now_ms(g.w) < began + 2000) {
-        struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, 16u << 10);
-        uint64_t index, term;
-        int rc;
-
-        memset(e->data, 1, e->len);
-        rc = hf_consensus_submit(l->c, e, &index, &term);
-        if (rc < 0) {
-            ck_assert_int_eq(rc, HF_E_AGAIN);
-            hf_log_entry_unref(e);
+        if (offer(l, len))
+            taken += len;
+        else
             refused++;
-        } else {
-            taken += 16u << 10;
-        }
         is_slowed |= hf_consensus_is_throttled(l->c) && !hf_consensus_is_journal_full(l->c);
         run(&g, 5);
     }
@@ -444,14 +454,8 @@ START_TEST(test_burst_stays_within_a_followers_limit)
     before = l->state.index;
     hf_sim_node_hang(slow->fake, "hf-journal", hf_sim_world_now_ms(g.w) + 400);
     for (unsigned ms = 0; ms < 3000; ms++) {
-        if (ms < 400 && ms % 2 == 0) {
-            struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, 4u << 10);
-            uint64_t index, term;
-
-            memset(e->data, 1, e->len);
-            if (hf_consensus_submit(l->c, e, &index, &term) < 0)
-                hf_log_entry_unref(e);
-        }
+        if (ms < 400 && ms % 2 == 0)
+            offer(l, 4u << 10);
         run(&g, 1);
         hf_consensus_status(slow->c, &st);
         ck_assert_uint_le(st.journal_bytes, st.journal_bytes_max);
@@ -463,9 +467,11 @@ START_TEST(test_burst_stays_within_a_followers_limit)
 }
 END_TEST
 
-/* The log may not outgrow its limit while the states of all members are slow; afterwards it goes on. */
+/* The log may not outgrow its limit while the states of all members are slow; afterwards it goes on. A segment holds
+ * several of these entries, one of them, or none. */
 START_TEST(test_full_journals_take_nothing)
 {
+    static const uint32_t lens[] = {4u << 10, 7u << 10, 11u << 10, 19u << 10, 27u << 10};
     struct group g;
     struct hf_consensus_status st;
     struct member *l;
@@ -474,22 +480,16 @@ START_TEST(test_full_journals_take_nothing)
     members_open(&g, 950);
     l = leader(&g, 5000);
     write_some(&g, 50);
-    g.holds_commits = _i == 0;
-    for (unsigned k = 0; k < LISTED && _i == 1; k++) /* no marker is written, so nothing is cut */
+    g.holds_commits = _i % 2 == 0;
+    for (unsigned k = 0; k < LISTED && !g.holds_commits; k++) /* no marker is written, so nothing is cut */
         hf_sim_node_hang(g.m[k].fake, "hf-meta", hf_sim_world_now_ms(g.w) + 2500);
-    for (unsigned i = 0; i < 400; i++) {
-        struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, 4u << 10);
-        uint64_t index, term;
-
-        memset(e->data, 1, e->len);
-        if (hf_consensus_submit(l->c, e, &index, &term) < 0) {
-            hf_log_entry_unref(e);
-            refused++;
-        }
-        run(&g, 5);
+    for (unsigned ms = 0; ms < 2000; ms++) {
+        if (ms % 5 == 0)
+            refused += !offer(l, lens[_i / 2]);
+        run(&g, 1);
         for (unsigned k = 0; k < LISTED; k++) {
             hf_consensus_status(g.m[k].c, &st);
-            ck_assert_uint_le(st.journal_bytes, st.journal_bytes_max);
+            ck_assert_uint_le(st.journal_bytes + VOTE_BYTES, st.journal_bytes_max);
         }
     }
     ck_assert_uint_gt(refused, 200);
@@ -498,6 +498,32 @@ START_TEST(test_full_journals_take_nothing)
     run(&g, 1000); /* the disks that hung have ended, too */
     write_some(&g, 200);
     ck_assert_uint_gt(leader(&g, 100)->state.index, before + 100);
+    check_equal(&g);
+    group_close(&g);
+}
+END_TEST
+
+/* An entry that is larger than the limit waits for a marker, also where the log is too short to be worth one. */
+START_TEST(test_an_entry_above_the_limit_passes)
+{
+    struct group g;
+    struct member *l;
+    unsigned ms = 0;
+
+    group_new(&g, LISTED, 955);
+    use_small_journals(&g);
+    g.config.journal_retain_bytes = 64u << 10;
+    g.holds_commits = false;
+    group_start(&g);
+    l = leader(&g, 5000);
+    for (unsigned i = 0; i < 6; i++) {
+        ck_assert(offer(l, 4u << 10));
+        run(&g, 200);
+    }
+    for (; ms < 2000 && !offer(l, 400u << 10); ms++)
+        run(&g, 1);
+    ck_assert_uint_lt(ms, 2000);
+    write_some(&g, 20);
     check_equal(&g);
     group_close(&g);
 }
@@ -1018,7 +1044,8 @@ Suite *operate_suite(void)
     tcase_add_loop_test(t, test_lost_answer_to_an_install, 0, 6);
     tcase_add_loop_test(t, test_leader_changes_during_a_copy, 0, 5);
     tcase_add_loop_test(t, test_writes_slow_down_behind_a_copy, 0, 2);
-    tcase_add_loop_test(t, test_full_journals_take_nothing, 0, 2);
+    tcase_add_loop_test(t, test_full_journals_take_nothing, 0, 10);
+    tcase_add_test(t, test_an_entry_above_the_limit_passes);
     tcase_add_loop_test(t, test_burst_stays_within_a_followers_limit, 0, 4);
     tcase_add_loop_test(t, test_nodes_join_and_become_voters, 0, 4);
     tcase_add_test(t, test_joins_by_another_when_the_first_finds_no_leader);

@@ -28,6 +28,9 @@ START_TEST(bytes_on_disk_are_those_of_the_files)
     check_counted(&f);
     hf_journal_truncate_suffix(f.journal, 302);
     check_counted(&f);
+    fixture_append(&f, 1, 1, 30000); /* the segment before it is left nearly empty */
+    check_counted(&f);
+    ck_assert_uint_eq(hf_journal_disk_bytes(f.journal) % 4096, 0); /* as a file system counts them */
     fixture_close(&f);
     fixture_must_open(&f);
     check_counted(&f);
