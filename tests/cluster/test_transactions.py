@@ -204,13 +204,14 @@ def test_large_transactions():
 
 def test_copies_of_a_transaction_are_limited():
     """The string is all zeros but for one byte, so that the copies take no memory here."""
-    with Cluster(1) as c:
+    with Cluster(3) as c:
         conn = c.nodes[0].conn()
         wait_for("the level", lambda: int(c.nodes[0].info("members")["feature_level"]) >= 4)
         conn.call("SETRANGE", "k", (512 << 20) - 1, "x")
         first, second = transaction(conn, ("COPY", "k", "a"), ("COPY", "k", "b"))
         assert first == 1 and "not copied" in str(second), (first, second)
         assert conn.call("EXISTS", "a", "b") == 1
+        c.same_digest()
         assert conn.call("COPY", "k", "b") == 1
         conn.close()
 

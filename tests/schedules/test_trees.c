@@ -185,7 +185,8 @@ START_TEST(test_s14_a_busy_queue_does_not_use_up_the_numbers)
 }
 END_TEST
 
-/* Short commands make 8 MB twice, which no node could write out in the middle of an entry. */
+/* Short commands make 8 MB twice, which no node could write out in the middle of an entry. The limit of 512 MiB
+ * is too large for the simulator's model: test_copies_of_a_transaction_are_limited reaches it with real nodes. */
 START_TEST(test_s21_zeros_that_nobody_wrote_take_no_memory)
 {
     struct sim *s = writer_story(2100);
