@@ -72,13 +72,12 @@ void pace_give_way(void)
 }
 
 /* False: the disk has lost pages of the file. Linux reports that once, so SQLite's own sync would succeed. */
-static bool send_off(struct pace *p, int fd)
+static bool send_off(struct pace *p, pace_sync_fn *sync, void *file)
 {
-    uint64_t started_us = store_now_us(), took_us;
+    uint64_t took_us = 0;
 
-    if (fdatasync(fd) != 0)
+    if (!sync(file, &took_us))
         return false;
-    took_us = store_now_us() - started_us;
     hf_sync_steps_done(&p->steps, took_us / 1000);
     p->n_jumps = 0;
     pace_rest(took_us);
@@ -92,30 +91,46 @@ static size_t weigh(const struct pace *p, size_t n, off_t at)
     return n < PAGE_BYTES && at == p->next + PAGE_BYTES ? n + PAGE_BYTES : n;
 }
 
-static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
+bool pace_wrote(off_t at, size_t n, pace_sync_fn *sync, void *file)
 {
     struct pace *p = &pace;
-    size_t weight;
+    size_t weight = weigh(p, n, at);
+
+    if (p->n_writes == NULL)
+        return true;
+    atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
+    p->n_jumps += at != p->next && weight == n;
+    if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
+        p->ending_bytes += weight;
+    p->next = at + (off_t)n;
+    if (is_step(p, weight) && !send_off(p, sync, file))
+        return false;
+    pace_give_way();
+    return true;
+}
+
+static bool sync_descriptor(void *fd, uint64_t *took_us)
+{
+    uint64_t started_us = store_now_us();
+    int rc = fdatasync(*(int *)fd);
+
+    *took_us = store_now_us() - started_us;
+    return rc == 0;
+}
+
+static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
+{
     ssize_t rc;
 
-    if (p->ending_bytes > PACE_ENDING_BYTES) {
+    if (pace.ending_bytes > PACE_ENDING_BYTES) {
         errno = ECANCELED;
         return -1;
     }
     rc = pwrite(fd, bytes, n, at);
-    if (p->n_writes == NULL || rc <= 0)
-        return rc;
-    atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
-    weight = weigh(p, (size_t)rc, at);
-    p->n_jumps += at != p->next && weight == (size_t)rc;
-    if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
-        p->ending_bytes += weight;
-    p->next = at + rc;
-    if (is_step(p, weight) && !send_off(p, fd)) {
+    if (rc > 0 && !pace_wrote(at, (size_t)rc, sync_descriptor, &fd)) {
         errno = EIO; /* never ENOSPC, after which the writer would go on with this file */
         return -1;
     }
-    pace_give_way();
     return rc;
 }
 

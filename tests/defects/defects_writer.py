@@ -101,7 +101,8 @@ defect("copy-waits-for-the-writer", "R52", "no copy of the state is begun while 
 
 defect("one-large-sync", "R53", "all pages of a generation wait for the sync at its end",
        ("src/store/pace.c", "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
-       case="test_store test_pages_are_sent_however_small_the_steps_of_the_writer")
+       case="schedules test_s17_a_large_generation_does_not_hold_up_the_journal, "
+            "test_store test_pages_are_sent_however_small_the_steps_of_the_writer")
 
 defect("synced-log-is-written-again", "R54", "a start writes all of SQLite's log again, though it was synced",
        ("src/store/open.c", "    bool is_known = synced->end > 0 && ",

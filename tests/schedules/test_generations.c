@@ -300,6 +300,36 @@ START_TEST(test_s15_the_log_of_the_database_begins_again_beside_reads)
 }
 END_TEST
 
+/* The disk takes 10 ms for a MiB. Generations of 4 MiB are committed, and then checkpointed together, while a client
+ * writes. The journal never waits for a whole one. */
+START_TEST(test_s17_a_large_generation_does_not_hold_up_the_journal)
+{
+    struct sim *s = sole_node_with_a_long_string(1700);
+    struct node *n = &s->nodes[0];
+    uint64_t longest_ms = 0;
+    int pages = 0;
+
+    hf_sim_node_limit_rate(n->fake, 100);
+    for (unsigned round = 0; store_of(n)->writer->wal_pages >= pages; round++) {
+        pages = store_of(n)->writer->wal_pages;
+        for (unsigned i = 0; i < 64; i++)
+            ck_assert_str_eq(story_askf(s, 0, "COPY long copy%u REPLACE", round % 2 * 64 + i), "1");
+        writer_freeze(s, n);
+        writer_let_go(n);
+        while (commits_of(n)->is_writing) {
+            uint64_t began_ms = hf_sim_now_ms(s);
+
+            ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
+            if (hf_sim_now_ms(s) - began_ms > longest_ms)
+                longest_ms = hf_sim_now_ms(s) - began_ms;
+        }
+    }
+    ck_assert_uint_ge(longest_ms, 5); /* it does feel the steps */
+    ck_assert_uint_le(longest_ms, 25);
+    story_end(s);
+}
+END_TEST
+
 /* The process ends with a long log that it has synced. The next one does not write all of that again. */
 START_TEST(test_s18_a_start_does_not_write_a_synced_log_again)
 {
@@ -355,6 +385,7 @@ TCase *generation_cases(void)
     tcase_add_test(tc, test_s07_what_is_due_goes_in_one_order_on_all_nodes);
     tcase_add_test(tc, test_s08_refreshed_keys_are_passed_once);
     tcase_add_test(tc, test_s15_the_log_of_the_database_begins_again_beside_reads);
+    tcase_add_test(tc, test_s17_a_large_generation_does_not_hold_up_the_journal);
     tcase_add_test(tc, test_s18_a_start_does_not_write_a_synced_log_again);
     tcase_add_test(tc, test_s19_a_long_commit_that_goes_on_is_no_hung_disk);
     return tc;

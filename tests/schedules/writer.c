@@ -105,9 +105,14 @@ bool writer_steps(struct sim *s, struct node *n, unsigned n_steps)
     return is_at_work;
 }
 
-void writer_finish(struct sim *s, struct node *n)
+void writer_let_go(struct node *n)
 {
     hf_sim_node_ration(n->fake, WRITER, UINT64_MAX);
+}
+
+void writer_finish(struct sim *s, struct node *n)
+{
+    writer_let_go(n);
     story_wait(s, is_waiting_or_done, n, WAIT_MS, "end of the writer's work");
 }
 

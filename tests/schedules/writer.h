@@ -26,7 +26,9 @@ void writer_freeze(struct sim *s, struct node *n);
 /* Let the writer do one step, and the node react to it. Return false when the generation is written. */
 bool writer_step(struct sim *s, struct node *n);
 bool writer_steps(struct sim *s, struct node *n, unsigned n_steps);
-/* Let it finish the generation, and work freely from then on. */
+/* Let it work freely from now on. */
+void writer_let_go(struct node *n);
+/* The same, and run until the generation is written. */
 void writer_finish(struct sim *s, struct node *n);
 /* Catch up, and write everything. */
 void writer_write_all(struct sim *s, struct node *n);

@@ -62,6 +62,7 @@ struct hf_sim_disk {
     bool is_strict;
     uint64_t bytes_max, used, done;
     uint64_t syncs, n_changes;
+    struct hf_sim_disk_synced synced;
     struct {
         int mask, err;
         uint64_t countdown;
@@ -396,6 +397,17 @@ static void lose_changes(struct hf_sim_disk *f, struct inode *i)
     i->tail = at;
 }
 
+static void count_synced(struct hf_sim_disk *f, const struct inode *i)
+{
+    uint64_t bytes = 0;
+
+    for (const struct change *c = i->changes; c; c = c->next)
+        bytes += c->kind == CHANGE_SIZE ? 0 : c->size;
+    f->synced.bytes += bytes;
+    if (bytes > f->synced.most_bytes)
+        f->synced.most_bytes = bytes;
+}
+
 static int fs_sync(struct hf_fs *fs, struct hf_file *file)
 {
     struct hf_sim_disk *f = self(fs);
@@ -409,6 +421,7 @@ static int fs_sync(struct hf_fs *fs, struct hf_file *file)
     }
     if (rc < 0 || f->no_sync)
         return rc;
+    count_synced(f, i);
     keep_old(i);
     make_durable(i);
     drop_changes(i);
@@ -928,6 +941,14 @@ uint64_t hf_sim_disk_used(const struct hf_sim_disk *f)
 uint64_t hf_sim_disk_ops_done(const struct hf_sim_disk *f)
 {
     return f->done;
+}
+
+struct hf_sim_disk_synced hf_sim_disk_take_synced(struct hf_sim_disk *f)
+{
+    struct hf_sim_disk_synced synced = f->synced;
+
+    f->synced = (struct hf_sim_disk_synced){0};
+    return synced;
 }
 
 uint64_t hf_sim_disk_syncs(const struct hf_sim_disk *f)

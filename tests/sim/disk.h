@@ -63,6 +63,11 @@ uint64_t hf_sim_disk_used(const struct hf_sim_disk *f);
 uint64_t hf_sim_disk_ops_done(const struct hf_sim_disk *f);
 uint64_t hf_sim_disk_syncs(const struct hf_sim_disk *f);   /* of them */
 uint64_t hf_sim_disk_changes(const struct hf_sim_disk *f); /* of them: all but reading, opening and listing */
+struct hf_sim_disk_synced {
+    uint64_t bytes, most_bytes; /* by all syncs, and by one of them */
+};
+/* Return what syncs have written since the last call. */
+struct hf_sim_disk_synced hf_sim_disk_take_synced(struct hf_sim_disk *f);
 /* Number of open files (leak checks). */
 int hf_sim_disk_open_files(const struct hf_sim_disk *f);
 

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "store/pace.h"
 
 #include <sqlite3.h>
 
@@ -76,11 +77,23 @@ static int file_read(sqlite3_file *base, void *buf, int n, sqlite3_int64 offset)
     return SQLITE_OK;
 }
 
+/* No time passes within a job: the world adds that of the syncs behind it. */
+static bool sync_step(void *file, uint64_t *took_us)
+{
+    struct vfs_file *f = file;
+
+    *took_us = 0;
+    return f->vfs->fs->sync(f->vfs->fs, f->file) == 0;
+}
+
 static int file_write(sqlite3_file *base, const void *buf, int n, sqlite3_int64 offset)
 {
     struct vfs_file *f = (struct vfs_file *)base;
+    int rc = f->vfs->fs->write(f->vfs->fs, f->file, (uint64_t)offset, buf, (size_t)n);
 
-    return code_of(f->vfs->fs->write(f->vfs->fs, f->file, (uint64_t)offset, buf, (size_t)n), SQLITE_IOERR_WRITE);
+    if (rc == 0 && !pace_wrote(offset, (size_t)n, sync_step, f))
+        return SQLITE_IOERR_WRITE;
+    return code_of(rc, SQLITE_IOERR_WRITE);
 }
 
 static int file_truncate(sqlite3_file *base, sqlite3_int64 size)

@@ -71,7 +71,8 @@ struct hf_sim_node {
     bool is_halted; /* paused, until it crashes or exits; not even the rest of this event happens outside */
     char hung[24];  /* the executor whose jobs do not end before hung_until_us */
     uint64_t hung_until_us;
-    char rationed[24]; /* the executor that runs only `ration` more jobs */
+    uint64_t bytes_per_us, busy_until_us; /* of the disk */
+    char rationed[24];                    /* the executor that runs only `ration` more jobs */
     uint64_t ration;
     uint64_t sync_us; /* of each sync, see hf_sim_node_slow */
 };
@@ -335,17 +336,30 @@ static void executor_finish_head(struct hf_executor *ex)
     job->done(job);
 }
 
+/* Return how long the disk takes for the bytes that a job has just synced, with the wait for another job's sync. The
+ * next job gets in between this one's syncs, after the longest at worst. */
+static uint64_t occupy_disk(struct hf_sim_node *n)
+{
+    struct hf_sim_disk_synced synced = hf_sim_disk_take_synced(n->fs);
+    uint64_t now_us = n->world->now_us, wait_us = n->busy_until_us > now_us ? n->busy_until_us - now_us : 0;
+
+    if (n->bytes_per_us == 0 || synced.bytes == 0)
+        return 0;
+    n->busy_until_us = now_us + wait_us + synced.most_bytes / n->bytes_per_us;
+    return wait_us + synced.bytes / n->bytes_per_us;
+}
+
 /* Run the job; does its end have to wait for its syncs? A failure is told at once: the node must stop by it. */
 static bool is_syncing(struct hf_executor *ex)
 {
     struct hf_sim_node *n = ex->node;
     uint64_t before = hf_sim_disk_syncs(n->fs), failures = hf_sim_disk_failures(n->fs, NULL), us;
 
-    if (n->sync_us == 0 || ex->has_run_head)
+    if ((n->sync_us == 0 && n->bytes_per_us == 0) || ex->has_run_head)
         return false;
     ex->has_run_head = true;
     run_job(ex->head);
-    us = (hf_sim_disk_syncs(n->fs) - before) * n->sync_us;
+    us = (hf_sim_disk_syncs(n->fs) - before) * n->sync_us + occupy_disk(n);
     if (us == 0 || hf_sim_disk_failures(n->fs, NULL) != failures)
         return false;
     ex->is_scheduled = true;
@@ -1090,6 +1104,12 @@ uint64_t hf_sim_node_ration_left(const struct hf_sim_node *n)
 void hf_sim_node_slow(struct hf_sim_node *n, uint64_t sync_ms)
 {
     n->sync_us = sync_ms * 1000;
+}
+
+void hf_sim_node_limit_rate(struct hf_sim_node *n, uint64_t bytes_per_us)
+{
+    n->bytes_per_us = bytes_per_us;
+    hf_sim_disk_take_synced(n->fs);
 }
 
 void hf_sim_node_set_wall_offset(struct hf_sim_node *n, int64_t offset_ms)

@@ -59,6 +59,8 @@ uint64_t hf_sim_node_ration_left(const struct hf_sim_node *n);
 /* A slow disk: from now on each sync of a worker takes so long, and its job ends when all have; 0 = no longer than jobs
  * do. What it wrote is durable before that, as on a disk that is slow to say so. */
 void hf_sim_node_slow(struct hf_sim_node *n, uint64_t sync_ms);
+/* From now on the disk writes at this rate, for one sync at a time: a large one holds up those of other files. */
+void hf_sim_node_limit_rate(struct hf_sim_node *n, uint64_t bytes_per_us);
 /* From now on the boot clock runs faster (or slower) by this many millionths. */
 void hf_sim_node_set_drift(struct hf_sim_node *n, int32_t ppm);
 void hf_sim_node_set_wall_offset(struct hf_sim_node *n, int64_t offset_ms);
