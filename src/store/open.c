@@ -734,6 +734,8 @@ struct hf_writer *hf_store_abandon_at_work(struct hf_store *s)
 {
     struct hf_writer *w = s->writer;
 
+    if (w)
+        atomic_store(&w->is_abandoned, true);
     release(s);
     return w;
 }

@@ -54,6 +54,8 @@ void synced_write(struct hf_writer *w)
     sqlite3_vfs *vfs = NULL;
     uint8_t note[NOTE_BYTES];
 
+    if (atomic_load(&w->is_abandoned))
+        return;
     if (w->wal_pages == 0 || !wal || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK ||
         sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs) != SQLITE_OK || !vfs)
         return;

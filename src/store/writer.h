@@ -148,7 +148,8 @@ struct hf_writer {
     _Atomic uint32_t rows_permille; /* of gen.rows that are written */
     _Atomic uint64_t committed_writes, committed_pages; /* n_writes and wal_pages at the last commit */
     _Atomic bool is_ending, is_checkpointing;
-    atomic_bool is_in_hurry; /* it takes no rests */
+    atomic_bool is_in_hurry;  /* it takes no rests */
+    atomic_bool is_abandoned; /* the database's files may be deleted: it creates none */
     struct {
         struct hf_histogram *commit_us, *writeback_us, *checkpoint_us;
         struct hf_gauge *wal_bytes, *database_bytes;

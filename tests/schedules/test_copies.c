@@ -210,10 +210,9 @@ END_TEST
 
 /* ---- R39 ------------------------------------------------------------------------------------------------ */
 
-/* The generation is committed, and the writer has only its checkpoint left to do. */
-static bool is_last_step_out(const struct node *n)
+static bool is_step_out(const struct node *n, enum phase phase)
 {
-    return commits_of(n)->is_job_out && commits_of(n)->is_committed;
+    return commits_of(n)->is_job_out && store_of(n)->writer->phase == phase;
 }
 
 static bool is_all_written(struct sim *s, void *data)
@@ -230,8 +229,8 @@ static bool is_installed(struct sim *s, void *data)
     return s->installs != 0;
 }
 
-/* The laggard's writer hangs in its last step until a copy of the state has taken the place of its database. Its end is
- * no news about the new one, which is written in its turn. */
+/* The laggard's writer hangs in its commit or its checkpoint until a copy of the state has taken the place of its
+ * database. Its end is no news about the new one, which is written in its turn, and leaves no file of the old one. */
 START_TEST(test_r39_a_late_report_of_the_writer_is_not_the_new_databases)
 {
     struct sim *s = story_new(3901);
@@ -244,7 +243,7 @@ START_TEST(test_r39_a_late_report_of_the_writer_is_not_the_new_databases)
     ck_assert_ptr_ne(story_leader_now(s), f);
     story_connect(s, 0, story_leader_now(s));
     write_much(s, 0, 5);
-    while (!is_last_step_out(f))
+    while (!is_step_out(f, _i == 0 ? PHASE_COMMIT : PHASE_CHECKPOINT))
         ck_assert(story_step(s));
     story_hang(s, f, "hf-writer", 20000);
     story_isolate(s, f);
@@ -582,7 +581,7 @@ TCase *copy_cases(void)
     tcase_add_test(tc, test_r16_a_copy_of_another_index_is_not_installed);
     tcase_add_test(tc, test_r16_a_copy_that_changed_on_its_way_is_not_installed);
     tcase_add_test(tc, test_r16_a_copy_that_is_not_the_one_offered_is_not_installed);
-    tcase_add_test(tc, test_r39_a_late_report_of_the_writer_is_not_the_new_databases);
+    tcase_add_loop_test(tc, test_r39_a_late_report_of_the_writer_is_not_the_new_databases, 0, 2);
     tcase_add_test(tc, test_s13_a_copy_with_scores_in_a_wrong_order_is_not_installed);
     tcase_add_test(tc, test_s16_a_copy_is_made_beside_a_writer_at_work);
     tcase_add_test(tc, test_r17_one_copy_is_enough_under_load);
