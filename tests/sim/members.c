@@ -86,6 +86,15 @@ static bool may_haunt(struct sim *s, const struct node *n)
            hf_sim_fault(s, FAULT_WIPE, "node %u starts as what it was, with an empty disk", n->number + 1);
 }
 
+/* All members that it was told to ask were removed before it had joined. */
+static bool is_stranded(const struct sim *s, const struct node *n)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (n->may_ask & 1u << i && s->nodes[i].standing == STANDING_MEMBER)
+            return false;
+    return n->node && n->is_joiner && n->id == 0;
+}
+
 static void look_after(struct sim *s, struct node *n)
 {
     uint64_t now = hf_sim_now_ms(s);
@@ -99,6 +108,11 @@ static void look_after(struct sim *s, struct node *n)
         hf_sim_wipe(s, n);
         n->is_joiner = true;
         n->restart_at_ms = now + 200;
+    }
+    if (s->is_healing && is_stranded(s, n) && has_member(s)) {
+        hf_sim_trace(s, "node %u gets other addresses to join by", n->number + 1);
+        hf_sim_stop(s, n, false);
+        hf_sim_start(s, n);
     }
     if (n->standing != STANDING_WIPED || (now < n->restart_at_ms && !s->is_healing))
         return;
@@ -136,6 +150,10 @@ static void on_answer(struct hf_member_request *req, int rc, const char *text)
     hf_sim_trace(s, "answer: %d %s", rc, text);
     s->is_asking = false;
     s->answered_ms = hf_sim_now_ms(s);
+    /* A node that is paused may have the request in its socket, and carries it out when it goes on. */
+    for (unsigned i = 0; i < s->n_all && rc != 0; i++)
+        if (s->nodes[i].resume_at_ms > s->answered_ms)
+            s->answered_ms = s->nodes[i].resume_at_ms;
     if (rc == 0)
         s->changes++;
     /* It may have been a voter for a moment only. */

@@ -41,17 +41,20 @@ static void on_node_removed(void *data, const char *why)
 }
 
 /* Where a node that joins may ask: the members that run now, from a random one on. */
-static void list_members(struct sim *s, const struct node *but, char *out, size_t size)
+static void list_members(struct sim *s, struct node *joiner, char *out, size_t size)
 {
     unsigned from = (unsigned)hf_prng_below(&s->prng, s->n_all);
     size_t used = 0;
 
     out[0] = 0;
+    joiner->may_ask = 0;
     for (unsigned i = 0; i < s->n_all; i++) {
         const struct node *n = &s->nodes[(from + i) % s->n_all];
 
-        if (n != but && n->standing == STANDING_MEMBER && n->view.n > 0 && !n->is_ghost && used < size)
+        if (n != joiner && n->standing == STANDING_MEMBER && n->view.n > 0 && !n->is_ghost && used < size) {
             used += (size_t)snprintf(out + used, size - used, "%sn%u:1", used ? "," : "", n->number + 1);
+            joiner->may_ask |= 1u << n->number;
+        }
     }
 }
 

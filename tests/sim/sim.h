@@ -167,9 +167,10 @@ struct node {
     bool is_probing, is_transferring;
     /* membership */
     enum standing standing;
-    unsigned life;  /* rises when the directory becomes another node's */
-    bool is_joiner; /* starts with --join */
-    bool is_ghost;  /* its disk was lost and it runs as what it was: it must stay out */
+    unsigned life;    /* rises when the directory becomes another node's */
+    unsigned may_ask; /* bit i: node i is among the addresses that it joins by */
+    bool is_joiner;   /* starts with --join */
+    bool is_ghost;    /* its disk was lost and it runs as what it was: it must stay out */
     bool is_told_removed;
     bool was_voter;          /* in this life; or needs not become one */
     uint64_t id;             /* 0 = none yet */

@@ -146,9 +146,9 @@ void hf_sim_check_waits(struct sim *s)
     uint64_t n_unsure = 0;
     uint64_t n_missing = 0, missing = 0;
 
-    /* As long as no node ended, all that somebody may have got comes back. */
+    /* As long as no node ended, also for good, all that somebody may have got comes back. */
     for (unsigned i = 0; i < s->n_all; i++)
-        n_unsure += s->nodes[i].starts > 1 ? s->waits.n_unsure : 0;
+        n_unsure += s->nodes[i].starts > (s->nodes[i].node ? 1u : 0u) ? s->waits.n_unsure : 0;
     for (unsigned i = 0; i < QUEUES && hf_model_index(s->model) != 0; i++)
         find_elements(s, i);
     for (uint64_t value = 0; value < all->len; value++) {
