@@ -61,6 +61,7 @@ struct hf_lane {
     uint64_t node_id, term;
     uint64_t forwarded_to;           /* node that holds a lane for us, 0 = none */
     uint64_t forwarded_write_seq;    /* the last write that left this node */
+    uint64_t refused_term;           /* of a refused command: the lane at that leader refuses later ones too */
     struct hf_dispatch_req *blocked; /* in flight, and waits for a key: nothing else is */
     bool is_full, is_closed;
     void (*on_ready)(void *data);
@@ -69,7 +70,6 @@ struct hf_lane {
     /* remote clients */
     struct hf_proxy_remote *remote;
     bool is_remote;
-    uint64_t refused_term; /* a command of this term was refused: all later ones of it are too */
     /* reads */
     uint64_t late_turn;              /* of the waking in which one of its reads had waited too long */
     uint32_t n_awaiting;             /* of its reads, in the dispatcher's `awaiting` */

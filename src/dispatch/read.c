@@ -132,8 +132,7 @@ static void on_tick(struct hf_propose_req *op, enum hf_fate fate, struct hf_slic
 
     (void)reply;
     /* By the same clock as before: log time has reached it, so this one is answered. Or the tick takes too long: then
-     * it looks again, and waits for another. This node may lead on, and a client of another node that was refused once
-     * would be refused for as long as it does. */
+     * it looks again, and waits for another. This node may lead on, so that is no reason to turn the client away. */
     end_ticking(req, fate != HF_FATE_REFUSED);
 }
 

@@ -360,6 +360,7 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
         }
         break;
     case HF_PROXY_REFUSED:
+        lane->refused_term = req->term;
         hf_dispatch_note_refusal(d, req->term);
         hf_dispatch_landed(req);
         hf_dispatch_return(req);
@@ -401,12 +402,16 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         return WAIT_LINK;
     if (!hf_dispatch_take_memory(d, lane, bytes, &memory))
         return WAIT_MEMORY;
-    if (lane->forwarded_to && lane->forwarded_to != leader) {
+    /* A lane there that has refused a command refuses all later ones of that term, also if its node leads on. When all
+     * have come back, none can overtake another any more, and they get a new one. */
+    if (lane->forwarded_to &&
+        (lane->forwarded_to != leader || (lane->refused_term == term && lane->n_in_flight == 0))) {
         struct hf_link *old = hf_consensus_proxy_link(d->consensus, lane->forwarded_to);
 
         if (old)
             hf_proxy_end(d->proxy, old, lane->id);
         lane->forwarded_to = 0;
+        lane->refused_term = 0;
     }
     memset(&req->op.call, 0, sizeof req->op.call);
     req->op.call.data = req;

@@ -95,6 +95,12 @@ void story_judge(enum story_fate (*judge)(void *data, const struct story_message
     wire.data = data;
 }
 
+enum story_fate story_drop_handovers(void *data, const struct story_message *m)
+{
+    (void)data;
+    return m->type == HF_MSG_TIMEOUT_NOW ? STORY_DROP : STORY_PASS;
+}
+
 enum story_fate story_drop_levels(void *data, const struct story_message *m)
 {
     (void)data;

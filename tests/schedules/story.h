@@ -75,6 +75,8 @@ struct story_message {
 void story_judge(enum story_fate (*judge)(void *data, const struct story_message *m), void *data);
 /* A judge: no node hears which feature level another one has, so the cluster does not raise its own. */
 enum story_fate story_drop_levels(void *data, const struct story_message *m);
+/* A judge: no node hears that the leader hands over to it. */
+enum story_fate story_drop_handovers(void *data, const struct story_message *m);
 /* Messages that were held; they are let go in their order, and are not judged again. */
 unsigned story_held(void);
 void story_release(struct sim *s);

@@ -639,6 +639,24 @@ START_TEST(test_r03_a_tick_that_comes_late_turns_nobody_away)
 }
 END_TEST
 
+/* A handover is given up while the core still waits for it. So the leader refuses a command of another node's client,
+ * and leads on in the same term. That client is served again. */
+START_TEST(test_r03_a_refusal_does_not_last_for_the_term)
+{
+    struct sim *s = story_of(3, 306);
+    struct node *l = story_leader_now(s), *f = story_other(s, l, NULL);
+    uint64_t term = hf_consensus_term(story_member(l));
+
+    story_connect(s, 0, f);
+    story_judge(story_drop_handovers, NULL);
+    hf_consensus_transfer(story_member(l), f->id, 50, NULL, NULL);
+    ck_assert_str_eq(story_ask(s, 0, "INCR n"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "INCR n"), "2");
+    ck_assert_uint_eq(hf_consensus_term(story_member(l)), term);
+    story_end(s);
+}
+END_TEST
+
 /* Figure 8 of the Raft paper. Node 1 leads, and only node 2 gets its entry. Node 5 is elected by 3 and 4, and writes
  * another entry at that place, which nobody gets. Node 1 leads again, and node 3 gets the old entry, but nothing of the
  * present term, which node 2 alone gets: three of five have the old one, and it is not committed. For node 5 can still
@@ -782,6 +800,7 @@ TCase *order_cases(void)
     tcase_add_test(tc, test_r03_a_write_that_was_sent_is_not_sent_again);
     tcase_add_test(tc, test_r03_a_read_is_not_answered_behind_one_that_was_refused);
     tcase_add_test(tc, test_r03_a_tick_that_comes_late_turns_nobody_away);
+    tcase_add_test(tc, test_r03_a_refusal_does_not_last_for_the_term);
     tcase_add_test(tc, test_r04_a_clock_that_is_ahead_moves_nothing);
     tcase_add_test(tc, test_r04_a_leader_that_is_far_off_goes_on_counting);
     tcase_add_test(tc, test_r04_a_jump_of_all_clocks_moves_nothing);

@@ -79,12 +79,6 @@ START_TEST(test_r45_what_was_taken_for_a_client_that_is_gone_comes_back)
 }
 END_TEST
 
-static enum story_fate drop_orders(void *data, const struct story_message *m)
-{
-    (void)data;
-    return m->type == HF_MSG_TIMEOUT_NOW ? STORY_DROP : STORY_PASS;
-}
-
 static void on_transferred(void *data, int rc)
 {
     *(int *)data = rc;
@@ -105,7 +99,7 @@ START_TEST(test_r44_what_was_taken_waits_for_a_leader_whose_handover_failed)
         ck_assert(story_step(s));
     while (f == l || !hf_sim_is_up(f))
         f++;
-    story_judge(drop_orders, NULL);
+    story_judge(story_drop_handovers, NULL);
     rc = 1;
     hf_consensus_transfer(story_member(l), f->id, 1, on_transferred, &rc);
     ck_assert(!waiting.is_done);
