@@ -76,6 +76,8 @@ static void on_write_failed(struct hf_state *st)
         state_fail(st, err, text);
         return;
     }
+    if (st->is_closing) /* its timers are stopped */
+        return;
     redo_files_cut(st->redo, UINT64_MAX); /* their space is needed */
     HF_LOG_WARN("state", "the database cannot be written now, trying again", "error=\"%s\"", text);
     st->env->timer_start(st->env, &c->retry_timer, RETRY_MS);

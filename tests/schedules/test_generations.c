@@ -371,6 +371,29 @@ START_TEST(test_s19_a_long_commit_that_goes_on_is_no_hung_disk)
 }
 END_TEST
 
+/* The node stops, and the writer's last step finds the disk full. Nothing waits for another attempt, and the journal
+ * has the changes. */
+START_TEST(test_r39_a_node_stops_while_its_commit_finds_the_disk_full)
+{
+    struct sim *s = writer_story(3902);
+    struct node *n = &s->nodes[0];
+    struct hf_sim_disk *disk = hf_sim_node_fs(n->fake);
+
+    story_fill(s, "k", 20, 0);
+    writer_freeze(s, n);
+    while (store_of(n)->writer->phase != PHASE_COMMIT)
+        ck_assert(writer_step(s, n));
+    hf_sim_disk_limit(disk, hf_sim_disk_used(disk));
+    hf_sim_stop(s, n, false);
+    ck_assert_uint_gt(hf_sim_disk_refused(n->disk), 0);
+    ck_assert_pstr_eq(hf_sim_world_left(s->world), NULL);
+    hf_sim_disk_limit(n->disk, 0);
+    story_start(s, n);
+    story_compare_digests(s);
+    story_end(s);
+}
+END_TEST
+
 TCase *generation_cases(void)
 {
     TCase *tc = tcase_create("generations");
@@ -388,5 +411,6 @@ TCase *generation_cases(void)
     tcase_add_test(tc, test_s17_a_large_generation_does_not_hold_up_the_journal);
     tcase_add_test(tc, test_s18_a_start_does_not_write_a_synced_log_again);
     tcase_add_test(tc, test_s19_a_long_commit_that_goes_on_is_no_hung_disk);
+    tcase_add_test(tc, test_r39_a_node_stops_while_its_commit_finds_the_disk_full);
     return tc;
 }
