@@ -52,7 +52,7 @@ static void start_joiner(struct sim *s, struct node *n)
         snprintf(n->name, sizeof n->name, "m%u", n->number + 1);
     n->replaces[0] = 0;
     if (n->name[0] && n->life > 0)
-        snprintf(n->replaces, sizeof n->replaces, "%s", n->name);
+        memcpy(n->replaces, n->name, sizeof n->name);
     else if (n->old_id != 0)
         snprintf(n->replaces, sizeof n->replaces, "%" PRIu64, n->old_id);
     hf_sim_trace(s, "node %u joins as \"%s\" in the place of \"%s\"", n->number + 1, n->name, n->replaces);
