@@ -309,6 +309,7 @@ START_TEST(test_s17_a_large_generation_does_not_hold_up_the_journal)
     uint64_t longest_ms = 0;
     int pages = 0;
 
+    hf_sim_vfs_pace(n->vfs);
     hf_sim_node_limit_rate(n->fake, 100);
     for (unsigned round = 0; store_of(n)->writer->wal_pages >= pages; round++) {
         pages = store_of(n)->writer->wal_pages;

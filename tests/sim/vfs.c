@@ -24,6 +24,7 @@ struct hf_sim_vfs {
     char *name;
     struct shm *shms;
     struct vfs_file *files; /* all that are open: who holds which lock is found there */
+    bool is_paced;
 };
 
 struct vfs_file {
@@ -91,7 +92,7 @@ static int file_write(sqlite3_file *base, const void *buf, int n, sqlite3_int64 
     struct vfs_file *f = (struct vfs_file *)base;
     int rc = f->vfs->fs->write(f->vfs->fs, f->file, (uint64_t)offset, buf, (size_t)n);
 
-    if (rc == 0 && !pace_wrote(offset, (size_t)n, sync_step, f))
+    if (rc == 0 && f->vfs->is_paced && !pace_wrote(offset, (size_t)n, sync_step, f))
         return SQLITE_IOERR_WRITE;
     return code_of(rc, SQLITE_IOERR_WRITE);
 }
@@ -424,6 +425,11 @@ void hf_sim_vfs_free(struct hf_sim_vfs *v)
     sqlite3_vfs_unregister(&v->base);
     hf_free(v->name);
     hf_free(v);
+}
+
+void hf_sim_vfs_pace(struct hf_sim_vfs *v)
+{
+    v->is_paced = true;
 }
 
 const char *hf_sim_vfs_name(const struct hf_sim_vfs *v)
