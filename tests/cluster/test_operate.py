@@ -516,7 +516,7 @@ def test_planned_leader_changes_hurt_nobody():
             load.wait(200)
         done(c.nodes[0], "HF.TRANSFER", c.leader().name)  # leads already
         transfers = (begin, time.monotonic())
-        load.wait(100)
+        load.catch_up()  # or the next stop would end commands that count for the transfers
 
         restarts = []
         for node in sorted(c.nodes, key=lambda n: n is c.leader()):
@@ -525,6 +525,7 @@ def test_planned_leader_changes_hurt_nobody():
             node.start().wait_ready()
             wait_for("links", lambda: all(m["connected"] for m in c.leader().members().values()))
             end = time.monotonic()
+            load.catch_up()
             load.wait(150)
             restarts.append((begin, end, [n for n in c.nodes if n is not node]))
         ledger = finish(c, load)
