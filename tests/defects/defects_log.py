@@ -218,7 +218,7 @@ defect("forwarded-for-another-term", "R3", "a leader runs commands that were mea
         "                    (req->term <= lane->refused_term && !$commands-behind-a-refused-one-run))))) {"),
        case="schedules test_r03_a_command_of_an_earlier_term_is_refused")
 
-# A leader that leads on refuses nothing; so this one refuses a read whose tick takes long.
+# A leader that leads on seldom refuses anything; so this one refuses a read whose tick takes long.
 defect("commands-behind-a-refused-one-run", "R3", "commands run though an earlier one of their client was refused",
        ("src/dispatch/read.c", "    end_ticking(req, fate != HF_FATE_REFUSED);\n",
         "    end_ticking(req, fate == HF_FATE_APPLIED ||\n"
