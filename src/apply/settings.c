@@ -6,18 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char level_name[] = "level";
-
-/* What nobody but a damaged or foreign store could hold counts as above every level. */
-static uint32_t read_level(struct hf_slice value)
-{
-    int64_t level;
-
-    if (!hf_parse_int64(value, &level) || level < 1 || level > UINT32_MAX)
-        return UINT32_MAX;
-    return (uint32_t)level;
-}
-
 static void put_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
     hf_buf_put_slice(data, name);
@@ -26,11 +14,9 @@ static void put_setting(void *data, struct hf_slice name, struct hf_slice value)
 
 void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level)
 {
-    struct hf_slice value;
-
     out->len = 0;
     hf_store_setting_visit(s, put_setting, out);
-    *level = hf_store_setting_get(s, hf_slice_str(level_name), &value) ? read_level(value) : 1;
+    *level = hf_store_level(s);
 }
 
 struct cursor {
@@ -86,11 +72,8 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
 
 int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size)
 {
-    struct hf_slice value;
-    uint32_t level = 1;
+    uint32_t level = hf_store_level(s);
 
-    if (hf_store_setting_get(s, hf_slice_str(level_name), &value))
-        level = read_level(value);
     if (level <= HF_LEVEL_MAX) {
         hf_command_learn(s);
         return 0;

@@ -149,11 +149,7 @@ struct target {
 
 bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len)
 {
-    struct hf_slice level;
-    int64_t n;
-
-    return type == HF_TYPE_STRING && len >= HF_LONG_BYTES_MIN &&
-           hf_store_setting_get(s, hf_slice_str("level"), &level) && hf_parse_int64(level, &n) && n >= LEVEL_OF_CHUNKS;
+    return type == HF_TYPE_STRING && len >= HF_LONG_BYTES_MIN && hf_store_level(s) >= LEVEL_OF_CHUNKS;
 }
 
 /* The root is not the state's meanwhile. An empty value: there is no such item. */

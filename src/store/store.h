@@ -213,6 +213,16 @@ void hf_store_take_changes(struct hf_store *s, void (*cb)(void *data, const stru
 void hf_store_setting_put(struct hf_store *s, struct hf_slice name, struct hf_slice value); /* "" deletes */
 /* False when absent; the value is borrowed until the next call on the store. */
 bool hf_store_setting_get(struct hf_store *s, struct hf_slice name, struct hf_slice *value);
+/* The cluster's feature level (entry.h) at this point of the log. A malformed value is above every level. */
+static inline uint32_t hf_store_level(struct hf_store *s)
+{
+    struct hf_slice value;
+    int64_t level;
+
+    if (!hf_store_setting_get(s, hf_slice_str("level"), &value))
+        return 1;
+    return hf_parse_int64(value, &level) && level >= 1 && level <= UINT32_MAX ? (uint32_t)level : UINT32_MAX;
+}
 /* In byte order of the names; cb must not call the store. */
 void hf_store_setting_visit(struct hf_store *s, void (*cb)(void *data, struct hf_slice name, struct hf_slice value),
                             void *data);

@@ -289,11 +289,7 @@ static bool next_key(struct hf_store *s, uint64_t rnd)
 
 static bool may_draw(struct hf_store *s)
 {
-    struct hf_slice level;
-    int64_t n;
-
-    return !s->in_entry ||
-           (hf_store_setting_get(s, hf_slice_str("level"), &level) && hf_parse_int64(level, &n) && n >= LEVEL_OF_DRAWS);
+    return !s->in_entry || hf_store_level(s) >= LEVEL_OF_DRAWS;
 }
 
 bool hf_store_random(struct hf_store *s, uint64_t rnd, struct hf_slice *key)

@@ -420,12 +420,9 @@ static bool has_room_for_copy(struct hf_apply_ctx *cx, struct hf_slice from, str
 {
     struct hf_items_info items = {0};
     struct hf_string string = {0};
-    struct hf_slice level;
     struct hf_row row;
-    int64_t n = 0;
 
-    if (!hf_store_setting_get(cx->store, hf_slice_str("level"), &level) || !hf_parse_int64(level, &n) ||
-        n < LEVEL_OF_COPIES)
+    if (hf_store_level(cx->store) < LEVEL_OF_COPIES)
         return true;
     if (!hf_store_items_info(cx->store, from, &items))
         (void)hf_store_find_string(cx->store, from, &row, &string);
