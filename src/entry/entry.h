@@ -58,7 +58,8 @@ void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
  * state of a level above a node's own stops that node before it applies anything of it.
  *
  * One constant for each feature says from which level on it may be used. Whatever the log, the state or the messages
- * between nodes did not have at level 3 belongs to level 4, until a release has shipped with it. */
+ * between nodes did not have at level 4 belongs to level 5, until a release has shipped with it. That includes
+ * corrected results and changed defaults of anything that runs in an entry, such as a read that a script calls. */
 enum hf_level {
     HF_LEVEL_SETTINGS = 2,     /* replicated settings */
     HF_LEVEL_MEMBERS = 2,      /* names of members, and changes of the members */
@@ -76,7 +77,12 @@ enum hf_level {
     HF_LEVEL_COLLECTIONS = 4,  /* lists, sets, sorted sets */
     HF_LEVEL_TRACES = 4,       /* a command goes to the leader with its trace */
     HF_LEVEL_PLACES = 4,       /* the answer to a change of the members says where that stands in the log */
-    HF_LEVEL_MAX = 4           /* what this release supports */
+    HF_LEVEL_REVOCATION = 5,   /* ACL SETUSER revokes the passwords that come from settings */
+    HF_LEVEL_LONG_SCRIPTS = 5, /* the budget of scripts is seconds by default */
+    HF_LEVEL_SUBSCRIBERS = 5,  /* numbers of subscribers are part of the state */
+    HF_LEVEL_EXPIRY_PACE = 5,  /* an entry deletes expired keys in proportion to its work */
+    HF_LEVEL_CORRECTIONS = 5,  /* results of commands and scripts that differed from those of Redis */
+    HF_LEVEL_MAX = 5           /* what this release supports */
 };
 
 /* What can be asked about the members of a cluster: by operators' commands, by nodes that join, from node to node. The

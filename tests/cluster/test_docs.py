@@ -172,12 +172,12 @@ def test_examples_for_clients():
 def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")
-    up = "deploy/cluster up; until holdfast status | grep 'feature level [4-9]'; do sleep 0.05; done"
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
     check("moving-from-redis.md", before=up, is_exact=True, rewrite="--rewrite" in sys.argv)
 
 
 def test_examples_for_operators():
-    up = "deploy/cluster up; until holdfast status | grep 'feature level [4-9]'; do sleep 0.05; done"
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
     for name in "install.md", "operations.md", "disasters.md":
         check(name, rewrite="--rewrite" in sys.argv)
     check("../README.md", before=up, rewrite="--rewrite" in sys.argv)
