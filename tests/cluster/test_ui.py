@@ -11,6 +11,7 @@ import threading
 import time
 
 from harness import HOLDFASTD, PATIENCE, Cluster, run_tests, wait_for, wait_level
+from releases import old_server
 
 
 class Refused(Exception):
@@ -263,9 +264,8 @@ def test_other_nodes_are_asked_through_this_one():
                  lambda: error_of(page.one("HF.NODE 3 ROLE")) == "ERR node 3 cannot be reached from this node")
 
 
-def test_a_node_of_the_last_release_says_that_it_cannot_be_asked():
-    from test_upgrade import old_server
-    with Cluster(3, binary=old_server()) as c:
+def test_a_node_of_the_first_release_says_that_it_cannot_be_asked():
+    with Cluster(3, binary=old_server(3)) as c:
         here, old = c.nodes[:2]
         here.kill()
         here.binary = HOLDFASTD

@@ -1,63 +1,13 @@
 #!/usr/bin/env python3
-"""From an earlier release to this one and back, on real processes under load. The old server is built from the
-repository's history: the released one, and with HOLDFAST_LONG=1 also two of lower feature levels that came before it.
-Run: HOLDFASTD=build/holdfastd tests/cluster/test_upgrade.py [part of a test's name ...]
-With --build it only builds the old servers, which the tests do otherwise when they need them."""
-import fcntl
+"""From each earlier release to this one and back, on real processes under load.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_upgrade.py [part of a test's name ...]"""
 import os
-import shutil
 import subprocess
-import sys
 import time
 
-from harness import HOLDFASTD, Cluster, ReplyError, Skip, run_tests, wait_for
+from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
 from load import INCR, SET, Load
-
-TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-RELEASES = {3: "0462b04"}
-if os.environ.get("HOLDFAST_LONG"):
-    RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
-NEW_LEVEL = 4
-
-OLD_LEVEL = 3  # of the release that the present test begins with
-
-
-def old_server():
-    """The holdfastd of the last release of OLD_LEVEL; built once, as a release does not change."""
-    release = RELEASES[OLD_LEVEL]
-    at = os.path.join(TOP, "build-earlier", release)
-    server = os.path.join(at, "build", "holdfastd")
-    os.makedirs(os.path.dirname(at), exist_ok=True)
-    with open(f"{at}.lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # another one may be building it
-        if not os.access(server, os.X_OK):
-            build_release(release, at)
-    return server
-
-
-def build_release(release, at):
-    git = ["git", "-C", TOP]
-    try:
-        found = subprocess.run([*git, "cat-file", "-e", release + "^{commit}"], capture_output=True).returncode
-    except FileNotFoundError:
-        raise Skip("git is not installed, so an earlier release cannot be built") from None
-    if found != 0:
-        raise Skip("the history of this repository does not reach back to the earlier releases "
-                   "(a shallow clone: git fetch --unshallow)")
-    began = time.monotonic()
-    shutil.rmtree(at, ignore_errors=True)
-    os.makedirs(at)
-    archive = subprocess.run([*git, "archive", release], check=True, capture_output=True).stdout
-    subprocess.run(["tar", "x", "-C", at], input=archive, check=True)
-    # Clones stand in folders of different names: ccache shall not mind.
-    env = {**os.environ, "CCACHE_NOHASHDIR": "1", "CCACHE_BASEDIR": at}
-    if "CC" not in env and shutil.which("ccache"):
-        env["CC"] = "ccache gcc"
-    for command in (["meson", "setup", "build", "--buildtype=debugoptimized", "-Dtests=false"],
-                    ["ninja", "-C", "build", "holdfastd"]):
-        p = subprocess.run(command, cwd=at, env=env, capture_output=True, text=True)
-        assert p.returncode == 0, f"release {release} does not build: {p.stdout[-2000:]}{p.stderr[-2000:]}"
-    print(f"     built the release of level {OLD_LEVEL} in {time.monotonic() - began:.0f} s")
+from releases import NEW_LEVEL, for_each_release, old_server
 
 
 def level(node):
@@ -122,11 +72,11 @@ def new_command_works(node, word):
     conn.close()
 
 
-def new_command_is_refused(node):
+def new_command_is_refused(node, old):
     """Whatever it stands in; an older node would stop at it, and stop again after each restart."""
     conn = node.conn()
     for name, run in WRAPPERS.items():
-        if OLD_LEVEL < 3 and name != "alone":
+        if old < 3 and name != "alone":
             continue
         for words in (("SET", "too early", "v", "IFNE", "v"), ("SET", "too early", "v", "IFDNE", "0" * 16),
                       ("HSET", "too early", "a", "1")):
@@ -179,11 +129,11 @@ def lead_by(c, wanted):
     raise AssertionError("no node of the wanted release came to lead")
 
 
-def test_rolling_upgrade_and_no_way_back_after_it():
-    with Cluster(3, binary=old_server()) as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
+def test_rolling_upgrade_and_no_way_back_after_it(old):
+    with Cluster(3, binary=old_server(old)) as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
         load.wait(200)
         # A cluster reaches its level a moment after it has formed.
-        wait_for("the old level on all nodes", lambda: [level(n) for n in c.nodes] == [OLD_LEVEL] * 3)
+        wait_for("the old level on all nodes", lambda: [level(n) for n in c.nodes] == [old] * 3)
         assert c.nodes[0].call("SETRANGE", "long", 99999, "x") == 100000  # stored in another way from level 4 on
         works_through_all(c, "old")
         changes = []
@@ -199,8 +149,9 @@ def test_rolling_upgrade_and_no_way_back_after_it():
             works_through_all(c, f"old leads{done}")
             load.wait(100)
             levels = [level(n) for n in c.nodes]
-            assert levels == [OLD_LEVEL] * 3, f"levels {levels} while an old node is a member"
-            new_command_is_refused(node)
+            assert levels == [old] * 3, f"levels {levels} while an old node is a member"
+            if old < 4:
+                new_command_is_refused(node, old)
         wait_for("the new level on all nodes", lambda: [level(n) for n in c.nodes] == [NEW_LEVEL] * 3)
         for node in c.nodes:
             new_command_works(node, f"new:{node.number}")
@@ -215,7 +166,7 @@ def test_rolling_upgrade_and_no_way_back_after_it():
         # The old release can not read this any more, says so, and touches nothing.
         node = c.followers()[0]
         assert node.stop() == 0
-        node.binary = old_server()
+        node.binary = old_server(old)
         before = fingerprint(node.dir)
         try:
             code, said = node.run(patience=10)
@@ -242,8 +193,8 @@ def fingerprint(top):
     return found
 
 
-def test_back_to_the_old_release_before_the_level_rose():
-    with Cluster(3, binary=old_server()) as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
+def test_back_to_the_old_release_before_the_level_rose(old):
+    with Cluster(3, binary=old_server(old)) as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
         load.wait(200)
         changes = [change_release(c, node, HOLDFASTD, load) for node in c.nodes[:2]]
         lead_by(c, is_new)
@@ -254,7 +205,7 @@ def test_back_to_the_old_release_before_the_level_rose():
         except ReplyError:
             pass
         load.wait(200)
-        changes += [change_release(c, node, old_server(), load) for node in c.nodes[:2]]
+        changes += [change_release(c, node, old_server(old), load) for node in c.nodes[:2]]
         works_through_all(c, "old again")
         lead_by(c, lambda n: n in c.nodes[:2])
         load.wait(100)
@@ -269,9 +220,9 @@ def test_back_to_the_old_release_before_the_level_rose():
         nobody_else_failed(ledger, changes)
 
 
-def test_old_node_that_never_comes_back_is_replaced():
+def test_old_node_that_never_comes_back_is_replaced(old):
     """It cannot say that it knows the new level, and must not keep the others from it."""
-    with Cluster(3, binary=old_server(), room=1) as c, Load(c.nodes, rate=200, clients=24) as load:
+    with Cluster(3, binary=old_server(old), room=1) as c, Load(c.nodes, rate=200, clients=24) as load:
         load.wait(100)
         for node in c.nodes[:2]:
             change_release(c, node, HOLDFASTD, load)
@@ -281,7 +232,7 @@ def test_old_node_that_never_comes_back_is_replaced():
         c.leader(among=rest)
         load.set_nodes(rest)
         load.wait(50)
-        assert [level(n) for n in rest] == [OLD_LEVEL] * 2
+        assert [level(n) for n in rest] == [old] * 2
         # Noticed as gone after a moment; until then the request is refused.
         wait_for("the dead node to be removed", lambda: rest[0].call("HF.MEMBER", "REMOVE", gone.name))
         c.forget(gone)
@@ -296,9 +247,9 @@ def test_old_node_that_never_comes_back_is_replaced():
         c.same_digest()
 
 
-def test_whole_cluster_changes_at_once():
+def test_whole_cluster_changes_at_once(old):
     """All nodes are stopped and started with the new release: what the old one wrote is all there."""
-    with Cluster(3, binary=old_server()) as c:
+    with Cluster(3, binary=old_server(old)) as c:
         load = Load(c.nodes, rate=1000, clients=24).start()
         load.wait(1000)
         for node in c.nodes[:2]:
@@ -316,25 +267,5 @@ def test_whole_cluster_changes_at_once():
         c.same_digest()
 
 
-def build_all():
-    global OLD_LEVEL
-    for OLD_LEVEL in RELEASES:
-        try:
-            old_server()
-        except Skip as e:
-            print(e)
-
-
-def from_level(test, old):
-    def run():
-        global OLD_LEVEL
-        OLD_LEVEL = old
-        test()
-    run.__name__ = f"{test.__name__}_from_level_{old}"
-    return run
-
-
 if __name__ == "__main__":
-    if "--build" in sys.argv:
-        sys.exit(build_all())
-    run_tests([from_level(v, old) for old in RELEASES for k, v in sorted(globals().items()) if k.startswith("test_")])
+    run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)])
