@@ -1,8 +1,8 @@
-/* file.c: ACL files as Redis writes them: a line "user NAME RULE..." for each user. People edit them, so a byte order
- * mark, line ends of Windows, empty lines and comments do no harm. */
+/* file.c: ACL files as Redis writes them: a line "user NAME RULE..." for each user. Comments are allowed. */
 #include "acl/internal.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 
@@ -105,24 +105,21 @@ static bool put_all(struct file *f, struct hf_buf *users, struct hf_buf *error)
 bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf *error)
 {
     struct file f = {0};
-    bool is_right = true;
-    uint32_t line = 1;
+    struct hf_buf decoded = {0};
+    char why[128];
+    bool is_right = hf_text_decode(text, &decoded, why, sizeof why) == 0;
+    struct hf_text_cursor lines = {.rest = (char *)decoded.data};
+    const char *line;
 
-    if (text.len >= 2 && (memcmp(text.ptr, "\xff\xfe", 2) == 0 || memcmp(text.ptr, "\xfe\xff", 2) == 0))
-        return refuse(error, 1, "the file is in UTF-16: save it as UTF-8", hf_slice(NULL, 0));
-    if (text.len >= 3 && memcmp(text.ptr, "\xef\xbb\xbf", 3) == 0)
-        text = hf_slice(text.ptr + 3, text.len - 3);
-    for (; text.len != 0 && is_right; line++) {
-        const uint8_t *end = memchr(text.ptr, '\n', text.len);
-        size_t n = end != NULL ? (size_t)(end - text.ptr) : text.len;
-
-        is_right = read_line(&f, hf_slice(text.ptr, n), line, error);
-        text = hf_slice(text.ptr + n + (end != NULL), text.len - n - (end != NULL));
-    }
+    if (!is_right)
+        hf_buf_printf(error, "%s", why);
+    while (is_right && (line = hf_text_next_line(&lines)) != NULL)
+        is_right = read_line(&f, hf_slice_str(line), lines.number, error);
     is_right = is_right && put_all(&f, users, error);
     for (uint32_t i = 0; i < f.n; i++)
         hf_buf_free(&f.at[i].text);
     hf_free(f.at);
     hf_free(f.words);
+    hf_buf_free(&decoded);
     return is_right;
 }

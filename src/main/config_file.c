@@ -5,14 +5,12 @@
  * Releases up to 0.1 took the rest of a line for the value, blanks, quotes and backslashes included, and knew double
  * quotes without escapes. A line to which they gave another value is refused, with both readings: nobody's password
  * changes with an upgrade. The line `quoting redis` says that all lines below it are written by Redis' rules alone;
- * those releases do not know it, so they cannot misread such a file either.
- *
- * What is no text in lines is refused as a whole: half a file can mean a node without its password. */
+ * those releases do not know it, so they cannot misread such a file either. */
 #include "base/mem.h"
+#include "base/text.h"
 #include "main/config_table.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +18,6 @@
 
 #define FILE_BYTES_MAX (4u << 20)
 #define BLANKS         " \t\r\n"
-#define MARK           "\xef\xbb\xbf" /* the byte order mark, in UTF-8 */
 
 /* ---- words -------------------------------------------------------------------------------------------- */
 
@@ -240,7 +237,7 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
     size_t n;
     bool ok = false;
 
-    if (*line == '#' || *line == 0)
+    if (*line == '#')
         return true;
     if (next_word(&rest, &name) != WORD_GOOD)
         name.len = 0;
@@ -268,67 +265,20 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
 
 /* ---- the file ----------------------------------------------------------------------------------------- */
 
-static bool read_all(const char *path, struct hf_buf *out, char *err, size_t err_size)
-{
-    FILE *f = fopen(path, "re");
-    const char *why = NULL;
-    size_t n;
-
-    errno = f ? 0 : errno;
-    while (f && out->len <= FILE_BYTES_MAX && (n = fread(hf_buf_reserve(out, 1u << 16), 1, 1u << 16, f)) > 0)
-        out->len += n;
-    if (!f || ferror(f))
-        why = errno == EISDIR ? "it is a directory" : hf_strerror(hf_err_from_errno(errno));
-    else if (out->len > FILE_BYTES_MAX)
-        why = "it is longer than 4 MiB";
-    if (f)
-        fclose(f);
-    if (why)
-        snprintf(err, err_size, "cannot read the configuration file %s: %s", path, why);
-    return why == NULL;
-}
-
-/* Text in another encoding would be read in part, or not at all. */
-static bool check_encoding(const char *path, const struct hf_buf *text, char *err, size_t err_size)
-{
-    bool is_marked =
-        text->len >= 2 && (memcmp(text->data, "\xff\xfe", 2) == 0 || memcmp(text->data, "\xfe\xff", 2) == 0);
-
-    if (!is_marked && !memchr(text->data, 0, text->len))
-        return true;
-    snprintf(err, err_size, "%s: %s: save it as UTF-8", path,
-             is_marked ? "the file is in UTF-16, which some editors call Unicode"
-                       : "the file has zero bytes, as text in UTF-16 does");
-    return false;
-}
-
 bool hf_config_load_file(struct hf_config *c, const char *path, char *err, size_t err_size)
 {
     struct reading r = {.config = c, .path = path};
     char why[768], full[PATH_MAX];
     struct hf_buf text = {0};
-    char *line, *next, *end;
-    bool ok = read_all(path, &text, err, err_size) && check_encoding(path, &text, err, err_size);
+    bool ok = hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0;
+    struct hf_text_cursor lines = {.rest = (char *)text.data};
+    const char *line;
 
-    hf_buf_put_u8(&text, 0);
-    for (line = (char *)text.data; ok && line; line = next) {
-        r.line++;
-        next = strchr(line, '\n');
-        if (next)
-            *next++ = 0;
-        if (strncmp(line, MARK, strlen(MARK)) == 0) /* of the file, or of one that was put behind another */
-            line += strlen(MARK);
-        line += strspn(line, BLANKS);
-        for (end = line + strlen(line); end > line && strchr(BLANKS, end[-1]);)
-            *--end = 0;
-        if (strchr(line, '\r')) {
-            snprintf(why, sizeof why,
-                     "lines end with a carriage return alone: save the file with line ends of Unix (LF) or Windows "
-                     "(CRLF)");
-            ok = false;
-        } else {
-            ok = load_line(&r, line, why, sizeof why);
-        }
+    if (!ok)
+        snprintf(err, err_size, "cannot read the configuration file %s: %s", path, why);
+    while (ok && (line = hf_text_next_line(&lines)) != NULL) {
+        r.line = lines.number;
+        ok = load_line(&r, line, why, sizeof why);
         if (!ok)
             snprintf(err, err_size, "%s:%u: %s", path, r.line, why);
     }

@@ -1,5 +1,6 @@
 /* bulk.c: `holdfast cli --pipe` and `--scan`. See cli.h. */
 #include "base/mem.h"
+#include "base/text.h"
 #include "resp/resp.h"
 #include "tools/cli.h"
 
@@ -98,7 +99,7 @@ static void put_command(struct stream *s, const struct hf_slice *words, uint32_t
 
 /* Commands in the protocol, among them lines as it allows them. 0 = all was sent, -1 = the connection broke, 1 = the
  * input is wrong, and why says so. */
-static int send_protocol(struct stream *s, struct hf_cli_lines *in, uint64_t timeout_ms, char *why, size_t why_size)
+static int send_protocol(struct stream *s, struct hf_text_stream *in, uint64_t timeout_ms, char *why, size_t why_size)
 {
     struct hf_resp_limits limits = {
         .bulk_bytes_max = HF_RESP_BULK_BYTES_LIMIT,
@@ -131,15 +132,16 @@ static int send_protocol(struct stream *s, struct hf_cli_lines *in, uint64_t tim
         if (status == HF_RESP_ERROR) {
             snprintf(why, why_size, "command %" PRIu64 " is not in the protocol: %s", n_commands + 1, parser.error);
             result = 1;
-        } else if (hf_cli_lines_peek(in) < 0) {
+        } else if (hf_text_stream_peek(in) < 0) {
             if (input.len > 0)
                 snprintf(why, why_size, "the input ends inside command %" PRIu64 ", which was not sent",
                          n_commands + 1);
             result = input.len > 0;
             break;
         } else {
-            hf_buf_put(&input, in->bytes + in->at, in->end - in->at);
-            in->at = in->end;
+            struct hf_slice more = hf_text_stream_take(in);
+
+            hf_buf_put(&input, more.ptr, more.len);
         }
     }
     hf_resp_parser_free(&parser);
@@ -148,17 +150,17 @@ static int send_protocol(struct stream *s, struct hf_cli_lines *in, uint64_t tim
 }
 
 /* The same for a command in each line of a text. */
-static int send_text(struct stream *s, struct hf_cli_lines *in, uint64_t timeout_ms, char *why, size_t why_size)
+static int send_text(struct stream *s, struct hf_text_stream *in, uint64_t timeout_ms, char *why, size_t why_size)
 {
     struct hf_buf line = {0};
     int result = 0, taken;
 
-    while (result == 0 && (taken = hf_cli_lines_next(in, &line, why, why_size)) != 0) {
+    while (result == 0 && (taken = hf_text_stream_next(in, &line, why, why_size)) != 0) {
         struct hf_cli_words w = {0};
 
         if (taken < 0) {
             result = 1;
-        } else if (in->number == 1 && in->encoding != HF_CLI_BYTES && line.len > 0 && line.data[0] == '*') {
+        } else if (in->number == 1 && in->encoding != HF_TEXT_BYTES && line.len > 0 && line.data[0] == '*') {
             snprintf(why, why_size,
                      "the input is the protocol as UTF-16, but its lengths count bytes: save it as UTF-8");
             result = 1;
@@ -184,7 +186,7 @@ static int send_text(struct stream *s, struct hf_cli_lines *in, uint64_t timeout
 
 int hf_cli_pipe(struct hf_tool *tool, uint64_t timeout_ms)
 {
-    struct hf_cli_lines in = {.fd = STDIN_FILENO};
+    struct hf_text_stream in = {.fd = STDIN_FILENO, .has_quotes = true};
     struct stream s = {.tool = tool};
     struct hf_slice echo[2] = {hf_slice_str("ECHO"), hf_slice(s.mark, MARK_BYTES)};
     char why[256] = "";
@@ -192,8 +194,8 @@ int hf_cli_pipe(struct hf_tool *tool, uint64_t timeout_ms)
 
     if (!hf_tool_connect_any(tool))
         return HF_TOOL_NO_SERVER;
-    result = hf_cli_lines_peek(&in) == '*' ? send_protocol(&s, &in, timeout_ms, why, sizeof why)
-                                           : send_text(&s, &in, timeout_ms, why, sizeof why);
+    result = hf_text_stream_peek(&in) == '*' ? send_protocol(&s, &in, timeout_ms, why, sizeof why)
+                                             : send_text(&s, &in, timeout_ms, why, sizeof why);
     if (result >= 0) {
         if (getrandom(s.mark, MARK_BYTES, 0) != MARK_BYTES)
             memcpy(s.mark, "holdfast last answer", MARK_BYTES);

@@ -12,6 +12,7 @@ int main(void)
     suite_add_tcase(suite, address_case());
     suite_add_tcase(suite, buf_case());
     suite_add_tcase(suite, util_case());
+    suite_add_tcase(suite, text_case());
     suite_add_tcase(suite, timer_case());
     suite_add_tcase(suite, stats_case());
     suite_add_tcase(suite, fs_case());

@@ -11,6 +11,7 @@ TCase *fs_case(void);
 TCase *log_case(void);
 TCase *open_case(void);
 TCase *stats_case(void);
+TCase *text_case(void);
 TCase *timer_case(void);
 TCase *util_case(void);
 

@@ -128,6 +128,15 @@ START_TEST(test_values_that_are_no_text)
 }
 END_TEST
 
+static void expect_password(const char *text, size_t n, const char *password)
+{
+    struct hf_config c;
+
+    ck_assert_msg(load(&c, text, n) == 0, "%s", err);
+    ck_assert_str_eq(c.requirepass, password);
+    hf_config_free(&c);
+}
+
 START_TEST(test_encodings_and_line_ends)
 {
     static const char text[] = "# a node\nrequirepass tulip\nmaxclients 250\n";
@@ -143,19 +152,18 @@ START_TEST(test_encodings_and_line_ends)
 
     for (size_t i = 0; i < n; i++)
         changed[i] = text[i] == '\n' ? '\r' : text[i];
-    ck_assert_int_lt(load(&c, changed, n), 0);
-    ck_assert_msg(strstr(err, "carriage return") != NULL, "%s", err);
+    expect_password(changed, n, "tulip");
 
     for (int order = 0; order < 2; order++) { /* UTF-16, little end first and last, without and with the mark */
         memset(changed, 0, sizeof changed);
         for (size_t i = 0; i < n; i++)
             changed[2 + 2 * i + (size_t)order] = text[i];
-        ck_assert_int_lt(load(&c, changed + 2, 2 * n), 0);
-        ck_assert_msg(strstr(err, "UTF-16") != NULL, "%s", err);
+        expect_password(changed + 2, 2 * n, "tulip");
         memcpy(changed, order ? "\xfe\xff" : "\xff\xfe", 2);
-        ck_assert_int_lt(load(&c, changed, 2 + 2 * n), 0);
-        ck_assert_msg(strstr(err, "UTF-16") != NULL, "%s", err);
+        expect_password(changed, 2 + 2 * n, "tulip");
     }
+    ck_assert_int_lt(load(&c, "# a node\n\0requirepass tulip\n", 28), 0);
+    ck_assert_msg(strstr(err, "line 2 has a zero byte") != NULL, "%s", err);
     ck_assert_int_eq(load(&c, "", 0), 0);
     hf_config_free(&c);
 }

@@ -1,0 +1,54 @@
+/* text.h: the one reader of text that people write: settings, ACL files, secrets, certificates, commands in a pipe.
+ *
+ * Lines end with LF, CRLF or CR. The encoding is UTF-8 (any other bytes pass unchanged) or UTF-16, which is converted
+ * to UTF-8. Byte order marks at the start of a line and a Ctrl-Z after the last line are dropped. Any thread. */
+#ifndef HF_BASE_TEXT_H
+#define HF_BASE_TEXT_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+/* ---- a whole text ------------------------------------------------------------------------------------ */
+
+/* Appends the text to `out` as UTF-8 with LF after every line, followed by a 0 that out->len does not count. Line
+ * numbers are preserved. A text with a zero byte is refused. On failure nothing is appended, and `why` has the cause
+ * without the name of the file: HF_E_INVALID, HF_E_LIMIT (more than bytes_max), or the error of the system, such as
+ * HF_E_NOENT. Pipes work as files do. */
+HF_MUST_CHECK int hf_text_read(const char *path, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
+HF_MUST_CHECK int hf_text_read_fd(int fd, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
+HF_MUST_CHECK int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
+
+/* Walks over such a text and cuts it into C strings. Start with {.rest = (char *)text.data}. */
+struct hf_text_cursor {
+    char *rest;
+    unsigned number; /* of the line returned last, from 1 */
+};
+/* The next line that is not blank, without leading and trailing spaces and tabs; NULL at the end. */
+char *hf_text_next_line(struct hf_text_cursor *c);
+
+/* ---- a stream of lines ------------------------------------------------------------------------------- */
+
+enum hf_text_encoding { HF_TEXT_UNKNOWN = 0, HF_TEXT_BYTES, HF_TEXT_UTF16_LITTLE, HF_TEXT_UTF16_BIG };
+
+/* Zeroed, except for fd and has_quotes, before the first use. Lines may contain zero bytes. */
+struct hf_text_stream {
+    int fd;
+    bool has_quotes; /* lines are commands as redis-cli reads them: a lone CR inside quotes is data */
+    uint64_t number; /* of the line read last, from 1 */
+    enum hf_text_encoding encoding;
+    /* private */
+    struct hf_slice source; /* with fd -1 */
+    bool is_cr_alone;       /* the first line ended with a lone CR, so none is data */
+    bool is_after_cr;       /* a line has ended with CR: a following LF belongs to it */
+    uint8_t bytes[1 << 14];
+    size_t at, end;
+    bool has_ended, has_failed;
+};
+/* The next line, without its end. Returns 1, 0 at the end of the text, or -1 with the cause in `why`. */
+int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *why, size_t why_size);
+/* The next byte, or -1 at the end. Waits for it. */
+int hf_text_stream_peek(struct hf_text_stream *in);
+/* Consumes the bytes that have arrived, undecoded; empty at the end. Waits for one. Valid until the next call. */
+struct hf_slice hf_text_stream_take(struct hf_text_stream *in);
+
+#endif
