@@ -19,11 +19,11 @@ struct writing {
     uint8_t detail[2];
 };
 
-/* A stream that is gone matters to those who read it as a group, too. */
+/* Blocked XREADGROUP commands must also learn that their stream was deleted or has expired. */
 static bool may_be_waited_for(const struct hf_change *c)
 {
     return c->is_all || c->after == HF_TYPE_LIST || c->after == HF_TYPE_ZSET || c->after == HF_TYPE_STREAM ||
-           c->before == HF_TYPE_STREAM;
+           c->before == HF_TYPE_STREAM || c->has_expired;
 }
 
 static void put_change(void *data, const struct hf_change *c)
