@@ -127,6 +127,10 @@ GENERATED = {
 # Pages that name functions of all kinds, by which a reader finds his way.
 WALKS = {"ARCHITECTURE.md", "consensus.md"}
 SKIPPED_FOLDERS = {".git", "node_modules", "__pycache__", "holdfast-cluster", "holdfast-data", "corpus"}
+# Files that this commit (release 0.2.0) has are exempt from the checks that came after it: flake8, mypy, ESLint and
+# TypeScript, and clang-tidy and cppcheck in tests/.
+EXEMPT_COMMIT = "6cce441"
+TOP = Path(__file__).resolve().parents[2]
 
 build = None
 
@@ -146,6 +150,37 @@ def files(root, folders, suffixes=None):
             for name in sorted(names):
                 if suffixes is None or name.endswith(suffixes):
                     yield Path(at, name).relative_to(root)
+
+
+def new_files(root, folders, suffixes):
+    """The same without the files of EXEMPT_COMMIT, also if they were renamed since."""
+    found = [str(path) for path in files(root, folders, suffixes)]
+    if root != TOP:  # a tree of the self-test
+        return found
+    added = set()
+    for command in (["diff", "-M", "--name-only", "--diff-filter=A", EXEMPT_COMMIT], ["ls-files", "--others", *found]):
+        run = shutil.which("git") and subprocess.run(["git", *command], cwd=root, capture_output=True, text=True)
+        if not run or run.returncode:
+            raise Skip(f"needs a clone that has the commit {EXEMPT_COMMIT}")
+        added.update(run.stdout.splitlines())
+    return [path for path in found if path in added]
+
+
+def new_tests(root):
+    try:
+        return new_files(root, ["tests"], (".c",))
+    except Skip:
+        return []
+
+
+def findings_of(root, command, paths):
+    """What a linter prints when it fails on these files."""
+    if not shutil.which(command[0]):
+        raise Skip(f"{Path(command[0]).name} is not installed")
+    if paths:
+        run = subprocess.run([*command, *paths], cwd=root, capture_output=True, text=True)
+        if run.returncode:
+            yield from [line for line in (run.stdout + run.stderr).split("\n") if line] or [f"{command[0]} failed"]
 
 
 def text_of(root, path):
@@ -344,6 +379,7 @@ def check_cppcheck(root):
     command = ["cppcheck", "--enable=warning,performance,portability", "--error-exitcode=1", "--quiet", "--std=c11"]
     command += ["-j2", "-I", "src", "-D_GNU_SOURCE", '-DHF_VERSION=""', "--template={file}:{line}: {message} [{id}]"]
     command += [f"--suppress={rule}" for rule in CPPCHECK_WRONG] + ["--suppress=missingIncludeSystem", "src"]
+    command += ["-I", "tests", "-DSTART_TEST(name)=void name(int _i)", "-DEND_TEST=", *new_tests(root)]
     run = subprocess.run(command, cwd=root, capture_output=True, text=True)
     if run.returncode:
         yield from sorted({line for line in run.stderr.split("\n") if re.match(r"\S+:\d+: ", line)}) or [run.stderr]
@@ -359,19 +395,50 @@ def check_tidy(root):
         raise Skip(f"its opinions differ between versions: wants {CLANG}")
     lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout
     lua = lua.replace("-I", "-isystem").split()  # its own headers are nobody's business here
-    flags = ["--", "-std=c11", "-Isrc", "-Iinclude", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
+    flags = ["--", "-std=c11", "-Isrc", "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
 
     def look(path):
         return subprocess.run([tool, "--quiet", str(path), *flags], cwd=root, capture_output=True, text=True)
 
     found = set()
     with ThreadPoolExecutor(2) as pool:
-        for run in pool.map(look, list(files(root, ["src"], (".c",)))):
+        for run in pool.map(look, [*files(root, ["src"], (".c",)), *new_tests(root)]):
             lines = [line for line in run.stdout.split("\n") if re.search(r":\d+: (error|warning): ", line)]
             found.update(line.removeprefix(f"{root}/") for line in lines)
             if run.returncode and not lines:
                 found.add(f".clang-tidy:1: {(run.stderr or run.stdout).strip()}")
     yield from sorted(found)
+
+
+def check_flake8(root):
+    """New Python, tests included."""
+    yield from findings_of(root, ["flake8", f"--max-line-length={LINE_CHARS_MAX}"], new_files(root, ["."], (".py",)))
+
+
+def check_mypy(root):
+    """New Python outside tests/ has type annotations, and they are right."""
+    paths = [path for path in new_files(root, ["."], (".py",)) if not path.startswith("tests/")]
+    command = ["mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports", f"--cache-dir={os.devnull}"]
+    for path in paths:  # one at a time, because modules of different folders may have the same name
+        yield from findings_of(root, command, [path])
+
+
+def check_eslint(root):
+    """New JavaScript, tests included."""
+    command = [str(TOP / "tests/lint/node_modules/.bin/eslint"), "--config", str(TOP / "tests/lint/eslint.config.js")]
+    yield from findings_of(root, command, new_files(root, ["."], (".js",)))
+
+
+def check_tsc(root):
+    """The types of new JavaScript outside tests/, as TypeScript infers them."""
+    modules = TOP / "tests/lint/node_modules"
+    paths = [path for path in new_files(root, ["."], (".js",)) if not path.startswith("tests/")]
+    command = [str(modules / ".bin/tsc"), "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--target", "es2022",
+               "--module", "preserve", "--typeRoots", str(modules / "@types"), "--types", "node"]
+    for line in findings_of(root, command, paths):
+        imported = re.match(r"(\S+\.js)\(\d+,\d+\): ", line)
+        if not line.startswith(" ") and (not imported or imported[1] in paths):
+            yield line
 
 
 def check_scripts(root):
@@ -424,6 +491,11 @@ BAD_FILES = [
     ("format", "src/net/bad.c", "int  x;\n", "clang-formatted"),
     ("cppcheck", "src/net/bad.c", "int f(void);\nint f(void) { int a[2]; a[2] = 1; return a[2]; }\n", "out of bounds"),
     ("tidy", "src/net/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
+    ("tidy", "tests/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
+    ("flake8", "tests/bad.py", "import os\n", "F401"),
+    ("mypy", "deploy/bad.py", "def f(x):\n    return x\n", "missing a type annotation"),
+    ("eslint", "tests/bad.js", "missing();\n", "no-undef"),
+    ("tsc", "src/ui/page/bad.js", "export const n = Math.round('x');\n", "not assignable"),
     ("generated", "docs/commands.md", "old\n", "docs/commands.md:1: differs"),
 ]
 # Files with which the checks must be content.
@@ -450,7 +522,7 @@ def check_selftest(_):
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             (root / path).write_text(text)
             for name in (".clang-format", ".clang-tidy"):
-                shutil.copy(Path(__file__).resolve().parents[2] / name, root)
+                shutil.copy(TOP / name, root)
             try:
                 found = list(CHECKS[check](root))
             except Skip:
@@ -471,7 +543,7 @@ def main():
     parser.add_argument("--rewrite", action="store_true", help="write the generated files")
     parser.add_argument("checks", nargs="*", choices=[*CHECKS, "all", []], metavar="CHECK", help=", ".join(CHECKS))
     args = parser.parse_args()
-    root = Path(__file__).resolve().parents[2]
+    root = TOP
     build = args.build
     if args.rewrite:
         for path, command in GENERATED.items():
