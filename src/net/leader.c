@@ -57,12 +57,14 @@ bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command
 void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *out)
 {
+    struct hf_host_port leader;
     uint32_t at = 0;
 
-    if (c->net->leader.address[0] == '\0')
+    if (!hf_host_port_split(c->net->leader.address, &leader))
         hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
-    else if (hf_command_next_key(command, args, &at))
-        hf_reply_errorf(out, "MOVED %u %s", hf_key_slot(args->at[at]), c->net->leader.address);
+    else if (hf_command_next_key(command, args, &at)) /* IPv6 without brackets: clients split at the last colon */
+        hf_reply_errorf(out, "MOVED %u %.*s:%d", hf_key_slot(args->at[at]), (int)leader.host.len,
+                        (const char *)leader.host.ptr, leader.port);
 }
 
 /* ---- Sentinel ------------------------------------------------------------------------------------ */

@@ -49,7 +49,7 @@ START_TEST(test_commands_with_a_key_are_sent_to_the_leader)
     set_leader(f, 3);
     fake_send(c, "GET a\r\n");
     fake_turn(f);
-    fake_expect(c, "-MOVED 15495 [::3]:7879\r\n");
+    fake_expect(c, "-MOVED 15495 ::3:7879\r\n");
     set_leader(f, 1);
     fake_send(c, "GET a\r\n");
     fake_answer_all(f);
