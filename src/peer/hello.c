@@ -7,7 +7,8 @@
 #define FLAG_FORMED     1u
 #define ABLE_TO_ENCRYPT 1u
 /* From this protocol on a hello has the cluster address, the abilities and the nonce. */
-#define PROTOCOL_CLUSTER_ADDRESS 2u
+#define PROTOCOL_CLUSTER_ADDRESS  2u
+#define PROTOCOL_SENTINEL_ADDRESS 3u
 
 static void put_string(struct hf_buf *out, const char *s)
 {
@@ -19,6 +20,8 @@ static void put_string(struct hf_buf *out, const char *s)
 
 void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
 {
+    size_t start = out->len;
+
     hf_buf_put_u16(out, h->protocol_min);
     hf_buf_put_u16(out, h->protocol_max);
     hf_buf_put_u8(out, (uint8_t)h->channel);
@@ -37,6 +40,11 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
     hf_buf_put_u8(out, h->has_secret ? sizeof(h->nonce) : 0);
     if (h->has_secret)
         hf_buf_put(out, h->nonce, sizeof(h->nonce));
+    if (h->protocol_max < PROTOCOL_SENTINEL_ADDRESS)
+        return;
+    /* Four addresses of the greatest length exceed what older releases accept. Clients can do without this one. */
+    put_string(out,
+               out->len - start + 1 + strlen(h->sentinel_address) <= HF_HELLO_BYTES_MAX ? h->sentinel_address : "");
 }
 
 /* Addresses end up in logs and in replies to clients: printable or nothing. */
@@ -104,7 +112,7 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     is_good = read_string(&in, h.address) && read_string(&in, h.client_address) &&
               (h.protocol_max < PROTOCOL_CLUSTER_ADDRESS ||
                (read_string(&in, h.cluster_address) && read_abilities(&in, &h))) &&
-              !in.failed;
+              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_string(&in, h.sentinel_address)) && !in.failed;
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
     /* Whoever has no id yet may ask to join; everything else is between members. */

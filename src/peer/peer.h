@@ -30,7 +30,7 @@ enum hf_channel {
 };
 
 #define HF_PEER_PROTOCOL_MIN 1
-#define HF_PEER_PROTOCOL_MAX 2 /* 1: the first releases, whose hello ends before cluster_address */
+#define HF_PEER_PROTOCOL_MAX 3 /* the versions differ only in the fields of a hello (frame.h) */
 #define HF_PEER_SECRETS      2 /* the present one and a former one */
 #define HF_PEER_SEED_BYTES   32
 #define HF_PEER_FRAME_BYTES  (256u << 10) /* a longer message travels in several frames */
@@ -49,14 +49,15 @@ struct hf_hello {
     uint16_t protocol_min, protocol_max;
     enum hf_channel channel;
     uint8_t cluster_id[16];
-    uint8_t incarnation[16];   /* all zero until a recovery gives the cluster a new one (R20) */
-    uint64_t node_id;          /* JOIN: may be 0, no member yet */
-    uint64_t target_id;        /* whom the dialer means to reach; 0 in the answer and on JOIN */
-    uint64_t store_id;         /* random, of this data directory (R19) */
-    bool is_formed;            /* false: the directory is empty and waits for the cluster to form */
-    char address[256];         /* peer address of the sender as the cluster's configuration spells it */
-    char client_address[256];  /* where the sender serves clients */
-    char cluster_address[256]; /* and those that speak Redis Cluster's protocol; "" = nowhere */
+    uint8_t incarnation[16];    /* all zero until a recovery gives the cluster a new one (R20) */
+    uint64_t node_id;           /* JOIN: may be 0, no member yet */
+    uint64_t target_id;         /* whom the dialer means to reach; 0 in the answer and on JOIN */
+    uint64_t store_id;          /* random, of this data directory (R19) */
+    bool is_formed;             /* false: the directory is empty and waits for the cluster to form */
+    char address[256];          /* peer address of the sender as the cluster's configuration spells it */
+    char client_address[256];   /* where the sender serves clients */
+    char cluster_address[256];  /* and those that speak Redis Cluster's protocol; "" = nowhere */
+    char sentinel_address[256]; /* its Sentinel port; "" = none */
     /* Set by peer itself: its links can be encrypted; it knows the cluster's secret and will prove it, for this number
      * that is used once. */
     bool has_tls, has_secret;

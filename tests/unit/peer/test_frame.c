@@ -441,6 +441,32 @@ START_TEST(test_hello_with_a_cluster_address_and_a_nonce)
 }
 END_TEST
 
+/* A node of the second protocol skips it, and accepts no hello above HF_HELLO_BYTES_MAX. */
+START_TEST(test_hello_with_a_sentinel_address)
+{
+    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_buf b = {0};
+    char why[256];
+
+    reader.protocol_max = h.protocol_max = 3;
+    memcpy(h.sentinel_address, "s:3", 4);
+    hf_hello_put(&b, &h);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_str_eq(back.sentinel_address, "s:3");
+    reader.protocol_max = 2;
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_str_eq(back.cluster_address, "d:2");
+    memset(h.client_address, 'c', 255);
+    memset(h.cluster_address, 'd', 255);
+    memset(h.sentinel_address, 's', 255);
+    b.len = 0;
+    hf_hello_put(&b, &h);
+    ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    hf_buf_free(&b);
+}
+END_TEST
+
 /* Versions are judged before anything else, and a newer sender may say more than we know. */
 START_TEST(test_hello_of_other_versions)
 {
@@ -490,6 +516,7 @@ Suite *frame_suite(void)
     tcase_add_loop_test(t, test_node_id_zero_is_for_join_alone, 0, HF_CHANNELS);
     tcase_add_test(t, test_hello_of_a_member_has_the_bytes_of_the_first_release);
     tcase_add_test(t, test_hello_with_a_cluster_address_and_a_nonce);
+    tcase_add_test(t, test_hello_with_a_sentinel_address);
     tcase_add_test(t, test_hello_of_other_versions);
     tcase_add_test(t, test_refusal_text_is_made_printable);
     suite_add_tcase(s, t);

@@ -152,14 +152,14 @@ START_TEST(test_no_common_protocol_version_is_refused_naming_both)
 {
     struct node *a = boot(0), *b = start(1);
 
-    a->config.self.protocol_min = 3;
-    a->config.self.protocol_max = 4;
+    a->config.self.protocol_min = 4;
+    a->config.self.protocol_max = 5;
     open_peers(a);
     add(a, 1);
     run(100);
     ck_assert_int_eq(a->ups + b->ups, 0);
     ck_assert_int_eq(b->hellos, 0);
-    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 3 to 4, this node 1 to 2");
+    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 4 to 5, this node 1 to 3");
 }
 END_TEST
 
