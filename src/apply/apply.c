@@ -118,6 +118,24 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     return 0;
 }
 
+/* Every entry deletes a bounded number, so that a million keys that expire together do not stall the node. */
+static void expire_first(struct hf_store *s, bool is_paced, struct hf_feed *feed)
+{
+    if (is_paced)
+        hf_store_expire_each(s, HF_APPLY_EXPIRE_BASE);
+    else
+        hf_store_expire(s, HF_APPLY_EXPIRE_MAX);
+    hf_feed_changes(feed, s, 0, hf_slice(NULL, 0));
+}
+
+/* An entry deletes more than its commands have added, as long as anything has expired. So a backlog shrinks at any
+ * write rate, and the time that this takes is in proportion to the entry's own work. */
+static void keep_pace(struct hf_store *s, struct hf_feed *feed)
+{
+    hf_store_expire_each(s, HF_APPLY_EXPIRE_PER_EXPIRY * hf_store_expiries_set(s));
+    hf_feed_changes(feed, s, 0, hf_slice(NULL, 0));
+}
+
 int hf_apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result, char *why,
                    size_t why_size)
 {
@@ -158,15 +176,16 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
             result_reset(result, reader.header.count);
     }
     if (err == 0) {
+        bool is_paced = hf_store_level(s) >= HF_LEVEL_EXPIRY_PACE;
+
         hf_store_begin(s, e->index, e->term, reader.header.stamp_ms);
         if (reader.header.has_offset) {
             hf_store_set_wall_offset(s, reader.header.offset_ms);
             *are_settings_changed = true;
         }
-        hf_store_expire(s, HF_APPLY_EXPIRE_MAX);
         if (feed)
             feed->index = e->index;
-        hf_feed_changes(feed, s, 0, hf_slice(NULL, 0));
+        expire_first(s, is_paced, feed);
         if (e->type == HF_ENTRY_COMMAND)
             err = apply_commands(s, &reader, e, result, feed, are_settings_changed, why, why_size);
         else if (e->type == HF_ENTRY_CONFIGURATION)
@@ -175,6 +194,8 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
             hf_store_fail(s, err, why);
             return err;
         }
+        if (is_paced)
+            keep_pace(s, feed);
         hf_store_end(s, bytes);
         err = hf_store_error(s, &text);
     }

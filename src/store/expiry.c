@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 /* ---- the indexes of the database ------------------------------------------------------------------- */
@@ -258,6 +259,7 @@ static unsigned expire_keys(struct hf_store *s, unsigned n_max)
 
     while (n < n_max && delete_first(s, &s->cache.due, &s->due_keys, first_stored_by_now(s, &s->due_keys)))
         n++;
+    hf_counter_add(s->stats.expired, n);
     return n;
 }
 
@@ -284,7 +286,7 @@ static unsigned expire_lease(struct hf_store *s, struct lease *l, unsigned n_max
     return n;
 }
 
-/* What has expired was gone already for all who looked: no new version. */
+/* No expired key may be left. An expired item was invisible already, so its key gets no new version. */
 static unsigned expire_items(struct hf_store *s, unsigned n_max)
 {
     struct due_index *x = &s->due_items;
@@ -314,24 +316,60 @@ static unsigned expire_items(struct hf_store *s, unsigned n_max)
     return n;
 }
 
-unsigned hf_store_expire(struct hf_store *s, unsigned n_max)
+static unsigned expire_leases(struct hf_store *s, unsigned n_max)
 {
     struct grant *g;
+    unsigned n = 0;
+
+    while (n < n_max && s->err == 0 && (g = grants_first_ended(&s->leases.t)))
+        n += expire_lease(s, (struct lease *)g, n_max - n);
+    return n;
+}
+
+static unsigned expire_sessions(struct hf_store *s, unsigned n_max)
+{
+    struct grant *g;
+    unsigned n = 0;
+
+    for (; n < n_max && s->err == 0 && (g = grants_first_ended(&s->sessions.t)); n++)
+        session_remove(&s->sessions, (struct session *)g);
+    return n;
+}
+
+unsigned hf_store_expire(struct hf_store *s, unsigned n_max)
+{
     unsigned n;
 
     if (s->err != 0 || n_max == 0)
         return 0;
     HF_ASSERT(s->in_entry);
     n = expire_keys(s, n_max);
-    hf_counter_add(s->stats.expired, n);
-    while (n < n_max && s->err == 0 && (g = grants_first_ended(&s->leases.t)))
-        n += expire_lease(s, (struct lease *)g, n_max - n);
-    if (n < n_max) /* now all keys are alive that are there */
-        n += expire_items(s, n_max - n);
-    for (; n < n_max && s->err == 0 && (g = grants_first_ended(&s->sessions.t)); n++)
-        session_remove(&s->sessions, (struct session *)g);
+    n += expire_leases(s, n_max - n);
+    n += expire_items(s, n_max - n);
+    n += expire_sessions(s, n_max - n);
     databases_empty_some(s);
     return s->err == 0 ? n : 0;
+}
+
+void hf_store_expire_each(struct hf_store *s, uint64_t n_max)
+{
+    unsigned n = n_max < UINT_MAX ? (unsigned)n_max : UINT_MAX;
+    bool are_keys_left, are_leases_left;
+
+    if (s->err != 0 || n == 0)
+        return;
+    HF_ASSERT(s->in_entry);
+    are_keys_left = expire_keys(s, n) == n;
+    are_leases_left = expire_leases(s, n) == n;
+    if (!are_keys_left && !are_leases_left)
+        (void)expire_items(s, n);
+    (void)expire_sessions(s, n);
+    databases_empty_some(s);
+}
+
+uint64_t hf_store_expiries_set(const struct hf_store *s)
+{
+    return s->expiries_set;
 }
 
 /* ---- the keys of a lease --------------------------------------------------------------------------- */

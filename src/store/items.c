@@ -319,6 +319,7 @@ bool hf_store_item_put(struct hf_store *s, struct hf_slice key, enum hf_type typ
     HF_ASSERT(type == HF_TYPE_HASH || type == HF_TYPE_SET);
     HF_ASSERT(item->expires_at_ms >= 0);
     HF_ASSERT(item->name.len + item->value.len <= HF_ITEM_BYTES_MAX);
+    s->expiries_set += item->expires_at_ms != 0;
     is_new = !tree_find(s, root, tree_position(s, item->name), item->name, &p) || !item_is_live(s, &p.item);
     if (s->err != 0)
         return false;

@@ -246,6 +246,7 @@ bool hf_store_lease_put(struct hf_store *s, const struct hf_lease *lease)
     if (!l && s->leases.t.n >= HF_LEASES_MAX)
         return false;
     undo_save_lease(s, lease->id);
+    s->expiries_set++;
     if (l) {
         grants_renew(&s->leases.t, &l->g, lease->ttl_ms, lease->expires_at_ms);
         compute_digest(&s->leases, l);

@@ -490,6 +490,7 @@ bool hf_store_session_put(struct hf_store *s, const struct hf_session *session)
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
     HF_ASSERT(session->expires_at_ms >= 0);
+    s->expiries_set++;
     if (in) {
         HF_ASSERT(session->lowest_seq >= in->lowest_seq);
         grants_renew(&t->t, &in->g, session->ttl_ms, session->expires_at_ms);

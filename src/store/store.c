@@ -149,6 +149,7 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     HF_ASSERT(index == s->meta.applied_index + 1);
     HF_ASSERT(term >= s->meta.applied_term);
     s->in_entry = true;
+    s->expiries_set = 0;
     s->meta.applied_term = term;
     if (stamp_ms > s->meta.log_time_ms) {
         s->meta.log_time_ms = stamp_ms;
@@ -368,6 +369,7 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     HF_ASSERT(row->type != HF_TYPE_NONE && !type_has_items(row->type));
     HF_ASSERT(row->expires_at_ms >= 0);
     HF_ASSERT(row->lease == 0 || leases_is_live(&s->leases, row->lease));
+    s->expiries_set += row->expires_at_ms != 0 || row->lease != 0;
     if (long_is_due(s, row->type, row->value.len)) {
         long_put(s, key, row);
         return;
@@ -402,6 +404,7 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
         return;
     HF_ASSERT(cell);
     HF_ASSERT(store_is_live(s, row_expires(cell->row)));
+    s->expiries_set += expires != 0;
     store_subtract(s, cell->row);
     store_add(s, cache_set(&s->cache, cell, version, expires, row_type(cell->row), NULL));
     store_make_room(s, NULL);
