@@ -33,8 +33,10 @@ struct hf_slice hf_apply_result_at(const struct hf_apply_result *r, uint32_t pos
 HF_MUST_CHECK int hf_apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result,
                                  char *why, size_t why_size);
 
-/* Due keys removed by each entry at most. Part of the replicated semantics: changing it is a format change. */
-#define HF_APPLY_EXPIRE_MAX 20u
+/* How much of what has expired an entry deletes (apply.c). Part of the replicated semantics. */
+#define HF_APPLY_EXPIRE_MAX        20u  /* below HF_LEVEL_EXPIRY_PACE: in all */
+#define HF_APPLY_EXPIRE_BASE       256u /* from that level on: of each kind, before its commands ... */
+#define HF_APPLY_EXPIRE_PER_EXPIRY 2u   /* ... and after them, for each expiry that they set */
 
 /* ---- the state thread ---------------------------------------------------------------------------- */
 

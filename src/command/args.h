@@ -128,6 +128,13 @@ static inline void hf_plan_needs(struct hf_plan *plan, uint32_t level)
         plan->level = level;
 }
 
+/* From a plan handler: whether a check or an encoding that was corrected at this level applies. The leader's plan is
+ * the only one, so it always does there. A script plans on every node, and all must agree with the oldest release. */
+static inline bool hf_plan_is_at(const struct hf_plan *plan, uint32_t level)
+{
+    return plan->level_max == 0 || plan->level_max >= level;
+}
+
 /* i64 of a payload. */
 static inline int64_t hf_payload_int64(struct hf_reader *in)
 {

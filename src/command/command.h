@@ -31,6 +31,7 @@ struct hf_plan {
     struct hf_plan *inner;   /* private: for commands inside commands (nest.h) */
     uint32_t level;          /* the feature level (entry.h) that every node needs to apply it: the highest of the
                               * command's row, its arguments and whatever stands inside it */
+    uint32_t level_max;      /* in: the cluster's level if the plan runs inside an entry, else 0 (hf_plan_is_at) */
     uint32_t depth;          /* private: how many commands this one stands in */
     uint8_t database;        /* in which the command runs */
 };
@@ -79,8 +80,9 @@ struct hf_read_ctx {
     size_t bytes_max; /* a reply of many values ends when it is longer than this (one value always fits); 0 = none */
     bool is_too_long; /* out: it did; the handler's reply is then thrown away */
     bool is_in_entry; /* it stands in a write: the answer must be the same on all nodes */
-    bool may_wait;    /* XREAD that finds nothing answers with the ids behind which it goes on, as a PUSH */
-    bool needs_write; /* out, of rows with seems_to_read: it has to run as a WRITE; the reply is then thrown away */
+    bool is_in_script;
+    bool may_wait;        /* XREAD that finds nothing answers with the ids behind which it goes on, as a PUSH */
+    bool needs_write;     /* out, of rows with seems_to_read: it has to run as a WRITE; the reply is then thrown away */
     struct hf_slice user; /* with whose rights scripts run; "" = `default` */
 };
 
@@ -529,6 +531,7 @@ struct hf_inside {
 
 #define HF_READY_ANYWAY     UINT32_MAX
 #define HF_READY_WRONG_TYPE (UINT32_MAX - 1)
+#define HF_READY_FAILS      (1u << 30)
 
 struct hf_command {
     const char *name; /* lower case; "client|id" style for subcommands */
@@ -561,9 +564,10 @@ struct hf_command {
     void (*learn)(struct hf_store *store);
     /* Commands that may wait: do these arguments, of which there are enough? Not when they are wrong. */
     bool (*waits)(const struct hf_args *args, struct hf_waits *out);
-    /* WRITE rows with `waits`: would the command find something now? It returns the number of the key that has it, from
-     * 1 on, or 0, or HF_READY_ANYWAY: there is an error to tell, or no key whose line matters. HF_READY_WRONG_TYPE: the
-     * error is for who has just come, and not for who has waited when the key was written. */
+    /* Rows with `waits`: would the command find something now? Returns the number of the key that has it, from 1 on,
+     * with HF_READY_FAILS if another key makes the command fail with WRONGTYPE. Otherwise 0, or HF_READY_WRONG_TYPE: a
+     * key has another type, which is an error only for a command that has not begun to wait. HF_READY_ANYWAY: there is
+     * an error to report, or no key whose line matters. */
     uint32_t (*find_ready)(struct hf_read_ctx *cx, const struct hf_args *args);
     /* In place of DENYOOM, where that depends on the arguments. */
     bool (*may_grow)(const struct hf_args *args);

@@ -108,6 +108,7 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
         plan->inner = hf_calloc(1, sizeof *plan->inner);
     plan->inner->depth = plan->depth + 1;
     plan->inner->database = plan->database;
+    plan->inner->level_max = plan->level_max;
     lend_memory(plan, words);
     if (hf_command_plan(row, plan->inner, words) != 0) {
         struct hf_slice flat = hf_buf_slice(&plan->inner->refusal.buf);

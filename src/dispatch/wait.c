@@ -10,7 +10,11 @@
  *   TAKING     the command is in the log, or on its way there
  *   CHECKING   its time is up: a last look, by a leader that is confirmed
  *
- * A waiter that was called while it was busy tries again, and passes the call on when it got something itself.
+ * A waiter that was called while it was busy tries again. One that ends passes on every call that it has not used: it
+ * may have failed, or taken from another of its keys.
+ *
+ * A key that gets another type is no error for a command that already waits, except for XREADGROUP. But the command
+ * itself does not know that it has waited, so after WRONGTYPE a look decides whether the error counts.
  *
  * Who comes stands behind all that are in line, and leaves to them what it finds. When the leader changes, all go back
  * to where they came from and stand in line at the next one, in the order of their tickets. They keep their numbers:
@@ -42,6 +46,7 @@ struct spot {
     struct hf_waiter *waiter;
     struct line *line;
     struct spot *before, *behind;
+    bool is_called; /* others in this line rely on the waiter to take what the key has */
 };
 
 struct line {
@@ -67,7 +72,7 @@ struct hf_waiter {
     bool is_over;      /* its time is up, or the client left: nothing is the answer now */
     bool is_uncertain; /* a leader that is gone may have taken something for it ... */
     bool is_alone;     /* ... and no other one has said what became of it */
-    bool is_checked;   /* the leader was confirmed for the last look */
+    bool has_waited;   /* it has found nothing before, at this leader */
     bool has_looked_twice;
     bool has_stood; /* in line at some leader: from then on its ticket decides */
     enum hf_unblock unblocked;
@@ -268,6 +273,12 @@ static void retry_soon(struct hf_dispatcher *d)
         d->env->timer_start(d->env, &d->lines.timer, d->lines.opens_ms > now ? d->lines.opens_ms - now : RETRY_MS);
 }
 
+static void call_later(struct hf_waiter *w)
+{
+    w->is_called = true;
+    retry_soon(w->d);
+}
+
 static void read_again(struct hf_waiter *w)
 {
     w->state = AWAY;
@@ -285,8 +296,7 @@ static void call(struct hf_waiter *w)
     } else if (is_line_open(w->d)) {
         take(w);
     } else {
-        w->is_called = true;
-        retry_soon(w->d);
+        call_later(w);
     }
 }
 
@@ -298,42 +308,81 @@ static enum hf_type type_for(const struct hf_waiter *w)
     return group == HF_GROUP_LIST ? HF_TYPE_LIST : group == HF_GROUP_SORTED_SET ? HF_TYPE_ZSET : HF_TYPE_STREAM;
 }
 
-/* NULL: anything may have happened. Readers of a stream want to know, too, that it is gone. */
+/* NULL: anything may have happened. XREADGROUP also fails when its stream is deleted, replaced or has expired. */
 static bool is_for(const struct hf_waiter *w, const struct hf_change *change)
 {
-    enum hf_type type = type_for(w);
-
-    return change == NULL || change->after == type || (type == HF_TYPE_STREAM && change->before == type);
+    return change == NULL || change->after == type_for(w) ||
+           (w->row->op == HF_OP_XREADGROUP && (change->before == HF_TYPE_STREAM || change->has_expired));
 }
 
-/* n: as many as there are elements; a stream is for everybody. */
+/* Calls n waiters of each type, as many as there are elements; a stream is for everybody. */
 static void call_line(struct line *line, uint64_t n, const struct hf_change *change)
 {
+    uint64_t n_lists = n, n_sorted_sets = n;
+
     for (struct spot *spot = line->first, *next; spot; spot = next) {
         struct hf_waiter *w = spot->waiter;
+        uint64_t *n_left = type_for(w) == HF_TYPE_LIST ? &n_lists : &n_sorted_sets;
 
         next = spot->behind;
+        while (next && next->waiter == w) /* it names the key twice, and the call may end it */
+            next = next->behind;
         if (!is_for(w, change))
             continue;
         if (!w->waits.is_shared) {
-            if (n == 0)
+            if (*n_left == 0)
                 continue;
-            n--;
+            --*n_left;
         }
+        spot->is_called = true;
         call(w);
     }
 }
 
-/* What it was called for is still there for the next one. */
-static void pass_on(struct hf_waiter *w)
+/* The first other waiter of the same type that is idle. Failing that a busy one, which will try again. */
+static struct spot *find_next(const struct hf_waiter *w, const struct line *line)
 {
-    for (uint32_t i = 0; i < w->n_spots; i++) {
-        struct spot *spot = w->spots[i].line->first;
+    struct spot *busy = NULL;
 
-        while (spot && (spot->waiter->state != WAITING || type_for(spot->waiter) != type_for(w)))
-            spot = spot->behind;
-        if (spot)
-            call(spot->waiter);
+    for (struct spot *spot = line->first; spot; spot = spot->behind) {
+        if (spot->waiter == w || type_for(spot->waiter) != type_for(w))
+            continue;
+        if (spot->waiter->state == WAITING)
+            return spot;
+        busy = busy ? busy : spot;
+    }
+    return busy;
+}
+
+/* A reply names the key first, unless the command waits for one key only. */
+static bool has_taken_from(const struct hf_waiter *w, const struct line *line)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&w->req->reply.buf));
+    enum hf_reply_tag tag = (enum hf_reply_tag)hf_read_u8(&in);
+
+    if (tag != HF_REPLY_ARRAY)
+        return tag == HF_REPLY_BULK;
+    (void)hf_read_u32(&in);
+    (void)hf_read_u8(&in);
+    return hf_slice_eq(hf_read_slice(&in), hf_slice(line->key, line->key_len));
+}
+
+/* What it was called for and has not taken is there for the next one. Unless the log has just answered, the caller may
+ * be in a loop over waiters, so that no other one may end now. */
+static void pass_on(struct hf_waiter *w, bool is_answered)
+{
+    for (uint32_t i = 0; i < w->n_spots && !w->waits.is_shared; i++) {
+        const struct spot *own = &w->spots[i];
+        bool is_left = w->is_called || (own->is_called && !has_taken_from(w, own->line));
+        struct spot *next = is_left ? find_next(w, own->line) : NULL;
+
+        if (next == NULL)
+            continue;
+        next->is_called = true;
+        if (is_answered)
+            call(next->waiter);
+        else
+            call_later(next->waiter);
     }
 }
 
@@ -549,12 +598,12 @@ void hf_dispatch_free_waiter(struct hf_dispatch_req *req)
 static void finish(struct hf_waiter *w)
 {
     struct hf_dispatch_req *req = w->req;
+    bool is_answered = w->state == TAKING;
 
     if (req->reply.buf.len == 0)
         hf_reply_null_array(&req->reply);
     w->state = AWAY;
-    if (w->is_called)
-        pass_on(w);
+    pass_on(w, is_answered);
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, OUTCOME_RAN);
 }
@@ -606,9 +655,12 @@ static void turn_away(struct hf_waiter *w)
 /* There was nothing. */
 static void wait_on(struct hf_waiter *w)
 {
+    w->has_waited = true;
+    for (uint32_t i = 0; i < w->n_spots && !w->is_called; i++)
+        w->spots[i].is_called = false;
     if (w->d->is_stopped) {
         turn_away(w);
-    } else if (!is_leading(w)) {
+    } else if (!(w->row->flags & HF_CMD_READ) && !is_leading(w)) {
         go_back(w);
     } else if (w->is_called && !w->is_over) {
         w->is_called = false;
@@ -625,38 +677,53 @@ static void wait_on(struct hf_waiter *w)
 
 /* Who stands in line for this key before w, and waits: what is there is promised to those who are being served, and
  * what comes next is not for w. */
-static struct hf_waiter *find_earlier(const struct hf_waiter *w, uint64_t key)
+static struct spot *find_earlier(const struct hf_waiter *w, uint64_t key)
 {
     struct spot *spot;
 
-    if (key == 0 || key > w->n_spots)
+    if (key == 0 || key > w->n_spots || w->waits.is_shared)
         return NULL;
     for (spot = w->spots[key - 1].line->first; spot->waiter != w; spot = spot->behind)
         if (spot->waiter->state == WAITING && type_for(spot->waiter) == type_for(w))
-            return spot->waiter;
+            return spot;
     return NULL;
 }
 
 static void on_looked(struct hf_state_read *read)
 {
-    struct hf_waiter *w = read->data, *earlier;
+    struct hf_waiter *w = read->data;
     struct hf_reader in = hf_reader(hf_buf_slice(&read->reply.buf));
     uint64_t key = read->needs_tick ? HF_READY_ANYWAY : hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
+    bool fails = key < HF_READY_WRONG_TYPE && (key & HF_READY_FAILS);
+    struct spot *earlier;
 
     hf_reply_free(&read->reply);
-    if (key == HF_READY_WRONG_TYPE)
-        key = w->is_checked && !w->is_uncertain ? 0 : HF_READY_ANYWAY;
     if (read->is_failed || w->d->is_stopped) {
         turn_away(w);
         return;
     }
+    if (fails && w->req->reply.buf.len != 0) { /* the WRONGTYPE counts */
+        finish(w);
+        return;
+    }
+    w->req->reply.buf.len = 0;
+    if (w->is_uncertain && w->is_called) /* only the log shows what became of its last attempt */
+        key = HF_READY_ANYWAY;
+    else if (key == HF_READY_WRONG_TYPE)
+        key = w->has_waited ? 0 : HF_READY_ANYWAY;
+    else if (fails)
+        key = w->has_waited ? key - HF_READY_FAILS : HF_READY_ANYWAY;
     w->state = WAITING;
     earlier = w->is_called ? NULL : find_earlier(w, key);
-    if (earlier)
-        call(earlier); /* in case that nobody has */
+    if (earlier) { /* in case that nobody has called it */
+        earlier->is_called = true;
+        call(earlier->waiter);
+    }
     /* Before the line opens there may be enough for both, and only the log can tell. */
     if (key != 0 && (!earlier || (w->is_over && !w->req->lane->is_closed && !is_line_open(w->d)))) {
         w->is_called = false;
+        if (key <= w->n_spots)
+            w->spots[key - 1].is_called = true;
         call(w);
     } else {
         wait_on(w);
@@ -680,6 +747,17 @@ static void look(struct hf_waiter *w)
     hf_state_read(w->d->state, read);
 }
 
+/* If the reply is WRONGTYPE and the command has waited, it stays in req->reply until on_looked has decided. */
+static bool look_at_wrong_type(struct hf_waiter *w)
+{
+    const char *word = hf_error_word_of(hf_buf_slice(&w->req->reply.buf));
+
+    if (!w->has_waited || w->row->op == HF_OP_XREADGROUP || word == NULL || strcmp(word, "WRONGTYPE") != 0)
+        return false;
+    look(w);
+    return true;
+}
+
 static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
 {
     struct hf_waiter *w = op->data;
@@ -693,7 +771,8 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
         }
         hf_crash_point("wait-taken");
         hf_buf_put(&w->req->reply.buf, reply.ptr, reply.len);
-        finish(w);
+        if (!look_at_wrong_type(w))
+            finish(w);
         return;
     case HF_FATE_UNKNOWN:
         w->is_uncertain = true;
@@ -703,8 +782,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
         }
         if (is_leading(w)) { /* it takes long: asking again finds what becomes of it */
             w->state = WAITING;
-            w->is_called = true;
-            retry_soon(w->d);
+            call_later(w);
             return;
         }
         break;
@@ -749,8 +827,7 @@ static void take(struct hf_waiter *w)
     /* What may have been taken for it already is its own. */
     if (!w->is_uncertain && w->req->user && hf_dispatch_is_barred(d)) {
         w->state = WAITING;
-        w->is_called = true;
-        retry_soon(d);
+        call_later(w);
         return;
     }
     if (!w->is_uncertain && hf_dispatch_is_refused(w->req)) {
@@ -776,8 +853,7 @@ static void take(struct hf_waiter *w)
         go_back(w);
     } else if (rc == HF_E_BUSY || rc == HF_E_NOT_LEADER) { /* the latter: a handover failed just now */
         w->state = WAITING;
-        w->is_called = true;
-        retry_soon(d);
+        call_later(w);
     } else {
         hf_reply_error(&w->req->reply, "ERR the command is too large for the log; it was not executed");
         finish(w);
@@ -790,7 +866,6 @@ static void on_checked(struct hf_gate *gate, int rc)
 {
     struct hf_waiter *w = gate->data;
 
-    w->is_checked = rc == 0;
     if (rc == 0)
         look(w);
     else
@@ -866,7 +941,7 @@ static struct hf_waiter *new_waiter(struct hf_dispatch_req *req)
     w->waits = waits;
     w->timer.data = w;
     w->timer.cb = on_timer;
-    w->words = hf_malloc((req->args.n + 2) * sizeof w->words[0]);
+    w->words = hf_calloc(req->args.n + 2, sizeof w->words[0]);
     memcpy(w->words + 2, req->args.at, req->args.n * sizeof w->words[0]);
     req->waiter = w;
     return w;
@@ -913,7 +988,7 @@ void hf_dispatch_start_wait(struct hf_dispatch_req *req)
 {
     struct hf_waiter *w = req->waiter;
 
-    w->is_called = false;
+    w->is_called = w->has_waited = false;
     write_header(w);
     join_lines(w);
     start_timer(w);
@@ -955,6 +1030,7 @@ static void set_ids(struct hf_waiter *w, struct hf_slice flat)
         (void)hf_read_u8(&in);
         w->args.at[w->args.n - n + at] = hf_read_slice(&in);
     }
+    memcpy(w->words + 2, w->req->args.at, w->req->args.n * sizeof w->words[0]);
 }
 
 bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
@@ -962,9 +1038,11 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
     struct hf_waiter *w = req->waiter;
     struct hf_slice flat = hf_buf_slice(&req->reply.buf);
 
-    if (w == NULL || !(w->row->flags & HF_CMD_READ) || hf_reply_first_tag(flat) != HF_REPLY_PUSH ||
-        req->lane->is_remote) /* that node does the waiting */
+    if (w == NULL || !(w->row->flags & HF_CMD_READ) || req->lane->is_remote) /* that node does the waiting */
         return false;
+    if (hf_reply_first_tag(flat) != HF_REPLY_PUSH)
+        return look_at_wrong_type(w);
+    w->has_waited = true;
     set_ids(w, flat);
     req->reply.buf.len = 0;
     if (req->lane->is_closed || w->is_over || w->d->is_stopped) {

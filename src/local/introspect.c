@@ -509,6 +509,17 @@ static bool has_keys(const struct hf_command *row)
 }
 
 /* Both forms of GETKEYS. */
+/* Of several STORE options only the last one takes effect. */
+static bool is_replaced(const struct hf_command *row, const struct hf_args *words, uint32_t at)
+{
+    if (row->keys.store_from == 0 || at <= (uint32_t)row->keys.store_from || !hf_arg_is(words, at - 1, "STORE"))
+        return false;
+    for (uint32_t i = at; hf_command_next_key(row, words, &i);)
+        if (hf_arg_is(words, i - 1, "STORE"))
+            return true;
+    return false;
+}
+
 static void reply_keys(const struct hf_args *args, struct hf_reply *out, bool with_flags)
 {
     static const char unknown[] = "ERR unknown";
@@ -536,12 +547,15 @@ static void reply_keys(const struct hf_args *args, struct hf_reply *out, bool wi
         return;
     }
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    for (uint32_t i = 0; hf_command_next_key(row, &words, &i); n++) {
+    for (uint32_t i = 0; hf_command_next_key(row, &words, &i);) {
+        if (is_replaced(row, &words, i))
+            continue;
         if (with_flags)
             hf_reply_array(out, 2);
         hf_reply_bulk(out, words.at[i]);
         if (with_flags)
             put_words(out, hf_command_key_flags(row, &words, n));
+        n++;
     }
     hf_reply_end(out, mark, n);
 }

@@ -348,7 +348,8 @@ struct hf_store {
     struct leases leases;
     struct sessions sessions;
     uint64_t work;
-    uint64_t digest[2]; /* running sums of rows and settings; meta.digest is that and those of leases and sessions */
+    uint64_t expiries_set; /* by this entry */
+    uint64_t digest[2];    /* running sums of rows and settings; meta.digest is that and those of leases and sessions */
     uint64_t keys_expiring;
     struct database databases[HF_DATABASES_MAX];
 

@@ -96,8 +96,12 @@ const struct hf_store_meta *hf_store_meta(const struct hf_store *s);
 void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t stamp_ms);
 /* Delete at most n_max of what is due: keys in (expiry, key) order first, those of ended leases, items in the order of
  * (expiry, key, item), sessions. Returns how many, a session or a lease without keys counted as one. Called once by
- * every entry. */
+ * every entry below HF_LEVEL_EXPIRY_PACE. */
 unsigned hf_store_expire(struct hf_store *s, unsigned n_max);
+/* The same with n_max for each of the four kinds, so that a backlog of keys does not delay leases and sessions. */
+void hf_store_expire_each(struct hf_store *s, uint64_t n_max);
+/* How often this entry has written a key, item, lease or session that expires, undone writes included. */
+uint64_t hf_store_expiries_set(const struct hf_store *s);
 /* Remember a configuration entry (bytes copied). */
 void hf_store_set_configuration(struct hf_store *s, uint64_t index, struct hf_slice bytes);
 /* entry_bytes feed the history hash. */

@@ -52,6 +52,8 @@ static bool waits_for_source(const struct hf_args *args, struct hf_waits *out)
 static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 {
     const struct hf_command *row = hf_command_find(args->at[0]);
+    enum hf_type type = row->doc.group == HF_GROUP_LIST ? HF_TYPE_LIST : HF_TYPE_ZSET;
+    bool has_wrong_type = false;
     struct hf_waits waits;
     struct hf_row found;
 
@@ -59,11 +61,17 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
         return HF_READY_ANYWAY;
     for (uint32_t i = 0, n = 0; hf_command_next_key(row, args, &i) && (waits.keys_max == 0 || n < waits.keys_max);) {
         n++;
-        if (hf_read_peek(cx, args->at[i], &found))
-            return found.type == (row->doc.group == HF_GROUP_LIST ? HF_TYPE_LIST : HF_TYPE_ZSET) ? n
-                                                                                                 : HF_READY_WRONG_TYPE;
+        if (!hf_read_peek(cx, args->at[i], &found))
+            continue;
+        if (found.type != type) {
+            has_wrong_type = true;
+            continue;
+        }
+        if (row->waits == waits_for_source) /* the destination follows */
+            has_wrong_type = hf_read_peek(cx, args->at[i + 1], &found) && found.type != type;
+        return has_wrong_type ? n | HF_READY_FAILS : n;
     }
-    return 0;
+    return has_wrong_type ? HF_READY_WRONG_TYPE : 0;
 }
 
 /* ---- BLPOP, BRPOP, BZPOPMIN, BZPOPMAX ------------------------------------------------------------ */
@@ -79,6 +87,7 @@ static int plan_keys(struct hf_plan *plan, const struct hf_args *args)
 static void reply_first(struct hf_apply_ctx *cx, struct hf_slice key, enum hf_type type, uint64_t rank,
                         struct hf_reply *out)
 {
+    uint32_t level = hf_store_level(cx->store);
     struct hf_item item;
     struct hf_buf name = {0};
 
@@ -92,7 +101,7 @@ static void reply_first(struct hf_apply_ctx *cx, struct hf_slice key, enum hf_ty
         return;
     }
     hf_reply_bulk(out, item.name);
-    hf_reply_score(out, hf_item_score(&item));
+    hf_reply_double(out, hf_item_score(&item), level);
     hf_buf_put(&name, item.name.ptr, item.name.len);
     hf_store_item_del(cx->store, key, cx->revision, hf_buf_slice(&name));
     hf_buf_free(&name);

@@ -61,8 +61,8 @@ bool hf_find_range(int64_t first, int64_t last, uint64_t n, uint64_t *from, uint
 
 /* ---- walks and random elements (walk.c, random.c) ------------------------------------------------- */
 
-/* What stands behind an element's name in a reply. */
-typedef void (*hf_show_item)(struct hf_reply *out, const struct hf_item *item);
+/* What follows an element's name in a reply, at this feature level. */
+typedef void (*hf_show_item)(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 
 /* Makes room for a reply with n items of the key: a long one that grows bit by bit has to move. */
 void hf_expect_items(struct hf_read_ctx *cx, struct hf_slice key, uint64_t n, struct hf_reply *out);
@@ -82,9 +82,12 @@ void hf_read_random_items(struct hf_read_ctx *cx, const struct hf_args *args, st
 
 /* Any number that Redis takes, also "inf" and "-inf"; not NaN. */
 bool hf_parse_score(struct hf_slice text, double *score);
-/* The shortest text that reads back as the same number. Returns the length; ends with a zero byte. */
-size_t hf_format_score(char text[HF_SCORE_TEXT_MAX], double score);
-void hf_reply_score(struct hf_reply *out, double score);      /* a double of RESP3 */
-void hf_reply_score_text(struct hf_reply *out, double score); /* a text in any protocol */
+/* The end of a range of scores. Unlike a score it may be empty, which is 0, or beyond the range of a double. */
+bool hf_parse_bound(struct hf_slice text, double *score);
+/* A whole number up to 2^62 (2^52 below HF_LEVEL_CORRECTIONS) with all its digits; any other as the shortest text that
+ * reads back as the same number. Not NaN. Returns the length; ends with a zero byte. */
+size_t hf_format_double(char text[HF_SCORE_TEXT_MAX], double v, uint32_t level);
+void hf_reply_double(struct hf_reply *out, double v, uint32_t level); /* a double of RESP3 */
+void hf_reply_score(struct hf_reply *out, double score);              /* the same below HF_LEVEL_CORRECTIONS */
 
 #endif

@@ -391,8 +391,8 @@ static void reply_place(struct hf_reply *out, double score)
     struct hf_place place = hf_place_of(score);
 
     hf_reply_array(out, 2);
-    hf_reply_score(out, place.longitude);
-    hf_reply_score(out, place.latitude);
+    hf_reply_double(out, place.longitude, HF_LEVEL_COLLECTIONS); /* the same at every level */
+    hf_reply_double(out, place.latitude, HF_LEVEL_COLLECTIONS);
 }
 
 static void reply_found(struct hf_reply *out, const struct search *s, const struct hf_item *item, double distance)

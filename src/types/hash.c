@@ -287,8 +287,9 @@ static void read_hlen(struct hf_read_ctx *cx, const struct hf_args *args, struct
 
 /* ---- many fields --------------------------------------------------------------------------------- */
 
-static void show_value(struct hf_reply *out, const struct hf_item *item)
+static void show_value(struct hf_reply *out, const struct hf_item *item, uint32_t level)
 {
+    (void)level;
     hf_reply_bulk(out, item->value);
 }
 

@@ -10,6 +10,7 @@ struct draw {
     struct hf_prng prng;
     uint64_t n_items; /* ranks, those of dead items included */
     hf_show_item show;
+    uint32_t level;
     struct hf_reply *out;
     size_t start;
     uint32_t n; /* elements shown */
@@ -24,7 +25,7 @@ static bool show_item(struct draw *d, uint64_t rank)
         return false;
     hf_reply_bulk(d->out, item.name);
     if (d->show)
-        d->show(d->out, &item);
+        d->show(d->out, &item, d->level);
     d->n++;
     return true;
 }
@@ -99,6 +100,7 @@ void hf_read_random_items(struct hf_read_ctx *cx, const struct hf_args *args, st
         return;
     if (!hf_items_may_read(cx, type, d.key, out, &is_there))
         return;
+    d.level = hf_store_level(cx->store);
     d.show = has_option ? show : NULL;
     d.n_items = is_there ? hf_store_items(cx->store, d.key) : 0;
     hf_prng_seed(&d.prng, cx->seed);

@@ -9,10 +9,10 @@
 #include <string.h>
 
 #define DIGITS_MAX     17
-#define WHOLE_MAX      4503599627370496.0 /* 2^52: whole numbers below are written as such */
-#define NUMBER_LEN_MAX 400u               /* of a text; nobody writes longer numbers */
+#define NUMBER_LEN_MAX 400u /* of a text; nobody writes longer numbers */
 
-bool hf_parse_score(struct hf_slice text, double *score)
+/* Leaves errno as strtod has set it. */
+static bool parse_double(struct hf_slice text, double *score)
 {
     char copy[NUMBER_LEN_MAX + 1], *end;
 
@@ -23,9 +23,18 @@ bool hf_parse_score(struct hf_slice text, double *score)
     copy[text.len] = 0;
     errno = 0;
     *score = strtod(copy, &end);
-    if (errno == ERANGE && (isinf(*score) || *score == 0))
-        return false;
     return *end == 0 && !isnan(*score);
+}
+
+bool hf_parse_score(struct hf_slice text, double *score)
+{
+    return parse_double(text, score) && !(errno == ERANGE && (isinf(*score) || *score == 0));
+}
+
+bool hf_parse_bound(struct hf_slice text, double *score)
+{
+    *score = 0;
+    return text.len == 0 || parse_double(text, score);
 }
 
 /* The fewest digits that read back as the same number, without zeros at their end; and the exponent of the first one.
@@ -68,32 +77,35 @@ static size_t put_digits(char *out, size_t size, const char *digits, int n, int 
                             size_e);
 }
 
-size_t hf_format_score(char text[HF_SCORE_TEXT_MAX], double score)
+static bool is_written_whole(double v, uint32_t level)
+{
+    return v == floor(v) && (level >= HF_LEVEL_CORRECTIONS ? fabs(v) <= 0x1p62 : fabs(v) < 0x1p52);
+}
+
+size_t hf_format_double(char text[HF_SCORE_TEXT_MAX], double v, uint32_t level)
 {
     char digits[DIGITS_MAX + 1];
     size_t at = 0;
     int exponent, n;
 
-    if (isinf(score))
-        return (size_t)snprintf(text, HF_SCORE_TEXT_MAX, "%s", score < 0 ? "-inf" : "inf");
-    if (fabs(score) < WHOLE_MAX && score == floor(score))
-        return (size_t)snprintf(text, HF_SCORE_TEXT_MAX, "%lld", (long long)score);
-    if (score < 0)
+    if (isinf(v))
+        return (size_t)snprintf(text, HF_SCORE_TEXT_MAX, "%s", v < 0 ? "-inf" : "inf");
+    if (is_written_whole(v, level))
+        return (size_t)snprintf(text, HF_SCORE_TEXT_MAX, "%lld", (long long)v);
+    if (v < 0)
         text[at++] = '-';
-    n = find_digits(fabs(score), digits, &exponent);
+    n = find_digits(fabs(v), digits, &exponent);
     return at + put_digits(text + at, HF_SCORE_TEXT_MAX - at, digits, n, exponent);
+}
+
+void hf_reply_double(struct hf_reply *out, double v, uint32_t level)
+{
+    char text[HF_SCORE_TEXT_MAX];
+
+    hf_reply_double_text(out, hf_slice(text, hf_format_double(text, v, level)));
 }
 
 void hf_reply_score(struct hf_reply *out, double score)
 {
-    char text[HF_SCORE_TEXT_MAX];
-
-    hf_reply_double_text(out, hf_slice(text, hf_format_score(text, score)));
-}
-
-void hf_reply_score_text(struct hf_reply *out, double score)
-{
-    char text[HF_SCORE_TEXT_MAX];
-
-    hf_reply_bulk(out, hf_slice(text, hf_format_score(text, score)));
+    hf_reply_double(out, score, HF_LEVEL_COLLECTIONS);
 }

@@ -251,6 +251,12 @@ static void refuse_size(struct hf_reply *out, uint32_t n_max)
     hf_reply_errorf(out, "ERR nothing was done: more than %u elements, or %u bytes of them", n_max, HF_COPY_BYTES_MAX);
 }
 
+/* As in Redis, a set is sorted in spite of BY nosort if the result is stored or goes to a script. */
+static bool needs_order(const struct sort *s)
+{
+    return s->order.is_stored || (s->cx->is_in_script && hf_store_level(s->cx->store) >= HF_LEVEL_CORRECTIONS);
+}
+
 /* False with the error in out. */
 static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
 {
@@ -262,8 +268,7 @@ static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
         hf_reply_error(out, HF_ERR_WRONGTYPE);
         return false;
     }
-    /* A stored set without an order would be in one that only the store knows. */
-    if (s->type == HF_TYPE_SET && s->order.is_stored && (s->order.flags & ORDER_NONE)) {
+    if (s->type == HF_TYPE_SET && (s->order.flags & ORDER_NONE) && needs_order(s)) {
         s->order.flags = (s->order.flags & ORDER_DESC) | ORDER_ALPHA;
         s->order.by.len = 0;
     }

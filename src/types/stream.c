@@ -542,6 +542,29 @@ static bool waits_to_read(const struct hf_args *args, struct hf_waits *out)
     return stream_read_waits(args, false, out);
 }
 
+static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
+{
+    struct hf_reply none = {.discard = true};
+    bool has_wrong_type = false;
+    struct stream_options o;
+    uint32_t ready = 0;
+
+    if (!stream_read_options(args, false, &o, &none))
+        return HF_READY_ANYWAY;
+    for (uint32_t i = 0; i < o.n; i++) {
+        struct stream st;
+        uint64_t from;
+
+        if (!stream_open_to_read(cx, args->at[o.first + i], &none, &st))
+            has_wrong_type = true;
+        else if (ready == 0 && find_start(&st, args->at[o.first + o.n + i], &none, &from) && from < stream_length(&st))
+            ready = i + 1;
+    }
+    if (!has_wrong_type)
+        return ready;
+    return ready != 0 ? ready | HF_READY_FAILS : HF_READY_WRONG_TYPE;
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
@@ -591,7 +614,8 @@ const struct hf_command hf_commands_stream[] = {
      DOC("5.0.0", "O(log N + M) with M the number of entries returned",
          "key:key end:string start:string [COUNT count:integer]",
          "Returns the entries between two ids, the last first.")},
-    {READ("xread", -4, 0, read_xread), .waits = waits_to_read, .keys = HF_KEYS_BEHIND_STREAMS(1),
+    {READ("xread", -4, 0, read_xread), .waits = waits_to_read, .find_ready = find_ready,
+     .keys = HF_KEYS_BEHIND_STREAMS(1),
      DOC("5.0.0", "O(log N + M) with M the number of entries returned",
          "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS key:key... id:string...",
          "Returns the entries of several streams that follow the given ids.")},

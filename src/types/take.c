@@ -115,7 +115,8 @@ static void read_look(struct hf_read_ctx *cx, const struct hf_args *args, struct
     const struct hf_command *row;
     struct hf_carrier carrier;
 
-    if (words.n > 2 && hf_slice_is(words.at[0], HF_COMMAND_IN) && hf_carrier_parse(words.at[1], &carrier)) {
+    if (words.n > 2 && (hf_slice_is(words.at[0], HF_COMMAND_IN) || hf_slice_is(words.at[0], HF_COMMAND_IN_READ)) &&
+        hf_carrier_parse(words.at[1], &carrier)) {
         hf_store_select(cx->store, carrier.database);
         words = (struct hf_args){.at = words.at + 2, .n = words.n - 2};
     }

@@ -12,6 +12,7 @@ struct walk {
     struct hf_slice pattern;
     bool has_pattern, has_names;
     hf_show_item show;
+    uint32_t level;
     struct hf_reply *out;
     size_t start; /* of the reply in out */
     uint32_t n;   /* elements shown */
@@ -28,7 +29,7 @@ static bool visit_item(void *data, const struct hf_item *item)
     if (w->has_names)
         hf_reply_bulk(w->out, item->name);
     if (w->show)
-        w->show(w->out, item);
+        w->show(w->out, item, w->level);
     w->n++;
     return true;
 }
@@ -51,7 +52,12 @@ void hf_expect_items(struct hf_read_ctx *cx, struct hf_slice key, uint64_t n, st
 void hf_read_all_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
                        enum hf_reply_tag tag, bool has_names, hf_show_item show)
 {
-    struct walk w = {.cx = cx, .out = out, .has_names = has_names, .show = show, .start = out->buf.len};
+    struct walk w = {.cx = cx,
+                     .out = out,
+                     .has_names = has_names,
+                     .show = show,
+                     .level = hf_store_level(cx->store),
+                     .start = out->buf.len};
     bool is_there;
     size_t mark;
 
@@ -98,7 +104,7 @@ void hf_scan_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf
                    hf_show_item show, bool may_omit)
 {
     struct hf_reply found = {0};
-    struct walk w = {.cx = cx, .out = &found, .has_names = true, .show = show};
+    struct walk w = {.cx = cx, .out = &found, .has_names = true, .show = show, .level = hf_store_level(cx->store)};
     int64_t count = 10;
     uint64_t cursor;
     bool is_there;

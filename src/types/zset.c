@@ -13,14 +13,16 @@
 
 /* ---- replies ------------------------------------------------------------------------------------- */
 
-void hf_show_score(struct hf_reply *out, const struct hf_item *item)
+void hf_show_score(struct hf_reply *out, const struct hf_item *item, uint32_t level)
 {
-    hf_reply_score(out, hf_item_score(item));
+    hf_reply_double(out, hf_item_score(item), level);
 }
 
-void hf_show_score_text(struct hf_reply *out, const struct hf_item *item)
+void hf_show_score_text(struct hf_reply *out, const struct hf_item *item, uint32_t level)
 {
-    hf_reply_score_text(out, hf_item_score(item));
+    char text[HF_SCORE_TEXT_MAX];
+
+    hf_reply_bulk(out, hf_slice(text, hf_format_double(text, hf_item_score(item), level)));
 }
 
 bool hf_show_member(void *data, const struct hf_item *item)
@@ -33,7 +35,7 @@ bool hf_show_member(void *data, const struct hf_item *item)
         hf_reply_array(m->out, 2);
     hf_reply_bulk(m->out, item->name);
     if (m->has_scores)
-        hf_show_score(m->out, item);
+        hf_show_score(m->out, item, m->level);
     m->n++;
     return true;
 }
@@ -206,7 +208,7 @@ void hf_apply_zadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_repl
     else if (counts[ADDED_NOTHING] != 0)
         hf_reply_null(out);
     else
-        hf_reply_score(out, score);
+        hf_reply_double(out, score, hf_store_level(cx->store));
 }
 
 /* ---- ZREM, ZPOPMIN, ZPOPMAX, ZMPOP --------------------------------------------------------------- */
@@ -275,7 +277,7 @@ static void pop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *
     struct hf_slice key = hf_read_slice(in);
     int64_t count = hf_payload_int64(in);
     struct hf_reply found = {.discard = out->discard};
-    struct hf_members m = {.out = &found, .has_scores = true};
+    struct hf_members m = {.out = &found, .level = hf_store_level(cx->store), .has_scores = true};
     bool is_there, may = true;
 
     if (!hf_reader_done(in) || !hf_items_may_apply(cx, HF_TYPE_ZSET, key, out, &is_there))
@@ -327,7 +329,7 @@ static void apply_zmpop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     uint32_t n;
     struct hf_reader keys = hf_payload_items(in, 1, &n);
     struct hf_reply found = {.discard = out->discard};
-    struct hf_members m = {.out = &found, .has_scores = true, .is_nested = true};
+    struct hf_members m = {.out = &found, .level = hf_store_level(cx->store), .has_scores = true, .is_nested = true};
     struct hf_slice key = {0};
 
     if (!hf_reader_done(in))
@@ -363,19 +365,21 @@ static void read_zcard(struct hf_read_ctx *cx, const struct hf_args *args, struc
 
 static void read_zscore(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    uint32_t level = hf_store_level(cx->store);
     struct hf_item item;
     bool is_there;
 
     if (!hf_items_may_read(cx, HF_TYPE_ZSET, args->at[1], out, &is_there))
         return;
     if (is_there && hf_read_item(cx, args->at[1], args->at[2], &item))
-        hf_show_score(out, &item);
+        hf_show_score(out, &item, level);
     else
         hf_reply_null(out);
 }
 
 static void read_zmscore(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    uint32_t level = hf_store_level(cx->store);
     struct hf_item item;
     bool is_there;
 
@@ -384,7 +388,7 @@ static void read_zmscore(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_array(out, args->n - 2);
     for (uint32_t i = 2; i < args->n; i++) {
         if (is_there && hf_read_item(cx, args->at[1], args->at[i], &item))
-            hf_show_score(out, &item);
+            hf_show_score(out, &item, level);
         else
             hf_reply_null(out);
     }
@@ -393,6 +397,7 @@ static void read_zmscore(struct hf_read_ctx *cx, const struct hf_args *args, str
 static void read_rank(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, bool is_back)
 {
     bool has_score = args->n == 4 && hf_arg_is(args, 3, "WITHSCORE"), is_there;
+    uint32_t level = hf_store_level(cx->store);
     struct hf_item item;
     uint64_t rank;
 
@@ -415,7 +420,7 @@ static void read_rank(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_array(out, 2);
     hf_reply_int(out, (int64_t)rank);
     if (has_score && hf_store_item_get(cx->store, args->at[1], args->at[2], &item))
-        hf_show_score(out, &item);
+        hf_show_score(out, &item, level);
 }
 
 static void read_zrank(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)

@@ -32,13 +32,14 @@ struct hf_members {
     struct hf_read_ctx *cx; /* NULL: of a write */
     struct hf_reply *out;
     size_t start;
+    uint32_t level;
     bool has_scores, is_nested; /* nested: an array for each member, in any protocol */
     uint32_t n;
 };
 bool hf_show_member(void *data, const struct hf_item *item);
 /* The score of an item as hf_show_item has it: a double, or a text. */
-void hf_show_score(struct hf_reply *out, const struct hf_item *item);
-void hf_show_score_text(struct hf_reply *out, const struct hf_item *item);
+void hf_show_score(struct hf_reply *out, const struct hf_item *item, uint32_t level);
+void hf_show_score_text(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 
 /* Members with scores that are to be sorted or stored. */
 struct hf_scored {

@@ -121,12 +121,10 @@ struct options {
     bool has_scores;
 };
 
-/* numkeys at `at`, then the keys and the options. NULL, or the error. */
-static const char *parse(struct options *o, const struct hf_args *args, uint32_t at, enum kind kind, bool is_store,
-                         const char *too_few)
+/* numkeys at `at`. NULL, or the error. */
+static const char *parse_count(const struct hf_args *args, uint32_t at, uint32_t *n_keys, const char *too_few)
 {
     int64_t n;
-    double weight;
 
     if (!hf_arg_int64(args, at, &n))
         return HF_ERR_NOT_INTEGER;
@@ -134,7 +132,21 @@ static const char *parse(struct options *o, const struct hf_args *args, uint32_t
         return too_few;
     if (n > args->n - at - 1)
         return HF_ERR_SYNTAX;
-    *o = (struct options){.keys_at = at + 1, .n_keys = (uint32_t)n};
+    *n_keys = (uint32_t)n;
+    return NULL;
+}
+
+/* numkeys at `at`, then the keys and the options. NULL, or the error. */
+static const char *parse(struct options *o, const struct hf_args *args, uint32_t at, enum kind kind, bool is_store,
+                         const char *too_few)
+{
+    uint32_t n_keys = 0;
+    const char *error = parse_count(args, at, &n_keys, too_few);
+    double weight;
+
+    if (error)
+        return error;
+    *o = (struct options){.keys_at = at + 1, .n_keys = n_keys};
     for (uint32_t i = at + 1 + o->n_keys; i < args->n; i++) {
         if (kind != DIFF && hf_arg_is(args, i, "WEIGHTS") && args->n - i > o->n_keys) {
             o->weights_at = i + 1;
@@ -202,7 +214,8 @@ static bool open_sources(struct hf_read_ctx *cx, struct algebra *a, const struct
     return true;
 }
 
-static void show_all(struct hf_read_ctx *cx, struct hf_scores *scores, bool has_scores, struct hf_reply *out)
+static void show_all(struct hf_read_ctx *cx, struct hf_scores *scores, bool has_scores, uint32_t level,
+                     struct hf_reply *out)
 {
     size_t start = out->buf.len, mark = hf_reply_begin(out, has_scores ? HF_REPLY_PAIRS : HF_REPLY_ARRAY);
     uint32_t i = 0;
@@ -211,7 +224,7 @@ static void show_all(struct hf_read_ctx *cx, struct hf_scores *scores, bool has_
     for (; i < scores->n && !hf_read_is_too_long(cx, out, start); i++) {
         hf_reply_bulk(out, scores->at[i].name);
         if (has_scores)
-            hf_reply_score(out, scores->at[i].score);
+            hf_reply_double(out, scores->at[i].score, level);
     }
     hf_reply_end(out, mark, i);
 }
@@ -221,6 +234,7 @@ static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, str
 {
     struct hf_scores scores = {0};
     struct algebra a = {.kind = kind, .scores = &scores};
+    uint32_t level = hf_store_level(cx->store);
     struct options o;
     const char *error = parse(&o, args, 1, kind, false, too_few);
 
@@ -234,7 +248,7 @@ static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, str
         if (a.is_full)
             hf_reply_errorf(out, "ERR more than %u members, or %u bytes of them", HF_ITEMS_WORK_MAX, HF_COPY_BYTES_MAX);
         else if (hf_read_has_all(cx, 20 * (uint64_t)scores.n))
-            show_all(cx, &scores, o.has_scores, out);
+            show_all(cx, &scores, o.has_scores, level, out);
     }
     hf_free(a.sources);
     hf_scores_free(&scores);
@@ -255,13 +269,26 @@ static void read_zdiff(struct hf_read_ctx *cx, const struct hf_args *args, struc
     read_algebra(cx, args, out, DIFF, "ERR at least 1 input key is needed for 'zdiff' command");
 }
 
+/* The errors are those of ZINTER; below HF_LEVEL_CORRECTIONS those of SINTERCARD. */
+static bool count_keys(struct hf_read_ctx *cx, const struct hf_args *args, uint32_t *n_keys, struct hf_reply *out)
+{
+    const char *error;
+
+    if (hf_store_level(cx->store) < HF_LEVEL_CORRECTIONS)
+        return hf_read_counted_keys(args, 1, n_keys, out);
+    error = parse_count(args, 1, n_keys, "ERR at least 1 input key is needed for 'zintercard' command");
+    if (error)
+        hf_reply_error(out, error);
+    return !error;
+}
+
 static void read_zintercard(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct algebra a = {.kind = INTER};
     struct options o = {.keys_at = 2};
     int64_t limit = 0;
 
-    if (!hf_read_counted_keys(args, 1, &o.n_keys, out))
+    if (!count_keys(cx, args, &o.n_keys, out))
         return;
     for (uint32_t i = 2 + o.n_keys; i < args->n; i += 2) {
         if (!hf_arg_is(args, i, "LIMIT") || i + 1 == args->n) {

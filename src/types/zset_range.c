@@ -17,6 +17,7 @@ enum end { END_NAME, END_LOWEST, END_HIGHEST };
 struct range {
     enum by by;
     bool without_min, without_max, is_back, has_scores;
+    bool is_lenient;     /* for parsing: HF_LEVEL_CORRECTIONS applies */
     int64_t first, last; /* ranks */
     double min, max;
     enum end min_end, max_end;
@@ -26,10 +27,17 @@ struct range {
 
 /* ---- arguments ----------------------------------------------------------------------------------- */
 
-static bool parse_score_end(struct hf_slice text, double *v, bool *is_without)
+static bool is_corrected(struct hf_store *s)
+{
+    return hf_store_level(s) >= HF_LEVEL_CORRECTIONS;
+}
+
+static bool parse_score_end(const struct range *r, struct hf_slice text, double *v, bool *is_without)
 {
     *is_without = text.len != 0 && text.ptr[0] == '(';
-    return hf_parse_score(*is_without ? hf_slice(text.ptr + 1, text.len - 1) : text, v);
+    if (*is_without)
+        text = hf_slice(text.ptr + 1, text.len - 1);
+    return r->is_lenient ? hf_parse_bound(text, v) : hf_parse_score(text, v);
 }
 
 static bool parse_name_end(struct hf_slice text, enum end *end, struct hf_slice *name, bool *is_without)
@@ -51,7 +59,7 @@ static const char *parse_ends(struct range *r, const struct hf_args *args, uint3
     case BY_RANK:
         return hf_arg_int64(args, at, &r->first) && hf_arg_int64(args, at + 1, &r->last) ? NULL : HF_ERR_NOT_INTEGER;
     case BY_SCORE:
-        return parse_score_end(min, &r->min, &r->without_min) && parse_score_end(max, &r->max, &r->without_max)
+        return parse_score_end(r, min, &r->min, &r->without_min) && parse_score_end(r, max, &r->max, &r->without_max)
                    ? NULL
                    : HF_ERR_NOT_FLOAT_RANGE;
     case BY_LEX:
@@ -145,22 +153,50 @@ static struct range read_range(struct hf_reader *in)
 
 /* ---- from a range to ranks ----------------------------------------------------------------------- */
 
-/* Number of members before an end of a range by name. All scores are meant to be the same: that of the first member
- * counts. */
-static uint64_t before_name(struct hf_store *s, struct hf_slice key, enum end end, struct hf_slice name, bool is_after,
-                            double score, uint64_t n)
+/* Bisects the ranks of n members whose names ascend although their scores differ. */
+static uint64_t search_name(struct hf_store *s, struct hf_slice key, const struct hf_bound *bound, uint64_t n)
 {
-    struct hf_bound bound = {.place = hf_score_order(score), .name = name, .has_name = true, .is_after = is_after};
+    uint64_t low = 0, high = n;
+    struct hf_item item;
 
-    return end == END_LOWEST ? 0 : end == END_HIGHEST ? n : hf_store_items_before(s, key, &bound);
+    while (low < high && hf_store_item_at(s, key, (low + high) / 2, &item)) {
+        int order = hf_slice_cmp(item.name, bound->name);
+
+        if (order < 0 || (order == 0 && bound->is_after))
+            low = (low + high) / 2 + 1;
+        else
+            high = (low + high) / 2;
+    }
+    return low;
+}
+
+/* The members in a range by name. Below HF_LEVEL_CORRECTIONS only those with the first member's score can be found. */
+static void find_names(struct hf_store *s, struct hf_slice key, const struct range *r, uint64_t n, uint64_t ranks[2])
+{
+    struct hf_bound bounds[2] = {{.name = r->min_name, .has_name = true, .is_after = r->without_min},
+                                 {.name = r->max_name, .has_name = true, .is_after = !r->without_max}};
+    const enum end ends[2] = {r->min_end, r->max_end};
+    struct hf_item item;
+    bool is_mixed;
+
+    ranks[0] = ranks[1] = 0;
+    if (!hf_store_item_at(s, key, 0, &item))
+        return;
+    bounds[0].place = bounds[1].place = hf_score_order(hf_item_score(&item));
+    is_mixed = is_corrected(s) && hf_store_item_at(s, key, n - 1, &item) &&
+               hf_score_order(hf_item_score(&item)) != bounds[0].place;
+    for (unsigned i = 0; i < 2; i++) {
+        if (ends[i] != END_NAME)
+            ranks[i] = ends[i] == END_LOWEST ? 0 : n;
+        else
+            ranks[i] = is_mixed ? search_name(s, key, &bounds[i], n) : hf_store_items_before(s, key, &bounds[i]);
+    }
 }
 
 /* Ranks *from..*from + *count - 1, counted from the least score. False: nothing is in the range. */
 static bool find_ranks(struct hf_store *s, struct hf_slice key, const struct range *r, uint64_t *from, uint64_t *count)
 {
-    uint64_t n = hf_store_items(s, key), end;
-    struct hf_item item;
-    double score;
+    uint64_t n = hf_store_items(s, key), ranks[2];
 
     if (r->by == BY_RANK) {
         if (!hf_find_range(r->first, r->last, n, from, count))
@@ -170,18 +206,15 @@ static bool find_ranks(struct hf_store *s, struct hf_slice key, const struct ran
         return true;
     }
     if (r->by == BY_SCORE) {
-        *from = hf_store_items_before(s, key,
-                                      &(struct hf_bound){.place = hf_score_order(r->min), .is_after = r->without_min});
-        end = hf_store_items_before(s, key,
-                                    &(struct hf_bound){.place = hf_score_order(r->max), .is_after = !r->without_max});
+        ranks[0] = hf_store_items_before(
+            s, key, &(struct hf_bound){.place = hf_score_order(r->min), .is_after = r->without_min});
+        ranks[1] = hf_store_items_before(
+            s, key, &(struct hf_bound){.place = hf_score_order(r->max), .is_after = !r->without_max});
     } else {
-        if (!hf_store_item_at(s, key, 0, &item))
-            return false;
-        score = hf_item_score(&item);
-        *from = before_name(s, key, r->min_end, r->min_name, r->without_min, score, n);
-        end = before_name(s, key, r->max_end, r->max_name, !r->without_max, score, n);
+        find_names(s, key, r, n, ranks);
     }
-    *count = end > *from ? end - *from : 0;
+    *from = ranks[0];
+    *count = ranks[1] > ranks[0] ? ranks[1] - ranks[0] : 0;
     return *count != 0;
 }
 
@@ -203,12 +236,14 @@ static bool limit_ranks(const struct range *r, uint64_t *from, uint64_t *count)
 static void read_members(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, struct range r,
                          bool is_general)
 {
-    struct hf_members m = {.cx = cx, .out = out, .start = out->buf.len};
-    const char *error = parse_range(&r, args, 2, is_general, false);
+    struct hf_members m = {.cx = cx, .out = out, .start = out->buf.len, .level = hf_store_level(cx->store)};
+    const char *error;
     uint64_t from, count;
     bool is_there;
     size_t mark;
 
+    r.is_lenient = m.level >= HF_LEVEL_CORRECTIONS;
+    error = parse_range(&r, args, 2, is_general, false);
     if (error) {
         hf_reply_error(out, error);
         return;
@@ -259,7 +294,7 @@ static void read_zrevrangebylex(struct hf_read_ctx *cx, const struct hf_args *ar
 
 static void read_count(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum by by)
 {
-    struct range r = {.by = by};
+    struct range r = {.by = by, .is_lenient = is_corrected(cx->store)};
     const char *error = parse_ends(&r, args, 2);
     uint64_t from, count;
     bool is_there;
@@ -284,7 +319,7 @@ static void read_zlexcount(struct hf_read_ctx *cx, const struct hf_args *args, s
 
 static int plan_remove(struct hf_plan *plan, const struct hf_args *args, enum by by)
 {
-    struct range r = {.by = by, .count = -1};
+    struct range r = {.by = by, .count = -1, .is_lenient = hf_plan_is_at(plan, HF_LEVEL_CORRECTIONS)};
     const char *error = parse_ends(&r, args, 2);
 
     if (error)
@@ -342,7 +377,7 @@ static void apply_remove(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 
 static int plan_zrangestore(struct hf_plan *plan, const struct hf_args *args)
 {
-    struct range r = {.by = BY_RANK};
+    struct range r = {.by = BY_RANK, .is_lenient = hf_plan_is_at(plan, HF_LEVEL_CORRECTIONS)};
     const char *error = parse_range(&r, args, 3, true, true);
 
     if (error)

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Results that follow Redis from feature level 5 on, and stay those of release 0.2.0 below it.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_corrections.py [part of a test's name ...]"""
+from harness import HOLDFASTD, Cluster, run_tests, wait_level
+from releases import old_server
+
+BIG = b"100000000000000000"
+SETUP = ("FLUSHALL", "ZADD big 1e17 m", "ZADD z -1 a 0 b 1 c 1 d 2 e", "SADD s 3 10 2 b a",
+         "ZADD edges -4611686018427387904 a 1700000000123456789 b 4611686018427387904 c 4611686018427388928 d 5e18 e")
+# A command, in which _ is an empty argument, and the reply of Redis 8.
+CASES = (
+    ("ZSCORE big m", BIG), ("ZMSCORE big m", [BIG]), ("ZRANGE big 0 0 WITHSCORES", [b"m", BIG]),
+    ("ZINCRBY big 1 m", BIG), ("ZADD big INCR 1 m", BIG), ("ZRANK big m WITHSCORE", [0, BIG]),
+    ("ZSCAN big 0", [b"0", [b"m", BIG]]), ("ZRANDMEMBER big 1 WITHSCORES", [b"m", BIG]),
+    ("ZUNION 1 big WITHSCORES", [b"m", BIG]), ("ZPOPMIN big", [b"m", BIG]), ("BZPOPMAX big 0", [b"big", b"m", BIG]),
+    ("ZMPOP 1 big MIN", [b"big", [[b"m", BIG]]]),
+    ("ZMSCORE edges a b c d e", [b"-4611686018427387904", b"1700000000123456768", b"4611686018427387904",
+                                 b"4611686018427389000", b"5e+18"]),
+    ("ZCOUNT z _ +inf", 4), ("ZCOUNT z ( 1e999", 3), ("ZRANGEBYSCORE z -inf _", [b"a", b"b"]),
+    ("ZRANGE z _ -inf BYSCORE REV", [b"b", b"a"]), ("ZREMRANGEBYSCORE z _ 1", 3), ("ZRANGESTORE y z _ _ BYSCORE", 1),
+    ("ZRANGE z [b [d BYLEX", [b"b", b"c", b"d"]), ("ZREVRANGEBYLEX z (e (b", [b"d", b"c"]), ("ZLEXCOUNT z [bb +", 3),
+    ("ZRANGESTORE y z - [c BYLEX", 3), ("ZREMRANGEBYLEX z (a (e", 3),
+    ("ZINTERCARD 0 z", "ERR at least 1 input key is needed for 'zintercard' command"),
+    ("ZINTERCARD 2 z", "ERR syntax error"))
+SCRIPT_CASES = (("SORT s BY nosort", [b"10", b"2", b"3", b"a", b"b"]),
+                ("SORT_RO s BY nosort DESC LIMIT 0 2", [b"b", b"a"]))
+IN_SCRIPT = ("EVAL", "return redis.pcall(unpack(ARGV))", 0)
+
+
+def run(node, line, *prefix):
+    conn = node.conn()
+    commands = [setup.split() for setup in SETUP] + [[*prefix, *("" if w == "_" else w for w in line.split())]]
+    conn.raw(b"".join(conn.encode(*words) for words in commands))
+    reply = [conn.read() for _ in commands][-1]
+    conn.close()
+    return str(reply) if isinstance(reply, Exception) else reply
+
+
+def test_results_are_those_of_redis():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.nodes[0]
+        for line, expected in CASES:
+            assert run(node, line) == expected, line
+        for line, expected in CASES + SCRIPT_CASES:
+            assert run(node, line, *IN_SCRIPT) == expected, line
+        assert run(node, "ZADD z _ m") == "ERR value is not a valid float"
+        assert run(node, "COMMAND GETKEYS SORT s STORE a STORE b STORE c") == [b"s", b"c"]
+
+
+def test_scripts_get_the_old_results_below_level_5():
+    with Cluster(3, binary=old_server(4)) as c:
+        wait_level(c)
+        new = c.followers()[0]
+        assert new.stop() == 0
+        new.binary = HOLDFASTD
+        new.start().wait_ready()
+        old = c.leader()
+        before = [run(old, line, *IN_SCRIPT) for line, _ in CASES + SCRIPT_CASES]
+        old.call("HF.TRANSFER", new.name)
+        assert c.leader() is new
+        for (line, corrected), expected in zip(CASES + SCRIPT_CASES, before):
+            assert run(new, line, *IN_SCRIPT) == expected != corrected, line
+        c.same_digest()
+
+
+if __name__ == "__main__":
+    run_tests([test_results_are_those_of_redis, test_scripts_get_the_old_results_below_level_5])
