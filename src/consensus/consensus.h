@@ -26,13 +26,14 @@ enum hf_role { HF_ROLE_UNAVAILABLE = 0, HF_ROLE_FOLLOWER, HF_ROLE_CANDIDATE, HF_
 struct hf_consensus_config {
     const char *dir; /* data directory (created if missing) */
     uint64_t node_id;
-    const char *listen_address;  /* peer address to listen on */
-    const char *client_address;  /* told to the other members */
-    const char *cluster_address; /* likewise: where clients speak Redis Cluster's protocol, "" = nowhere */
-    const char *members;         /* "1=host:port,..." or "" = this node alone at listen_address */
-    const char *cluster_id;      /* word or "" */
-    const char *name;            /* of this node, "" = the id in digits */
-    const char *join;            /* "host:port,..." peer addresses of members to join by, "" = do not join */
+    const char *listen_address;   /* peer address to listen on */
+    const char *client_address;   /* told to the other members */
+    const char *cluster_address;  /* likewise: where clients speak Redis Cluster's protocol, "" = nowhere */
+    const char *sentinel_address; /* likewise: the Sentinel port, "" = none */
+    const char *members;          /* "1=host:port,..." or "" = this node alone at listen_address */
+    const char *cluster_id;       /* word or "" */
+    const char *name;             /* of this node, "" = the id in digits */
+    const char *join;             /* "host:port,..." peer addresses of members to join by, "" = do not join */
     const char *peer_address; /* how the others reach listen_address; "" = as the member list or listen_address say */
     bool join_as_learner;     /* stay a learner after joining */
     const char *replaces;     /* joining in the place of this member (name or id), "" = of nobody */
@@ -220,10 +221,10 @@ void hf_consensus_set_journal(struct hf_consensus *c, uint64_t retain_bytes, uin
 
 struct hf_consensus_member {
     uint64_t id;
-    char address[256];         /* peer address */
-    char client_address[256];  /* "" until a hello told it */
-    char cluster_address[256]; /* likewise; "" also when it has none */
-    const char *role;          /* voter, standby, spare */
+    char address[256];                                /* peer address */
+    char client_address[256];                         /* "" until a hello told it */
+    char cluster_address[256], sentinel_address[256]; /* likewise; "" also when it has none */
+    const char *role;                                 /* voter, standby, spare */
     bool is_connected;
     uint64_t match_index; /* on the leader, else 0 */
     uint64_t silence_ms;  /* UINT64_MAX = never heard of */

@@ -120,10 +120,10 @@ static const char *role_name(int role)
 
 void hf_consensus_client_address(const char *peer_address, const char *told, char *out, size_t size)
 {
-    const char *port = strrchr(told, ':'), *end = strrchr(peer_address, ':');
+    const char *port = told ? strrchr(told, ':') : NULL, *end = strrchr(peer_address, ':');
 
     if (port == NULL || hf_address_is_dialable(told))
-        snprintf(out, size, "%s", told);
+        snprintf(out, size, "%s", told ? told : "");
     else if (end != NULL && hf_address_is_dialable(peer_address))
         snprintf(out, size, "%.*s%.8s", (int)(end - peer_address), peer_address, port);
     else
@@ -212,6 +212,8 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
         if (s->id == c->config.node_id) {
             hf_consensus_client_address(m->address, c->client_address, m->client_address, sizeof m->client_address);
             hf_consensus_client_address(m->address, c->cluster_address, m->cluster_address, sizeof m->cluster_address);
+            hf_consensus_client_address(m->address, c->sentinel_address, m->sentinel_address,
+                                        sizeof m->sentinel_address);
             m->is_connected = true;
             m->level = HF_LEVEL_MAX;
             m->silence_ms = 0;
@@ -224,6 +226,8 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
                                             sizeof m->client_address);
                 hf_consensus_client_address(m->address, c->others[k].cluster_address, m->cluster_address,
                                             sizeof m->cluster_address);
+                hf_consensus_client_address(m->address, c->others[k].sentinel_address, m->sentinel_address,
+                                            sizeof m->sentinel_address);
                 m->level = c->others[k].level;
             }
         m->is_connected = hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT) != NULL;

@@ -74,7 +74,7 @@ struct hf_other {
     uint64_t id;
     struct hf_consensus *owner;
     struct hf_member member;
-    char client_address[256], cluster_address[256];
+    char client_address[256], cluster_address[256], sentinel_address[256];
     bool has_hello; /* said who it is, at least once since our start */
     bool hello_is_formed;
     uint8_t hello_incarnation[16];
@@ -217,8 +217,8 @@ struct hf_consensus {
     struct hf_consensus_config config;
     struct hf_consensus_events events;
     struct hf_stats *stats;
-    char *dir, *listen_address, *client_address, *cluster_address, *cluster_word, *name, *join, *peer_address,
-        *replaces;
+    char *dir, *listen_address, *client_address, *cluster_address, *sentinel_address, *cluster_word, *name, *join,
+        *peer_address, *replaces;
     struct hf_prng prng;
 
     struct hf_file *lock;

@@ -50,6 +50,7 @@ struct hf_hello hf_consensus_hello(const struct hf_consensus *c)
     self_address(c, h.address);
     hf_consensus_client_address(h.address, c->client_address, h.client_address, sizeof h.client_address);
     hf_consensus_client_address(h.address, c->cluster_address, h.cluster_address, sizeof h.cluster_address);
+    hf_consensus_client_address(h.address, c->sentinel_address, h.sentinel_address, sizeof h.sentinel_address);
     /* All addresses are none. This spelling is one that the first release refuses as well. */
     if (!hf_address_is_dialable(h.address) && strrchr(h.address, ':') != NULL) {
         char port[8];
@@ -208,6 +209,8 @@ static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_diale
     o->client_address[sizeof o->client_address - 1] = 0;
     memcpy(o->cluster_address, theirs->cluster_address, sizeof o->cluster_address);
     o->cluster_address[sizeof o->cluster_address - 1] = 0;
+    memcpy(o->sentinel_address, theirs->sentinel_address, sizeof o->sentinel_address);
+    o->sentinel_address[sizeof o->sentinel_address - 1] = 0;
     memcpy(o->hello_address, theirs->address, sizeof o->hello_address);
     o->hello_address[sizeof o->hello_address - 1] = 0;
     /* It has moved. The leader writes that down, but there may be none without this very member. */
