@@ -26,8 +26,8 @@
 
 #include <inttypes.h>
 
-/* No plan is larger; an entry's length is a u32. */
-#define COMMAND_BYTES_MAX (UINT64_C(1) << 30)
+/* No plan is larger: with its header, an entry must fit HF_JENTRY_BYTES_MAX of the journal. */
+#define COMMAND_BYTES_MAX ((UINT64_C(1) << 30) - (1u << 20))
 /* After a submit was put off (leadership is being handed over) or turned down before the role changed. */
 #define RETRY_MS 10u
 /* After a tick of our own failed. */
