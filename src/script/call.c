@@ -105,7 +105,8 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
     struct hf_read_ctx cx = {.store = w->store,
                              .seed = hf_prng_next(&w->prng),
                              .bytes_max = HF_NEST_REPLY_BYTES_MAX,
-                             .is_in_entry = w->apply != NULL};
+                             .is_in_entry = w->apply != NULL,
+                             .is_in_script = true};
 
     if (w->read) {
         cx.clock_ms = w->read->clock_ms;
@@ -129,6 +130,7 @@ static void run_write(struct world *w, const struct hf_command *row, const struc
     struct hf_reader in;
 
     w->plan.database = (uint8_t)hf_store_selected(w->store);
+    w->plan.level_max = w->level;
     if (hf_command_plan(row, &w->plan, words) != 0) {
         hf_buf_put(&out->buf, w->plan.refusal.buf.data, w->plan.refusal.buf.len);
         return;
