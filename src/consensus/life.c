@@ -206,6 +206,10 @@ static void read_wishes(const struct hf_consensus *c, struct hf_identity *id)
     id->wants_vote = !c->config.join_as_learner;
     snprintf(id->replaces, sizeof id->replaces, "%s", c->replaces);
     snprintf(id->name, sizeof id->name, "%s", c->name);
+    /* With certificates a node can join only under the name in its own. One that formed a cluster with these settings
+     * has its id there, which becomes its name as it does in a repair. */
+    if (!*c->name && c->config.node_id != 0 && c->config.encryption.tls && !c->config.encryption.is_optional)
+        snprintf(id->name, sizeof id->name, "%" PRIu64, c->config.node_id);
 }
 
 /* A new directory: the node will form a cluster with those of its list, or ask to join one. */
