@@ -374,11 +374,13 @@ int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *conf
     c->listen_address = hf_strdup(config->listen_address);
     c->client_address = hf_strdup(config->client_address ? config->client_address : "");
     c->cluster_address = hf_strdup(config->cluster_address ? config->cluster_address : "");
+    c->sentinel_address = hf_strdup(config->sentinel_address ? config->sentinel_address : "");
     c->cluster_word = hf_strdup(config->cluster_id ? config->cluster_id : "");
     c->config.dir = c->dir;
     c->config.listen_address = c->listen_address;
     c->config.client_address = c->client_address;
     c->config.cluster_address = c->cluster_address;
+    c->config.sentinel_address = c->sentinel_address;
     c->config.cluster_id = c->cluster_word;
     c->config.members = NULL;
     c->name = hf_strdup(config->name ? config->name : "");
@@ -633,6 +635,7 @@ void hf_consensus_close(struct hf_consensus *c)
     hf_free(c->listen_address);
     hf_free(c->client_address);
     hf_free(c->cluster_address);
+    hf_free(c->sentinel_address);
     hf_free(c->cluster_word);
     hf_free(c->name);
     hf_free(c->join);
