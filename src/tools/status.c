@@ -12,7 +12,8 @@
 #define ANSWER_TIMEOUT_MS 3000u
 #define COPIES_MAX        8
 /* Wall clocks that differ by more are warned of. */
-#define CLOCK_FAR_MS 1000
+#define CLOCK_FAR_MS   1000
+#define INFO_TIMEOUT_S 30
 
 /* A state on its way, as one of its ends tells. */
 struct copy {
@@ -202,7 +203,13 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
         snprintf(node->state, sizeof node->state, "not reached");
         return NULL;
     }
-    info = redisCommand(link, "INFO");
+    /* A node that is running a script answers PING at once, and INFO afterwards. */
+    info = redisCommand(link, "PING");
+    if (info) {
+        freeReplyObject(info);
+        redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
+        info = redisCommand(link, "INFO");
+    }
     if (!info) {
         fprintf(stderr, "holdfast: no answer from %s: %s\n", node->address, hf_tool_trouble(link));
         snprintf(node->state, sizeof node->state, "no answer");
