@@ -151,7 +151,13 @@ int hf_https_open(const char *address, struct hf_tls_context *cx, struct hf_admi
     h->context = hf_tls_context_share(cx);
     if (rc == 0)
         rc = hf_tls_open(h->env, stats, &h->tls);
-    h->door = (struct hf_tls_door){.tls = h->tls, .context = cx, .events = &secured_events, .data = h};
+    h->door = (struct hf_tls_door){
+        .tls = h->tls,
+        .context = cx,
+        .events = &secured_events,
+        .data = h,
+        .plain_reply = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
+                       "This port requires TLS: use https://\n"};
     if (rc == 0)
         rc = h->env->listen(h->env, address, &connected_events, h, &h->listener);
     if (rc == 0 && pthread_create(&h->thread, NULL, https_main, h) != 0)

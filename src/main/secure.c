@@ -85,7 +85,8 @@ struct hf_secure {
     void (*on_nodes)(void *data, struct hf_tls_context *cx);
     void *on_nodes_data;
     struct hf_counter *reloads, *refused;
-    struct hf_gauge *left_s;
+    struct hf_stats *stats;
+    struct hf_gauge *left_s[HF_TLS_N_DATED]; /* NULL until there is such a certificate */
 };
 
 /* ---- trials ------------------------------------------------------------------------------------------- */
@@ -98,7 +99,7 @@ struct trial {
     bool is_needed; /* without a certificate ports cannot work */
     bool is_for_nodes;
     struct hf_tls_context *contexts[N_CONTEXTS];
-    uint8_t used[HF_TLS_DIGEST_BYTES]; /* digest of the context in use when it began */
+    struct hf_tls_context *in_use; /* for clients, when it began; NULL = none */
     char why[512];
 };
 
@@ -137,6 +138,7 @@ static void trial_free(struct trial *t)
         hf_free(t->texts[i]);
     for (int i = 0; i < N_CONTEXTS; i++)
         hf_tls_context_drop(t->contexts[i]);
+    hf_tls_context_drop(t->in_use);
     hf_free(t);
 }
 
@@ -167,7 +169,8 @@ static bool make_contexts(struct trial *t)
                                 .keeps_no_sessions = !is_yes(texts[SESSIONS]),
                                 .sessions_max = strtoull(texts[SIZE], NULL, 10),
                                 .session_s = strtoull(texts[SECONDS_], NULL, 10),
-                                .now_s = t->now_s};
+                                .now_s = t->now_s,
+                                .replaces = t->in_use};
 
     for (int i = 0; i < N_CONTEXTS; i++) {
         hf_tls_context_drop(t->contexts[i]);
@@ -217,38 +220,52 @@ bool hf_secure_check(const struct hf_config *config, int64_t now_s, char *why, s
 
 /* ---- the certificate in use --------------------------------------------------------------------------- */
 
-static int64_t left_s(const struct hf_secure *s)
+static int64_t left_s(const struct hf_secure *s, enum hf_tls_dated which)
 {
-    return hf_tls_context_ends_s(s->contexts[CLIENTS]) - s->env->wall_ms(s->env) / 1000;
+    return hf_tls_context_validity(s->contexts[CLIENTS], which).ends_s - s->env->wall_ms(s->env) / 1000;
 }
 
 static void count_left(struct hf_secure *s)
 {
-    if (s->contexts[CLIENTS] != NULL)
-        hf_gauge_set(s->left_s, left_s(s));
+    static const char *const labels[] = {
+        [HF_TLS_OWN] = "certificate=\"node\"", [HF_TLS_AUTHORITY] = "certificate=\"authority\""};
+
+    for (enum hf_tls_dated i = 0; i < HF_TLS_N_DATED; i++) {
+        if (s->left_s[i] == NULL && hf_tls_context_validity(s->contexts[CLIENTS], i).ends_s != INT64_MAX)
+            s->left_s[i] = hf_stats_gauge(s->stats, "tls_certificate_left_seconds", labels[i],
+                                          "Time until the certificate expires, to the minute");
+        if (s->left_s[i] != NULL)
+            hf_gauge_set(s->left_s[i], left_s(s, i));
+    }
 }
 
+/* Of the certificates that are near their end, names the one that expires first. */
 const char *hf_secure_warning(struct hf_secure *s)
 {
-    int64_t life_s, left;
+    int64_t least = WARN_S;
 
     s->warning[0] = 0;
-    if (s->contexts[CLIENTS] == NULL)
-        return s->warning;
-    left = left_s(s);
-    life_s = hf_tls_context_ends_s(s->contexts[CLIENTS]) - hf_tls_context_begins_s(s->contexts[CLIENTS]);
-    if (left <= 0)
-        snprintf(s->warning, sizeof s->warning, "the TLS certificate has expired");
-    else if (left < WARN_S && left < life_s / 4)
-        snprintf(s->warning, sizeof s->warning, "the TLS certificate expires in %" PRId64 " %s",
-                 left >= 2 * 86400 ? left / 86400 : left / 3600, left >= 2 * 86400 ? "days" : "hours");
+    for (enum hf_tls_dated i = 0; s->contexts[CLIENTS] != NULL && i < HF_TLS_N_DATED; i++) {
+        struct hf_tls_validity v = hf_tls_context_validity(s->contexts[CLIENTS], i);
+        const char *what = i == HF_TLS_OWN ? "the TLS certificate" : "a TLS certificate authority";
+        int64_t left = left_s(s, i);
+
+        if (left > least || (left > 0 && left >= (v.ends_s - v.begins_s) / 4))
+            continue;
+        least = left;
+        if (left <= 0)
+            snprintf(s->warning, sizeof s->warning, "%s has expired", what);
+        else
+            snprintf(s->warning, sizeof s->warning, "%s expires in %" PRId64 " %s", what,
+                     left >= 2 * 86400 ? left / 86400 : left / 3600, left >= 2 * 86400 ? "days" : "hours");
+    }
     return s->warning;
 }
 
 /* The files are as they were. */
 static bool is_old(const struct trial *t)
 {
-    return hf_slice_eq(hf_tls_context_digest(t->contexts[CLIENTS]), hf_slice(t->used, sizeof t->used));
+    return hf_slice_eq(hf_tls_context_digest(t->contexts[CLIENTS]), hf_tls_context_digest(t->in_use));
 }
 
 /* From now on for everybody who connects. */
@@ -263,6 +280,11 @@ static void use(struct hf_secure *s, struct trial *t)
         s->ports[i].door.context = s->contexts[CLIENTS];
     s->last_refusal[0] = 0;
     count_left(s);
+    if (*hf_tls_context_warning(s->contexts[CLIENTS]))
+        HF_LOG_WARN("tls", "a certificate file is irregular, but can be used", "warning=\"%s\"",
+                    hf_tls_context_warning(s->contexts[CLIENTS]));
+    if (*hf_secure_warning(s))
+        HF_LOG_WARN("tls", "the certificate needs to be renewed", "warning=\"%s\"", s->warning);
     if (s->on_http != NULL)
         s->on_http(s->on_http_data, s->contexts[HTTP]);
     if (s->on_nodes != NULL && s->contexts[NODES] != NULL)
@@ -300,7 +322,7 @@ static void on_looked(struct hf_job *job)
     } else if (!is_old(t)) {
         use(s, t);
         hf_counter_add(s->reloads, 1);
-        HF_LOG_INFO("tls", "a new certificate is in use", "left_s=%" PRId64, left_s(s));
+        HF_LOG_INFO("tls", "a new certificate is in use", "left_s=%" PRId64, left_s(s, HF_TLS_OWN));
     }
     trial_free(t);
     if (s->looks_again)
@@ -316,7 +338,7 @@ void hf_secure_look(struct hf_secure *s)
         return;
     s->trial = trial_new(s->config, NULL, NULL, 0);
     s->trial->era = s->era;
-    memcpy(s->trial->used, hf_tls_context_digest(s->contexts[CLIENTS]).ptr, sizeof s->trial->used);
+    s->trial->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
     s->trial->now_s = s->env->wall_ms(s->env) / 1000;
     s->env->executor_submit(s->env, s->executor, &s->job);
 }
@@ -345,6 +367,8 @@ static void *begin_trial(void *data, const struct hf_slice *names, const struct 
         return NULL;
     t = trial_new(s->config, names, values, n);
     t->secure = s;
+    if (s->contexts[CLIENTS] != NULL)
+        t->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
     t->now_s = s->env->wall_ms(s->env) / 1000;
     return t;
 }
@@ -405,8 +429,11 @@ static int listen_at(struct hf_secure *s, struct port *p, const char *address, c
     int rc;
 
     p->secure = s;
-    p->door =
-        (struct hf_tls_door){.tls = s->tls, .context = s->contexts[CLIENTS], .events = &secured_events, .data = p};
+    p->door = (struct hf_tls_door){.tls = s->tls,
+                                   .context = s->contexts[CLIENTS],
+                                   .events = &secured_events,
+                                   .data = p,
+                                   .plain_reply = "-ERR this port requires TLS: connect with --tls or rediss://\r\n"};
     rc = s->env->listen(s->env, address, &connected_events, p, &p->listener);
     if (rc < 0)
         snprintf(why, why_size, "cannot listen for clients with TLS on %s: %s", address, hf_strerror(rc));
@@ -482,8 +509,6 @@ static int start_tls(struct hf_secure *s, struct hf_stats *stats, char *why, siz
         if (rc < 0)
             snprintf(why, why_size, "cannot start TLS: %s", hf_strerror(rc));
     }
-    if (rc == 0 && *hf_secure_warning(s))
-        HF_LOG_WARN("tls", "the certificate needs to be renewed", "warning=\"%s\"", s->warning);
     return rc;
 }
 
@@ -495,6 +520,7 @@ int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf
 
     s->env = env;
     s->config = config;
+    s->stats = stats;
     s->job = (struct hf_job){.data = s, .run = run_look, .done = on_looked};
     s->timer = (struct hf_timer){.data = s, .cb = on_timer};
     *out = s;
@@ -503,8 +529,6 @@ int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf
     s->reloads = hf_stats_counter(stats, "tls_certificate_renewals_total", NULL, "New certificates that came into use");
     s->refused = hf_stats_counter(stats, "tls_certificate_refusals_total", NULL,
                                   "Looks at the files that found a certificate or key that is not right");
-    s->left_s = hf_stats_gauge(stats, "tls_certificate_left_seconds", "certificate=\"node\"",
-                               "Time until the certificate expires, to the minute");
     rc = start_tls(s, stats, why, why_size);
     if (rc == 0)
         env->timer_start(env, &s->timer, LOOK_MS);

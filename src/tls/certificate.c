@@ -7,7 +7,6 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
-#include <time.h>
 
 /* Names of one certificate: a few, or somebody wants to keep us busy. */
 #define NAMES_MAX 256u
@@ -87,23 +86,6 @@ struct hf_tls_certificate *hf_tls_certificate_new(X509 *x)
     c->names = names;
     c->n_names = (uint32_t)n;
     return c;
-}
-
-static int64_t seconds_of(const ASN1_TIME *t)
-{
-    struct tm tm;
-
-    return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
-}
-
-int64_t hf_tls_certificate_ends_s(const X509 *x)
-{
-    return seconds_of(X509_get0_notAfter(x));
-}
-
-int64_t hf_tls_certificate_begins_s(const X509 *x)
-{
-    return seconds_of(X509_get0_notBefore(x));
 }
 
 void hf_tls_last_error(char *out, size_t cap)

@@ -4,23 +4,17 @@
 
 #include "base/mem.h"
 
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <time.h>
-
-#define FILE_BYTES_MAX (16u << 20)
-#define CHAIN_MAX      16
 
 /* What is being made. */
 struct making {
     const struct hf_tls_settings *settings;
+    struct hf_tls_context *cx;
     SSL_CTX *ssl;
     EVP_MD_CTX *digest;
-    int64_t begins_s, ends_s;
     char *why;
     size_t why_size;
 };
@@ -40,25 +34,31 @@ static const char *text_of(const char *text)
 
 /* ---- files --------------------------------------------------------------------------------------- */
 
-static bool read_file(struct making *m, const char *path, struct hf_buf *out)
+static void warn(struct making *m, const char *path, const char *what)
 {
-    FILE *f = fopen(path, "re");
-    size_t n;
-    int error;
+    size_t n = strlen(m->cx->warning);
 
-    if (f == NULL)
-        return FAIL(m, "cannot read %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
-    do {
-        n = fread(hf_buf_reserve(out, 4096), 1, 4096, f);
-        out->len += n;
-    } while (n != 0 && out->len <= FILE_BYTES_MAX);
-    error = ferror(f) ? errno : 0;
-    fclose(f);
-    if (error != 0)
-        return FAIL(m, "cannot read %s: %s", path, hf_strerror(hf_err_from_errno(error)));
-    if (out->len > FILE_BYTES_MAX)
-        return FAIL(m, "%s is too large for certificates", path);
-    EVP_DigestUpdate(m->digest, out->data, out->len);
+    snprintf(m->cx->warning + n, sizeof m->cx->warning - n, "%s%s %s", n != 0 ? "; " : "", path, what);
+}
+
+/* A node starts with the readable part of a damaged file, which is better than no node. */
+static bool read_certificates(struct making *m, const char *path, struct hf_pem *out)
+{
+    if (!hf_pem_read(path, out, m->why, m->why_size))
+        return false;
+    if (out->is_damaged && m->settings->now_s != 0)
+        return FAIL(m, "certificate %d in %s is incomplete or damaged", sk_X509_num(out->certificates) + 1, path);
+    if (out->is_damaged)
+        warn(m, path, "has an incomplete or damaged certificate, and the rest of it is ignored");
+    EVP_DigestUpdate(m->digest, &out->is_damaged, sizeof out->is_damaged);
+    for (int i = 0; i < sk_X509_num(out->certificates); i++) {
+        unsigned char *bytes = NULL;
+        int n = i2d_X509_AUX(sk_X509_value(out->certificates, i), &bytes);
+
+        if (n > 0)
+            EVP_DigestUpdate(m->digest, bytes, (size_t)n);
+        OPENSSL_free(bytes);
+    }
     return true;
 }
 
@@ -73,113 +73,97 @@ static void put_day(char out[32], int64_t seconds)
 
 /* ---- our certificate ------------------------------------------------------------------------------ */
 
-static bool check_dates(struct making *m, const X509 *x, int i)
+static bool refuse_certificate(struct making *m, X509 *x, bool is_own, const char *what, const char *detail)
 {
-    const char *path = m->settings->cert_file;
-    int64_t ends_s = hf_tls_certificate_ends_s(x), begins_s = hf_tls_certificate_begins_s(x),
-            now_s = m->settings->now_s;
-    char day[32], which[48];
+    char subject[128];
 
-    if (ends_s < m->ends_s) {
-        m->ends_s = ends_s;
-        m->begins_s = begins_s;
-    }
-    if (now_s == 0 || (now_s >= begins_s && now_s <= ends_s))
-        return true;
-    snprintf(which, sizeof which, i == 0 ? "the certificate" : "certificate %d", i + 1);
-    put_day(day, now_s > ends_s ? ends_s : begins_s);
-    return FAIL(m, "%s in %s %s %s", which, path, now_s > ends_s ? "has expired: it ended on" : "is not valid before",
-                day);
+    X509_NAME_oneline(X509_get_subject_name(x), subject, sizeof subject);
+    return FAIL(m, "the certificate %s%sin %s %s %s", is_own ? "" : subject, is_own ? "" : " ", m->settings->cert_file,
+                what, detail);
 }
 
-/* chain[0] is ours, and each one behind has signed the one before. */
-static bool use_chain(struct making *m, X509 *const *chain, int n)
+static bool check_dates(struct making *m, X509 *x, bool is_own)
+{
+    struct hf_tls_validity v = hf_tls_validity_of(x);
+    int64_t now_s = m->settings->now_s;
+    char day[32];
+
+    hf_tls_validity_limit(&m->cx->validity[HF_TLS_OWN], v);
+    if (now_s == 0 || (now_s >= v.begins_s && now_s <= v.ends_s))
+        return true;
+    put_day(day, now_s > v.ends_s ? v.ends_s : v.begins_s);
+    return refuse_certificate(m, x, is_own, now_s > v.ends_s ? "has expired: it ended on" : "is not valid before", day);
+}
+
+static bool check_reach(struct making *m, const struct hf_tls_chain *chain)
+{
+    const struct hf_tls_context *in_use = m->settings->replaces;
+    char issuer[128];
+
+    m->cx->reach = hf_tls_chain_follow(chain, SSL_CTX_get_cert_store(m->ssl), &m->cx->validity[HF_TLS_AUTHORITY]);
+    if (in_use == NULL || !hf_tls_chain_breaks_off(&m->cx->reach, &in_use->reach))
+        return true;
+    X509_NAME_oneline(X509_get_issuer_name(chain->at[chain->n_path - 1]), issuer, sizeof issuer);
+    return FAIL(m, "the chain in %s is incomplete: add the certificate of %s to that file or to the authorities",
+                m->settings->cert_file, issuer);
+}
+
+static bool use_chain(struct making *m, const struct hf_pem *file, X509 *own)
 {
     const char *path = m->settings->cert_file;
+    struct hf_tls_chain chain;
 
-    for (int i = 0; i < n; i++) {
-        if (i > 0 && (X509_check_issued(chain[i], chain[i - 1]) != X509_V_OK ||
-                      X509_verify(chain[i - 1], X509_get0_pubkey(chain[i])) != 1))
-            return FAIL(m,
-                        "certificate %d in %s has not signed the one before it: first comes this node's, then those "
-                        "that lead to its authority",
-                        i + 1, path);
-        if (!check_dates(m, chain[i], i))
+    if (!hf_tls_chain_order(file, own, &chain))
+        return FAIL(m, "%s has more than %d certificates, which is too many for a chain", path, HF_TLS_CHAIN_MAX);
+    if (chain.has_duplicates)
+        warn(m, path, "has a certificate more than once");
+    if (chain.is_reordered)
+        warn(m, path, "is out of order: the node's certificate should be first, and each issuer next");
+    if (chain.n_path < chain.n)
+        warn(m, path, "has a certificate that is not part of the node's chain");
+    if (file->has_trusted_form)
+        warn(m, path, "has a TRUSTED CERTIFICATE, whose trust settings are not sent");
+    for (int i = 0; i < chain.n; i++) {
+        X509 *x = chain.at[i];
+        char reason[128];
+
+        if (i < chain.n_path && !check_dates(m, x, i == 0))
             return false;
-        if ((i == 0 ? SSL_CTX_use_certificate(m->ssl, chain[i]) : (int)SSL_CTX_add1_chain_cert(m->ssl, chain[i])) !=
-            1) {
-            char reason[128];
-
+        if ((i == 0 ? SSL_CTX_use_certificate(m->ssl, x) : (int)SSL_CTX_add1_chain_cert(m->ssl, x)) != 1) {
             hf_tls_last_error(reason, sizeof reason);
-            return FAIL(m, "certificate %d in %s cannot be used: %s", i + 1, path, reason);
+            return refuse_certificate(m, x, i == 0, "cannot be used:", reason);
         }
     }
-    return true;
+    return check_reach(m, &chain);
+}
+
+/* Our certificate is the first one that the key belongs to. */
+static bool use_pair(struct making *m, const struct hf_pem *file, EVP_PKEY *key)
+{
+    const struct hf_tls_settings *s = m->settings;
+
+    for (int i = 0; i < sk_X509_num(file->certificates); i++) {
+        X509 *x = sk_X509_value(file->certificates, i);
+
+        if (X509_check_private_key(x, key) != 1)
+            continue;
+        ERR_clear_error();
+        return use_chain(m, file, x) &&
+               (SSL_CTX_use_PrivateKey(m->ssl, key) == 1 || FAIL(m, "the key in %s cannot be used", s->key_file));
+    }
+    return FAIL(m, "the key in %s does not belong to the certificate in %s", s->key_file, s->cert_file);
 }
 
 static bool load_certificate(struct making *m)
 {
-    const char *path = m->settings->cert_file;
-    struct hf_buf text = {0};
-    X509 *chain[CHAIN_MAX];
-    bool ok = read_file(m, path, &text);
-    BIO *bio = ok ? BIO_new_mem_buf(text.data, (int)text.len) : NULL;
-    int n = 0;
+    const struct hf_tls_settings *s = m->settings;
+    struct hf_pem file;
+    bool ok = read_certificates(m, s->cert_file, &file);
+    EVP_PKEY *key = ok ? hf_pem_read_key(s->key_file, text_of(s->key_pass), m->why, m->why_size) : NULL;
 
-    while (bio != NULL && n < CHAIN_MAX && (chain[n] = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL)
-        n++;
-    if (ok && n == 0)
-        ok = FAIL(m, "there is no certificate in PEM form in %s", path);
-    ok = ok && use_chain(m, chain, n);
-    while (n > 0)
-        X509_free(chain[--n]);
-    BIO_free(bio);
-    hf_buf_free(&text);
-    ERR_clear_error();
-    return ok;
-}
-
-struct password {
-    const char *text;
-    bool was_asked;
-};
-
-static int give_password(char *out, int cap, int is_writing, void *data)
-{
-    struct password *password = data;
-    size_t n = strlen(password->text);
-
-    (void)is_writing;
-    password->was_asked = true;
-    if (n > (size_t)cap)
-        return -1;
-    memcpy(out, password->text, n);
-    return (int)n;
-}
-
-static bool load_key(struct making *m)
-{
-    const char *path = m->settings->key_file;
-    struct password password = {text_of(m->settings->key_pass), false};
-    struct hf_buf text = {0};
-    bool ok = read_file(m, path, &text);
-    BIO *bio = ok ? BIO_new_mem_buf(text.data, (int)text.len) : NULL;
-    EVP_PKEY *key = bio != NULL ? PEM_read_bio_PrivateKey(bio, NULL, give_password, &password) : NULL;
-
-    if (ok && key == NULL)
-        ok = password.was_asked ? FAIL(m, "the key in %s has a password, and %s", path,
-                                       *password.text ? "the given one is not it" : "none was given")
-                                : FAIL(m, "there is no private key in PEM form in %s", path);
-    if (ok && X509_check_private_key(SSL_CTX_get0_certificate(m->ssl), key) != 1)
-        ok = FAIL(m, "the key in %s does not belong to the certificate in %s", path, m->settings->cert_file);
-    if (ok && SSL_CTX_use_PrivateKey(m->ssl, key) != 1)
-        ok = FAIL(m, "the key in %s cannot be used", path);
+    ok = key != NULL && use_pair(m, &file, key);
     EVP_PKEY_free(key);
-    BIO_free(bio);
-    if (text.data != NULL)
-        OPENSSL_cleanse(text.data, text.cap);
-    hf_buf_free(&text);
-    ERR_clear_error();
+    hf_pem_free(&file);
     return ok;
 }
 
@@ -188,34 +172,30 @@ static bool load_key(struct making *m)
 static bool load_authorities(struct making *m)
 {
     const struct hf_tls_settings *s = m->settings;
-    struct hf_buf text = {0};
-    bool ok = true;
-    BIO *bio;
-    X509 *x;
-    int n = 0;
+    struct hf_tls_validity last = {0};
+    struct hf_pem file;
+    bool ok;
 
     /* Files there are found by their names when they are needed, those that came later too. */
     if (is_given(s->ca_dir) && SSL_CTX_load_verify_dir(m->ssl, s->ca_dir) != 1)
         return FAIL(m, "cannot use the directory %s of authorities", s->ca_dir);
     if (!is_given(s->ca_file))
         return true;
-    if (!read_file(m, s->ca_file, &text)) {
-        hf_buf_free(&text);
-        return false;
+    ok = read_certificates(m, s->ca_file, &file);
+    for (int i = 0; ok && i < sk_X509_num(file.certificates); i++) {
+        X509 *x = sk_X509_value(file.certificates, i);
+        struct hf_tls_validity v = hf_tls_validity_of(x);
+
+        ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(m->ssl), x) == 1 ||
+             FAIL(m, "certificates in %s cannot be used", s->ca_file);
+        if (v.ends_s > last.ends_s)
+            last = v;
     }
-    bio = BIO_new_mem_buf(text.data, (int)text.len);
-    while (bio != NULL && ok && (x = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
-        ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(m->ssl), x) == 1;
-        X509_free(x);
-        n++;
-    }
-    BIO_free(bio);
-    hf_buf_free(&text);
-    ERR_clear_error();
-    if (!ok || n == 0)
-        return FAIL(m, ok ? "there is no certificate in PEM form in %s" : "certificates in %s cannot be used",
-                    s->ca_file);
-    return true;
+    hf_pem_free(&file);
+    /* A retired authority in the file is harmless. After the last one, no certificate is accepted. */
+    if (ok && !is_given(s->ca_dir))
+        m->cx->validity[HF_TLS_AUTHORITY] = last;
+    return ok;
 }
 
 /* ---- rules ---------------------------------------------------------------------------------------- */
@@ -299,7 +279,7 @@ static bool make(struct making *m)
                     is_given(s->cert_file) ? s->cert_file : s->key_file);
     if (s->asking != HF_TLS_ASKS_NOT && !is_given(s->ca_file) && !is_given(s->ca_dir))
         return FAIL(m, "who connects is asked for a certificate, and no authority is named that may have signed it");
-    return set_rules(m) && (!is_given(s->cert_file) || (load_certificate(m) && load_key(m))) && load_authorities(m);
+    return set_rules(m) && load_authorities(m) && (!is_given(s->cert_file) || load_certificate(m));
 }
 
 static bool add_outgoing(struct hf_tls_context *cx, const struct hf_tls_settings *settings, char *why, size_t why_size)
@@ -310,43 +290,42 @@ static bool add_outgoing(struct hf_tls_context *cx, const struct hf_tls_settings
     s.key_file = settings->client_key_file;
     s.key_pass = settings->client_key_pass;
     s.client_cert_file = s.client_key_file = s.client_key_pass = NULL;
+    s.replaces = settings->replaces != NULL ? settings->replaces->outgoing : NULL;
     if (hf_tls_context_new(&s, &cx->outgoing, why, why_size) < 0)
         return false;
     for (size_t i = 0; i < sizeof cx->digest; i++)
         cx->digest[i] ^= cx->outgoing->digest[i];
-    if (cx->outgoing->ends_s < cx->ends_s) {
-        cx->begins_s = cx->outgoing->begins_s;
-        cx->ends_s = cx->outgoing->ends_s;
-    }
+    for (int i = 0; i < HF_TLS_N_DATED; i++)
+        hf_tls_validity_limit(&cx->validity[i], cx->outgoing->validity[i]);
+    if (!*cx->warning)
+        memcpy(cx->warning, cx->outgoing->warning, sizeof cx->warning);
     return true;
 }
 
 int hf_tls_context_new(const struct hf_tls_settings *settings, struct hf_tls_context **out, char *why, size_t why_size)
 {
+    struct hf_tls_context *cx = hf_calloc(1, sizeof *cx);
     struct making m = {.settings = settings,
+                       .cx = cx,
                        .ssl = SSL_CTX_new(TLS_method()),
                        .digest = EVP_MD_CTX_new(),
-                       .ends_s = INT64_MAX,
                        .why = why,
                        .why_size = why_size};
-    struct hf_tls_context *cx;
+    bool ok;
 
-    ERR_clear_error();
-    if (!make(&m)) {
-        SSL_CTX_free(m.ssl);
-        EVP_MD_CTX_free(m.digest);
-        return HF_E_INVALID;
-    }
-    cx = hf_calloc(1, sizeof *cx);
     cx->ssl = m.ssl;
     cx->shares = 1;
     cx->asking = settings->asking;
-    cx->begins_s = m.begins_s;
-    cx->ends_s = m.ends_s;
-    EVP_DigestFinal_ex(m.digest, cx->digest, NULL);
+    for (int i = 0; i < HF_TLS_N_DATED; i++)
+        cx->validity[i].ends_s = INT64_MAX;
+    ERR_clear_error();
+    ok = make(&m);
+    if (ok)
+        EVP_DigestFinal_ex(m.digest, cx->digest, NULL);
     EVP_MD_CTX_free(m.digest);
-    if ((is_given(settings->client_cert_file) || is_given(settings->client_key_file)) &&
-        !add_outgoing(cx, settings, why, why_size)) {
+    if (ok && (is_given(settings->client_cert_file) || is_given(settings->client_key_file)))
+        ok = add_outgoing(cx, settings, why, why_size);
+    if (!ok) {
         hf_tls_context_drop(cx);
         return HF_E_INVALID;
     }
@@ -369,14 +348,14 @@ void hf_tls_context_drop(struct hf_tls_context *cx)
     hf_free(cx);
 }
 
-int64_t hf_tls_context_ends_s(const struct hf_tls_context *cx)
+struct hf_tls_validity hf_tls_context_validity(const struct hf_tls_context *cx, enum hf_tls_dated which)
 {
-    return cx->ends_s;
+    return cx->validity[which];
 }
 
-int64_t hf_tls_context_begins_s(const struct hf_tls_context *cx)
+const char *hf_tls_context_warning(const struct hf_tls_context *cx)
 {
-    return cx->begins_s;
+    return cx->warning;
 }
 
 struct hf_slice hf_tls_context_digest(const struct hf_tls_context *cx)

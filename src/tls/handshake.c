@@ -274,8 +274,23 @@ static void on_step(struct hf_job *job)
     }
 }
 
+static void refuse_plain(struct hf_tls_stream *st)
+{
+    const char *reply = st->shake->door->plain_reply;
+
+    if (reply != NULL) /* HF_E_CLOSED: on_close is on its way */
+        (void)hf_stream_write(st->under, (const uint8_t *)reply, strlen(reply));
+    hf_tls_shake_failed(st, HF_E_PERM, "this port requires TLS, and the client does not use it");
+}
+
 void hf_tls_shake_input(struct hf_tls_stream *st, const uint8_t *bytes, size_t n)
 {
+    bool are_first = st->shake->door != NULL && !st->shake->is_working && st->ssl == NULL;
+
+    if (are_first && n != 0 && bytes[0] != HF_TLS_FIRST_BYTE) {
+        refuse_plain(st);
+        return;
+    }
     hf_buf_put(&st->in, bytes, n);
     if (st->tls->is_closed)
         hf_tls_stream_break(st, HF_E_CANCELED);

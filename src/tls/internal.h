@@ -1,6 +1,8 @@
 /* internal.h: what the files of this folder share.
  *
  *   context.c      certificates, keys and rules, read and checked
+ *   pem.c          reads their files
+ *   chain.c        the order of a chain, its authority and its dates
  *   certificate.c  what a certificate says
  *   bio.c          where OpenSSL reads and writes: memory
  *   stream.c       the stream on top of another one, after the handshake
@@ -8,6 +10,7 @@
 #ifndef HF_TLS_INTERNAL_H
 #define HF_TLS_INTERNAL_H
 
+#include "tls/chain.h"
 #include "tls/tls.h"
 
 #include <openssl/ssl.h>
@@ -28,7 +31,9 @@ struct hf_tls_context {
     struct hf_tls_context *outgoing; /* for streams that we open; NULL = this one */
     _Atomic uint32_t shares;
     enum hf_tls_asking asking;
-    int64_t begins_s, ends_s;
+    struct hf_tls_validity validity[HF_TLS_N_DATED];
+    struct hf_tls_reach reach;
+    char warning[512];
     uint8_t digest[HF_TLS_DIGEST_BYTES];
 };
 
@@ -140,8 +145,6 @@ bool hf_tls_bio_attach(SSL *ssl, BIO_METHOD *method, struct hf_tls_io *io);
 
 /* certificate.c: any thread */
 struct hf_tls_certificate *hf_tls_certificate_new(X509 *x); /* one block, for hf_free */
-int64_t hf_tls_certificate_ends_s(const X509 *x);
-int64_t hf_tls_certificate_begins_s(const X509 *x);
 /* The first error that OpenSSL has queued for this thread, in words. */
 void hf_tls_last_error(char *out, size_t cap);
 

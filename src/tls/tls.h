@@ -26,7 +26,7 @@ enum hf_tls_asking { HF_TLS_ASKS_NOT, HF_TLS_ASKS, HF_TLS_REQUIRES };
 
 /* NULL and "" both mean: not given. Files are in PEM form. */
 struct hf_tls_settings {
-    const char *cert_file; /* ours, with those that lead from it to its authority behind it */
+    const char *cert_file; /* ours and its intermediates, in any order */
     const char *key_file, *key_pass;
     const char *client_cert_file, *client_key_file, *client_key_pass; /* in their place where we connect; not given:
                                                                        * those there too */
@@ -38,8 +38,10 @@ struct hf_tls_settings {
     bool prefers_own_ciphers;
     bool keeps_no_sessions;           /* nobody can take up an earlier session: a whole handshake each time */
     uint64_t sessions_max, session_s; /* 0 = OpenSSL's */
-    int64_t
-        now_s; /* since 1970: a certificate of ours that has ended by then, or not begun, is refused; 0 = it is not */
+    /* Since 1970. Unless it is 0, a damaged file is refused, and so is a chain that is not valid at that time. */
+    int64_t now_s;
+    /* The context in use, or NULL: a chain that lacks an intermediate does not replace it. */
+    const struct hf_tls_context *replaces;
 };
 
 /* Reads the files: any thread that may wait for a disk. Errors come with `why`, which names the file and what is wrong
@@ -49,9 +51,19 @@ HF_MUST_CHECK int hf_tls_context_new(const struct hf_tls_settings *settings, str
 /* Any thread. Streams have shares of theirs, so old connections go on when a new context takes over. */
 struct hf_tls_context *hf_tls_context_share(struct hf_tls_context *cx);
 void hf_tls_context_drop(struct hf_tls_context *cx); /* NULL allowed */
-/* Our certificate's last second, as seconds since 1970; INT64_MAX without one. That of the chain that ends first. */
-int64_t hf_tls_context_ends_s(const struct hf_tls_context *cx);
-int64_t hf_tls_context_begins_s(const struct hf_tls_context *cx); /* of the same one; 0 without one */
+/* Seconds since 1970. */
+struct hf_tls_validity {
+    int64_t begins_s, ends_s;
+};
+enum hf_tls_dated {
+    HF_TLS_OWN,       /* our certificate, and the intermediates that are presented with it */
+    HF_TLS_AUTHORITY, /* all its issuers that are known, and the longest-lived authority of ca_file */
+    HF_TLS_N_DATED
+};
+/* Of the one that expires first; ends_s is INT64_MAX if there is none. */
+struct hf_tls_validity hf_tls_context_validity(const struct hf_tls_context *cx, enum hf_tls_dated which);
+/* "" or what is irregular about the files, although they can be used. */
+const char *hf_tls_context_warning(const struct hf_tls_context *cx);
 /* The same when the same files and settings made both. */
 #define HF_TLS_DIGEST_BYTES 32
 struct hf_slice hf_tls_context_digest(const struct hf_tls_context *cx);
@@ -96,6 +108,7 @@ struct hf_tls_door {
     struct hf_tls_judge judge;               /* cb NULL: whoever the context lets through may connect */
     const struct hf_listener_events *events; /* on_accept comes after the handshake, under the same rules */
     void *data;
+    const char *plain_reply; /* sent unencrypted to a client that does not use TLS; static text, NULL = nothing */
     /* private */
     struct hf_tls_stream *unfinished;
 };

@@ -35,7 +35,8 @@ static void print_help(void)
         "      --domain NAME           a node's certificate is for NODE.NAME (holdfast): set tls-peer-domain to it. "
         "One\n"
         "                              authority can serve several clusters if each has a domain of its own\n"
-        "      --days N                how long certificates are good (825); the authority: 10 years or longer\n");
+        "      --days N                how long certificates are valid (825), at most as long as the authority. A new\n"
+        "                              authority is valid for 10 years, or for N days if that is longer\n");
 }
 
 static int fail(const char *why)
@@ -108,8 +109,10 @@ static int run(struct plan *p)
         return fail("the name of the directory is too long");
     for (size_t i = 0; i < p->n; i++) { /* before anything is written */
         struct subject *s = &p->subjects[i];
+        char folder[sizeof s->dir];
 
-        snprintf(s->dir, sizeof s->dir, "%.900s/%s-%s", p->dir, s->is_node ? "node" : "client", s->name);
+        snprintf(folder, sizeof folder, "%.900s/%s-%s", p->dir, s->is_node ? "node" : "client", s->name);
+        memcpy(s->dir, folder, sizeof folder);
         if (hf_file_exists(s->dir)) {
             fprintf(stderr, "holdfast: %s exists: delete it to get a new certificate; nothing was made\n", s->dir);
             return HF_TOOL_FAILED;

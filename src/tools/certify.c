@@ -1,9 +1,6 @@
 /* certify.c: see certify.h. */
 #include "tools/certify.h"
 
-#include "base/err.h"
-
-#include <errno.h>
 #include <openssl/bn.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
@@ -110,11 +107,52 @@ static X509 *new_certificate(EVP_PKEY *key, uint32_t days)
     return NULL;
 }
 
+/* ---- as text --------------------------------------------------------------------------------------- */
+
+static bool take_text(BIO *bio, bool is_written, struct hf_buf *out)
+{
+    char *text = NULL;
+    long n = is_written ? BIO_get_mem_data(bio, &text) : 0;
+
+    if (n > 0)
+        hf_buf_put(out, text, (size_t)n);
+    BIO_free(bio);
+    return n > 0;
+}
+
+static bool put_certificate(X509 *certificate, struct hf_buf *out)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+
+    return bio != NULL && take_text(bio, PEM_write_bio_X509(bio, certificate) == 1, out);
+}
+
+bool hf_authority_text(const struct hf_authority *a, struct hf_buf *out)
+{
+    bool ok = true;
+
+    for (int i = 0; ok && i < sk_X509_num(a->file.certificates); i++)
+        ok = put_certificate(sk_X509_value(a->file.certificates, i), out);
+    return ok;
+}
+
+bool hf_key_text(EVP_PKEY *key, struct hf_buf *out)
+{
+    BIO *bio = BIO_new(BIO_s_secmem());
+
+    return bio != NULL && take_text(bio, PEM_write_bio_PKCS8PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL) == 1, out);
+}
+
 /* ---- authorities ----------------------------------------------------------------------------------- */
+
+static bool ends_before(const X509 *a, const X509 *b)
+{
+    return ASN1_TIME_compare(X509_get0_notAfter(a), X509_get0_notAfter(b)) < 0;
+}
 
 void hf_authority_free(struct hf_authority *a)
 {
-    X509_free(a->certificate);
+    hf_pem_free(&a->file);
     EVP_PKEY_free(a->key);
     *a = (struct hf_authority){0};
 }
@@ -124,51 +162,55 @@ bool hf_authority_new(struct hf_authority *out, const char *domain, uint32_t day
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *x = key != NULL ? new_certificate(key, days) : NULL;
 
-    *out = (struct hf_authority){x, key};
+    *out = (struct hf_authority){.file.certificates = sk_X509_new_null(), .certificate = x, .key = key};
     if (x != NULL && add_text(X509_get_subject_name(x), "O", domain) &&
         add_text(X509_get_subject_name(x), "CN", AUTHORITY_NAME) &&
         X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
         add_extension(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
         add_extension(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
-        add_extension(x, x, NID_subject_key_identifier, "hash") && X509_sign(x, key, EVP_sha256()) != 0)
+        add_extension(x, x, NID_subject_key_identifier, "hash") && X509_sign(x, key, EVP_sha256()) != 0 &&
+        sk_X509_push(out->file.certificates, x) > 0)
         return true;
+    X509_free(x);
     hf_authority_free(out);
     return fail(why, why_size, "cannot make an authority");
-}
-
-static FILE *open_file(const char *path, char *why, size_t why_size)
-{
-    FILE *f = fopen(path, "re");
-
-    if (f == NULL)
-        snprintf(why, why_size, "cannot read %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
-    return f;
 }
 
 bool hf_authority_load(struct hf_authority *out, const char *certificate_file, const char *key_file, char *why,
                        size_t why_size)
 {
-    FILE *f = open_file(certificate_file, why, why_size);
-
     *out = (struct hf_authority){0};
-    if (f == NULL)
+    if (!hf_pem_read(certificate_file, &out->file, why, why_size))
         return false;
-    out->certificate = PEM_read_X509(f, NULL, NULL, NULL);
-    fclose(f);
-    f = open_file(key_file, why, why_size);
-    if (f == NULL) {
-        hf_authority_free(out);
-        return false;
+    out->key = hf_pem_read_key(key_file, NULL, why, why_size);
+    for (int i = 0; out->key != NULL && i < sk_X509_num(out->file.certificates); i++) {
+        X509 *x = sk_X509_value(out->file.certificates, i);
+
+        if (X509_check_private_key(x, out->key) == 1 &&
+            (out->certificate == NULL || ends_before(out->certificate, x))) /* renewed with the same key */
+            out->certificate = x;
     }
-    out->key = PEM_read_PrivateKey(f, NULL, NULL, NULL); /* asks for a password on the terminal if it has one */
-    fclose(f);
-    if (out->certificate != NULL && out->key != NULL && X509_check_private_key(out->certificate, out->key) == 1)
-        return true;
-    hf_authority_free(out);
     ERR_clear_error();
-    snprintf(why, why_size, "%s and %s are not the certificate of an authority and its key", certificate_file,
-             key_file);
+    if (out->certificate != NULL && !out->file.is_damaged)
+        return true;
+    if (out->file.is_damaged)
+        snprintf(why, why_size, "a certificate in %s is incomplete or damaged", certificate_file);
+    else if (out->key != NULL)
+        snprintf(why, why_size, "%s and %s are not the certificate of an authority and its key", certificate_file,
+                 key_file);
+    hf_authority_free(out);
     return false;
+}
+
+const ASN1_TIME *hf_authority_end(const struct hf_authority *a)
+{
+    X509 *first = a->certificate, *x = first;
+
+    /* The count ends a cycle of cross-signed authorities. */
+    for (int n = sk_X509_num(a->file.certificates); n > 0 && (x = hf_pem_find_issuer(a->file.certificates, x)); n--)
+        if (ends_before(x, first))
+            first = x;
+    return X509_get0_notAfter(first);
 }
 
 void hf_authority_domain(const struct hf_authority *a, char *out, size_t cap)
@@ -187,7 +229,9 @@ bool hf_authority_sign(const struct hf_authority *a, const struct hf_subject *su
 {
     EVP_PKEY *own = EVP_EC_gen("P-256");
     X509 *x = own != NULL ? new_certificate(own, subject->days) : NULL;
-    bool ok = x != NULL && add_text(X509_get_subject_name(x), "CN", subject->name) &&
+    const ASN1_TIME *end = hf_authority_end(a);
+    bool ok = x != NULL && (ASN1_TIME_compare(X509_get0_notAfter(x), end) <= 0 || X509_set1_notAfter(x, end) == 1) &&
+              add_text(X509_get_subject_name(x), "CN", subject->name) &&
               X509_set_issuer_name(x, X509_get_subject_name(a->certificate)) == 1 &&
               add_extension(x, a->certificate, NID_basic_constraints, "critical,CA:FALSE") &&
               add_extension(x, a->certificate, NID_key_usage, "critical,digitalSignature") &&
@@ -195,36 +239,9 @@ bool hf_authority_sign(const struct hf_authority *a, const struct hf_subject *su
                             subject->is_server ? "serverAuth,clientAuth" : "clientAuth") &&
               add_extension(x, a->certificate, NID_subject_key_identifier, "hash") &&
               add_extension(x, a->certificate, NID_authority_key_identifier, "keyid") && add_names(x, subject) &&
-              X509_sign(x, a->key, EVP_sha256()) != 0 && hf_certificate_text(x, certificate) && hf_key_text(own, key);
+              X509_sign(x, a->key, EVP_sha256()) != 0 && put_certificate(x, certificate) && hf_key_text(own, key);
 
     X509_free(x);
     EVP_PKEY_free(own);
     return ok || fail(why, why_size, "cannot make a certificate");
-}
-
-/* ---- as text --------------------------------------------------------------------------------------- */
-
-static bool take_text(BIO *bio, bool is_written, struct hf_buf *out)
-{
-    char *text = NULL;
-    long n = is_written ? BIO_get_mem_data(bio, &text) : 0;
-
-    if (n > 0)
-        hf_buf_put(out, text, (size_t)n);
-    BIO_free(bio);
-    return n > 0;
-}
-
-bool hf_certificate_text(X509 *certificate, struct hf_buf *out)
-{
-    BIO *bio = BIO_new(BIO_s_mem());
-
-    return bio != NULL && take_text(bio, PEM_write_bio_X509(bio, certificate) == 1, out);
-}
-
-bool hf_key_text(EVP_PKEY *key, struct hf_buf *out)
-{
-    BIO *bio = BIO_new(BIO_s_secmem());
-
-    return bio != NULL && take_text(bio, PEM_write_bio_PKCS8PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL) == 1, out);
 }

@@ -3,12 +3,14 @@
 #define HF_TOOLS_CERTIFY_H
 
 #include "base/buf.h"
+#include "tls/pem.h"
 
 #include <openssl/x509.h>
 #include <stdbool.h>
 
 struct hf_authority {
-    X509 *certificate;
+    struct hf_pem file; /* may also contain its issuers, and other authorities */
+    X509 *certificate;  /* borrowed from the file */
     EVP_PKEY *key;
 };
 
@@ -28,10 +30,13 @@ bool hf_authority_load(struct hf_authority *out, const char *certificate_file, c
 void hf_authority_free(struct hf_authority *a);
 /* The domain that it was made with; "" = it is another's. */
 void hf_authority_domain(const struct hf_authority *a, char *out, size_t cap);
-/* A new key and its certificate, in PEM form. */
+/* When it expires, or an issuer of it in its file if that is earlier. */
+const ASN1_TIME *hf_authority_end(const struct hf_authority *a);
+/* All certificates of its file, in PEM form. */
+bool hf_authority_text(const struct hf_authority *a, struct hf_buf *out);
+/* A new key and its certificate, in PEM form. The certificate expires no later than the authority. */
 bool hf_authority_sign(const struct hf_authority *a, const struct hf_subject *subject, struct hf_buf *certificate,
                        struct hf_buf *key, char *why, size_t why_size);
-bool hf_certificate_text(X509 *certificate, struct hf_buf *out);
 bool hf_key_text(EVP_PKEY *key, struct hf_buf *out);
 
 #endif

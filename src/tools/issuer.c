@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
-/* The authority outlives what it signs. */
 #define AUTHORITY_DAYS  3650u
 #define COMMON_NAME_MAX 64u
 
@@ -68,8 +68,7 @@ static bool make_authority(struct hf_issuer *out, const char *dir, const struct 
     bool ok = (hf_file_exists(dir) || make_dir(dir, why, why_size)) &&
               hf_authority_new(&out->authority, domain != NULL ? domain : HF_DOMAIN_DEFAULT, days, why, why_size);
 
-    if (ok &&
-        (!hf_certificate_text(out->authority.certificate, &certificate) || !hf_key_text(out->authority.key, &key))) {
+    if (ok && (!hf_authority_text(&out->authority, &certificate) || !hf_key_text(out->authority.key, &key))) {
         snprintf(why, why_size, "out of memory");
         ok = false;
     }
@@ -78,6 +77,27 @@ static bool make_authority(struct hf_issuer *out, const char *dir, const struct 
     hf_buf_free(&certificate);
     wipe(&key);
     return ok;
+}
+
+/* Refuses an authority that has expired, and warns of one that shortens the certificates. */
+static bool check_end(const struct hf_issuer *issuer, const char *file, char *why, size_t why_size)
+{
+    const ASN1_TIME *end = hf_authority_end(&issuer->authority);
+    int days = 0, seconds = 0;
+    char day[32] = "an unknown day";
+    struct tm tm;
+
+    if (ASN1_TIME_to_tm(end, &tm) == 1)
+        strftime(day, sizeof day, "%Y-%m-%d", &tm);
+    if (ASN1_TIME_diff(&days, &seconds, NULL, end) != 1 || (days <= 0 && seconds <= 0)) {
+        snprintf(why, why_size, "the authority in %.900s expired on %s: make a new one in another directory", file,
+                 day);
+        return false;
+    }
+    if ((uint32_t)days < issuer->days)
+        fprintf(stderr, "holdfast: warning: the authority in %s expires on %s, and so do the new certificates\n", file,
+                day);
+    return true;
 }
 
 bool hf_issuer_open(struct hf_issuer *out, const char *dir, const char *domain, uint32_t days, char *why,
@@ -101,7 +121,8 @@ bool hf_issuer_open(struct hf_issuer *out, const char *dir, const char *domain, 
         return false;
     }
     ok = out->is_new ? make_authority(out, dir, &at, domain, why, why_size)
-                     : hf_authority_load(&out->authority, at.file, at.key, why, why_size);
+                     : hf_authority_load(&out->authority, at.file, at.key, why, why_size) &&
+                           check_end(out, at.file, why, why_size);
     if (!ok) {
         hf_issuer_close(out);
         return false;
@@ -142,8 +163,8 @@ bool hf_issuer_certify(const struct hf_issuer *issuer, const char *folder, const
         names[subject.n_names++] = "127.0.0.1";
         names[subject.n_names++] = "::1";
     }
-    ok = hf_authority_sign(a, &subject, &certificate, &key, why, why_size) &&
-         hf_certificate_text(a->certificate, &ca) && make_dir(folder, why, why_size);
+    ok = hf_authority_sign(a, &subject, &certificate, &key, why, why_size) && hf_authority_text(a, &ca) &&
+         make_dir(folder, why, why_size);
     if (ok && !(hf_write_new_file(paths[0], 0644, &certificate, why, why_size) &&
                 hf_write_new_file(paths[1], 0600, &key, why, why_size) &&
                 hf_write_new_file(paths[2], 0644, &ca, why, why_size))) {

@@ -49,13 +49,13 @@ EDGES = {
     "operate": "acl command apply consensus propose dispatch snapshot store resp entry",
     "main": "acl entry resp uv journal peer store snapshot command local apply datadir consensus propose proxy "
             "dispatch operate net admin ui script audit tls trace",
-    "tools": "resp command local main datadir store uv rdb",
+    "tools": "resp command local main datadir store uv rdb tls",
 }
 PUBLIC = {"acl/rights.h", "resp/reply.h", "uv/uv_env.h", "command/args.h", "command/doc.h", "command/feed.h",
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
           "main/config.h", "main/node.h",
           "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "store/items.h", "store/long.h",
-          "store/pause.h", "store/redo.h", "store/show.h", "types/collection.h", "types/trig.h"}
+          "store/pause.h", "store/redo.h", "store/show.h", "tls/pem.h", "types/collection.h", "types/trig.h"}
 # Each library is known to these folders only.
 LIBRARIES = {
     "raft.h": "consensus",
@@ -69,7 +69,7 @@ LIBRARIES = {
     "xxhash.h": "store snapshot types net tools",
     "zstd.h": "tools",
     "microhttpd.h": "admin",
-    "jansson.h": "ui",
+    "jansson.h": "ui trace",
     "curl/curl.h": "trace",
     "openssl/ssl.h": "tls tools",
     "hiredis/hiredis.h": "tools",

@@ -35,7 +35,7 @@ START_TEST(good_files_are_taken)
     int64_t left_s;
 
     ck_assert_int_eq(hf_tls_context_new(&s, &cx, why, sizeof why), 0);
-    left_s = hf_tls_context_ends_s(cx) - time(NULL);
+    left_s = hf_tls_context_validity(cx, HF_TLS_OWN).ends_s - time(NULL);
     ck_assert(left_s > 86400 - 60 && left_s <= 86400);
     hf_tls_context_drop(cx);
     s.ca_file = certs_path("ca.pem");
@@ -89,13 +89,41 @@ START_TEST(wrong_dates_are_told)
 }
 END_TEST
 
-START_TEST(the_chain_is_in_order)
+START_TEST(a_stray_certificate_is_a_warning)
+{
+    struct hf_tls_settings s = {.cert_file = certs_path("wrongchain.pem"), .key_file = certs_path("leaf.key")};
+    struct hf_tls_context *cx;
+
+    ck_assert_int_eq(hf_tls_context_new(&s, &cx, why, sizeof why), 0);
+    ck_assert_ptr_nonnull(strstr(hf_tls_context_warning(cx), "not part of the node's chain"));
+    hf_tls_context_drop(cx);
+}
+END_TEST
+
+/* A file that is still being written can end at any byte. Only its last line break is optional. */
+START_TEST(no_part_of_a_chain_replaces_it)
 {
     struct hf_tls_settings s = {.cert_file = certs_path("chain.pem"), .key_file = certs_path("leaf.key")};
+    FILE *f = fopen(s.cert_file, "r");
+    struct hf_tls_context *in_use;
+    char text[4096] = "";
+    size_t n;
 
-    ck_assert_int_eq(load(&s), 0);
-    s.cert_file = certs_path("wrongchain.pem");
-    refused(&s, "certificate 2 in", "has not signed the one before it");
+    ck_assert_ptr_nonnull(f);
+    n = fread(text, 1, sizeof text - 1, f);
+    fclose(f);
+    ck_assert_int_eq(hf_tls_context_new(&s, &in_use, why, sizeof why), 0);
+    ck_assert_str_eq(hf_tls_context_warning(in_use), "");
+    for (size_t len = n; len-- > 0;) {
+        text[len] = 0;
+        certs_write("part.pem", text);
+        s = (struct hf_tls_settings){.cert_file = certs_path("part.pem"),
+                                     .key_file = certs_path("leaf.key"),
+                                     .now_s = time(NULL),
+                                     .replaces = in_use};
+        ck_assert_msg((load(&s) == 0) == (len == n - 1), "%zu of %zu bytes: %s", len, n, why);
+    }
+    hf_tls_context_drop(in_use);
 }
 END_TEST
 
@@ -139,7 +167,8 @@ void add_context_tests(Suite *s)
     tcase_add_test(tc, good_files_are_taken);
     tcase_add_test(tc, a_wrong_file_is_named);
     tcase_add_test(tc, wrong_dates_are_told);
-    tcase_add_test(tc, the_chain_is_in_order);
+    tcase_add_test(tc, a_stray_certificate_is_a_warning);
+    tcase_add_test(tc, no_part_of_a_chain_replaces_it);
     tcase_add_test(tc, wrong_rules_are_named);
     tcase_add_test(tc, the_digest_tells_changes);
     suite_add_tcase(s, tc);
