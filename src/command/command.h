@@ -175,6 +175,7 @@ struct hf_client {
     bool is_token_unknown;         /* it lacks answers of a leader of an older release; as up to date as `token` */
     bool wants_tokens;             /* RESP3: each answer carries the index that it reflects, as an attribute */
     uint8_t database;              /* in which its commands run (SELECT) */
+    bool is_sentinel;              /* came by the Sentinel port */
     bool is_cluster;               /* came by the cluster port */
     bool is_in_multi;              /* between MULTI and EXEC or DISCARD */
     uint32_t n_queued, n_watched;  /* commands of the transaction so far; keys of WATCH */
@@ -305,10 +306,11 @@ struct hf_operator_ops {
  * are borrowed from the provider. */
 struct hf_node_peer_status {
     uint64_t id;
-    const char *address;         /* peer address */
-    const char *client_address;  /* host:port clients use, "" when unknown */
-    const char *cluster_address; /* and those that speak Redis Cluster's protocol; "" also when it has no such port */
-    const char *role;            /* "voter", "standby", "spare" */
+    const char *address;          /* peer address */
+    const char *client_address;   /* host:port clients use, "" when unknown */
+    const char *cluster_address;  /* and those that speak Redis Cluster's protocol; "" also when it has no such port */
+    const char *sentinel_address; /* likewise, its Sentinel port */
+    const char *role;             /* "voter", "standby", "spare" */
     bool is_connected;
     uint64_t match_index;     /* known on the leader only, else 0 */
     uint64_t last_contact_ms; /* age; UINT64_MAX = never */
@@ -431,6 +433,7 @@ enum hf_command_flags {
     HF_CMD_OWN_CONNECTION = 1 << 17, /* changes how the connection answers, whose it is, or what comes over it: not for
                                       * one that requests of a browser share */
     HF_CMD_OF_NODE = 1 << 18,        /* LOCAL: only looks at the node, so that HF.NODE may ask any */
+    HF_CMD_ANY_USER = 1 << 19,       /* LOCAL: every user that has logged in may run it, whatever its categories */
 };
 
 /* Commands that are about the connection rather than the state, and that net (dispatch for WAIT) carries out itself. */

@@ -35,6 +35,11 @@ uint64_t hf_sentinel_master(const struct hf_node_status *status);
  * there is none. */
 const char *hf_member_address(const struct hf_node_status *status, uint64_t id, bool is_for_cluster);
 
+/* sentinel_port.c: a command on the Sentinel port. True: `out` has the reply, which needs no rights. False: the command
+ * runs as on other ports. */
+bool hf_sentinel_port_answers(const struct hf_local_ops *ops, const struct hf_command *command,
+                              const struct hf_args *args, struct hf_reply *out);
+
 /* A node as clients know it: 40 digits, also the run_id of INFO. */
 #define HF_RUN_ID_BYTES 41
 void hf_run_id(uint64_t node_id, char out[HF_RUN_ID_BYTES]);

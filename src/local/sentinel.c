@@ -1,5 +1,8 @@
 /* sentinel.c: what clients of Redis Sentinel ask. Every node answers as one of the Sentinels that watch one master,
- * with the name that the setting sentinel-name has: the leader. net sends the messages about a new one. */
+ * with the name that the setting sentinel-name has: the leader. net sends the messages about a new one.
+ *
+ * The ordinary port answers SENTINEL besides all other commands. The port of sentinel-listen is only a Sentinel, and
+ * names the Sentinel ports of the other nodes. */
 #include "command/args.h"
 #include "local/client.h"
 #include "local/route.h"
@@ -82,12 +85,18 @@ static void put_instance(struct fields *f, const char *name, const char *address
 /* A node that does not know under which address others reach it is where the client has reached it. */
 static const char *own_address(const struct hf_local_ctx *cx, const struct hf_node_status *status)
 {
-    return status->client_address[0] != '\0' ? status->client_address : cx->client->laddr;
+    return status->client_address[0] != '\0' || cx->client->is_sentinel ? status->client_address : cx->client->laddr;
 }
 
 static const char *address_of(const struct hf_local_ctx *cx, const struct hf_node_status *status, uint64_t id)
 {
     return id == status->node_id ? own_address(cx, status) : hf_member_address(status, id, false);
+}
+
+/* The port of the same kind as the one that the client uses; "" = unknown, or the node has none. */
+static const char *sentinel_address(const struct hf_local_ctx *cx, const struct hf_node_peer_status *peer)
+{
+    return cx->client->is_sentinel ? peer->sentinel_address : peer->client_address;
 }
 
 /* False: it has another name, and `out` the error. */
@@ -105,13 +114,15 @@ static bool is_master(const struct hf_node_status *status, struct hf_slice name,
 static void put_master(struct hf_local_ctx *cx, const struct hf_node_status *status, struct hf_reply *out)
 {
     uint64_t master = hf_sentinel_master(status), id = master != 0 ? master : status->node_id, silence_ms = 0;
-    uint32_t n_voters;
+    uint32_t n_voters, n_sentinels = 0;
     struct fields f = begin(out);
 
     (void)hf_near_voters(status, &n_voters);
-    for (uint32_t i = 0; i < status->n_peers; i++)
+    for (uint32_t i = 0; i < status->n_peers; i++) {
+        n_sentinels += !cx->client->is_sentinel || status->peers[i].sentinel_address[0] != '\0';
         if (status->peers[i].id == id)
             silence_ms = status->peers[i].last_contact_ms;
+    }
     put_instance(&f, status->sentinel_name, address_of(cx, status, id), id,
                  hf_near_leader(status) != 0 ? "master" : "master,s_down,o_down", silence_ms);
     put_silence(&f, "info-refresh", silence_ms);
@@ -119,7 +130,7 @@ static void put_master(struct hf_local_ctx *cx, const struct hf_node_status *sta
     put_silence(&f, "role-reported-time", silence_ms);
     put_number(&f, "config-epoch", status->term);
     put_number(&f, "num-slaves", status->n_peers);
-    put_number(&f, "num-other-sentinels", status->n_peers);
+    put_number(&f, "num-other-sentinels", n_sentinels);
     put_number(&f, "quorum", n_voters / 2 + 1);
     put_number(&f, "failover-timeout", FAILOVER_TIMEOUT_MS);
     put_number(&f, "parallel-syncs", status->n_peers);
@@ -133,11 +144,16 @@ static void local_masters(struct hf_local_ctx *cx, const struct hf_args *args, s
     put_master(cx, cx->ops->status(cx->ops->data), out);
 }
 
+/* node-redis asks the next Sentinel only after an error; it would ask a node that is cut off for ever. */
 static void local_master(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     const struct hf_node_status *status = cx->ops->status(cx->ops->data);
 
-    if (is_master(status, args->at[2], out))
+    if (!is_master(status, args->at[2], out))
+        return;
+    if (hf_cluster_master(status) == 0)
+        hf_reply_error(out, "NOLEADER This node reaches too few others to find a leader; ask another Sentinel");
+    else
         put_master(cx, status, out);
 }
 
@@ -223,10 +239,10 @@ static void local_sentinels(struct hf_local_ctx *cx, const struct hf_args *args,
         const struct hf_node_peer_status *peer = &status->peers[i];
         struct fields f;
 
-        if (peer->client_address[0] == '\0')
+        if (sentinel_address(cx, peer)[0] == '\0')
             continue;
         f = begin(out);
-        put_instance(&f, NULL, peer->client_address, peer->id,
+        put_instance(&f, NULL, sentinel_address(cx, peer), peer->id,
                      hf_member_answers(peer) ? "sentinel" : "s_down,sentinel,disconnected", peer->last_contact_ms);
         put_silence(&f, "last-hello-message", peer->last_contact_ms);
         put_text(&f, "voted-leader", "?");
@@ -268,8 +284,10 @@ static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, stru
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
+/* ADMIN gives the ACL categories, which scripts can observe and which therefore stay as released. */
 #define ROW(name_, arity_, local_)                                                                                     \
-    .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN, .local = (local_)
+    .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_ANY_USER,       \
+    .local = (local_)
 #define DOC(since_, complexity_, args_, summary_)                                                                      \
     .doc = {.group = HF_GROUP_CLUSTER,                                                                                 \
             .summary = (summary_),                                                                                     \

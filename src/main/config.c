@@ -140,6 +140,17 @@ bool hf_config_wants_tls(const struct hf_config *c)
     return c->tls_port != 0 || *c->tls_listen || c->cluster_tls || c->http_tls || strcmp(c->tls_replication, "no") != 0;
 }
 
+bool hf_config_advertises_tls(const struct hf_config *c)
+{
+    char plain[HF_CONFIG_LISTEN_BYTES], tls[HF_CONFIG_LISTEN_BYTES];
+    const char *port = strrchr(c->advertise, ':'), *tls_port;
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    hf_config_tls_address(c, tls, sizeof tls);
+    tls_port = strrchr(tls, ':');
+    return tls_port && (!*plain || (port && strcmp(port, tls_port) == 0));
+}
+
 bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size)
 {
     if (!hf_config_check_timeouts(c->heartbeat_ms, c->election_timeout_ms, err, err_size))

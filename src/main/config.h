@@ -30,7 +30,7 @@ struct hf_config {
     bool is_id_given; /* it does not come from the default */
     char *name, *join, *replaces, *peer_advertise;
     bool join_as_learner;
-    char *cluster_listen, *cluster_advertise, *sentinel_name;
+    char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
     char *listen, *advertise, *peer_listen, *http_listen, *peers, *cluster_id, *dir;
     /* between nodes */
     char *peer_secret, *peer_secret_former; /* from the file, if there is one; "" = none */
@@ -45,7 +45,7 @@ struct hf_config {
     char *requirepass; /* of this node alone */
     char *rescue_password;
     char *cluster_requirepass; /* of all: "#" and its SHA-256, set by the replicated state; "" = none */
-    uint64_t maxclients, timeout_s, bulk_bytes_max, args_max, query_bytes_max, pipeline_max;
+    uint64_t maxclients, timeout_s, no_leader_disconnect_s, bulk_bytes_max, args_max, query_bytes_max, pipeline_max;
     char *output_limits; /* of all classes of clients, in Redis' form */
     uint64_t clients_bytes_max;
     struct hf_output_limit output_limit[HF_CLIENT_KINDS]; /* from it */
@@ -102,6 +102,10 @@ void hf_config_plain_address(const struct hf_config *c, char *out, size_t cap);
 void hf_config_tls_address(const struct hf_config *c, char *out, size_t cap);
 /* Some port speaks TLS. */
 bool hf_config_wants_tls(const struct hf_config *c);
+/* Whether this setting of the node was neither given at the start nor changed with CONFIG SET. */
+bool hf_config_is_default(const struct hf_config *c, const char *name);
+/* Whether the address that this node advertises to clients is that of its TLS port. */
+bool hf_config_advertises_tls(const struct hf_config *c);
 
 /* ---- passwords ---- */
 

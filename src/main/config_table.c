@@ -24,6 +24,11 @@ const struct hf_setting hf_settings_table[] = {
     {"cluster-advertise", ADDRESS, AT(cluster_advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
      "host:port at which these clients reach this node, if that is not the host of advertise with the port of "
      "cluster-listen"},
+    {"sentinel-listen", LISTEN, AT(sentinel_listen), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "host:port that is only a Redis Sentinel, as StackExchange.Redis requires; empty = none. It uses TLS if the "
+     "address that this node advertises to clients does"},
+    {"sentinel-advertise", ADDRESS, AT(sentinel_advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
+     "host:port at which clients reach that port, if it is not the host of advertise with the port of sentinel-listen"},
     {"sentinel-name", WORD, AT(sentinel_name), "mymaster", 0, 64, FIXED, NULL, NULL, NULL,
      "the name by which clients of Redis Sentinel ask for the leader; the same on all nodes"},
     {"peer-listen", LISTEN, AT(peer_listen), "127.0.0.1:17379", 1, 0, FIXED, NULL, NULL, NULL,
@@ -155,6 +160,9 @@ const struct hf_setting hf_settings_table[] = {
      NULL, "how long a session can be taken up again; 0 = 300"},
     {"no-leader-timeout", MILLIS, AT(no_leader_timeout_ms), "5000", 0, 3600000, FIXED, NULL, NULL, "Commands",
      "how long a command waits for a leader before it fails with NOLEADER"},
+    {"no-leader-disconnect", SECONDS, AT(no_leader_disconnect_s), "10", 0, 31536000, LIVE, NULL, NULL, NULL,
+     "after so many seconds without a leader, close the connections that need one, so that their clients try another "
+     "node; 0 = never"},
     {"read-wait", MILLIS, AT(read_wait_ms), "100", 0, 60000, FIXED, NULL, NULL, NULL,
      "how long a read waits for this node to be up to date before it goes to the leader"},
     {"users-age", SECONDS, AT(users_age_s), "60", 0, 31536000, FIXED, NULL, NULL, NULL,

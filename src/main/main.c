@@ -93,14 +93,15 @@ static int port_of(const char *address)
     return colon ? atoi(colon + 1) : 0;
 }
 
-/* Where clients of Redis Cluster come, as the others are told. */
-static void find_cluster_address(const struct hf_config *c, char out[HF_ADDRESS_BYTES])
+/* The address of the cluster port or the Sentinel port, as advertised to the other nodes. */
+static void find_port_address(const struct hf_config *c, const char *listen, const char *advertise,
+                              char out[HF_ADDRESS_BYTES])
 {
-    const char *host = *c->advertise ? c->advertise : c->cluster_listen, *end = strrchr(host, ':');
-    const char *port = strrchr(c->cluster_listen, ':');
+    const char *host = *c->advertise ? c->advertise : listen, *end = strrchr(host, ':');
+    const char *port = strrchr(listen, ':');
 
-    if (!*c->cluster_listen || *c->cluster_advertise || !end || !port)
-        snprintf(out, HF_ADDRESS_BYTES, "%s", *c->cluster_listen ? c->cluster_advertise : "");
+    if (!*listen || *advertise || !end || !port)
+        snprintf(out, HF_ADDRESS_BYTES, "%s", *listen ? advertise : "");
     else
         snprintf(out, HF_ADDRESS_BYTES, "%.*s%s", (int)(end - host), host, port);
 }
@@ -211,6 +212,7 @@ static void apply_live(struct server *s)
     hf_net_want_events(s->net, hf_net_event_classes(s->config.events));
     live->held_bytes_max = s->config.clients_bytes_max;
     live->idle_timeout_ms = s->config.timeout_s * 1000;
+    live->no_leader_disconnect_ms = s->config.no_leader_disconnect_s * 1000;
     live->limits.bulk_bytes_max = s->config.bulk_bytes_max;
     live->limits.query_bytes_max = s->config.query_bytes_max;
     live->limits.args_max = (uint32_t)s->config.args_max;
@@ -555,7 +557,7 @@ static int read_users(struct server *s, char *why, size_t why_size)
 static int open_node(struct server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
-    char cluster_address[HF_ADDRESS_BYTES];
+    char cluster_address[HF_ADDRESS_BYTES], sentinel_address[HF_ADDRESS_BYTES];
     struct hf_keeper_trial trial;
     struct hf_node_config nc = {
         .consensus = {.dir = c->dir,
@@ -570,13 +572,15 @@ static int open_node(struct server *s, char *why, size_t why_size)
                       .listen_address = c->peer_listen,
                       .client_address = s->client_address,
                       .cluster_address = cluster_address,
+                      .sentinel_address = sentinel_address,
                       .members = c->peers,
                       .cluster_id = c->cluster_id,
                       .seed = random_seed(),
                       .election_timeout_ms = (uint32_t)c->election_timeout_ms,
                       .heartbeat_ms = (uint32_t)hf_config_heartbeat_ms(c),
-                      /* One command may exceed the batch size: the longest one, and what frames it. */
-                      .message_bytes_max = c->query_bytes_max + c->entry_bytes_max + (1u << 20),
+                      /* Any entry (1 GiB), whatever this node accepts from its own clients, and what frames it. */
+                      .message_bytes_max = (c->query_bytes_max > (1u << 30) ? c->query_bytes_max : 1u << 30) +
+                                           c->entry_bytes_max + (1u << 20),
                       .journal_segment_bytes = c->journal_segment_bytes,
                       .journal_tail_bytes = c->journal_tail_bytes,
                       .journal_retain_bytes = c->journal_retain_bytes,
@@ -605,10 +609,8 @@ static int open_node(struct server *s, char *why, size_t why_size)
                      .users_age_ms = c->users_age_s * 1000,
                      .lane_queue_max = (uint32_t)c->pipeline_max,
                      .overload_bytes = c->propose_queue_bytes / 2},
-        .limits = {.bulk_bytes_max = c->bulk_bytes_max,
-                   .query_bytes_max = c->query_bytes_max,
-                   .args_max = (uint32_t)c->args_max,
-                   .inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT},
+        /* The node of the client has applied its settings to a forwarded command; ours may differ. */
+        .limits = {.bulk_bytes_max = HF_RESP_BULK_BYTES_LIMIT, .query_bytes_max = UINT64_MAX, .args_max = UINT32_MAX},
         .free_bytes_min = c->free_disk_min,
         .snapshot_rate = c->transfer_rate,
         .settings = &s->settings_ops,
@@ -625,7 +627,8 @@ static int open_node(struct server *s, char *why, size_t why_size)
     nc.operate.aclfile = c->aclfile;
     nc.operate.rescue_password = c->rescue_password;
     nc.operate.first_users = hf_buf_slice(&s->first_users);
-    find_cluster_address(c, cluster_address);
+    find_port_address(c, c->cluster_listen, c->cluster_advertise, cluster_address);
+    find_port_address(c, c->sentinel_listen, c->sentinel_advertise, sentinel_address);
     find_client_address(c, s->client_address);
     s->settings_ops = (struct hf_settings_ops){.data = s,
                                                .awaited = "cluster-requirepass",
@@ -687,6 +690,8 @@ static int open_net(struct server *s, char *why, size_t why_size)
     char plain[HF_CONFIG_LISTEN_BYTES];
     struct hf_net_config nc = {.address = plain,
                                .cluster_address = c->cluster_tls ? "" : c->cluster_listen,
+                               .sentinel_address = hf_config_advertises_tls(c) ? "" : c->sentinel_listen,
+                               .no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000,
                                .is_held = true,
                                .rights = hf_node_rights(s->node),
                                .clients_max = (uint32_t)c->maxclients,
@@ -720,8 +725,9 @@ static int open_net(struct server *s, char *why, size_t why_size)
     s->history = hf_history_open(s->env, s->stats, new_status, s);
     rc = hf_net_open(s->env, &nc, hf_node_dispatcher(s->node), &s->ops, s->stats, &s->net);
     if (rc < 0)
-        snprintf(why, why_size, "cannot listen for clients on %s%s%s: %s", c->listen, *c->cluster_listen ? " and " : "",
-                 c->cluster_listen, hf_strerror(rc));
+        snprintf(why, why_size, "cannot listen for clients on %s%s%s%s%s: %s", c->listen,
+                 *c->cluster_listen ? " and " : "", c->cluster_listen, *c->sentinel_listen ? " and " : "",
+                 c->sentinel_listen, hf_strerror(rc));
     if (rc == 0)
         rc = hf_secure_listen(s->secure, s->net, why, why_size);
     return rc;

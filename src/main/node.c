@@ -656,6 +656,7 @@ struct hf_node_status *hf_node_status_new(struct hf_node *node)
                                                               .address = m->address,
                                                               .client_address = m->client_address,
                                                               .cluster_address = m->cluster_address,
+                                                              .sentinel_address = m->sentinel_address,
                                                               .role = m->role,
                                                               .name = m->name,
                                                               .level = m->level,

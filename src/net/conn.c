@@ -9,6 +9,7 @@
 #include "net/internal.h"
 
 #include "local/client.h"
+#include "local/route.h"
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -87,15 +88,22 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 {
     const struct hf_resp_limits *limits = &c->net->config.limits;
 
-    if (!is_stranger(c))
-        return limits;
-    c->net->stranger_limits =
+    if (!is_stranger(c)) {
+        if (!c->net->leader.may_be_old || !c->net->config.is_bulk_default)
+            return limits;
+        /* An old leader closes the link, with the commands of all clients, when it gets a word above its own default.
+         */
+        c->net->lowered_limits = *limits;
+        c->net->lowered_limits.bulk_bytes_max = least(limits->bulk_bytes_max, HF_NET_OLD_BULK_BYTES);
+        return &c->net->lowered_limits;
+    }
+    c->net->lowered_limits =
         (struct hf_resp_limits){.bulk_bytes_max = least(limits->bulk_bytes_max, HF_NET_STRANGER_WORD_BYTES),
                                 .query_bytes_max = limits->query_bytes_max,
                                 .args_max = (uint32_t)least(limits->args_max, HF_NET_STRANGER_WORDS),
                                 .inline_bytes_max = limits->inline_bytes_max,
                                 .is_unauthenticated = true};
-    return &c->net->stranger_limits;
+    return &c->net->lowered_limits;
 }
 
 /* ---- commands ------------------------------------------------------------------------------------ */
@@ -362,7 +370,8 @@ static bool run_command(struct hf_net_conn *c)
     if (command != NULL && c->head != NULL &&
         ((command->flags & HF_CMD_FRAMING) != 0 || is_sent_away || hf_net_multi_must_wait(c, command, args)))
         return false;
-    if (command != NULL && hf_net_login_must_wait(c, command, args))
+    if (command != NULL && (!c->client.is_sentinel || command->flags & HF_CMD_NO_AUTH) &&
+        hf_net_login_must_wait(c, command, args))
         return false;
 
     c->client.commands++;
@@ -388,6 +397,8 @@ static bool run_command(struct hf_net_conn *c)
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, "NOAUTH Authentication required.");
         hf_net_multi_refused(c, command, &reply);
+        answer(c, &reply);
+    } else if (c->client.is_sentinel && hf_sentinel_port_answers(&net->ops, command, args, &reply)) {
         answer(c, &reply);
     } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && !hf_net_may_run(c, command, args, &reply)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
@@ -427,8 +438,29 @@ static void protocol_error(struct hf_net_conn *c)
 
     HF_LOG_DEBUG("net", "protocol error", "client=%" PRIu64 " addr=%s error=\"%s\"", c->client.id, c->client.addr,
                  c->parser.error);
-    hf_counter_add(c->net->protocol_errors, 1);
     hf_reply_error(&reply, c->parser.error);
+    if (c->parser.is_skipping) {
+        hf_net_multi_refused(c, NULL, &reply);
+    } else {
+        hf_counter_add(c->net->protocol_errors, 1);
+        c->client.close_after_reply = true;
+    }
+    answer(c, &reply);
+}
+
+/* The first bytes of a connection are a TLS handshake record. */
+static void refuse_tls(struct hf_net_conn *c)
+{
+    struct hf_net *net = c->net;
+    struct hf_reply reply = {{NULL, 0, 0}, false};
+
+    if (net->tls_logged_ms == 0 || c->active_ms - net->tls_logged_ms >= HF_NET_FOREIGN_LOG_MS) {
+        HF_LOG_WARN("net", "connection closed: the client uses TLS, and this port does not", "addr=%s port=%s",
+                    c->client.addr, c->client.laddr);
+        net->tls_logged_ms = c->active_ms;
+    }
+    hf_counter_add(net->protocol_errors, 1);
+    hf_reply_error(&reply, "ERR this port does not use TLS: connect without --tls");
     c->client.close_after_reply = true;
     answer(c, &reply);
 }
@@ -552,7 +584,7 @@ static void drop_input(struct hf_net_conn *c, size_t n)
     }
     hf_net_give_buf(c->net, &c->in);
     /* Large commands leave large arrays behind. */
-    if (c->parser.cap > 16 || c->parser.scratch.data != NULL)
+    if (!c->parser.is_skipping && (c->parser.cap > 16 || c->parser.scratch.data != NULL))
         hf_resp_parser_free(&c->parser);
 }
 
@@ -565,6 +597,8 @@ static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
     c->client.input_total += n;
     hf_counter_add(net->input_bytes, n);
     hf_net_taken_look(c);
+    if (c->client.input_total == n && n >= 2 && bytes[0] == 0x16 && bytes[1] == 3)
+        refuse_tls(c);
     if (is_ending(c))
         return;
     if (c->tracker != NULL)
@@ -619,9 +653,13 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     }
     if (c->is_over_limit) {
         HF_LOG_WARN("net", "client closed: it does not read its replies",
-                    "client=%" PRIu64 " addr=%s unread_bytes=%zu limit=%" PRIu64 " of_all_clients=%zu last_command=%s",
+                    "client=%" PRIu64 " addr=%s unread_bytes=%zu limit=%" PRIu64
+                    " of_all_clients=%zu last_command=%s setting=%s",
                     c->client.id, c->client.addr, hf_net_conn_unread(c), hf_net_conn_output_max(c), net->held_bytes,
-                    c->client.last_command != NULL ? c->client.last_command : "none");
+                    c->client.last_command != NULL ? c->client.last_command : "none",
+                    net->config.held_bytes_max != 0 && net->held_bytes > net->config.held_bytes_max
+                        ? "maxmemory-clients"
+                        : "client-output-buffer-limit");
         hf_counter_add(net->output_limit, 1);
         hf_net_conn_close(c, false);
         return;
@@ -702,6 +740,9 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
         HF_LOG_DEBUG("net", "client closed: it does not take its last answers", "client=%" PRIu64 " addr=%s",
                      c->client.id, c->client.addr);
         hf_net_conn_close(c, false);
+    } else if (c->parser.is_skipping && !c->is_stopped && now_ms - c->active_ms >= HF_NET_SKIP_PAUSE_MS) {
+        c->client.close_after_reply = true;
+        hf_net_conn_mark(c);
     } else if (net->config.idle_timeout_ms != 0 && c->head == NULL &&
                now_ms - c->active_ms >= net->config.idle_timeout_ms) {
         HF_LOG_DEBUG("net", "idle client closed", "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
@@ -809,6 +850,8 @@ void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf
     c->client.id = next_id(net);
     c->client.protocol = 2;
     c->client.is_cluster = arrival->is_cluster;
+    c->client.is_sentinel = arrival->is_sentinel;
+    c->is_of_page = arrival->program != NULL;
     c->client.certificate_name = arrival->certificate_name;
     c->client.is_certificate_login = arrival->is_certificate_login;
     c->client.fd = -1;

@@ -15,6 +15,8 @@
  * watch.c   who watches which keys, and messages about their changes
  * history.c the changes of late
  * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
+ * leaderless.c closes the connections that need a leader when this node has none
+ * oversize.c logs refusals for size
  * login.c who a client is, and what it may do
  * multi.c MULTI, EXEC, DISCARD, WATCH, UNWATCH: what a connection has gathered for a transaction
  *
@@ -48,6 +50,10 @@
 #define HF_NET_LAST_ANSWERS_MS 60000u
 /* So long a client's machine has to confirm an answer that took something away for it. */
 #define HF_NET_CONFIRMED_MS 10000u
+/* A client that pauses for so long inside a command that was refused for its size is closed: the length was wrong. */
+#define HF_NET_SKIP_PAUSE_MS 5000u
+/* The default of proto-max-bulk-len up to release 0.2.0. */
+#define HF_NET_OLD_BULK_BYTES (64u << 20)
 /* Clients that speak another protocol: one log line for all of so long. */
 #define HF_NET_FOREIGN_LOG_MS 60000u
 
@@ -81,6 +87,8 @@
 
 /* The other nodes whose listeners are known: more than a cluster has members. */
 #define HF_NET_NODES_MAX 20u
+
+#define HF_NET_OVERSIZE_KINDS 16u
 
 struct hf_net_topic;
 
@@ -187,6 +195,8 @@ struct hf_net_conn {
     bool has_asked;                /* whether there is news of users, for the command that comes next */
     bool is_certificate_open;      /* it names no user that this node knows of, but the leader may know one */
     bool must_have_password;       /* as in struct hf_net_arrival */
+    bool needs_leader;             /* for its latest command about the data */
+    bool is_of_page;               /* of /ui */
     bool is_stopped;               /* reading is stopped: back-pressure */
     bool waits_for_empty;          /* a FRAMING command stands first in `in` and waits for all earlier answers */
     bool waits_for_exec;           /* an EXEC in flight has LOCAL commands, which must run before any later one */
@@ -220,9 +230,9 @@ struct hf_net {
     struct hf_dispatcher *dispatcher;
     struct hf_local_ops ops; /* forwards to the node's, with the `clients` of ours */
     struct hf_net_local_data ops_data;
-    struct hf_resp_limits stranger_limits;
+    struct hf_resp_limits lowered_limits;
     struct hf_stats *stats;
-    struct hf_listener *listener, *cluster_listener;
+    struct hf_listener *listener, *cluster_listener, *sentinel_listener;
     struct hf_task task;
     struct hf_timer tick, next_turn;
     struct hf_net_conn *first, *last; /* all that are not closing */
@@ -246,6 +256,10 @@ struct hf_net {
     void *done_data;
     struct hf_counter *connections, *rejected, *input_bytes, *output_bytes, *commands, *errors, *output_limit,
         *protocol_errors, *foreign, *strangers_closed;
+    uint64_t tls_logged_ms; /* the last line about TLS on a port without it, 0 = none */
+    struct hf_net_oversize {
+        uint64_t logged_ms, n_unlogged;
+    } oversize[HF_NET_OVERSIZE_KINDS];
     uint64_t foreign_logged_ms, foreign_logged; /* the last line about them, and their counter then */
     struct hf_error_stats error_words;
     bool have_rights_changed;
@@ -282,7 +296,10 @@ struct hf_net {
         bool is_here;      /* clients of the cluster port are right at this node */
         char address[256]; /* else they are to go there; "" = to some other node */
         uint64_t looked_ms;
-        char told[256]; /* address of the leader that clients of Sentinel know; "" = none yet */
+        char told[256];    /* address of the leader that clients of Sentinel know; "" = none yet */
+        uint64_t lost_ms;  /* since when this node has no leader, 0 = it has one */
+        uint32_t n_closed; /* for that reason, and not logged yet */
+        bool may_be_old;   /* a member runs a release below feature level 5 */
         struct hf_timer timer;
     } leader;
     struct hf_gauge *connected, *commands_per_second;
@@ -378,6 +395,17 @@ bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command
 /* Then this is the error that says to which. */
 void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *out);
+
+/* leaderless.c */
+/* A command of the client has been submitted. */
+void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req *req);
+/* The client gets an error with this text. */
+void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text);
+void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
+
+/* oversize.c */
+/* The client gets an error with this text: logs it if it is a refusal for size. */
+void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
 
 /* events.c */
 void hf_net_tell_events(struct hf_net *net, const struct hf_feed_record *r);

@@ -232,7 +232,8 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         hf_reply_status(reply, "QUEUED");
     } else if (!has_room(c, args, bytes)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
-        hf_reply_errorf(reply, "ERR the transaction is too large: at most %u commands, %u bytes and %u words",
+        hf_reply_errorf(reply,
+                        "ERR the transaction is too large: at most %u commands, %u bytes and %u words (max-args)",
                         HF_TXN_COMMANDS_MAX, HF_NET_MULTI_BYTES_MAX, c->net->config.limits.args_max);
         abort_open(c);
     } else {
@@ -619,7 +620,8 @@ static bool run_exec(struct hf_net_conn *c, const struct hf_command *command, bo
 
         splice(c, txn, &none, reply);
     } else if (words_to_send(txn) > limits->args_max || bytes_to_send(txn) > limits->query_bytes_max) {
-        hf_reply_error(reply, "EXECABORT Transaction discarded because it is larger than a command may be");
+        hf_reply_error(reply, "EXECABORT Transaction discarded because it is larger than a command may be (max-args, "
+                              "client-query-buffer-limit)");
     } else {
         slot = slot_of_exec(c, txn);
         slot->req.counts_as = command;

@@ -333,6 +333,7 @@ static void on_tick(struct hf_timer *timer)
     hf_net_watch_tick(net);
     hf_net_tracking_tick(net);
     hf_net_leader_look(net);
+    hf_net_leaderless_tick(net, now_ms);
     hf_net_hot_tick(net, commands - net->commands_at_tick, now_ms);
     net->commands_at_tick = commands;
     hf_net_slowlog_look(net); /* a setting may have come from another node */
@@ -353,7 +354,13 @@ static void on_accept_cluster(void *data, struct hf_stream *s)
     hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_cluster = true});
 }
 
-static const struct hf_listener_events listener_events = {on_accept}, cluster_listener_events = {on_accept_cluster};
+static void on_accept_sentinel(void *data, struct hf_stream *s)
+{
+    hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_sentinel = true});
+}
+
+static const struct hf_listener_events listener_events = {on_accept}, cluster_listener_events = {on_accept_cluster},
+                                       sentinel_listener_events = {on_accept_sentinel};
 
 static void register_metrics(struct hf_net *net)
 {
@@ -389,6 +396,7 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
     net->config = *config;
     net->config.address = hf_strdup(config->address);
     net->config.cluster_address = hf_strdup(config->cluster_address ? config->cluster_address : "");
+    net->config.sentinel_address = NULL; /* not needed after this call */
     net->dispatcher = dispatcher;
     net->ops = forwarding_ops;
     net->ops_data.node = ops;
@@ -415,6 +423,8 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
         goto free_net;
     if (net->config.cluster_address[0] != '\0')
         rc = env->listen(env, net->config.cluster_address, &cluster_listener_events, net, &net->cluster_listener);
+    if (rc == 0 && config->sentinel_address != NULL && config->sentinel_address[0] != '\0')
+        rc = env->listen(env, config->sentinel_address, &sentinel_listener_events, net, &net->sentinel_listener);
     if (rc != 0)
         goto close_listener;
     hf_net_leader_open(net);
@@ -427,8 +437,7 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
     return 0;
 
 close_listener:
-    if (net->listener != NULL)
-        env->listener_close(env, net->listener);
+    hf_net_stop_accepting(net);
 free_net:
     hf_free(net->hot);
     hf_free(net->command_stats);
@@ -465,7 +474,9 @@ void hf_net_stop_accepting(struct hf_net *net)
         net->env->listener_close(net->env, net->listener);
     if (net->cluster_listener != NULL)
         net->env->listener_close(net->env, net->cluster_listener);
-    net->listener = net->cluster_listener = NULL;
+    if (net->sentinel_listener != NULL)
+        net->env->listener_close(net->env, net->sentinel_listener);
+    net->listener = net->cluster_listener = net->sentinel_listener = NULL;
 }
 
 void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)

@@ -17,6 +17,7 @@ struct hf_net;
 struct hf_net_config {
     const char *address;           /* host:port to listen on; "" = nowhere. Copied. */
     const char *cluster_address;   /* the same for clients of Redis Cluster; NULL or "" = nowhere. Copied. */
+    const char *sentinel_address;  /* and for the Sentinel port */
     bool is_held;                  /* clients may connect, and are not heard before hf_net_admit */
     const char *refusal;           /* error that answers all but INFO and its like, static text; NULL = none */
     uint32_t clients_max;          /* beyond it: "-ERR max number of clients reached" and close */
@@ -24,16 +25,18 @@ struct hf_net_config {
     uint64_t output_lasting_bytes; /* the same when it exceeds this for output_lasting_ms on end; 0 = never */
     uint64_t output_lasting_ms;
     uint64_t pubsub_bytes_max, pubsub_lasting_bytes,
-        pubsub_lasting_ms;        /* the same for clients that listen to channels */
-    uint32_t events;              /* of keys that are told, as hf_net_event_classes */
-    uint64_t history_bytes;       /* memory for the changes of late, for HF.WATCH FROM */
-    uint64_t seed;                /* random, another one each time that a node starts */
-    uint64_t held_bytes_max;      /* answers of all clients: beyond it who has the most is disconnected; 0 = never */
-    uint64_t output_soft_bytes;   /* above this no further commands are read from the client (default 1 MiB) */
-    uint64_t idle_timeout_ms;     /* 0 = never */
-    uint32_t pipeline_max;        /* commands of one connection in flight or queued; more wait unparsed */
-    struct hf_resp_limits limits; /* may be changed live through hf_net_config_live */
-    struct hf_rights *rights;     /* borrowed: the users. NULL: there are none but `default`, which may do everything */
+        pubsub_lasting_ms;      /* the same for clients that listen to channels */
+    uint32_t events;            /* of keys that are told, as hf_net_event_classes */
+    uint64_t history_bytes;     /* memory for the changes of late, for HF.WATCH FROM */
+    uint64_t seed;              /* random, another one each time that a node starts */
+    uint64_t held_bytes_max;    /* answers of all clients: beyond it who has the most is disconnected; 0 = never */
+    uint64_t output_soft_bytes; /* above this no further commands are read from the client (default 1 MiB) */
+    uint64_t idle_timeout_ms;   /* 0 = never */
+    uint64_t no_leader_disconnect_ms; /* then connections that need a leader are closed; 0 = never */
+    bool is_bulk_default;             /* the operator has not set limits.bulk_bytes_max */
+    uint32_t pipeline_max;            /* commands of one connection in flight or queued; more wait unparsed */
+    struct hf_resp_limits limits;     /* may be changed live through hf_net_config_live */
+    struct hf_rights *rights; /* borrowed: the users. NULL: there are none but `default`, which may do everything */
 };
 
 /* ops: the node's answers for LOCAL commands; net fills in the `clients` member itself. Borrowed: dispatcher, ops,
@@ -42,7 +45,7 @@ HF_MUST_CHECK int hf_net_open(struct hf_env *env, const struct hf_net_config *co
                               struct hf_local_ops *ops, struct hf_stats *stats, struct hf_net **out);
 /* A client that came in elsewhere, as on_accept of a listener brings it. */
 struct hf_net_arrival {
-    bool is_cluster;
+    bool is_cluster, is_sentinel;
     const char *address, *own_address; /* "host:port" of both ends, where the stream does not know them; else NULL */
     const char *program;               /* what CLIENT LIST calls it until it says more, NULL = nothing */
     bool must_have_password;           /* who needs none is not let in */

@@ -82,12 +82,18 @@ static void append(struct hf_net_conn *c, struct hf_net_slot *slot)
     c->tail = slot;
 }
 
-static void count_error(struct hf_net *net, struct hf_slice flat)
+static void note_error(struct hf_net_conn *c, struct hf_slice flat)
 {
-    if (hf_reply_first_tag(flat) != HF_REPLY_ERROR)
+    struct hf_reader in = hf_reader(flat);
+    struct hf_slice text;
+
+    if (hf_read_u8(&in) != HF_REPLY_ERROR)
         return;
-    hf_counter_add(net->errors, 1);
-    hf_error_stats_count(&net->error_words, flat);
+    text = hf_read_slice(&in);
+    hf_counter_add(c->net->errors, 1);
+    hf_error_stats_count(&c->net->error_words, flat);
+    hf_net_oversize_note(c, text);
+    hf_net_leaderless_error(c, text);
 }
 
 /* False: there is more of it. */
@@ -215,7 +221,7 @@ static void on_answer(struct hf_dispatch_req *req)
     c->in_flight_bytes -= slot->in_flight_bytes;
     if ((slot->watch_era != 0 || slot->txn != NULL) && !hf_net_multi_answered(c, slot))
         return;
-    count_error(c->net, hf_buf_slice(&req->reply.buf));
+    note_error(c, hf_buf_slice(&req->reply.buf));
     hf_net_refused_answer(c, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
     if (slot->is_muted || c->is_over_limit)
         hf_reply_free(&req->reply);
@@ -344,13 +350,15 @@ void hf_net_slot_submit(struct hf_net_conn *c, struct hf_net_slot *slot, bool is
     append(c, slot);
     c->in_flight++;
     c->in_flight_bytes += slot->in_flight_bytes;
+    if (!slot->is_own)
+        hf_net_leaderless_note(c, &slot->req);
     hf_lane_submit(hf_net_conn_lane(c), &slot->req);
 }
 
 void hf_net_slot_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted)
 {
     if (reply->buf.len != 0)
-        count_error(c->net, hf_buf_slice(&reply->buf));
+        note_error(c, hf_buf_slice(&reply->buf));
     if (reply->buf.len != 0 && !is_muted && !c->is_over_limit) {
         struct hf_net_slot *slot = new_slot(c->net, 0);
 

@@ -8,13 +8,17 @@
  *
  * Nothing is copied but quoted inline words. Between calls the parser keeps offsets only (the input may move): `line`
  * is where the line in progress begins, `pos` up to where it was searched, spans[] where the finished words are.
- * What is allocated follows what has arrived, never what a header promises. */
+ * What is allocated follows what has arrived, never what a header promises.
+ *
+ * A command that exceeds a limit is skipped, not buffered. Closing the connection instead would reset it while the
+ * client is still sending, and the client would never read the error. */
 #include "resp/resp.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define WORDS_AT_FIRST 8
@@ -47,13 +51,41 @@ static void restart(struct hf_resp_parser *p)
 
 static enum hf_resp_status fail(struct hf_resp_parser *p, const char *what)
 {
+    p->is_skipping = false;
     snprintf(p->error, sizeof p->error, "ERR Protocol error: %s", what);
     return HF_RESP_ERROR;
 }
 
-static enum hf_resp_status fail_words(struct hf_resp_parser *p)
+/* `what` is the text of Redis. The rest of the command is skip_bytes of the input, and then p->words_left words. */
+static enum hf_resp_status refuse(struct hf_resp_parser *p, const char *what, const char *limit, uint64_t max,
+                                  uint64_t skip_bytes)
 {
-    return fail(p, p->limits->is_unauthenticated ? "unauthenticated multibulk length" : "invalid multibulk length");
+    snprintf(p->error, sizeof p->error, "ERR Protocol error: %s (%s is %" PRIu64 ")", what, limit, max);
+    p->is_skipping = true;
+    p->skip_bytes = skip_bytes;
+    p->line = p->pos = p->needed = 0;
+    p->args.n = 0;
+    return HF_RESP_ERROR;
+}
+
+static enum hf_resp_status refuse_words(struct hf_resp_parser *p, uint64_t skip_bytes)
+{
+    if (p->limits->is_unauthenticated)
+        return refuse(p, "unauthenticated multibulk length", "the limit before AUTH", p->limits->args_max, skip_bytes);
+    return refuse(p, "invalid multibulk length", "max-args", p->limits->args_max, skip_bytes);
+}
+
+/* The word of n bytes at p->line. */
+static enum hf_resp_status refuse_word(struct hf_resp_parser *p, uint64_t n, uint64_t max)
+{
+    uint64_t end = p->line + n + 2;
+
+    p->words_left--;
+    if (n <= max)
+        return refuse(p, "too big request", "client-query-buffer-limit", p->limits->query_bytes_max, end);
+    if (p->limits->is_unauthenticated)
+        return refuse(p, "unauthenticated bulk length", "the limit before AUTH", max, end);
+    return refuse(p, "invalid bulk length", "proto-max-bulk-len", max, end);
 }
 
 static void grow_words(struct hf_resp_parser *p)
@@ -198,8 +230,10 @@ static enum hf_resp_status split_line(struct hf_resp_parser *p, struct hf_slice 
             s++;
         if (s == end)
             return HF_RESP_COMMAND;
-        if (p->args.n == p->limits->args_max)
-            return fail_words(p);
+        if (p->args.n == p->limits->args_max) {
+            p->skips_line = true;
+            return refuse_words(p, 0);
+        }
         if (p->args.n == p->cap)
             grow_words(p);
         for (start = s; s != end && *s != ' ' && *s != '\n' && *s != '\r' && *s != '\t'; s++) {
@@ -234,9 +268,10 @@ static enum hf_resp_status parse_inline(struct hf_resp_parser *p, struct hf_slic
 
     if (lf == NULL) {
         p->pos = window;
-        if (window > max)
-            return fail(p, "too big inline request");
-        return HF_RESP_MORE;
+        if (window <= max)
+            return HF_RESP_MORE;
+        p->skips_line = true;
+        return refuse(p, "too big inline request", "the limit for a line", max, 0);
     }
     len = (size_t)(lf - input.ptr);
     *consumed = len + 1;
@@ -247,39 +282,74 @@ static enum hf_resp_status parse_inline(struct hf_resp_parser *p, struct hf_slic
     return status;
 }
 
+/* The line "$<length>" at p->line. COMMAND: *out is the length, and p->line the offset of the bytes. */
+static inline enum hf_resp_status read_length(struct hf_resp_parser *p, struct hf_slice input, int64_t *out)
+{
+    size_t line = p->line;
+    bool too_long = false;
+
+    if (line >= input.len)
+        return HF_RESP_MORE;
+    switch (read_number(p, input, out, &too_long)) {
+    case HF_RESP_MORE:
+        return HF_RESP_MORE;
+    case HF_RESP_ERROR:
+        if (too_long)
+            return fail(p, "too big bulk count string");
+        *out = -1;
+        break;
+    case HF_RESP_COMMAND:
+        break;
+    }
+    if (input.ptr[line] != '$') {
+        bool is_printable = input.ptr[line] >= ' ' && input.ptr[line] <= '~';
+        char what[32];
+
+        snprintf(what, sizeof what, "expected '$', got '%c'", is_printable ? input.ptr[line] : '?');
+        return fail(p, what);
+    }
+    return *out < 0 ? fail(p, "invalid bulk length") : HF_RESP_COMMAND;
+}
+
+/* The next part of a refused command, as an empty command. */
+static enum hf_resp_status skip(struct hf_resp_parser *p, struct hf_slice input, size_t *consumed)
+{
+    if (p->skips_line) {
+        const uint8_t *lf = memchr(input.ptr, '\n', input.len);
+
+        *consumed = lf != NULL ? (size_t)(lf - input.ptr) + 1 : input.len;
+        p->is_skipping = p->skips_line = lf == NULL;
+        return HF_RESP_COMMAND;
+    }
+    if (p->skip_bytes == 0) {
+        int64_t n;
+        enum hf_resp_status status = read_length(p, input, &n);
+
+        if (status != HF_RESP_COMMAND)
+            return status;
+        p->skip_bytes = p->line + (uint64_t)n + 2;
+        p->line = p->pos = 0;
+        p->words_left--;
+    }
+    *consumed = p->skip_bytes < input.len ? (size_t)p->skip_bytes : input.len;
+    p->skip_bytes -= *consumed;
+    p->is_skipping = p->skip_bytes != 0 || p->words_left != 0;
+    return HF_RESP_COMMAND;
+}
+
 static enum hf_resp_status parse_words(struct hf_resp_parser *p, struct hf_slice input, size_t *consumed)
 {
     while (p->words_left > 0) {
         if (p->bulk_len < 0) {
-            size_t line = p->line;
-            bool too_long = false;
+            uint64_t max = p->limits->bulk_bytes_max < HF_RESP_BULK_BYTES_LIMIT ? p->limits->bulk_bytes_max
+                                                                                : HF_RESP_BULK_BYTES_LIMIT;
             int64_t n;
+            enum hf_resp_status status = read_length(p, input, &n);
 
-            if (line >= input.len)
-                return HF_RESP_MORE;
-            switch (read_number(p, input, &n, &too_long)) {
-            case HF_RESP_MORE:
-                return HF_RESP_MORE;
-            case HF_RESP_ERROR:
-                if (too_long)
-                    return fail(p, "too big bulk count string");
-                n = -1;
-                break;
-            case HF_RESP_COMMAND:
-                break;
-            }
-            if (input.ptr[line] != '$') {
-                snprintf(p->error, sizeof p->error, "ERR Protocol error: expected '$', got '%c'", input.ptr[line]);
-                if (input.ptr[line] < ' ' || input.ptr[line] > '~') /* the text must stay one printable line */
-                    return fail(p, "expected '$', got '?'");
-                return HF_RESP_ERROR;
-            }
-            if (n < 0 || (uint64_t)n > HF_RESP_BULK_BYTES_LIMIT)
-                return fail(p, "invalid bulk length");
-            if ((uint64_t)n > p->limits->bulk_bytes_max)
-                return fail(p, p->limits->is_unauthenticated ? "unauthenticated bulk length" : "invalid bulk length");
-            if (p->line + (uint64_t)n + 2 > p->limits->query_bytes_max)
-                return fail(p, "too big request");
+            if (status != HF_RESP_COMMAND)
+                return status;
+            if ((uint64_t)n > max || p->line + (uint64_t)n + 2 > p->limits->query_bytes_max)
+                return refuse_word(p, (uint64_t)n, max);
             p->bulk_len = n;
         }
         if (input.len - p->line < (size_t)p->bulk_len + 2) {
@@ -310,10 +380,12 @@ enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice inpu
     int64_t n;
 
     *consumed = 0;
-    if (p->words_left > 0)
-        return parse_words(p, input, consumed);
     if (input.len == 0)
         return HF_RESP_MORE;
+    if (p->is_skipping)
+        return skip(p, input, consumed);
+    if (p->words_left > 0)
+        return parse_words(p, input, consumed);
     if (input.ptr[0] != '*')
         return parse_inline(p, input, consumed);
 
@@ -325,8 +397,10 @@ enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice inpu
     case HF_RESP_COMMAND:
         break;
     }
-    if (n > (int64_t)p->limits->args_max)
-        return fail_words(p);
+    if (n > (int64_t)p->limits->args_max) {
+        p->words_left = n;
+        return refuse_words(p, p->line);
+    }
     p->args.n = 0;
     if (n <= 0) {
         *consumed = p->line;

@@ -24,14 +24,14 @@ struct hf_resp_limits {
 };
 
 #define HF_RESP_BULK_BYTES_LIMIT     (512ull << 20)
-#define HF_RESP_BULK_BYTES_DEFAULT   (64ull << 20)
+#define HF_RESP_BULK_BYTES_DEFAULT   HF_RESP_BULK_BYTES_LIMIT
 #define HF_RESP_ARGS_DEFAULT         (1u << 20)
 #define HF_RESP_INLINE_BYTES_DEFAULT (64u << 10)
 
 enum hf_resp_status {
     HF_RESP_COMMAND = 1, /* args holds a command (n may be 0: an empty line or *0, skip it) */
     HF_RESP_MORE,        /* the input ends inside a command */
-    HF_RESP_ERROR,       /* `error` holds the text to send ("ERR Protocol error: ..."); close after it */
+    HF_RESP_ERROR, /* `error` holds the text to send ("ERR Protocol error: ..."); close after it, unless is_skipping */
 };
 
 /* State between calls: where in the unconsumed input the parser stands, so that no byte is scanned twice
@@ -41,7 +41,12 @@ struct hf_resp_parser {
     struct hf_args args;                 /* words of the command just parsed; owned array of borrowed slices */
     char error[160];
     size_t needed; /* with MORE: total input bytes known to be needed (a hint for buffer growth), 0 = unknown */
+    /* The last ERROR refused a command for its size, and the rest of that command has not passed yet. Further calls,
+     * with the same input at first, consume it as empty commands. */
+    bool is_skipping;
     /* private */
+    uint64_t skip_bytes;
+    bool skips_line;
     size_t line, pos;
     int64_t words_left;
     int64_t bulk_len;

@@ -28,11 +28,8 @@ def test_malformed_requests():
             (b"*a\r\n", "Protocol error: invalid multibulk length"),
             (b"*1\r\n$x\r\n", "Protocol error: invalid bulk length"),
             (b"*1\r\n:1\r\n", "Protocol error: expected '$', got ':'"),
-            (b"*2000000000\r\n", "Protocol error: invalid multibulk length"),
-            (b"*1\r\n$600000000\r\n", "Protocol error: invalid bulk length"),
             (b"*1\r\n$-5\r\n", "Protocol error: invalid bulk length"),
             (b"GET \"unbalanced\r\n", "Protocol error: unbalanced quotes in request"),
-            (b"x" * (70 << 10), "Protocol error: too big inline request"),
         ]:
             conn = Conn(port)
             conn.raw(data)

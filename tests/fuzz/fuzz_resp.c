@@ -42,12 +42,16 @@ static void run(struct hf_buf *log, const struct hf_resp_limits *limits, struct 
         memcpy(copy, input.ptr + done, end - done);
         copy = hf_realloc(copy, end - done != 0 ? end - done : 1);
         while (status == HF_RESP_COMMAND) {
+            bool was_skipping = p.is_skipping; /* its parts depend on the chunks */
+
             status = hf_resp_parse(&p, hf_slice(copy + at, end - done - at), &used);
             switch (status) {
             case HF_RESP_COMMAND:
                 HF_ASSERT(used > 0);
                 HF_ASSERT(used <= end - done - at);
-                put_command(log, &p.args);
+                HF_ASSERT(!was_skipping || p.args.n == 0);
+                if (!was_skipping)
+                    put_command(log, &p.args);
                 at += used;
                 break;
             case HF_RESP_MORE:
@@ -57,6 +61,8 @@ static void run(struct hf_buf *log, const struct hf_resp_limits *limits, struct 
             case HF_RESP_ERROR:
                 HF_ASSERT(strncmp(p.error, "ERR Protocol error: ", 20) == 0);
                 hf_buf_put_slice(log, hf_slice_str(p.error));
+                if (p.is_skipping)
+                    status = HF_RESP_COMMAND;
                 break;
             }
         }

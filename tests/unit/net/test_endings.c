@@ -144,9 +144,10 @@ START_TEST(test_a_stranger_sends_small_commands_only)
     const char *noauth = "-NOAUTH Authentication required.\r\n";
     char text[HF_NET_STRANGER_WORD_BYTES + 64];
 
-    ck_assert_str_eq(said_to_stranger("*11\r\n", false), "-ERR Protocol error: unauthenticated multibulk length\r\n");
+    ck_assert_str_eq(said_to_stranger("*11\r\n", false),
+                     "-ERR Protocol error: unauthenticated multibulk length (the limit before AUTH is 10)\r\n");
     ck_assert_str_eq(said_to_stranger("*1\r\n$16385\r\n", false),
-                     "-ERR Protocol error: unauthenticated bulk length\r\n");
+                     "-ERR Protocol error: unauthenticated bulk length (the limit before AUTH is 16384)\r\n");
     snprintf(text, sizeof text, "*2\r\n$4\r\nECHO\r\n$%u\r\n%0*d\r\n", HF_NET_STRANGER_WORD_BYTES,
              (int)HF_NET_STRANGER_WORD_BYTES, 0);
     ck_assert_str_eq(said_to_stranger(text, false), noauth);

@@ -166,6 +166,87 @@ START_TEST(test_clients_of_sentinel_are_told_of_a_new_leader)
 }
 END_TEST
 
+static void pass_seconds(struct fake *f, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        fake_advance(f, 1000);
+        fake_turn(f);
+    }
+}
+
+static struct fake_client *client_after(struct fake *f, const char *commands)
+{
+    struct fake_client *c = fake_connect(f);
+
+    fake_send(c, commands);
+    fake_answer_all(f);
+    fake_turn(f);
+    c->received.len = 0;
+    return c;
+}
+
+static struct fake_client *subscriber(struct fake *f, enum hf_subscription kind, const char *name)
+{
+    struct fake_client *c = fake_connect(f);
+
+    ck_assert(hf_net_subscribe(f->net, &f->net->last->client, kind, hf_slice_str(name)));
+    return c;
+}
+
+START_TEST(test_without_a_leader_idle_connections_that_need_one_are_closed)
+{
+    struct fake *f = open_node();
+    struct fake_client *closed[3], *kept[4];
+
+    hf_net_config_live(f->net)->no_leader_disconnect_ms = 10000;
+    set_leader(f, 2);
+    closed[0] = client_after(f, "SET a 1\r\n");
+    closed[1] = client_after(f, "GET a\r\n");
+    closed[2] = subscriber(f, HF_SUBSCRIPTION_CHANNEL, "news");
+    kept[0] = client_after(f, "PING\r\n");
+    kept[1] = client_after(f, "LEVEL session 0\r\nGET a\r\n");
+    kept[2] = subscriber(f, HF_SUBSCRIPTION_CHANNEL, "+switch-master");
+    kept[3] = subscriber(f, HF_SUBSCRIPTION_PATTERN, "+sl*");
+    set_leader(f, 0);
+    pass_seconds(f, 9);
+    set_leader(f, 3); /* the time begins again */
+    fake_turn(f);
+    set_leader(f, 0);
+    pass_seconds(f, 9);
+    for (int i = 0; i < 3; i++)
+        ck_assert(!closed[i]->is_closed);
+    pass_seconds(f, 2);
+    for (int i = 0; i < 3; i++)
+        ck_assert(closed[i]->is_closed);
+    for (int i = 0; i < 4; i++)
+        ck_assert(!kept[i]->is_closed);
+    fake_free(f);
+}
+END_TEST
+
+START_TEST(test_without_a_leader_owed_replies_go_out_before_the_close)
+{
+    struct fake *f = open_node();
+    struct fake_client *c = fake_connect(f);
+
+    hf_net_config_live(f->net)->no_leader_disconnect_ms = 10000;
+    set_leader(f, 0);
+    fake_send(c, "SET a 1\r\nSET a 2\r\n");
+    pass_seconds(f, 12);
+    f->broken = "NOLEADER none";
+    fake_answer(f, 0);
+    fake_send(c, "SET a 3\r\n");
+    pass_seconds(f, 2);
+    ck_assert(!c->is_closed);
+    ck_assert_uint_eq(fake_pending(f), 1);
+    fake_answer(f, 0);
+    fake_turn(f);
+    fake_expect(c, "-NOLEADER none\r\n-NOLEADER none\r\n");
+    ck_assert(c->is_closed);
+    fake_free(f);
+}
+END_TEST
+
 START_TEST(test_a_cluster_port_in_use_is_an_error)
 {
     struct fake *f = fake_new();
@@ -186,5 +267,7 @@ void test_leader_add(TCase *t)
     tcase_add_test(t, test_without_a_leader_commands_wait_here_and_are_not_overtaken);
     tcase_add_test(t, test_nobody_is_sent_to_a_node_that_cannot_help);
     tcase_add_test(t, test_clients_of_sentinel_are_told_of_a_new_leader);
+    tcase_add_test(t, test_without_a_leader_idle_connections_that_need_one_are_closed);
+    tcase_add_test(t, test_without_a_leader_owed_replies_go_out_before_the_close);
     tcase_add_test(t, test_a_cluster_port_in_use_is_an_error);
 }

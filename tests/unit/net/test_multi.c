@@ -462,20 +462,23 @@ START_TEST(test_a_transaction_of_too_many_words_is_refused)
     c = fake_connect(f);
     fake_send(c, "MULTI\r\nSET a 1\r\nSET a 2\r\nSET a 3\r\nSET a 4\r\nSHOW\r\nDISCARD\r\n");
     fake_turn(f);
-    fake_expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-                   "-ERR the transaction is too large: at most 65535 commands, 67108864 bytes and 10 words\r\n"
-                   "+QUEUED\r\n+QUEUED\r\n+OK\r\n");
+    fake_expect(c,
+                "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+                "-ERR the transaction is too large: at most 65535 commands, 67108864 bytes and 10 words (max-args)\r\n"
+                "+QUEUED\r\n+QUEUED\r\n+OK\r\n");
     /* Together with the watched keys, known later. */
     fake_send(c, "WATCH a b\r\nMULTI\r\nSET a 1\r\nSET a 2\r\nEXEC\r\nGET a\r\n");
     fake_answer_all(f);
     fake_expect(c, "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-                   "-EXECABORT Transaction discarded because it is larger than a command may be\r\n$3\r\nv:a\r\n");
+                   "-EXECABORT Transaction discarded because it is larger than a command may be (max-args, "
+                   "client-query-buffer-limit)\r\n$3\r\nv:a\r\n");
     hf_net_config_live(f->net)->limits.query_bytes_max = 200;
     fake_send(c, "MULTI\r\nECHO 0123456789012345678901234567890123456789\r\n"
                  "SET 0123456789012345678901234567890123456789 0123456789012345678901234567890123456789\r\nEXEC\r\n");
     fake_turn(f);
     fake_expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-                   "-EXECABORT Transaction discarded because it is larger than a command may be\r\n");
+                   "-EXECABORT Transaction discarded because it is larger than a command may be (max-args, "
+                   "client-query-buffer-limit)\r\n");
     fake_free(f);
 }
 END_TEST
@@ -498,7 +501,8 @@ START_TEST(test_a_transaction_of_too_many_bytes_is_refused_and_its_memory_given_
     c->received.len = 0;
     fake_send_bytes(c, text.data, text.len);
     fake_turn(f);
-    fake_expect(c, "-ERR the transaction is too large: at most 65535 commands, 67108864 bytes and 1000 words\r\n");
+    fake_expect(
+        c, "-ERR the transaction is too large: at most 65535 commands, 67108864 bytes and 1000 words (max-args)\r\n");
     ck_assert_uint_lt(fake_multi_bytes(f), 1000);
     fake_send(c, "EXEC\r\n");
     fake_turn(f);

@@ -219,7 +219,16 @@ START_TEST(test_an_oversize_bulk_is_refused_by_its_length_line)
     c = fake_connect(f);
     fake_send(c, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1048577\r\n");
     fake_turn(f);
-    fake_expect(c, "-ERR Protocol error: invalid bulk length\r\n");
+    fake_expect(c, "-ERR Protocol error: invalid bulk length (proto-max-bulk-len is 1048576)\r\n");
+    /* The connection lasts while the client sends the value, and not if it never does. */
+    for (int i = 0; i < 10; i++) {
+        fake_advance(f, 1000);
+        fake_send(c, "x");
+    }
+    ck_assert(!c->is_closed);
+    for (int i = 0; i < 7; i++)
+        fake_advance(f, 1000);
+    fake_turn(f);
     ck_assert(c->is_closed);
 
     /* The limit may be changed while the server runs. */
@@ -227,7 +236,10 @@ START_TEST(test_an_oversize_bulk_is_refused_by_its_length_line)
     c = fake_connect(f);
     fake_send(c, "ECHO 0123456789\r\n*2\r\n$4\r\nECHO\r\n$11\r\n");
     fake_turn(f);
-    fake_expect(c, "$10\r\n0123456789\r\n-ERR Protocol error: invalid bulk length\r\n");
+    fake_expect(c, "$10\r\n0123456789\r\n-ERR Protocol error: invalid bulk length (proto-max-bulk-len is 10)\r\n");
+    fake_send(c, "0123456789a\r\nPING\r\n");
+    fake_turn(f);
+    fake_expect(c, "+PONG\r\n");
     fake_free(f);
 }
 END_TEST

@@ -26,6 +26,8 @@ static void run(struct hf_buf *out, struct hf_slice input, size_t step)
         end = end + step < input.len ? end + step : input.len;
         copy = hf_memdup(input.ptr + done, end - done);
         for (size_t at = 0; !wants_more && !is_over;) {
+            bool was_skipping = p.is_skipping;
+
             switch (hf_resp_parse(&p, hf_slice(copy + at, end - done - at), &used)) {
             case HF_RESP_COMMAND:
                 ck_assert_uint_gt(used, 0);
@@ -34,7 +36,8 @@ static void run(struct hf_buf *out, struct hf_slice input, size_t step)
                     hf_buf_put(out, p.args.at[i].ptr, p.args.at[i].len);
                     hf_buf_put_u8(out, ']');
                 }
-                hf_buf_put_u8(out, ' ');
+                if (!was_skipping)
+                    hf_buf_put_u8(out, ' ');
                 at += used;
                 break;
             case HF_RESP_MORE:
@@ -48,7 +51,7 @@ static void run(struct hf_buf *out, struct hf_slice input, size_t step)
                 break;
             case HF_RESP_ERROR:
                 hf_buf_printf(out, "!%s", p.error);
-                is_over = true;
+                is_over = !p.is_skipping;
                 break;
             }
         }
@@ -123,15 +126,37 @@ START_TEST(test_malformed_counts_get_the_text_of_redis)
     expect("*\r\n", "!ERR Protocol error: invalid multibulk length");
     expect("*1 \r\n", "!ERR Protocol error: invalid multibulk length");
     expect("*01\r\n", "!ERR Protocol error: invalid multibulk length");
-    expect("*101\r\n", "!ERR Protocol error: invalid multibulk length");
+    expect("*101\r\n", "!ERR Protocol error: invalid multibulk length (max-args is 100)");
     expect("*99999999999999999999\r\n", "!ERR Protocol error: invalid multibulk length");
     expect("*1\r\n:1\r\n", "!ERR Protocol error: expected '$', got ':'");
     expect("*1\r\n\x01...\r\n", "!ERR Protocol error: expected '$', got '?'");
     expect("*1\r\n$x\r\n", "!ERR Protocol error: invalid bulk length");
     expect("*1\r\n$-1\r\n", "!ERR Protocol error: invalid bulk length");
-    expect("*1\r\n$1001\r\n", "!ERR Protocol error: invalid bulk length");
+    expect("*1\r\n$1001\r\n", "!ERR Protocol error: invalid bulk length (proto-max-bulk-len is 1000)");
     expect("*2\r\n$1\r\na\r\n$1 \r\n", "!ERR Protocol error: invalid bulk length");
     expect("PING\r\n*2\r\n$1\r\na\r\nPING\r\n", "[PING] !ERR Protocol error: expected '$', got 'P'");
+}
+END_TEST
+
+/* Nothing inside a refused command is taken for a command, however the input is cut. */
+START_TEST(test_a_command_above_a_limit_is_skipped)
+{
+    struct hf_buf in = {NULL, 0, 0};
+
+    hf_buf_printf(&in, "*4\r\n$3\r\nSET\r\n$1001\r\n%1001s\r\n$0\r\n\r\n$5\r\nQUIT\n\r\nPING\r\n", "\nQUIT\n");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: invalid bulk length (proto-max-bulk-len is 1000)[PING] ");
+    in.len = 0;
+    hf_buf_printf(&in, "*101\r\n");
+    for (int i = 0; i < 101; i++)
+        hf_buf_printf(&in, "$1\r\nx\r\n");
+    hf_buf_printf(&in, "*1\r\n$4\r\nPING\r\n");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: invalid multibulk length (max-args is 100)[PING] ");
+    in.len = 0;
+    hf_buf_printf(&in, "ECHO %300s\r\nPING\r\n", "QUIT");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: too big inline request (the limit for a line is 200)[PING] ");
+    expect("*101\r\nPING\r\n", "!ERR Protocol error: invalid multibulk length (max-args is 100)"
+                               "!ERR Protocol error: expected '$', got 'P'");
+    hf_buf_free(&in);
 }
 END_TEST
 
@@ -147,9 +172,9 @@ START_TEST(test_limits_hold_at_their_edge)
     hf_buf_put_u8(&in, '\n');
     expect_bytes(in.data, in.len, (char *)want.data);
     in.data[200] = 'x';
-    expect_bytes(in.data, in.len, "!ERR Protocol error: too big inline request");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: too big inline request (the limit for a line is 200)");
     hf_buf_put_u8(&in, '\n');
-    expect_bytes(in.data, in.len, "!ERR Protocol error: too big inline request");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: too big inline request (the limit for a line is 200)");
     in.data[0] = '*';
     expect_bytes(in.data, in.len, "!ERR Protocol error: too big mbulk count string");
     hf_buf_put(&in, "\r\n", 2);
@@ -165,7 +190,7 @@ START_TEST(test_limits_hold_at_their_edge)
         hf_buf_printf(&in, "$990\r\n%990s\r\n", "");
     expect_bytes(in.data, in.len, "...");
     hf_buf_printf(&in, "$4\r\n");
-    expect_bytes(in.data, in.len, "!ERR Protocol error: too big request");
+    expect_bytes(in.data, in.len, "!ERR Protocol error: too big request (client-query-buffer-limit is 3000)");
     hf_buf_free(&in);
     hf_buf_free(&want);
 }
@@ -221,6 +246,7 @@ TCase *parse_tests(void)
     tcase_add_test(t, test_unbalanced_quotes_are_refused);
     tcase_add_test(t, test_malformed_counts_get_the_text_of_redis);
     tcase_add_test(t, test_limits_hold_at_their_edge);
+    tcase_add_test(t, test_a_command_above_a_limit_is_skipped);
     tcase_add_test(t, test_a_huge_count_costs_no_memory_before_its_words_come);
     tcase_add_test(t, test_a_parser_is_usable_after_free);
     tcase_add_test(t, test_a_request_encodes_to_what_the_parser_reads);
