@@ -129,3 +129,56 @@ X509 *hf_pem_find_issuer(const STACK_OF(X509) * candidates, X509 *x)
     ERR_clear_error();
     return best;
 }
+
+/* ---- clients -------------------------------------------------------------------------------------- */
+
+static bool read_whole(const char *path, struct hf_pem *out, char *why, size_t why_size)
+{
+    if (!hf_pem_read(path, out, why, why_size))
+        return false;
+    if (out->is_damaged)
+        snprintf(why, why_size, "certificate %d in %s is incomplete or damaged", sk_X509_num(out->certificates) + 1,
+                 path);
+    return !out->is_damaged;
+}
+
+bool hf_pem_use_authorities(SSL_CTX *cx, const char *path, char *why, size_t why_size)
+{
+    struct hf_pem file;
+    bool ok = read_whole(path, &file, why, why_size);
+
+    for (int i = 0; ok && i < sk_X509_num(file.certificates); i++) {
+        ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(cx), sk_X509_value(file.certificates, i)) == 1;
+        if (!ok)
+            snprintf(why, why_size, "certificate %d in %s cannot be used", i + 1, path);
+    }
+    hf_pem_free(&file);
+    ERR_clear_error();
+    return ok;
+}
+
+bool hf_pem_use_certificate(SSL_CTX *cx, const char *path, const char *key_path, char *why, size_t why_size)
+{
+    struct hf_pem file;
+    EVP_PKEY *key = read_whole(path, &file, why, why_size) ? hf_pem_read_key(key_path, NULL, why, why_size) : NULL;
+    X509 *own = NULL;
+    bool ok;
+
+    for (int i = 0; key != NULL && own == NULL && i < sk_X509_num(file.certificates); i++)
+        if (X509_check_private_key(sk_X509_value(file.certificates, i), key) == 1)
+            own = sk_X509_delete(file.certificates, i);
+    ERR_clear_error();
+    ok = own != NULL && SSL_CTX_use_cert_and_key(cx, own, key, file.certificates, 1) == 1;
+    if (key != NULL && own == NULL) {
+        snprintf(why, why_size, "the key in %s does not belong to the certificate in %s", key_path, path);
+    } else if (key != NULL && !ok) {
+        const char *reason = ERR_reason_error_string(ERR_peek_error());
+
+        snprintf(why, why_size, "the certificate in %s cannot be used: %s", path, reason ? reason : "unknown reason");
+    }
+    X509_free(own);
+    EVP_PKEY_free(key);
+    hf_pem_free(&file);
+    ERR_clear_error();
+    return ok;
+}
