@@ -9,6 +9,7 @@ spec: # for applications: any node that is ready
   selector: {app.kubernetes.io/name: holdfast}
   ports:
     - {name: redis, port: 7379}
+    - {name: redis-cluster, port: 7879}
     - {name: http, port: 8379}
 ---
 apiVersion: v1
@@ -22,6 +23,7 @@ spec: # gives each node its name, also before it is ready: the cluster forms by 
   selector: {app.kubernetes.io/name: holdfast}
   ports:
     - {name: redis, port: 7379}
+    - {name: redis-cluster, port: 7879}
     - {name: peers, port: 17379}
     - {name: http, port: 8379}
 ---
@@ -42,7 +44,12 @@ metadata:
 spec:
   serviceName: holdfast-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster forms when all are up. Updates still replace one node after the other
+  podManagementPolicy: Parallel # no node is ready alone, so no pod may wait for another one
+  # A RollingUpdate of parallel pods ignores the disruption budget, and stops a pod while another one is down.
+  # The script `rollout` beside this file replaces the pods.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null
   minReadySeconds: 5
   selector:
     matchLabels: {app.kubernetes.io/name: holdfast}
@@ -50,6 +57,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: holdfast}
     spec:
+      enableServiceLinks: false # the HOLDFAST_* variables of services would be read as settings
       terminationGracePeriodSeconds: 30 # a node that stops hands leadership over first
       securityContext:
         runAsNonRoot: true
@@ -72,24 +80,28 @@ spec:
           args:
             - |
               number=$((${HOSTNAME##*-} + 1))
+              domain=holdfast-nodes.$POD_NAMESPACE.svc
               set --
-              for i in 0 1 2; do set -- "$@" "holdfast-$i.holdfast-nodes:17379"; done
+              for i in 0 1 2; do set -- "$@" "holdfast-$i.$domain:17379"; done
               if [ $number -le 3 ]; then
                 who="--id $number --peers 1=$1,2=$2,3=$3"
               else
                 who="--name $HOSTNAME --join $1,$2,$3"
               fi
               exec holdfastd $who --dir /data \
-                --listen 0.0.0.0:7379 --advertise "$HOSTNAME.holdfast-nodes:7379" \
-                --peer-listen 0.0.0.0:17379 --peer-advertise "$HOSTNAME.holdfast-nodes:17379" \
-                --http-listen 0.0.0.0:8379
-          env: # any setting can stand here
+                --listen 0.0.0.0:7379 --advertise "$HOSTNAME.$domain:7379" \
+                --peer-listen 0.0.0.0:17379 --peer-advertise "$HOSTNAME.$domain:17379" \
+                --cluster-listen 0.0.0.0:7879 --http-listen 0.0.0.0:8379
+          env: # any setting can be added here
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: HOLDFAST_PEER_SECRET
               valueFrom: {secretKeyRef: {name: holdfast, key: peer-secret}}
             - name: HOLDFAST_REQUIREPASS
               valueFrom: {secretKeyRef: {name: holdfast, key: password}}
           ports:
             - {name: redis, containerPort: 7379}
+            - {name: redis-cluster, containerPort: 7879}
             - {name: peers, containerPort: 17379}
             - {name: http, containerPort: 8379}
           startupProbe: # reading a large state can take a while
@@ -101,8 +113,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          readinessProbe: # it can serve: it is in touch with a leader and up to date
-            httpGet: {path: /readyz, port: http}
+          readinessProbe: # a voter in touch with a leader; also with low disk space, when clients need to delete keys
+            httpGet: {path: "/readyz?voter", port: http}
             periodSeconds: 2
             timeoutSeconds: 3
           resources:

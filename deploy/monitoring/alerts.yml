@@ -10,6 +10,26 @@ groups:
         annotations:
           summary: No node of the cluster answers
           description: Prometheus reaches none of the HTTP ports. Start the nodes, or look at the network.
+      - alert: HoldfastTargetsGone
+        # With service discovery, a node that is gone has no series `up` at all. One cluster of several is remembered
+        # for a day.
+        expr: |
+          (group by (cluster) (max_over_time(up{job="holdfast"}[1d])) unless group by (cluster) (up{job="holdfast"}))
+          or on () absent(up{job="holdfast"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus discovers no node of the cluster
+          description: The nodes are gone, or service discovery fails. No other alert can fire for this cluster.
+      - alert: HoldfastTargetMissing
+        expr: |
+          max by (cluster) (holdfast_raft_members and holdfast_raft_role == 3)
+            - count by (cluster) (up{job="holdfast"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus does not discover {{ $value }} of the cluster's members
+          description: Start the missing nodes, add them to the job, or remove them from the cluster.
       - alert: HoldfastNoLeader
         expr: max by (cluster) (holdfast_raft_role) < 3
         for: 1m
@@ -18,14 +38,15 @@ groups:
           summary: The cluster has no leader
           description: Nothing can be written. A majority of the voters has to run and to reach each other.
       - alert: HoldfastNoSpareNode
-        # With one more failure, no majority is left.
+        # Some voters are missing, and the others are a bare majority. The leader knows how many there should be.
         expr: |
-          sum by (cluster) (up{job="holdfast"}) <= floor(count by (cluster) (up{job="holdfast"}) / 2) + 1
-          and sum by (cluster) (up{job="holdfast"}) < count by (cluster) (up{job="holdfast"})
+          sum by (cluster) (up{job="holdfast"} unless on (cluster, instance) holdfast_raft_is_voter == 0)
+            < max by (cluster) (holdfast_raft_voters and holdfast_raft_role == 3)
+            <= floor(max by (cluster) (holdfast_raft_voters and holdfast_raft_role == 3) / 2) + 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Only {{ $value }} nodes are up, and one more failure stops the cluster
+          summary: Only {{ $value }} voters are up, and one more failure stops the cluster
           description: Start or replace the missing nodes now.
       - alert: HoldfastNodeDown
         expr: up{job="holdfast"} == 0
@@ -128,8 +149,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
-          description: Put a new one in its place. The node takes it up by itself.
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          description: Replace the file. The node reloads it within a minute.
       - alert: HoldfastLogLinesLost
         expr: increase(holdfast_log_lines_lost_total[15m]) > 0 or increase(holdfast_audit_lines_lost_total[15m]) > 0
         labels: {severity: warning}

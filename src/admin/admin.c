@@ -1,5 +1,5 @@
-/* admin.c: see admin.h. A few fixed pages; GET and HEAD only; nothing is read from a request but its path, and whether
- * /readyz is asked for the leader. All that is below /ui goes to the site, while the library sets the connection aside.
+/* admin.c: see admin.h. A few fixed pages; GET and HEAD only; nothing is read from a request but its path and the
+ * arguments of /readyz. All that is below /ui goes to the site, while the library sets the connection aside.
  *
  * One thread of the library serves all connections and never waits. A page that the node has to make is made by a
  * thread of its own, while the library sets the connections that asked for it aside. */
@@ -23,6 +23,7 @@
 #define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
 #define JSON_TYPE    "application/json"
 #define READY_LEADER "/readyz?leader"
+#define READY_VOTER  "/readyz?voter"
 /* How long a connection may be silent. */
 #define SILENT_S 10u
 
@@ -63,7 +64,7 @@ struct node_page {
     bool is_closing;
 };
 
-#define NODE_PAGES 5
+#define NODE_PAGES 6
 
 /* A socket to listen on, with the library's thread that serves it and what belongs to that thread. */
 struct door {
@@ -93,10 +94,11 @@ static unsigned no_answer(struct hf_buf *body)
     return MHD_HTTP_SERVICE_UNAVAILABLE;
 }
 
-static unsigned make_ready(const struct hf_admin *a, const char **type, struct hf_buf *body)
+static unsigned make_readiness(const struct hf_admin *a, bool (*ask)(void *data, struct hf_buf *out), const char **type,
+                               struct hf_buf *body)
 {
     struct hf_buf text = {0};
-    bool is_ready = a->ops->is_ready(a->ops->data, &text);
+    bool is_ready = ask(a->ops->data, &text);
 
     *type = TEXT_TYPE;
     if (is_ready)
@@ -107,6 +109,16 @@ static unsigned make_ready(const struct hf_admin *a, const char **type, struct h
     hf_buf_put_u8(body, '\n');
     hf_buf_free(&text);
     return is_ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
+}
+
+static unsigned make_ready(const struct hf_admin *a, const char **type, struct hf_buf *body)
+{
+    return make_readiness(a, a->ops->is_ready, type, body);
+}
+
+static unsigned make_ready_voter(const struct hf_admin *a, const char **type, struct hf_buf *body)
+{
+    return make_readiness(a, a->ops->is_ready_voter, type, body);
 }
 
 /* With this address as the whole body, it is of use to scripts as well. */
@@ -156,7 +168,7 @@ static unsigned make_status(const struct hf_admin *a, const char **type, struct 
 static const struct node_page node_pages[NODE_PAGES] = {
     {.url = "/readyz", .make = make_ready},  {.url = READY_LEADER, .make = make_ready_leader},
     {.url = "/leader", .make = make_leader}, {.url = "/metrics", .make = make_metrics},
-    {.url = "/status", .make = make_status},
+    {.url = "/status", .make = make_status}, {.url = READY_VOTER, .make = make_ready_voter},
 };
 
 /* Blocks until somebody waits, then takes all. NULL: the end. */
@@ -351,8 +363,8 @@ static unsigned own_page(const char *url, struct hf_buf *body)
         return MHD_HTTP_OK;
     }
     if (strcmp(url, "/") == 0) {
-        hf_buf_printf(body,
-                      "Holdfast " HF_VERSION "\n/metrics\n/healthz\n/readyz\n/readyz?leader\n/leader\n/status\n/ui\n");
+        hf_buf_printf(body, "Holdfast " HF_VERSION
+                            "\n/metrics\n/healthz\n/readyz\n/readyz?leader\n/readyz?voter\n/leader\n/status\n/ui\n");
         return MHD_HTTP_OK;
     }
     hf_buf_printf(body, "not found\n");
@@ -378,6 +390,8 @@ static bool make_answer(struct door *d, struct request *r, const char *url, cons
     }
     if (strcmp(url, "/readyz") == 0 && has_argument(r->connection, "leader"))
         url = READY_LEADER;
+    else if (strcmp(url, "/readyz") == 0 && has_argument(r->connection, "voter"))
+        url = READY_VOTER;
     for (unsigned i = 0; i < NODE_PAGES; i++)
         if (strcmp(url, d->a->pages[i].url) == 0)
             p = &d->a->pages[i];

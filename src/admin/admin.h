@@ -19,6 +19,8 @@ struct hf_admin_ops {
     bool (*status_json)(void *data, struct hf_buf *out);
     /* True when the node serves, perhaps with a warning in out; else a reason there. */
     bool (*is_ready)(void *data, struct hf_buf *out);
+    /* The same for a voter, which counts as ready also while disk space is low. */
+    bool (*is_ready_voter)(void *data, struct hf_buf *out);
     /* True when the node leads; out: where clients reach the leader, or that there is none; nothing when the node does
      * not answer in time. */
     bool (*leads)(void *data, struct hf_buf *out);

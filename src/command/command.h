@@ -349,6 +349,7 @@ struct hf_node_status {
     const char *problem;       /* "" or why the node is not ready, for /readyz and status */
     const char *warning;       /* "" or what keeps nobody from serving, but somebody should look at */
     bool is_ready;             /* knows a leader and has applied what was committed when it started */
+    bool is_serving;           /* the same, except that disk space may be low: reads and deletes work */
     const char *name;          /* of this node */
     const char *sentinel_name; /* what clients of Sentinel call the leader */
     const char *self_role;     /* "voter", "standby", "spare", "" when it is no member */

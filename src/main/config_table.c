@@ -79,7 +79,7 @@ const struct hf_setting hf_settings_table[] = {
      "address of an OpenTelemetry collector that takes traces of commands by HTTP, http://host:4318; see "
      "docs/operations.md. Empty = none"},
     {"otlp-headers", SECRET, AT(otlp_headers), "", 0, 0, FIXED, NULL, NULL, NULL,
-     "headers for it, \"NAME=VALUE,NAME=VALUE\""},
+     "headers for it, \"NAME=VALUE,NAME=VALUE\", percent-encoded"},
     {"trace-one-in", NUMBER, AT(trace_one_in), "1000", 1, 1000000000, FIXED, NULL, NULL, NULL,
      "one of so many commands is traced"},
     {"requirepass", SECRET, AT(requirepass), "", 0, 0, LIVE, "requirepass", NULL, "Clients",

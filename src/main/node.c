@@ -673,8 +673,8 @@ struct hf_node_status *hf_node_status_new(struct hf_node *node)
     s->stats = node->stats;
     s->problem = b->consensus.problem;
     hf_gauge_set(node->applied_gauge, (int64_t)s->applied_index);
-    s->is_ready =
-        s->leader_id != 0 && b->consensus.problem[0] == 0 && !hf_space_is_low(node->space) && !node->has_failed;
+    s->is_serving = s->leader_id != 0 && b->consensus.problem[0] == 0 && !node->has_failed;
+    s->is_ready = s->is_serving && !hf_space_is_low(node->space);
     if (s->problem[0] == 0) {
         snprintf(b->space, sizeof b->space, "%s", hf_space_problem(node->space));
         s->problem = s->leader_id == 0 && !hf_space_is_low(node->space) ? "no leader is known" : b->space;

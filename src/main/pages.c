@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <string.h>
 #include <time.h>
 
 /* How long a page waits for the loop. */
@@ -98,10 +99,29 @@ static bool ask_loop(struct hf_pages *p, bool (*fill)(struct hf_pages *p, struct
     return result;
 }
 
+static bool is_voter(const char *role)
+{
+    return strcmp(role, "voter") == 0;
+}
+
+static void count_members(struct hf_stats *stats, const struct hf_node_status *st)
+{
+    int64_t voters = is_voter(st->self_role);
+
+    hf_gauge_set(hf_stats_gauge(stats, "raft_is_voter", NULL, "1 if this node is a voter, else 0"), voters);
+    for (uint32_t i = 0; i < st->n_peers; i++)
+        voters += is_voter(st->peers[i].role);
+    hf_gauge_set(hf_stats_gauge(stats, "raft_voters", NULL, "Voters of the cluster, as this node knows it"), voters);
+    hf_gauge_set(
+        hf_stats_gauge(stats, "raft_members", NULL, "Voters and learners of the cluster, as this node knows it"),
+        (int64_t)st->n_peers + (*st->self_role != 0));
+}
+
 static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
 {
     struct hf_counter *lost =
         hf_stats_counter(p->stats, "log_lines_lost_total", NULL, "Log lines that could not be written in time");
+    struct hf_node_status *st = p->status(p->data); /* also brings gauges up to date */
     uint64_t rss, peak;
 
     hf_counter_add(lost, hf_log_lost() - hf_counter_get(lost));
@@ -109,7 +129,8 @@ static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
     hf_memory_resident(&rss, &peak);
     hf_gauge_set(hf_stats_gauge(p->stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
                  (int64_t)rss);
-    hf_free(p->status(p->data)); /* brings the gauges up to date */
+    count_members(p->stats, st);
+    hf_free(st);
     hf_stats_prometheus(p->stats, out);
     return true;
 }
@@ -159,17 +180,37 @@ static bool fill_status(struct hf_pages *p, struct hf_buf *out)
     return true;
 }
 
+static void put_condition(const struct hf_pages *p, const struct hf_node_status *st, struct hf_buf *out)
+{
+    if (p->is_stopping)
+        hf_buf_printf(out, "the node is stopping");
+    else
+        hf_buf_printf(out, "%s%s%s", st->problem, *st->problem && *st->warning ? "; " : "", st->warning);
+}
+
 static bool fill_ready(struct hf_pages *p, struct hf_buf *out)
 {
     struct hf_node_status *st = p->status(p->data);
     bool is_ready = st->is_ready && !p->is_stopping;
 
-    if (p->is_stopping)
-        hf_buf_printf(out, "the node is stopping");
-    else
-        hf_buf_printf(out, "%s%s%s", st->problem, *st->problem && *st->warning ? "; " : "", st->warning);
+    put_condition(p, st, out);
     hf_free(st);
     return is_ready;
+}
+
+/* For orchestrators, which stop the next node when this one is ready: a learner cannot take a voter's place in the
+ * majority. Low disk space does not count, because it affects all nodes together and deletes are the remedy. */
+static bool fill_ready_voter(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_node_status *st = p->status(p->data);
+    bool is_serving = st->is_serving && !p->is_stopping, has_vote = is_voter(st->self_role);
+
+    if (is_serving && !has_vote)
+        hf_buf_printf(out, "the node is not a voter");
+    else
+        put_condition(p, st, out);
+    hf_free(st);
+    return is_serving && has_vote;
 }
 
 static bool fill_leader(struct hf_pages *p, struct hf_buf *out)
@@ -198,6 +239,11 @@ static bool http_ready(void *data, struct hf_buf *out)
     return ask_loop(data, fill_ready, out);
 }
 
+static bool http_ready_voter(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_ready_voter, out);
+}
+
 static bool http_leads(void *data, struct hf_buf *out)
 {
     return ask_loop(data, fill_leader, out);
@@ -214,8 +260,12 @@ struct hf_pages *hf_pages_open(struct hf_env *env, struct hf_stats *stats, struc
     p->stats = stats;
     p->status = status;
     p->data = data;
-    p->ops = (struct hf_admin_ops){
-        .data = p, .metrics = http_metrics, .status_json = http_status, .is_ready = http_ready, .leads = http_leads};
+    p->ops = (struct hf_admin_ops){.data = p,
+                                   .metrics = http_metrics,
+                                   .status_json = http_status,
+                                   .is_ready = http_ready,
+                                   .is_ready_voter = http_ready_voter,
+                                   .leads = http_leads};
     return p;
 }
 

@@ -11,9 +11,13 @@
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <jansson.h>
+#include <stdlib.h>
 
 /* Longer than a collector takes, and shorter than a node may take to stop. */
 #define ANSWER_MS 3000L
+/* The rest of a longer response is discarded. */
+#define RESPONSE_BYTES_MAX (4u << 20)
 
 struct hf_post {
     void *library;
@@ -28,6 +32,8 @@ struct hf_post {
     void (*cleanup)(CURL *easy);
     struct curl_slist *(*append)(struct curl_slist *list, const char *line);
     void (*free_list)(struct curl_slist *list);
+    char *(*unescape)(CURL *easy, const char *text, int len, int *out_len);
+    void (*free_text)(void *text);
 };
 
 static bool load(struct hf_post *p)
@@ -40,7 +46,8 @@ static bool load(struct hf_post *p)
         {"curl_easy_setopt", &p->setopt},       {"curl_easy_perform", &p->perform},
         {"curl_easy_getinfo", &p->getinfo},     {"curl_easy_strerror", &p->strerror},
         {"curl_easy_cleanup", &p->cleanup},     {"curl_slist_append", &p->append},
-        {"curl_slist_free_all", &p->free_list},
+        {"curl_slist_free_all", &p->free_list}, {"curl_easy_unescape", &p->unescape},
+        {"curl_free", &p->free_text},
     };
 
     p->library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
@@ -54,34 +61,91 @@ static bool load(struct hf_post *p)
     return p->library != NULL;
 }
 
-/* "Authorization=Bearer x" becomes a line of the request. False: a part has no '=', or would be two lines. */
-static bool add_headers(struct hf_post *p, const char *text)
-{
-    p->headers = p->append(NULL, "Content-Type: application/json");
-    while (*text) {
-        size_t n = strcspn(text, ","), name = strcspn(text, "=");
-        char *line;
+/* ---- headers ------------------------------------------------------------------------------------------ */
 
-        if (name == 0 || name >= n || strpbrk(text, "\r\n") != NULL)
-            return false;
-        line = hf_asprintf("%.*s: %.*s", (int)name, text, (int)(n - name - 1), text + name + 1);
-        p->headers = p->append(p->headers, line);
-        hf_free(line);
-        text += n + (text[n] == ',');
-    }
-    return true;
+/* The percent-decoded text without the blanks around it; NULL if it has a control character, which could end the
+ * header and begin another one. */
+static char *decode(const struct hf_post *p, const char *text, size_t len)
+{
+    int n = 0, at = 0;
+    char *plain = len != 0 ? p->unescape(p->easy, text, (int)len, &n) : NULL, *out;
+    bool is_valid = true;
+
+    if (plain == NULL)
+        return hf_strdup("");
+    for (int i = 0; i < n; i++)
+        is_valid = is_valid && (plain[i] == '\t' || ((uint8_t)plain[i] >= ' ' && plain[i] != 0x7f));
+    while (n > 0 && (plain[n - 1] == ' ' || plain[n - 1] == '\t'))
+        n--;
+    while (at < n && (plain[at] == ' ' || plain[at] == '\t'))
+        at++;
+    out = is_valid ? hf_asprintf("%.*s", n - at, plain + at) : NULL;
+    p->free_text(plain);
+    return out;
 }
 
-static size_t ignore(char *bytes, size_t size, size_t n, void *data)
+/* RFC 9110, section 5.6.2 */
+static bool is_token(const char *text)
 {
-    (void)bytes;
-    (void)data;
+    return *text &&
+           !text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~")];
+}
+
+/* Returns NULL, or what is wrong. The message quotes nothing, because headers carry credentials. */
+static const char *add_header(struct hf_post *p, const char *text, size_t len)
+{
+    size_t name_len = strcspn(text, "=");
+    const char *problem = NULL;
+    char *name, *value;
+
+    if (name_len >= len)
+        return "must have the form NAME=VALUE,NAME=VALUE; write a comma in a value as %2C";
+    name = decode(p, text, name_len);
+    value = decode(p, text + name_len + 1, len - name_len - 1);
+    if (name == NULL || !is_token(name)) {
+        problem = "has a NAME in NAME=VALUE that is not valid for an HTTP header";
+    } else if (value == NULL) {
+        problem = "has a control character, such as a line break, in a value";
+    } else {
+        char *line = hf_asprintf("%s%s%s", name, *value ? ": " : ";", value); /* libcurl omits "NAME:" */
+
+        p->headers = p->append(p->headers, line);
+        hf_free(line);
+    }
+    hf_free(name);
+    hf_free(value);
+    return problem;
+}
+
+static const char *add_headers(struct hf_post *p, const char *text)
+{
+    const char *problem = NULL;
+
+    p->headers = p->append(NULL, "Content-Type: application/json");
+    while (problem == NULL && *(text += strspn(text, ", \t"))) {
+        size_t len = strcspn(text, ",");
+
+        problem = add_header(p, text, len);
+        text += len;
+    }
+    return problem;
+}
+
+/* ---- requests ----------------------------------------------------------------------------------------- */
+
+static size_t collect(char *bytes, size_t size, size_t n, void *data)
+{
+    struct hf_buf *response = data;
+
+    if (response->len < RESPONSE_BYTES_MAX)
+        hf_buf_put(response, bytes, size * n);
     return size * n;
 }
 
 int hf_post_open(const char *url, const char *headers, struct hf_post **out, char *why, size_t why_size)
 {
     struct hf_post *p = hf_calloc(1, sizeof *p);
+    const char *problem;
 
     if (!load(p)) {
         snprintf(why, why_size, "otlp-endpoint needs libcurl, which is not installed (in Debian the package libcurl4)");
@@ -89,14 +153,14 @@ int hf_post_open(const char *url, const char *headers, struct hf_post **out, cha
         snprintf(why, why_size, "otlp-endpoint must begin with http:// or https://, as in http://127.0.0.1:4318");
     } else if (p->global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || (p->easy = p->init()) == NULL) {
         snprintf(why, why_size, "libcurl cannot be used");
-    } else if (!add_headers(p, headers)) {
-        snprintf(why, why_size, "otlp-headers must have the form NAME=VALUE,NAME=VALUE");
+    } else if ((problem = add_headers(p, headers)) != NULL) {
+        snprintf(why, why_size, "otlp-headers %s", problem);
     } else {
         p->setopt(p->easy, CURLOPT_URL, url);
         p->setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
         p->setopt(p->easy, CURLOPT_TIMEOUT_MS, ANSWER_MS);
         p->setopt(p->easy, CURLOPT_NOSIGNAL, 1L);
-        p->setopt(p->easy, CURLOPT_WRITEFUNCTION, ignore);
+        p->setopt(p->easy, CURLOPT_WRITEFUNCTION, collect);
         *out = p;
         return 0;
     }
@@ -104,21 +168,59 @@ int hf_post_open(const char *url, const char *headers, struct hf_post **out, cha
     return HF_E_INVALID;
 }
 
-bool hf_post_send(struct hf_post *p, struct hf_slice json, char *why, size_t why_size)
+/* A response of status 2xx that is empty or not JSON reports no rejections. */
+static void read_partial_success(const json_t *response, struct hf_post_result *out)
 {
-    CURLcode rc;
+    const json_t *partial = json_object_get(response, "partialSuccess");
+    const json_t *count = json_object_get(partial, "rejectedSpans");
+    const char *message = json_string_value(json_object_get(partial, "errorMessage"));
+    /* A 64-bit integer may be a string or a number. */
+    long long n = json_is_string(count) ? strtoll(json_string_value(count), NULL, 10) : json_integer_value(count);
+
+    out->n_rejected = n > 0 ? (uint64_t)n : 0;
+    if (message != NULL && *message)
+        snprintf(out->why, sizeof out->why, "%s", message);
+    else if (n > 0)
+        snprintf(out->why, sizeof out->why, "the collector gave no reason");
+}
+
+static void read_response(const struct hf_post *p, const struct hf_buf *body, struct hf_post_result *out)
+{
+    json_t *response = body->len != 0 ? json_loadb((const char *)body->data, body->len, 0, NULL) : NULL;
+    const char *message = json_string_value(json_object_get(response, "message"));
+    curl_off_t retry_after_s = 0;
     long status = 0;
 
+    p->getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status >= 200 && status < 300) {
+        out->outcome = HF_POST_ACCEPTED;
+        read_partial_success(response, out);
+    } else {
+        out->outcome = status == 429 || (status >= 502 && status <= 504) ? HF_POST_RETRYABLE : HF_POST_REJECTED;
+        p->getinfo(p->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
+        if (out->outcome == HF_POST_RETRYABLE && retry_after_s > 0)
+            out->retry_after_s = (uint64_t)retry_after_s;
+        snprintf(out->why, sizeof out->why, "the collector answered with status %ld%s%s", status, message ? ": " : "",
+                 message ? message : "");
+    }
+    json_decref(response);
+}
+
+void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out)
+{
+    struct hf_buf body = {0};
+    CURLcode rc;
+
+    *out = (struct hf_post_result){.outcome = HF_POST_RETRYABLE};
     p->setopt(p->easy, CURLOPT_POSTFIELDS, (const char *)json.ptr);
     p->setopt(p->easy, CURLOPT_POSTFIELDSIZE, (long)json.len);
+    p->setopt(p->easy, CURLOPT_WRITEDATA, &body);
     rc = p->perform(p->easy);
-    if (rc != CURLE_OK) {
-        snprintf(why, why_size, "%s", p->strerror(rc));
-        return false;
-    }
-    p->getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
-    snprintf(why, why_size, "the collector answered with status %ld", status);
-    return status >= 200 && status < 300;
+    if (rc == CURLE_OK)
+        read_response(p, &body, out);
+    else
+        snprintf(out->why, sizeof out->why, "%s", p->strerror(rc));
+    hf_buf_free(&body);
 }
 
 void hf_post_close(struct hf_post *p)
@@ -141,13 +243,11 @@ int hf_post_open(const char *url, const char *headers, struct hf_post **out, cha
     return HF_E_INVALID;
 }
 
-bool hf_post_send(struct hf_post *p, struct hf_slice json, char *why, size_t why_size)
+void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out)
 {
     (void)p;
     (void)json;
-    (void)why;
-    (void)why_size;
-    return false;
+    *out = (struct hf_post_result){.outcome = HF_POST_REJECTED};
 }
 
 void hf_post_close(struct hf_post *p)

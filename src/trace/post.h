@@ -1,5 +1,5 @@
-/* post.h: sends text by HTTP, with libcurl, which is loaded when it is needed: with what it depends on it takes 6 MB of
- * memory. One thread at a time. */
+/* post.h: requests to an OTLP collector. libcurl is loaded only when it is needed: with its dependencies it takes 6 MB
+ * of memory. One thread at a time. */
 #ifndef HF_TRACE_POST_H
 #define HF_TRACE_POST_H
 
@@ -8,10 +8,23 @@
 
 struct hf_post;
 
-/* headers: "NAME=VALUE,NAME=VALUE". Errors come with `why`: there is no libcurl, or this is no address. */
+/* The outcome of one request, as the OTLP specification classifies it. */
+struct hf_post_result {
+    enum {
+        HF_POST_ACCEPTED,  /* except for n_rejected spans */
+        HF_POST_RETRYABLE, /* no response, or status 429, 502, 503 or 504 */
+        HF_POST_REJECTED,  /* any other status: the request must not be repeated */
+    } outcome;
+    uint64_t n_rejected;    /* as reported by the collector: may exceed the number sent */
+    uint64_t retry_after_s; /* 0 = the collector has named no time */
+    char why[256];          /* "" if the collector accepted everything without a warning */
+};
+
+/* headers: "NAME=VALUE,NAME=VALUE", percent-encoded, as in OTEL_EXPORTER_OTLP_HEADERS. Errors come with `why`: libcurl
+ * is missing, or the URL or a header is invalid. */
 HF_MUST_CHECK int hf_post_open(const char *url, const char *headers, struct hf_post **out, char *why, size_t why_size);
-/* Sends JSON and waits for the answer, a few seconds at most. False: says why. */
-bool hf_post_send(struct hf_post *p, struct hf_slice json, char *why, size_t why_size);
+/* Sends JSON and waits for the response, a few seconds at most. */
+void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out);
 void hf_post_close(struct hf_post *p);
 
 #endif

@@ -13,6 +13,11 @@
 /* Spans that wait to be sent, and how long at most. A command has six to twelve of them. */
 #define SPANS_MAX 4096u
 #define SEND_MS   2000u
+/* A request that may be repeated is sent so often in all. The delay doubles each time, unless the collector names one.
+ */
+#define ATTEMPTS_MAX      5u
+#define FIRST_RETRY_MS    1000u
+#define RETRY_AFTER_S_MAX 300u
 /* Kinds of spans as OpenTelemetry numbers them. */
 #define KIND_INTERNAL 1
 #define KIND_SERVER   2
@@ -26,8 +31,9 @@ struct parcel {
     struct hf_trace_span spans[SPANS_MAX];
     uint32_t n;
     int64_t wall_ahead_ns; /* of the env's clock */
-    bool is_sent;
-    char why[256];
+    uint32_t attempts;
+    bool is_waiting; /* for the timer, before the next attempt */
+    struct hf_post_result result;
 };
 
 static struct {
@@ -42,7 +48,7 @@ static struct {
     struct hf_trace_span spans[SPANS_MAX];
     uint32_t n;
     struct parcel *parcel; /* NULL = none is under way */
-    struct hf_counter *sent, *lost;
+    struct hf_counter *sent, *lost, *rejected, *retries;
 } trace;
 
 static const struct {
@@ -147,21 +153,56 @@ static void send_parcel(struct hf_job *job)
         put_span(&json, &p->spans[i], p->wall_ahead_ns);
     }
     hf_buf_printf(&json, "]}]}]}");
-    p->is_sent = hf_post_send(trace.post, hf_buf_slice(&json), p->why, sizeof p->why);
+    hf_post_send(trace.post, hf_buf_slice(&json), &p->result);
     hf_buf_free(&json);
+}
+
+static void end_parcel(void)
+{
+    struct parcel *p = trace.parcel;
+    const struct hf_post_result *r = &p->result;
+    uint64_t lost = r->outcome == HF_POST_ACCEPTED && r->n_rejected < p->n ? r->n_rejected : p->n;
+
+    if (lost != 0)
+        HF_LOG_WARN("trace", "spans were lost", "spans=%" PRIu64 " attempts=%" PRIu32 " reason=\"%s\"", lost,
+                    p->attempts, r->why);
+    else if (*r->why)
+        HF_LOG_WARN("trace", "the collector returned a warning", "warning=\"%s\"", r->why);
+    hf_counter_add(trace.sent, p->n - lost);
+    hf_counter_add(trace.lost, lost);
+    if (r->outcome != HF_POST_RETRYABLE)
+        hf_counter_add(trace.rejected, lost);
+    hf_free(p);
+    trace.parcel = NULL;
 }
 
 static void on_sent(struct hf_job *job)
 {
     struct parcel *p = job->data;
+    uint64_t after_s = p->result.retry_after_s, backoff_ms = (uint64_t)FIRST_RETRY_MS << (p->attempts - 1);
+    uint64_t delay_ms = 1000 * (after_s < RETRY_AFTER_S_MAX ? after_s : RETRY_AFTER_S_MAX);
 
-    if (!p->is_sent)
-        HF_LOG_WARN("trace", "spans were not taken", "spans=%" PRIu32 " reason=\"%s\"", p->n, p->why);
-    hf_counter_add(p->is_sent ? trace.sent : trace.lost, p->n);
-    hf_free(p);
-    trace.parcel = NULL;
-    if (trace.n != 0 && hf_trace_countdown != 0)
-        trace.env->timer_start(trace.env, &trace.timer, SEND_MS);
+    if (hf_trace_countdown == 0) { /* closed */
+        end_parcel();
+        return;
+    }
+    if (p->result.outcome == HF_POST_RETRYABLE && p->attempts < ATTEMPTS_MAX) {
+        p->is_waiting = true;
+        if (delay_ms == 0) /* with jitter, so that the nodes do not return together */
+            delay_ms = backoff_ms - hf_prng_below(&trace.prng, backoff_ms / 2);
+    } else {
+        end_parcel();
+        if (delay_ms < SEND_MS) /* Retry-After applies to the next spans as well */
+            delay_ms = SEND_MS;
+    }
+    trace.env->timer_start(trace.env, &trace.timer, delay_ms);
+}
+
+static void attempt(struct parcel *p)
+{
+    p->attempts++;
+    p->is_waiting = false;
+    trace.env->executor_submit(trace.env, trace.executor, &p->job);
 }
 
 static void send(void)
@@ -173,15 +214,20 @@ static void send(void)
     memcpy(p->spans, trace.spans, trace.n * sizeof trace.spans[0]);
     p->wall_ahead_ns = (int64_t)(trace.wall_ns() - trace.env->boot_ns(trace.env));
     trace.n = 0;
+    p->attempts = 0;
     trace.parcel = p;
-    trace.env->executor_submit(trace.env, trace.executor, &p->job);
+    attempt(p);
 }
 
 static void on_timer(struct hf_timer *timer)
 {
     (void)timer;
-    if (trace.parcel == NULL && trace.n != 0)
+    if (trace.parcel != NULL) {
+        hf_counter_add(trace.retries, 1);
+        attempt(trace.parcel);
+    } else if (trace.n != 0) {
         send();
+    }
 }
 
 void hf_trace_tell(const struct hf_trace_span *span)
@@ -233,7 +279,11 @@ int hf_trace_open(struct hf_env *env, const struct hf_trace_config *config, stru
     trace.wall_ns = config->wall_ns;
     trace.sent =
         hf_stats_counter(stats, "trace_spans_sent_total", NULL, "Spans that the collector of traces has taken");
-    trace.lost = hf_stats_counter(stats, "trace_spans_lost_total", NULL, "Spans that could not be sent");
+    trace.lost = hf_stats_counter(stats, "trace_spans_lost_total", NULL, "Spans that were dropped or rejected");
+    trace.rejected =
+        hf_stats_counter(stats, "trace_spans_rejected_total", NULL, "Lost spans that the collector rejected");
+    trace.retries =
+        hf_stats_counter(stats, "trace_retries_total", NULL, "Requests to the collector that were repeated");
     hf_prng_seed(&trace.prng, config->seed);
     count_anew();
     return 0;
@@ -245,7 +295,9 @@ void hf_trace_close(void)
         return;
     hf_trace_countdown = 0;
     trace.env->timer_stop(trace.env, &trace.timer);
-    if (trace.n != 0 && trace.parcel == NULL)
+    if (trace.parcel != NULL && trace.parcel->is_waiting)
+        end_parcel();
+    else if (trace.n != 0 && trace.parcel == NULL)
         send();
     trace.env->executor_close(trace.env, trace.executor);
     hf_post_close(trace.post);

@@ -66,7 +66,7 @@ uint64_t hf_trace_of_entry(const struct hf_log_entry *e);
 
 struct hf_trace_config {
     const char *endpoint;      /* "http://host:4318", or with the whole path; "" = off */
-    const char *headers;       /* "NAME=VALUE,NAME=VALUE" for each request */
+    const char *headers;       /* "NAME=VALUE,NAME=VALUE", percent-encoded, for each request */
     uint64_t one_in;           /* one of so many commands is sampled */
     uint64_t seed;             /* random, another one each time that a node starts */
     uint64_t (*wall_ns)(void); /* since 1970; any thread */

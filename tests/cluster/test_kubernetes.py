@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""The files in deploy/kubernetes: their pods run as machines with the names that Kubernetes would give them, and an API
-server takes them, if there is one (kube-apiserver, etcd and kubectl on the PATH; conda-forge has them).
+"""The files in deploy/kubernetes: their pods run as machines with the names that Kubernetes would give them, and the
+real API server and controllers manage them, if they are installed (kube-apiserver, kube-controller-manager, etcd and
+kubectl on the PATH; conda-forge has them).
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_kubernetes.py [part of a test's name ...]"""
+import contextlib
+import json
 import os
 import re
 import shlex
@@ -13,51 +16,125 @@ import textwrap
 import urllib.error
 import urllib.request
 
-from harness import Skip, free_ports, run_tests, wait_for
+from harness import PATIENCE, ReplyError, Skip, free_ports, run_tests, wait_for
+from releases import old_server
+from test_disk import MIB, ShimCluster
 from test_docs import TOP
 from test_setup import machines
 
 FOLDER = os.path.join(TOP, "deploy", "kubernetes")
 TOKEN = "of-this-test"
+DOMAIN = "holdfast-nodes.shop.svc"
 
 
-def pod_script():
-    """What a pod runs."""
-    with open(os.path.join(FOLDER, "holdfast.yaml"), encoding="utf-8") as f:
-        text = f.read()
-    script = re.search(r"\n( +)args:\n +- \|\n(.*?)\n\1env:", text, re.S).group(2)
-    return textwrap.dedent(script).replace("/data", "data")
+def manifest(commit=None):
+    if commit is None:
+        with open(os.path.join(FOLDER, "holdfast.yaml"), encoding="utf-8") as f:
+            return f.read()
+    p = subprocess.run(["git", "show", f"{commit}:deploy/kubernetes/holdfast.yaml"], cwd=TOP, capture_output=True,
+                       text=True, check=False)
+    if p.returncode != 0:
+        raise Skip(f"the history does not have {commit}")
+    return p.stdout
+
+
+def probe():
+    return re.search(r'readinessProbe:.*\n.*path: "(.*)"', manifest())[1]
+
+
+class Pods:
+    """Four machines that run what a pod runs, in the namespace `shop`."""
+
+    ADDRESSES = [f"10.0.0.{i}" for i in range(1, 5)]
+
+    def __init__(self, shell):
+        self.shell = shell
+        for i, address in enumerate(self.ADDRESSES):
+            shell.run(f"echo {address} holdfast-{i}.{DOMAIN} >>names")  # as in another namespace
+            shell.run(f"echo {address} holdfast-{i}.{DOMAIN} holdfast-{i}.holdfast-nodes >>inside")
+        shell.run("cat /etc/hosts >>names; mount --bind names /etc/hosts")
+        shell.run(f"export HOLDFAST_PASSWORD=secret HOLDFAST_SERVER=holdfast-1.{DOMAIN}:7379")
+
+    def stop(self, i):
+        self.shell.run(f"ssh {self.ADDRESSES[i]} systemctl stop holdfast")
+
+    def start(self, i, text=None, server="holdfastd"):
+        script = textwrap.dedent(re.search(r"\n( +)args:\n +- \|\n(.*?)\n\1env:", text or manifest(), re.S)[2])
+        script = "echo $$ >/var/lib/pid\n" + script.replace("/data", "data").replace("holdfastd", server)
+        env = f"HOSTNAME=holdfast-{i} POD_NAMESPACE=shop HOLDFAST_PEER_SECRET=of-all-nodes-and-nobody-else " \
+            "HOLDFAST_REQUIREPASS=secret"
+        home = f"machines/{self.ADDRESSES[i]}"
+        self.stop(i)
+        self.shell.run(f"cp inside {home}/etc/hosts; printf %s {shlex.quote(script)} >{home}/home/pod")
+        self.shell.run(f"ssh {self.ADDRESSES[i]} '{env} setsid sh -e pod >>/var/lib/log 2>&1 </dev/null &'")
+
+    def wait_ready(self, *numbers):
+        for i in numbers:
+            ask = f"curl -s --noproxy '*' -o page -w %{{http_code}} 'http://{self.ADDRESSES[i]}:8379{probe()}'"
+            wait_for(f"pod {i}", lambda: self.shell.run(ask) == "200")
 
 
 def test_pods_form_a_cluster_and_more_join_it():
-    addresses = [f"10.0.0.{i}" for i in range(1, 5)]
-    with machines(*addresses) as shell:
-        hosts = "".join(f"{a} holdfast-{i}.holdfast-nodes\n" for i, a in enumerate(addresses))
-        shell.run(f"printf %s {shlex.quote(hosts)} >names; cat /etc/hosts >>names; mount --bind names /etc/hosts")
-
-        def start(i):
-            env = f"HOSTNAME=holdfast-{i} HOLDFAST_PEER_SECRET=of-all-nodes-and-nobody-else HOLDFAST_REQUIREPASS=secret"
-            home = f"machines/{addresses[i]}"
-            shell.run(f"cp names {home}/etc/hosts; printf %s {shlex.quote(pod_script())} >{home}/home/pod")
-            shell.run(f"ssh {addresses[i]} 'systemctl stop holdfast; {env} setsid sh -e pod >log 2>&1 </dev/null &'")
-
+    with machines(*Pods.ADDRESSES) as shell:
+        pods = Pods(shell)
         for i in range(3):
-            start(i)
-        shell.run("export HOLDFAST_PASSWORD=secret HOLDFAST_SERVER=holdfast-1.holdfast-nodes:7379")
-        wait_for("a cluster", lambda: "3 of 3 nodes answer" in shell.run("holdfast status"))
-        said = shell.run("holdfast cli SET greeting hello")
-        assert said == "OK", said
-        start(3)
-        wait_for("its vote", lambda: re.search(r"holdfast-3 +voter", shell.run("holdfast member list")))
-        for path, code in (("healthz", "200"), ("readyz", "200")):
-            assert shell.run(f"curl -s -o page -w %{{http_code}} http://holdfast-3.holdfast-nodes:8379/{path}") == code
+            pods.start(i)
+        pods.wait_ready(0, 1, 2)
+        wait_for("all addresses", lambda: "3 of 3 nodes answer" in shell.run("holdfast status"))
+        for address in Pods.ADDRESSES[:3]:  # two of them redirect
+            said = shell.run(f"REDISCLI_AUTH=secret redis-cli -c -h {address} -p 7879 SET greeting hello")
+            assert said.endswith("OK"), said
+        pods.start(3)
+        pods.wait_ready(3)
+        assert re.search(r"holdfast-3 +voter", shell.run(f"holdfast member list --server {Pods.ADDRESSES[3]}:7379"))
+        for i in range(4):
+            pods.stop(i)
+        for i in (1, 2, 3):  # pod 0 does not come back
+            pods.start(i)
+        pods.wait_ready(1, 2, 3)
+        assert shell.run("holdfast cli --raw GET greeting") == "hello"
+
+
+def test_pods_of_the_former_release_get_their_new_names():
+    former, server = manifest("6cce441"), old_server(4)
+    with machines(*Pods.ADDRESSES[:3]) as shell:
+        pods = Pods(shell)
+        for i in range(3):
+            pods.start(i, former, os.path.abspath(server))
+        pods.wait_ready(0, 1, 2)
+        for i in (2, 1, 0):
+            assert shell.run("holdfast cli --raw INCR restarts") == str(3 - i)
+            pods.start(i)
+            pods.wait_ready(0, 1, 2)
+        wait_for("the new names", lambda: shell.run("holdfast member list").count(DOMAIN) == 6)
+
+
+def test_pods_stay_ready_when_disk_space_is_low():
+    with ShimCluster() as c:
+        c.leader().call("SET", "k", "v")
+        for node in c.nodes:
+            node.rules(f"free * {200 * MIB}")
+        for node in c.nodes:
+            wait_for("low disk space", lambda: node.http("/readyz")[0] == 503)
+            code, text = node.http(probe())
+            assert code == 200 and "disk space is low" in text, text
+        leader, (follower, other) = c.leader(), c.followers()
+        try:
+            follower.call("SET", "more", "v")
+            raise AssertionError("accepted")
+        except ReplyError as e:
+            assert "NOSPACE" in str(e), e
+        assert follower.call("DEL", "k") == 1
+        leader.kill()
+        other.kill()
+        wait_for("a node without a leader to be unready", lambda: follower.http(probe())[0] == 503)
 
 
 class ApiServer:
-    """Kubernetes without machines: it checks what it is given, and keeps it."""
+    """Kubernetes without machines. The test takes the place of the kubelet, which reports the state of pods."""
 
     def __init__(self):
-        for program in ("etcd", "kube-apiserver", "kubectl"):
+        for program in ("etcd", "kube-apiserver", "kube-controller-manager", "kubectl"):
             if shutil.which(program) is None:
                 raise Skip(f"{program} is not there")
 
@@ -77,27 +154,39 @@ class ApiServer:
             ("kube-apiserver", "--etcd-servers", store, "--secure-port", str(port), "--bind-address", "127.0.0.1",
              "--cert-dir", "certificates", "--service-account-key-file", key, "--service-account-signing-key-file", key,
              "--service-account-issuer", "https://localhost", "--service-cluster-ip-range", "10.96.0.0/16",
-             "--token-auth-file", "tokens", "--disable-admission-plugins", "ServiceAccount"))]
-        wait_for("the API server", self.is_ready)
+             "--token-auth-file", "tokens", "--disable-admission-plugins", "ServiceAccount",
+             "--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none"))]
+        self.env = {**os.environ, "KUBECONFIG": os.path.join(self.dir, "config"), "KUBECACHEDIR": self.dir}
+        with open(self.env["KUBECONFIG"], "w", encoding="utf-8") as f:
+            json.dump({"apiVersion": "v1", "kind": "Config", "current-context": "test",
+                       "clusters": [{"name": "test",
+                                     "cluster": {"server": self.url, "insecure-skip-tls-verify": True}}],
+                       "users": [{"name": "test", "user": {"token": TOKEN}}],
+                       "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}, f)
+        try:
+            wait_for("the API server", lambda: self.request("/api/v1/namespaces/default"), every=0.2)
+        except AssertionError:
+            self.__exit__()
+            raise
+        self.processes.append(self.start("kube-controller-manager", "--kubeconfig", "config", "--leader-elect=false",
+                                         "--secure-port", "0", "--controllers", "statefulset,disruption"))
         return self
 
     def start(self, *command):
         with open(os.path.join(self.dir, "log"), "ab") as log:
             return subprocess.Popen(command, cwd=self.dir, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
 
-    def is_ready(self):
-        request = urllib.request.Request(f"{self.url}/readyz", headers={"Authorization": f"Bearer {TOKEN}"})
-        context = ssl.create_default_context()
+    def request(self, path, patch=None):
+        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/merge-patch+json"}
+        request = urllib.request.Request(self.url + path, patch and json.dumps(patch).encode(), headers,
+                                         method="PATCH" if patch else "GET")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # its certificate is made at the start
-        try:
-            with urllib.request.urlopen(request, timeout=5, context=context) as answer:
-                return answer.status == 200
-        except (urllib.error.URLError, OSError):
-            return False
+        with urllib.request.urlopen(request, timeout=PATIENCE, context=context) as answer:
+            return json.load(answer)
 
-    def kubectl(self, *words):
-        there = ["--server", self.url, "--insecure-skip-tls-verify=true", "--token", TOKEN]
-        p = subprocess.run(["kubectl", *there, *words], capture_output=True, text=True, check=False)
+    def kubectl(self, *words, text=None):
+        p = subprocess.run(["kubectl", *words], input=text, env=self.env, capture_output=True, text=True, check=False)
         assert p.returncode == 0, p.stderr
         return p.stdout
 
@@ -108,14 +197,110 @@ class ApiServer:
         shutil.rmtree(self.dir)
 
 
-def test_kubernetes_takes_the_files():
+class Namespace:
+    def __init__(self, server, name):
+        self.server, self.name, self.log = server, name, os.path.join(server.dir, f"{name}.log")
+        server.kubectl("create", "namespace", name)
+
+    def kubectl(self, *words, text=None):
+        return self.server.kubectl("-n", self.name, *words, text=text)
+
+    def uids(self):
+        pods = self.server.request(f"/api/v1/namespaces/{self.name}/pods")["items"]
+        return {int(pod["metadata"]["name"].split("-")[1]): pod["metadata"]["uid"] for pod in pods}
+
+    def report(self, i, is_ready):
+        """A ready pod has been so for longer than minReadySeconds."""
+        condition = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": "2020-01-01T00:00:00Z"}
+        self.server.request(f"/api/v1/namespaces/{self.name}/pods/holdfast-{i}/status",
+                            {"status": {"phase": "Running", "conditions": [condition]}})
+
+    def start(self, *ready):
+        """All pods exist before any is ready, as a new cluster and one that restarts need it."""
+        wait_for("three pods", lambda: len(self.uids()) == 3, every=0.2)
+        for i in range(3):
+            self.report(i, i in ready)
+        return self.settle(len(ready))
+
+    def settle(self, n_available):
+        """Waits until the controller has acted on the latest changes."""
+        def has_acted():
+            it = self.server.request(f"/apis/apps/v1/namespaces/{self.name}/statefulsets/holdfast")
+            return it["status"].get("observedGeneration") == it["metadata"]["generation"] and \
+                it["status"].get("availableReplicas") == n_available
+        wait_for("the controller", has_acted, every=0.2)
+        return self.uids()
+
+    def wait_replaced(self, before):
+        """The pods that are new, when at least one is."""
+        return wait_for("a new pod", lambda: {i for i, uid in self.uids().items() if uid != before[i]}, every=0.2)
+
+    def wait_said(self, last_line):
+        def has_said():
+            with open(self.log, encoding="utf-8") as f:
+                return f.read().endswith(last_line + "\n")
+        wait_for(last_line, has_said)
+
+    @contextlib.contextmanager
+    def rollout(self):
+        with open(self.log, "wb") as log:
+            p = subprocess.Popen([os.path.join(FOLDER, "rollout"), "-n", self.name], env=self.server.env, stdout=log)
+        try:
+            yield
+            assert p.wait(PATIENCE) == 0
+        finally:
+            p.kill()
+            p.wait()
+
+
+def check_rollout_with_a_pod_down(ns):
+    said = ns.kubectl("apply", "--validate=strict", "-k", FOLDER)
+    assert "statefulset.apps/holdfast created" in said and said.count("created") == 4, said
+    pods = ns.start(1, 2)
+    spec = json.loads(ns.kubectl("get", "pod", "holdfast-0", "-o", "json"))["spec"]
+    assert spec["containers"][0]["image"] == "holdfast:latest" and spec["enableServiceLinks"] is False, spec
+    ns.kubectl("rollout", "restart", "statefulset/holdfast")
+    assert ns.settle(2) == pods, "the controller has stopped a second pod"
+    with ns.rollout():
+        for i in (0, 2, 1):
+            assert ns.wait_replaced(pods) == {i}
+            pods = ns.uids()
+            ns.report(i, False)
+            ns.wait_said("waiting until all 3 pods are available")
+            assert ns.uids() == pods
+            ns.report(i, True)
+
+
+def check_rollout_without_a_majority(ns):
+    """Pods that are unready may only be waiting for each other, and the budget protects them as well."""
+    ns.kubectl("apply", "-k", FOLDER)
+    pods = ns.start(2)
+    ns.kubectl("rollout", "restart", "statefulset/holdfast")
+    with ns.rollout():
+        ns.wait_said("waiting: the disruption budget does not allow stopping holdfast-1")
+        assert ns.uids() == pods
+        ns.kubectl("delete", "pods", "--all", "--wait=false")
+        ns.start(0, 1, 2)
+
+
+def check_upgrade_of_the_manifest(ns, *how):
+    ns.kubectl("apply", *how, "-f", "-", text=manifest("6cce441"))
+    pods = ns.start(1, 2)
+    if how:  # server-side apply does not remove a field that the API server has filled in
+        ns.kubectl("patch", "statefulset", "holdfast", "-p",
+                   '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}')
+    for _ in range(2):
+        ns.kubectl("apply", *how, "-k", FOLDER)
+    assert ns.settle(2) == pods
+
+
+def test_rollouts_keep_the_majority():
     with ApiServer() as server:
-        said = server.kubectl("apply", "--validate=strict", "-k", FOLDER)
-        assert "statefulset.apps/holdfast created" in said and said.count("created") == 4, said
-        image = "jsonpath={.spec.template.spec.containers[0].image}"
-        stored = server.kubectl("get", "statefulset", "holdfast", "-o", image)
-        assert stored == "holdfast:latest", stored
+        check_rollout_with_a_pod_down(Namespace(server, "one-down"))
+        check_rollout_without_a_majority(Namespace(server, "two-down"))
+        check_upgrade_of_the_manifest(Namespace(server, "client-side"))
+        check_upgrade_of_the_manifest(Namespace(server, "server-side"), "--server-side")
 
 
 if __name__ == "__main__":
-    run_tests([test_pods_form_a_cluster_and_more_join_it, test_kubernetes_takes_the_files])
+    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])

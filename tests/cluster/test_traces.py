@@ -11,11 +11,13 @@ from harness import Cluster, ReplyError, run_tests, wait_for, wait_level
 
 
 class Collector:
-    """Takes OTLP over HTTP as JSON. status: what it answers."""
+    """Takes OTLP over HTTP as JSON. `first` are the responses to the first requests and `then` is the one to all
+    others, each as (status, headers, body); status 0 closes the connection instead."""
 
-    def __init__(self, status=200):
+    def __init__(self, *first, then=(200, {}, {})):
         outer = self
-        self.spans, self.requests, self.status = [], [], status
+        self.spans, self.requests, self.batches, self.times = [], [], [], []
+        responses = iter(first)
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -23,14 +25,22 @@ class Collector:
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 outer.requests.append((self.path, dict(self.headers)))
-                if outer.status == 200:
+                outer.times.append(time.monotonic())
+                outer.batches.append(body["resourceSpans"][0]["scopeSpans"][0]["spans"])
+                status, headers, answer = next(responses, then)
+                if status == 0:
+                    self.close_connection = True
+                    return
+                if status == 200:
                     for resource in body["resourceSpans"]:
                         about = values(resource["resource"])
                         for scope in resource["scopeSpans"]:
                             outer.spans += [{**span, "node": about["service.instance.id"], "about": about}
                                             for span in scope["spans"]]
-                answer = b"{}"
-                self.send_response(outer.status)
+                answer = answer if isinstance(answer, bytes) else json.dumps(answer).encode()
+                self.send_response(status)
+                for name, value in headers.items():
+                    self.send_header(name, value)
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(answer)))
                 self.end_headers()
@@ -149,9 +159,67 @@ def test_a_restart_tells_no_old_spans():
         assert stages(collector.trace_of("set", node))["apply"] == 1
 
 
+def traced(collector, *settings, one_in=1):
+    return Cluster(1, extra=["--otlp-endpoint", collector.endpoint, "--trace-one-in", str(one_in), *settings])
+
+
+def test_headers_are_percent_decoded():
+    text = "Authorization=Basic%20YTpi%3D%3d, X-List = a%2Cb+c ,X-Rate=100%,X-Once=%2541,X-Empty=,"
+    with Collector() as collector, traced(collector, "--otlp-headers", text) as c:
+        c.nodes[0].call("SET", "k", "v")
+        _, headers = wait_for("a request", lambda: collector.requests)[0]
+        wanted = {"Authorization": "Basic YTpi==", "X-List": "a,b+c", "X-Rate": "100%", "X-Once": "%41", "X-Empty": ""}
+        assert wanted.items() <= headers.items(), headers
+
+
+def test_retryable_failures_lose_no_spans():
+    soon = {"Retry-After": "1"}
+    for failures in ([(429, {"Retry-After": "2"}, {}), (502, soon, b"<html>"), (503, soon, {}), (504, soon, b"")],
+                     [(0, {}, b""), (503, {}, {})]):
+        with Collector(*failures) as collector, traced(collector) as c:
+            node = c.nodes[0]
+            node.call("SET", "k", "v")
+            wait_for("the spans", lambda: node.counter("trace_spans_sent_total"))
+            n = len(failures)
+            assert collector.batches[:n + 1] == [collector.batches[0]] * (n + 1)
+            assert node.counter("trace_retries_total") == n and node.counter("trace_spans_lost_total") == 0
+            for i, (_, headers, _) in enumerate(failures):  # never earlier than asked, or than half of the backoff
+                least = int(headers.get("Retry-After", 0)) or 2 ** i / 2
+                assert collector.times[i + 1] - collector.times[i] > least - 0.1, (i, collector.times)
+
+
+def test_a_node_stops_while_it_waits_to_retry():
+    with Collector(then=(429, {"Retry-After": "3600"}, {})) as collector, traced(collector) as c:
+        node = c.nodes[0]
+        node.call("SET", "k", "v")
+        wait_for("a request", lambda: collector.requests)
+        assert node.stop() == 0
+        assert "status 429" in node.log_text() and len(collector.requests) == 1
+
+
+def test_rejected_spans_are_counted_and_not_repeated():
+    every = None
+    cases = [((200, {}, {"partialSuccess": {"rejectedSpans": "2", "errorMessage": "too\nold"}}), 2),
+             ((200, {}, {"partialSuccess": {"rejectedSpans": 1}}), 1),
+             ((200, {}, {"partialSuccess": {"rejectedSpans": "9" * 30}}), every),
+             ((400, {}, {"message": "unknown tenant"}), every),
+             ((500, {}, b"\xff"), every),
+             ((200, {}, b"[not JSON"), 0)]
+    with Collector(*(response for response, _ in cases)) as collector, traced(collector) as c:
+        node, total, rejected = c.nodes[0], 0, 0
+        for i, (_, n) in enumerate(cases):
+            node.call("SET", "k", "v")
+            wait_for("a request", lambda: len(collector.batches) > i)
+            total += len(collector.batches[i])
+            rejected += len(collector.batches[i]) if n is every else n
+            wanted = {"sent": total - rejected, "lost": rejected, "rejected": rejected}
+            wait_for(f"{wanted}", lambda: {k: node.counter(f"trace_spans_{k}_total") for k in wanted} == wanted)
+        assert node.counter("trace_retries_total") == 0
+        assert "status 400: unknown tenant" in node.log_text() and "\nold" not in node.log_text()
+
+
 def test_a_collector_that_is_gone_costs_nothing_but_traces():
-    with Collector(status=503) as collector, Cluster(1, extra=["--otlp-endpoint", collector.endpoint,
-                                                               "--trace-one-in", "3"]) as c:
+    with Collector(then=(503, {"Retry-After": "1"}, {})) as collector, traced(collector, one_in=3) as c:
         node = c.nodes[0]
         conn = node.conn()
         for i in range(300):
@@ -163,7 +231,8 @@ def test_a_collector_that_is_gone_costs_nothing_but_traces():
         # Each of a hundred, more or less, has five spans.
         wait_for("the loss", lambda: lost() > 0)
         assert 50 * 5 < lost() + len(collector.spans) < 200 * 5, lost()
-        assert "status 503" in node.log_text()
+        wait_for("the log", lambda: "status 503" in node.log_text())
+        assert collector.batches[:5] == [collector.batches[0]] * 5 and node.counter("trace_spans_rejected_total") == 0
         assert conn.call("GET", "k299") == b"v"
 
 
@@ -175,8 +244,12 @@ def test_wrong_settings_are_named():
                        (["--trace-one-in", "0"], "trace-one-in")):
         code, said = node.run(*words)
         assert code == 78 and why in said, (words, code, said)
+    for headers, why in (("A=secret%0D%0AB: c", "control character"), ("A=secret%0a", "control character"),
+                         ("A=secret%00", "control character"), ("A=b,C%0AD=secret", "not valid"),
+                         ("A: b=secret", "not valid"), ("=secret", "not valid"), ("A=b,secret", "%2C")):
+        code, said = node.run("--otlp-endpoint", "http://127.0.0.1:4318", "--otlp-headers", headers)
+        assert code == 78 and why in said and "secret" not in said, (headers, code, said)
 
 
 if __name__ == "__main__":
-    run_tests([test_a_write_is_seen_on_every_node, test_reads_and_errors, test_a_restart_tells_no_old_spans,
-               test_a_collector_that_is_gone_costs_nothing_but_traces, test_wrong_settings_are_named])
+    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])

@@ -12,6 +12,10 @@ tests:
       - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 3x100 2 1x99}
       - {series: 'holdfast_raft_role{cluster="main", instance="b"}', values: 1x100 3x100}
       - {series: 'holdfast_raft_role{cluster="main", instance="c"}', values: 1x50 _ 2 1x148}
+      - {series: 'holdfast_raft_voters{cluster="main", instance="a"}', values: 3x200}
+      - {series: 'holdfast_raft_voters{cluster="main", instance="b"}', values: 3x200}
+      - {series: 'holdfast_raft_members{cluster="main", instance="a"}', values: 3x200}
+      - {series: 'holdfast_raft_members{cluster="main", instance="b"}', values: 3x200}
       - {series: 'holdfast_raft_leader_terms_total{cluster="main", instance="b"}', values: 0x100 1x100}
       - {series: 'holdfast_raft_commit_index{cluster="main", instance="a"}', values: 0+1000x200}
       - {series: 'holdfast_applied_index{cluster="main", instance="b"}', values: 0+1000x200}
@@ -52,6 +56,12 @@ tests:
       - {series: 'up{job="holdfast", cluster="five", instance="3"}', values: 1x40}
       - {series: 'up{job="holdfast", cluster="five", instance="4"}', values: 1x40}
       - {series: 'up{job="holdfast", cluster="five", instance="5"}', values: 0x40}
+      - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 3x20}
+      - {series: 'holdfast_raft_voters{cluster="main", instance="a"}', values: 3x20}
+      - {series: 'holdfast_raft_members{cluster="main", instance="a"}', values: 3x20}
+      - {series: 'holdfast_raft_role{cluster="five", instance="1"}', values: 3x40}
+      - {series: 'holdfast_raft_voters{cluster="five", instance="1"}', values: 5x40}
+      - {series: 'holdfast_raft_members{cluster="five", instance="1"}', values: 5x40}
     alert_rule_test:
       - alertname: HoldfastNodeDown
         eval_time: 3m
@@ -69,7 +79,7 @@ tests:
         exp_alerts: # not of the cluster of five, which survives another failure
           - exp_labels: {severity: critical, cluster: main}
             exp_annotations:
-              summary: Only 2 nodes are up, and one more failure stops the cluster
+              summary: Only 2 voters are up, and one more failure stops the cluster
               description: Start or replace the missing nodes now.
       - {alertname: HoldfastDown, eval_time: 20m, exp_alerts: []}
       - alertname: HoldfastDown
@@ -80,9 +90,91 @@ tests:
               summary: No node of the cluster answers
               description: Prometheus reaches none of the HTTP ports. Start the nodes, or look at the network.
 
+  - name: learners do not count as voters
+    interval: 1m
+    input_series:
+      # Three voters, one of them down, and two learners.
+      - {series: 'up{job="holdfast", cluster="tight", instance="a"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="tight", instance="b"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="tight", instance="c"}', values: 0x10}
+      - {series: 'up{job="holdfast", cluster="tight", instance="d"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="tight", instance="e"}', values: 1x10}
+      - {series: 'holdfast_raft_is_voter{cluster="tight", instance="a"}', values: 1x10}
+      - {series: 'holdfast_raft_is_voter{cluster="tight", instance="d"}', values: 0x10}
+      - {series: 'holdfast_raft_is_voter{cluster="tight", instance="e"}', values: 0x10}
+      - {series: 'holdfast_raft_role{cluster="tight", instance="a"}', values: 3x10}
+      - {series: 'holdfast_raft_voters{cluster="tight", instance="a"}', values: 3x10}
+      - {series: 'holdfast_raft_members{cluster="tight", instance="a"}', values: 5x10}
+      # Three voters, and two learners that are down.
+      - {series: 'up{job="holdfast", cluster="fine", instance="a"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="fine", instance="b"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="fine", instance="c"}', values: 1x10}
+      - {series: 'up{job="holdfast", cluster="fine", instance="d"}', values: 0x10}
+      - {series: 'up{job="holdfast", cluster="fine", instance="e"}', values: 0x10}
+      - {series: 'holdfast_raft_role{cluster="fine", instance="a"}', values: 3x10}
+      - {series: 'holdfast_raft_voters{cluster="fine", instance="a"}', values: 3x10}
+      - {series: 'holdfast_raft_members{cluster="fine", instance="a"}', values: 5x10}
+      # A single node never has a spare.
+      - {series: 'up{job="holdfast", cluster="single", instance="a"}', values: 1x10}
+      - {series: 'holdfast_raft_role{cluster="single", instance="a"}', values: 3x10}
+      - {series: 'holdfast_raft_voters{cluster="single", instance="a"}', values: 1x10}
+      - {series: 'holdfast_raft_members{cluster="single", instance="a"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastNoSpareNode", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="tight"}', value: 1}]
+
+  - name: discovered targets vanish, first one, then a cluster, then all
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast", cluster="main", instance="a"}', values: 1x20 stale}
+      - {series: 'up{job="holdfast", cluster="main", instance="b"}', values: 1x20 stale}
+      - {series: 'up{job="holdfast", cluster="main", instance="c"}', values: 1x5 stale}
+      - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 3x20 stale}
+      - {series: 'holdfast_raft_voters{cluster="main", instance="a"}', values: 3x20 stale}
+      - {series: 'holdfast_raft_members{cluster="main", instance="a"}', values: 3x20 stale}
+      - {series: 'up{job="holdfast", cluster="other", instance="d"}', values: 1x30 stale}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m, exp_samples: []}
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="HoldfastTargetMissing", cluster="main"}', value: 1}
+          - {labels: '{alertname="HoldfastNoSpareNode", cluster="main"}', value: 1}
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 24m
+        exp_samples: [{labels: '{alertname="HoldfastTargetsGone", cluster="main"}', value: 1}]
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 34m
+        exp_samples:
+          - {labels: '{alertname="HoldfastTargetsGone", cluster="main"}', value: 1}
+          - {labels: '{alertname="HoldfastTargetsGone", cluster="other"}', value: 1}
+
+  - name: no target was ever discovered
+    input_series: []
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="HoldfastTargetsGone"}', value: 1}]
+
+  - name: the authority expires before the node's certificate
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_tls_certificate_left_seconds{instance="a", certificate="node"}', values: 30000000x20}
+      - {series: 'holdfast_tls_certificate_left_seconds{instance="a", certificate="authority"}', values: 86400x20}
+    alert_rule_test:
+      - alertname: HoldfastCertificateExpires
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, certificate: authority}
+            exp_annotations:
+              summary: The authority certificate of a expires in 1d 0h 0m 0s
+              description: Replace the file. The node reloads it within a minute.
+
   - name: everything else that can be wrong
     interval: 1m
     input_series:
+      - {series: 'up{job="holdfast", cluster="main", instance="a"}', values: 1x60}
       - {series: 'holdfast_raft_role{cluster="main", instance="a"}', values: 2x60}
       - {series: 'holdfast_raft_role{cluster="main", instance="b"}', values: 1x60}
       - {series: 'holdfast_raft_leader_terms_total{cluster="main", instance="b"}', values: 0+1x60}

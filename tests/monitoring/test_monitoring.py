@@ -15,7 +15,7 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import test_tls  # noqa: E402
-from harness import Cluster, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+from harness import Cluster, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for, wait_level  # noqa: E402
 
 FILES = os.path.join(HERE, "..", "..", "deploy", "monitoring")
 
@@ -57,6 +57,19 @@ def test_every_metric_is_exported():
             node.call("GET", "k")
             exported = set(re.findall(r"(?m)^# TYPE (\w+)", node.http("/metrics")[1]))
             assert named <= exported, named - exported
+
+
+def test_voters_and_learners_are_distinguished():
+    with Cluster(3) as c:
+        wait_level(c)
+        learner = c.followers()[0]
+        c.leader().call("HF.MEMBER", "DEMOTE", learner.name)
+        for node in c.nodes:
+            wait_for("the new configuration", lambda: node.counter("raft_voters") == 2)
+            assert node.counter("raft_members") == 3 and node.counter("raft_is_voter") == (node is not learner)
+            node.wait_ready()
+            wanted = (503, "the node is not a voter\n") if node is learner else (200, "ready\n")
+            assert node.http("/readyz?voter") == wanted
 
 
 def test_the_dashboard_can_be_imported():

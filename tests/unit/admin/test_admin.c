@@ -41,6 +41,13 @@ static bool fill_ready(void *data, struct hf_buf *out)
     return is_ready;
 }
 
+static bool fill_ready_voter(void *data, struct hf_buf *out)
+{
+    (void)data;
+    hf_buf_printf(out, "disk space is low");
+    return true;
+}
+
 static bool fill_leader(void *data, struct hf_buf *out)
 {
     (void)data;
@@ -49,8 +56,11 @@ static bool fill_leader(void *data, struct hf_buf *out)
     return is_leader && is_answering;
 }
 
-static const struct hf_admin_ops ops = {
-    .metrics = fill_metrics, .status_json = fill_status, .is_ready = fill_ready, .leads = fill_leader};
+static const struct hf_admin_ops ops = {.metrics = fill_metrics,
+                                        .status_json = fill_status,
+                                        .is_ready = fill_ready,
+                                        .is_ready_voter = fill_ready_voter,
+                                        .leads = fill_leader};
 static struct hf_admin *admin;
 static char address[64], why[256], reply[4096];
 static uint16_t port;
@@ -177,6 +187,7 @@ START_TEST(test_a_node_that_is_not_ready_says_why)
     ck_answer(get("/readyz"), "HTTP/1.1 200 ", "\r\n\r\nready; no leader\n");
     is_ready = has_warning = false;
     ck_answer(get("/readyz"), "HTTP/1.1 503 ", "\r\n\r\nno leader\n");
+    ck_answer(get("/readyz?voter"), "HTTP/1.1 200 ", "\r\n\r\nready; disk space is low\n");
     ck_answer(get("/healthz"), "HTTP/1.1 200 ", "ok\n");
     ck_answer(get("/metrics"), "HTTP/1.1 200 ", "holdfast_up 1\n");
 }
