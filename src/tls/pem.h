@@ -3,7 +3,7 @@
 #ifndef HF_TLS_PEM_H
 #define HF_TLS_PEM_H
 
-#include <openssl/ssl.h>
+#include <openssl/x509.h>
 #include <stdbool.h>
 
 /* The certificates of one file, in its order. Other blocks, and text between blocks, are skipped. */
@@ -22,9 +22,5 @@ EVP_PKEY *hf_pem_read_key(const char *path, const char *password, char *why, siz
 /* The candidate that has signed x, borrowed; of several, the one that expires last. NULL if there is none, or if x is
  * self-signed. candidates may be NULL. */
 X509 *hf_pem_find_issuer(const STACK_OF(X509) * candidates, X509 *x);
-
-/* For a client, in place of OpenSSL's functions that read files. May prompt for the password of the key. */
-bool hf_pem_use_authorities(SSL_CTX *cx, const char *path, char *why, size_t why_size);
-bool hf_pem_use_certificate(SSL_CTX *cx, const char *path, const char *key_path, char *why, size_t why_size);
 
 #endif
