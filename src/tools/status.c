@@ -196,7 +196,7 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
 {
     char why[512];
     redisContext *link = hf_tool_connect(tool, node->address, ANSWER_TIMEOUT_MS, why, sizeof why);
-    redisReply *info;
+    redisReply *info = NULL;
 
     if (!link) {
         fprintf(stderr, "holdfast: %s\n", why);
@@ -204,9 +204,7 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
         return NULL;
     }
     /* A node that is running a script answers PING at once, and INFO afterwards. */
-    info = redisCommand(link, "PING");
-    if (info) {
-        freeReplyObject(info);
+    if (hf_tool_is_alive(tool, link)) {
         redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
         info = redisCommand(link, "INFO");
     }
