@@ -10,6 +10,7 @@ spec: # for applications: any node that is ready
   ports:
     - {name: redis, port: 7379}
     - {name: redis-cluster, port: 7879}
+    - {name: sentinel, port: 26379}
     - {name: http, port: 8379}
 ---
 apiVersion: v1
@@ -24,6 +25,7 @@ spec: # gives each node its name, also before it is ready: the cluster forms by 
   ports:
     - {name: redis, port: 7379}
     - {name: redis-cluster, port: 7879}
+    - {name: sentinel, port: 26379}
     - {name: peers, port: 17379}
     - {name: http, port: 8379}
 ---
@@ -91,7 +93,7 @@ spec:
               exec holdfastd $who --dir /data \
                 --listen 0.0.0.0:7379 --advertise "$HOSTNAME.$domain:7379" \
                 --peer-listen 0.0.0.0:17379 --peer-advertise "$HOSTNAME.$domain:17379" \
-                --cluster-listen 0.0.0.0:7879 --http-listen 0.0.0.0:8379
+                --cluster-listen 0.0.0.0:7879 --sentinel-listen 0.0.0.0:26379 --http-listen 0.0.0.0:8379
           env: # any setting can be added here
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -102,6 +104,7 @@ spec:
           ports:
             - {name: redis, containerPort: 7379}
             - {name: redis-cluster, containerPort: 7879}
+            - {name: sentinel, containerPort: 26379}
             - {name: peers, containerPort: 17379}
             - {name: http, containerPort: 8379}
           startupProbe: # reading a large state can take a while

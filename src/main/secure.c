@@ -58,11 +58,13 @@ static const char *const names_of[N_NAMES] = {
 /* Clients may be asked for certificates of their own, HTTP is not, and other nodes must have one. */
 enum { CLIENTS, HTTP, NODES, N_CONTEXTS };
 
+enum { ORDINARY_PORT, CLUSTER_PORT, SENTINEL_PORT, N_PORTS };
+
 struct port {
     struct hf_secure *secure;
     struct hf_listener *listener;
     struct hf_tls_door door;
-    bool is_cluster;
+    bool is_cluster, is_sentinel;
 };
 
 struct hf_secure {
@@ -70,7 +72,7 @@ struct hf_secure {
     const struct hf_config *config;
     struct hf_tls *tls; /* NULL: no port speaks TLS */
     struct hf_tls_context *contexts[N_CONTEXTS];
-    struct port ports[2];
+    struct port ports[N_PORTS];
     struct hf_net *net;
     struct hf_executor *executor;
     struct hf_job job;
@@ -276,7 +278,7 @@ static void use(struct hf_secure *s, struct trial *t)
         s->contexts[i] = t->contexts[i];
         t->contexts[i] = NULL;
     }
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < N_PORTS; i++)
         s->ports[i].door.context = s->contexts[CLIENTS];
     s->last_refusal[0] = 0;
     count_left(s);
@@ -413,7 +415,7 @@ static void on_secured(void *data, struct hf_stream *stream)
 {
     struct port *p = data;
     const struct hf_tls_certificate *certificate = hf_tls_stream_certificate(stream);
-    struct hf_net_arrival arrival = {.is_cluster = p->is_cluster};
+    struct hf_net_arrival arrival = {.is_cluster = p->is_cluster, .is_sentinel = p->is_sentinel};
 
     if (certificate != NULL) {
         arrival.certificate_name = certificate->common_name;
@@ -448,16 +450,19 @@ int hf_secure_listen(struct hf_secure *s, struct hf_net *net, char *why, size_t 
     s->net = net;
     hf_config_tls_address(s->config, address, sizeof address);
     if (*address)
-        rc = listen_at(s, &s->ports[0], address, why, why_size);
-    s->ports[1].is_cluster = true;
+        rc = listen_at(s, &s->ports[ORDINARY_PORT], address, why, why_size);
+    s->ports[CLUSTER_PORT].is_cluster = true;
     if (rc == 0 && s->config->cluster_tls && *s->config->cluster_listen)
-        rc = listen_at(s, &s->ports[1], s->config->cluster_listen, why, why_size);
+        rc = listen_at(s, &s->ports[CLUSTER_PORT], s->config->cluster_listen, why, why_size);
+    s->ports[SENTINEL_PORT].is_sentinel = true;
+    if (rc == 0 && hf_config_advertises_tls(s->config) && *s->config->sentinel_listen)
+        rc = listen_at(s, &s->ports[SENTINEL_PORT], s->config->sentinel_listen, why, why_size);
     return rc;
 }
 
 void hf_secure_stop_accepting(struct hf_secure *s)
 {
-    for (int i = 0; s != NULL && i < 2; i++) {
+    for (int i = 0; s != NULL && i < N_PORTS; i++) {
         if (s->ports[i].listener == NULL)
             continue;
         s->env->listener_close(s->env, s->ports[i].listener);

@@ -84,6 +84,8 @@ def test_pods_form_a_cluster_and_more_join_it():
         for address in Pods.ADDRESSES[:3]:  # two of them redirect
             said = shell.run(f"REDISCLI_AUTH=secret redis-cli -c -h {address} -p 7879 SET greeting hello")
             assert said.endswith("OK"), said
+        said = shell.run("holdfast cli --raw --server 10.0.0.1:26379 SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+        assert re.fullmatch(rf"holdfast-\d\.{DOMAIN}\n7379", said), said
         pods.start(3)
         pods.wait_ready(3)
         assert re.search(r"holdfast-3 +voter", shell.run(f"holdfast member list --server {Pods.ADDRESSES[3]}:7379"))
