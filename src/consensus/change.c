@@ -29,6 +29,7 @@
 enum { CODE_DONE = 0, CODE_REFUSED = 1, CODE_NOT_LEADER = 2, CODE_UNKNOWN = 3 };
 
 #define TEXT_MAX             512
+#define NAMED_ID_MAX         1000
 #define OPERATION_TIMEOUT_MS 20000u /* a change that is not committed by then is unknown to who asked */
 #define TRANSFER_TIMEOUT_MS  5000u
 #define DEPOSED_PATIENCE_MS  2000u /* for the answer of a leader that is none any more */
@@ -99,6 +100,28 @@ static bool was_member(const struct hf_consensus *c, const char *text)
     int64_t id;
 
     return hf_parse_int64(hf_slice_str(text), &id) && id > 0 && (uint64_t)id <= hf_consensus_id_max(c);
+}
+
+/* The member in whose place a node called `name` comes. An id changes when its node is repaired or replaced, so one
+ * that is gone stands for the member that has this name now. */
+static const struct raft_server *find_replaced(const struct hf_consensus *c, const char *text, const char *name)
+{
+    const struct raft_server *s = find(c, text);
+    int64_t id;
+
+    if (!s && was_member(c, text) && *name && !hf_parse_int64(hf_slice_str(name), &id))
+        s = find(c, name);
+    return s;
+}
+
+/* A node that is called by an unused id gets that id. Otherwise, after a restore, the name of one member could become
+ * the id of another, and a command would change the wrong one. */
+static uint64_t choose_id(const struct hf_consensus *c, const char *name)
+{
+    uint64_t next = hf_consensus_id_max(c) + 1;
+    int64_t id;
+
+    return hf_parse_int64(hf_slice_str(name), &id) && id > (int64_t)next && id <= NAMED_ID_MAX ? (uint64_t)id : next;
 }
 
 /* ---- composing a configuration ------------------------------------------------------------------------ */
@@ -518,7 +541,7 @@ static const struct raft_server *find_at(const struct hf_consensus *c, const cha
 /* A node that is no member wants to be one. */
 static void begin_join(struct hf_consensus *c, const struct ask *ask)
 {
-    const struct raft_server *old = *ask->other ? find(c, ask->other) : NULL, *same = NULL, *hidden;
+    const struct raft_server *old = *ask->other ? find_replaced(c, ask->other, ask->node) : NULL, *same = NULL, *hidden;
     struct hf_member m = {.store_id = ask->store_id}, known;
     struct edit edit = {.kind = EDIT_ADD, .role = RAFT_STANDBY};
     char text[HF_MEMBER_TEXT_BYTES], why[TEXT_MAX], name[HF_MEMBER_NAME_BYTES + 1];
@@ -573,7 +596,7 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     }
     snprintf(m.address, sizeof m.address, "%s", ask->address);
     snprintf(m.name, sizeof m.name, "%s", ask->node);
-    edit.id = same ? same->id : hf_consensus_id_max(c) + 1;
+    edit.id = same ? same->id : choose_id(c, ask->node);
     if (same)
         edit.kind = EDIT_SET; /* a place kept for it */
     m.id = edit.id;
@@ -700,6 +723,10 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         }
         op->other = other->id;
         hf_consensus_member_name(other, other_name);
+        if (!s && (s = find_replaced(c, ask->node, other_name)) != NULL) {
+            hf_consensus_member_name(s, name);
+            op->target = s->id;
+        }
         if (!s && !was_member(c, ask->node) && !asks_for_itself(op, ask->other)) {
             snprintf(why, sizeof why, "ERR there is no member called %.64s: see HF.MEMBER LIST%s%s", ask->node,
                      other->role == RAFT_VOTER ? "" : "; if it was removed already, promote ",

@@ -34,40 +34,48 @@ struct hf_join { /* a node that asks by way of this one */
 
 /* ---- the node that asks ------------------------------------------------------------------------------- */
 
-/* The k-th address to try: those it was given, else the members it remembers. */
+/* The k-th address to try: those of `holdfast repair --join`, then those of the setting, then the members that the
+ * directory remembers. The setting alone may name machines that are long gone, or this node itself. */
 static bool address_at(const struct hf_consensus *c, uint32_t k, char out[256])
 {
+    struct hf_slice all[2 * HF_MEMBERS_MAX], self;
+    struct hf_hello hello = hf_consensus_hello(c);
+    const struct hf_identity *id = &c->identity;
+    uint32_t n = 0, i = 0;
     const char *p = c->join;
-    uint32_t n = 0;
 
-    for (size_t len; *p; p += len + (p[len] == ',')) {
+    for (; i < id->n_members && id->members[i].id == 0; i++)
+        all[n++] = hf_slice_str(id->members[i].address);
+    for (size_t len; *p && n - i < HF_MEMBERS_MAX; p += len + (p[len] == ',')) {
         len = strcspn(p, ",");
-        if (len > 0 && len < 256 && n++ == k) {
-            memcpy(out, p, len);
-            out[len] = 0;
+        if (len > 0 && len < 256)
+            all[n++] = hf_slice(p, len);
+    }
+    for (; i < id->n_members; i++)
+        all[n++] = hf_slice_str(id->members[i].address);
+    self = hf_slice_str(hello.address);
+    for (i = 0; i < n; i++) {
+        if ((all[i].len != self.len || memcmp(all[i].ptr, self.ptr, self.len) != 0) && k-- == 0) {
+            snprintf(out, 256, "%.*s", (int)all[i].len, (const char *)all[i].ptr);
             return true;
         }
     }
-    if (n > 0)
-        return false;
-    if (k >= c->identity.n_members)
-        return false;
-    snprintf(out, 256, "%s", c->identity.members[k].address);
-    return true;
+    return false;
 }
 
 static void dial_next(struct hf_consensus *c)
 {
     char address[256];
 
+    c->join_since_ms = hf_consensus_now(c);
     if (!address_at(c, c->join_at, address)) {
         c->join_at = 0;
         if (!address_at(c, 0, address)) {
             snprintf(c->problem, sizeof c->problem, "no member to join by is known: start with --join HOST:PORT");
+            HF_LOG_WARN("consensus", "cannot join", "reason=\"%s\"", c->problem);
             return;
         }
     }
-    c->join_since_ms = hf_consensus_now(c);
     snprintf(c->problem, sizeof c->problem, "joining by way of %.200s", address);
     HF_LOG_INFO("consensus", "joining", "by=%s", address);
     hf_peers_dial_join(c->peers, address);

@@ -275,27 +275,30 @@ static int correct_wishes(struct hf_consensus *c, char *why, size_t why_size)
     return rc;
 }
 
+static bool has_member(const struct hf_member *members, uint32_t n, uint64_t id)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (members[i].id == id)
+            return true;
+    return false;
+}
+
 static int open_identity(struct hf_consensus *c, const struct hf_member *members, uint32_t n, char *why,
                          size_t why_size)
 {
     uint8_t cluster_id[16];
     char digits[24];
     const char *name;
-    bool is_listed = false;
     int rc;
 
     hf_cluster_id(c->cluster_word, members, n, cluster_id);
     rc = hf_identity_load(c->env->fs, c->dir, &c->identity, why, why_size);
     if (rc < 0 && rc != HF_E_NOENT)
         return rc;
-    if (rc == HF_E_NOENT || (!c->identity.is_joining && !c->identity.is_formed)) {
-        for (uint32_t i = 0; i < n; i++)
-            is_listed |= members[i].id == c->config.node_id;
-        if (!is_listed && !*c->join) {
-            snprintf(why, why_size, "node %" PRIu64 " (--id) is not in the list of members (--peers)",
-                     c->config.node_id);
-            return HF_E_INVALID;
-        }
+    if ((rc == HF_E_NOENT || (!c->identity.is_joining && !c->identity.is_formed)) && !*c->join &&
+        !has_member(members, n, c->config.node_id)) {
+        snprintf(why, why_size, "node %" PRIu64 " (--id) is not in the list of members (--peers)", c->config.node_id);
+        return HF_E_INVALID;
     }
     if (rc == HF_E_NOENT)
         return new_identity(c, members, n, cluster_id, why, why_size);
@@ -310,9 +313,10 @@ static int open_identity(struct hf_consensus *c, const struct hf_member *members
                  c->dir, c->identity.node_id, c->dir);
         return HF_E_FOREIGN;
     }
-    /* A node that joined got its id from the cluster; one that was repaired keeps its old id as its name. */
+    /* A node that joined got its id from the cluster; one that was repaired keeps its name, or its old id as that. */
     snprintf(digits, sizeof digits, "%" PRIu64, c->config.node_id);
-    if (c->config.node_id != 0 && c->identity.node_id != c->config.node_id && !is_named(c, digits) && !*c->join) {
+    if (c->config.node_id != 0 && c->identity.node_id != c->config.node_id && !is_named(c, digits) && !*c->join &&
+        !(*c->name && is_named(c, c->name) && !has_member(members, n, c->identity.node_id))) {
         snprintf(why, why_size,
                  "%s belongs to node %" PRIu64 ", but this node was started as %" PRIu64 ": start it with --id %" PRIu64
                  " or give it another --dir",

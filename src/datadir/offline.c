@@ -542,8 +542,9 @@ static bool wants_vote(const struct hf_offline_found *f)
     return true;
 }
 
-/* Whose place it takes: that of its own old id; of a node that had no id yet, what it was told before. */
-static void copy_replaces(const struct hf_offline_found *f, struct hf_identity *next)
+/* Whose place it takes: that of its own old id; of a node that had no id yet, what it was told before, or else the name
+ * that is given now: a service starts on a new disk before the operator can repair it. */
+static void copy_replaces(const struct hf_offline_found *f, const char *name, struct hf_identity *next)
 {
     const struct hf_identity *old = &f->identity;
 
@@ -556,7 +557,7 @@ static void copy_replaces(const struct hf_offline_found *f, struct hf_identity *
     else if (old->node_id != 0)
         snprintf(next->replaces, sizeof(next->replaces), "%" PRIu64, old->node_id);
     else
-        memcpy(next->replaces, old->replaces, sizeof(next->replaces));
+        snprintf(next->replaces, sizeof(next->replaces), "%s", name);
 }
 
 static int copy_name(const struct hf_offline_found *f, const char *name, struct hf_identity *next, char *why,
@@ -701,7 +702,7 @@ static int rejoin(struct hf_fs *fs, const struct hf_offline_found *f, const char
         rc = copy_members(f, join, &next, why, why_size);
     if (rc != 0)
         return rc;
-    copy_replaces(f, &next);
+    copy_replaces(f, name, &next);
     hf_prng_seed(&prng, seed);
     next.store_id = draw_nonzero(&prng);
     rc = save_identity(fs, f->dir, &next, HF_UNFINISHED_REJOIN, why, why_size);
@@ -735,21 +736,23 @@ int hf_offline_rejoin(struct hf_env *env, const char *dir, const char *name, con
 
 /* ---- create --------------------------------------------------------------------------------------- */
 
-static struct hf_member only_member(uint64_t node_id, const char *address, struct hf_prng *prng)
+static struct hf_member only_member(uint64_t node_id, const char *name, const char *address, struct hf_prng *prng)
 {
     struct hf_member m = {.id = node_id, .store_id = draw_nonzero(prng)};
 
+    snprintf(m.name, sizeof(m.name), "%s", name);
     snprintf(m.address, sizeof(m.address), "%s", address);
     return m;
 }
 
-void hf_offline_configuration(uint64_t node_id, const char *address, uint64_t seed, struct hf_buf *out)
+void hf_offline_configuration(uint64_t node_id, const char *name, const char *address, uint64_t seed,
+                              struct hf_buf *out)
 {
     struct hf_member only;
     struct hf_prng prng;
 
     hf_prng_seed(&prng, seed);
-    only = only_member(node_id, address, &prng);
+    only = only_member(node_id, name, address, &prng);
     encode_configuration(&only, 0, out);
 }
 
@@ -777,9 +780,14 @@ static const char *name_within(const char *state, const char *dir)
     return state + n + 1;
 }
 
+bool hf_offline_is_ignored(const char *name)
+{
+    return strcmp(name, "lost+found") == 0 || strncmp(name, "unused.", 7) == 0;
+}
+
 static bool is_foreign(const char *name)
 {
-    return strcmp(name, "lock") != 0 && strcmp(name, "identity.tmp") != 0 && strcmp(name, "lost+found") != 0;
+    return strcmp(name, "lock") != 0 && strcmp(name, "identity.tmp") != 0 && !hf_offline_is_ignored(name);
 }
 
 /* Empty but for what an attempt leaves that did not get as far as the identity, or left by an attempt that did. */
@@ -905,8 +913,8 @@ static int create(struct hf_env *env, const struct hf_offline_loop *loop, const 
 }
 
 int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, const char *dir, uint64_t node_id,
-                      const char *address, const char *cluster_word, uint64_t index, uint64_t term, const char *state,
-                      uint64_t seed, char *why, size_t why_size)
+                      const char *name, const char *address, const char *cluster_word, uint64_t index, uint64_t term,
+                      const char *state, uint64_t seed, char *why, size_t why_size)
 {
     struct hf_marker marker = {.generation = 1, .index = index, .term = term, .configuration_index = index};
     struct hf_identity id = {.node_id = node_id, .is_formed = true, .n_members = 1};
@@ -934,8 +942,9 @@ int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, co
         return rc;
     rc = check_vacant(fs, dir, name_within(state, dir), why, why_size);
     hf_prng_seed(&prng, seed);
-    id.members[0] = only_member(node_id, address, &prng);
+    id.members[0] = only_member(node_id, name, address, &prng);
     id.store_id = id.members[0].store_id;
+    memcpy(id.name, id.members[0].name, sizeof(id.name));
     draw_id(&prng, id.incarnation);
     draw_id(&prng, id.cluster_id);
     if (cluster_word != NULL && cluster_word[0] != '\0')

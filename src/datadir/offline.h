@@ -37,6 +37,10 @@ struct hf_offline_summary {
 HF_MUST_CHECK int hf_offline_look(struct hf_env *env, const char *dir, struct hf_offline_summary *out, char *why,
                                   size_t why_size);
 
+/* Whether an entry of a data directory is no obstacle to a restore: lost+found, and the data that the script of
+ * `holdfast setup` has set aside. */
+bool hf_offline_is_ignored(const char *name);
+
 /* For the server, before it opens its directory: may a node start there with these --peers, --join and --cluster-id
  * ("" = not given)? HF_E_FOREIGN with `why`: a restored cluster of one must not be taken for a member of an old one. */
 HF_MUST_CHECK int hf_offline_check_start(struct hf_env *env, const char *dir, const char *peers, const char *join,
@@ -74,13 +78,15 @@ HF_MUST_CHECK int hf_offline_rejoin(struct hf_env *env, const char *dir, const c
 
 /* Lay down a new data directory for a cluster of one voter whose state is the database file `state` (moved into
  * place; on the same file system), at its applied index and term: a new cluster id and incarnation (random). `dir`
- * must be missing or empty (the state itself may lie in it, and what a failed attempt left). address: the peer address
- * of the new member. */
+ * must be missing or empty (the state itself may lie in it, and what a failed attempt left). name and address: of the
+ * new member; the name is "" or a good one other than its id. */
 HF_MUST_CHECK int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, const char *dir,
-                                    uint64_t node_id, const char *address, const char *cluster_word, uint64_t index,
-                                    uint64_t term, const char *state, uint64_t seed, char *why, size_t why_size);
+                                    uint64_t node_id, const char *name, const char *address, const char *cluster_word,
+                                    uint64_t index, uint64_t term, const char *state, uint64_t seed, char *why,
+                                    size_t why_size);
 /* The configuration bytes that hf_offline_create writes for this member, to be given to hf_store_rebase for the state
  * before. The store id is drawn from seed as hf_offline_create draws it. */
-void hf_offline_configuration(uint64_t node_id, const char *address, uint64_t seed, struct hf_buf *out);
+void hf_offline_configuration(uint64_t node_id, const char *name, const char *address, uint64_t seed,
+                              struct hf_buf *out);
 
 #endif

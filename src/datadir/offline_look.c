@@ -354,7 +354,8 @@ static int judge_restored(const struct hf_offline_found *f, const char *peers, c
                  f->dir, id->node_id, address);
         return HF_E_FOREIGN;
     }
-    if (join[0] != '\0') {
+    /* All machines can have the same `join`: it still admits a restored directory on one of them only. */
+    if (join[0] != '\0' && strcmp(join, address) != 0) {
         snprintf(
             why, why_size,
             "%s was restored from a backup: the node in it, %" PRIu64

@@ -67,7 +67,7 @@ static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, in
     members = redisCommand(tool->link, "HF.MEMBER LIST");
     if (!members || members->type != REDIS_REPLY_ARRAY) {
         fprintf(stderr, "holdfast: %s does not tell the members: %s\n", tool->link_server,
-                members && members->type == REDIS_REPLY_ERROR ? members->str : tool->link->errstr);
+                members && members->type == REDIS_REPLY_ERROR ? members->str : hf_tool_trouble(tool->link));
         *code = HF_TOOL_FAILED;
         if (members)
             freeReplyObject(members);
@@ -150,7 +150,7 @@ static bool choose_source(const struct plan *plan, struct candidate *list, uint3
 
     for (uint32_t i = 0; i < n; i++) {
         source->node = list[i].address;
-        if (!plan->node && !plan->is_stale && list[i].is_leader)
+        if (!plan->node && !plan->is_stale && !plan->is_quiet && list[i].is_leader)
             fprintf(stderr, "holdfast: no follower can be asked: the leader %s gives the backup\n", source->node);
         if (hf_backup_start(source, info, why, sizeof why)) {
             if (plan->is_stale)
@@ -363,6 +363,8 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;
     }
+    if (plan.node)
+        hf_tool_change_server(tool, plan.node);
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     plan.level = (int)level;

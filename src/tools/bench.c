@@ -434,9 +434,7 @@ static void add_versus(struct options *o, const struct hf_tool *tool)
     struct side *side = &o->sides[o->n_sides++];
 
     *side = (struct side){.tool = *tool, .plan = o->plan};
-    snprintf(side->tool.servers[0], sizeof side->tool.servers[0], "%s", o->versus);
-    side->tool.n_servers = 1;
-    side->tool.is_default = false;
+    hf_tool_change_server(&side->tool, o->versus);
 }
 
 int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)

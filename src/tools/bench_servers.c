@@ -82,10 +82,11 @@ bool hf_bench_ask_version(struct hf_tool *tool, struct hf_bench_plan *plan)
 {
     static const char *const names[] = {"holdfast", "valkey", "redis"};
     redisReply *info = redisCommand(tool->link, "INFO server");
-    bool is_refused = info && info->type == REDIS_REPLY_ERROR && strncmp(info->str, "NOAUTH", 6) == 0;
+    bool is_refused = !info || (info->type == REDIS_REPLY_ERROR &&
+                                (strncmp(info->str, "NOAUTH", 6) == 0 || strstr(info->str, HF_TOOL_NEEDS_TLS)));
 
     if (is_refused)
-        fprintf(stderr, "holdfast: %s: %s\n", tool->link_server, info->str);
+        fprintf(stderr, "holdfast: %s: %s\n", tool->link_server, info ? info->str : hf_tool_trouble(tool->link));
     snprintf(plan->server, sizeof plan->server, "a server");
     for (size_t i = 0; info && info->type == REDIS_REPLY_STRING && i < sizeof names / sizeof names[0]; i++) {
         char field[32];

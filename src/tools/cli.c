@@ -3,6 +3,7 @@
  * the user is told that it may have happened. */
 #include "tools/cli.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/util.h"
 #include "command/command.h"
 #include "local/local.h"
@@ -193,13 +194,14 @@ int hf_cli_run_line(struct hf_cli *cli, struct hf_slice line)
 
 static int run_lines(struct hf_cli *cli)
 {
-    struct hf_cli_lines *in = hf_calloc(1, sizeof *in);
+    struct hf_text_stream *in = hf_calloc(1, sizeof *in);
     struct hf_buf line = {0};
     char why[256] = "";
     int worst = HF_TOOL_OK, taken;
 
     in->fd = STDIN_FILENO;
-    while ((taken = hf_cli_lines_next(in, &line, why, sizeof why)) > 0) {
+    in->has_quotes = true;
+    while ((taken = hf_text_stream_next(in, &line, why, sizeof why)) > 0) {
         int code;
 
         cli->line = in->number;

@@ -23,29 +23,6 @@ bool hf_cli_word_is(const struct hf_cli_words *w, uint32_t i, const char *word);
 /* Does the command carry a password? Such lines are not kept. */
 bool hf_cli_words_have_secret(const struct hf_cli_words *w);
 
-/* ---- lines.c: text of unknown origin ---------------------------------------------------------------------- */
-
-enum hf_cli_encoding { HF_CLI_UNKNOWN = 0, HF_CLI_BYTES, HF_CLI_UTF16_LITTLE, HF_CLI_UTF16_BIG };
-
-/* A stream of lines: they end with LF, CRLF or CR, and are UTF-8, any other bytes, or UTF-16, which is given as UTF-8.
- * Marks of the byte order are left out. Zeroed but for fd before the first use. */
-struct hf_cli_lines {
-    int fd;
-    uint64_t number; /* of the line read last, from 1 */
-    /* private */
-    enum hf_cli_encoding encoding;
-    bool is_cr_alone; /* the first line ended with a CR alone: none can stand inside quotes */
-    bool is_after_cr; /* a line has ended with CR: LF belongs to it */
-    uint8_t bytes[1 << 16];
-    size_t at, end;
-    bool has_ended, has_failed;
-};
-/* The next line, without its end. 1 = there is one, 0 = the end, -1 = the text cannot be read, and why says the cause.
- */
-int hf_cli_lines_next(struct hf_cli_lines *in, struct hf_buf *line, char *why, size_t why_size);
-/* The byte that comes next, -1 at the end. Waits for it. */
-int hf_cli_lines_peek(struct hf_cli_lines *in);
-
 /* ---- edit.c: the line editor ------------------------------------------------------------------------------ */
 
 struct hf_cli_editor;

@@ -3,7 +3,9 @@
 #include "tools/secure.h"
 #include "tools/tools.h"
 
+#include <linux/tcp.h>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +16,10 @@
 #define NAME_TIMEOUT_S 6
 /* Any node answers PING at once, but for one that is paused or hangs. */
 #define ALIVE_TIMEOUT_MS 3000u
+
+/* The most that a TLS port sends to a client without TLS before it closes the connection: an alert, and FIN. */
+#define ALERT_BYTES 8u
+#define NEEDS_TLS   "this port requires TLS: connect with --tls"
 
 static struct timeval timeval_of(uint64_t ms)
 {
@@ -79,16 +85,49 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
     return link;
 }
 
-/* A password is introduced node by node: one that has none yet is asked all the same, as redis-cli does it. Said once
- * where one command connects several times. */
-static void say_open(const char *server)
+/* Printed once where one command connects several times. */
+static void warn_of_password(const char *server, const char *text)
 {
     static char last[HF_TOOL_SERVER_SIZE];
 
     if (strcmp(last, server) == 0)
         return;
     snprintf(last, sizeof last, "%s", server);
-    fprintf(stderr, "holdfast: %s has no password yet; going on without one\n", server);
+    fprintf(stderr, "holdfast: %s %s; going on without one\n", server, text);
+}
+
+static bool has_error(const redisReply *reply, const char *text)
+{
+    return reply && reply->type == REDIS_REPLY_ERROR && strstr(reply->str, text);
+}
+
+static bool log_in(const struct hf_tool *tool, redisContext *link, const char *server, char *why, size_t why_size)
+{
+    redisReply *reply = tool->user ? redisCommand(link, "AUTH %s %s", tool->user, tool->password)
+                                   : redisCommand(link, "AUTH %s", tool->password);
+    bool ok = false;
+
+    if (!reply) {
+        snprintf(why, why_size, "no answer from %s: %s", server, hf_tool_trouble(link));
+        return false;
+    }
+    if (reply->type != REDIS_REPLY_ERROR) {
+        ok = true;
+    } else if (has_error(reply, "without any password configured")) {
+        /* A password is introduced node by node: one that has none yet is used all the same, as redis-cli does. */
+        warn_of_password(server, "has no password yet");
+        ok = true;
+    } else if (tool->local.has_password && has_error(reply, "WRONGPASS")) {
+        /* The user did not ask to log in, and may do so in the shell. */
+        warn_of_password(server, "refuses the password of " HF_SERVICE_SETTINGS);
+        ok = true;
+    } else if (has_error(reply, HF_TOOL_NEEDS_TLS)) {
+        snprintf(why, why_size, "%s: " NEEDS_TLS, server);
+    } else {
+        snprintf(why, why_size, "%s refuses the password: %s", server, reply->str);
+    }
+    freeReplyObject(reply);
+    return ok;
 }
 
 redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
@@ -97,7 +136,6 @@ redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, ui
     char host[HF_TOOL_SERVER_SIZE], reason[512];
     int port;
     redisContext *link;
-    redisReply *reply;
 
     if (!hf_tool_split_server(server, host, sizeof host, &port)) {
         snprintf(why, why_size, "%s is not HOST:PORT", server);
@@ -117,27 +155,31 @@ redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, ui
         }
     }
     redisSetTimeout(link, timeval_of(timeout_ms));
-    if (!tool->password || !*tool->password)
-        return link;
-    reply = tool->user ? redisCommand(link, "AUTH %s %s", tool->user, tool->password)
-                       : redisCommand(link, "AUTH %s", tool->password);
-    if (reply && reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "without any password configured")) {
-        say_open(server);
-    } else if (!reply || reply->type == REDIS_REPLY_ERROR) {
-        snprintf(why, why_size, "%s refuses the password: %s", server, reply ? reply->str : hf_tool_trouble(link));
-        if (reply)
-            freeReplyObject(reply);
+    if (tool->password && *tool->password && !log_in(tool, link, server, why, why_size)) {
         redisFree(link);
         return NULL;
     }
-    freeReplyObject(reply);
     return link;
+}
+
+/* Whether a connection without TLS has ended before its first reply. This is all that Redis and release 0.2.0 show of
+ * a TLS port. */
+static bool has_ended_at_once(const redisContext *link)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+
+    return link->err != 0 && getsockopt(link->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+           info.tcpi_bytes_received <= (link->err == REDIS_ERR_PROTOCOL ? ALERT_BYTES : 1);
 }
 
 const char *hf_tool_trouble(const redisContext *link)
 {
     /* hiredis gives the text of EAGAIN when the time is up. */
-    return strstr(link->errstr, "temporarily unavailable") ? "no answer in time" : link->errstr;
+    if (strstr(link->errstr, "temporarily unavailable"))
+        return "no answer in time";
+    return has_ended_at_once(link) ? "it closed the connection; if the port requires TLS, connect with --tls"
+                                   : link->errstr;
 }
 
 /* How long to wait for one of several nodes. */
@@ -149,14 +191,18 @@ static uint64_t alive_timeout_ms(const struct hf_tool *tool)
 bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link)
 {
     redisReply *reply;
+    bool needs_tls;
 
     redisSetTimeout(link, timeval_of(alive_timeout_ms(tool)));
     reply = redisCommand(link, "PING");
     if (!reply)
         return false;
-    freeReplyObject(reply); /* an error is a sign of life as well */
+    needs_tls = has_error(reply, HF_TOOL_NEEDS_TLS); /* any other error is a sign of life */
+    freeReplyObject(reply);
+    if (needs_tls)
+        snprintf(link->errstr, sizeof link->errstr, NEEDS_TLS);
     redisSetTimeout(link, timeval_of(tool->timeout_ms));
-    return true;
+    return !needs_tls;
 }
 
 bool hf_tool_connect_any(struct hf_tool *tool)

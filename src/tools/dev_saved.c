@@ -1,6 +1,7 @@
 /* dev_saved.c: what the directory of a cluster of `holdfast dev` remembers, and the ports that follow from it. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/util.h"
 #include "tools/dev.h"
 #include "tools/tools.h"
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #define DIR_MAX          4000 /* below it are names such as node100/pid */
+#define SAVED_BYTES_MAX  65536u
 #define LOCK_PATIENCE_MS 60000u
 #define FOLDER_FILES_MAX 16 /* open at a time while one is deleted */
 
@@ -167,23 +169,21 @@ static bool take_number(const char *line, const char *name, int64_t *out)
 bool hf_dev_load(struct hf_dev *d)
 {
     int64_t base = -1, peer = -1, formed = -1, added = 0;
-    char path[HF_DEV_PATH_BYTES], line[256];
+    char path[HF_DEV_PATH_BYTES], why[256], *line;
+    struct hf_text_cursor lines = {0};
+    struct hf_buf text = {0};
     bool ok = true;
-    FILE *f;
+    int rc;
 
     snprintf(path, sizeof path, "%.4000s/cluster.conf", d->dir);
-    f = fopen(path, "re");
-    if (!f) {
-        if (errno == ENOENT || errno == ENOTDIR)
-            return true;
-        return hf_dev_fail(d, "cannot read %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
-    }
-    while (ok && fgets(line, sizeof line, f)) {
-        line[strcspn(line, "\r\n")] = 0;
+    rc = hf_text_read(path, SAVED_BYTES_MAX, &text, why, sizeof why);
+    lines.rest = (char *)text.data;
+    while (rc == 0 && ok && (line = hf_text_next_line(&lines)) != NULL)
         ok = take_number(line, "base_port", &base) && take_number(line, "peer_port", &peer) &&
              take_number(line, "nodes", &formed) && take_number(line, "added", &added);
-    }
-    fclose(f);
+    hf_buf_free(&text);
+    if (rc != 0)
+        return rc == HF_E_NOENT || hf_dev_fail(d, "cannot read %s: %s", path, why);
     if (!ok || base < 1 || formed < 1 || formed + added > HF_DEV_NODES_MAX)
         return hf_dev_fail(d, "%s is damaged; remove it", path);
     if (d->base_port >= 0 && d->base_port != base)

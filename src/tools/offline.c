@@ -3,6 +3,7 @@
 #include "tools/offline.h"
 
 #include "base/log.h"
+#include "base/text.h"
 #include "store/store.h"
 #include "uv/uv_env.h"
 
@@ -47,9 +48,22 @@ void hf_tool_world_close(struct hf_tool_world *w)
     hf_uv_env_close(w->env);
 }
 
+bool hf_tool_read_answer(struct hf_buf *line)
+{
+    struct hf_text_stream in = {.fd = STDIN_FILENO};
+    char why[256];
+    int taken = hf_text_stream_next(&in, line, why, sizeof why);
+
+    if (taken < 0)
+        fprintf(stderr, "holdfast: %s\n", why);
+    hf_buf_put_u8(line, 0);
+    return taken > 0;
+}
+
 bool hf_tool_confirm(const char *question, const char *word)
 {
-    char line[256];
+    struct hf_buf line = {0};
+    bool is_confirmed;
 
     if (!isatty(STDIN_FILENO)) {
         fprintf(stderr, "holdfast: nobody can be asked here; --yes goes ahead\n");
@@ -57,13 +71,11 @@ bool hf_tool_confirm(const char *question, const char *word)
     }
     fprintf(stderr, "%s ", question);
     fflush(stderr);
-    if (!fgets(line, sizeof line, stdin))
-        return false;
-    line[strcspn(line, "\r\n")] = 0;
-    if (strcmp(line, word) == 0)
-        return true;
-    fprintf(stderr, "holdfast: that is not it; nothing was changed\n");
-    return false;
+    is_confirmed = hf_tool_read_answer(&line) && strcmp((const char *)line.data, word) == 0;
+    hf_buf_free(&line);
+    if (!is_confirmed)
+        fprintf(stderr, "holdfast: that is not it; nothing was changed\n");
+    return is_confirmed;
 }
 
 void hf_tool_print_word(struct hf_buf *out, const char *word)

@@ -25,6 +25,8 @@ void hf_tool_keep_owner(const char *dir);
 
 /* What a directory holds, as lines for people. */
 void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to);
+/* Reads one line from the terminal, as a C string. False: there is none. */
+bool hf_tool_read_answer(struct hf_buf *line);
 /* Prints the question and reads a line from standard input; true when it is `word`. Without a terminal nobody can
  * answer: false, and says that --yes is needed. */
 bool hf_tool_confirm(const char *question, const char *word);

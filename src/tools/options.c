@@ -13,7 +13,8 @@
 const char hf_tool_options_help[] =
     "      --server HOST:PORT      a node to ask; several, behind each other or with commas between them, are tried\n"
     "                              in turn (or the environment variable HOLDFAST_SERVER). Without any:\n"
-    "                              " HF_TOOL_SERVER_DEFAULT ", or another node of its cluster on this machine\n"
+    "                              " HF_TOOL_SERVER_DEFAULT " or another node of its cluster on this machine, else\n"
+    "                              the node of " HF_SERVICE_SETTINGS " with its password and certificates\n"
     "  -h HOST, -p PORT            the same for one node; either may be left out\n"
     "  -a, --password TEXT         for AUTH (or the environment variables HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
     "      --user NAME, --askpass  for AUTH with a user; type the password instead\n"
@@ -256,7 +257,7 @@ int hf_tool_option(struct hf_tool *tool, int argc, char **argv, int *i)
     if (strcmp(arg, "--json") == 0)
         tool->style = HF_TOOL_JSON;
     else if (strcmp(arg, "--tls") == 0)
-        tool->is_secure = true;
+        tool->is_secure = tool->is_tls_given = true;
     else if (strcmp(arg, "--insecure") == 0)
         tool->is_insecure = true;
     else if (strcmp(arg, "--askpass") == 0)
@@ -306,6 +307,7 @@ void hf_tool_secure_defaults(struct hf_tool *tool)
     const char *tls = getenv("HOLDFAST_TLS");
 
     tool->is_secure = tls && (strcmp(tls, "yes") == 0 || strcmp(tls, "1") == 0);
+    tool->is_tls_given = tls && *tls;
     tool->ca_file = getenv("HOLDFAST_CACERT");
     tool->cert_file = getenv("HOLDFAST_CERT");
     tool->key_file = getenv("HOLDFAST_KEY");
@@ -335,5 +337,6 @@ bool hf_tool_default_server(struct hf_tool *tool)
         return add_servers(tool, list, "HOLDFAST_SERVER");
     snprintf(tool->servers[tool->n_servers++], HF_TOOL_SERVER_SIZE, "%s", HF_TOOL_SERVER_DEFAULT);
     tool->is_default = true;
+    hf_tool_use_local_node(tool);
     return true;
 }

@@ -8,6 +8,7 @@
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
+#include "datadir/identity.h"
 #include "store/store.h"
 #include "uv/uv_env.h"
 
@@ -34,6 +35,7 @@ static void print_help(void)
         "joined.\n\n"
         "      --dir DIR               the new data directory\n"
         "      --id N                  of the node (1)\n"
+        "      --name NAME             of the node, if its settings have one\n"
         "      --peer-address H:P      where its peers will reach it (127.0.0.1:17379)\n"
         "      --cluster-id WORD       a word from which the cluster's id is made (else it is random)\n"
         "      --quiet                 no progress\n\n"
@@ -54,7 +56,7 @@ static void note_foreign(void *data, const char *name)
     struct foreign *f = data;
 
     if (strncmp(name, STATE_NAME, strlen(STATE_NAME)) != 0 && strcmp(name, "lock") != 0 &&
-        strcmp(name, "lost+found") != 0 && *f->name == 0)
+        !hf_offline_is_ignored(name) && *f->name == 0)
         snprintf(f->name, sizeof f->name, "%s", name);
 }
 
@@ -111,7 +113,7 @@ static int claim(const char *dir, bool *is_made)
 /* ---- the work --------------------------------------------------------------------------------------------- */
 
 struct plan {
-    const char *file, *dir, *address, *cluster_word;
+    const char *file, *dir, *name, *address, *cluster_word;
     uint64_t id;
     bool is_quiet;
 };
@@ -132,14 +134,14 @@ static int lay_down(struct hf_tool_world *world, const struct plan *plan, const 
     struct hf_buf configuration = {0};
     int rc;
 
-    hf_offline_configuration(plan->id, plan->address, world->seed, &configuration);
+    hf_offline_configuration(plan->id, plan->name, plan->address, world->seed, &configuration);
     rc = hf_store_rebase(state, NULL, hf_buf_slice(&configuration), why, why_size);
     hf_buf_free(&configuration);
     hf_crash_point("restore-rebased");
     if (rc != 0)
         return rc;
-    return hf_offline_create(world->env, &world->loop, plan->dir, plan->id, plan->address, plan->cluster_word,
-                             info->index, info->term, state, world->seed, why, why_size);
+    return hf_offline_create(world->env, &world->loop, plan->dir, plan->id, plan->name, plan->address,
+                             plan->cluster_word, info->index, info->term, state, world->seed, why, why_size);
 }
 
 static void print_next(const struct plan *plan, const struct hf_backup_info *info, bool is_of_root)
@@ -218,14 +220,16 @@ static int restore(const struct plan *plan)
 
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
 {
-    struct plan plan = {.address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
-    char dir[4096];
+    struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
+    char dir[4096], digits[24];
     size_t n;
 
     (void)tool;
     for (int i = 1; i < argc; i++) {
         int taken = hf_tool_value(argc, argv, &i, "--dir", &plan.dir);
 
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--name", &plan.name);
         if (taken == 0)
             taken = hf_tool_value(argc, argv, &i, "--peer-address", &plan.address);
         if (taken == 0)
@@ -247,6 +251,13 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         fprintf(stderr, "usage: holdfast restore FILE --dir DIR (see --help)\n");
         return HF_TOOL_USAGE;
     }
+    if (*plan.name && !hf_member_name_is_good(hf_slice_str(plan.name))) {
+        fprintf(stderr, "holdfast: --name takes 1 to %u letters, digits, '.', '_' and '-'\n", HF_MEMBER_NAME_BYTES);
+        return HF_TOOL_USAGE;
+    }
+    snprintf(digits, sizeof digits, "%" PRIu64, plan.id);
+    if (strcmp(plan.name, digits) == 0) /* its name anyway */
+        plan.name = "";
     /* "DIR/" is DIR: names within are compared as texts. */
     n = strlen(plan.dir);
     while (n > 1 && plan.dir[n - 1] == '/')

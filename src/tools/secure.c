@@ -4,6 +4,7 @@
 #include "tools/secure.h"
 
 #include "base/mem.h"
+#include "tls/pem.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +25,7 @@
 
 /* ---- one connection ------------------------------------------------------------------------------------ */
 
-static void tell_error(const char *what, char *why, size_t why_size)
+static void tell_error(const char *what, const char *file, char *why, size_t why_size)
 {
     unsigned long code = ERR_peek_error();
     const char *reason = ERR_reason_error_string(code);
@@ -32,39 +33,67 @@ static void tell_error(const char *what, char *why, size_t why_size)
 
     if (ERR_SYSTEM_ERROR(code))
         reason = strerror_r(ERR_GET_REASON(code), text, sizeof text);
-    snprintf(why, why_size, "%s: %s", what, reason ? reason : "unknown reason");
+    snprintf(why, why_size, "%s%.400s: %s", what, file, reason ? reason : "unknown reason");
     ERR_clear_error();
 }
 
-static bool load_files(SSL_CTX *cx, const struct hf_tool *tool, char *why, size_t why_size)
+static bool load_authorities(SSL_CTX *cx, const struct hf_tool *tool, char *why, size_t why_size)
 {
-    char what[512];
+    struct hf_pem pem;
+    bool ok = true;
 
-    if (tool->ca_file && SSL_CTX_load_verify_file(cx, tool->ca_file) != 1) {
-        snprintf(what, sizeof what, "cannot use the certificates in %.400s", tool->ca_file);
-    } else if (!tool->ca_file && SSL_CTX_set_default_verify_paths(cx) != 1) {
-        snprintf(what, sizeof what, "cannot use the system's certificates");
-    } else if (tool->cert_file && SSL_CTX_use_certificate_chain_file(cx, tool->cert_file) != 1) {
-        snprintf(what, sizeof what, "cannot use the certificate in %.400s", tool->cert_file);
-    } else if (tool->cert_file && (SSL_CTX_use_PrivateKey_file(cx, tool->key_file ? tool->key_file : tool->cert_file,
-                                                               SSL_FILETYPE_PEM) != 1 ||
-                                   SSL_CTX_check_private_key(cx) != 1)) {
-        snprintf(what, sizeof what, "cannot use the key in %.400s", tool->key_file ? tool->key_file : tool->cert_file);
-    } else {
-        return true;
+    /* The local node's authority may be that of its clients only. */
+    if ((!tool->ca_file || tool->local.has_authority) && SSL_CTX_set_default_verify_paths(cx) != 1) {
+        tell_error("cannot use the system's certificates", "", why, why_size);
+        return false;
     }
-    tell_error(what, why, why_size);
-    return false;
+    if (!tool->ca_file)
+        return true;
+    if (!hf_pem_read(tool->ca_file, &pem, why, why_size))
+        return false;
+    for (int i = 0; ok && i < sk_X509_num(pem.certificates); i++)
+        ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(cx), sk_X509_value(pem.certificates, i)) == 1;
+    if (!ok)
+        tell_error("cannot use the certificates in ", tool->ca_file, why, why_size);
+    hf_pem_free(&pem);
+    return ok;
 }
 
-/* One for all connections. */
+static bool load_certificate(SSL_CTX *cx, const struct hf_tool *tool, char *why, size_t why_size)
+{
+    const char *key_file = tool->key_file ? tool->key_file : tool->cert_file;
+    struct hf_pem pem;
+    EVP_PKEY *key;
+    bool ok;
+
+    if (!hf_pem_read(tool->cert_file, &pem, why, why_size))
+        return false;
+    ok = SSL_CTX_use_certificate(cx, sk_X509_value(pem.certificates, 0)) == 1;
+    for (int i = 1; ok && i < sk_X509_num(pem.certificates); i++)
+        ok = SSL_CTX_add1_chain_cert(cx, sk_X509_value(pem.certificates, i)) == 1;
+    hf_pem_free(&pem);
+    if (!ok) {
+        tell_error("cannot use the certificate in ", tool->cert_file, why, why_size);
+        return false;
+    }
+    key = hf_pem_read_key(key_file, tool->local.key_password, why, why_size);
+    if (!key)
+        return false;
+    ok = SSL_CTX_use_PrivateKey(cx, key) == 1 && SSL_CTX_check_private_key(cx) == 1;
+    if (!ok)
+        tell_error("cannot use the key in ", key_file, why, why_size);
+    EVP_PKEY_free(key);
+    return ok;
+}
+
+/* One for all connections with the local node's credentials, and one for all others. */
 static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_size)
 {
-    static SSL_CTX *context;
-    SSL_CTX *cx;
+    static SSL_CTX *contexts[2];
+    SSL_CTX **context = &contexts[hf_tool_has_local_credentials(tool)], *cx;
 
-    if (context)
-        return context;
+    if (*context)
+        return *context;
     cx = SSL_CTX_new(TLS_client_method());
     ERR_clear_error();
     SSL_CTX_set_min_proto_version(cx, TLS1_2_VERSION);
@@ -72,11 +101,11 @@ static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_s
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_read_ahead(cx, 1);
     SSL_CTX_set_verify(cx, tool->is_insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-    if (!load_files(cx, tool, why, why_size)) {
+    if (!load_authorities(cx, tool, why, why_size) || (tool->cert_file && !load_certificate(cx, tool, why, why_size))) {
         SSL_CTX_free(cx);
         return NULL;
     }
-    return context = cx;
+    return *context = cx;
 }
 
 SSL *hf_secure_new(const struct hf_tool *tool, int fd, const char *host, char *why, size_t why_size)
@@ -214,11 +243,21 @@ void hf_secure_trouble(const SSL *ssl, char *out, size_t cap)
 {
     long verified = SSL_get_verify_result(ssl);
     const char *reason = ERR_reason_error_string(ERR_peek_error());
+    int code = ERR_GET_REASON(ERR_peek_error());
+    bool has_no_hello = SSL_get_state(ssl) == TLS_ST_CW_CLNT_HELLO;
 
-    if (verified == X509_V_ERR_HOSTNAME_MISMATCH || verified == X509_V_ERR_IP_ADDRESS_MISMATCH)
+    if (has_no_hello && (code == SSL_R_WRONG_VERSION_NUMBER || code == SSL_R_PACKET_LENGTH_TOO_LONG))
+        snprintf(out, cap, "this port does not use TLS: connect without --tls and HOLDFAST_TLS");
+    else if (has_no_hello && !reason) /* a server of the Redis protocol may wait for the end of a line */
+        snprintf(out, cap, "no answer to the handshake; if this port does not use TLS, connect without --tls");
+    else if (verified == X509_V_ERR_HOSTNAME_MISMATCH || verified == X509_V_ERR_IP_ADDRESS_MISMATCH)
         snprintf(out, cap, "its certificate is for another name: say with --sni for which");
     else if (verified != X509_V_OK && SSL_get_verify_mode(ssl) != SSL_VERIFY_NONE)
-        snprintf(out, cap, "its certificate is refused: %s", X509_verify_cert_error_string(verified));
+        snprintf(out, cap, "its certificate is refused: %s%s", X509_verify_cert_error_string(verified),
+                 verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+                         verified == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN
+                     ? "; name its authority with --cacert"
+                     : "");
     else
         snprintf(out, cap, "%s", reason ? reason : "it ended the connection");
     ERR_clear_error();

@@ -1,19 +1,17 @@
-/* setup.c: `holdfast setup`: from the addresses of some machines to a cluster. Takes the command line apart, or asks,
- * and tells what to type next. See setup.h. */
+/* setup.c: `holdfast setup`: from the addresses of some machines to a cluster. Parses the command line and changes the
+ * list of machines. See setup.h. */
 #include "tools/setup.h"
 
 #include "base/buf.h"
-#include "tools/issuer.h"
+#include "tools/backup_file.h"
 #include "tools/offline.h"
 #include "tools/tools.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define DIR_DEFAULT    "holdfast-setup"
@@ -22,17 +20,26 @@
 #define HTTP_PORT      8379
 #define PASSWORD_BYTES 16 /* random ones, of a password that is made here */
 #define SEPARATORS     ", \t\r\n"
-#define HOST_LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static void print_help(void)
 {
     printf(
-        "usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n\n"
+        "usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
+        "       holdfast setup --add [NAME=]ADDRESS ... | --replace MACHINE [ADDRESS] | --remove MACHINE\n"
+        "       holdfast setup --restore BACKUP [[NAME=]ADDRESS ...]\n\n"
         "Writes settings, certificates and the commands for a new cluster on these machines, three or five as a rule,\n"
         "and prints what to type next. An address is that of IPv4 or IPv6, or the name of a host, by which the other\n"
-        "machines and the clients reach it. Without any it asks. It never writes over a file.\n\n"
+        "machines and the clients reach it. Without any it asks. It changes no machine itself, and never writes\n"
+        "over a machine's folder: that of a former machine is renamed to NAME~N.\n\n"
         "      --out DIR               where it writes (" DIR_DEFAULT ")\n"
         "      --add                   the machines join the cluster that DIR has\n"
+        "      --replace MACHINE       a new node takes the place and the name of this machine (its name or address "
+        "in\n"
+        "                              DIR), at ADDRESS or else at the same address\n"
+        "      --remove MACHINE        this machine leaves the cluster\n"
+        "      --restore BACKUP        a new cluster with the data of the backup, on the machines of DIR unless "
+        "others\n"
+        "                              are given. It keeps the authority, password and ports of DIR, if DIR has them\n"
         "      --package FILE          a .deb that the commands install as well\n"
         "      --password TEXT         for clients; without it one is made, which is in DIR/password\n"
         "      --no-password           clients need none: whoever reaches the machines reaches the data\n"
@@ -46,7 +53,11 @@ static void print_help(void)
 /* What the user wrote beside what is in struct hf_setup. */
 struct call {
     const char *dir, *password;
-    bool is_adding, is_open;
+    const char *machine; /* of --replace and --remove */
+    char **words;        /* the arguments that are no options */
+    int n_words;
+    bool is_open;
+    bool is_new; /* DIR has no cluster yet */
 };
 
 /* ---- machines ------------------------------------------------------------------------------------------- */
@@ -70,58 +81,88 @@ static bool is_of_one_machine(const char *host)
     return strcasecmp(host, "localhost") == 0;
 }
 
-/* [NAME=]HOST, with or without brackets around the host. */
-static bool add_machine(struct hf_setup *s, const char *word, size_t n, bool is_joining)
+/* Without the brackets that it may have. False: it is too long. */
+static bool copy_host(char out[HF_SETUP_HOST_BYTES + 1], const char *host, size_t len)
 {
-    struct hf_setup_machine *m = &s->machines[s->n];
-    const char *equals = memchr(word, '=', n), *host = equals ? equals + 1 : word;
-    size_t len = n - (size_t)(host - word);
-
-    if (s->n == HF_SETUP_MACHINES_MAX)
-        return refuse(word, n, "a cluster has at most 16 machines");
-    *m = (struct hf_setup_machine){.is_joining = is_joining};
-    if (equals && !hf_member_name_is_good(hf_slice(word, (size_t)(equals - word))))
-        return refuse(word, n, "the name of a node has letters, digits, '.', '_' and '-'");
-    if (equals)
-        snprintf(m->name, sizeof m->name, "%.*s", (int)(equals - word), word);
-    else
-        snprintf(m->name, sizeof m->name, "node%u", s->n + 1);
     if (len > 2 && host[0] == '[' && host[len - 1] == ']') {
         host++;
         len -= 2;
     }
-    if (len == 0 || len > HF_SETUP_HOST_BYTES || !hf_is_host(hf_slice(host, len)) || *host == '-')
-        return refuse(word, n, "a machine is named by its address or the name of its host");
-    snprintf(m->host, sizeof m->host, "%.*s", (int)len, host);
-    if (!hf_setup_is_address(m->host) && m->host[strspn(m->host, HOST_LETTERS)])
-        return refuse(word, n, "a machine is named by its address or the name of its host; --port sets the port");
+    snprintf(out, HF_SETUP_HOST_BYTES + 1, "%.*s", (int)len, host);
+    return len <= HF_SETUP_HOST_BYTES;
+}
+
+/* By its name or its host. */
+static struct hf_setup_machine *find_machine(struct hf_setup *s, const char *word)
+{
+    char host[HF_SETUP_HOST_BYTES + 1];
+
+    for (uint32_t i = 0; i < s->n; i++)
+        if (strcmp(s->machines[i].name, word) == 0)
+            return &s->machines[i];
+    for (uint32_t i = 0; i < s->n && copy_host(host, word, strlen(word)); i++)
+        if (strcasecmp(s->machines[i].host, host) == 0)
+            return &s->machines[i];
+    return NULL;
+}
+
+/* Gives m its host, which no other machine may have. */
+static bool set_host(const struct hf_setup *s, struct hf_setup_machine *m, const char *host, size_t len)
+{
+    if (!copy_host(m->host, host, len) || !hf_setup_is_host(m->host))
+        return refuse(host, len, "a machine is named by its address or the name of its host; --port sets the port");
     if (is_of_one_machine(m->host))
-        return refuse(word, n, "other machines cannot connect there; `holdfast dev` runs a cluster on one machine");
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (strcasecmp(s->machines[i].host, m->host) == 0)
-            return refuse(word, n, "this machine is there twice");
+        return refuse(host, len, "other machines cannot connect there; `holdfast dev` runs a cluster on one machine");
+    for (uint32_t i = 0; i < s->n; i++)
+        if (&s->machines[i] != m && strcasecmp(s->machines[i].host, m->host) == 0)
+            return refuse(host, len, "this machine is there twice");
+    return true;
+}
+
+/* [NAME=]HOST */
+static bool add_machine(struct hf_setup *s, const char *word, size_t n)
+{
+    struct hf_setup_machine *m = &s->machines[s->n];
+    const char *equals = memchr(word, '=', n), *host = equals ? equals + 1 : word;
+    uint32_t number = s->n + 1;
+
+    if (s->n == HF_SETUP_MACHINES_MAX)
+        return refuse(word, n, "a cluster has at most 16 machines");
+    *m = (struct hf_setup_machine){.is_joining = s->task != HF_SETUP_FORM, .id = s->task == HF_SETUP_FORM ? number : 0};
+    if (equals && !hf_member_name_is_good(hf_slice(word, (size_t)(equals - word))))
+        return refuse(word, n, "the name of a node has letters, digits, '.', '_' and '-'");
+    if (equals) {
+        snprintf(m->name, sizeof m->name, "%.*s", (int)(equals - word), word);
+    } else {
+        do /* after a removal, the number of its place may be in use */
+            snprintf(m->name, sizeof m->name, "node%u", number++);
+        while (m->is_joining && find_machine(s, m->name));
+    }
+    if (!set_host(s, m, host, n - (size_t)(host - word)))
+        return false;
+    for (uint32_t i = 0; i < s->n; i++)
         if (strcmp(s->machines[i].name, m->name) == 0)
             return refuse(word, n, "another machine has this name");
-    }
     s->n++;
     return true;
 }
 
-static bool add_machines(struct hf_setup *s, const char *list, bool is_joining)
+static bool add_machines(struct hf_setup *s, const char *list)
 {
     for (const char *p = list + strspn(list, SEPARATORS); *p; p += strspn(p, SEPARATORS)) {
         size_t n = strcspn(p, SEPARATORS);
 
-        if (!add_machine(s, p, n, is_joining))
+        if (!add_machine(s, p, n))
             return false;
         p += n;
     }
     return true;
 }
 
-static bool ask_for_machines(struct hf_setup *s, bool is_joining)
+static bool ask_for_machines(struct hf_setup *s)
 {
-    char line[4096];
+    struct hf_buf line = {0};
+    bool ok;
 
     if (!isatty(STDIN_FILENO)) {
         fprintf(stderr, "usage: holdfast setup ADDRESS ADDRESS ADDRESS [--out DIR] (see --help)\n");
@@ -129,26 +170,96 @@ static bool ask_for_machines(struct hf_setup *s, bool is_joining)
     }
     printf("Addresses of the machines, with blanks between them: ");
     fflush(stdout);
-    return fgets(line, sizeof line, stdin) && add_machines(s, line, is_joining);
+    ok = hf_tool_read_answer(&line) && add_machines(s, (const char *)line.data);
+    hf_buf_free(&line);
+    return ok;
 }
 
-/* Whether this program runs on that machine: then nothing has to be copied. */
-static bool is_here(const char *host)
+/* ---- tasks ---------------------------------------------------------------------------------------------- */
+
+static bool add_all(struct hf_setup *s, const struct call *c)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *found = NULL;
-    bool is_ours = false;
+    uint32_t n_before = s->n;
 
-    if (getaddrinfo(host, NULL, &hints, &found) != 0)
-        return false;
-    for (const struct addrinfo *a = found; a && !is_ours; a = a->ai_next) {
-        int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    for (int i = 0; i < c->n_words; i++)
+        if (!add_machines(s, c->words[i]))
+            return false;
+    return s->n > n_before || (ask_for_machines(s) && s->n > n_before);
+}
 
-        is_ours = fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) == 0; /* the kernel allows it for own addresses only */
-        if (fd >= 0)
-            close(fd);
+/* The machine that --replace or --remove names, which becomes a former one. */
+static struct hf_setup_machine *retire(struct hf_setup *s, const char *word)
+{
+    struct hf_setup_machine *m = find_machine(s, word);
+
+    if (!m) {
+        fprintf(stderr, "holdfast: %s has no machine '%s'. Its machines are:\n", s->dir, word);
+        for (uint32_t i = 0; i < s->n; i++)
+            fprintf(stderr, "  %s at %s\n", s->machines[i].name, s->machines[i].host);
+        return NULL;
     }
-    freeaddrinfo(found);
-    return is_ours;
+    if (s->n == 1) {
+        fprintf(stderr, "holdfast: %s is the only machine: --add another one first, or --restore a backup\n", word);
+        return NULL;
+    }
+    s->former[s->n_former++] = *m;
+    return m;
+}
+
+static bool replace_machine(struct hf_setup *s, const struct call *c)
+{
+    struct hf_setup_machine *m;
+
+    if (c->n_words > 1 || (c->n_words == 1 && strchr(c->words[0], '='))) {
+        fprintf(stderr, "holdfast: --replace takes one machine and at most one new address; the name is kept\n");
+        return false;
+    }
+    m = retire(s, c->machine);
+    if (!m)
+        return false;
+    m->is_joining = true;
+    m->is_written = false;
+    return c->n_words == 0 || set_host(s, m, c->words[0], strlen(c->words[0]));
+}
+
+static bool remove_machine(struct hf_setup *s, const struct call *c)
+{
+    struct hf_setup_machine *m;
+
+    if (c->n_words > 0) {
+        fprintf(stderr, "holdfast: --remove takes one machine\n");
+        return false;
+    }
+    m = retire(s, c->machine);
+    if (m)
+        memmove(m, m + 1, (size_t)(&s->machines[--s->n] - m) * sizeof *m);
+    return m != NULL;
+}
+
+/* Every machine gets a new node, and the cluster new ids. */
+static bool restore_machines(struct hf_setup *s, const struct call *c)
+{
+    memcpy(s->former, s->machines, sizeof s->former);
+    s->n_former = s->n;
+    if (c->n_words > 0 || s->n == 0) {
+        s->n = 0;
+        return add_all(s, c);
+    }
+    for (uint32_t i = 0; i < s->n; i++) {
+        s->machines[i].is_joining = true;
+        s->machines[i].is_written = false;
+        s->machines[i].id = 0;
+    }
+    return true;
+}
+
+static bool change_machines(struct hf_setup *s, const struct call *c)
+{
+    if (s->task == HF_SETUP_REPLACE)
+        return replace_machine(s, c);
+    if (s->task == HF_SETUP_REMOVE)
+        return remove_machine(s, c);
+    return s->task == HF_SETUP_RESTORE ? restore_machines(s, c) : add_all(s, c);
 }
 
 /* ---- the password ------------------------------------------------------------------------------------------ */
@@ -181,71 +292,28 @@ static bool choose_password(struct hf_setup *s, const struct call *c)
     return true;
 }
 
-/* ---- what to type next --------------------------------------------------------------------------------------- */
-
-static void put_path(struct hf_buf *out, const struct hf_setup *s, const char *name)
-{
-    char path[HF_SETUP_DIR_BYTES + HF_MEMBER_NAME_BYTES + 32];
-
-    snprintf(path, sizeof path, "%s/%s", s->dir, name);
-    hf_tool_print_word(out, path);
-}
-
-static void put_install(struct hf_buf *out, const struct hf_setup *s, const struct hf_setup_machine *m)
-{
-    char install[HF_MEMBER_NAME_BYTES + 16];
-
-    hf_buf_printf(out, "  ");
-    snprintf(install, sizeof install, "%s/install", m->name);
-    if (is_here(m->host)) {
-        hf_buf_printf(out, "sh ");
-        put_path(out, s, install);
-    } else {
-        hf_buf_printf(out, "scp -qr ");
-        put_path(out, s, m->name);
-        hf_buf_printf(out, strchr(m->host, ':') ? " '[%s]:'" : " %s:", m->host);
-        hf_buf_printf(out, " && ssh -t %s sh %s", m->host, install);
-    }
-    hf_buf_put_u8(out, '\n');
-}
-
-static void print_next(const struct hf_setup *s, const struct call *c)
-{
-    struct hf_buf out = {0};
-
-    if (!c->is_adding) {
-        put_path(&out, s, "ca.key");
-        hf_buf_printf(&out, " decides who may be a node: keep it, and keep it off the machines.\n\n");
-    }
-    hf_buf_printf(&out, "Install and start the %s:\n", c->is_adding ? "new nodes" : "nodes");
-    for (uint32_t i = 0; i < s->n; i++)
-        if (!s->machines[i].is_written)
-            put_install(&out, s, &s->machines[i]);
-    hf_buf_printf(&out, c->is_adding ? "\nThen look at them:\n" : "\nThen write:\n");
-    hf_buf_printf(&out, "  export HOLDFAST_SERVER=");
-    for (uint32_t i = 0; i < s->n; i++) {
-        char address[HF_SETUP_HOST_BYTES + 16];
-
-        hf_setup_print_address(address, sizeof address, s->machines[i].host, s->port);
-        hf_buf_printf(&out, "%s%s", i > 0 ? "," : "", address);
-    }
-    hf_buf_put_u8(&out, '\n');
-    if (*s->password) {
-        hf_buf_printf(&out, "  export HOLDFAST_PASSWORD=$(cat ");
-        put_path(&out, s, "password");
-        hf_buf_printf(&out, ")\n");
-    }
-    if (s->has_tls) {
-        hf_buf_printf(&out, "  export HOLDFAST_TLS=yes HOLDFAST_CACERT=");
-        put_path(&out, s, "ca.crt");
-        hf_buf_put_u8(&out, '\n');
-    }
-    hf_buf_printf(&out, c->is_adding ? "  holdfast status\n" : "  holdfast cli SET greeting hello\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
-}
-
 /* ---- the command line ------------------------------------------------------------------------------------------ */
+
+static int take_task(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
+{
+    enum hf_setup_task task = HF_SETUP_ADD;
+    int taken = strcmp(argv[*i], "--add") == 0;
+
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--replace", &c->machine)) != 0)
+        task = HF_SETUP_REPLACE;
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--remove", &c->machine)) != 0)
+        task = HF_SETUP_REMOVE;
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--restore", &s->backup)) != 0)
+        task = HF_SETUP_RESTORE;
+    if (taken <= 0)
+        return taken;
+    if (s->task != HF_SETUP_FORM && (s->task != HF_SETUP_ADD || task != HF_SETUP_ADD)) {
+        fprintf(stderr, "holdfast: give only one of --add, --replace, --remove and --restore\n");
+        return -1;
+    }
+    s->task = task;
+    return 1;
+}
 
 static int take_option(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
 {
@@ -261,9 +329,7 @@ static int take_option(struct hf_setup *s, struct call *c, int argc, char **argv
         taken = hf_tool_number(argc, argv, i, names[k], 1, UINT16_MAX, ports[k]);
     if (taken != 0)
         return taken;
-    if (strcmp(argv[*i], "--add") == 0)
-        c->is_adding = true;
-    else if (strcmp(argv[*i], "--no-password") == 0)
+    if (strcmp(argv[*i], "--no-password") == 0)
         c->is_open = true;
     else if (strcmp(argv[*i], "--tls") == 0)
         s->has_tls = true;
@@ -273,8 +339,10 @@ static int take_option(struct hf_setup *s, struct call *c, int argc, char **argv
 }
 
 /* What can be wrong before anything is asked or written. */
-static int check(struct hf_setup *s, const struct call *c)
+static int check(struct hf_setup *s, struct call *c)
 {
+    struct hf_backup_info backup = {0};
+    char why[HF_WHY_BYTES];
     size_t n = strlen(c->dir);
 
     while (n > 1 && c->dir[n - 1] == '/')
@@ -284,8 +352,9 @@ static int check(struct hf_setup *s, const struct call *c)
         return HF_TOOL_USAGE;
     }
     snprintf(s->dir, sizeof s->dir, "%.*s", (int)n, c->dir);
-    if (c->is_adding && (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port)) {
-        fprintf(stderr, "holdfast: with --add, ports, password and TLS are those of the cluster\n");
+    c->is_new = s->task == HF_SETUP_FORM || (s->task == HF_SETUP_RESTORE && !hf_setup_is_there(s));
+    if (!c->is_new && (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port)) {
+        fprintf(stderr, "holdfast: ports, password and TLS are those of the cluster in %s\n", s->dir);
         return HF_TOOL_USAGE;
     }
     if (c->is_open && c->password) {
@@ -296,7 +365,11 @@ static int check(struct hf_setup *s, const struct call *c)
         fprintf(stderr, "holdfast: cannot read the package %s\n", s->package);
         return HF_TOOL_FAILED;
     }
-    if (!c->is_adding && hf_setup_is_there(s)) {
+    if (s->backup && hf_backup_look(s->backup, &backup, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return HF_TOOL_FAILED;
+    }
+    if (c->is_new && hf_setup_is_there(s)) {
         fprintf(stderr, "holdfast: %s has a cluster: --add adds machines to it, and --out names another directory\n",
                 s->dir);
         return HF_TOOL_FAILED;
@@ -304,14 +377,13 @@ static int check(struct hf_setup *s, const struct call *c)
     return HF_TOOL_OK;
 }
 
-static int run(struct hf_setup *s, const struct call *c, int argc, char **argv)
+static int run(struct hf_setup *s, struct call *c)
 {
-    uint32_t n_before;
     int code = check(s, c);
 
     if (code != HF_TOOL_OK)
         return code;
-    if (c->is_adding && !hf_setup_load(s))
+    if (!c->is_new && !hf_setup_load(s))
         return HF_TOOL_FAILED;
     s->port = s->port ? s->port : PORT;
     s->peer_port = s->peer_port ? s->peer_port : PEER_PORT;
@@ -320,15 +392,11 @@ static int run(struct hf_setup *s, const struct call *c, int argc, char **argv)
         fprintf(stderr, "holdfast: clients, nodes and HTTP need ports of their own\n");
         return HF_TOOL_USAGE;
     }
-    n_before = s->n;
-    for (int i = 1; i < argc; i++)
-        if (argv[i] && !add_machines(s, argv[i], c->is_adding))
-            return HF_TOOL_USAGE;
-    if ((s->n == n_before && !ask_for_machines(s, c->is_adding)) || s->n == n_before)
+    if (!change_machines(s, c))
         return HF_TOOL_USAGE;
-    if ((!c->is_adding && !choose_password(s, c)) || !hf_setup_write(s))
+    if ((c->is_new && !choose_password(s, c)) || !hf_setup_write(s))
         return HF_TOOL_FAILED;
-    print_next(s, c);
+    hf_setup_print_next(s, c->is_new);
     if (s->n % 2 == 0)
         fprintf(stderr, "\nholdfast: %u machines survive the loss of as many as %u do: an odd number is better\n", s->n,
                 s->n - 1);
@@ -338,22 +406,24 @@ static int run(struct hf_setup *s, const struct call *c, int argc, char **argv)
 int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
 {
     static struct hf_setup setup;
-    struct call call = {.dir = DIR_DEFAULT};
+    struct call call = {.dir = DIR_DEFAULT, .words = argv + 1};
     int code;
 
     (void)tool;
     setup = (struct hf_setup){0};
     for (int i = 1; i < argc; i++) {
-        int first = i, taken = take_option(&setup, &call, argc, argv, &i);
+        int taken = take_task(&setup, &call, argc, argv, &i);
 
+        if (taken == 0)
+            taken = take_option(&setup, &call, argc, argv, &i);
         if (taken < 0)
             return HF_TOOL_USAGE;
         if (taken == 0 && argv[i][0] == '-')
             return hf_tool_unknown(argc, argv, i, "setup", print_help);
-        for (; taken > 0 && first <= i; first++)
-            argv[first] = NULL; /* what is left are machines */
+        if (taken == 0)
+            call.words[call.n_words++] = argv[i];
     }
-    code = run(&setup, &call, argc, argv);
+    code = run(&setup, &call);
     explicit_bzero(setup.password, sizeof setup.password);
     return code;
 }

@@ -71,9 +71,8 @@ static void change_server(struct hf_cli *cli, const struct hf_cli_words *w)
         return;
     }
     hf_tool_disconnect(tool);
-    memcpy(tool->servers[0], server, sizeof server);
-    tool->n_servers = 1;
-    tool->is_default = cli->is_in_transaction = false;
+    hf_tool_change_server(tool, server);
+    cli->is_in_transaction = false;
     hf_tool_connect_any(tool);
 }
 

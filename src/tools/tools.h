@@ -14,7 +14,13 @@
 #define HF_TOOL_HOST_DEFAULT   "127.0.0.1"
 #define HF_TOOL_PORT_DEFAULT   "7379"
 #define HF_TOOL_SERVER_DEFAULT HF_TOOL_HOST_DEFAULT ":" HF_TOOL_PORT_DEFAULT
+#define HF_TOOL_NEEDS_TLS      "requires TLS" /* in the error that a TLS port returns to a client without TLS */
 #define HF_TOOL_TIMEOUT_MS     30000u
+
+/* Where an installed node has its files: see deploy/holdfast.service. */
+#define HF_SERVICE_SETTINGS     "/etc/holdfast.conf"
+#define HF_SERVICE_CERTIFICATES "/etc/holdfast"
+#define HF_SERVICE_DATA         "/var/lib/holdfast"
 
 /* Exit codes of every subcommand. */
 enum hf_tool_exit {
@@ -34,16 +40,24 @@ enum hf_tool_style {
     HF_TOOL_CSV,
 };
 
+/* Which fields of the tool come from the settings of this machine's node. */
+struct hf_tool_local {
+    bool has_password, has_tls, has_authority, has_certificate;
+    const char *key_password; /* with has_certificate, else NULL */
+};
+
 struct hf_tool {
     char servers[HF_TOOL_SERVERS_MAX][HF_TOOL_SERVER_SIZE]; /* "host:port", as given */
     uint32_t n_servers;
-    bool is_default;             /* nobody named a server: servers holds HF_TOOL_SERVER_DEFAULT (see neighbour.c) */
+    bool is_default;             /* nobody named a server: servers holds the local node or HF_TOOL_SERVER_DEFAULT */
     const char *host, *port;     /* -h and -p until hf_tool_default_server makes a server of them; NULL = not given */
     const char *user;            /* NULL = the default user */
     const char *password;        /* NULL = none */
     bool is_asking_password;     /* --askpass: on the terminal, when all options are taken */
     bool is_secure, is_insecure; /* with TLS; whoever answers is believed */
+    bool is_tls_given;           /* an option or a variable has set is_secure */
     const char *ca_file, *cert_file, *key_file, *sni; /* for TLS; NULL = not given */
+    struct hf_tool_local local;
     enum hf_tool_style style;
     uint64_t timeout_ms; /* for one answer; HF_TOOL_TIMEOUT_MS unless told otherwise */
     bool is_timeout_given;
@@ -82,6 +96,14 @@ int hf_tool_unknown(int argc, char **argv, int i, const char *name, void (*help)
 /* After all options: the servers to ask when none was given, and the password when it is to be asked for. False: said
  * on stderr what is wrong with HOLDFAST_SERVER. */
 bool hf_tool_default_server(struct hf_tool *tool);
+/* For a tool with the default server: uses the node of HF_SERVICE_SETTINGS instead, with the password and certificates
+ * from there unless the user gave others. Nothing changes if the file cannot be read, or if another cluster is running
+ * at the default address. */
+void hf_tool_use_local_node(struct hf_tool *tool);
+/* These are for the local node and the members that it names, and for no other server. */
+bool hf_tool_has_local_credentials(const struct hf_tool *tool);
+/* The user has named a server later: it becomes the only one, and the local node's credentials are dropped. */
+void hf_tool_change_server(struct hf_tool *tool, const char *server);
 /* Take "HOST:PORT" apart. False: it is not of that form. */
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port);
 /* The lines about them for --help. */
@@ -98,9 +120,11 @@ bool hf_tool_connect_any(struct hf_tool *tool);
 /* The default node does not answer: the connection to another node of the same cluster on this machine, whose address
  * is then in tool->neighbour, said on stderr; NULL when there is none. */
 redisContext *hf_tool_find_neighbour(struct hf_tool *tool);
+/* Whether a server listens at the default address, or a neighbour answers for it. Prints nothing. */
+bool hf_tool_is_default_in_use(const struct hf_tool *tool);
 /* Why a command got no answer. */
 const char *hf_tool_trouble(const redisContext *link);
-/* Asks for a sign of life. */
+/* Asks for a sign of life. False: hf_tool_trouble has the reason. */
 bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link);
 /* Run a command on the first server that answers and print its answer. Returns the exit code. */
 int hf_tool_run(struct hf_tool *tool, int n, const char **words);

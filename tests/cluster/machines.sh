@@ -1,5 +1,5 @@
 # Machines with addresses of their own, for a shell in a network namespace of its own (test_docs.py has one): each has a
-# network, /etc and /var/lib that nobody else sees, the package's user, and its service as it is before it has settings.
+# network, /etc, /var/lib and /var/backups that nobody else sees, the package's user, and its service as it is before it has settings.
 #   . machines.sh DIR PROGRAMS ADDRESS ...      the machines; DIR is a new directory, PROGRAMS that of holdfastd
 # Afterwards ssh and scp lead to them, as far as commands need them here. All ends with the shell.
 machines=$1
@@ -13,7 +13,7 @@ cat >"$machines/bin/systemctl" <<'END'
 pid=$(cat /var/lib/pid 2>/dev/null)
 for word; do
     case $word in is-active) kill -0 "$pid" 2>/dev/null || exit 3 ;; esac
-    case $word in stop | restart)
+    case $word in stop | restart | disable)
         [ -z "$pid" ] || kill "$pid" 2>/dev/null
         while [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null; do sleep 0.01; done
         rm -f /var/lib/pid
@@ -29,17 +29,19 @@ for word; do
     esac
 done
 END
-chmod 755 "$machines" "$machines/bin" "$machines/bin/systemctl"
+printf '#!/bin/sh\nexec "$@"\n' >"$machines/bin/sudo" # ssh logs in as root
+chmod 755 "$machines" "$machines/bin" "$machines"/bin/*
 
 ip link add lan type bridge && ip addr add 10.0.0.100/24 dev lan && ip link set lan up
 
 make_machine() { # ADDRESS
     local home=$machines/$1 name=db${1##*.}
-    mkdir -p "$home/home" "$home/var" "$home/bin"
+    mkdir -p "$home/home" "$home/var" "$home/bin" "$home/backups"
     cp -a /etc "$home/etc"
     echo "holdfast:x:990:" >>"$home/etc/group"
     echo "holdfast:x:990:990::/nonexistent:/usr/sbin/nologin" >>"$home/etc/passwd"
-    echo "quoting redis" >"$home/etc/holdfast.conf"
+    (umask 077 && echo "quoting redis" >"$home/etc/holdfast.conf")
+    cp "$machines/bin/sudo" "$home/bin"
     touch "$home/bin/holdfastd" "$home/bin/holdfast" "$home/bin/systemctl"
     chmod 755 "$home" "$home"/*
     unshare --net --mount --uts sh -c '
@@ -47,6 +49,7 @@ make_machine() { # ADDRESS
             mount --bind "$(realpath "$3/holdfastd")" "$1/bin/holdfastd" &&
             mount --bind "$(realpath "$3/holdfast")" "$1/bin/holdfast" &&
             mount --bind "$4" "$1/bin/systemctl" && mount --rbind "$1/bin" /usr/local/bin &&
+            mount --bind "$1/backups" /var/backups &&
             mount --bind "$1/var" /var/lib && mount --bind "$1/etc" /etc && echo $$ >"$1/pid" && exec sleep infinity
         ' sh "$home" "$name" "$programs" "$machines/bin/systemctl" &
     until [ -s "$home/pid" ]; do kill -0 $! || return; sleep 0.01; done
@@ -59,7 +62,7 @@ ssh() { # [-t] ADDRESS COMMAND
     local home=$machines/$1
     shift
     nsenter --net --mount --uts --target "$(cat "$home/pid")" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        sh -c "cd '$home/home' && $*"
+        sh -c "cd '$home/home' && $*" </dev/null
 }
 
 scp() { # -qr FOLDER ADDRESS:

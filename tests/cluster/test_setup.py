@@ -43,7 +43,7 @@ class machines:
 
 
 def test_three_machines_step_by_step():
-    """The page, which ends with five."""
+    """The page, which needs five."""
     with machines(*(f"10.0.0.{i}" for i in range(1, 6))) as shell:
         Page("three-machines.md", shell, is_exact=False).run("--rewrite" in sys.argv)
         assert shell.run("ssh 10.0.0.5 'holdfastd --check /etc/holdfast.conf >/dev/null && echo good'") == "good"
@@ -75,7 +75,10 @@ def test_names_ipv6_and_tls():
         print(f"from the package to the first write: {took:.1f} s")
         status = shell.run("holdfast status")
         assert "rome" in status and "[fd00::3]:7000" in status and "3 of 3 nodes answer" in status, status
-        assert shell.run("HOLDFAST_TLS=no holdfast cli --server db1.example:7000 PING") != "PONG"
+        assert "--tls" in shell.run("HOLDFAST_TLS=no holdfast cli --server db1.example:7000 PING")
+        assert shell.run("(cd / && holdfast cli GET greeting)") == "hello"
+        for machine in "10.0.0.1", "10.0.0.3":
+            assert "3 of 3 nodes answer" in shell.run(f"ssh {machine} holdfast status")
         assert "NOAUTH" in shell.run("HOLDFAST_PASSWORD= holdfast cli GET greeting")
         # A machine with keys of its own is left as it is; one that is a node already only gets its settings anew.
         assert "the node is started" in shell.run(pasted(said).splitlines()[0])
@@ -150,7 +153,8 @@ def test_nonsense_writes_nothing():
                 ([*THREE, "--port", "0"], "--port"), ([*THREE, "--port", "17379"], "ports of their own"),
                 ([*THREE, "--password", ""], "--no-password"), ([*THREE, "--password", "a\nid 7"], "one line"),
                 ([*THREE, "--package", "/no/such.deb"], "/no/such.deb"), ([*THREE, "--add"], "no cluster"),
-                ([*THREE, "--fly"], "--fly")):
+                ([*THREE, "--fly"], "--fly"), (["--replace", "node1"], "no cluster"),
+                (["--restore", "/no/such.zst", *THREE], "/no/such.zst"), (["--restore", __file__, *THREE], __file__)):
             code, out, err = f.setup(*words)
             assert code in (1, 2) and out == "" and text in err, (words, code, out, err)
             assert os.listdir(f.path) == [], words
@@ -158,14 +162,47 @@ def test_nonsense_writes_nothing():
         before = f.text("s", "node1", "holdfast.conf")
         for words, text in (
                 (THREE, "--add"), (["--add", THREE[1]], "twice"), (["--add", f"node1={NOBODY[9]}"], "name"),
-                (["--add", NOBODY[9], "--port", "7000"], "those of the cluster")):
+                (["--add", NOBODY[9], "--port", "7000"], "those of the cluster"),
+                (["--replace", NOBODY[9]], f"node2 at {THREE[1]}"), (["--replace", "node1", THREE[1]], "twice"),
+                (["--replace", "node1", "a;b"], "address"), (["--replace", "node1", f"a={NOBODY[9]}"], "name is kept"),
+                (["--replace", "node1", *NOBODY[8:10]], "one machine"), (["--remove", "node1", "node2"], "one machine"),
+                (["--remove", "node1", "--remove", "node2"], "only one"), (["--add", "--remove", "node2"], "only one")):
             code, out, err = f.setup(*words)
             assert code in (1, 2) and out == "" and text in err, (words, code, out, err)
         assert f.text("s", "node1", "holdfast.conf") == before and not os.path.exists(f.at("s", "node4"))
+        # Without its key or its password the directory would produce a node that is refused, or open to all.
+        listed = sorted(os.listdir(f.at("s")))
+        os.rename(f.at("s", "ca.key"), f.at("key"))
+        code, out, err = f.setup("--replace", "node1")
+        assert code == 1 and "ca.key is missing" in err, err
+        os.rename(f.at("key"), f.at("s", "ca.key"))
+        os.truncate(f.at("s", "password"), 0)
+        code, out, err = f.setup("--replace", "node1")
+        assert code == 1 and "must be the password" in err, err
+        assert sorted(os.listdir(f.at("s"))) == listed and f.text("s", "node1", "holdfast.conf") == before
         # What was there before stays, and nothing is left beside it.
         os.makedirs(f.at("t", "node2"))
         code, out, err = f.setup(*THREE, out="t")
         assert code == 1 and "node2 exists" in err and os.listdir(f.at("t")) == ["node2"], err
+
+
+def test_the_directory_follows_the_machines():
+    """Its files may have passed through an editor on another system."""
+    with folder() as f:
+        assert f.setup(*NOBODY[1:6], "--password", " a b ")[0] == 0
+        for name, encoding, end in ("setup.conf", "utf-8-sig", "\r"), ("password", "utf-16", "\r\n"):
+            text = f.text("s", name)
+            with open(f.at("s", name), "w", encoding=encoding, newline=end) as edited:
+                edited.write(text)
+        assert "member remove 2\n" in f.setup("--remove", "node2")[1]
+        for address in NOBODY[8], NOBODY[9]:  # the first attempt was never installed
+            assert f.setup("--replace", "node3", address)[0] == 0
+            settings = f.text("s", "node3", "holdfast.conf")
+            joined = ",".join(f"{NOBODY[i]}:17379" for i in (1, 4, 5))
+            assert f"name node3\njoin {joined}\nreplaces 3\n" in settings and '" a b "' in settings, settings
+        assert "member remove 4\n" in f.setup("--remove", NOBODY[4])[1]
+        assert re.findall(r"sh (\S+)/install", f.setup("--add", NOBODY[2], NOBODY[3])[1]) == ["node4", "node6"]
+        assert "id 3\n" in f.text("s", "node3~1", "holdfast.conf") and os.path.exists(f.at("s", "node3~2"))
 
 
 def test_it_asks_on_a_terminal():

@@ -11,7 +11,7 @@ static void build_backup(struct offline_place *p)
 static int create(struct offline_place *p, const char *word, uint64_t seed)
 {
     p->why[0] = 0;
-    return hf_offline_create(p->env, &p->loop, p->dir, 4, "d:1", word, 70, 6, "/backup.db", seed, p->why,
+    return hf_offline_create(p->env, &p->loop, p->dir, 4, "", "d:1", word, 70, 6, "/backup.db", seed, p->why,
                              sizeof p->why);
 }
 
@@ -69,7 +69,7 @@ START_TEST(test_create_lays_down_a_cluster_of_one)
     ck_assert_uint_eq(note.term, 6);
     ck_assert(!hf_offline_take_note(p.fs, p.dir, &note)); /* it is told once */
     s = offline_look(&p, &rc);
-    hf_offline_configuration(4, "d:1", 9, &expected);
+    hf_offline_configuration(4, "", "d:1", 9, &expected);
     ck_assert_int_eq(hf_marker_load(p.fs, p.dir, &marker, p.why, sizeof p.why), 0);
     ck_assert(hf_slice_eq(hf_buf_slice(&marker.configuration), hf_buf_slice(&expected)));
     ck_assert_str_ne(s.cluster_id, "00000000000000000000000000000000");
@@ -200,9 +200,9 @@ START_TEST(test_create_finds_the_state_within)
     offline_open_simulated(&p, 1);
     ck_assert_int_eq(p.fs->mkdir(p.fs, "/d"), 0);
     offline_write_file(&p, "/d/state-restored", "a state at 70");
-    ck_assert_msg(
-        hf_offline_create(p.env, &p.loop, p.dir, 4, "d:1", "", 70, 6, "/d/state-restored", 9, p.why, sizeof p.why) == 0,
-        "%s", p.why);
+    ck_assert_msg(hf_offline_create(p.env, &p.loop, p.dir, 4, "", "d:1", "", 70, 6, "/d/state-restored", 9, p.why,
+                                    sizeof p.why) == 0,
+                  "%s", p.why);
     check_created(&p);
     offline_close(&p);
 }
@@ -255,7 +255,7 @@ START_TEST(test_create_on_a_real_disk)
     offline_open_real(&p);
     snprintf(state, sizeof state, "%s/state-restored", p.dir);
     offline_write_file(&p, state, "a state at 70");
-    ck_assert_msg(hf_offline_create(p.env, &p.loop, p.dir, 4, "d:1", "", 70, 6, state, 9, p.why, sizeof p.why) == 0,
+    ck_assert_msg(hf_offline_create(p.env, &p.loop, p.dir, 4, "", "d:1", "", 70, 6, state, 9, p.why, sizeof p.why) == 0,
                   "%s", p.why);
     check_created(&p);
     offline_close(&p);

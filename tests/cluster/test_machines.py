@@ -1,0 +1,241 @@
+#!/usr/bin/env python3
+"""The manual's procedures on machines that holdfast setup made, with the commands as the pages have them.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_machines.py [part of a test's name ...]"""
+import json
+import os
+import re
+import shlex
+
+from harness import run_tests, wait_for
+from releases import old_server, old_tool
+from test_docs import TOP
+from test_setup import machines, pasted
+
+A, B, C, D, E, F = (f"10.0.0.{i}" for i in range(1, 7))
+
+
+def section(page, title):
+    with open(os.path.join(TOP, "docs", page), encoding="utf-8") as f:
+        return re.search(rf"^#+ {title}\n(.*?)(^#|\Z)", f.read(), re.M | re.S)[1]
+
+
+def blocks(page, title):
+    """The indented commands below a heading."""
+    return [re.sub("(?m)^    ", "", block).strip() for block in re.findall(r"(?m)(?:^    .*\n)+", section(page, title))]
+
+
+class Operator:
+    """A shell in which the commands of holdfast setup are pasted."""
+
+    def __init__(self, shell):
+        self.shell = shell
+
+    def run(self, commands):
+        """Each line must succeed."""
+        answer = self.shell.run("\n".join(f"{line} || echo FAILED" for line in commands.splitlines()))
+        assert "FAILED" not in answer, (commands, answer)
+        return answer
+
+    def attempt(self, machine, command):
+        """As root on the machine, without any variable."""
+        return self.shell.run(f"ssh {machine} {shlex.quote(command)}")
+
+    def on(self, machine, commands):
+        return self.run("\n".join(f"ssh {machine} {shlex.quote(line)}" for line in commands.splitlines()))
+
+    def setup(self, command):
+        """Returns what it printed. `holdfast status` fails while nodes are joining: see wait_for_voters."""
+        printed = self.run(command)
+        self.run(pasted(printed).replace("  holdfast status", "true"))
+        return printed
+
+    def members(self, machine):
+        answer = self.attempt(machine, "holdfast member list --json 2>/dev/null")
+        return json.loads(answer) if answer else []
+
+    def wait_for_voters(self, *addresses):
+        """Returns their names."""
+        def names():
+            members = sorted(self.members(addresses[0]), key=lambda m: m["address"])
+            found = [(m["address"], m["role"], m["connected"]) for m in members]
+            is_right = found == [(f"{address}:17379", "voter", True) for address in sorted(addresses)]
+            return is_right and all(self.attempt(a, "holdfast status >/dev/null 2>&1; echo $?") == "0"
+                                    for a in addresses) and [m["name"] for m in members]
+        return wait_for(f"the voters {addresses}", names)
+
+    def upgrade(self, *addresses):
+        install, loop = next(b for b in blocks("install.md", "The Debian package") if "until" in b).splitlines()
+        assert "apt install" in install
+        for machine in addresses:
+            self.on(machine, "systemctl restart holdfast")  # as the package does
+            assert "3 of 3 nodes answer" in self.on(machine, loop)
+
+    def back_up_by_cron(self, machine):
+        """Leaves a copy in backup.zst."""
+        path, entry = re.search(r"```\n(.*?)```", section("operations.md", "Scheduled backups"), re.S)[1].splitlines()
+        user, command = entry.replace("\\%", "%").split(None, 6)[5:]
+        mail = self.on(machine, f"runuser -u {user} -- env -i {path} sh -c {shlex.quote(command)}")
+        assert mail == "", mail
+        self.run(f"cp machines/{machine}/backups/holdfast/*.zst backup.zst")
+
+    def wait_for_member_to_change(self, machine, address, former):
+        wait_for("a new id", lambda: [m for m in self.members(machine) if m["address"] == f"{address}:17379"
+                                      and m["role"] == "voter" and m["id"] not in [f["id"] for f in former]])
+
+    def repair(self, machine, other):
+        former = self.members(other)
+        self.on(machine, blocks("disasters.md", "Repair on a machine")[0])
+        self.wait_for_member_to_change(other, machine, former)
+
+
+def follow_the_manual(setup, names):
+    """One cluster through upgrade, backup, repair, the loss of a machine, a restore and the loss of the majority."""
+    with machines(A, B, C, F) as shell:
+        you = Operator(shell)
+        you.setup(setup)
+        you.upgrade(A, B, C)
+        you.back_up_by_cron(B)
+
+        you.repair(C, A)
+        you.wait_for_voters(A, B, C)
+        you.on(C, "systemctl stop holdfast")
+        printed = you.setup(blocks("disasters.md", "Replace a machine")[0])
+        assert you.wait_for_voters(A, B, F)[2] == names[2]
+        assert you.on(F, "holdfast cli GET greeting") == "hello"
+        assert "unused" not in you.run(pasted(printed).splitlines()[0])  # a second run keeps the new node's data
+
+        you.run("holdfast cli SET greeting mistake")
+        printed = you.setup(blocks("disasters.md", "Restore on the machines")[0])
+        assert you.wait_for_voters(A, B, F) == names
+        assert you.run("holdfast cli GET greeting\nholdfast cli SET greeting again") == "hello\nOK"
+        assert "restored" not in you.run(next(line for line in pasted(printed).splitlines() if "/install" in line))
+        assert you.run("holdfast cli GET greeting") == "again"
+
+        you.wait_for_voters(A, B, F)
+        you.on(B, "systemctl stop holdfast")
+        you.on(F, "systemctl stop holdfast")
+        you.on(A, blocks("disasters.md", "Recover on a machine")[0])
+        you.setup(f"holdfast setup --replace {B}")
+        you.setup(f"holdfast setup --replace {F} {C}")
+        assert you.wait_for_voters(A, B, C) == names
+        assert you.on(C, "holdfast cli GET greeting") == "again"
+
+
+def test_the_manual_without_tls():
+    follow_the_manual(f"holdfast setup {A} {B} {C}", ["node1", "node2", "node3"])
+
+
+def test_the_manual_with_tls_and_names():
+    follow_the_manual(f"holdfast setup --tls berlin={A} paris={B} rome={C}", ["berlin", "paris", "rome"])
+
+
+def test_machines_of_the_last_release():
+    """They have only the settings and certificates that its holdfast setup wrote."""
+    setup = old_tool(4)
+    with machines(A, B, C) as shell:
+        you = Operator(shell)
+        you.setup(f"{shlex.quote(setup)} setup --tls {A} {B} rome={C}")
+        you.upgrade(A)
+        you.back_up_by_cron(C)
+        former = you.members(A)
+        you.setup("holdfast setup --replace rome")
+        you.wait_for_member_to_change(A, C, former)
+        assert you.wait_for_voters(A, B, C) == ["1", "2", "rome"]
+
+
+def test_restore_with_the_old_settings():
+    """By hand. The nodes join in another order than that of their ids, and keep their certificates."""
+    with machines(A, B, C) as shell:
+        you = Operator(shell)
+        you.setup(f"holdfast setup {A} {B} {C}")
+        you.back_up_by_cron(A)
+        for machine in A, B, C:
+            you.on(machine, "systemctl stop holdfast\n"
+                            "find /var/lib/holdfast -mindepth 1 -maxdepth 1 ! -name 'unused.*' -exec rm -r {} +\n"
+                            f"sed -i 's/^peers .*/join {A}:17379/' /etc/holdfast.conf")
+        you.on(A, f"holdfast restore /var/backups/holdfast/*.zst --dir /var/lib/holdfast --id 1 "
+                  f"--peer-address {A}:17379")
+        for started in [A], [A, C], [A, C, B]:
+            you.on(started[-1], "systemctl start holdfast")
+            you.wait_for_voters(*started)
+        assert sorted((m["id"], m["name"]) for m in you.members(A)) == [(1, "1"), (3, "3"), (4, "2")]
+        assert you.on(B, "holdfast cli GET greeting") == "hello"
+
+        # Its `join` names no other machine, and it must not start a cluster of its own.
+        you.on(A, "systemctl stop holdfast\nrm -r /var/lib/holdfast\nsystemctl start holdfast")
+        wait_for("its refusal", lambda: "no member to join by" in you.attempt(A, "cat /var/lib/log"))
+        you.on(A, "systemctl stop holdfast\n"
+                  f"holdfast repair --dir /var/lib/holdfast --from-peers --yes --name 1 --join {B}:17379\n"
+                  "systemctl start holdfast")
+        you.wait_for_voters(B, A, C)
+
+
+def test_restore_on_other_machines_then_remove_and_add():
+    with machines(A, D, E, F) as shell:
+        you = Operator(shell)
+        you.on(A, "until holdfast cli SET greeting hello 2>/dev/null; do sleep 0.05; done")
+        you.back_up_by_cron(A)
+        you.setup(blocks("disasters.md", "Restore on the machines")[1])
+        you.wait_for_voters(D, E, F)
+        assert you.run("holdfast cli GET greeting") == "hello"
+        you.setup(f"holdfast setup --remove {D}")
+        you.wait_for_voters(E, F)
+        you.setup(f"holdfast setup --add {D}")
+        you.wait_for_voters(E, D, F)
+        # A mistaken address does not cost another cluster its node.
+        install = pasted(you.run(f"holdfast setup --out other --restore backup.zst {E}")).splitlines()[0]
+        assert "has the data of another node" in shell.run(install)
+        you.wait_for_voters(E, D, F)
+
+
+def test_local_credentials_stay_with_the_local_node():
+    with machines(A) as shell:
+        you = Operator(shell)
+        you.setup(f"holdfast setup {A} --password secret")
+        assert you.on(A, "runuser -u holdfast holdfast cli GET greeting") == "hello"
+        assert "use sudo" in you.attempt(A, "runuser -u nobody holdfast status")
+        for named in (f"holdfast cli --server {A}:7379 PING", f"holdfast cli -h {A} PING",
+                      f"HOLDFAST_SERVER={A}:7379 holdfast cli PING", f"holdfast backup --node {A}:7379 --out b.zst",
+                      f"holdfast bench -n 1 -c 1 --versus {A}:7379 PING", "HOLDFAST_PASSWORD= holdfast cli PING",
+                      f"printf 'connect {A} 7379\\nPING\\n' | HOLDFAST_HISTORY= script -qc 'holdfast cli' /dev/null"):
+            assert "NOAUTH" in you.attempt(A, named), named
+        assert "WRONGPASS" in you.attempt(A, "holdfast cli -a wrong PING")
+        assert "does not use TLS" in you.attempt(A, "holdfast cli --tls PING")
+        you.on(A, "holdfast cli CONFIG SET requirepass changed")
+        assert you.on(A, "holdfast cli GET greeting") == "hello"
+        answer = you.attempt(A, "mv /var/lib/holdfast/settings .; holdfast cli PING; mv settings /var/lib/holdfast")
+        assert "refuses the password of /etc/holdfast.conf" in answer and "NOAUTH" in answer, answer
+
+        # Commands for a cluster on the default ports go there, also while its first node is down.
+        you.on(A, "holdfast dev up\nholdfast cli SET greeting trial\nholdfast dev kill 1")
+        wait_for("a neighbour", lambda: you.attempt(A, "holdfast cli GET greeting").endswith("\ntrial"))
+        you.on(A, "holdfast dev wipe")
+        assert you.on(A, "holdfast cli GET greeting") == "hello"
+
+
+def test_a_forgotten_tls_option_is_reported():
+    server = old_server(4)
+    with machines(A) as shell:
+        you = Operator(shell)
+        you.setup(f"holdfast setup {A} --tls")
+        for command in "cli PING", "status", "member list", "backup --out b.zst", "bench -n 1", "transfer":
+            for variables in "", "HOLDFAST_PASSWORD=", f"HOLDFAST_PASSWORD= HOLDFAST_SERVER={A}:7379,{A}:7379":
+                answer = shell.run(f"HOLDFAST_TLS= {variables} holdfast {command}")
+                assert "requires TLS" in answer and "--tls" in answer, (command, variables, answer)
+        assert "--cacert" in shell.run("env -u HOLDFAST_CACERT holdfast status")
+        you.on(A, "sed -i /^tls-auth-clients/d /etc/holdfast.conf\nsystemctl restart holdfast")
+        wait_for("the node's certificate to be accepted", lambda: you.attempt(A, "holdfast cli PING") == "PONG")
+        assert "PONG" not in you.attempt(A, f"holdfast cli --tls --insecure -h {A} PING")
+
+        # The last release, like Redis, only closes the connection or waits.
+        shell.run(f"unset ${{!HOLDFAST_*}}; {shlex.quote(server)} --tls-port 7443 --tls-auth-clients no "
+                  "--tls-cert-file holdfast-setup/node1/node.crt --tls-key-file holdfast-setup/node1/node.key "
+                  ">old.log 2>&1 &")
+        wait_for("the old server", lambda: shell.run("holdfast cli -p 7379 PING") == "PONG")
+        for password in "", "-a secret":
+            assert "connect with --tls" in shell.run(f"holdfast cli -p 7443 {password} PING")
+        assert "connect without --tls" in shell.run("holdfast cli -p 7379 --tls --timeout 500 PING")
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in list(globals().items()) if k.startswith("test_") and callable(v)])
