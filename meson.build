@@ -81,7 +81,7 @@ holdfastd_exe = executable('holdfastd', files('src/main/main.c', 'src/main/histo
   dependencies: [audit_dep, trace_dep, main_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tools_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, store_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep,
-    tls_dep, threads_dep])
+    config_dep, tls_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')

@@ -145,6 +145,9 @@ def test_one_node(release):
         assert m.run("stat -c %U /proc/$(systemctl show -P MainPID holdfast)").strip() == "holdfast"
         rights = m.run("stat -c '%U %a' /etc/holdfast.conf /var/lib/holdfast")
         assert rights.splitlines() == ["root 600", "holdfast 700"], rights
+        m.run("systemctl reload holdfast")  # needs procps
+        sources = m.run("dpkg-query -W -f='${Built-Using}' holdfast")
+        assert all(name in sources for name in ("lua5.1", "lua-cjson", "lua-bitop", "xxhash")), sources
         m.reboot()
         m.run("until holdfast cli GET greeting | grep -x hello; do sleep 0.1; done", 30)
         # Certificates are the server's, and nobody else can read them.
@@ -164,7 +167,7 @@ def test_installation_page(release):
     with release.machines(1) as (m,):
         m.run(f"mkdir /srv/page; cp /srv/{release.version}/holdfast_*.deb /srv/page")
         for block in page("The Debian package")[1:] + page("Three nodes on one machine"):
-            if "until holdfast status" in block:  # an upgrade
+            if "until sudo holdfast status" in block:  # an upgrade
                 m.run(f"rm /srv/page/*; cp /srv/{release.version}+1/holdfast_*.deb /srv/page")
             m.run(f"set -e; cd /srv/page; {block}")
         m.run("sudo apt remove -y holdfast && sudo apt purge -y holdfast")
