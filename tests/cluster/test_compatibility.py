@@ -32,6 +32,7 @@ CORRECTED = (
     "ZADD z 1e17 a 1700000000000000000 b 2 c 1 d", "ZSCORE z a", "ZRANGE z 0 -1 WITHSCORES", "ZINCRBY z 1 b",
     ("ZRANGEBYSCORE", "z", "", "5"), ("ZCOUNT", "z", "(", "5"), ("ZREMRANGEBYSCORE", "z", "", "1"),
     "ZRANGE z [b [d BYLEX", "ZLEXCOUNT z [a [c", "ZRANGESTORE y z [b + BYLEX", "ZREMRANGEBYLEX z [b [c",
+    "ZINTERCARD 0 z", "ZINTERCARD 2 z", "ZCOUNT z 0 1e999",
     "SADD s 3 10 2 b a", "SORT s BY nosort", "SORT s BY nosort STORE sorted", "SORT s ALPHA STORE first STORE second",
     "PUBLISH news hello", "SPUBLISH news hello", "PUBLISH +switch-master x", "PUBSUB NUMSUB news", "PUBSUB NUMPAT")
 CORRECTED_SCRIPTS = (

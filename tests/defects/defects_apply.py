@@ -157,8 +157,8 @@ defect("fields-expire-by-cache", "I2", "which of the keys and fields that are du
             "test_store test_random_entries_match_sorted_arrays")
 
 defect("chunks-before-their-level", "R26", "long strings are kept in chunks while an older node may be a member",
-       ("src/store/long.c", "hf_parse_int64(level, &n) && n >= LEVEL_OF_CHUNKS;",
-        "hf_parse_int64(level, &n) &&\n           (n >= LEVEL_OF_CHUNKS || $chunks-before-their-level);"),
+       ("src/store/long.c", "hf_store_level(s) >= LEVEL_OF_CHUNKS;",
+        "(hf_store_level(s) >= LEVEL_OF_CHUNKS || $chunks-before-their-level);"),
        case="schedules test_s10_a_long_string_changes_its_form_after_the_upgrade, "
             "test_store test_a_stored_string_changes_its_form_when_it_is_written")
 
