@@ -84,6 +84,7 @@ struct hf_read_ctx {
     bool may_wait;        /* XREAD that finds nothing answers with the ids behind which it goes on, as a PUSH */
     bool needs_write;     /* out, of rows with seems_to_read: it has to run as a WRITE; the reply is then thrown away */
     struct hf_slice user; /* with whose rights scripts run; "" = `default` */
+    int64_t ready_in_ms;  /* out, of a find_ready that finds nothing: when to ask again, 0 = after a change only */
 };
 
 /* The only ways a read handler looks up a key: they notice keys that are due by clock_ms but not by log time. */
@@ -389,7 +390,7 @@ struct hf_node_status {
 
 /* Error replies by their first word (INFO errorstats): a fixed list of words, "other" for the rest, so that neither
  * clients nor other nodes can make it grow. */
-#define HF_ERROR_WORDS 25
+#define HF_ERROR_WORDS 34
 struct hf_error_stats {
     struct hf_counter *of[HF_ERROR_WORDS];
 };
@@ -462,6 +463,7 @@ struct hf_waits {
     int64_t timeout_ms; /* 0 = for ever */
     uint32_t keys_max;  /* only the first ones; 0 = all */
     bool is_shared;     /* what comes is for all that wait, not for the first */
+    bool is_timed;      /* the passing of time can make it ready too: find_ready sets ready_in_ms */
 };
 
 /* Categories of Redis' ACLs, as bits in the order in which Redis names them. */

@@ -10,7 +10,8 @@ static const char *const words[] = {
     "ERR",          "WRONGTYPE", "UNKNOWN",   "NOLEADER",     "OVERLOADED", "NOSPACE", "NOAUTH",         "WRONGPASS",
     "NOPROTO",      "READONLY",  "EXECABORT", "LOADING",      "BUSY",       "TIMEOUT", "SESSIONEXPIRED", "ONCEGONE",
     "ONCEMISMATCH", "ONCEDONE",  "ONCEFULL",  "LEASEEXPIRED", "FENCED",     "MOVED",   "CLUSTERDOWN",    "NOQUORUM",
-    "other",
+    "NOGROUP",      "BUSYGROUP", "BUSYKEY",   "NOSCRIPT",     "NOTBUSY",    "NOPERM",  "NOHISTORY",      "UNBLOCKED",
+    "INVALIDOBJ",   "other",
 };
 _Static_assert(sizeof(words) / sizeof(words[0]) == HF_ERROR_WORDS, "a counter for each word");
 

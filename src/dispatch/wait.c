@@ -36,6 +36,7 @@
 
 #define LINE_OPENS_MS 100u
 #define RETRY_MS      10u
+#define READY_MS_MAX  3600000u /* of ready_timer; a look then sets it again */
 /* Numbers that one command takes along to the leader, to be forgotten there. */
 #define KNOWN_MAX 32u
 
@@ -83,7 +84,7 @@ struct hf_waiter {
     struct hf_buf ids;      /* XREAD: those that its words point to now */
     struct spot *spots;
     uint32_t n_spots;
-    struct hf_timer timer;
+    struct hf_timer timer, ready_timer; /* the latter with waits.is_timed */
     union {
         struct hf_state_read look;
         struct hf_propose_req take;
@@ -234,6 +235,7 @@ static void leave_lines(struct hf_waiter *w)
     struct hf_dispatcher *d = w->d;
 
     d->env->timer_stop(d->env, &w->timer);
+    d->env->timer_stop(d->env, &w->ready_timer);
     if (!w->is_in_line)
         return;
     for (uint32_t i = 0; i < w->n_spots; i++) {
@@ -367,9 +369,8 @@ static bool has_taken_from(const struct hf_waiter *w, const struct line *line)
     return hf_slice_eq(hf_read_slice(&in), hf_slice(line->key, line->key_len));
 }
 
-/* What it was called for and has not taken is there for the next one. Unless the log has just answered, the caller may
- * be in a loop over waiters, so that no other one may end now. */
-static void pass_on(struct hf_waiter *w, bool is_answered)
+/* What it was called for and has not taken is there for the next one. */
+static void pass_on(struct hf_waiter *w, void (*wake)(struct hf_waiter *next))
 {
     for (uint32_t i = 0; i < w->n_spots && !w->waits.is_shared; i++) {
         const struct spot *own = &w->spots[i];
@@ -379,10 +380,7 @@ static void pass_on(struct hf_waiter *w, bool is_answered)
         if (next == NULL)
             continue;
         next->is_called = true;
-        if (is_answered)
-            call(next->waiter);
-        else
-            call_later(next->waiter);
+        wake(next->waiter);
     }
 }
 
@@ -595,17 +593,27 @@ void hf_dispatch_free_waiter(struct hf_dispatch_req *req)
 }
 
 /* With the reply in req->reply, or with nothing. */
-static void finish(struct hf_waiter *w)
+static void finish_and(struct hf_waiter *w, void (*wake)(struct hf_waiter *next))
 {
     struct hf_dispatch_req *req = w->req;
-    bool is_answered = w->state == TAKING;
 
     if (req->reply.buf.len == 0)
         hf_reply_null_array(&req->reply);
     w->state = AWAY;
-    pass_on(w, is_answered);
+    pass_on(w, wake);
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, OUTCOME_RAN);
+}
+
+static void finish(struct hf_waiter *w)
+{
+    finish_and(w, call);
+}
+
+/* The caller may be in a loop over waiters, so no other one may end now. */
+static void refuse(struct hf_waiter *w)
+{
+    finish_and(w, call_later);
 }
 
 /* This node does not lead any more: the next leader is asked. To refuse a command of another node's client says that
@@ -695,6 +703,7 @@ static void on_looked(struct hf_state_read *read)
     struct hf_reader in = hf_reader(hf_buf_slice(&read->reply.buf));
     uint64_t key = read->needs_tick ? HF_READY_ANYWAY : hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
     bool fails = key < HF_READY_WRONG_TYPE && (key & HF_READY_FAILS);
+    uint64_t ready_in_ms = hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
     struct spot *earlier;
 
     hf_reply_free(&read->reply);
@@ -713,6 +722,8 @@ static void on_looked(struct hf_state_read *read)
         key = w->has_waited ? 0 : HF_READY_ANYWAY;
     else if (fails)
         key = w->has_waited ? key - HF_READY_FAILS : HF_READY_ANYWAY;
+    if (key == 0 && ready_in_ms != 0)
+        w->d->env->timer_start(w->d->env, &w->ready_timer, ready_in_ms < READY_MS_MAX ? ready_in_ms : READY_MS_MAX);
     w->state = WAITING;
     earlier = w->is_called ? NULL : find_earlier(w, key);
     if (earlier) { /* in case that nobody has called it */
@@ -733,6 +744,7 @@ static void on_looked(struct hf_state_read *read)
 static void look(struct hf_waiter *w)
 {
     struct hf_state_read *read = &w->op.look;
+    uint64_t term;
 
     if (w->d->is_stopped) {
         turn_away(w);
@@ -743,6 +755,7 @@ static void look(struct hf_waiter *w)
     read->data = w;
     read->cb = on_looked;
     read->command = w->d->look;
+    read->shown_clock_ms = hf_propose_cluster_clock(w->d->proposer, &term);
     read->args = (struct hf_args){.at = w->words + 1, .n = w->req->args.n + 1};
     hf_state_read(w->d->state, read);
 }
@@ -766,7 +779,10 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     case HF_FATE_APPLIED:
         w->req->index = op->index;
         if (is_nothing(reply)) {
-            wait_on(w);
+            if (w->waits.is_timed && !w->is_over)
+                look(w);
+            else
+                wait_on(w);
             return;
         }
         hf_crash_point("wait-taken");
@@ -831,14 +847,14 @@ static void take(struct hf_waiter *w)
         return;
     }
     if (!w->is_uncertain && hf_dispatch_is_refused(w->req)) {
-        finish(w);
+        refuse(w);
         return;
     }
     hf_crash_point("wait-called");
     write_header(w);
     if (hf_command_plan(d->take, &d->plan, &words) != 0) {
         hf_buf_put(&w->req->reply.buf, d->plan.refusal.buf.data, d->plan.refusal.buf.len);
-        finish(w);
+        refuse(w);
         return;
     }
     memset(&w->op.take, 0, sizeof w->op.take);
@@ -856,7 +872,7 @@ static void take(struct hf_waiter *w)
         call_later(w);
     } else {
         hf_reply_error(&w->req->reply, "ERR the command is too large for the log; it was not executed");
-        finish(w);
+        refuse(w);
     }
 }
 
@@ -892,6 +908,15 @@ static void end_soon(struct hf_waiter *w)
 static void on_timer(struct hf_timer *timer)
 {
     end_soon(timer->data);
+}
+
+/* A waiter that is busy looks again by itself. */
+static void on_ready_timer(struct hf_timer *timer)
+{
+    struct hf_waiter *w = timer->data;
+
+    if (w->state == WAITING)
+        look(w);
 }
 
 static void start_timer(struct hf_waiter *w)
@@ -941,6 +966,8 @@ static struct hf_waiter *new_waiter(struct hf_dispatch_req *req)
     w->waits = waits;
     w->timer.data = w;
     w->timer.cb = on_timer;
+    w->ready_timer.data = w;
+    w->ready_timer.cb = on_ready_timer;
     w->words = hf_calloc(req->args.n + 2, sizeof w->words[0]);
     memcpy(w->words + 2, req->args.at, req->args.n * sizeof w->words[0]);
     req->waiter = w;
@@ -1133,7 +1160,7 @@ void hf_dispatch_look_at_waiters(struct hf_dispatcher *d)
     for (struct hf_waiter *w = d->waiters, *next; w; w = next) {
         next = w->behind;
         if (w->state == WAITING && !w->is_uncertain && hf_dispatch_is_refused(w->req))
-            finish(w);
+            refuse(w);
     }
 }
 

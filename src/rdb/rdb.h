@@ -157,6 +157,7 @@ struct hf_rdb_stream_part {
     int64_t seen_ms, active_ms, delivered_ms; /* by the wall clock; active -1 = never */
     struct hf_slice words;                    /* each as hf_read_slice takes it; borrowed for the call */
     uint32_t n_words;
+    bool lacks_count; /* GROUP: the form is older than Redis 7.0, which estimates the count */
 };
 /* False stops the reading. */
 typedef bool (*hf_rdb_stream_cb)(void *data, const struct hf_rdb_stream_part *part);

@@ -112,6 +112,7 @@ static void tell_group(struct hf_rdb_stream_reading *r, const struct group *g, s
     set_word(r, name);
     r->part.id = g->last;
     r->part.count = g->read;
+    r->part.lacks_count = r->type < TYPE_STREAM_2;
     r->part.entries = g->n_released;
     if (!hf_rdb_stream_tell(r, HF_RDB_STREAM_GROUP))
         return;

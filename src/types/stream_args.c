@@ -103,6 +103,7 @@ bool stream_read_waits(const struct hf_args *args, bool is_group, struct hf_wait
     if (!stream_read_options(args, is_group, &o, &none) || o.block_ms < 0)
         return false;
     out->timeout_ms = o.block_ms;
+    out->is_timed = is_group && o.claim_ms >= 0;
     return true;
 }
 

@@ -236,6 +236,8 @@ static bool restore_part(void *data, const struct hf_rdb_stream_part *part)
     case HF_RDB_STREAM_GROUP:
         r->group = (struct stream_group){
             .number = f->next_group++, .last = own_id(part->id), .read = part->count, .n_released = part->entries};
+        if (part->lacks_count && hf_store_level(r->st->store) >= HF_LEVEL_CORRECTIONS)
+            r->group.read = stream_added_upto(r->st, r->group.last);
         stream_save_group(r->st, hf_read_slice(&words), &r->group);
         break;
     case HF_RDB_STREAM_CONSUMER:

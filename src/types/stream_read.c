@@ -311,6 +311,32 @@ static bool waits_to_read(const struct hf_args *args, struct hf_waits *out)
     return stream_read_waits(args, true, out);
 }
 
+/* With CLAIM 0 a waiter looks this often for entries that other consumers have read meanwhile. */
+#define CLAIM_LOOK_MS_MIN 100
+
+static bool note_oldest(void *data, const struct stream_pending *pending, struct hf_slice owner)
+{
+    int64_t *oldest_ms = data;
+
+    (void)owner;
+    if (pending->is_released || pending->delivered_ms < *oldest_ms)
+        *oldest_ms = pending->is_released ? INT64_MIN : pending->delivered_ms;
+    return !pending->is_released;
+}
+
+/* Time until CLAIM can find an entry, 0 = now. One that is delivered later needs at least claim_ms. */
+static int64_t claimable_in_ms(const struct stream *st, const struct stream_group *group, int64_t claim_ms)
+{
+    int64_t oldest_ms = INT64_MAX;
+
+    (void)stream_walk_pending(st, group, 0, HF_ITEMS_WORK_MAX, note_oldest, &oldest_ms);
+    if (oldest_ms == INT64_MAX)
+        return claim_ms > CLAIM_LOOK_MS_MIN ? claim_ms : CLAIM_LOOK_MS_MIN;
+    if (oldest_ms <= st->now_ms - claim_ms)
+        return 0;
+    return oldest_ms >= st->now_ms ? (claim_ms > 0 ? claim_ms : 1) : claim_ms - (st->now_ms - oldest_ms);
+}
+
 /* Who reads as one of a group takes nothing from others that wait. */
 static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 {
@@ -318,17 +344,25 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
     struct stream_consumer consumer;
     struct stream_options o;
 
-    if (!stream_read_options(args, true, &o, &none) || o.claim_ms >= 0)
+    if (!stream_read_options(args, true, &o, &none))
         return HF_READY_ANYWAY;
     for (uint32_t i = 0; i < o.n; i++) {
         struct stream_group group;
         struct stream st;
+        int64_t ms;
 
         if (!hf_arg_is(args, o.first + o.n + i, ">") || !stream_open_to_read(cx, args->at[o.first + i], &none, &st) ||
             !st.is_there || !stream_find_group(&st, args->at[o.group], &group) ||
             !stream_find_consumer(&st, &group, args->at[o.group + 1], &consumer) ||
             (stream_id_next(&group.last) && stream_rank(&st, group.last) < stream_length(&st)))
             return HF_READY_ANYWAY;
+        if (o.claim_ms < 0)
+            continue;
+        ms = claimable_in_ms(&st, &group, o.claim_ms);
+        if (ms == 0)
+            return HF_READY_ANYWAY;
+        if (cx->ready_in_ms == 0 || ms < cx->ready_in_ms)
+            cx->ready_in_ms = ms;
     }
     return 0;
 }

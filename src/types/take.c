@@ -122,6 +122,8 @@ static void read_look(struct hf_read_ctx *cx, const struct hf_args *args, struct
     }
     row = hf_command_find(words.at[0]);
     hf_reply_int(out, row == NULL || row->find_ready == NULL ? HF_READY_ANYWAY : row->find_ready(cx, &words));
+    if (cx->ready_in_ms != 0) /* only the local dispatcher reads this reply */
+        hf_reply_int(out, cx->ready_in_ms);
     hf_store_select(cx->store, before);
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Results that follow Redis from feature level 5 on, and stay those of release 0.2.0 below it.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_corrections.py [part of a test's name ...]"""
+from commands_dump import seal
 from harness import HOLDFASTD, Cluster, run_tests, wait_level
 from releases import old_server
 
@@ -48,6 +49,34 @@ def test_results_are_those_of_redis():
         assert run(node, "COMMAND GETKEYS SORT s STORE a STORE b STORE c") == [b"s", b"c"]
 
 
+def test_restore_estimates_what_the_groups_of_an_old_stream_have_read():
+    with Cluster(1) as c:
+        wait_level(c)
+        conn = c.nodes[0].conn()
+        for entry in ("5-0", "6-0"):
+            conn.call("XADD", "s", entry, "f", "v")
+        # Before Redis 7.0 (type 15) a stream ends with its length, its last id and its groups, which have no counter.
+        entries, found, _ = conn.call("DUMP", "s")[1:].rpartition(bytes([2, 6, 0, 5, 0, 0, 0, 2]))
+        groups = bytes([2, 1]) + b"a" + bytes([5, 0, 0, 0, 1]) + b"b" + bytes([0, 0, 0, 0])
+        conn.call("RESTORE", "old", 0, seal(bytes([15]) + entries + found[:3] + groups))
+        assert [group[group.index(b"entries-read") + 1] for group in conn.call("XINFO", "GROUPS", "old")] == [1, 0]
+
+
+def test_errors_are_counted_by_their_own_word():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.nodes[0]
+        node.call("XGROUP", "CREATE", "stream", "g", "$", "MKSTREAM")
+        conn = node.conn()
+        for words in (("XGROUP", "CREATE", "stream", "g", "$"), ("XPENDING", "stream", "absent"),
+                      ("EVALSHA", "0" * 40, 0), ("RESTORE", "stream", 0, conn.call("DUMP", "stream"))):
+            conn.send(*words)
+            conn.read()
+        counts = node.info("errorstats")
+        for word in ("BUSYGROUP", "NOGROUP", "NOSCRIPT", "BUSYKEY"):
+            assert counts.get(f"errorstat_{word}") == "count=1", counts
+
+
 def test_scripts_get_the_old_results_below_level_5():
     with Cluster(3, binary=old_server(4)) as c:
         wait_level(c)
@@ -65,4 +94,5 @@ def test_scripts_get_the_old_results_below_level_5():
 
 
 if __name__ == "__main__":
-    run_tests([test_results_are_those_of_redis, test_scripts_get_the_old_results_below_level_5])
+    run_tests([test_results_are_those_of_redis, test_restore_estimates_what_the_groups_of_an_old_stream_have_read,
+               test_errors_are_counted_by_their_own_word, test_scripts_get_the_old_results_below_level_5])

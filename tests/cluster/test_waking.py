@@ -107,6 +107,22 @@ def test_xreadgroup_fails_when_its_stream_is_gone():
         c.same_digest()
 
 
+def test_xreadgroup_claims_what_becomes_idle_while_it_waits():
+    with Cluster(3) as c:
+        wait_level(c)
+        write(c, "XGROUP CREATE s g $ MKSTREAM", "XADD s 1-1 f v", "XREADGROUP GROUP g first STREAMS s >")
+        for node, idle_ms in zip(c.nodes, (100, 300, 0)):
+            (_, entries), = node.call(*f"XREADGROUP GROUP g c{idle_ms} BLOCK 0 CLAIM {idle_ms} STREAMS s >".split())
+            assert entries[0][0] == b"1-1" and entries[0][2] >= idle_ms
+        # The entry becomes pending only after the client has begun to wait.
+        write(c, "XACK s g 1-1")
+        client = block(c, c.followers()[0], "XREADGROUP GROUP g last BLOCK 0 CLAIM 50 STREAMS s >")
+        write(c, "XADD s 2-1 f v", "XREADGROUP GROUP g first STREAMS s >")
+        assert client.read()[0][1][0][0] == b"2-1"
+        c.same_digest()
+
+
 if __name__ == "__main__":
     run_tests([test_a_waiter_passes_on_what_it_does_not_take, test_a_key_of_another_type_wakes_nobody,
-               test_xreadgroup_fails_when_its_stream_is_gone])
+               test_xreadgroup_fails_when_its_stream_is_gone,
+               test_xreadgroup_claims_what_becomes_idle_while_it_waits])

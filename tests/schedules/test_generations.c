@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DUE_KEYS (5 * HF_APPLY_EXPIRE_MAX)
+#define DUE_KEYS (HF_APPLY_EXPIRE_BASE + 80)
 
 static void lose_power(struct sim *s, struct node *n)
 {
@@ -123,7 +123,7 @@ START_TEST(test_s04_due_keys_that_are_taken_over_are_not_missed)
 {
     struct sim *s = writer_story(401);
     struct node *l = &s->nodes[1];
-    unsigned long at = wall_clock_in(s, 2000);
+    unsigned long at = wall_clock_in(s, 12000);
 
     for (unsigned round = 0; round < 2; round++) {
         writer_write_all(s, l);
@@ -135,7 +135,7 @@ START_TEST(test_s04_due_keys_that_are_taken_over_are_not_missed)
         ck_assert(story_step(s));
     story_judge(hold_all, NULL);
     writer_finish(s, l);
-    ck_assert_uint_eq(hf_store_meta(store_of(l))->keys, DUE_KEYS - HF_APPLY_EXPIRE_MAX);
+    ck_assert_uint_eq(hf_store_meta(store_of(l))->keys, DUE_KEYS - HF_APPLY_EXPIRE_BASE);
     story_judge(NULL, NULL);
     story_release(s);
     story_run(s, 1000);
@@ -196,17 +196,17 @@ END_TEST
 START_TEST(test_s07_what_is_due_goes_in_one_order_on_all_nodes)
 {
     struct sim *s = writer_story(700);
-    unsigned long at = wall_clock_in(s, 3000);
+    unsigned long at = wall_clock_in(s, 18000);
 
     for (unsigned half = 0; half < 2; half++) {
-        for (unsigned i = half; i < 2 * HF_APPLY_EXPIRE_MAX + 10; i += 2) {
-            story_askf(s, 0, "SET k%02u v PXAT %lu", i, at);
-            story_askf(s, 0, "HSETEX h%02u PXAT %lu FIELDS 2 f 1 g 1", i, at);
+        for (unsigned i = half; i < HF_APPLY_EXPIRE_BASE + 24; i += 2) {
+            story_askf(s, 0, "SET k%03u v PXAT %lu", i, at);
+            story_askf(s, 0, "HSETEX h%03u PXAT %lu FIELDS 2 f 1 g 1", i, at);
         }
         writer_write_all(s, &s->nodes[half == 0 ? 0 : 2]);
     }
-    ck_assert_str_eq(story_ask(s, 0, "DBSIZE"), "100");
-    story_run(s, 4000);
+    ck_assert_str_eq(story_ask(s, 0, "DBSIZE"), "560");
+    story_run(s, 19000);
     story_compare_digests(s);
     ck_assert_str_eq(story_ask(s, 0, "DBSIZE"), "0");
     story_end(s);

@@ -1,15 +1,20 @@
 /* model_key.c: commands on keys of any type, and what expires. See model.h.
  *
  * What has expired is dead for everybody at once, and yet it matters when it is removed: a hash is there, and HLEN
- * counts, until the last of its fields is. Each entry removes 20 things at most: first keys in the order (time, key),
- * then keys of leases that have ended, by lease and key, and then fields, by time, key and their place in the hash. */
+ * counts, until the last of its fields is. Each entry removes a limited number of things: first keys in the order
+ * (time, key), then keys of leases that have ended, by lease and key, and then fields, by time, key and their place in
+ * the hash.
+ *
+ * From level 5 an entry removes more after commands that set expiries. That is visible only if more than EXPIRE_EACH of
+ * one kind were due, which no workload causes while it writes; tests/cluster/test_expiry.py covers it. */
 #include "command/ops.h"
 #include "sim/model_private.h"
 #include "store/store.h"
 
 #include <string.h>
 
-#define EXPIRE_MAX 20u /* of one entry */
+#define EXPIRE_MAX  20u  /* of one entry, below level 5 */
+#define EXPIRE_EACH 256u /* of each kind, from then on */
 
 static const struct model_row *last_row(const struct model_key *k)
 {
@@ -280,6 +285,15 @@ void hf_model_expire(struct hf_model *m)
     unsigned n;
 
     forget_immortals(m);
+    if (m->level >= HF_LEVEL_EXPIRY_PACE) {
+        bool are_keys_left = expire_keys(m, 0, EXPIRE_EACH) == EXPIRE_EACH;
+
+        if (expire_leases(m, EXPIRE_EACH) == EXPIRE_EACH || are_keys_left)
+            return;
+        for (n = 0; n < EXPIRE_EACH && expire_field(m); n++)
+            ;
+        return;
+    }
     n = expire_keys(m, 0, EXPIRE_MAX);
     n += expire_leases(m, EXPIRE_MAX - n);
     while (n < EXPIRE_MAX && expire_field(m))

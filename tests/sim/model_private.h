@@ -106,6 +106,7 @@ struct hf_model {
     struct model_key **mortals;
     size_t n_mortals, mortals_cap;
     struct model_hash *hashes;
+    uint32_t level;
     uint64_t key_seed; /* decides in which order the fields of a hash are walked */
     struct hf_model_command *by_sum[MODEL_BUCKETS];
     /* the command that runs */

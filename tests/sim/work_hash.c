@@ -5,13 +5,14 @@
 
 #include <inttypes.h>
 
-#define SMALL        4u /* hashes, and 8 fields of each */
-#define SMALL_FIELDS 8u
-#define LARGE        2u
-#define LARGE_FIELDS 390u
-#define RUN          30u /* fields of a large one in a command */
-#define PHASE_MS     2500u
-#define LONG_VALUE   300u
+#define SMALL         4u /* hashes, and 8 fields of each */
+#define SMALL_FIELDS  8u
+#define LARGE         2u
+#define LARGE_FIELDS  390u
+#define RUN           30u /* fields of a large one in a command */
+#define MORTAL_FIELDS 90u /* of a large one: the model needs fewer than 256 due in all (model_key.c) */
+#define PHASE_MS      2500u
+#define LONG_VALUE    300u
 
 static unsigned below(struct sim *s, unsigned n)
 {
@@ -242,7 +243,7 @@ static void use_large(struct sim *s, struct client *c)
         add_fields(s, &t, from, RUN, false);
     } else if (what < 15) { /* all at once */
         hf_sim_add(&t, "HPEXPIRE H%u %u FIELDS %u", key, 20 + below(s, 500), RUN);
-        add_fields(s, &t, from, RUN, false);
+        add_fields(s, &t, from % MORTAL_FIELDS, RUN, false);
     } else if (is_growing != is_exception) {
         hf_sim_add(&t, "HSET H%u", key);
         add_fields(s, &t, from, RUN, true);

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LEASE_KEYS 30u /* more than one entry removes of those that are due */
+#define LEASE_KEYS 30u
 
 static unsigned below(struct sim *s, unsigned n)
 {
