@@ -320,8 +320,11 @@ int hf_tls_context_new(const struct hf_tls_settings *settings, struct hf_tls_con
         cx->validity[i].ends_s = INT64_MAX;
     ERR_clear_error();
     ok = make(&m);
-    if (ok)
+    if (ok) {
+        EVP_DigestUpdate(m.digest, cx->validity,
+                         sizeof cx->validity); /* an authority in ca_dir may have been renewed */
         EVP_DigestFinal_ex(m.digest, cx->digest, NULL);
+    }
     EVP_MD_CTX_free(m.digest);
     if (ok && (is_given(settings->client_cert_file) || is_given(settings->client_key_file)))
         ok = add_outgoing(cx, settings, why, why_size);

@@ -205,6 +205,8 @@ def test_the_expiry_of_authorities_counts():
                 assert ("a TLS certificate authority has expired" in status) == (wanted < 0), status
             node.call("CONFIG", "SET", "tls-ca-cert-file", "", "tls-ca-cert-dir", f.path("hashed"))
             assert days_left(node) == {"node": 100, "authority": 20}
+            f.write("hashed/short.crt", f.text("root"))
+            assert reload(node) and days_left(node)["authority"] == 100
 
 
 def test_certificates_last_no_longer_than_their_authority():
