@@ -7,8 +7,9 @@
 #include <string.h>
 
 /* In the byte of the database: the origin follows, then the user. */
-#define HAS_ORIGIN 0x80u
-#define HAS_USER   0x40u
+#define HAS_ORIGIN  0x80u
+#define HAS_USER    0x40u
+#define WANTS_READS 0x20u /* also added to the number in the word */
 
 /* The part up to the next slash, which leaves `rest`; false: there is none. */
 static bool take_part(struct hf_slice *rest, struct hf_slice *part)
@@ -29,7 +30,8 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     int64_t database, origin = 0;
     bool has_origin = take_part(&word, &part), has_user = false;
 
-    if (!hf_parse_int64(part, &database) || database < 0 || database >= HF_DATABASES_MAX)
+    if (!hf_parse_int64(part, &database) || database < 0 ||
+        ((uint64_t)database & ~(uint64_t)WANTS_READS) >= HF_DATABASES_MAX)
         return false;
     if (has_origin) {
         has_user = take_part(&word, &part);
@@ -38,13 +40,13 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     }
     if (has_user && word.len == 0)
         return false;
-    *out = (struct hf_carrier){(uint8_t)database, (uint64_t)origin, word};
+    *out = (struct hf_carrier){(uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin, word, database >= WANTS_READS};
     return true;
 }
 
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 {
-    size_t n = hf_format_int64((char *)out, carrier->database);
+    size_t n = hf_format_int64((char *)out, carrier->database | (carrier->wants_reads ? WANTS_READS : 0));
 
     if (carrier->origin != 0 || carrier->user.len != 0) {
         out[n++] = '/';
@@ -60,7 +62,7 @@ size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 {
     hf_buf_put_u8(to, (uint8_t)(carrier->database | (carrier->origin != 0 ? HAS_ORIGIN : 0) |
-                                (carrier->user.len != 0 ? HAS_USER : 0)));
+                                (carrier->user.len != 0 ? HAS_USER : 0) | (carrier->wants_reads ? WANTS_READS : 0)));
     if (carrier->origin != 0)
         hf_buf_put_u64(to, carrier->origin);
     if (carrier->user.len != 0)
@@ -70,7 +72,8 @@ void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 struct hf_carrier hf_carrier_read(struct hf_reader *in)
 {
     unsigned first = hf_read_u8(in);
-    struct hf_carrier carrier = {.database = (uint8_t)(first & ~(HAS_ORIGIN | HAS_USER))};
+    struct hf_carrier carrier = {.database = (uint8_t)(first & ~(HAS_ORIGIN | HAS_USER | WANTS_READS)),
+                                 .wants_reads = (first & WANTS_READS) != 0};
 
     if (first & HAS_ORIGIN)
         carrier.origin = hf_read_u64(in);
@@ -78,4 +81,59 @@ struct hf_carrier hf_carrier_read(struct hf_reader *in)
         carrier.user = hf_read_slice(in);
     in->failed = in->failed || carrier.database >= HF_DATABASES_MAX;
     return carrier;
+}
+
+/* ---- keys that scripts read ---------------------------------------------------------------------- */
+
+/* The wrapped reply is an array of two: the command's own reply, and a string with the keys, or null for too many. */
+#define ARRAY_BYTES 5u
+
+void hf_reads_begin(struct hf_reads *r, struct hf_reply *out)
+{
+    r->start = out->buf.len;
+    hf_reply_array(out, 2);
+}
+
+void hf_reads_note(struct hf_reads *r, const struct hf_command *cmd, const struct hf_args *args)
+{
+    for (uint32_t i = 0; r && !r->has_too_many && hf_command_next_key(cmd, args, &i);) {
+        r->has_too_many = r->keys.len + args->at[i].len > HF_READS_BYTES_MAX;
+        if (!r->has_too_many)
+            hf_buf_put_slice(&r->keys, args->at[i]);
+    }
+}
+
+void hf_reads_end(struct hf_reads *r, struct hf_reply *out)
+{
+    size_t own = r->start + ARRAY_BYTES;
+
+    if (out->buf.len > own && out->buf.data[own] == HF_REPLY_ERROR) {
+        memmove(out->buf.data + r->start, out->buf.data + own, out->buf.len - own);
+        out->buf.len -= ARRAY_BYTES;
+    } else if (r->has_too_many) {
+        hf_reply_null(out);
+    } else {
+        hf_reply_bulk(out, hf_buf_slice(&r->keys));
+    }
+    hf_buf_free(&r->keys);
+}
+
+bool hf_reads_unwrap(struct hf_reply *reply, struct hf_buf *keys)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&reply->buf));
+    struct hf_slice noted = {0};
+    bool is_complete;
+    size_t end;
+
+    if (hf_read_u8(&in) != HF_REPLY_ARRAY || hf_read_u32(&in) != 2)
+        return true;
+    hf_reply_skip(&in, 1);
+    end = reply->buf.len - hf_reader_left(&in);
+    is_complete = hf_read_u8(&in) == HF_REPLY_BULK;
+    if (is_complete)
+        noted = hf_read_slice(&in);
+    hf_buf_put(keys, noted.ptr, noted.len);
+    reply->buf.len = end;
+    hf_buf_consume(&reply->buf, ARRAY_BYTES);
+    return is_complete;
 }

@@ -41,6 +41,8 @@ bool hf_plan_is_large(const struct hf_plan *p);
 
 /* ---- apply --------------------------------------------------------------------------------------- */
 
+struct hf_reads;
+
 /* All an apply handler can reach. */
 struct hf_apply_ctx {
     struct hf_store *store;
@@ -53,6 +55,7 @@ struct hf_apply_ctx {
     uint64_t copied_bytes;     /* private: what COPY has made in this entry */
     struct hf_feed *feed;      /* where the changes are told (feed.h); NULL = nobody listens */
     struct hf_slice user;      /* with whose rights scripts run; "" = `default` */
+    struct hf_reads *reads;    /* where scripts note the keys that they read; NULL = nobody asks */
 };
 
 /* ---- read ---------------------------------------------------------------------------------------- */
@@ -85,6 +88,7 @@ struct hf_read_ctx {
     bool needs_write;     /* out, of rows with seems_to_read: it has to run as a WRITE; the reply is then thrown away */
     struct hf_slice user; /* with whose rights scripts run; "" = `default` */
     int64_t ready_in_ms;  /* out, of a find_ready that finds nothing: when to ask again, 0 = after a change only */
+    struct hf_reads *reads; /* as in hf_apply_ctx */
 };
 
 /* The only ways a read handler looks up a key: they notice keys that are due by clock_ms but not by log time. */
@@ -236,9 +240,9 @@ struct hf_local_ops {
     void (*unsubscribe)(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
     void (*subscriptions)(void *data, struct hf_client *client, enum hf_subscription kind,
                           void (*cb)(void *arg, struct hf_slice name), void *arg);
-    /* Subscribers of the whole cluster, as far as it is known here; and everything that has some. */
-    uint64_t (*subscribers)(void *data, enum hf_subscription kind, struct hf_slice name);
-    void (*channels)(void *data, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name, uint64_t n),
+    /* Subscribers of this node or, without is_own, of the cluster as far as is known here; and all names with some. */
+    uint64_t (*subscribers)(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name);
+    void (*channels)(void *data, bool is_own, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name),
                      void *arg);
     /* The command of this client that waits for a key ends; false: there is none. */
     bool (*unblock)(void *data, uint64_t client_id, bool is_error);
@@ -450,7 +454,7 @@ enum hf_special {
     HF_SPECIAL_WAIT,    /* HF.WAIT token [ms]: a NOGATE read that starts when the node has applied the index */
     HF_SPECIAL_IMPORT,  /* HIMPORT SET: HF.HREPLACE is what runs */
     HF_SPECIAL_SELECT,  /* LOCAL; in a transaction it holds for the commands behind it */
-    HF_SPECIAL_PUBLISH, /* WRITE: net puts the number of receivers into the answer */
+    HF_SPECIAL_PUBLISH, /* WRITE: below HF_LEVEL_SUBSCRIBERS net puts the number of receivers into the answer */
     HF_SPECIAL_LISTEN,  /* READ: behind the answer net sends what has changed since its index (HF.WATCH) */
     HF_SPECIAL_NODE,    /* HF.NODE: dispatch asks the node that it names */
     HF_SPECIAL_QUIT,    /* LOCAL, and never queued by MULTI */
@@ -613,6 +617,8 @@ const struct hf_command *hf_command_find(struct hf_slice name);
 const struct hf_command *hf_command_resolve(const struct hf_args *args, struct hf_reply *err);
 /* The READ row of a WRITE row with only_reads or seems_to_read. */
 const struct hf_command *hf_command_reader(const struct hf_command *row);
+/* The LOCAL row of a READ row that also has `local`, with which a node answers without the state (PUBSUB). */
+const struct hf_command *hf_command_local(const struct hf_command *row);
 /* All rows with `learn` do. */
 void hf_command_learn(struct hf_store *store);
 /* Row of an op, NULL when unknown (the node must stop). */
@@ -636,7 +642,11 @@ const struct hf_command *hf_command_resolve_internal(const struct hf_args *args)
 /* How users come from an ACL file: "all" takes the place of those that there are, "first" is for a cluster that has
  * none; then names and texts as hf_acl_file_read gives them. Returns 1, or 0 when nothing was done. */
 #define HF_COMMAND_USERS "_users"
-#define HF_COMMAND_LEVEL "_level" /* level: raises the cluster's feature level */
+/* A node reports its subscriber counts (types/publish.c); the argument is the payload of HF_OP_SUBSCRIBERS. */
+#define HF_COMMAND_SUBSCRIBERS "_subscribers"
+/* READ: a string with u64 node, u64 session, u64 number of the last report for each node that has reported. */
+#define HF_COMMAND_REPORTERS "_reporters"
+#define HF_COMMAND_LEVEL     "_level" /* level: raises the cluster's feature level */
 /* EXEC on its way: "_exec", number of watched keys, then key and version (decimal) of each, then for each command of
  * the transaction the number of its words, and the words. */
 #define HF_COMMAND_EXEC     "_exec"
@@ -653,7 +663,23 @@ struct hf_carrier {
     uint8_t database;
     uint64_t origin;      /* a number that the client's node has chosen for it, 0 = none: goes into the feed */
     struct hf_slice user; /* with whose rights scripts run; "" = `default`. Borrowed */
+    bool wants_reads;     /* CLIENT TRACKING: the reply is wrapped with the keys that scripts read. Feature level 5 */
 };
+/* Those keys while the command runs; they are no part of the state. Zero-initialise, begin, note..., end. */
+#define HF_READS_BYTES_MAX (16u << 20)
+struct hf_reads {
+    size_t start; /* of the reply */
+    struct hf_buf keys;
+    bool has_too_many;
+};
+/* Before and after the command writes its reply. An error is not wrapped. */
+void hf_reads_begin(struct hf_reads *r, struct hf_reply *out);
+void hf_reads_end(struct hf_reads *r, struct hf_reply *out);
+/* A script runs this READ command. r may be NULL. */
+void hf_reads_note(struct hf_reads *r, const struct hf_command *cmd, const struct hf_args *args);
+/* Restores the command's own reply and appends the keys, as hf_buf_put_slice writes them. False: there were too many.
+ */
+bool hf_reads_unwrap(struct hf_reply *reply, struct hf_buf *keys);
 /* The word behind their names, there and back; and the same in the log. */
 bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out);
 /* Returns the length: at most HF_CARRIER_BYTES and the user. */

@@ -1,6 +1,8 @@
 /* feed.c: see feed.h. */
 #include "command/feed.h"
 
+#include "base/util.h"
+
 enum { FLAG_ALL = 1, FLAG_EXPIRED = 2, FLAG_EXPIRY_CHANGED = 4, FLAG_HAS_EXPIRY = 8, FLAG_HAS_ORIGIN = 16 };
 
 static void begin(struct hf_feed *f, enum hf_feed_kind kind)
@@ -60,9 +62,47 @@ void hf_feed_changes(struct hf_feed *f, struct hf_store *s, uint16_t op, struct 
     hf_store_take_changes(s, put_change, &w);
 }
 
+/* A list, not all names that begin with a sign: applications name channels after phone numbers and negative ids. */
+bool hf_is_sentinel_channel(struct hf_slice channel)
+{
+    static const char *const events[] = {"config-update-from",
+                                         "convert-to-slave",
+                                         "dup-sentinel",
+                                         "elected-leader",
+                                         "failover-*",
+                                         "fix-slave-config",
+                                         "monitor",
+                                         "new-epoch",
+                                         "odown",
+                                         "promoted-slave",
+                                         "reboot",
+                                         "redirect-to-master",
+                                         "replica",
+                                         "replica-reconf-*",
+                                         "reset-master",
+                                         "role-change",
+                                         "sdown",
+                                         "selected-slave",
+                                         "sentinel",
+                                         "sentinel-address-*",
+                                         "slave",
+                                         "slave-reconf-*",
+                                         "switch-master",
+                                         "tilt",
+                                         "try-failover",
+                                         "vote-for-leader"};
+
+    if (channel.len == 0 || (channel.ptr[0] != '+' && channel.ptr[0] != '-'))
+        return false;
+    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
+        if (hf_glob_match(hf_slice_str(events[i]), hf_slice(channel.ptr + 1, channel.len - 1), true))
+            return true;
+    return false;
+}
+
 void hf_feed_message(struct hf_feed *f, struct hf_slice channel, struct hf_slice message, bool is_shard)
 {
-    if (!f || !(f->wants & HF_FEED_MESSAGES))
+    if (!f || !(f->wants & HF_FEED_MESSAGES) || (!is_shard && hf_is_sentinel_channel(channel)))
         return;
     begin(f, HF_FEED_MESSAGE);
     hf_buf_put_u8(&f->records, is_shard);
@@ -73,6 +113,12 @@ void hf_feed_message(struct hf_feed *f, struct hf_slice channel, struct hf_slice
 void hf_feed_gap(struct hf_feed *f)
 {
     begin(f, HF_FEED_GAP);
+}
+
+void hf_feed_reporters(struct hf_feed *f)
+{
+    if (f)
+        begin(f, HF_FEED_REPORTERS);
 }
 
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
@@ -123,6 +169,7 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
             out->message = hf_read_slice(in);
             return true;
         case HF_FEED_GAP:
+        case HF_FEED_REPORTERS:
             return true;
         }
     }

@@ -20,7 +20,8 @@ enum hf_feed_kind {
     HF_FEED_ENTRY = 1, /* the records behind it are of this index */
     HF_FEED_KEY = 2,
     HF_FEED_MESSAGE = 3,
-    HF_FEED_GAP = 4, /* entries were left out: the node has installed a copy of the state */
+    HF_FEED_GAP = 4,       /* entries were left out: the node has installed a copy of the state */
+    HF_FEED_REPORTERS = 5, /* a node's session for subscriber counts has begun or ended; always wanted */
 };
 
 struct hf_feed {
@@ -45,10 +46,17 @@ struct hf_feed_record {
 
 /* Takes the changes that the store has noted: they are those of this command. f may be NULL. */
 void hf_feed_changes(struct hf_feed *f, struct hf_store *s, uint16_t op, struct hf_slice payload);
+/* Drops messages to Sentinel channels. */
 void hf_feed_message(struct hf_feed *f, struct hf_slice channel, struct hf_slice message, bool is_shard);
 void hf_feed_gap(struct hf_feed *f);
+void hf_feed_reporters(struct hf_feed *f);
 /* A user has this text from now on, "" = is gone. Always wanted. f may be NULL. */
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text);
+
+/* Reports whether Sentinel clients take a message in this channel for a Sentinel event. Only a node itself may send
+ * those. The set of names is part of the replicated semantics. */
+bool hf_is_sentinel_channel(struct hf_slice channel);
+#define HF_ERR_SENTINEL_CHANNEL "ERR this channel is reserved for Sentinel events"
 
 /* The next record but for those of kind ENTRY; *index has to last from call to call. False: there is none. */
 bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out);

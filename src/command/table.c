@@ -25,7 +25,7 @@ static struct {
     const struct hf_command *all[ROWS_MAX]; /* top-level rows, NULL at the end */
     const struct hf_command *by_op[HF_OP_MAX + 1];
     struct hf_command internal[16]; /* rows without an id; ended by a row without a name */
-    struct hf_command readers[16];  /* of hf_command_reader; ended by a row without a name */
+    struct hf_command variants[24]; /* of hf_command_reader and hf_command_local; ended likewise */
     uint16_t hash[HASH_SLOTS];      /* 1 + position in all; 0 = free */
     uint16_t n_ids, n_all;
 } table;
@@ -54,14 +54,21 @@ static void give_op(struct hf_command *row)
     table.by_op[row->op] = row;
 }
 
+static struct hf_command *add_variant(const struct hf_command *row)
+{
+    struct hf_command *variant = table.variants;
+
+    while (variant->name != NULL)
+        variant++;
+    HF_ASSERT(variant + 1 < table.variants + sizeof(table.variants) / sizeof(table.variants[0]));
+    *variant = *row;
+    return variant;
+}
+
 static void add_reader(const struct hf_command *row)
 {
-    struct hf_command *reader = table.readers;
+    struct hf_command *reader = add_variant(row);
 
-    while (reader->name != NULL)
-        reader++;
-    HF_ASSERT(reader + 1 < table.readers + sizeof(table.readers) / sizeof(table.readers[0]));
-    *reader = *row;
     reader->op = 0;
     reader->flags = (row->flags & ~(uint32_t)(HF_CMD_WRITE | HF_CMD_DENYOOM)) | HF_CMD_READ;
     reader->plan = NULL;
@@ -70,13 +77,23 @@ static void add_reader(const struct hf_command *row)
     reader->seems_to_read = NULL;
 }
 
+static const struct hf_command *find_variant(const struct hf_command *row)
+{
+    const struct hf_command *variant = table.variants;
+
+    while (variant->id != row->id)
+        variant++;
+    return variant;
+}
+
 const struct hf_command *hf_command_reader(const struct hf_command *row)
 {
-    const struct hf_command *reader = table.readers;
+    return find_variant(row);
+}
 
-    while (reader->id != row->id)
-        reader++;
-    return reader;
+const struct hf_command *hf_command_local(const struct hf_command *row)
+{
+    return find_variant(row);
 }
 
 void hf_command_learn(struct hf_store *store)
@@ -96,6 +113,8 @@ static void give_id(struct hf_command *row)
     give_op(row);
     if (row->only_reads != NULL || row->seems_to_read != NULL)
         add_reader(row);
+    else if ((row->flags & HF_CMD_READ) && row->local != NULL)
+        add_variant(row)->flags ^= HF_CMD_READ | HF_CMD_LOCAL;
 }
 
 void hf_command_table_init(const struct hf_command *const *sources, const struct hf_command *const *internal)

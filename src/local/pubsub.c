@@ -2,6 +2,8 @@
 #include "command/args.h"
 #include "command/rows.h"
 #include "local/rows.h"
+#include "store/subscribers.h"
+#include "types/types.h"
 
 #include "base/util.h"
 
@@ -129,88 +131,110 @@ static void local_unwatch(struct hf_local_ctx *cx, const struct hf_args *args, s
 
 /* ---- PUBSUB -------------------------------------------------------------------------------------- */
 
+/* PUBSUB reads the replicated counts. Where net cannot use those (hf_net_subscribers_row), it runs as a LOCAL command
+ * on what this node knows. Exactly one of the two members is set. */
+struct source {
+    struct hf_read_ctx *read;
+    struct hf_local_ctx *local;
+};
+
 struct listing {
-    struct hf_reply *out;
+    struct hf_reply *out;           /* NULL = only count */
     const struct hf_slice *pattern; /* NULL = all */
     uint32_t n;
 };
 
-static void put_channel(void *arg, struct hf_slice name, uint64_t n_subscribers)
+static void put_name(void *arg, struct hf_slice name)
 {
     struct listing *l = arg;
 
-    (void)n_subscribers;
     if (l->pattern && !hf_glob_match(*l->pattern, name, false))
         return;
-    hf_reply_bulk(l->out, name);
+    if (l->out)
+        hf_reply_bulk(l->out, name);
     l->n++;
 }
 
-static void list_channels(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out,
-                          enum hf_subscription kind)
+static void list_names(struct source from, enum hf_subscription kind, struct listing *l)
+{
+    if (from.read)
+        hf_subscribers_list(from.read->store, kind, put_name, l);
+    else
+        from.local->ops->channels(from.local->ops->data, from.local->client->is_cluster, kind, put_name, l);
+}
+
+static uint64_t count(struct source from, enum hf_subscription kind, struct hf_slice name)
+{
+    if (from.read)
+        return hf_store_subscribers_count(from.read->store, kind, name);
+    return from.local->ops->subscribers(from.local->ops->data, from.local->client->is_cluster, kind, name);
+}
+
+static void reply_channels(struct source from, const struct hf_args *args, struct hf_reply *out,
+                           enum hf_subscription kind)
 {
     struct listing l = {.out = out, .pattern = args->n > 2 ? &args->at[2] : NULL};
-    size_t mark;
+    size_t start = out->buf.len, mark;
 
     if (args->n > 3) {
         hf_reply_error(out, "ERR wrong number of arguments for 'pubsub|channels' command");
         return;
     }
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    cx->ops->channels(cx->ops->data, kind, put_channel, &l);
+    list_names(from, kind, &l);
     hf_reply_end(out, mark, l.n);
+    if (from.read && from.read->bytes_max != 0 && l.n > 1 && out->buf.len - start > from.read->bytes_max)
+        from.read->is_too_long = true;
 }
 
-static void local_channels(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    list_channels(cx, args, out, HF_SUBSCRIPTION_CHANNEL);
-}
-
-static void local_shardchannels(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    list_channels(cx, args, out, HF_SUBSCRIPTION_SHARD);
-}
-
-static void count_subscribers(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out,
-                              enum hf_subscription kind)
+static void reply_counts(struct source from, const struct hf_args *args, struct hf_reply *out,
+                         enum hf_subscription kind)
 {
     hf_reply_array(out, 2 * (args->n - 2));
     for (uint32_t i = 2; i < args->n; i++) {
         hf_reply_bulk(out, args->at[i]);
-        hf_reply_int(out, (int64_t)cx->ops->subscribers(cx->ops->data, kind, args->at[i]));
+        hf_reply_int(out, (int64_t)count(from, kind, args->at[i]));
     }
 }
 
-static void local_numsub(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static void pubsub(struct source from, const struct hf_args *args, struct hf_reply *out)
 {
-    count_subscribers(cx, args, out, HF_SUBSCRIPTION_CHANNEL);
+    struct listing patterns = {0};
+
+    if (hf_arg_is(args, 1, "CHANNELS")) {
+        reply_channels(from, args, out, HF_SUBSCRIPTION_CHANNEL);
+    } else if (hf_arg_is(args, 1, "SHARDCHANNELS")) {
+        reply_channels(from, args, out, HF_SUBSCRIPTION_SHARD);
+    } else if (hf_arg_is(args, 1, "NUMSUB")) {
+        reply_counts(from, args, out, HF_SUBSCRIPTION_CHANNEL);
+    } else if (hf_arg_is(args, 1, "SHARDNUMSUB")) {
+        reply_counts(from, args, out, HF_SUBSCRIPTION_SHARD);
+    } else {
+        list_names(from, HF_SUBSCRIPTION_PATTERN, &patterns);
+        hf_reply_int(out, patterns.n);
+    }
 }
 
-static void local_shardnumsub(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static void read_pubsub(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    count_subscribers(cx, args, out, HF_SUBSCRIPTION_SHARD);
+    if (hf_store_level(cx->store) < HF_LEVEL_SUBSCRIBERS) /* with HF.READ */
+        hf_reply_errorf(out, "ERR 'pubsub' needs feature level %u here", HF_LEVEL_SUBSCRIBERS);
+    else
+        pubsub((struct source){.read = cx}, args, out);
 }
 
-static void count_pattern(void *arg, struct hf_slice name, uint64_t n_subscribers)
+static void local_pubsub(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    (void)name;
-    (void)n_subscribers;
-    ++*(int64_t *)arg;
-}
-
-static void local_numpat(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    int64_t n = 0;
-
-    (void)args;
-    cx->ops->channels(cx->ops->data, HF_SUBSCRIPTION_PATTERN, count_pattern, &n);
-    hf_reply_int(out, n);
+    pubsub((struct source){.local = cx}, args, out);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_, local_)                                                                             \
     .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | (flags_), .local = (local_)
+#define PUBSUB(name_, arity_)                                                                                          \
+    .name = (name_), .arity = (arity_), .flags = HF_CMD_READ | HF_CMD_LOADING, .level = HF_LEVEL_SUBSCRIBERS,          \
+    .read = read_pubsub, .local = local_pubsub
 #define LISTENS (HF_CMD_FRAMING | HF_CMD_SUBSCRIBED | HF_CMD_OWN_CONNECTION)
 #define DOC(since_, complexity_, args_, summary_)                                                                      \
     .doc = {.group = HF_GROUP_PUBSUB,                                                                                  \
@@ -220,20 +244,16 @@ static void local_numpat(struct hf_local_ctx *cx, const struct hf_args *args, st
             .args = (args_)}
 
 static const struct hf_command pubsub_subcommands[] = {
-    {ROW("pubsub|channels", -2, 0, local_channels),
-     DOC("2.8.0", "O(N) with N the number of channels", "[pattern:pattern]",
-         "Returns the channels that clients of the cluster listen to.")},
-    {ROW("pubsub|numsub", -2, 0, local_numsub),
-     DOC("2.8.0", "O(N) with N the number of channels", "[channel:string...]",
-         "Returns how many clients of the cluster listen to each channel.")},
-    {ROW("pubsub|numpat", 2, 0, local_numpat),
+    {PUBSUB("pubsub|channels", -2), DOC("2.8.0", "O(N) with N the number of channels", "[pattern:pattern]",
+                                        "Returns the channels that clients of the cluster listen to.")},
+    {PUBSUB("pubsub|numsub", -2), DOC("2.8.0", "O(N) with N the number of channels", "[channel:string...]",
+                                      "Returns how many clients of the cluster listen to each channel.")},
+    {PUBSUB("pubsub|numpat", 2),
      DOC("2.8.0", "O(N) with N the number of patterns", "", "Returns how many patterns clients listen to.")},
-    {ROW("pubsub|shardchannels", -2, 0, local_shardchannels),
-     DOC("7.0.0", "O(N) with N the number of channels", "[pattern:pattern]",
-         "Returns the shard channels that clients of the cluster listen to.")},
-    {ROW("pubsub|shardnumsub", -2, 0, local_shardnumsub),
-     DOC("7.0.0", "O(N) with N the number of channels", "[shardchannel:string...]",
-         "Returns how many clients of the cluster listen to each shard channel.")},
+    {PUBSUB("pubsub|shardchannels", -2), DOC("7.0.0", "O(N) with N the number of channels", "[pattern:pattern]",
+                                             "Returns the shard channels that clients of the cluster listen to.")},
+    {PUBSUB("pubsub|shardnumsub", -2), DOC("7.0.0", "O(N) with N the number of channels", "[shardchannel:string...]",
+                                           "Returns how many clients of the cluster listen to each shard channel.")},
     HF_ROW_HELP("pubsub", HF_GROUP_PUBSUB),
     {.name = NULL},
 };

@@ -32,9 +32,13 @@ void hf_commands_init(void)
         hf_commands_script,       hf_commands_function,
         hf_commands_user,         NULL,
     };
-    static const struct hf_command *const internal[] = {hf_commands_internal,          hf_commands_internal_txn,
-                                                        hf_commands_internal_database, hf_commands_internal_take,
-                                                        hf_commands_internal_user,     NULL};
+    static const struct hf_command *const internal[] = {hf_commands_internal,
+                                                        hf_commands_internal_txn,
+                                                        hf_commands_internal_database,
+                                                        hf_commands_internal_take,
+                                                        hf_commands_internal_user,
+                                                        hf_commands_internal_publish,
+                                                        NULL};
 
     hf_command_table_init(rows, internal);
 }

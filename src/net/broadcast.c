@@ -189,7 +189,7 @@ static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct
         uint64_t origin = hf_read_u64(&in);
         struct hf_slice key = hf_read_slice(&in);
 
-        if (t && ((origin != 0 && origin == t->origin) ||
+        if (t && ((origin != 0 && origin == hf_net_tracker_ignored(t)) ||
                   (is_restricted(t) && !(t->conn->user->acl && hf_acl_may_read(t->conn->user->acl, key)))))
             continue;
         hf_reply_bulk(out, key);
@@ -228,7 +228,7 @@ void hf_net_broadcast_tell(struct hf_net_broadcast *b,
             struct hf_net_tracker *t = p->clients[i];
 
             some.buf.len = 0;
-            if (t->origin == 0 && !is_restricted(t))
+            if (hf_net_tracker_ignored(t) == 0 && !is_restricted(t))
                 cb(data, t, hf_buf_slice(&all.buf));
             else if (list(&some, hf_buf_slice(&changes), t) != 0)
                 cb(data, t, hf_buf_slice(&some.buf));

@@ -1,5 +1,6 @@
-/* census.c: how many clients of each node listen to each topic, told to the others, for the answers of PUBLISH and
- * PUBSUB. What has changed is told some milliseconds later, and everything to a node that has come back. */
+/* census.c: nodes send each other their subscriber counts directly, outside the log. PUBLISH and PUBSUB use these
+ * estimates when the state cannot answer: below HF_LEVEL_SUBSCRIBERS, and PUBSUB also while there is no leader. Changes
+ * are sent after a few milliseconds, and all counts to a node that has come back. */
 #include "net/internal.h"
 
 #include "base/mem.h"
@@ -35,19 +36,10 @@ void hf_net_census_note(struct hf_net *net, struct hf_net_topic *t)
         net->env->timer_start(net->env, &net->census_timer, GATHER_MS);
 }
 
-static void put_topic(void *data, struct hf_net_topic *t)
-{
-    struct hf_buf *to = data;
-
-    hf_buf_put_u8(to, (uint8_t)t->kind);
-    hf_buf_put_u32(to, t->n);
-    hf_buf_put_slice(to, hf_net_topic_name(t));
-}
-
 static void put_topic_of_ours(void *data, struct hf_net_topic *t)
 {
-    if (t->n != 0 && hf_subscription_is_told(t->kind))
-        put_topic(data, t);
+    if (t->n_counted != 0)
+        hf_net_topic_put(data, t);
 }
 
 static void tell(struct hf_net *net, struct hf_net_node *node, const struct hf_buf *changes)
@@ -72,7 +64,7 @@ static void on_timer(struct hf_timer *timer)
 
     hf_buf_put_u8(&changes, 0);
     for (t = net->topics.untold; t; t = t->next_untold)
-        put_topic(&changes, t);
+        hf_net_topic_put(&changes, t);
     for (uint32_t i = 0; i < HF_NET_NODES_MAX; i++)
         if (net->nodes[i].id != 0)
             tell(net, &net->nodes[i], &changes);

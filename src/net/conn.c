@@ -8,6 +8,7 @@
  * changes how answers are written (FRAMING) is left unread in c->in until all earlier answers are out. */
 #include "net/internal.h"
 
+#include "command/ops.h"
 #include "local/client.h"
 #include "local/route.h"
 
@@ -204,9 +205,9 @@ static void run_local(struct hf_net_conn *c, const struct hf_command *command)
 
     hf_net_conn_run_local(c, command, &c->parser.args, &reply);
     /* CLIENT REPLY answers (or keeps silent) by the mode it sets; an empty reply to a client that skips is a second
-     * CLIENT REPLY SKIP, which counts anew. */
+     * CLIENT REPLY SKIP, which counts anew. Pushes, such as those of SUBSCRIBE, are never dropped. */
     if (before == c->client.reply_mode && reply.buf.len != 0)
-        is_muted = take_mute(&c->client);
+        is_muted = take_mute(&c->client) && hf_reply_first_tag(hf_buf_slice(&reply.buf)) != HF_REPLY_PUSH;
     hf_net_slot_answer(c, &reply, c->client.protocol, is_muted);
     hf_reply_free(&reply);
 }
@@ -352,6 +353,15 @@ static bool is_listening(const struct hf_net_conn *c)
     return c->n_subscriptions != 0 && c->client.protocol == 2;
 }
 
+/* Changes of subscriptions can be pipelined while their replies are held (report.c). Any other command waits for them,
+ * so that it sees the new counts. */
+static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_command *command)
+{
+    if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
+        return c->in_flight != 0;
+    return (command->flags & HF_CMD_FRAMING) != 0 || c->awaited.link != NULL;
+}
+
 /* The command in c->parser.args. False: it must wait until all earlier ones are answered. */
 static bool run_command(struct hf_net_conn *c)
 {
@@ -368,7 +378,7 @@ static bool run_command(struct hf_net_conn *c)
     command = hf_command_resolve(args, &reply);
     is_sent_away = command != NULL && hf_net_is_sent_away(c, command, args);
     if (command != NULL && c->head != NULL &&
-        ((command->flags & HF_CMD_FRAMING) != 0 || is_sent_away || hf_net_multi_must_wait(c, command, args)))
+        (must_wait_for_answers(c, command) || is_sent_away || hf_net_multi_must_wait(c, command, args)))
         return false;
     if (command != NULL && (!c->client.is_sentinel || command->flags & HF_CMD_NO_AUTH) &&
         hf_net_login_must_wait(c, command, args))
@@ -386,6 +396,7 @@ static bool run_command(struct hf_net_conn *c)
         return true;
     }
     hf_reply_free(&reply);
+    command = hf_net_subscribers_row(c, command);
     c->client.last_command = command->name;
     if (net->config.refusal != NULL && (command->flags & HF_CMD_NOGATE) == 0) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
@@ -419,6 +430,12 @@ static bool run_command(struct hf_net_conn *c)
     } else if (is_sent_away) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_net_send_away(c, command, args, &reply);
+        answer(c, &reply);
+    } else if (command->op == HF_OP_PUBLISH && hf_is_sentinel_channel(args->at[1])) {
+        /* Here too, because apply cannot refuse it below HF_LEVEL_SUBSCRIBERS. */
+        hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
+        hf_reply_error(&reply, HF_ERR_SENTINEL_CHANNEL);
+        hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (command->special == HF_SPECIAL_IMPORT) {
         run_import(c, command);
@@ -622,6 +639,7 @@ static void write_output(struct hf_net_conn *c)
 {
     if (c->out.len == 0)
         return;
+    c->active_ms = c->net->env->boot_ms(c->net->env);
     c->client.output_total += c->out.len;
     hf_counter_add(c->net->output_bytes, c->out.len);
     /* HF_E_CLOSED: on_close is on its way and ends this connection. */
@@ -646,6 +664,8 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         hf_net_conn_close(c, false);
         return;
     }
+    if (c->tracker != NULL)
+        hf_net_own_release(c->tracker, HF_NET_DEFERRED_MS);
     if (!c->is_over_limit) {
         hf_net_slots_encode(c, false);
         write_output(c);
@@ -665,7 +685,7 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         return;
     }
     /* The kernel has taken it all, and there is more: now and then in the next turn, when others were heard. */
-    if (c->head != NULL && c->head->is_done && hf_stream_queued(c->stream) < HF_NET_PART_BYTES) {
+    if (hf_net_has_answer(c) && hf_stream_queued(c->stream) < HF_NET_PART_BYTES) {
         if (++net->n_parts % HF_NET_PARTS_A_TURN != 0) {
             hf_net_conn_mark(c);
         } else {
@@ -743,7 +763,7 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
     } else if (c->parser.is_skipping && !c->is_stopped && now_ms - c->active_ms >= HF_NET_SKIP_PAUSE_MS) {
         c->client.close_after_reply = true;
         hf_net_conn_mark(c);
-    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL &&
+    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && c->n_subscriptions == 0 &&
                now_ms - c->active_ms >= net->config.idle_timeout_ms) {
         HF_LOG_DEBUG("net", "idle client closed", "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
         hf_net_conn_close(c, true);
@@ -759,6 +779,7 @@ static void leave(struct hf_net_conn *c)
     c->is_closing = true;
     hf_net_audit_connection(c, HF_AUDIT_DISCONNECT);
     hf_net_unsubscribe_all(c);
+    hf_net_reports_leave(c);
     hf_net_tracking_leave(c);
     hf_net_slots_drop(c);
     hf_net_taken_end(c, true);

@@ -8,10 +8,11 @@
  * refused.c what was refused to users
  * audit.c   what the audit log tells of a client
  * subscribe.c who listens to which channel, and messages to them
- * census.c  how many listen at other nodes
+ * report.c  this node's subscriber counts on their way into the state (report.h)
+ * census.c  how many listen at other nodes, for when the state cannot say
  * events.c  keyspace events
  * taken.c   what was taken away for a client that may not get it
- * tracking.c, tracked.c, broadcast.c  clients that keep answers (tracking.h)
+ * tracking.c, tracking_own.c, tracked.c, broadcast.c  clients that keep answers (tracking.h)
  * watch.c   who watches which keys, and messages about their changes
  * history.c the changes of late
  * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
@@ -30,6 +31,7 @@
 
 #include "command/feed.h"
 #include "net/net.h"
+#include "net/report.h"
 #include "net/tracking.h"
 
 /* Commands of one connection that are in flight hold copies of their arguments: at most this many bytes (one command
@@ -97,7 +99,7 @@ struct hf_net_subscription {
     struct hf_net_conn *conn;
     struct hf_net_topic *topic;
     struct hf_net_subscription *before, *behind; /* of the topic */
-    struct hf_net_subscription *next;            /* of the client */
+    struct hf_net_subscription *next, *previous; /* of the client */
     uint64_t after;                              /* HF.WATCH: told up to this index */
 };
 
@@ -116,9 +118,11 @@ struct hf_net_topic {
     struct hf_net_topic *next_changed;
     struct hf_net_message *message; /* NULL: nothing of it has changed */
     struct hf_net_subscription *first, *last;
+    struct hf_net_reported reported;
     enum hf_subscription kind;
     uint32_t hash;
-    uint32_t n;                           /* clients of this node */
+    uint32_t n;         /* clients of this node */
+    uint32_t n_counted; /* the same without those of the Sentinel port, which get Sentinel events only */
     uint32_t elsewhere[HF_NET_NODES_MAX]; /* by place in hf_net.nodes */
     bool is_untold;                       /* the other nodes do not know n yet */
     uint32_t len;
@@ -161,10 +165,12 @@ struct hf_net_slot {
     uint32_t watch_era;             /* WATCH: the connection's when it was read, else 0 */
     struct hf_net_reading *reading; /* the keys that the answer is about; NULL: the client does not track them */
     struct hf_resp_place place;     /* how much of the answer is encoded */
+    uint64_t awaited_change;        /* it is not sent before hf_net_reports.confirmed reaches this */
     bool is_done;                   /* req.reply is the answer, waiting for those before it */
     bool is_muted;
     bool wants_index;
-    bool is_own; /* the node asks, not the client */
+    bool has_reads; /* the reply comes with the keys that scripts have read (hf_carrier.wants_reads) */
+    bool is_own;    /* the node asks, not the client */
 };
 
 struct hf_net_conn {
@@ -185,10 +191,11 @@ struct hf_net_conn {
     struct hf_net_taken *taken;     /* the newest first */
     struct hf_net_tracker *tracker; /* NULL: it never tracked, nor is told things for others that do */
     struct hf_net_subscription *subscriptions;
+    struct hf_net_awaited awaited;
     uint32_t n_subscriptions;
     size_t subscription_bytes;     /* of names */
     uint32_t watch_era;            /* a new one begins when watched keys are forgotten; never 0 */
-    uint64_t active_ms;            /* last time bytes came */
+    uint64_t active_ms;            /* last time bytes came or went */
     struct hf_rights_user *user;   /* held; NULL: nobody keeps rights */
     uint64_t rights_seen;          /* hf_rights_user.changed when its subscriptions were last looked at */
     const struct hf_args *allowed; /* the command that was just found to be; only compared */
@@ -288,6 +295,7 @@ struct hf_net {
         uint64_t index;
     } watch;
     struct hf_net_tracking tracking;
+    struct hf_net_reports reports;
     struct hf_net_node nodes[HF_NET_NODES_MAX];
     struct hf_timer census_timer;
     bool is_ready; /* the node has applied what was in the log when it started */
@@ -358,6 +366,8 @@ struct hf_net_topic *hf_net_topic_open(struct hf_net *net, enum hf_subscription 
 struct hf_net_topic *hf_net_topic_find(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
 /* Frees it when nobody is left. */
 void hf_net_topic_release(struct hf_net *net, struct hf_net_topic *t);
+/* Appends u8 kind, u32 number of this node's subscribers, bytes name. */
+void hf_net_topic_put(struct hf_buf *to, const struct hf_net_topic *t);
 /* cb may release the topic. */
 void hf_net_topics_visit(struct hf_net *net, void (*cb)(void *data, struct hf_net_topic *t), void *data);
 /* What hf_local_ops promises. */
@@ -368,9 +378,9 @@ bool hf_net_subscribe(struct hf_net *net, struct hf_client *client, enum hf_subs
 void hf_net_unsubscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
 void hf_net_subscriptions_visit(struct hf_client *client, enum hf_subscription kind,
                                 void (*cb)(void *arg, struct hf_slice name), void *arg);
-uint64_t hf_net_subscribers(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
-void hf_net_channels_visit(struct hf_net *net, enum hf_subscription kind,
-                           void (*cb)(void *arg, struct hf_slice name, uint64_t n), void *arg);
+uint64_t hf_net_subscribers(struct hf_net *net, bool is_own, enum hf_subscription kind, struct hf_slice name);
+void hf_net_channels_visit(struct hf_net *net, bool is_own, enum hf_subscription kind,
+                           void (*cb)(void *arg, struct hf_slice name), void *arg);
 void hf_net_unsubscribe_all(struct hf_net_conn *c);
 /* Clients of the cluster that a message in this channel reaches, patterns included. */
 uint64_t hf_net_receivers(struct hf_net *net, struct hf_slice channel, bool is_shard);
@@ -493,6 +503,11 @@ void hf_net_slot_submit(struct hf_net_conn *c, struct hf_net_slot *slot, bool is
 void hf_net_slot_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted);
 /* A message that answers nothing, at once or behind the answers that are there. Copied. */
 void hf_net_slot_push(struct hf_net_conn *c, struct hf_slice flat);
+/* Reports whether the first answer can be sent. */
+static inline bool hf_net_has_answer(const struct hf_net_conn *c)
+{
+    return c->head != NULL && c->head->is_done && c->head->awaited_change <= c->net->reports.confirmed;
+}
 /* Encode what is the client's turn to get, as far as it takes it; is_all: as far as it is there. */
 void hf_net_slots_encode(struct hf_net_conn *c, bool is_all);
 /* Drop all slots; what is in flight stays with the lane, which is closed. */

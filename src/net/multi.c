@@ -558,7 +558,8 @@ static struct hf_slice *put_carrier(struct hf_slice *w, struct hf_slice word)
 /* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the slot. */
 static struct hf_net_slot *slot_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
 {
-    struct hf_carrier all = {database_of(txn), hf_net_origin(c), hf_net_carried_user(c, c->net->exec)};
+    struct hf_carrier all = {database_of(txn), hf_net_origin(c), hf_net_carried_user(c, c->net->exec),
+                             hf_net_tracking_wants_reads(c, c->net->exec)};
     uint32_t n_numbers = 1 + txn->n_watched + txn->n_queued;
     size_t n_bytes = (size_t)n_numbers * NUMBER_BYTES;
     struct hf_net_slot *slot =
@@ -566,9 +567,10 @@ static struct hf_net_slot *slot_of_exec(struct hf_net_conn *c, struct hf_net_txn
     struct hf_slice *w = slot->req.args.at;
     struct hf_buf numbers = {(uint8_t *)(w + slot->req.args.n), 0, n_bytes};
 
-    if (all.database != 0 || all.origin != 0 || all.user.len != 0) {
+    if (all.database != 0 || all.origin != 0 || all.user.len != 0 || all.wants_reads) {
         w = put_carrier(w, hf_slice(numbers.data + n_bytes, hf_carrier_print(&all, numbers.data + n_bytes)));
         slot->req.command = c->net->in;
+        slot->has_reads = all.wants_reads;
     }
     slot->txn = txn;
     slot->req.rights_era = 0; /* the commands were looked at when they were queued */

@@ -156,15 +156,15 @@ static void local_subscriptions(void *data, struct hf_client *client, enum hf_su
     hf_net_subscriptions_visit(client, kind, cb, arg);
 }
 
-static uint64_t local_subscribers(void *data, enum hf_subscription kind, struct hf_slice name)
+static uint64_t local_subscribers(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name)
 {
-    return hf_net_subscribers(net_of(data), kind, name);
+    return hf_net_subscribers(net_of(data), is_own, kind, name);
 }
 
-static void local_channels(void *data, enum hf_subscription kind,
-                           void (*cb)(void *arg, struct hf_slice name, uint64_t n), void *arg)
+static void local_channels(void *data, bool is_own, enum hf_subscription kind,
+                           void (*cb)(void *arg, struct hf_slice name), void *arg)
 {
-    hf_net_channels_visit(net_of(data), kind, cb, arg);
+    hf_net_channels_visit(net_of(data), is_own, kind, cb, arg);
 }
 
 static bool local_unblock(void *data, uint64_t client_id, bool is_error)
@@ -276,6 +276,7 @@ static void finish_close(struct hf_net *net)
     net->env->timer_stop(net->env, &net->next_turn);
     net->env->timer_stop(net->env, &net->census_timer);
     net->env->timer_stop(net->env, &net->leader.timer);
+    hf_net_reports_free(net);
     hf_net_topics_free(net);
     hf_net_tracking_free(net);
     hf_net_slots_free_spare(net);
@@ -330,6 +331,7 @@ static void on_tick(struct hf_timer *timer)
 
     hf_gauge_set(net->commands_per_second, (int64_t)(commands - net->commands_at_tick));
     hf_net_census_tick(net);
+    hf_net_reports_tick(net);
     hf_net_watch_tick(net);
     hf_net_tracking_tick(net);
     hf_net_leader_look(net);
@@ -429,6 +431,7 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
         goto close_listener;
     hf_net_leader_open(net);
     hf_net_census_open(net);
+    hf_net_reports_open(net);
     hf_net_topics_open(net);
     hf_net_tracking_open(net);
     hf_net_login_open(net);

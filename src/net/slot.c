@@ -113,10 +113,10 @@ static bool encode_part(struct hf_net_conn *c, struct hf_net_slot *slot, size_t 
 
 void hf_net_slots_encode(struct hf_net_conn *c, bool is_all)
 {
-    struct hf_net_slot *slot;
     bool is_whole = true;
 
-    while ((slot = c->head) != NULL && slot->is_done && is_whole) {
+    while (is_whole && hf_net_has_answer(c)) {
+        struct hf_net_slot *slot = c->head;
         size_t waiting = is_all ? 0 : c->out.len + hf_stream_queued(c->stream);
 
         /* on_drain comes here again. */
@@ -184,13 +184,13 @@ static void note_duration(const struct hf_net_slot *slot)
     }
 }
 
-/* Every node knows how many listen, so the one that the client is connected to tells it. */
+/* Below HF_LEVEL_SUBSCRIBERS the state has no counts, and the client's node uses its census. */
 static void count_receivers(struct hf_net_slot *slot)
 {
     struct hf_reply *reply = &slot->req.reply;
     struct hf_args words = hf_net_slot_words(slot);
 
-    if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) != HF_REPLY_INT)
+    if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) != HF_REPLY_INT || hf_net_reports_are_on(slot->conn->net))
         return;
     reply->buf.len = 0;
     hf_reply_int(reply, (int64_t)hf_net_receivers(slot->conn->net, words.at[1], hf_slice_is(words.at[0], "spublish")));
@@ -205,6 +205,8 @@ static void on_answer(struct hf_dispatch_req *req)
     HF_ASSERT(!slot->is_done);
     HF_ASSERT(req->reply.buf.len != 0);
     slot->is_done = true;
+    if (c->tracker != NULL)
+        hf_net_tracking_answered(slot);
     note_duration(slot);
     if (hf_audit_wanted != 0)
         hf_net_audit_slot(slot, hf_buf_slice(&req->reply.buf));
@@ -270,7 +272,7 @@ struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf
 
 /* What carries the command: into the client's database, with the client's rights, or so that its changes are known as
  * the client's. NULL: nothing of that is needed, or the command is not about keys. */
-static const struct hf_command *carrier_of(const struct hf_net_conn *c, const struct hf_command *command,
+static const struct hf_command *carrier_of(struct hf_net_conn *c, const struct hf_command *command,
                                            struct hf_carrier *carrier)
 {
     bool is_read = (command->flags & HF_CMD_READ) != 0;
@@ -279,8 +281,9 @@ static const struct hf_command *carrier_of(const struct hf_net_conn *c, const st
         return NULL;
     *carrier = (struct hf_carrier){.database = c->client.database,
                                    .origin = is_read ? 0 : hf_net_origin(c),
-                                   .user = hf_net_carried_user(c, command)};
-    if (carrier->database == 0 && carrier->origin == 0 && carrier->user.len == 0)
+                                   .user = hf_net_carried_user(c, command),
+                                   .wants_reads = hf_net_tracking_wants_reads(c, command)};
+    if (carrier->database == 0 && carrier->origin == 0 && carrier->user.len == 0 && !carrier->wants_reads)
         return NULL;
     return is_read ? c->net->in_read : c->net->in;
 }
@@ -325,6 +328,7 @@ struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_comm
         bytes = (uint8_t *)(words + 1 + args->n) + n_bytes;
         *words++ = hf_slice(bytes, hf_carrier_print(&what, bytes));
         slot->req.counts_as = command;
+        slot->has_reads = what.wants_reads;
     }
     if (stays) {
         memcpy(words, args->at, args->n * sizeof *words);
@@ -363,6 +367,7 @@ void hf_net_slot_answer(struct hf_net_conn *c, struct hf_reply *reply, int proto
         struct hf_net_slot *slot = new_slot(c->net, 0);
 
         slot->protocol = protocol;
+        slot->awaited_change = c->awaited.change;
         slot->is_done = true;
         slot->req.reply.buf = reply->buf;
         memset(&reply->buf, 0, sizeof reply->buf);

@@ -85,7 +85,7 @@ struct hf_net_topic *hf_net_topic_open(struct hf_net *net, enum hf_subscription 
 
 static uint64_t count_all(const struct hf_net_topic *t)
 {
-    uint64_t n = t->n;
+    uint64_t n = t->n_counted;
 
     for (uint32_t i = 0; i < HF_NET_NODES_MAX; i++)
         n += t->elsewhere[i];
@@ -94,7 +94,7 @@ static uint64_t count_all(const struct hf_net_topic *t)
 
 void hf_net_topic_release(struct hf_net *net, struct hf_net_topic *t)
 {
-    if (t->is_untold || count_all(t) != 0)
+    if (t->n != 0 || t->is_untold || t->reported.change != 0 || count_all(t) != 0)
         return;
     hf_net_watch_topic_freed(net, t);
     *place_of(net, t->kind, hf_net_topic_name(t)) = t->next;
@@ -105,6 +105,13 @@ void hf_net_topic_release(struct hf_net *net, struct hf_net_topic *t)
             t->next_pattern->previous_pattern = t->previous_pattern;
     }
     hf_free(t);
+}
+
+void hf_net_topic_put(struct hf_buf *to, const struct hf_net_topic *t)
+{
+    hf_buf_put_u8(to, (uint8_t)t->kind);
+    hf_buf_put_u32(to, t->n_counted);
+    hf_buf_put_slice(to, hf_net_topic_name(t));
 }
 
 void hf_net_topics_visit(struct hf_net *net, void (*cb)(void *data, struct hf_net_topic *t), void *data)
@@ -123,35 +130,32 @@ static struct hf_net_conn *conn_of(struct hf_client *client)
     return HF_CONTAINER_OF(client, struct hf_net_conn, client);
 }
 
-static struct hf_net_subscription **find_subscription(struct hf_net_conn *c, enum hf_subscription kind,
-                                                      struct hf_slice name)
+/* Searches whichever list is shorter. */
+static struct hf_net_subscription *find_subscription(struct hf_net_conn *c, enum hf_subscription kind,
+                                                     struct hf_slice name)
 {
-    struct hf_net_subscription **at = &c->subscriptions;
+    const struct hf_net_topic *t = hf_net_topic_find(c->net, kind, name);
+    struct hf_net_subscription *s = NULL;
 
-    while (*at && ((*at)->topic->kind != kind || !hf_slice_eq(hf_net_topic_name((*at)->topic), name)))
-        at = &(*at)->next;
-    return at;
-}
-
-static bool is_subscribed(struct hf_net_conn *c, const struct hf_net_topic *t)
-{
-    /* Whichever list is shorter. */
-    if (t->n < c->n_subscriptions) {
-        for (const struct hf_net_subscription *s = t->first; s; s = s->behind)
-            if (s->conn == c)
-                return true;
-        return false;
+    if (t && t->n < c->n_subscriptions) {
+        for (s = t->first; s && s->conn != c;)
+            s = s->behind;
+    } else if (t) {
+        for (s = c->subscriptions; s && s->topic != t;)
+            s = s->next;
     }
-    return *find_subscription(c, t->kind, hf_net_topic_name(t)) != NULL;
+    return s;
 }
 
-/* The other nodes learn of some. */
-static void note(struct hf_net *net, struct hf_net_topic *t)
+static void count_change(struct hf_net_conn *c, struct hf_net_topic *t, bool is_added)
 {
-    if (hf_subscription_is_told(t->kind))
-        hf_net_census_note(net, t);
-    else
-        hf_net_topic_release(net, t);
+    if (hf_subscription_is_told(t->kind) && !c->client.is_sentinel) {
+        t->n_counted = is_added ? t->n_counted + 1 : t->n_counted - 1;
+        hf_net_census_note(c->net, t);
+        hf_net_reports_note(c, t);
+    } else {
+        hf_net_topic_release(c->net, t);
+    }
 }
 
 struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum hf_subscription kind,
@@ -169,6 +173,8 @@ struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum
     s->conn = c;
     s->topic = t;
     s->next = c->subscriptions;
+    if (s->next)
+        s->next->previous = s;
     c->subscriptions = s;
     s->before = t->last;
     *(t->last ? &t->last->behind : &t->first) = s;
@@ -178,7 +184,7 @@ struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum
     c->n_subscriptions++;
     c->subscription_bytes += name.len;
     c->client.n_subscriptions[kind]++;
-    note(net, t);
+    count_change(c, t, true);
     if (net->topics.n_here++ == 0)
         (void)hf_net_want_feed(net);
     return s;
@@ -187,18 +193,19 @@ struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum
 bool hf_net_subscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
 {
     struct hf_net_conn *c = conn_of(client);
-    const struct hf_net_topic *t = hf_net_topic_find(net, kind, name);
 
-    return (t != NULL && is_subscribed(c, t)) || hf_net_subscription_open(c, kind, name) != NULL;
+    (void)net;
+    return find_subscription(c, kind, name) != NULL || hf_net_subscription_open(c, kind, name) != NULL;
 }
 
-static void end_subscription(struct hf_net *net, struct hf_net_subscription **at)
+static void end_subscription(struct hf_net *net, struct hf_net_subscription *s)
 {
-    struct hf_net_subscription *s = *at;
     struct hf_net_topic *t = s->topic;
     struct hf_net_conn *c = s->conn;
 
-    *at = s->next;
+    *(s->previous ? &s->previous->next : &c->subscriptions) = s->next;
+    if (s->next)
+        s->next->previous = s->previous;
     *(s->before ? &s->before->behind : &t->first) = s->behind;
     *(s->behind ? &s->behind->before : &t->last) = s->before;
     if (--t->n == 0 && net->topics.heard[t->kind])
@@ -207,23 +214,25 @@ static void end_subscription(struct hf_net *net, struct hf_net_subscription **at
     c->subscription_bytes -= t->len;
     c->client.n_subscriptions[t->kind]--;
     hf_free(s);
-    note(net, t);
+    count_change(c, t, false);
     if (--net->topics.n_here == 0)
         (void)hf_net_want_feed(net);
 }
 
 void hf_net_unsubscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
 {
-    struct hf_net_subscription **at = find_subscription(conn_of(client), kind, name);
+    struct hf_net_subscription *s = find_subscription(conn_of(client), kind, name);
 
-    if (*at)
-        end_subscription(net, at);
+    if (s)
+        end_subscription(net, s);
 }
 
 void hf_net_unsubscribe_all(struct hf_net_conn *c)
 {
-    while (c->subscriptions)
-        end_subscription(c->net, &c->subscriptions);
+    for (struct hf_net_subscription *s = c->subscriptions, *next; s; s = next) {
+        next = s->next;
+        end_subscription(c->net, s);
+    }
 }
 
 void hf_net_subscriptions_visit(struct hf_client *client, enum hf_subscription kind,
@@ -234,16 +243,16 @@ void hf_net_subscriptions_visit(struct hf_client *client, enum hf_subscription k
             cb(arg, hf_net_topic_name(s->topic));
 }
 
-uint64_t hf_net_subscribers(struct hf_net *net, enum hf_subscription kind, struct hf_slice name)
+uint64_t hf_net_subscribers(struct hf_net *net, bool is_own, enum hf_subscription kind, struct hf_slice name)
 {
     const struct hf_net_topic *t = hf_net_topic_find(net, kind, name);
 
-    return t ? count_all(t) : 0;
+    return !t ? 0 : is_own ? t->n_counted : count_all(t);
 }
 
 uint64_t hf_net_receivers(struct hf_net *net, struct hf_slice channel, bool is_shard)
 {
-    uint64_t n = hf_net_subscribers(net, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
+    uint64_t n = hf_net_subscribers(net, false, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
 
     for (const struct hf_net_topic *t = is_shard ? NULL : net->topics.patterns; t; t = t->next_pattern)
         if (hf_glob_match(hf_net_topic_name(t), channel, false))
@@ -252,34 +261,35 @@ uint64_t hf_net_receivers(struct hf_net *net, struct hf_slice channel, bool is_s
 }
 
 struct listing {
+    bool is_own;
     enum hf_subscription kind;
-    void (*cb)(void *arg, struct hf_slice name, uint64_t n);
+    void (*cb)(void *arg, struct hf_slice name);
     void *arg;
 };
 
 static void list_topic(void *data, struct hf_net_topic *t)
 {
     const struct listing *l = data;
-    uint64_t n = t->kind == l->kind ? count_all(t) : 0;
 
-    if (n != 0)
-        l->cb(l->arg, hf_net_topic_name(t), n);
+    if (t->kind == l->kind && (l->is_own ? t->n_counted : count_all(t)) != 0)
+        l->cb(l->arg, hf_net_topic_name(t));
 }
 
-void hf_net_channels_visit(struct hf_net *net, enum hf_subscription kind,
-                           void (*cb)(void *arg, struct hf_slice name, uint64_t n), void *arg)
+void hf_net_channels_visit(struct hf_net *net, bool is_own, enum hf_subscription kind,
+                           void (*cb)(void *arg, struct hf_slice name), void *arg)
 {
-    struct listing l = {kind, cb, arg};
+    struct listing l = {is_own, kind, cb, arg};
 
     hf_net_topics_visit(net, list_topic, &l);
 }
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
-static void push_to_all(const struct hf_net_topic *t, struct hf_reply *message)
+static void push_to_all(const struct hf_net_topic *t, struct hf_reply *message, bool is_for_sentinels)
 {
     for (const struct hf_net_subscription *s = t->first; s; s = s->behind)
-        hf_net_slot_push(s->conn, hf_buf_slice(&message->buf));
+        if (is_for_sentinels || !s->conn->client.is_sentinel)
+            hf_net_slot_push(s->conn, hf_buf_slice(&message->buf));
     hf_reply_free(message);
 }
 
@@ -287,6 +297,7 @@ void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice
 {
     const struct hf_net_topic *t =
         hf_net_topic_find(net, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
+    bool is_for_sentinels = !is_shard && hf_is_sentinel_channel(channel);
     struct hf_reply push = {0};
 
     if (t && t->n != 0) {
@@ -294,7 +305,7 @@ void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice
         hf_reply_bulk_str(&push, is_shard ? "smessage" : "message");
         hf_reply_bulk(&push, channel);
         hf_reply_bulk(&push, message);
-        push_to_all(t, &push);
+        push_to_all(t, &push, is_for_sentinels);
     }
     for (t = is_shard ? NULL : net->topics.patterns; t; t = t->next_pattern) {
         if (t->n == 0 || !hf_glob_match(hf_net_topic_name(t), channel, false))
@@ -304,7 +315,7 @@ void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice
         hf_reply_bulk(&push, hf_net_topic_name(t));
         hf_reply_bulk(&push, channel);
         hf_reply_bulk(&push, message);
-        push_to_all(t, &push);
+        push_to_all(t, &push, is_for_sentinels);
     }
 }
 
@@ -314,7 +325,7 @@ static void close_listeners(struct hf_net *net)
     uint64_t n = 0;
 
     for (struct hf_net_conn *c = net->first; c; c = c->next) {
-        if (c->n_subscriptions == 0)
+        if (c->n_subscriptions == 0 || c->client.is_sentinel)
             continue;
         c->client.killed = true;
         hf_net_conn_mark(c);
@@ -328,7 +339,7 @@ static void close_listeners(struct hf_net *net)
 /* What this node applies again after a start was told before. */
 static bool is_ready(struct hf_net *net)
 {
-    net->is_ready = net->is_ready || net->ops.status(net->ops.data)->is_ready;
+    net->is_ready = net->is_ready || net->ops.status(net->ops.data)->is_serving;
     return net->is_ready;
 }
 
@@ -341,7 +352,7 @@ static void on_feed(void *data, struct hf_slice records)
     uint64_t index = 0;
 
     while (!net->is_closing && hf_feed_next(&in, &index, &r)) {
-        if (net->tracking.n_clients != 0 && r.kind != HF_FEED_MESSAGE)
+        if (net->tracking.n_clients != 0 && (r.kind == HF_FEED_KEY || r.kind == HF_FEED_GAP))
             hf_net_tracking_change(net, &r);
         switch (r.kind) {
         case HF_FEED_MESSAGE:
@@ -357,6 +368,10 @@ static void on_feed(void *data, struct hf_slice records)
         case HF_FEED_GAP:
             hf_net_history_restart(&net->history, r.index);
             close_listeners(net);
+            hf_net_reports_refresh(net);
+            break;
+        case HF_FEED_REPORTERS:
+            hf_net_reports_refresh(net);
             break;
         case HF_FEED_ENTRY:
             break;

@@ -20,17 +20,15 @@
 #include <stdio.h>
 
 #define CHANGED_PLACES 65536u
-/* By chance, so that a node which starts again and applies old entries does not take them for a new client's. Short
- * enough for HF_NET_CARRIER_BYTES. */
-#define ORIGINS (UINT64_C(1) << 53)
 /* What one more key may push out at once when the limit was lowered; the rest goes once a second. */
 #define DROPPED_EACH 16u
 #define SWEPT_EACH   64u
 
 /* Of one answer, until it is on its way. */
 struct hf_net_reading {
-    uint32_t n;         /* keys; those beyond HF_NET_TRACKED_TOGETHER are only counted */
-    struct hf_buf keys; /* each as u32 length, bytes */
+    uint32_t n;             /* keys; those beyond HF_NET_TRACKED_TOGETHER are only counted */
+    struct hf_buf keys;     /* each as u32 length, bytes */
+    struct hf_buf declared; /* likewise: KEYS of scripts, which count if a script turns out to read anything */
 };
 
 static void show(const struct hf_net *net)
@@ -71,6 +69,11 @@ static struct hf_net_tracker *tracker_of(struct hf_net_conn *c)
 bool hf_net_tracker_is_on(const struct hf_net_tracker *t)
 {
     return t->conn && (t->conn->client.tracking.flags & HF_TRACKING_ON) != 0;
+}
+
+uint64_t hf_net_tracker_ignored(const struct hf_net_tracker *t)
+{
+    return t->conn && (t->conn->client.tracking.flags & HF_TRACKING_NOLOOP) ? t->origin : 0;
 }
 
 static bool is_broadcast(const struct hf_net_tracker *t)
@@ -131,7 +134,7 @@ static void tell(void *data, struct hf_net_tracker *t, struct hf_slice what)
         hf_reply_bulk_str(&push, "invalidate");
     }
     hf_buf_put(&push.buf, what.ptr, what.len);
-    hf_net_slot_push(to->conn, hf_buf_slice(&push.buf));
+    hf_net_own_push(to, hf_buf_slice(&push.buf));
     hf_reply_free(&push);
     hf_reply_free(&all);
 }
@@ -207,7 +210,7 @@ static void invalidate(struct hf_net *net, struct hf_net_tracked_key *k, uint64_
     for (uint32_t i = 0; i < k->n_places; i++) {
         struct hf_net_holder *h = &k->holders[i];
 
-        if (!h->tracker || index <= h->after || (origin != 0 && origin == h->tracker->origin))
+        if (!h->tracker || index <= h->after || (origin != 0 && origin == hf_net_tracker_ignored(h->tracker)))
             continue;
         put_receiver(net, h->tracker); /* which uses it from here on */
         h->tracker = NULL;
@@ -246,6 +249,7 @@ void hf_net_tracking_change(struct hf_net *net, const struct hf_feed_record *r)
 {
     struct hf_net_tracked_key *k;
 
+    hf_net_own_change(net, r);
     if (r->kind == HF_FEED_GAP || r->change.is_all) {
         begin_anew(net, r->index);
         return;
@@ -280,29 +284,77 @@ static bool wants_reads(const struct hf_net_tracker *t)
            !((flags & HF_TRACKING_OPTOUT) && is_caching);
 }
 
-/* A script returns what it has read, also when it writes. */
-static bool may_answer_with_values(const struct hf_command *command)
+static bool is_script(const struct hf_command *command)
 {
-    return (command->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == HF_CMD_READ ||
-           ((command->flags & HF_CMD_WRITE) && command->doc.group == HF_GROUP_SCRIPTING);
+    return command->doc.group == HF_GROUP_SCRIPTING && hf_command_has_keys(command);
 }
 
+bool hf_net_tracking_wants_reads(struct hf_net_conn *c, const struct hf_command *command)
+{
+    return wants_reads(c->tracker) && (is_script(command) || command == c->net->exec) && hf_net_reports_are_on(c->net);
+}
+
+static struct hf_net_reading *reading_of(struct hf_net_slot *slot)
+{
+    if (!slot->reading)
+        slot->reading = hf_calloc(1, sizeof *slot->reading);
+    return slot->reading;
+}
+
+static void add_key(struct hf_net_reading *r, struct hf_slice key)
+{
+    if (r->n++ < HF_NET_TRACKED_TOGETHER)
+        hf_buf_put_slice(&r->keys, key);
+}
+
+static void add_keys(struct hf_net_reading *r, struct hf_slice keys)
+{
+    struct hf_reader in = hf_reader(keys);
+
+    while (hf_reader_left(&in) != 0 && !in.failed)
+        add_key(r, hf_read_slice(&in));
+}
+
+static size_t memory_of(const struct hf_net_reading *r)
+{
+    return r ? r->keys.cap + r->declared.cap : 0;
+}
+
+/* Below feature level 5 it is not known what a script reads, and all its declared keys count. */
 void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_slot *slot, const struct hf_command *command,
                           const struct hf_args *words)
 {
-    size_t before = slot->reading ? slot->reading->keys.cap : 0;
+    bool is_read = (command->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == HF_CMD_READ;
+    size_t before = memory_of(slot->reading);
 
-    if (!wants_reads(c->tracker) || !may_answer_with_values(command))
+    if (!wants_reads(c->tracker) || !(is_read || is_script(command)))
         return;
     for (uint32_t i = 0; hf_command_next_key(command, words, &i);) {
-        if (!slot->reading)
-            slot->reading = hf_calloc(1, sizeof *slot->reading);
-        if (slot->reading->n++ < HF_NET_TRACKED_TOGETHER)
-            hf_buf_put_slice(&slot->reading->keys, words->at[i]);
+        if (slot->has_reads && is_script(command))
+            hf_buf_put_slice(&reading_of(slot)->declared, words->at[i]);
+        else
+            add_key(reading_of(slot), words->at[i]);
     }
-    if (!slot->reading)
+    slot->in_flight_bytes += memory_of(slot->reading) - before;
+}
+
+/* Redis 7.0 tracks the declared keys of a script that reads, and later versions the keys that it reads. Both count. */
+void hf_net_tracking_answered(struct hf_net_slot *slot)
+{
+    struct hf_net_tracker *t = slot->conn->tracker;
+    struct hf_buf keys = {0};
+
+    if (slot->req.index > t->answered_index)
+        t->answered_index = slot->req.index;
+    if (!slot->has_reads)
         return;
-    slot->in_flight_bytes += slot->reading->keys.cap - before;
+    if (!hf_reads_unwrap(&slot->req.reply, &keys)) {
+        reading_of(slot)->n = HF_NET_TRACKED_TOGETHER + 1;
+    } else if (keys.len != 0) {
+        add_keys(reading_of(slot), hf_buf_slice(&keys));
+        add_keys(slot->reading, hf_buf_slice(&slot->reading->declared));
+    }
+    hf_buf_free(&keys);
 }
 
 void hf_net_tracking_next(struct hf_net_conn *c)
@@ -318,6 +370,7 @@ void hf_net_reading_free(struct hf_net_reading *r)
     if (!r)
         return;
     hf_buf_free(&r->keys);
+    hf_buf_free(&r->declared);
     hf_free(r);
 }
 
@@ -434,6 +487,13 @@ static void stop_asking(struct hf_net *net)
     net->tracking.reached_index = 0;
 }
 
+static void release_deferred(struct hf_net *net, uint64_t age_ms)
+{
+    for (struct hf_net_conn *c = net->first; c; c = c->next)
+        if (c->tracker)
+            hf_net_own_release(c->tracker, age_ms);
+}
+
 /* Whatever keeps changes from coming here, a cut network or a disk that hangs: clients do not rely on what they have
  * for longer than it says above. */
 static void look_if_behind(struct hf_net *net, uint64_t now_ms)
@@ -448,6 +508,7 @@ static void look_if_behind(struct hf_net *net, uint64_t now_ms)
     if (now_ms - tr->sure_ms >= HF_NET_TRACKING_BEHIND_MS) {
         tr->sure_ms = now_ms;
         forget_everything(net);
+        release_deferred(net, 0);
     }
     if (!tr->is_asking && tr->reached_index == 0)
         ask(net, now_ms);
@@ -501,7 +562,7 @@ void hf_net_tracking_stop(struct hf_net_conn *c)
     if (!c->tracker || !hf_net_tracker_is_on(c->tracker))
         return;
     c->client.tracking = (struct hf_tracking){0};
-    c->tracker->origin = 0;
+    hf_net_own_close(c->tracker);
     hf_net_broadcast_leave(&net->tracking.broadcast, c->tracker);
     redirect(c->tracker, NULL);
     if (--net->tracking.n_clients == 0)
@@ -522,10 +583,7 @@ void hf_net_track(struct hf_net *net, struct hf_client *client, const struct hf_
     if (!hf_net_tracker_is_on(t) && net->tracking.n_clients++ == 0)
         begin(net);
     client->tracking = *how;
-    if (!(how->flags & HF_TRACKING_NOLOOP))
-        t->origin = 0;
-    else if (t->origin == 0 && net->ops.status(net->ops.data)->level >= net->in->level)
-        t->origin = 1 + hf_prng_below(&net->tracking.prng, ORIGINS); /* else it hears of its own changes, too */
+    hf_net_own_open(t);
     to = how->redirect ? find_client(net, how->redirect) : NULL;
     redirect(t, to ? tracker_of(to) : NULL);
     for (uint32_t i = 0; i < prefixes->n; i++)
@@ -628,6 +686,7 @@ void hf_net_tracking_tick(struct hf_net *net)
         look_if_behind(net, net->env->boot_ms(net->env));
         look_for_listeners(net);
         hf_net_tracking_tell(net);
+        release_deferred(net, HF_NET_DEFERRED_MS);
     } else if (tr->keys.n_all == 0) {
         hf_net_tracked_free(&tr->keys);
     }

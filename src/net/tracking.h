@@ -2,6 +2,7 @@
  * folder.
  *
  * tracking.c   who tracks, and what is told when
+ * tracking_own.c  invalidations that a client causes itself
  * tracked.c    the keys whose values clients may have kept
  * broadcast.c  BCAST: prefixes that clients want to hear of, whatever they have read */
 #ifndef HF_NET_TRACKING_H
@@ -28,6 +29,9 @@
  * client when the last look was so long ago: it may just have woken up. */
 #define HF_NET_TRACKING_BEHIND_MS 3500u
 #define HF_NET_TRACKING_LOOK_MS   1500u
+/* An invalidation that has waited this long for the reply to the client's own write is sent at the next tick. */
+#define HF_NET_DEFERRED_MS    500u
+#define HF_NET_ORIGIN_BUCKETS 1024u
 
 struct hf_net;
 struct hf_net_conn;
@@ -43,9 +47,28 @@ struct hf_net_tracker {
     struct hf_net_tracker *redirect; /* which have this; NULL = it is told itself */
     struct hf_net_prefix **prefixes; /* BCAST; in the order of their names */
     uint32_t n_prefixes;
-    uint64_t origin; /* NOLOOP: what its own writes carry in the log, else 0 */
     bool has_missed; /* something could not be told, because it does not listen yet */
+    uint64_t origin; /* what its writes carry in the log; 0 while it does not track, and below feature level 4 */
+    struct hf_net_tracker *next_by_origin;
+    uint64_t written_index, answered_index; /* of its latest change in the feed, and of its latest reply */
+    struct hf_buf deferred;                 /* pushes, each as hf_buf_put_slice writes it */
+    uint64_t deferred_ms;                   /* when the first of them was added */
 };
+
+/* The origin of the changes that the client does not want to hear of (NOLOOP), 0 = none. */
+uint64_t hf_net_tracker_ignored(const struct hf_net_tracker *t);
+
+/* ---- tracking_own.c -------------------------------------------------------------------------------- */
+
+/* Gives the tracker an origin, and takes it away. */
+void hf_net_own_open(struct hf_net_tracker *t);
+void hf_net_own_close(struct hf_net_tracker *t);
+/* From the feed, before any invalidation for this record. */
+void hf_net_own_change(struct hf_net *net, const struct hf_feed_record *r);
+/* As hf_net_slot_push, but deferred while the client waits for the reply to a change that the feed has brought. */
+void hf_net_own_push(struct hf_net_tracker *t, struct hf_slice flat);
+/* Sends what was deferred, if that reply has come or the oldest push has waited age_ms. */
+void hf_net_own_release(struct hf_net_tracker *t, uint64_t age_ms);
 
 /* ---- tracked.c ------------------------------------------------------------------------------------- */
 
@@ -119,6 +142,7 @@ struct hf_net_tracking {
     struct hf_prng prng;
     struct hf_net_tracked keys;
     struct hf_net_broadcast broadcast;
+    struct hf_net_tracker *by_origin[HF_NET_ORIGIN_BUCKETS];
     uint64_t keys_max;       /* tracking-table-max-keys, 0 = no limit */
     uint64_t *changed;       /* by hash: the latest index at which one of these keys has changed */
     uint64_t complete_after; /* index behind which no change is missing there */
@@ -154,6 +178,10 @@ void hf_net_tracking_stop(struct hf_net_conn *c);
 struct hf_command;
 void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_slot *slot, const struct hf_command *command,
                           const struct hf_args *words);
+/* Reports whether this command, or EXEC, must return the keys that its scripts read (hf_carrier.wants_reads). */
+bool hf_net_tracking_wants_reads(struct hf_net_conn *c, const struct hf_command *command);
+/* For clients with a tracker: the reply of this slot has come. Separates those keys from it. */
+void hf_net_tracking_answered(struct hf_net_slot *slot);
 void hf_net_reading_free(struct hf_net_reading *r);
 /* A command was taken: what CLIENT CACHING said was about this one, or the transaction that it belongs to. */
 void hf_net_tracking_next(struct hf_net_conn *c);

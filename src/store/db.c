@@ -51,6 +51,9 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_SETTINGS_CLEAR] = "DELETE FROM settings",
     [STMT_SCRIPT_PUT] = "INSERT OR REPLACE INTO scripts (name, text) VALUES (?1, ?2)",
     [STMT_SCRIPT_DELETE] = "DELETE FROM scripts WHERE name = ?1",
+    [STMT_SUBSCRIBERS_PUT] = "INSERT OR REPLACE INTO subscribers (node, kind, name, count) VALUES (?1, ?2, ?3, ?4)",
+    [STMT_SUBSCRIBERS_DELETE] = "DELETE FROM subscribers WHERE node = ?1 AND kind = ?2 AND name = ?3",
+    [STMT_SUBSCRIBERS_DROP] = "DELETE FROM subscribers WHERE node = ?1",
     [STMT_DATABASE_PUT] = "INSERT OR REPLACE INTO databases (id, key_count, expiring_count, digest) "
                           "VALUES (?1, ?2, ?3, ?4)",
     [STMT_LEASE_PUT] = "INSERT OR REPLACE INTO leases (id, ttl_ms, expires_at, key_count) VALUES (?1, ?2, ?3, ?4)",

@@ -51,6 +51,7 @@
 #include "store/node.h"
 #include "store/pause.h"
 #include "store/store.h"
+#include "store/subscribers.h"
 #include "store/tree.h"
 #include "store/writer.h"
 
@@ -82,12 +83,21 @@ struct scripts {
     bool is_changed;                     /* likewise */
 };
 
+/* See subscribers.c. */
+struct subscriber_row;
+struct subscribers {
+    struct subscriber_row **buckets;
+    size_t n, n_buckets; /* the latter is 0 or a power of two */
+    struct subscriber_row *first[HF_SUBSCRIBER_KINDS];
+};
+
 struct settings {
     struct setting *at;
     unsigned n;
-    uint64_t digest[2]; /* sum of the summands, those of the scripts included */
+    uint64_t digest[2]; /* sum of the summands, those of scripts and subscribers included */
     bool is_changed;    /* since the last freezing */
     struct scripts scripts;
+    struct subscribers subscribers;
 };
 
 /* A lease or a session: something that a client was granted for a time. It is alive until log time reaches its expiry;
@@ -454,6 +464,8 @@ static inline bool store_may_read(struct hf_store *s)
 {
     return !s->pauses || pauses_allow(s);
 }
+/* With notes: the read depends on the whole state, so no entry may be applied before it ends. */
+void pauses_note_all(struct hf_store *s);
 /* With notes: a key was looked for. Version 0: it is not there. */
 void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_t version, int64_t due_ms);
 void pauses_note_row(struct hf_store *s, uint64_t hash, struct hf_slice key, const struct row *r);
@@ -533,6 +545,10 @@ void settings_put(struct hf_store *s, struct hf_slice name, struct hf_slice valu
 int scripts_load(const struct refusal *r, struct settings *out);
 void scripts_free(struct scripts *t);
 void scripts_freeze(struct hf_store *s);
+
+/* subscribers.c: loaded and freed with the settings. */
+int subscribers_load(const struct refusal *r, struct settings *out);
+void subscribers_free(struct subscribers *t);
 
 /* databases.c */
 /* False when the setting is not one that a release writes. */

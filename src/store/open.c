@@ -57,6 +57,12 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "CREATE TABLE IF NOT EXISTS scripts ("
                                 "name BLOB PRIMARY KEY, "
                                 "text BLOB NOT NULL) STRICT;"
+                                "CREATE TABLE IF NOT EXISTS subscribers ("
+                                "node INTEGER NOT NULL, "
+                                "kind INTEGER NOT NULL, "
+                                "name BLOB NOT NULL, "
+                                "count INTEGER NOT NULL, "
+                                "PRIMARY KEY (node, kind, name)) STRICT, WITHOUT ROWID;"
                                 "CREATE TABLE IF NOT EXISTS leases ("
                                 "id INTEGER PRIMARY KEY, "
                                 "ttl_ms INTEGER NOT NULL, "
@@ -93,8 +99,8 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "WHERE expires_at < 0";
 static const char count_later_sql[] = "SELECT count(*) FROM sqlite_schema WHERE name IN "
                                       "('settings', 'leases', 'sessions', 'results', 'nodes', 'dropped', 'due', "
-                                      "'databases', 'scripts', 'keys_by_lease')";
-#define LATER_N 10
+                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease')";
+#define LATER_N 11
 
 /* ---- refusals ------------------------------------------------------------------------------------ */
 

@@ -42,6 +42,12 @@ static struct note *find_note(struct hf_notes *t, uint64_t hash, struct hf_slice
     return NULL;
 }
 
+void pauses_note_all(struct hf_store *s)
+{
+    if (s->pauses->notes->index == 0)
+        s->pauses->notes->index = s->meta.applied_index;
+}
+
 void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_t version, int64_t due_ms)
 {
     struct hf_notes *t = s->pauses->notes;
@@ -50,7 +56,7 @@ void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_
     if (t->index != 0 || find_note(t, hash, key))
         return;
     if (t->n == NOTES_MAX) {
-        t->index = s->meta.applied_index;
+        pauses_note_all(s);
         return;
     }
     note = &t->at[t->n++];

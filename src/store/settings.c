@@ -40,6 +40,7 @@ void settings_free(struct settings *t)
         setting_free(&t->at[i]);
     hf_free(t->at);
     scripts_free(&t->scripts);
+    subscribers_free(&t->subscribers);
     memset(t, 0, sizeof *t);
 }
 
@@ -115,6 +116,8 @@ int settings_load(const struct refusal *r, struct settings *out)
     sqlite3_finalize(st);
     if (err == 0)
         err = scripts_load(r, out);
+    if (err == 0)
+        err = subscribers_load(r, out);
     if (err != 0)
         settings_free(out);
     return err;

@@ -51,6 +51,9 @@ enum stmt {
     STMT_SETTINGS_CLEAR,
     STMT_SCRIPT_PUT,
     STMT_SCRIPT_DELETE,
+    STMT_SUBSCRIBERS_PUT,    /* node, kind, name, count */
+    STMT_SUBSCRIBERS_DELETE, /* node, kind, name */
+    STMT_SUBSCRIBERS_DROP,   /* node */
     STMT_DATABASE_PUT,
     STMT_LEASE_PUT,
     STMT_LEASE_DELETE,

@@ -1,8 +1,8 @@
 /* database.c: commands in other databases than number 0, and between two of them.
  *
  * What a client selects belongs to its connection, so what it sends is carried in one of two internal commands that
- * name the database: `_in` writes, `_in-read` reads. Commands in database 0 travel as they are, unless the client does
- * not want to hear of its own changes (CLIENT TRACKING NOLOOP): then `_in` says whose they are. */
+ * name the database: `_in` writes, `_in-read` reads. Commands in database 0 travel as they are, unless the client
+ * tracks keys: then `_in` says whose changes they are, and both can return the keys that scripts read. */
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/nest.h"
@@ -39,6 +39,8 @@ static int plan_in(struct hf_plan *plan, const struct hf_args *args)
 
     if (!hf_carrier_parse(args->at[1], &carrier))
         return hf_plan_refuse(plan, HF_ERR_DATABASE);
+    if (carrier.wants_reads)
+        hf_plan_needs(plan, HF_LEVEL_CORRECTIONS);
     hf_carrier_put(&plan->payload, &carrier);
     plan->database = carrier.database;
     rc = hf_plan_nested(plan, &words, ALLOWED, "select");
@@ -59,16 +61,25 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     unsigned before = hf_store_selected(cx->store);
     struct hf_carrier carrier = hf_carrier_read(in);
     struct hf_slice user = cx->user;
+    struct hf_reads reads = {0};
 
     if (in->failed)
         return;
     if (carrier.user.len != 0)
         cx->user = carrier.user;
     hf_store_select(cx->store, carrier.database);
-    if (cx->feed)
+    if (cx->feed && carrier.origin != 0) /* one inside EXEC keeps the transaction's */
         cx->feed->origin = carrier.origin;
+    if (carrier.wants_reads && !out->discard) {
+        hf_reads_begin(&reads, out);
+        cx->reads = &reads;
+    }
     hf_apply_nested(cx, in, out);
-    if (cx->feed)
+    if (cx->reads == &reads) {
+        cx->reads = NULL;
+        hf_reads_end(&reads, out);
+    }
+    if (cx->feed && carrier.origin != 0)
         cx->feed->origin = 0;
     cx->user = user;
     hf_store_select(cx->store, before);
@@ -80,6 +91,7 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
     unsigned before = hf_store_selected(cx->store);
     const struct hf_command *row;
     struct hf_carrier carrier;
+    struct hf_reads reads = {0};
 
     if (!hf_carrier_parse(args->at[1], &carrier)) {
         hf_reply_error(out, HF_ERR_DATABASE);
@@ -95,7 +107,15 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
     hf_store_select(cx->store, carrier.database);
     if (carrier.user.len != 0)
         cx->user = carrier.user;
+    if (carrier.wants_reads) {
+        hf_reads_begin(&reads, out);
+        cx->reads = &reads;
+    }
     row->read(cx, &words, out);
+    if (carrier.wants_reads) {
+        cx->reads = NULL;
+        hf_reads_end(&reads, out);
+    }
     if (cx->store) /* else whoever took it back has seen to that (hf_read_has_all) */
         hf_store_select(cx->store, before);
 }

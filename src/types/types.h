@@ -45,6 +45,11 @@ extern const struct hf_command hf_commands_internal_txn[];
 extern const struct hf_command hf_commands_internal_database[];
 extern const struct hf_command hf_commands_internal_take[];
 extern const struct hf_command hf_commands_internal_user[];
+extern const struct hf_command hf_commands_internal_publish[];
+
+/* Visits the names that have subscribers according to the state, in byte order. */
+void hf_subscribers_list(struct hf_store *store, enum hf_subscription kind,
+                         void (*cb)(void *data, struct hf_slice name), void *data);
 
 /* What the elements of a collection cost, roughly, for MEMORY USAGE. */
 uint64_t hf_items_memory(struct hf_read_ctx *cx, struct hf_slice key);

@@ -55,7 +55,8 @@ PUBLIC = {"acl/rights.h", "resp/reply.h", "uv/uv_env.h", "command/args.h", "comm
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
           "main/config.h", "main/node.h",
           "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "store/items.h", "store/long.h",
-          "store/pause.h", "store/redo.h", "store/show.h", "tls/pem.h", "types/collection.h", "types/trig.h"}
+          "store/pause.h", "store/redo.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
+          "types/collection.h", "types/trig.h"}
 # Each library is known to these folders only.
 LIBRARIES = {
     "raft.h": "consensus",

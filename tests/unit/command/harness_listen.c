@@ -50,20 +50,22 @@ static void subscriptions(void *data, struct hf_client *client, enum hf_subscrip
         cb(arg, list->at[i]);
 }
 
-static uint64_t subscribers(void *data, enum hf_subscription kind, struct hf_slice name)
+static uint64_t subscribers(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name)
 {
     const struct harness_words *list = list_of(data, kind);
 
+    (void)is_own;
     return find(list, name) != list->n;
 }
 
-static void channels(void *data, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name, uint64_t n),
+static void channels(void *data, bool is_own, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name),
                      void *arg)
 {
     const struct harness_words *list = list_of(data, kind);
 
+    (void)is_own;
     for (uint32_t i = 0; i < list->n; i++)
-        cb(arg, list->at[i], 1);
+        cb(arg, list->at[i]);
 }
 
 /* Nobody waits here. */

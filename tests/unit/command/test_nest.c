@@ -124,6 +124,12 @@ START_TEST(test_reads_that_may_stand_inside_are_those_of_the_level)
         "function|dump",
         "function|list",
         "function|stats",
+        /* level 5 */
+        "pubsub|channels",
+        "pubsub|numsub",
+        "pubsub|numpat",
+        "pubsub|shardchannels",
+        "pubsub|shardnumsub",
     };
     const size_t n_names = sizeof(names) / sizeof(names[0]);
     size_t n = 0;

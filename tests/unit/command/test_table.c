@@ -67,7 +67,8 @@ static void check_handlers(const struct hf_command *row)
     ck_assert_msg((row->only_reads == NULL && row->seems_to_read == NULL) || is_write, "%s", row->name);
     ck_assert_msg((row->read != NULL) == (is_read || row->only_reads != NULL || row->seems_to_read != NULL), "%s",
                   row->name);
-    ck_assert_msg((row->local != NULL) == is_local, "%s", row->name);
+    ck_assert_msg((row->local != NULL) == (is_local || (is_read && row->doc.group == HF_GROUP_PUBSUB)), "%s",
+                  row->name);
     ck_assert_msg((row->operate != NULL) == is_operate, "%s", row->name);
     ck_assert_msg(!(row->flags & HF_CMD_NOGATE) || is_read, "%s", row->name);
     ck_assert_msg(!(row->flags & HF_CMD_DENYOOM) || is_write, "%s", row->name);
@@ -259,6 +260,7 @@ START_TEST(test_op_numbers_never_change)
         "acl|setuser",
         "acl|deluser",
         "_users",
+        "_subscribers",
     };
 
     hf_commands_init();
@@ -327,7 +329,12 @@ START_TEST(test_level_that_a_command_needs)
 
         if (op == HF_OP_READ || op == HF_OP_REFUSED)
             continue; /* no commands of their own */
-        ck_assert_msg(row->level == (op >= 48 ? 4 : op >= 34 ? 3 : op == HF_OP_SETTING ? 2 : 0), "%s", row->name);
+        ck_assert_msg(row->level == (op >= 155             ? 5
+                                     : op >= 48            ? 4
+                                     : op >= 34            ? 3
+                                     : op == HF_OP_SETTING ? 2
+                                                           : 0),
+                      "%s", row->name);
     }
 }
 END_TEST

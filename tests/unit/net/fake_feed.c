@@ -119,3 +119,9 @@ const char *hf_type_name(enum hf_type type)
 {
     return type == HF_TYPE_STRING ? "string" : "none";
 }
+
+/* No fake command has a LOCAL variant. */
+const struct hf_command *hf_command_local(const struct hf_command *row)
+{
+    ck_abort_msg("%s", row->name);
+}

@@ -67,6 +67,7 @@ struct hf_store *run_history(const struct history *h, uint64_t seed);
 Suite *suite_store(void);
 Suite *suite_settings(void);
 Suite *suite_scripts(void);
+Suite *suite_subscribers(void);
 Suite *suite_leases(void);
 Suite *suite_sessions(void);
 Suite *suite_rest(void);

@@ -8,6 +8,7 @@ int main(void)
 
     srunner_add_suite(runner, suite_settings());
     srunner_add_suite(runner, suite_scripts());
+    srunner_add_suite(runner, suite_subscribers());
     srunner_add_suite(runner, suite_leases());
     srunner_add_suite(runner, suite_sessions());
     srunner_add_suite(runner, suite_rest());

@@ -1,0 +1,245 @@
+/* subscribers.c: see subscribers.h. Rows are hashed by name alone, so the rows of all nodes for one channel share a
+ * bucket. Every change is queued for the writer as one statement.
+ *
+ * Summand of the digest: XXH3-128 of (u64 node, u8 kind, u64 count), seeded with the hash of the name. */
+#include "store/subscribers.h"
+#include "store/internal.h"
+
+#include "base/mem.h"
+
+#include <string.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define SEED        0x7375627363726962ull
+#define BUCKETS_MIN 64u
+
+struct subscriber_row {
+    struct subscriber_row *next_in_bucket;
+    struct subscriber_row *next, *previous; /* of the same kind */
+    uint64_t hash, node, count;
+    uint32_t len;
+    uint8_t kind;
+    uint8_t name[];
+};
+
+static uint64_t hash_of(struct hf_slice name)
+{
+    return XXH3_64bits_withSeed(name.ptr, name.len, SEED);
+}
+
+static struct hf_slice name_of(const struct subscriber_row *r)
+{
+    return hf_slice(r->name, r->len);
+}
+
+static bool has_name(const struct subscriber_row *r, uint64_t hash, unsigned kind, struct hf_slice name)
+{
+    return r->hash == hash && r->kind == kind && hf_slice_eq(name_of(r), name);
+}
+
+static struct subscriber_row **bucket_of(const struct subscribers *t, uint64_t hash)
+{
+    return &t->buckets[hash & (t->n_buckets - 1)];
+}
+
+static struct subscriber_row *find(const struct subscribers *t, uint64_t hash, const struct hf_subscribers *row)
+{
+    struct subscriber_row *r = t->n != 0 ? *bucket_of(t, hash) : NULL;
+
+    while (r && (r->node != row->node || !has_name(r, hash, row->kind, row->name)))
+        r = r->next_in_bucket;
+    return r;
+}
+
+static void grow(struct subscribers *t)
+{
+    t->n_buckets = t->n_buckets != 0 ? 2 * t->n_buckets : BUCKETS_MIN;
+    hf_free(t->buckets);
+    t->buckets = hf_calloc(t->n_buckets, sizeof(struct subscriber_row *));
+    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++) {
+        for (struct subscriber_row *r = t->first[kind]; r; r = r->next) {
+            r->next_in_bucket = *bucket_of(t, r->hash);
+            *bucket_of(t, r->hash) = r;
+        }
+    }
+}
+
+/* sign: 1 or -1 */
+static void add_to_digest(uint64_t digest[2], const struct subscriber_row *r, uint64_t sign)
+{
+    uint8_t canon[17];
+    XXH128_hash_t h;
+
+    hf_store_u64(canon, r->node);
+    canon[8] = r->kind;
+    hf_store_u64(canon + 9, r->count);
+    h = XXH3_128bits_withSeed(canon, sizeof canon, r->hash);
+    digest[0] += sign * h.low64;
+    digest[1] += sign * h.high64;
+}
+
+static struct subscriber_row *insert(struct settings *all, uint64_t hash, const struct hf_subscribers *row)
+{
+    struct subscribers *t = &all->subscribers;
+    struct subscriber_row *r = hf_malloc(sizeof *r + row->name.len);
+
+    if (t->n == t->n_buckets)
+        grow(t);
+    *r = (struct subscriber_row){.next_in_bucket = *bucket_of(t, hash),
+                                 .next = t->first[row->kind],
+                                 .hash = hash,
+                                 .node = row->node,
+                                 .count = row->count,
+                                 .len = (uint32_t)row->name.len,
+                                 .kind = (uint8_t)row->kind};
+    if (r->len != 0)
+        memcpy(r->name, row->name.ptr, r->len);
+    if (r->next)
+        r->next->previous = r;
+    t->first[row->kind] = *bucket_of(t, hash) = r;
+    t->n++;
+    add_to_digest(all->digest, r, 1);
+    return r;
+}
+
+static void remove_row(struct hf_store *s, struct subscriber_row *r)
+{
+    struct subscribers *t = &s->settings.subscribers;
+    struct subscriber_row **at = bucket_of(t, r->hash);
+
+    while (*at != r)
+        at = &(*at)->next_in_bucket;
+    *at = r->next_in_bucket;
+    *(r->previous ? &r->previous->next : &t->first[r->kind]) = r->next;
+    if (r->next)
+        r->next->previous = r->previous;
+    t->n--;
+    add_to_digest(s->settings.digest, r, UINT64_MAX);
+    add_to_digest(s->digest, r, UINT64_MAX);
+    hf_free(r);
+}
+
+void subscribers_free(struct subscribers *t)
+{
+    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++) {
+        for (struct subscriber_row *r = t->first[kind], *next; r; r = next) {
+            next = r->next;
+            hf_free(r);
+        }
+    }
+    hf_free(t->buckets);
+    *t = (struct subscribers){0};
+}
+
+int subscribers_load(const struct refusal *r, struct settings *out)
+{
+    sqlite3_stmt *st = NULL;
+    int64_t is_there = 0;
+    int err = 0,
+        rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'subscribers'", &is_there);
+
+    if (rc == SQLITE_OK && !is_there)
+        return 0;
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(r->db, "SELECT node, kind, name, count FROM subscribers", -1, &st, NULL);
+    if (rc != SQLITE_OK)
+        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
+                                   "cannot read table subscribers");
+    while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
+        const void *name = sqlite3_column_blob(st, 2);
+        struct hf_subscribers row = {.node = (uint64_t)sqlite3_column_int64(st, 0),
+                                     .kind = (unsigned)sqlite3_column_int(st, 1),
+                                     .name = hf_slice(name, (size_t)sqlite3_column_bytes(st, 2)),
+                                     .count = (uint64_t)sqlite3_column_int64(st, 3)};
+
+        if (row.kind >= HF_SUBSCRIBER_KINDS || row.count == 0)
+            err = store_refuse(r, HF_E_CORRUPT, "table subscribers holds what no release writes");
+        else
+            (void)insert(out, hash_of(row.name), &row);
+    }
+    if (err == 0 && rc != SQLITE_DONE)
+        err = store_refuse_sqlite(r, rc, "cannot read table subscribers");
+    sqlite3_finalize(st);
+    return err;
+}
+
+/* ---- the seam ------------------------------------------------------------------------------------ */
+
+void hf_store_subscribers_put(struct hf_store *s, const struct hf_subscribers *row)
+{
+    uint64_t hash = hash_of(row->name);
+    struct subscriber_row *old;
+
+    if (s->err != 0)
+        return;
+    HF_ASSERT(s->in_entry);
+    HF_ASSERT(!s->cache.undo.is_open);
+    HF_ASSERT(row->kind < HF_SUBSCRIBER_KINDS);
+    old = find(&s->settings.subscribers, hash, row);
+    if ((old ? old->count : 0) == row->count)
+        return;
+    if (old)
+        remove_row(s, old);
+    if (row->count == 0) {
+        steps_put(&s->table_steps, STMT_SUBSCRIBERS_DELETE, "iib", (int64_t)row->node, (int64_t)row->kind, row->name);
+        return;
+    }
+    add_to_digest(s->digest, insert(&s->settings, hash, row), 1);
+    steps_put(&s->table_steps, STMT_SUBSCRIBERS_PUT, "iibi", (int64_t)row->node, (int64_t)row->kind, row->name,
+              (int64_t)row->count);
+}
+
+void hf_store_subscribers_drop(struct hf_store *s, uint64_t node)
+{
+    if (s->err != 0)
+        return;
+    HF_ASSERT(s->in_entry);
+    HF_ASSERT(!s->cache.undo.is_open);
+    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++) {
+        for (struct subscriber_row *r = s->settings.subscribers.first[kind], *next; r; r = next) {
+            next = r->next;
+            if (r->node == node)
+                remove_row(s, r);
+        }
+    }
+    steps_put(&s->table_steps, STMT_SUBSCRIBERS_DROP, "i", (int64_t)node);
+}
+
+/* NULL: there is nothing to read. Rows have no versions, so a read that pauses depends on the whole state. */
+static const struct subscribers *begin_read(struct hf_store *s)
+{
+    store_worked(s, WORK_FIND);
+    if (s->err != 0 || !store_may_read(s))
+        return NULL;
+    if (store_has_notes(s))
+        pauses_note_all(s);
+    return s->settings.subscribers.n != 0 ? &s->settings.subscribers : NULL;
+}
+
+uint64_t hf_store_subscribers_count(struct hf_store *s, unsigned kind, struct hf_slice name)
+{
+    const struct subscribers *t = begin_read(s);
+    uint64_t hash, count = 0;
+
+    if (!t)
+        return 0;
+    hash = hash_of(name);
+    for (const struct subscriber_row *r = *bucket_of(t, hash); r; r = r->next_in_bucket)
+        if (has_name(r, hash, kind, name))
+            count += r->count;
+    return count;
+}
+
+void hf_store_subscribers_visit(struct hf_store *s, unsigned kind,
+                                void (*cb)(void *data, const struct hf_subscribers *row), void *data)
+{
+    const struct subscribers *t = begin_read(s);
+
+    HF_ASSERT(kind < HF_SUBSCRIBER_KINDS);
+    for (const struct subscriber_row *r = t ? t->first[kind] : NULL; r; r = r->next) {
+        store_worked(s, WORK_VISIT_KEY + r->len / WORK_BYTES);
+        cb(data, &(struct hf_subscribers){r->node, kind, name_of(r), r->count});
+    }
+}

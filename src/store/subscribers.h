@@ -1,0 +1,32 @@
+/* subscribers.h: how many clients of each node subscribe to each channel. Part of store.h's contract, in a file of its
+ * own.
+ *
+ * The table maps (node, kind, name) to a count; types/publish.c defines what kinds and names mean. It is held in memory
+ * and is part of the digest (an empty table changes nothing in it). hf_store_clear does not affect it. Its size follows
+ * from the nodes' limits on clients and subscriptions. */
+#ifndef HF_STORE_SUBSCRIBERS_H
+#define HF_STORE_SUBSCRIBERS_H
+
+#include "store/store.h"
+
+#define HF_SUBSCRIBER_KINDS 4u
+
+struct hf_subscribers {
+    uint64_t node;
+    unsigned kind; /* below HF_SUBSCRIBER_KINDS */
+    struct hf_slice name;
+    uint64_t count;
+};
+
+/* Inserts or replaces a row; count 0 deletes it. Between begin and end only, and not while a command may be undone. */
+void hf_store_subscribers_put(struct hf_store *s, const struct hf_subscribers *row);
+/* Deletes all rows of a node, under the same conditions. */
+void hf_store_subscribers_drop(struct hf_store *s, uint64_t node);
+/* Returns the sum over all nodes. */
+uint64_t hf_store_subscribers_count(struct hf_store *s, unsigned kind, struct hf_slice name);
+/* Visits the rows of one kind, in an order that differs between nodes. Names are borrowed until the table changes; cb
+ * must not call the store. */
+void hf_store_subscribers_visit(struct hf_store *s, unsigned kind,
+                                void (*cb)(void *data, const struct hf_subscribers *row), void *data);
+
+#endif
