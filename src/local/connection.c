@@ -159,7 +159,7 @@ static void local_hello(struct hf_local_ctx *cx, const struct hf_args *args, str
     client->protocol = (int)protocol;
 
     status = ops->status(ops->data);
-    hf_reply_map(out, 7);
+    hf_reply_map(out, client->is_sentinel ? 6 : 7);
     hf_reply_bulk_str(out, "server");
     hf_reply_bulk_str(out, "redis");
     hf_reply_bulk_str(out, "version");
@@ -169,9 +169,13 @@ static void local_hello(struct hf_local_ctx *cx, const struct hf_args *args, str
     hf_reply_bulk_str(out, "id");
     hf_reply_int(out, (int64_t)client->id);
     hf_reply_bulk_str(out, "mode");
-    hf_reply_bulk_str(out, client->is_cluster ? "cluster" : "standalone");
-    hf_reply_bulk_str(out, "role");
-    hf_reply_bulk_str(out, hf_node_is_leader(status) ? "master" : "replica");
+    if (client->is_sentinel) {
+        hf_reply_bulk_str(out, "sentinel");
+    } else {
+        hf_reply_bulk_str(out, client->is_cluster ? "cluster" : "standalone");
+        hf_reply_bulk_str(out, "role");
+        hf_reply_bulk_str(out, hf_node_is_leader(status) ? "master" : "replica");
+    }
     hf_reply_bulk_str(out, "modules");
     hf_reply_array(out, 0);
 }

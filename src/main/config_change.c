@@ -88,6 +88,13 @@ const char *hf_config_origin(const struct hf_config *c, const struct hf_setting 
     return c->run->origin[place_of(s)];
 }
 
+bool hf_config_is_default(const struct hf_config *c, const char *name)
+{
+    size_t place = place_of(hf_setting_find(name, strlen(name)));
+
+    return c->run->origin[place] == NULL && c->run->kept[place] == NULL;
+}
+
 static const struct hf_setting *find_setting(struct hf_slice name)
 {
     return hf_setting_find((const char *)name.ptr, name.len);
@@ -211,7 +218,7 @@ static uint64_t number_after(const struct change *changes, uint32_t n, const cha
     return present;
 }
 
-/* What the changes do together: no name twice, and limits that fit each other. */
+/* What the changes do together: no name twice, and timeouts that fit each other. */
 static bool check_changes(const struct hf_config *c, const struct change *changes, uint32_t n, char *err,
                           size_t err_size)
 {
@@ -226,10 +233,7 @@ static bool check_changes(const struct hf_config *c, const struct change *change
             }
         }
     }
-    if (hf_config_check_limits(number_after(changes, n, "proto-max-bulk-len", c->bulk_bytes_max),
-                               number_after(changes, n, "client-query-buffer-limit", c->query_bytes_max), why,
-                               sizeof why) &&
-        hf_config_check_timeouts(number_after(changes, n, "heartbeat", c->heartbeat_ms),
+    if (hf_config_check_timeouts(number_after(changes, n, "heartbeat", c->heartbeat_ms),
                                  number_after(changes, n, "election-timeout", c->election_timeout_ms), why, sizeof why))
         return true;
     snprintf(err, err_size, "CONFIG SET failed - %s", why);
