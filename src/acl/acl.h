@@ -34,6 +34,7 @@ bool hf_acl_plain(const struct hf_slice *words, uint32_t n, struct hf_buf *out, 
 bool hf_acl_user_change_plain(struct hf_acl_user *u, struct hf_slice plain, struct hf_buf *error);
 /* SHA-256 in hexadecimal and a final 0, as behind '#'. */
 void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1]);
+bool hf_acl_is_hash(struct hf_slice text);
 /* What stands behind "user NAME " in ACL LIST. Equal users have equal texts, whatever made them so. */
 void hf_acl_user_describe(const struct hf_acl_user *u, struct hf_buf *out);
 /* The answer of ACL GETUSER. */
@@ -42,6 +43,8 @@ void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out);
 /* An ACL file. `users` gets the name and the text of each as hf_buf_put_slice writes them, in byte order of the names.
  * False: *error names the line and the cause. */
 bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf *error);
+/* The user `default` as these users define it. */
+struct hf_acl_user *hf_acl_default_among(struct hf_slice users);
 
 bool hf_acl_user_is_on(const struct hf_acl_user *u);
 bool hf_acl_user_needs_password(const struct hf_acl_user *u); /* false: nopass */

@@ -123,3 +123,16 @@ bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf 
     hf_buf_free(&decoded);
     return is_right;
 }
+
+struct hf_acl_user *hf_acl_default_among(struct hf_slice users)
+{
+    struct hf_reader in = hf_reader(users);
+
+    while (hf_reader_left(&in) != 0 && !in.failed) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        if (hf_slice_eq(name, hf_slice_str("default")))
+            return hf_acl_user_parse(text);
+    }
+    return hf_acl_user_default();
+}

@@ -6,6 +6,8 @@
  *   describe.c  users as text
  *   check.c     may a user run this
  *   file.c      ACL files
+ *   passwords.c the passwords of `default` that come from settings
+ *   revoke.c    their revocation, in the state
  *   list.c      lists of texts */
 #ifndef HF_ACL_INTERNAL_H
 #define HF_ACL_INTERNAL_H
@@ -86,6 +88,13 @@ bool acl_next_word(struct hf_slice *left, struct hf_slice *word);
 
 /* user.c. Changes the user by a plain word; some of it may be done when there is a problem. */
 enum acl_problem acl_user_apply(struct hf_acl_user *u, struct hf_slice plain);
+
+/* passwords.c. Of a hash only HF_PASSWORDS_REVOKED_CHARS characters are read. */
+struct hf_passwords;
+bool acl_is_registered(const struct hf_passwords *p, const char *hash);
+uint32_t acl_find_revoked(const struct hf_passwords *p, const char *hash); /* p->n_revoked if it is not revoked */
+/* A plain word that removes all passwords. */
+bool acl_is_password_reset(struct hf_slice word);
 
 /* rules.c */
 void acl_selector_compile(struct acl_selector *s);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/ops.h"
 
 #define BUCKETS_MIN   16u
 #define LISTENERS_MAX 4u
@@ -19,6 +20,7 @@ struct hf_rights {
     } listeners[LISTENERS_MAX];
     uint32_t n_listeners;
     bool is_default_told;
+    struct hf_rights_passwords passwords;
 };
 
 static const char default_name[] = "default";
@@ -172,12 +174,82 @@ bool hf_rights_is_default(const struct hf_rights_user *u)
     return hf_slice_eq(hf_rights_name(u), hf_slice_str(default_name));
 }
 
+/* ACL SAVE writes the passwords of the settings as those of `default`, which is no difference. */
+static void describe(const struct hf_rights *r, const struct hf_rights_user *u, struct hf_slice text,
+                     struct hf_buf *out)
+{
+    struct hf_acl_user *shown = hf_acl_user_parse(text);
+
+    if (hf_rights_is_default(u))
+        hf_passwords_add_to(&r->passwords.state, shown);
+    out->len = 0;
+    hf_acl_user_describe(shown, out);
+    hf_acl_user_free(shown);
+}
+
+bool hf_rights_differ(struct hf_rights *r, struct hf_slice users)
+{
+    struct hf_reader in = hf_reader(users);
+    struct hf_buf ours = {0}, theirs = {0};
+    bool differ = false, has_default = false;
+    uint32_t n = 0;
+
+    for (; hf_reader_left(&in) != 0 && !differ; n++) {
+        const struct hf_rights_user *u = hf_rights_find(r, hf_read_slice(&in));
+
+        differ = u == NULL;
+        if (differ)
+            break;
+        has_default = has_default || hf_rights_is_default(u);
+        theirs.len = 0;
+        hf_acl_user_describe(u->acl, &theirs);
+        describe(r, u, hf_buf_slice(&theirs), &ours);
+        describe(r, u, hf_read_slice(&in), &theirs);
+        differ = !hf_slice_eq(hf_buf_slice(&ours), hf_buf_slice(&theirs));
+    }
+    hf_buf_free(&ours);
+    hf_buf_free(&theirs);
+    return differ || n + !has_default != r->n || (!has_default && r->is_default_told);
+}
+
+struct hf_rights_passwords *hf_rights_passwords(struct hf_rights *r)
+{
+    return &r->passwords;
+}
+
+bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password)
+{
+    char hash[HF_ACL_HASH_CHARS + 1];
+
+    if (!r->passwords.is_own_revoked)
+        return false;
+    hf_acl_hash(password, hash);
+    return strcmp(hash, r->passwords.own) == 0 && strcmp(hash, r->passwords.state.cluster) != 0;
+}
+
+bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args)
+{
+    const struct hf_rights_passwords *p = &r->passwords;
+    struct hf_buf plain = {0}, error = {0};
+    bool revokes;
+
+    if (command->op != HF_OP_ACL_SETUSER || p->level != HF_LEVEL_RIGHTS ||
+        !hf_slice_eq(args->at[2], hf_slice_str(default_name)))
+        return false;
+    revokes = hf_acl_plain(args->at + 3, args->n - 3, &plain, &error) &&
+              (hf_passwords_words_revoke(hf_buf_slice(&plain), p->own) ||
+               hf_passwords_words_revoke(hf_buf_slice(&plain), p->state.cluster));
+    hf_buf_free(&plain);
+    hf_buf_free(&error);
+    return revokes;
+}
+
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,
                      struct hf_acl_refusal *refusal)
 {
     struct hf_acl_refusal unused;
 
-    if (u->may_all)
+    if (u->may_all || (u->acl != NULL && command->flags & HF_CMD_ANY_USER))
         return true;
     if (u->acl == NULL) {
         if (refusal)

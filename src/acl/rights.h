@@ -4,7 +4,7 @@
 #ifndef HF_ACL_RIGHTS_H
 #define HF_ACL_RIGHTS_H
 
-#include "acl/acl.h"
+#include "acl/passwords.h"
 
 struct hf_rights;
 
@@ -43,6 +43,22 @@ static inline struct hf_slice hf_rights_name(const struct hf_rights_user *u)
     return hf_slice(u->name, u->name_len);
 }
 bool hf_rights_is_default(const struct hf_rights_user *u);
+
+/* Do these users, as hf_acl_file_read returns them, differ from the cluster's? */
+bool hf_rights_differ(struct hf_rights *r, struct hf_slice users);
+
+/* The passwords that come from settings. operate/password.c keeps them up to date. */
+struct hf_rights_passwords {
+    struct hf_passwords state;
+    char own[HF_ACL_HASH_CHARS + 1]; /* the hash of this node's requirepass; "" = none */
+    bool is_own_revoked;
+    uint32_t level; /* the cluster's feature level */
+};
+struct hf_rights_passwords *hf_rights_passwords(struct hf_rights *r);
+/* The password is this node's requirepass, which is revoked, and is not cluster-requirepass as well. */
+bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password);
+/* ACL SETUSER that would return OK below HF_LEVEL_REVOCATION and leave the password of a setting valid. */
+bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args);
 
 /* May it run this now? False: `refusal`, unless it is NULL, says what is missing. */
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,

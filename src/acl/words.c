@@ -86,7 +86,7 @@ void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1])
     hf_format_hex(out, digest, sizeof digest);
 }
 
-static bool is_hash(struct hf_slice text)
+bool hf_acl_is_hash(struct hf_slice text)
 {
     if (text.len != HF_ACL_HASH_CHARS)
         return false;
@@ -105,7 +105,7 @@ static enum acl_problem plain_password(struct hf_slice word, struct hf_buf *out)
     if (word.ptr[0] == '>' || word.ptr[0] == '<') {
         hf_acl_hash(text, hash);
         text = hf_slice_str(hash);
-    } else if (!is_hash(text)) {
+    } else if (!hf_acl_is_hash(text)) {
         return ACL_BAD_HASH;
     }
     hf_buf_put_u8(out, is_added ? '#' : '!');

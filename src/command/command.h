@@ -646,7 +646,9 @@ const struct hf_command *hf_command_resolve_internal(const struct hf_args *args)
 #define HF_COMMAND_SUBSCRIBERS "_subscribers"
 /* READ: a string with u64 node, u64 session, u64 number of the last report for each node that has reported. */
 #define HF_COMMAND_REPORTERS "_reporters"
-#define HF_COMMAND_LEVEL     "_level" /* level: raises the cluster's feature level */
+/* id hash since: registers the requirepass of a node (acl/passwords.h) */
+#define HF_COMMAND_NODE_PASSWORD "_node-password"
+#define HF_COMMAND_LEVEL         "_level" /* level: raises the cluster's feature level */
 /* EXEC on its way: "_exec", number of watched keys, then key and version (decimal) of each, then for each command of
  * the transaction the number of its words, and the words. */
 #define HF_COMMAND_EXEC     "_exec"

@@ -176,7 +176,8 @@ enum hf_op {
     HF_OP_ACL_DELUSER = 153,      /* (bytes user)* */
     HF_OP_USERS = 154,            /* u8 only if there are none, (bytes user, bytes text)... in order of the names */
     HF_OP_SUBSCRIBERS = 155,      /* u64 node, u64 session, u64 number, (u8 kind, u32 count, bytes name)... */
-    HF_OP_MAX = 155,
+    HF_OP_NODE_PASSWORD = 156,    /* u64 node, bytes hash ("" = none), u64 since; level 5 */
+    HF_OP_MAX = 156,
 };
 
 /* Part of the payloads above. */

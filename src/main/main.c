@@ -279,6 +279,7 @@ static void settings_ready(void *data)
     if (!s->net || s->is_stopping)
         return;
     live = hf_net_config_live(s->net);
+    live->is_unconfirmed = false;
     if (live->is_held || live->refusal || !s->was_password_wanted) {
         live->refusal = NULL;
         hf_net_admit(s->net);
@@ -310,6 +311,11 @@ static uint32_t settings_replicated(void *data, struct hf_slice name, struct hf_
 {
     (void)data;
     return hf_config_replicated_value(name, value, out);
+}
+
+static const char *settings_password(void *data)
+{
+    return ((struct server *)data)->config.requirepass;
 }
 
 static void config_resetstat(void *data)
@@ -625,6 +631,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
     };
 
     nc.operate.aclfile = c->aclfile;
+    nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;
     nc.operate.rescue_password = c->rescue_password;
     nc.operate.first_users = hf_buf_slice(&s->first_users);
     find_port_address(c, c->cluster_listen, c->cluster_advertise, cluster_address);
@@ -636,7 +643,8 @@ static int open_node(struct server *s, char *why, size_t why_size)
                                                .check = settings_check,
                                                .replicated = settings_replicated,
                                                .keep = settings_keep,
-                                               .set = settings_set};
+                                               .set = settings_set,
+                                               .password = settings_password};
     s->keeper = hf_keeper_open(s->env, &s->config, on_kept, s);
     trial = hf_secure_trial(s->secure);
     hf_keeper_set_trial(s->keeper, &trial);
@@ -693,6 +701,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                .sentinel_address = hf_config_advertises_tls(c) ? "" : c->sentinel_listen,
                                .no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000,
                                .is_held = true,
+                               .is_unconfirmed = true,
                                .rights = hf_node_rights(s->node),
                                .clients_max = (uint32_t)c->maxclients,
                                .held_bytes_max = c->clients_bytes_max,

@@ -369,6 +369,7 @@ static bool run_command(struct hf_net_conn *c)
     struct hf_reply reply = {{NULL, 0, 0}, false};
     const struct hf_args *args = &c->parser.args;
     const struct hf_command *command;
+    const char *refusal;
     bool is_sent_away;
 
     if (is_foreign(args->at[0])) {
@@ -398,9 +399,11 @@ static bool run_command(struct hf_net_conn *c)
     hf_reply_free(&reply);
     command = hf_net_subscribers_row(c, command);
     c->client.last_command = command->name;
-    if (net->config.refusal != NULL && (command->flags & HF_CMD_NOGATE) == 0) {
+    refusal = hf_net_login_refusal(c, command, args);
+    if (refusal != NULL) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
-        hf_reply_error(&reply, net->config.refusal);
+        hf_reply_error(&reply, refusal);
+        hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
         return true;
     }

@@ -296,6 +296,7 @@ struct hf_net {
     } watch;
     struct hf_net_tracking tracking;
     struct hf_net_reports reports;
+    uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
     struct hf_net_node nodes[HF_NET_NODES_MAX];
     struct hf_timer census_timer;
     bool is_ready; /* the node has applied what was in the log when it started */
@@ -527,6 +528,12 @@ void hf_net_login_begin(struct hf_net_conn *c);
 void hf_net_login_end(struct hf_net_conn *c);
 /* What hf_local_ops promises. */
 bool hf_net_needs_login(const struct hf_net *net);
+/* The error for a command that this node does not know enough to admit; NULL = none. */
+const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
+/* The reply to a request of the connection's own (is_own). */
+void hf_net_login_answered(const struct hf_net_slot *slot);
+/* hf_net_admit: the connection of `default` begins anew. */
+void hf_net_login_again(struct hf_net_conn *c);
 bool hf_net_login(struct hf_net *net, struct hf_client *client, struct hf_slice name, struct hf_slice password);
 /* This command, or its password, would be refused by what is known here, and the leader is asked for news: it is to be
  * run when all earlier answers have come. */

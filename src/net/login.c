@@ -1,8 +1,10 @@
 /* login.c: who a client is, and what it may do.
  *
  * A connection is of one user: `default` until it says another one. The users are those that this node knows
- * (acl/rights.h). Before a password or a command is refused here, or a certificate is taken for nobody's, the leader is
- * asked whether there is news: a client that was just given its rights may come to a node that has not heard of it.
+ * (acl/rights.h). Before a password is judged, a command is refused, or a certificate is taken for nobody's, the leader
+ * is asked whether there is news: rights that were just granted or revoked may not have reached this node.
+ *
+ * Until a leader has confirmed that no password is needed, a client that has given none cannot change anything.
  *
  * When the rights change, each connection is looked at once: those of a deleted user are closed, and those that listen
  * to what their user may not hear any more. Commands under way are dispatch's (dispatch/rights.c). */
@@ -11,6 +13,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <inttypes.h>
 
@@ -70,6 +73,14 @@ void hf_net_login_begin(struct hf_net_conn *c)
         login_by_certificate(c);
 }
 
+void hf_net_login_again(struct hf_net_conn *c)
+{
+    hf_net_login_begin(c);
+    c->has_asked = false;
+    if (!c->client.authenticated && (c->subscriptions != NULL || c->client.tracking.flags != 0))
+        c->client.killed = true;
+}
+
 void hf_net_login_end(struct hf_net_conn *c)
 {
     if (c->user)
@@ -85,7 +96,8 @@ static bool is_right(const struct hf_net *net, const struct hf_rights_user *user
     bool is_default = hf_rights_is_default(user), has_setting = node->auth_required && node->auth_required(node->data);
 
     if (is_default && has_setting) {
-        bool is_own = node->auth(node->data, hf_rights_name(user), password);
+        bool is_own = node->auth(node->data, hf_rights_name(user), password) &&
+                      !hf_rights_is_revoked(net->config.rights, password);
         bool is_users = hf_acl_user_needs_password(user->acl) && hf_acl_user_takes(user->acl, password);
 
         return hf_acl_user_is_on(user->acl) && (is_own || is_users);
@@ -150,24 +162,50 @@ static bool find_password(const struct hf_command *command, const struct hf_args
     return true;
 }
 
-/* By what is known here. */
-static bool is_refused(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+/* The client has given no password, the cluster may require one, and the command changes something. A node without
+ * state also refuses what affects only its process, such as SHUTDOWN; one with state still gives out a backup. */
+static bool needs_confirmation(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    const struct hf_net *net = c->net;
+
+    if (!net->config.is_unconfirmed || !c->client.authenticated || c->user == NULL || c->user->acl == NULL ||
+        hf_acl_user_needs_password(c->user->acl) || (hf_rights_is_default(c->user) && hf_net_needs_login(net)))
+        return false;
+    if (command->flags & HF_CMD_WRITE)
+        return !hf_net_is_sent_away(c, command, args);
+    if ((command->flags & HF_CMD_OPERATE) && strncmp(command->name, "hf.backup|", strlen("hf.backup|")) != 0)
+        return true;
+    return (command->flags & (HF_CMD_ADMIN | HF_CMD_OF_NODE | HF_CMD_READ)) == HF_CMD_ADMIN &&
+           net->ops.status(net->ops.data)->applied_index == 0;
+}
+
+static bool is_login(const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_slice name, password;
 
-    if ((command->flags & HF_CMD_NO_AUTH) == 0) {
-        if (!c->client.authenticated || c->user->may_all)
-            return false;
-        c->allowed = hf_rights_allow(c->user, command, args, NULL) ? args : NULL;
-        return c->allowed == NULL;
-    }
-    return find_password(command, args, &name, &password) && judge(c->net, name, password) == NULL;
+    return (command->flags & HF_CMD_NO_AUTH) && find_password(command, args, &name, &password);
 }
 
-/* A read of the latest state: when its answer is here, so are the users that the leader had. */
+/* The answer would be a refusal, or a login, by what is known here. */
+static bool depends_on_news(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    if (command->flags & HF_CMD_NO_AUTH)
+        return is_login(command, args);
+    if (!c->client.authenticated)
+        return false;
+    if (hf_rights_needs_level(c->net->config.rights, command, args))
+        return true;
+    if (c->user->may_all)
+        return false;
+    c->allowed = hf_rights_allow(c->user, command, args, NULL) ? args : NULL;
+    return c->allowed == NULL;
+}
+
+/* A read of the latest state: when its answer is here, so are the users that the leader had, unless this node lags so
+ * far that the leader had to answer. */
 static void ask_leader(struct hf_net_conn *c)
 {
-    static const char *const words[] = {HF_COMMAND_READ_SETTING, "level"};
+    static const char *const words[] = {HF_COMMAND_READ_SETTING, HF_PASSWORDS_CHANGED};
     struct hf_net_slot *slot = hf_net_slot_new(c, hf_command_internal(hf_slice_str(words[0])), 2, 0);
 
     c->has_asked = true;
@@ -178,6 +216,22 @@ static void ask_leader(struct hf_net_conn *c)
     hf_net_slot_submit(c, slot, true);
 }
 
+void hf_net_login_answered(const struct hf_net_slot *slot)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&slot->req.reply.buf));
+    struct hf_net *net = slot->conn->net;
+    int64_t index;
+
+    if (strcmp(slot->req.command->name, HF_COMMAND_READ_SETTING) != 0 || hf_read_u8(&in) != HF_REPLY_ARRAY)
+        return;
+    (void)hf_read_u32(&in); /* two values: the index of the read, and the setting */
+    (void)hf_read_u8(&in);
+    (void)hf_read_u64(&in);
+    if (hf_read_u8(&in) == HF_REPLY_BULK && hf_parse_int64(hf_read_slice(&in), &index) &&
+        (uint64_t)index > net->revocation_index)
+        net->revocation_index = (uint64_t)index;
+}
+
 bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
@@ -185,7 +239,16 @@ bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *comm
 
     c->has_asked = false;
     c->allowed = NULL;
-    if (c->user == NULL || (!knows_all && !c->is_certificate_open && !is_refused(c, command, args)))
+    if (net->config.refusal == NULL && needs_confirmation(c, command, args)) {
+        /* Waits as long for a leader as any command does, and then for the confirmation, which follows at once.
+         * After one wait in vain, the rest of a pipeline is refused without another. */
+        c->has_asked = knows_all && net->ops.status(net->ops.data)->leader_id == 0;
+        if (c->has_asked)
+            return false;
+        ask_leader(c);
+        return true;
+    }
+    if (c->user == NULL || (!knows_all && !c->is_certificate_open && !depends_on_news(c, command, args)))
         return false;
     if (!knows_all) {
         const struct hf_node_status *status = net->ops.status(net->ops.data);
@@ -203,6 +266,21 @@ bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *comm
     return false;
 }
 
+const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    const struct hf_net *net = c->net;
+
+    if (net->config.refusal != NULL && (command->flags & HF_CMD_NOGATE) == 0)
+        return net->config.refusal;
+    if (needs_confirmation(c, command, args))
+        return "NOLEADER No leader has reported to this node whether clients need a password; the command was not "
+               "executed";
+    if (net->revocation_index != 0 && is_login(command, args) &&
+        hf_rights_passwords(net->config.rights)->state.changed_index < net->revocation_index)
+        return "LOADING This node has not caught up with a change of passwords; log in later or at another node";
+    return NULL;
+}
+
 /* ---- may it? -------------------------------------------------------------------------------------- */
 
 bool hf_net_may_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
@@ -210,6 +288,11 @@ bool hf_net_may_run(struct hf_net_conn *c, const struct hf_command *command, con
 {
     struct hf_acl_refusal refusal;
 
+    if (c->user != NULL && hf_rights_needs_level(c->net->config.rights, command, args) &&
+        hf_rights_allow(c->user, command, args, NULL)) {
+        hf_reply_error(reply, HF_ERR_REVOCATION_LEVEL);
+        return false;
+    }
     if (c->user == NULL || c->user->may_all || c->allowed == args || hf_rights_allow(c->user, command, args, &refusal))
         return true;
     hf_acl_refuse(hf_rights_name(c->user), &refusal, reply);

@@ -466,7 +466,7 @@ void hf_net_admit(struct hf_net *net)
     for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
         /* Clients may have been admitted before, without a leader: who has logged in since then stays who it is. */
         if (c->user == NULL || hf_rights_is_default(c->user))
-            hf_net_login_begin(c);
+            hf_net_login_again(c);
         hf_net_conn_mark(c);
     }
 }

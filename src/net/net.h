@@ -19,6 +19,7 @@ struct hf_net_config {
     const char *cluster_address;   /* the same for clients of Redis Cluster; NULL or "" = nowhere. Copied. */
     const char *sentinel_address;  /* and for the Sentinel port */
     bool is_held;                  /* clients may connect, and are not heard before hf_net_admit */
+    bool is_unconfirmed;           /* no leader has reported yet whether clients need a password */
     const char *refusal;           /* error that answers all but INFO and its like, static text; NULL = none */
     uint32_t clients_max;          /* beyond it: "-ERR max number of clients reached" and close */
     uint64_t output_bytes_max;     /* a client whose unread output exceeds this is disconnected (default 1 GiB) */

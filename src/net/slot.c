@@ -208,6 +208,8 @@ static void on_answer(struct hf_dispatch_req *req)
     if (c->tracker != NULL)
         hf_net_tracking_answered(slot);
     note_duration(slot);
+    if (slot->is_own)
+        hf_net_login_answered(slot);
     if (hf_audit_wanted != 0)
         hf_net_audit_slot(slot, hf_buf_slice(&req->reply.buf));
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)

@@ -42,7 +42,7 @@ static bool take_answer(struct hf_operator *o, struct hf_reader *in)
     value = has_value ? hf_read_slice(in) : hf_slice(NULL, 0);
     if (in->failed)
         return false;
-    o->awaited_index = index;
+    o->awaited_index = o->leader_index = index;
     set_awaited(o, value);
     return true;
 }
@@ -59,6 +59,7 @@ static void on_answer(struct hf_dispatch_req *req)
      * other errors mean that there is no leader, or one that is busy. */
     if (is_error ? text.len > 4 && memcmp(text.ptr, "ERR ", 4) == 0 : take_answer(o, &in)) {
         o->is_awaited_known = true;
+        hf_operate_password_look(o);
         hf_operate_users_ready(o);
     }
     o->env->timer_start(o->env, &o->awaited_timer, o->is_awaited_known ? 0 : ASK_AGAIN_MS);

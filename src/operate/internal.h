@@ -4,6 +4,7 @@
  *   backup.c    backups: local copies that a client reads in chunks
  *   setting.c   CONFIG SET: what each setting's way is, and what it does when it is applied
  *   awaited.c   the setting that is asked of the leader before clients are served
+ *   password.c  this node's requirepass in the replicated state
  *   users.c     ACL files, and the users with which a cluster begins
  *   rescue.c    a way back in when nobody can log in */
 #ifndef HF_OPERATE_INTERNAL_H
@@ -53,6 +54,15 @@ struct hf_operator {
     struct hf_timer awaited_timer;
     bool is_awaited_known;  /* the leader has said what it is */
     uint64_t awaited_index; /* its answer reflects so much of the log, which the own state does not yet; 0 = it does */
+    uint64_t leader_index;  /* the index of that answer; 0 = none yet */
+
+    struct {
+        struct hf_timer timer;
+        uint64_t start_index;               /* the end of the journal when the node started */
+        uint64_t n_sets, n_sets_registered; /* CONFIG SET requirepass */
+        uint64_t index, written_index;      /* of the last registration after CONFIG SET; of the last one at all */
+        bool is_writing, is_warned;
+    } password;
 
     char *aclfile; /* NULL = none */
     struct hf_executor *file_executor;
@@ -94,6 +104,15 @@ void hf_operate_users_save(void *data, struct hf_operation *op);
 void hf_operate_users_ready(struct hf_operator *o);
 void hf_operate_users_open(struct hf_operator *o);
 void hf_operate_users_close(struct hf_operator *o); /* after the lane */
+
+/* password.c */
+void hf_operate_password_open(struct hf_operator *o);
+void hf_operate_password_close(struct hf_operator *o);
+void hf_operate_password_look(struct hf_operator *o); /* something that it depends on may have changed */
+void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value);
+void hf_operate_password_was_set(struct hf_operator *o);
+/* The state does not have this node's requirepass yet, and is about to. */
+bool hf_operate_password_is_pending(const struct hf_operator *o);
 
 /* rescue.c */
 /* Once there is a leader: what the node was started with. */

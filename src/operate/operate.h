@@ -40,6 +40,8 @@ struct hf_settings_ops {
                  void (*cb)(void *arg, const char *why), void *arg);
     /* A setting of the cluster has this value now ("" = none). False with a reason when it means nothing here. */
     bool (*set)(void *data, struct hf_slice name, struct hf_slice value, char *err, size_t err_size);
+    /* This node's requirepass; "" = none. May be NULL. */
+    const char *(*password)(void *data);
 };
 
 struct hf_operator_config {
@@ -50,6 +52,7 @@ struct hf_operator_config {
     uint64_t member_timeout_ms;  /* default 30 s */
     struct hf_rights *rights;    /* borrowed */
     const char *aclfile;         /* for ACL LOAD and SAVE; NULL or "" = none */
+    const char *users_source;    /* the file that first_users come from, for warnings; NULL = none. Borrowed */
     const char *rescue_password; /* of `default`, which gets all rights again; NULL or "" = it does not. Borrowed */
     struct hf_slice first_users; /* of it, as hf_acl_file_read gives them: for a cluster that has none */
 };

@@ -33,7 +33,7 @@ struct change {
     uint32_t n, n_written;
     uint32_t n_local; /* pairs of this node, 0 before they are kept */
     uint32_t n_keeping;
-    bool is_waiting;
+    bool is_waiting, sets_password;
     uint64_t deadline_ms;
 };
 
@@ -101,7 +101,7 @@ static bool is_applied(const struct change *c)
         if (!hf_slice_eq(hf_operate_known_value(c->o, c->names[i]), hf_slice_str(c->values[i])))
             return false;
     }
-    return true;
+    return !c->sets_password || !hf_operate_password_is_pending(c->o);
 }
 
 static void look_at_waiting(struct hf_operator *o)
@@ -128,6 +128,13 @@ static void look_at_waiting(struct hf_operator *o)
 static void on_change_timer(struct hf_timer *timer)
 {
     look_at_waiting(timer->data);
+}
+
+static void begin_waiting(struct change *c)
+{
+    c->is_waiting = true;
+    c->deadline_ms = c->o->env->boot_ms(c->o->env) + APPLY_WAIT_MS;
+    look_at_waiting(c->o);
 }
 
 /* ---- writing --------------------------------------------------------------------------------------- */
@@ -157,7 +164,6 @@ static void on_written(struct hf_dispatch_req *req)
 {
     struct setting_write *w = (struct setting_write *)(void *)req;
     struct change *c = w->change;
-    struct hf_operator *o = c->o;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
 
     if (req->entry != 0) {
@@ -171,9 +177,7 @@ static void on_written(struct hf_dispatch_req *req)
     } else if (++c->n_written < c->n) {
         write_next(c);
     } else {
-        c->is_waiting = true;
-        c->deadline_ms = o->env->boot_ms(o->env) + APPLY_WAIT_MS;
-        look_at_waiting(o);
+        begin_waiting(c);
     }
     hf_reply_free(&req->reply);
     hf_free(w);
@@ -249,12 +253,12 @@ static void on_kept(void *arg, const char *why)
         return;
     }
     c->n_local = c->n_keeping;
-    if (c->n > 0) {
+    if (c->sets_password)
+        hf_operate_password_was_set(c->o);
+    if (c->n > 0)
         write_next(c);
-        return;
-    }
-    hf_reply_ok(&c->op->reply);
-    finish_change(c);
+    else
+        begin_waiting(c);
 }
 
 static void set_pairs(struct hf_operator *o, struct hf_operation *op, const struct hf_slice *names,
@@ -275,6 +279,7 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
             c->names[c->n] = copy_lower(names[i]);
             c->values[c->n++] = replicated_value(o, names[i], values[i], &level);
         } else {
+            c->sets_password = c->sets_password || hf_slice_is(names[i], "requirepass");
             local[c->n_keeping] = names[i];
             local[n + c->n_keeping++] = values[i];
         }
@@ -316,6 +321,7 @@ void hf_operator_on_setting(struct hf_operator *o, struct hf_slice name, struct 
     char err[256] = "";
     char *own;
 
+    hf_operate_password_on_setting(o, name, value);
     if (name.len <= PREFIX_BYTES || memcmp(name.ptr, HF_SETTING_CONFIG, PREFIX_BYTES) != 0)
         return;
     name = hf_slice(name.ptr + PREFIX_BYTES, name.len - PREFIX_BYTES);

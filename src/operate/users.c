@@ -111,16 +111,35 @@ static void read_file(struct hf_job *job)
         c->rc = HF_E_INVALID;
 }
 
+static void warn_if_empty(const char *path, const struct hf_buf *users)
+{
+    if (users->len == 0)
+        HF_LOG_WARN("operate", "the ACL file has no users", "file=%s", path);
+}
+
+static bool needs_higher_level(const struct file_call *c)
+{
+    const struct hf_rights_passwords *p = hf_rights_passwords(c->o->config.rights);
+    struct hf_acl_user *u = hf_acl_default_among(hf_buf_slice(&c->users));
+    bool revokes = hf_passwords_user_revokes(u, p->own) || hf_passwords_user_revokes(u, p->state.cluster);
+
+    hf_acl_user_free(u);
+    return revokes && p->level == HF_LEVEL_RIGHTS;
+}
+
 static void on_file_read(struct hf_job *job)
 {
     struct file_call *c = job->data;
 
-    if (c->rc == 0) {
+    if (c->rc == 0 && !needs_higher_level(c)) {
+        warn_if_empty(c->o->aclfile, &c->users);
         hf_buf_reserve(&c->users, 1);
         submit(c->o, c, HF_COMMAND_USERS, "all", hf_buf_slice(&c->users), on_replaced);
         return;
     }
-    if (c->error.len != 0)
+    if (c->rc == 0)
+        hf_reply_error(&c->op->reply, HF_ERR_REVOCATION_LEVEL);
+    else if (c->error.len != 0)
         hf_reply_errorf(&c->op->reply,
                         "ERR %s, %.*s. WARNING: ACL errors detected, no change to the previously active "
                         "ACL rules was performed",
@@ -258,12 +277,29 @@ static void on_imported(struct hf_dispatch_req *req)
     free_request(req);
 }
 
-/* Until this node knows of users, its file's or others. */
+/* Editing the file and restarting changes nothing, which somebody who comes from Redis does not expect. */
+static void compare_with_file(struct hf_operator *o)
+{
+    if (o->first_users.len != 0 && hf_rights_differ(o->config.rights, hf_buf_slice(&o->first_users)))
+        HF_LOG_WARN("operate",
+                    "the users of this file differ from those of the cluster, which remain in effect: see ACL LOAD "
+                    "and ACL SAVE",
+                    "file=%s", o->config.users_source);
+    hf_buf_free(&o->first_users);
+}
+
+/* Until this node knows of users, its file's or others, and has caught up with the leader. */
 static void look_at_users(struct hf_operator *o)
 {
     if (o->first_users.len == 0 || hf_rights_has_users(o->config.rights)) {
-        hf_buf_free(&o->first_users);
-        serve(o);
+        bool is_behind = hf_state_applied_index(o->state) < o->leader_index;
+
+        if (!is_behind)
+            compare_with_file(o);
+        if (!hf_operate_password_is_pending(o))
+            serve(o);
+        if (!o->is_serving || o->first_users.len != 0)
+            o->env->timer_start(o->env, &o->first_users_timer, TRY_AGAIN_MS);
         return;
     }
     if (o->are_users_there) /* the own state is on its way */
@@ -289,6 +325,8 @@ void hf_operate_users_open(struct hf_operator *o)
 {
     o->aclfile = o->config.aclfile && *o->config.aclfile ? hf_strdup(o->config.aclfile) : NULL;
     hf_buf_put(&o->first_users, o->config.first_users.ptr, o->config.first_users.len);
+    if (o->aclfile != NULL)
+        warn_if_empty(o->aclfile, &o->first_users);
     o->first_users_timer = (struct hf_timer){.data = o, .cb = on_timer};
 }
 

@@ -3,7 +3,7 @@
  * brought into their plain form when the command is planned.
  *
  * The user `default` is there from the beginning. It has no text of its own until somebody changes it. */
-#include "acl/acl.h"
+#include "acl/passwords.h"
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/ops.h"
@@ -18,9 +18,8 @@
 
 _Static_assert(HF_ACL_NAME_MAX == HF_USER_NAME_MAX && HF_ACL_USERS_MAX == HF_USERS_MAX, "the store has the same room");
 
-#define DEFAULT_USER     "default"
-#define PASSWORD_SETTING "config.cluster-requirepass" /* '#' and the hash */
-#define ERR_ROOM         "ERR there is no room: there can be %u users, of %u bytes together"
+#define DEFAULT_USER "default"
+#define ERR_ROOM     "ERR there is no room: there can be %u users, of %u bytes together"
 
 static bool is_default(struct hf_slice name)
 {
@@ -60,33 +59,34 @@ static int plan_setuser(struct hf_plan *plan, const struct hf_args *args)
     return rc;
 }
 
+/* As the state has it, or as it is before its first change. */
+static struct hf_acl_user *stored_user(struct hf_store *s, struct hf_slice name)
+{
+    struct hf_slice text;
+
+    if (hf_store_user_get(s, name, &text))
+        return hf_acl_user_parse(text);
+    return is_default(name) ? hf_acl_user_default() : hf_acl_user_new();
+}
+
 static void apply_setuser(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_slice name = hf_read_slice(in), plain = hf_read_slice(in), known;
-    struct hf_buf text = {0}, error = {0};
+    struct hf_slice name = hf_read_slice(in), plain = hf_read_slice(in);
+    struct hf_buf error = {0};
     struct hf_acl_user *u;
 
     if (name.len > HF_ACL_NAME_MAX)
         in->failed = true;
     if (!hf_reader_done(in))
         return;
-    if (hf_store_user_get(cx->store, name, &known))
-        u = hf_acl_user_parse(known);
+    u = stored_user(cx->store, name);
+    if (hf_passwords_change_user(cx, name, u, plain, &error))
+        hf_reply_ok(out);
+    else if (error.len == 0)
+        hf_reply_errorf(out, ERR_ROOM, HF_USERS_MAX, HF_USERS_BYTES_MAX);
     else
-        u = is_default(name) ? hf_acl_user_default() : hf_acl_user_new();
-    if (hf_acl_user_change_plain(u, plain, &error)) {
-        hf_acl_user_describe(u, &text);
-        if (hf_store_user_put(cx->store, name, hf_buf_slice(&text))) {
-            hf_feed_user(cx->feed, name, hf_buf_slice(&text));
-            hf_reply_ok(out);
-        } else {
-            hf_reply_errorf(out, ERR_ROOM, HF_USERS_MAX, HF_USERS_BYTES_MAX);
-        }
-    } else {
         hf_reply_errorf(out, "ERR %.*s", (int)error.len, (const char *)error.data);
-    }
     hf_acl_user_free(u);
-    hf_buf_free(&text);
     hf_buf_free(&error);
 }
 
@@ -189,6 +189,22 @@ static void remove_others(struct hf_apply_ctx *cx, struct hf_slice users, const 
     }
 }
 
+/* False: `out` has the error. */
+static bool replace_passwords(struct hf_apply_ctx *cx, struct hf_slice users, struct hf_reply *out)
+{
+    struct hf_acl_user *before = stored_user(cx->store, hf_slice_str(DEFAULT_USER));
+    struct hf_acl_user *after = hf_acl_default_among(users);
+    struct hf_buf error = {0};
+    bool is_done = hf_passwords_replace_default(cx, before, after, &error);
+
+    if (!is_done)
+        hf_reply_errorf(out, "ERR %.*s", (int)error.len, (const char *)error.data);
+    hf_acl_user_free(before);
+    hf_acl_user_free(after);
+    hf_buf_free(&error);
+    return is_done;
+}
+
 static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     bool is_first = hf_read_u8(in) != 0;
@@ -199,7 +215,7 @@ static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     uint64_t bytes;
 
     in->failed = in->failed || !is_list_of_users(users, &n, &bytes);
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || (!is_first && !replace_passwords(cx, users, out)))
         return;
     hf_store_user_visit(cx->store, put_name, &names);
     if (!is_first || names.len == 0) {
@@ -216,22 +232,49 @@ static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     hf_buf_free(&names);
 }
 
+/* ---- the requirepass of a node ------------------------------------------------------------------- */
+
+static int plan_node_password(struct hf_plan *plan, const struct hf_args *args)
+{
+    int64_t id, since;
+
+    if (!hf_arg_int64(args, 1, &id) || id < 1 || !hf_arg_int64(args, 3, &since) || since < 0 ||
+        (args->at[2].len != 0 && !hf_acl_is_hash(args->at[2])))
+        return hf_plan_refuse(plan, "ERR this is not the password of a node");
+    hf_buf_put_u64(&plan->payload, (uint64_t)id);
+    hf_plan_put_bytes(plan, args->at[2]);
+    hf_buf_put_u64(&plan->payload, (uint64_t)since);
+    return 0;
+}
+
+static void apply_node_password(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint64_t id = hf_read_u64(in);
+    struct hf_slice hash = hf_read_slice(in);
+    uint64_t since = hf_read_u64(in);
+    char text[HF_ACL_HASH_CHARS + 1] = "";
+
+    in->failed = in->failed || (hash.len != 0 && !hf_acl_is_hash(hash));
+    if (!hf_reader_done(in))
+        return;
+    if (hash.len != 0)
+        memcpy(text, hash.ptr, hash.len);
+    if (hf_passwords_register(cx, id, text, since))
+        hf_reply_ok(out);
+    else
+        hf_reply_error(out, "ERR too many nodes have registered a password");
+}
+
 /* ---- LIST, USERS, GETUSER, DRYRUN ---------------------------------------------------------------- */
 
-/* As everybody sees it: `default` has the cluster's password as well. */
+/* With the passwords that come from settings. */
 static struct hf_acl_user *find_default(struct hf_store *s)
 {
-    struct hf_slice text, hash;
-    struct hf_acl_user *u =
-        hf_store_user_get(s, hf_slice_str(DEFAULT_USER), &text) ? hf_acl_user_parse(text) : hf_acl_user_default();
-    struct hf_buf plain = {0}, none = {0};
+    struct hf_acl_user *u = stored_user(s, hf_slice_str(DEFAULT_USER));
+    struct hf_passwords passwords;
 
-    if (hf_store_setting_get(s, hf_slice_str(PASSWORD_SETTING), &hash)) {
-        hf_buf_put_slice(&plain, hash);
-        (void)hf_acl_user_change_plain(u, hf_buf_slice(&plain), &none);
-    }
-    hf_buf_free(&plain);
-    hf_buf_free(&none);
+    hf_passwords_read(s, &passwords);
+    hf_passwords_add_to(&passwords, u);
     return u;
 }
 
@@ -356,7 +399,7 @@ static void read_dryrun(struct hf_read_ctx *cx, const struct hf_args *args, stru
         hf_reply_errorf(out, "ERR Command '%.*s' not found", (int)words.at[0].len, (const char *)words.at[0].ptr);
     else if (row == NULL)
         hf_buf_put(&out->buf, error.buf.data, out->discard ? 0 : error.buf.len);
-    else if (hf_acl_check(u, row, &words, &refusal) == HF_ACL_ALLOWED)
+    else if (row->flags & HF_CMD_ANY_USER || hf_acl_check(u, row, &words, &refusal) == HF_ACL_ALLOWED)
         hf_reply_ok(out);
     else
         tell_verdict(&refusal, args->at[2], out);
@@ -626,5 +669,12 @@ const struct hf_command hf_commands_internal_user[] = {
      .flags = WRITES,
      .plan = plan_users,
      .apply = apply_users},
+    {.name = HF_COMMAND_NODE_PASSWORD,
+     .op = HF_OP_NODE_PASSWORD,
+     .level = HF_LEVEL_REVOCATION,
+     .arity = 4,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .plan = plan_node_password,
+     .apply = apply_node_password},
     {.name = NULL},
 };

@@ -20,11 +20,11 @@
 #include <stdlib.h>
 
 static const char *const scripts[] = {
-    "bitmap",      "client", "cluster",  "sentinel", "command",     "conditional", "connection", "consistency",
-    "database",    "dump",   "expire",   "geo",      "getset",      "hash",        "holdfast",   "hyperlog",
-    "key",         "lcs",    "blocking", "pubsub",   "stream",      "lease",       "list",       "lock",
-    "long",        "member", "number",   "once",     "range",       "scan",        "server",     "set",
-    "sets",        "acl",    "setting",  "sort",     "transaction", "zset",        "script",     "function",
+    "bitmap",      "client", "cluster", "sentinel", "command",   "conditional", "connection", "consistency", "database",
+    "dump",        "expire", "geo",     "getset",   "hash",      "holdfast",    "hyperlog",   "key",         "lcs",
+    "blocking",    "pubsub", "stream",  "lease",    "list",      "lock",        "long",       "member",      "number",
+    "once",        "range",  "scan",    "server",   "set",       "sets",        "acl",        "setting",     "sort",
+    "transaction", "zset",   "script",  "function", "passwords",
 #ifndef HF_ON_MODEL
     "bitmap_long",
 #endif

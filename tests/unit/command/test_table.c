@@ -261,6 +261,7 @@ START_TEST(test_op_numbers_never_change)
         "acl|deluser",
         "_users",
         "_subscribers",
+        "_node-password",
     };
 
     hf_commands_init();

@@ -96,3 +96,24 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
     (void)c;
     hf_buf_printf(b, "%llu\n", (unsigned long long)now_ms);
 }
+
+struct hf_rights_passwords *hf_rights_passwords(struct hf_rights *r)
+{
+    (void)r;
+    HF_UNREACHABLE();
+}
+
+bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password)
+{
+    (void)r;
+    (void)password;
+    HF_UNREACHABLE();
+}
+
+bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args)
+{
+    (void)r;
+    (void)command;
+    (void)args;
+    HF_UNREACHABLE();
+}

@@ -1,0 +1,264 @@
+/* revoke.c: what ACL SETUSER, ACL LOAD and the registration of a requirepass change in the state. See passwords.h. */
+#include "acl/internal.h"
+#include "acl/passwords.h"
+#include "command/feed.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+_Static_assert(sizeof((struct hf_passwords *)0)->revoked <= HF_SETTING_VALUE_MAX, "the list is one setting");
+_Static_assert(HF_PASSWORDS_NODES_MAX < HF_PASSWORDS_REVOKED_MAX, "some revoked password can always be forgotten");
+
+static void take_setting(void *data, struct hf_slice name, struct hf_slice value)
+{
+    hf_passwords_take(data, name, value);
+}
+
+void hf_passwords_read(struct hf_store *s, struct hf_passwords *out)
+{
+    memset(out, 0, sizeof *out);
+    hf_store_setting_visit(s, take_setting, out);
+}
+
+static void put(struct hf_apply_ctx *cx, const char *name, struct hf_slice value)
+{
+    hf_store_setting_put(cx->store, hf_slice_str(name), value);
+    cx->are_settings_changed = true;
+}
+
+static void put_index(struct hf_apply_ctx *cx, const char *name)
+{
+    char text[24];
+
+    snprintf(text, sizeof text, "%" PRIu64, cx->revision >> 16);
+    put(cx, name, hf_slice_str(text));
+}
+
+/* ---- the list of revoked passwords ------------------------------------------------------------------- */
+
+static void put_revoked(struct hf_apply_ctx *cx, const struct hf_passwords *p)
+{
+    put(cx, HF_PASSWORDS_REVOKED, hf_slice(p->revoked, p->n_revoked * sizeof p->revoked[0]));
+}
+
+static void forget(struct hf_passwords *p, uint32_t i)
+{
+    if (i < p->n_revoked)
+        memmove(p->revoked + i, p->revoked + i + 1, (--p->n_revoked - i) * sizeof p->revoked[0]);
+}
+
+/* hash: at least HF_PASSWORDS_REVOKED_CHARS characters. */
+static void revoke_hash(struct hf_passwords *p, const char *hash)
+{
+    uint32_t oldest = 0;
+
+    if (hf_passwords_is_revoked(p, hash))
+        return;
+    if (p->n_revoked == HF_PASSWORDS_REVOKED_MAX) {
+        while (acl_is_registered(p, p->revoked[oldest]))
+            oldest++;
+        forget(p, oldest);
+    }
+    memcpy(p->revoked[p->n_revoked++], hash, sizeof p->revoked[0]);
+}
+
+/* `default` had its own passwords `before` and has those of `after` now. */
+static void revoke_own(struct hf_passwords *p, const struct hf_acl_user *before, const struct hf_acl_user *after)
+{
+    for (uint32_t i = 0; i < before->passwords.n; i++) {
+        struct hf_slice hash = acl_slice(&before->passwords.at[i]);
+
+        if (hash.len == HF_ACL_HASH_CHARS && acl_list_find(&after->passwords, hash) == NULL)
+            revoke_hash(p, (const char *)hash.ptr);
+    }
+}
+
+static void revoke_clusters(struct hf_apply_ctx *cx, struct hf_passwords *p)
+{
+    revoke_hash(p, p->cluster);
+    put(cx, HF_PASSWORDS_CLUSTER, hf_slice("", 0));
+}
+
+/* ---- ACL SETUSER ------------------------------------------------------------------------------------- */
+
+struct removal {
+    bool is_any;   /* some word removes passwords */
+    bool is_reset; /* some word removes all of them */
+    bool is_nopass;
+};
+
+static struct removal find_removal(struct hf_slice plain)
+{
+    struct hf_reader in = hf_reader(plain);
+    struct removal r = {0};
+
+    while (hf_reader_left(&in) != 0 && !in.failed) {
+        struct hf_slice word = hf_read_slice(&in);
+
+        r.is_nopass = r.is_nopass || hf_slice_is(word, "nopass");
+        r.is_reset = r.is_reset || acl_is_password_reset(word);
+        r.is_any = r.is_any || r.is_reset || (word.len != 0 && word.ptr[0] == '!');
+    }
+    return r;
+}
+
+static bool is_from_setting(const struct hf_passwords *p, struct hf_slice hash)
+{
+    bool is_valid = *p->cluster && hf_slice_is(hash, p->cluster);
+
+    for (uint32_t i = 0; i < p->n_nodes && !is_valid; i++)
+        is_valid = hf_slice_is(hash, p->nodes[i].hash) && !hf_passwords_is_revoked(p, p->nodes[i].hash);
+    return is_valid;
+}
+
+/* The words as they concern the user's own passwords. "!hash" of a setting's password becomes "#hash !hash", which
+ * cannot fail and ends nopass. While cluster-requirepass remains, nopass stays, so that clearing that setting still
+ * removes the requirement. */
+static void put_own_words(const struct hf_passwords *p, const struct hf_acl_user *u, struct hf_slice plain,
+                          struct hf_buf *out)
+{
+    bool keeps_nopass = u->is_without_password && *p->cluster && !hf_passwords_words_revoke(plain, p->cluster);
+    struct hf_reader in = hf_reader(plain);
+
+    while (hf_reader_left(&in) != 0 && !in.failed) {
+        struct hf_slice word = hf_read_slice(&in);
+
+        keeps_nopass = keeps_nopass && (word.len == 0 || word.ptr[0] != '#');
+        if (word.len != 0 && word.ptr[0] == '!' && is_from_setting(p, hf_slice(word.ptr + 1, word.len - 1))) {
+            if (keeps_nopass)
+                continue;
+            hf_buf_put_slice(out, word);
+            out->data[out->len - word.len] = '#';
+        }
+        hf_buf_put_slice(out, word);
+    }
+}
+
+static bool store_user(struct hf_apply_ctx *cx, struct hf_slice name, const struct hf_acl_user *u)
+{
+    struct hf_buf text = {0};
+    bool has_room;
+
+    hf_acl_user_describe(u, &text);
+    has_room = hf_store_user_put(cx->store, name, hf_buf_slice(&text));
+    if (has_room)
+        hf_feed_user(cx->feed, name, hf_buf_slice(&text));
+    hf_buf_free(&text);
+    return has_room;
+}
+
+/* After a reset, a password that the same command adds again belongs to the user and no longer to its setting. */
+static bool words_remove(struct hf_slice plain, struct removal r, const char *hash)
+{
+    return *hash && (r.is_reset || hf_passwords_words_revoke(plain, hash));
+}
+
+static bool change_default(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_acl_user *u, struct hf_slice plain,
+                           struct removal r, struct hf_buf *error)
+{
+    struct hf_buf words = {0}, text = {0};
+    struct hf_acl_user *before;
+    struct hf_passwords p;
+    bool is_done;
+
+    hf_passwords_read(cx->store, &p);
+    hf_acl_user_describe(u, &text);
+    before = hf_acl_user_parse(hf_buf_slice(&text));
+    put_own_words(&p, u, plain, &words);
+    is_done = hf_acl_user_change_plain(u, hf_buf_slice(&words), error);
+    if (is_done && r.is_nopass && u->is_without_password && p.n_nodes != 0) {
+        hf_buf_printf(error,
+                      "nopass would have no effect on node %" PRIu64
+                      ", which has a requirepass: clear it there with CONFIG SET first",
+                      p.nodes[0].id);
+        is_done = false;
+    }
+    is_done = is_done && store_user(cx, name, u);
+    if (is_done) {
+        revoke_own(&p, before, u);
+        for (uint32_t i = 0; i < p.n_nodes; i++)
+            if (words_remove(plain, r, p.nodes[i].hash))
+                revoke_hash(&p, p.nodes[i].hash);
+        if (words_remove(plain, r, p.cluster))
+            revoke_clusters(cx, &p);
+        if (u->is_without_password && r.is_nopass) { /* any password is valid, so none is left to keep out */
+            p.n_revoked = 0;
+            put(cx, HF_PASSWORDS_RESET, hf_slice("", 0));
+        } else if (r.is_reset) {
+            put_index(cx, HF_PASSWORDS_RESET);
+        }
+        put_revoked(cx, &p);
+    }
+    hf_acl_user_free(before);
+    hf_buf_free(&words);
+    hf_buf_free(&text);
+    return is_done;
+}
+
+bool hf_passwords_change_user(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_acl_user *u,
+                              struct hf_slice plain, struct hf_buf *error)
+{
+    struct removal r = find_removal(plain);
+    bool revokes = r.is_any && hf_store_level(cx->store) >= HF_LEVEL_REVOCATION, is_done;
+
+    if (revokes && hf_slice_eq(name, hf_slice_str("default")))
+        is_done = change_default(cx, name, u, plain, r, error);
+    else
+        is_done = hf_acl_user_change_plain(u, plain, error) && store_user(cx, name, u);
+    if (is_done && revokes)
+        put_index(cx, HF_PASSWORDS_CHANGED);
+    return is_done;
+}
+
+/* ---- ACL LOAD ---------------------------------------------------------------------------------------- */
+
+bool hf_passwords_replace_default(struct hf_apply_ctx *cx, const struct hf_acl_user *before,
+                                  const struct hf_acl_user *after, struct hf_buf *error)
+{
+    struct hf_passwords p;
+
+    if (hf_store_level(cx->store) < HF_LEVEL_REVOCATION)
+        return true;
+    hf_passwords_read(cx->store, &p);
+    for (uint32_t i = 0; i < p.n_nodes; i++) {
+        if (after->is_without_password && !*p.cluster && hf_passwords_is_revoked(&p, p.nodes[i].hash)) {
+            hf_buf_printf(error,
+                          "the ACL file gives the user default no password, and the requirepass of node %" PRIu64
+                          " is revoked: no password would be valid there. Nothing was changed",
+                          p.nodes[i].id);
+            return false;
+        }
+    }
+    put_index(cx, HF_PASSWORDS_CHANGED);
+    if (after->passwords.n == 0)
+        return true;
+    revoke_own(&p, before, after);
+    for (uint32_t i = 0; i < p.n_nodes; i++)
+        if (hf_passwords_user_revokes(after, p.nodes[i].hash))
+            revoke_hash(&p, p.nodes[i].hash);
+    if (hf_passwords_user_revokes(after, p.cluster))
+        revoke_clusters(cx, &p);
+    put_index(cx, HF_PASSWORDS_RESET);
+    put_revoked(cx, &p);
+    return true;
+}
+
+/* ---- the requirepass of a node ----------------------------------------------------------------------- */
+
+bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *hash, uint64_t since)
+{
+    char name[HF_SETTING_NAME_MAX];
+    struct hf_passwords p;
+
+    hf_passwords_read(cx->store, &p);
+    if (*hash && !*hf_passwords_of_node(&p, id) && p.n_nodes == HF_PASSWORDS_NODES_MAX)
+        return false;
+    if (*hash && since == HF_PASSWORDS_SET_NOW)
+        forget(&p, acl_find_revoked(&p, hash));
+    else if (*hash && hf_passwords_missed_reset(&p, hash, since))
+        revoke_hash(&p, hash);
+    put_revoked(cx, &p);
+    snprintf(name, sizeof name, HF_PASSWORDS_NODE "%" PRIu64, id);
+    put(cx, name, hf_slice_str(hash));
+    return true;
+}

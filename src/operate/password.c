@@ -1,0 +1,217 @@
+/* password.c: this node's requirepass in the replicated state (acl/passwords.h). The node registers its hash, so that
+ * the ACL commands of any node can list and revoke it, and finds out whether it is revoked. The leader deletes the
+ * registrations of former members. */
+#include "operate/internal.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LOOK_MS      20u
+#define TRY_AGAIN_MS 200u
+
+/* Its block belongs to the lane once that is closed. */
+struct registration {
+    struct hf_dispatch_req req; /* first */
+    struct hf_operator *o;
+    uint64_t n_sets;
+    struct hf_slice words[4];
+    char id[24], since[24], hash[HF_ACL_HASH_CHARS + 1];
+};
+
+static struct hf_rights_passwords *passwords_of(const struct hf_operator *o)
+{
+    return hf_rights_passwords(o->config.rights);
+}
+
+static bool is_in_use(const struct hf_operator *o)
+{
+    return o->settings != NULL && o->settings->password != NULL && o->config.rights != NULL;
+}
+
+static uint64_t own_id(const struct hf_operator *o)
+{
+    struct hf_consensus_status status;
+
+    hf_consensus_status(o->consensus, &status);
+    return status.node_id;
+}
+
+/* CONFIG SET has given the password, and this node's state does not reflect that yet. */
+static bool is_newly_set(const struct hf_operator *o)
+{
+    return o->password.n_sets != o->password.n_sets_registered || hf_state_applied_index(o->state) < o->password.index;
+}
+
+/* The log index from which this node has had its password. If it registered another one earlier, this one dates from
+ * its start. Otherwise it may be as old as the node's journal. */
+static uint64_t since(const struct hf_operator *o)
+{
+    bool is_changed = *hf_passwords_of_node(&passwords_of(o)->state, own_id(o)) != 0;
+
+    return is_changed && o->leader_index > o->password.start_index ? o->leader_index : o->password.start_index;
+}
+
+static void judge(struct hf_operator *o)
+{
+    struct hf_rights_passwords *p = passwords_of(o);
+    const char *password = o->settings->password(o->settings->data);
+
+    p->level = hf_state_level(o->state);
+    *p->own = 0;
+    if (*password)
+        hf_acl_hash(hf_slice_str(password), p->own);
+    p->is_own_revoked =
+        *p->own && !is_newly_set(o) &&
+        (hf_passwords_is_revoked(&p->state, p->own) || hf_passwords_missed_reset(&p->state, p->own, since(o)));
+}
+
+static bool is_registered(const struct hf_operator *o)
+{
+    const struct hf_rights_passwords *p = passwords_of(o);
+
+    return !is_newly_set(o) && strcmp(hf_passwords_of_node(&p->state, own_id(o)), p->own) == 0;
+}
+
+static void on_registered(struct hf_dispatch_req *req)
+{
+    struct registration *r = (struct registration *)(void *)req;
+    struct hf_operator *o = r->o;
+    bool is_error = hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR;
+
+    o->password.is_writing = false;
+    if (!is_error && r->n_sets != o->password.n_sets_registered) {
+        o->password.n_sets_registered = r->n_sets;
+        o->password.index = req->entry;
+    }
+    if (!is_error)
+        o->password.written_index = req->entry;
+    o->env->timer_start(o->env, &o->password.timer, is_error ? TRY_AGAIN_MS : 0);
+    hf_reply_free(&req->reply);
+    hf_free(r);
+}
+
+static void submit(struct hf_operator *o, uint64_t id, const char *hash, uint64_t since_index)
+{
+    struct registration *r = hf_calloc(1, sizeof *r);
+
+    r->o = o;
+    r->n_sets = o->password.n_sets;
+    snprintf(r->id, sizeof r->id, "%" PRIu64, id);
+    snprintf(r->since, sizeof r->since, "%" PRIu64, since_index);
+    snprintf(r->hash, sizeof r->hash, "%s", hash);
+    r->words[0] = hf_slice_str(HF_COMMAND_NODE_PASSWORD);
+    r->words[1] = hf_slice_str(r->id);
+    r->words[2] = hf_slice_str(r->hash);
+    r->words[3] = hf_slice_str(r->since);
+    r->req.cb = on_registered;
+    r->req.args = (struct hf_args){r->words, 4};
+    r->req.command = hf_command_internal(r->words[0]);
+    HF_ASSERT(r->req.command != NULL);
+    o->password.is_writing = true;
+    hf_lane_submit(o->lane, &r->req);
+}
+
+static void delete_former_member(struct hf_operator *o)
+{
+    const struct hf_passwords *state = &passwords_of(o)->state;
+    struct hf_consensus_status status;
+
+    hf_consensus_status(o->consensus, &status);
+    for (uint32_t i = 0; i < state->n_nodes; i++) {
+        uint32_t k = 0;
+
+        while (k < status.n_members && status.members[k].id != state->nodes[i].id)
+            k++;
+        if (k == status.n_members && state->nodes[i].id != status.node_id) {
+            submit(o, state->nodes[i].id, "", 0);
+            return;
+        }
+    }
+}
+
+static void warn_if_revoked(struct hf_operator *o)
+{
+    const struct hf_rights_user *user = hf_rights_find(o->config.rights, hf_slice_str("default"));
+    struct hf_slice password = hf_slice_str(o->settings->password(o->settings->data));
+    bool is_refused = hf_rights_is_revoked(o->config.rights, password) &&
+                      !(hf_acl_user_needs_password(user->acl) && hf_acl_user_takes(user->acl, password));
+
+    if (is_refused && !o->password.is_warned)
+        HF_LOG_WARN("operate",
+                    "the requirepass of this node was revoked by ACL SETUSER or ACL LOAD and is not accepted: remove "
+                    "it from the configuration, or set a password with CONFIG SET",
+                    "user=default");
+    o->password.is_warned = is_refused;
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    struct hf_operator *o = timer->data;
+    const struct hf_rights_passwords *p = passwords_of(o);
+
+    judge(o);
+    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || o->password.is_writing)
+        return;
+    if (o->awaited_index != 0 || hf_state_applied_index(o->state) < o->password.written_index) {
+        o->env->timer_start(o->env, timer, LOOK_MS);
+        return;
+    }
+    warn_if_revoked(o);
+    if (!is_registered(o))
+        submit(o, own_id(o), p->own, is_newly_set(o) ? HF_PASSWORDS_SET_NOW : since(o));
+    else if (o->leads)
+        delete_former_member(o);
+}
+
+void hf_operate_password_look(struct hf_operator *o)
+{
+    if (!is_in_use(o))
+        return;
+    judge(o);
+    if (!hf_timer_is_active(&o->password.timer))
+        o->env->timer_start(o->env, &o->password.timer, 0);
+}
+
+void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value)
+{
+    if (is_in_use(o))
+        hf_passwords_take(&passwords_of(o)->state, name, value);
+    hf_operate_password_look(o);
+}
+
+void hf_operate_password_was_set(struct hf_operator *o)
+{
+    o->password.n_sets++;
+    hf_operate_password_look(o);
+}
+
+bool hf_operate_password_is_pending(const struct hf_operator *o)
+{
+    struct hf_consensus_status status;
+
+    if (!is_in_use(o) || is_registered(o))
+        return false;
+    hf_consensus_status(o->consensus, &status);
+    /* A new cluster reaches the level in a moment; one with older members does not. */
+    for (uint32_t i = 0; i < status.n_members && hf_state_level(o->state) < HF_LEVEL_REVOCATION; i++)
+        if (status.members[i].id != status.node_id && status.members[i].level < HF_LEVEL_REVOCATION)
+            return false;
+    return status.leader_id != 0;
+}
+
+void hf_operate_password_open(struct hf_operator *o)
+{
+    o->password.timer = (struct hf_timer){.data = o, .cb = on_timer};
+    if (is_in_use(o))
+        o->password.start_index = hf_consensus_last_index(o->consensus);
+    hf_operate_password_look(o);
+}
+
+void hf_operate_password_close(struct hf_operator *o)
+{
+    o->env->timer_stop(o->env, &o->password.timer);
+}
