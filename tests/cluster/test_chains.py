@@ -136,6 +136,10 @@ def test_files_from_other_systems():
             assert presented(f, node) == "node middle"
             saved("ca.crt", f.text("root"))
             saved("ca.key", f.read("root.key"))
+            node.call("CONFIG", "SET", "tls-auth-clients", "optional")
+            said = tool("cli", "-p", str(node.tls_port), "--tls", "--cacert", f.path("saved-ca.crt"), "--cert",
+                        saved("client", f.text("node middle")), "--key", f.path("saved-key"), "PING")
+            assert said[:2] == (0, "PONG\n"), said
             with tempfile.TemporaryDirectory(dir=f.dir) as made:
                 for name in ("ca.crt", "ca.key"):
                     shutil.copy(f.path(f"saved-{name}"), os.path.join(made, name))
