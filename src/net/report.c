@@ -127,6 +127,7 @@ void hf_net_reports_note(struct hf_net_conn *c, struct hf_net_topic *t)
     struct hf_net *net = c->net;
 
     net->reports.change++;
+    net->reports.has_news = true;
     update_queue(&net->reports, t);
     /* No client can publish in a Sentinel channel, so its count is not worth a wait for a leader that may be dead. */
     if (!c->is_closing && !hf_is_sentinel_channel(hf_net_topic_name(t)) && hf_net_reports_are_on(net))
@@ -315,6 +316,7 @@ static void run(struct hf_net *net)
 
     if (net->is_closing)
         return;
+    r->has_news = false;
     if (can_send && !r->is_busy)
         start_request(net, status->node_id);
     if (!has_changes || !can_send || net->env->boot_ms(net->env) - r->waiting_since_ms >= HOLD_MS)
@@ -331,6 +333,14 @@ static void on_task(struct hf_task *task)
 static void on_timer(struct hf_timer *timer)
 {
     run(timer->data);
+}
+
+/* No guarantee, since another report may be in flight. But it usually keeps a client that has just disconnected out of
+ * the next count. */
+void hf_net_reports_flush(struct hf_net *net)
+{
+    if (net->reports.has_news)
+        run(net);
 }
 
 void hf_net_reports_refresh(struct hf_net *net)

@@ -36,6 +36,7 @@ struct hf_net_reports {
     struct hf_lane *lane;
     struct hf_task task;
     struct hf_timer timer;
+    bool has_news;             /* subscriptions have changed in this turn of the loop */
     bool is_busy;              /* a request is in flight */
     uint64_t waiting_since_ms; /* start of the first request since the last successful one; 0 = none */
 
@@ -59,6 +60,8 @@ void hf_net_reports_note(struct hf_net_conn *c, struct hf_net_topic *t);
 void hf_net_reports_leave(struct hf_net_conn *c);
 /* The sessions in the state may have changed. */
 void hf_net_reports_refresh(struct hf_net *net);
+/* A client's command is about to be submitted: a report that is ready goes first. */
+void hf_net_reports_flush(struct hf_net *net);
 /* Once a second. */
 void hf_net_reports_tick(struct hf_net *net);
 /* Reports whether the state has the subscriber counts. */

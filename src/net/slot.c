@@ -358,6 +358,7 @@ void hf_net_slot_submit(struct hf_net_conn *c, struct hf_net_slot *slot, bool is
     c->in_flight_bytes += slot->in_flight_bytes;
     if (!slot->is_own)
         hf_net_leaderless_note(c, &slot->req);
+    hf_net_reports_flush(c->net);
     hf_lane_submit(hf_net_conn_lane(c), &slot->req);
 }
 

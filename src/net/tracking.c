@@ -83,14 +83,16 @@ static bool is_broadcast(const struct hf_net_tracker *t)
 
 /* ---- telling ----------------------------------------------------------------------------------------- */
 
+/* The client drops its cache for this, so once is enough until it reads again. */
 static void push_broken(struct hf_net_tracker *t)
 {
     struct hf_client *client = &t->conn->client;
     struct hf_reply push = {0};
 
     client->tracking.flags |= HF_TRACKING_BROKEN;
-    if (client->protocol < 3)
+    if (client->protocol < 3 || t->knows_broken)
         return;
+    t->knows_broken = true;
     hf_reply_push(&push, 2);
     hf_reply_bulk_str(&push, "tracking-redir-broken");
     hf_reply_int(&push, (int64_t)client->tracking.redirect);
@@ -202,6 +204,7 @@ void hf_net_tracking_tell(struct hf_net *net)
 /* The clients that hold this key, but for those for which is_kept says so, will be told and hold it no longer. */
 static void invalidate(struct hf_net *net, struct hf_net_tracked_key *k, uint64_t index, uint64_t origin)
 {
+    bool has_dropped = false;
     uint32_t n = 0;
     size_t mark;
 
@@ -212,16 +215,21 @@ static void invalidate(struct hf_net *net, struct hf_net_tracked_key *k, uint64_
 
         if (!h->tracker || index <= h->after || (origin != 0 && origin == hf_net_tracker_ignored(h->tracker)))
             continue;
-        put_receiver(net, h->tracker); /* which uses it from here on */
+        if (h->tracker->conn && is_broadcast(h->tracker)) { /* it read the key before it switched to BCAST */
+            hf_net_tracker_release(h->tracker);
+        } else {
+            put_receiver(net, h->tracker); /* which uses it from here on */
+            n++;
+        }
         h->tracker = NULL;
-        n++;
+        has_dropped = true;
     }
-    if (n == 0) {
+    if (n == 0)
         net->tracking.news.len = mark - sizeof(uint32_t) - k->len;
-        return;
-    }
-    hf_store_u32(net->tracking.news.data + mark, n);
-    hf_net_tracked_shrink(&net->tracking.keys, k);
+    else
+        hf_store_u32(net->tracking.news.data + mark, n);
+    if (has_dropped)
+        hf_net_tracked_shrink(&net->tracking.keys, k);
 }
 
 static void forget_everything(struct hf_net *net)
@@ -231,7 +239,7 @@ static void forget_everything(struct hf_net *net)
     tell_everything(net);
 }
 
-static uint64_t *changed_at(const struct hf_net *net, struct hf_slice key)
+static struct hf_net_changed *changed_at(const struct hf_net *net, struct hf_slice key)
 {
     return &net->tracking.changed[hf_net_tracked_hash(&net->tracking.keys, key) % CHANGED_PLACES];
 }
@@ -247,6 +255,7 @@ static void begin_anew(struct hf_net *net, uint64_t index)
 
 void hf_net_tracking_change(struct hf_net *net, const struct hf_feed_record *r)
 {
+    struct hf_net_changed *changed;
     struct hf_net_tracked_key *k;
 
     hf_net_own_change(net, r);
@@ -256,7 +265,9 @@ void hf_net_tracking_change(struct hf_net *net, const struct hf_feed_record *r)
     }
     if (net->tracking.n_changes++ >= HF_NET_TRACKED_TOGETHER)
         return;
-    *changed_at(net, r->change.key) = r->index;
+    changed = changed_at(net, r->change.key);
+    changed->origin = changed->index != r->index || changed->origin == r->origin ? r->origin : 0;
+    changed->index = r->index;
     k = hf_net_tracked_find(&net->tracking.keys, r->change.key);
     if (k)
         invalidate(net, k, r->index, r->origin);
@@ -407,6 +418,7 @@ void hf_net_tracking_remember(struct hf_net_slot *slot)
         return;
     if (index == 0 && hf_reply_first_tag(hf_buf_slice(&slot->req.reply.buf)) == HF_REPLY_ERROR)
         return; /* it was not read */
+    t->knows_broken = false;
     if (slot->reading->n > HF_NET_TRACKED_TOGETHER) {
         receiver_of(t)->has_missed = true; /* which makes the next message one about everything */
         put_news(net, hf_slice(NULL, 0), 1);
@@ -417,7 +429,10 @@ void hf_net_tracking_remember(struct hf_net_slot *slot)
         index--; /* EXEC, EVAL: later commands of the same entry may have changed what it has read */
     while (hf_reader_left(&in) != 0) {
         struct hf_slice key = hf_read_slice(&in);
-        bool is_old = index < net->tracking.complete_after || *changed_at(net, key) > index;
+        const struct hf_net_changed *changed = changed_at(net, key);
+        bool is_ignored =
+            changed->index == index + 1 && changed->origin != 0 && changed->origin == hf_net_tracker_ignored(t);
+        bool is_old = index < net->tracking.complete_after || (changed->index > index && !is_ignored);
 
         if (is_broadcast(t) ? is_old && hf_net_broadcast_reaches(t, key)
                             : is_old || key.len > HF_NET_TRACKED_KEY_BYTES_MAX || is_full(&net->tracking)) {
@@ -521,6 +536,7 @@ static void redirect(struct hf_net_tracker *t, struct hf_net_tracker *to)
     struct hf_net_tracker *before = t->redirect;
 
     t->redirect = to ? use(to) : NULL;
+    t->knows_broken = false;
     if (to)
         to->n_redirected++;
     if (before) {

@@ -47,8 +47,9 @@ struct hf_net_tracker {
     struct hf_net_tracker *redirect; /* which have this; NULL = it is told itself */
     struct hf_net_prefix **prefixes; /* BCAST; in the order of their names */
     uint32_t n_prefixes;
-    bool has_missed; /* something could not be told, because it does not listen yet */
-    uint64_t origin; /* what its writes carry in the log; 0 while it does not track, and below feature level 4 */
+    bool knows_broken; /* it has got tracking-redir-broken since its last read */
+    bool has_missed;   /* something could not be told, because it does not listen yet */
+    uint64_t origin;   /* what its writes carry in the log; 0 while it does not track, and below feature level 4 */
     struct hf_net_tracker *next_by_origin;
     uint64_t written_index, answered_index; /* of its latest change in the feed, and of its latest reply */
     struct hf_buf deferred;                 /* pushes, each as hf_buf_put_slice writes it */
@@ -137,18 +138,24 @@ void hf_net_broadcast_tell(struct hf_net_broadcast *b,
 
 /* ---- tracking.c ------------------------------------------------------------------------------------ */
 
+/* The latest change of the keys that share a hash. */
+struct hf_net_changed {
+    uint64_t index;
+    uint64_t origin; /* of all their changes in that entry; 0 = unknown, or several */
+};
+
 struct hf_net_tracking {
     uint32_t n_clients; /* that have it on */
     struct hf_prng prng;
     struct hf_net_tracked keys;
     struct hf_net_broadcast broadcast;
     struct hf_net_tracker *by_origin[HF_NET_ORIGIN_BUCKETS];
-    uint64_t keys_max;       /* tracking-table-max-keys, 0 = no limit */
-    uint64_t *changed;       /* by hash: the latest index at which one of these keys has changed */
-    uint64_t complete_after; /* index behind which no change is missing there */
-    uint32_t n_changes;      /* that the feed has brought in this turn */
-    struct hf_buf news;      /* keys, each with the clients that have yet to be told */
-    struct hf_lane *lane;    /* for the question */
+    uint64_t keys_max;              /* tracking-table-max-keys, 0 = no limit */
+    struct hf_net_changed *changed; /* by hash */
+    uint64_t complete_after;        /* index behind which no change is missing there */
+    uint32_t n_changes;             /* that the feed has brought in this turn */
+    struct hf_buf news;             /* keys, each with the clients that have yet to be told */
+    struct hf_lane *lane;           /* for the question */
     bool is_asking;
     uint64_t asked_ms,
         reached_index;  /* the last answer is good for a question of then, when this is applied; 0 = none */

@@ -83,7 +83,37 @@ def test_a_blocked_client_gets_the_invalidations_of_others_at_once_and_its_own_l
             assert [client.read(), client.read()] == [b"job", [b"invalidate", [b"to"]]]
 
 
+def test_no_invalidation_is_sent_twice_or_against_noloop():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.leader()
+        client = tracking(node)
+        client.call("GET", "a")
+        client.call("CLIENT", "TRACKING", "OFF")
+        client.call("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
+        node.call("SET", "a", 1)
+        assert client.read() == [b"invalidate", [b"a"]]
+        for words in (["MULTI"], ["SET", "b", 1], ["GET", "b"]):
+            client.call(*words)
+        assert client.call("EXEC") == ["OK", b"1"]
+        assert invalidated(client, node, "c") == {"c"}
+
+
+def test_a_broken_redirection_is_reported_once_until_the_next_read():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.leader()
+        target = node.conn()
+        target_id = target.call("CLIENT", "ID")
+        client = tracking(node, "REDIRECT", target_id)
+        client.call("GET", "a")
+        target.close()
+        assert client.read() == [b"tracking-redir-broken", target_id]
+        node.call("SET", "a", 1)
+        assert client.call("GET", "a") == b"1"
+        node.call("SET", "a", 2)
+        assert client.read() == [b"tracking-redir-broken", target_id]
+
+
 if __name__ == "__main__":
-    run_tests([test_the_keys_that_a_script_reads_are_tracked,
-               test_a_reply_precedes_the_invalidation_that_its_command_causes,
-               test_a_blocked_client_gets_the_invalidations_of_others_at_once_and_its_own_last])
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
