@@ -181,6 +181,9 @@ void hf_state_commit(struct hf_state *st);
 uint64_t hf_state_applied_index(const struct hf_state *st);
 /* For how long the writer has not finished a step, 0 = it has nothing to do: a hung disk shows here. Loop thread. */
 uint64_t hf_state_stall_ms(struct hf_state *st);
+/* Report whether no entry is applied because the memory is full, and the writer fails or has stalled for patience_ms. A
+ * state that is merely busy, for example with a long script, is not stuck. Loop thread. */
+bool hf_state_is_stuck(struct hf_state *st, uint64_t patience_ms);
 /* How far changes are ahead of the writer, on the scale of pressure.h. Loop thread. */
 uint32_t hf_state_pressure(const struct hf_state *st);
 uint64_t hf_state_queued_index(const struct hf_state *st);

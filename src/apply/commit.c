@@ -78,6 +78,7 @@ static void on_write_failed(struct hf_state *st)
     }
     if (st->is_closing) /* its timers are stopped */
         return;
+    c->is_retrying = true;
     redo_files_cut(st->redo, UINT64_MAX); /* their space is needed */
     HF_LOG_WARN("state", "the database cannot be written now, trying again", "error=\"%s\"", text);
     st->env->timer_start(st->env, &c->retry_timer, RETRY_MS);
@@ -101,9 +102,10 @@ static void on_step(struct hf_job *job)
         break;
     case HF_WRITTEN_COMMIT:
         c->is_committed = c->is_unsettled = c->awaits_reader = true;
+        c->is_retrying = false;
         break;
     case HF_WRITTEN:
-        c->is_writing = false;
+        c->is_writing = c->is_retrying = false;
         c->written_ms = st->env->boot_ms(st->env);
         c->pause_ms = hf_writer_is_disk_short(c->writer) ? 0 : PAUSE_FACTOR * (c->written_ms - c->begun_ms);
         c->pause_ms = c->pause_ms < PAUSE_MAX_MS ? c->pause_ms : PAUSE_MAX_MS;
@@ -248,7 +250,7 @@ static void on_swap(struct hf_state *st)
     struct commits *c = &st->commits;
 
     st->env->timer_stop(st->env, &c->retry_timer);
-    c->is_writing = c->is_unsettled = c->awaits_reader = false;
+    c->is_writing = c->is_unsettled = c->awaits_reader = c->is_retrying = false;
     c->pause_ms = 0;
 }
 
@@ -376,6 +378,11 @@ uint64_t hf_state_stall_ms(struct hf_state *st)
         c->progress = progress;
     }
     return now_ms - c->stepped_ms;
+}
+
+bool hf_state_is_stuck(struct hf_state *st, uint64_t patience_ms)
+{
+    return commit_is_memory_full(st) && (st->commits.is_retrying || hf_state_stall_ms(st) >= patience_ms);
 }
 
 uint32_t hf_state_pressure(const struct hf_state *st)

@@ -16,6 +16,7 @@
 #include "apply/room.h"
 #include "base/buf.h"
 #include "command/feed.h"
+#include "command/monitor.h"
 
 #include <stdatomic.h>
 
@@ -92,6 +93,7 @@ struct commits {
     bool is_committed;            /* while it is writing: only the checkpoint is left */
     bool is_unsettled;            /* committed, and not taken over by the store */
     bool awaits_reader;           /* the checkpoint waits until the state's thread sees that commit */
+    bool is_retrying;             /* the last attempt to write failed */
     bool is_asked;                /* the next generation shall begin as soon as it can */
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
@@ -112,6 +114,8 @@ struct hf_state {
     _Atomic uint64_t reply_bytes_max;
     _Atomic unsigned feed_wants; /* hf_feed_wants */
     atomic_bool is_in_hurry;     /* closing with many entries: the journal has them for the next start */
+
+    struct hf_monitor monitor;
 
     /* the executor's thread, in its turn */
     struct hf_store_config store_config; /* but for the path */

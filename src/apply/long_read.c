@@ -66,7 +66,7 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
         cx.shown_clock_ms = req->shown_clock_ms ? req->shown_clock_ms : state_guess_clock_ms(st, now_ms);
     hf_store_begin_pauses(st->store, &r->pauses, has_notes);
     req->command->read(&cx, &req->args, &req->reply);
-    if (r->pauses.is_over || r->turn.is_over) {
+    if (r->pauses.is_over || r->turn.is_over || atomic_load(&st->monitor.has_interrupted)) {
         hf_reply_free(&req->reply);
         return false;
     }
@@ -216,7 +216,9 @@ static bool attempt(struct hf_state *st, struct hf_state_read *req, bool has_pau
     bool is_done;
 
     st->longs.is_inside = true;
+    hf_monitor_attach(&st->monitor);
     is_done = run_read(&r, has_pauses, now_ns / 1000000);
+    hf_monitor_attach(NULL);
     if (r.has_left)
         hf_turns_take(&st->longs.turns);
     leave_store(&r);

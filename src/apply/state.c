@@ -23,14 +23,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#define QUEUE_BYTES_MAX (128ull << 20)
-#define REPLY_BYTES_MAX (4ull << 30)
-#define MANY_BYTES      (1ull << 20) /* of entries: they had better come together */
-#define QUEUE_JOBS      4u           /* a full queue has so many */
-#define LINGER_MS       4u           /* between two jobs for which nobody waits */
-#define LINGER_BYTES    (64u << 10)  /* so much is worth waking the thread */
-#define SETTLE_ROWS     4096u        /* taken over by one job: less than a millisecond */
-#define FREE_ROWS       16384u       /* likewise */
+#define QUEUE_BYTES_MAX  (128ull << 20)
+#define REPLY_BYTES_MAX  (4ull << 30)
+#define MANY_BYTES       (1ull << 20) /* of entries: they had better come together */
+#define QUEUE_JOBS       4u           /* a full queue has so many */
+#define LINGER_MS        4u           /* between two jobs for which nobody waits */
+#define LINGER_BYTES     (64u << 10)  /* so much is worth waking the thread */
+#define SETTLE_ROWS      4096u        /* taken over by one job: less than a millisecond */
+#define FREE_ROWS        16384u       /* likewise */
+#define CLOSE_SCRIPTS_MS 1000u        /* scripts may delay hf_state_close for this long */
 
 static void finish_job(struct hf_job *job);
 static void run_job(struct hf_job *job);
@@ -89,6 +90,11 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
     int err =
         hf_apply_entry_noting(j->st->store, req->entry, result, &j->feed, &j->has_settings, j->why, sizeof j->why);
 
+    if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
+        /* The entry has a result that no other node has. A failed store commits nothing; the next start replays it. */
+        err = HF_E_CANCELED;
+        hf_store_fail(j->st->store, err, "a script was interrupted");
+    }
     hf_counter_add(j->st->stats.entries, 1);
     if (result)
         hf_counter_add(j->st->stats.commands, result->n);
@@ -294,7 +300,9 @@ static void run_job(struct hf_job *job)
     struct hf_state *st = j->st;
 
     long_reads_take_turn(st);
+    hf_monitor_attach(&st->monitor);
     run_in_turn(j);
+    hf_monitor_attach(NULL);
     long_reads_give_turn(st);
 }
 
@@ -418,7 +426,7 @@ void state_fail(struct hf_state *st, int err, const char *why)
         return;
     st->is_failed = true;
     commit_stop(st);
-    if (st->events.on_failed)
+    if (st->events.on_failed && !atomic_load(&st->monitor.has_interrupted))
         st->events.on_failed(st->events.data, err, why);
 }
 
@@ -718,6 +726,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     commit_start(st, config);
     room_init(&st->room, st->commits.memory_max, config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX);
     register_stats(st, stats);
+    hf_monitor_init(&st->monitor, env, stats);
     *meta = *hf_store_durable_meta(st->store);
     hf_buf_put(&st->configuration, meta->configuration.ptr, meta->configuration.len);
     meta->configuration = hf_buf_slice(&st->configuration);
@@ -761,6 +770,7 @@ void hf_state_close(struct hf_state *st)
     st->is_closing = true;
     commit_stop(st);
     redo_files_hurry(st->redo);
+    hf_monitor_interrupt(&st->monitor, CLOSE_SCRIPTS_MS);
     long_reads_close(st);
     st->env->unpost(st->env, &st->task);
     atomic_store(&st->is_in_hurry, st->queued_bytes >= MANY_BYTES);

@@ -88,6 +88,8 @@ struct hf_consensus_events {
     /* As leader: whether an entry is submitted as soon as the last one is delivered. It tells the others of the commit,
      * which needs no message of its own then. May be NULL. */
     bool (*has_next_entry)(void *data);
+    /* As leader: whether a submitted entry is not applied yet. A transfer waits for it. May be NULL. */
+    bool (*is_applying)(void *data);
     /* This node was removed from the cluster: the owner stops it cleanly. */
     void (*on_removed)(void *data, const char *why);
     /* The node cannot go on; err and text say why. Called at most once; the owner stops. */
@@ -164,6 +166,8 @@ void hf_consensus_state_durable(struct hf_consensus *c, uint64_t index, uint64_t
                                 struct hf_slice configuration);
 /* Continue delivery after on_commit returned false. */
 void hf_consensus_resume(struct hf_consensus *c);
+/* Entries up to this index are committed and stored here: their delivery depends only on the owner. */
+uint64_t hf_consensus_deliverable_index(const struct hf_consensus *c);
 
 /* ---- state copies ------------------------------------------------------------------------------------- */
 

@@ -478,7 +478,7 @@ static void deliver_one(struct hf_consensus *c, struct hf_log_entry *e)
         c->is_delivery_paused = true;
 }
 
-static uint64_t deliverable_index(const struct hf_consensus *c)
+uint64_t hf_consensus_deliverable_index(const struct hf_consensus *c)
 {
     return c->commit_index < c->durable_index ? c->commit_index : c->durable_index;
 }
@@ -496,7 +496,8 @@ static void on_delivery_read(struct hf_journal_read *req, int rc, struct hf_log_
                           c->dir, hf_strerror(rc));
     for (size_t i = 0; i < n; i++) {
         goes_on = goes_on && !c->is_delivery_paused && !c->has_failed && !c->install.is_active &&
-                  entries[i]->index == c->delivered_index + 1 && entries[i]->index <= deliverable_index(c) &&
+                  entries[i]->index == c->delivered_index + 1 &&
+                  entries[i]->index <= hf_consensus_deliverable_index(c) &&
                   (entries[i]->type != HF_ENTRY_CONFIGURATION || hf_consensus_can_step(c));
         if (goes_on)
             deliver_one(c, entries[i]);
@@ -511,7 +512,7 @@ static void on_delivery_read(struct hf_journal_read *req, int rc, struct hf_log_
 /* Hand committed and stored entries to the owner, in order (R22: never beyond what the local journal has stored). */
 void hf_consensus_deliver(struct hf_consensus *c)
 {
-    uint64_t upto = deliverable_index(c);
+    uint64_t upto = hf_consensus_deliverable_index(c);
 
     if (c->is_delivering || c->is_delivery_reading || c->is_closing || !c->is_raft_open || c->install.is_active)
         return;
@@ -545,7 +546,7 @@ void hf_consensus_deliver(struct hf_consensus *c)
         }
         deliver_one(c, e);
         hf_log_entry_unref(e);
-        upto = deliverable_index(c);
+        upto = hf_consensus_deliverable_index(c);
     }
     c->is_delivering = false;
     hf_journal_await(c->journal, c->delivered_index + 1);
@@ -678,9 +679,9 @@ static void on_status_timer(struct hf_timer *timer)
     hf_consensus_check_behind(c);
     hf_consensus_check_self(c); /* a crash may have come before it was written down */
     hf_consensus_compact(c);
+    c->env->timer_start(c->env, &c->status_timer, HF_STATUS_INTERVAL_MS); /* a transfer may shorten it */
     hf_consensus_transfer_progress(c);
     hf_consensus_operate_progress(c);
-    c->env->timer_start(c->env, &c->status_timer, HF_STATUS_INTERVAL_MS);
 }
 
 /* ---- submit ------------------------------------------------------------------------------------------- */

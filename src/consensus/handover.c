@@ -4,6 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* A transfer waits at most this long for the state: enough for a script with the default budget. */
+#define APPLY_WAIT_MS 6000u
+
 /* ---- transfer ----------------------------------------------------------------------------------------- */
 
 static void finish_transfer(struct hf_consensus *c, int rc)
@@ -35,6 +38,20 @@ static uint64_t best_target(struct hf_consensus *c)
     return best;
 }
 
+/* Other nodes give up on the replies of a former leader after a second, so the leader applies its entries first. */
+static bool waits_for_state(struct hf_consensus *c)
+{
+    uint64_t now_ms = hf_consensus_now(c), waited_ms = now_ms - c->transfer_start_ms, look_ms = 2 + waited_ms / 16;
+
+    if (waited_ms >= APPLY_WAIT_MS || c->commit_index != hf_journal_next_index(c->journal) - 1 ||
+        !c->events.is_applying || !c->events.is_applying(c->events.data))
+        return false;
+    c->transfer_waited_ms = waited_ms;
+    if (!hf_timer_is_due_by(&c->status_timer, now_ms + look_ms))
+        c->env->timer_start(c->env, &c->status_timer, look_ms);
+    return true;
+}
+
 /* Quiesce first: nothing new is submitted, everything is stored and acknowledged by the target, then TimeoutNow; a
  * transfer under load would only cost an election timeout. */
 void hf_consensus_transfer_progress(struct hf_consensus *c)
@@ -48,7 +65,9 @@ void hf_consensus_transfer_progress(struct hf_consensus *c)
         finish_transfer(c, 0);
         return;
     }
-    if (hf_consensus_now(c) > c->transfer_deadline_ms) {
+    if (waits_for_state(c))
+        return;
+    if (hf_consensus_now(c) > c->transfer_deadline_ms + c->transfer_waited_ms) {
         finish_transfer(c, HF_E_TIMEOUT);
         return;
     }
@@ -85,7 +104,9 @@ void hf_consensus_transfer(struct hf_consensus *c, uint64_t target, uint64_t tim
     c->is_transferring = true;
     hf_consensus_lease_give_up(c);
     c->has_sent_transfer = false;
-    c->transfer_deadline_ms = hf_consensus_now(c) + timeout_ms;
+    c->transfer_start_ms = hf_consensus_now(c);
+    c->transfer_deadline_ms = c->transfer_start_ms + timeout_ms;
+    c->transfer_waited_ms = 0;
     c->env->timer_start(c->env, &c->status_timer, 20); /* looks at the deadline too */
     hf_consensus_transfer_progress(c);
 }

@@ -333,7 +333,8 @@ struct hf_consensus {
 
     /* leadership transfer */
     bool is_transferring, has_sent_transfer;
-    uint64_t transfer_target, transfer_deadline_ms;
+    uint64_t transfer_target, transfer_start_ms, transfer_deadline_ms;
+    uint64_t transfer_waited_ms; /* for the state, which does not count towards the deadline */
     void (*transfer_cb)(void *data, int rc);
     void *transfer_data;
 

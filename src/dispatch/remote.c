@@ -36,7 +36,7 @@ void hf_dispatch_answer_remote(struct hf_dispatch_req *req)
     if (req->outcome == OUTCOME_REFUSED)
         hf_proxy_refuse(req->lane->remote, r->sequence);
     else
-        hf_proxy_answer(req->lane->remote, r->sequence, req->index, hf_buf_slice(&req->reply.buf));
+        hf_proxy_answer_moved(req->lane->remote, r->sequence, req->index, &req->reply.buf);
     free_remote_req(req);
 }
 

@@ -122,12 +122,12 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
     struct hf_dispatcher *d = req->lane->d;
     uint64_t term = req->lane->term;
 
+    (void)reply; /* it is in req->reply */
     hf_dispatch_landed(req);
     if (req->command->flags & HF_CMD_RIGHTS)
         hf_dispatch_end_change(d, fate);
     switch (fate) {
     case HF_FATE_APPLIED:
-        hf_buf_put(&req->reply.buf, reply.ptr, reply.len);
         req->index = req->entry = op->index;
         req->term = term;
         hf_dispatch_finish(req, OUTCOME_RAN);
@@ -234,6 +234,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.data = req;
     req->op.propose.cb = on_proposed;
     req->op.propose.trace = req->trace;
+    req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
         hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
@@ -384,6 +385,13 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
     }
 }
 
+/* The leader is reachable but busy, for example with a long script: this time does not count towards NOLEADER. */
+static enum hf_wait wait_for_window(struct hf_dispatcher *d, struct hf_dispatch_req *req)
+{
+    req->queued_ns = d->env->boot_ns(d->env);
+    return WAIT_LINK;
+}
+
 enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                  uint64_t leader, uint64_t term)
 {
@@ -398,8 +406,10 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     if (hf_dispatch_is_refusing(d, term))
         return WAIT_LEADER;
     link = hf_consensus_proxy_link(d->consensus, leader);
-    if (link == NULL || (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes)))
+    if (link == NULL)
         return WAIT_LINK;
+    if (bytes > HF_BUF_LARGE_BYTES && !hf_proxy_has_room(d->proxy, link, bytes))
+        return wait_for_window(d, req);
     if (!hf_dispatch_take_memory(d, lane, bytes, &memory))
         return WAIT_MEMORY;
     /* A lane there that has refused a command refuses all later ones of that term, also if its node leads on. When all
@@ -431,6 +441,8 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
             lane->forwarded_write_seq = req->seq;
         return WAIT_NOTHING;
     }
+    if (rc == HF_E_BUSY)
+        return wait_for_window(d, req);
     if (rc != HF_E_LIMIT)
         return WAIT_LINK;
     hf_dispatch_leave_queue(lane, req);

@@ -3,6 +3,7 @@
  * of one moment. */
 #include "base/util.h"
 #include "command/args.h"
+#include "command/monitor.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
@@ -167,6 +168,8 @@ static void put_stats(struct info *info)
     put(info, "tracking_total_keys", gauge(info, HF_METRIC_TRACKED_KEYS, HF_METRIC_TRACKED_KEYS_HELP));
     put(info, "tracking_total_items", gauge(info, HF_METRIC_TRACKED_ITEMS, HF_METRIC_TRACKED_ITEMS_HELP));
     put(info, "tracking_total_prefixes", gauge(info, HF_METRIC_TRACKED_PREFIXES, HF_METRIC_TRACKED_PREFIXES_HELP));
+    put(info, "scripts_slow", counter(info, HF_METRIC_SLOW_SCRIPTS, HF_METRIC_SLOW_SCRIPTS_HELP));
+    put(info, "scripts_ended", counter(info, HF_METRIC_ENDED_SCRIPTS, HF_METRIC_ENDED_SCRIPTS_HELP));
     put(info, "total_error_replies", counter(info, HF_METRIC_ERRORS, "Replies to clients that were errors"));
 }
 

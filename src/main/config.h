@@ -68,7 +68,7 @@ struct hf_config {
     /* state */
     uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
     uint64_t free_disk_min;
-    uint64_t script_steps; /* of all nodes; scripts read it in the state */
+    uint64_t script_steps, script_memory; /* of all nodes; scripts read them in the state */
     bool enable_debug_command;
     /* where it came from */
     char *config_file;         /* "" or the absolute path */

@@ -212,9 +212,12 @@ const struct hf_setting hf_settings_table[] = {
      "memory for pages of the database, once for reading and once for writing"},
     {"min-free-disk", BYTES, AT(free_disk_min), "256mb", 0, 1024 * GB, CLUSTER, NULL, NULL, NULL,
      "minimum free disk space; with less on any member, writes that add data fail with NOSPACE. 0 = no limit"},
-    {"script-steps", NUMBER, AT(script_steps), "2500000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL, NULL,
-     "how much a script may do before it is ended: an instruction of Lua is a step, as is about a hundredth of a "
-     "microsecond of other work. Nobody else is served meanwhile"},
+    {"script-steps", NUMBER, AT(script_steps), "500000000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL,
+     NULL,
+     "work after which a script is ended and undone. A step is an instruction of Lua or about 10 ns of other work, so "
+     "the default is about five seconds; other commands wait meanwhile. Below feature level 5 the default is 2500000"},
+    {"script-memory", BYTES, AT(script_memory), "512mb", 16 * MB, GB, REPLICATED, NULL, NULL, NULL,
+     "limit for the Lua memory of a script, for its writes and for its reply, each. Needs feature level 5"},
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
 };

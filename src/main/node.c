@@ -181,6 +181,13 @@ static void on_cluster_clock(void *data, int64_t clock_ms, uint64_t term, bool i
         hf_propose_on_cluster_clock(node->proposer, clock_ms, term, is_leader);
 }
 
+static bool is_applying(void *data)
+{
+    const struct hf_node *node = data;
+
+    return node->proposer && hf_propose_is_applying(node->proposer);
+}
+
 static uint64_t state_stall_ms(void *data)
 {
     return hf_state_stall_ms(((struct hf_node *)data)->state);
@@ -367,6 +374,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                      .state_stall_ms = state_stall_ms,
                                      .state_pressure = state_pressure,
                                      .has_next_entry = has_next_entry,
+                                     .is_applying = is_applying,
                                      .on_removed = on_removed,
                                      .on_failed = on_consensus_failed};
     struct hf_snapshots_events sne = {.data = node,

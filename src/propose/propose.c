@@ -10,7 +10,8 @@
  *
  * Until it is submitted a batch can be refused: it did not happen. A pending one is decided by what is committed at
  * its index: the entry itself (same term and nonce), or another (R21: refused for good). When neither comes in time its
- * clients hear UNKNOWN and it is forgotten. An applying one always ends well; it never times out.
+ * clients hear UNKNOWN and it is forgotten. It does not time out while it is committed and waits for room in the queue
+ * of a busy state. An applying one always ends well; it never times out.
  *
  * Batches and their memory are used again and again. */
 #include "propose/propose.h"
@@ -30,6 +31,8 @@
 #define COMMAND_BYTES_MAX ((UINT64_C(1) << 30) - (1u << 20))
 /* After a submit was put off (leadership is being handed over) or turned down before the role changed. */
 #define RETRY_MS 10u
+/* Between two checks of an overdue entry that waits for the state. */
+#define OVERDUE_LOOK_MS 100u
 /* After a tick of our own failed. */
 #define TICK_RETRY_MS 100u
 /* The longest sleep towards a due time: until then the clocks may have been steered. */
@@ -211,6 +214,22 @@ static void drop_bytes(struct hf_proposer *p, struct batch *b)
     hf_gauge_set(p->queue_gauge, (int64_t)p->queued_bytes);
 }
 
+/* Move a large reply out of the result, with its memory. Copying it to new pages would block the loop for longer than
+ * a heartbeat. The replies behind it move to a new buffer; those before it are delivered already. */
+static void take_reply(struct hf_apply_result *result, uint32_t position, struct hf_buf *out)
+{
+    struct hf_slice reply = hf_apply_result_at(result, position);
+    uint32_t end = result->end[position];
+
+    *out = result->replies.buf;
+    result->replies.buf = (struct hf_buf){0};
+    hf_buf_put(&result->replies.buf, out->data + end, out->len - end);
+    for (uint32_t i = position; i < result->n; i++)
+        result->end[i] -= end;
+    memmove(out->data, reply.ptr, reply.len);
+    out->len = reply.len;
+}
+
 /* Tell every request of a batch, which must be out of all lists: callbacks may propose again. */
 static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate)
 {
@@ -229,7 +248,13 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
             reply = hf_apply_result_at(&b->apply.result, position);
             req->index = b->index;
         }
-        req->cb(req, fate, reply);
+        if (req->reply && reply.len > HF_BUF_LARGE_BYTES && reply.len > b->apply.result.replies.buf.len / 2) {
+            hf_buf_free(req->reply);
+            take_reply(&b->apply.result, position, req->reply);
+        } else if (req->reply) {
+            hf_buf_put(req->reply, reply.ptr, reply.len);
+        }
+        req->cb(req, fate, req->reply ? hf_buf_slice(req->reply) : reply);
     }
     for (; tick; tick = next) {
         next = tick->next;
@@ -459,6 +484,11 @@ static void on_unknown_timer(struct hf_timer *timer)
     struct batch *b;
 
     while ((b = p->pending.first) != NULL && now_ns >= b->unknown_ns) {
+        if (b->index <= hf_consensus_deliverable_index(p->consensus) &&
+            !hf_state_is_stuck(p->state, p->config.unknown_timeout_ms)) {
+            b->unknown_ns = now_ns + OVERDUE_LOOK_MS * UINT64_C(1000000);
+            break;
+        }
         HF_LOG_WARN("propose", "a submitted entry was not committed in time: its outcome is unknown",
                     "index=%" PRIu64 " term=%" PRIu64 " commands=%" PRIu32, b->index, b->term, b->n_commands);
         remove_batch(&p->pending, b);
@@ -539,6 +569,11 @@ static bool may_submit(const struct hf_proposer *p)
 bool hf_propose_has_next(const struct hf_proposer *p)
 {
     return may_submit(p) && (p->open || p->queued.first);
+}
+
+bool hf_propose_is_applying(const struct hf_proposer *p)
+{
+    return p->pending.first || p->applying.first;
 }
 
 static void submit_batches(struct hf_proposer *p)

@@ -23,8 +23,9 @@ enum hf_fate {
 struct hf_propose_req { /* caller-allocated; embed it */
     void *data;
     void (*cb)(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply);
-    uint64_t trace; /* of the command, 0 = none (trace/trace.h) */
-    uint64_t index; /* out, with APPLIED: of the entry */
+    uint64_t trace;       /* of the command, 0 = none (trace/trace.h) */
+    struct hf_buf *reply; /* NULL, or an empty buffer that receives the reply before cb */
+    uint64_t index;       /* out, with APPLIED: of the entry */
     /* private */
     struct hf_propose_req *next;
     size_t bytes;
@@ -68,6 +69,8 @@ uint64_t hf_propose_queued_bytes(const struct hf_proposer *p);
 struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_entry *e);
 /* consensus.has_next_entry. */
 bool hf_propose_has_next(const struct hf_proposer *p);
+/* consensus.is_applying. */
+bool hf_propose_is_applying(const struct hf_proposer *p);
 /* consensus.on_cluster_clock. */
 void hf_propose_on_cluster_clock(struct hf_proposer *p, int64_t clock_ms, uint64_t term, bool is_leader);
 void hf_propose_on_role(struct hf_proposer *p, enum hf_role role, uint64_t term);

@@ -19,8 +19,8 @@
  *
  * Limits: a stream carries at most WINDOW_BYTES of unanswered commands (hf_queue_takes); the caller's node makes its
  * clients wait beyond that. The answering side closes a stream on which more than REMOTES_MAX clients are open or
- * SERVED_MAX commands unanswered, or on which REPLIES_BYTES_MAX of answers wait because the other side does not
- * read. */
+ * SERVED_MAX commands unanswered, or on which answers accumulate because the other side does not read:
+ * REPLIES_BYTES_HIGH for REPLIES_STALL_MS, or REPLIES_BYTES_MAX. */
 #include "proxy/proxy.h"
 
 #include "base/assert.h"
@@ -44,13 +44,15 @@ enum record_kind {
 #define CALL_HEADER_BYTES   28u
 #define REPLY_HEADER_BYTES  17u
 
-#define SLOT_BITS         20u
-#define SLOTS_MAX         (1u << SLOT_BITS)
-#define WINDOW_BYTES      (32u << 20)
-#define REMOTES_MAX       (256u << 10)
-#define SERVED_MAX        (1u << 20)
-#define REPLIES_BYTES_MAX (32u << 20)
-#define RECORD_BYTES_MAX  (UINT32_C(1) << 30)
+#define SLOT_BITS          20u
+#define SLOTS_MAX          (1u << SLOT_BITS)
+#define WINDOW_BYTES       (32u << 20)
+#define REMOTES_MAX        (256u << 10)
+#define SERVED_MAX         (1u << 20)
+#define REPLIES_BYTES_HIGH (32u << 20)
+#define REPLIES_STALL_MS   10000u
+#define REPLIES_BYTES_MAX  (1u << 30)
+#define RECORD_BYTES_MAX   (UINT32_C(1) << 30)
 /* Records are collected up to this size; a larger one travels in a message of its own. */
 #define MESSAGE_BYTES (64u << 10)
 /* A link whose queue was full is tried again after this long. */
@@ -69,6 +71,7 @@ struct hf_proxy_stream {
     size_t window_bytes;
     /* answering */
     struct hf_buf replies;
+    uint64_t stalled_ms; /* since when `replies` is above REPLIES_BYTES_HIGH without progress, 0 = it is not */
     struct hf_proxy_remote **buckets;
     uint32_t n_buckets, n_remotes, n_served;
 };
@@ -145,20 +148,19 @@ static bool is_reply(uint8_t kind)
     return kind == RECORD_REPLY || kind == RECORD_REPLY_INDEXED;
 }
 
-/* index NULL: a plain REPLY. */
-static void put_reply(struct hf_buf *out, uint64_t connection, uint64_t sequence, enum hf_proxy_outcome outcome,
-                      const uint64_t *index, struct hf_slice flat)
+/* A reply's record without the `len` bytes of the reply. index NULL: a plain REPLY. */
+static void put_reply_head(struct hf_buf *out, uint64_t connection, uint64_t sequence, enum hf_proxy_outcome outcome,
+                           const uint64_t *index, size_t len)
 {
     if (index)
-        put_record(out, RECORD_REPLY_INDEXED, REPLY_HEADER_BYTES + 8 + flat.len);
+        put_record(out, RECORD_REPLY_INDEXED, REPLY_HEADER_BYTES + 8 + len);
     else
-        put_record(out, RECORD_REPLY, REPLY_HEADER_BYTES + flat.len);
+        put_record(out, RECORD_REPLY, REPLY_HEADER_BYTES + len);
     hf_buf_put_u64(out, connection);
     hf_buf_put_u64(out, sequence);
     hf_buf_put_u8(out, (uint8_t)outcome);
     if (index)
         hf_buf_put_u64(out, *index);
-    hf_buf_put(out, flat.ptr, flat.len);
 }
 
 static void mark_sent(struct hf_proxy_stream *s, uint32_t n_calls)
@@ -180,12 +182,28 @@ static int send_too_large(struct hf_proxy_stream *s, const uint8_t *record)
 
     hf_reply_error(&reply, "UNKNOWN outcome: the reply is too large to be passed on by this node, the command may have "
                            "been executed; connect to the leader and check before retrying");
-    put_reply(&out, hf_load_u64(record + RECORD_HEADER_BYTES), hf_load_u64(record + RECORD_HEADER_BYTES + 8),
-              HF_PROXY_ANSWERED, NULL, hf_buf_slice(&reply.buf));
+    put_reply_head(&out, hf_load_u64(record + RECORD_HEADER_BYTES), hf_load_u64(record + RECORD_HEADER_BYTES + 8),
+                   HF_PROXY_ANSWERED, NULL, reply.buf.len);
+    hf_buf_move(&out, &reply.buf);
     part = hf_buf_slice(&out);
     rc = hf_link_send(s->link, MESSAGE_RECORDS, false, &part, 1);
     hf_buf_free(&out);
     hf_reply_free(&reply);
+    return rc;
+}
+
+/* Send a large record from where it is. The link keeps the buffer, and `out` gets a new one with the records behind. */
+static int lend_record(struct hf_proxy_stream *s, struct hf_buf *out, struct hf_slice record)
+{
+    struct hf_link_loan loan = {.bytes = record, .release = hf_free, .data = out->data};
+    const uint8_t *end = record.ptr + record.len;
+    struct hf_buf rest = {0};
+    int rc = hf_link_send_loan(s->link, MESSAGE_RECORDS, hf_slice(NULL, 0), &loan);
+
+    if (rc == 0) {
+        hf_buf_put(&rest, end, (size_t)(out->data + out->len - end));
+        *out = rest;
+    }
     return rc;
 }
 
@@ -211,7 +229,12 @@ static int send_records(struct hf_proxy_stream *s, struct hf_buf *out)
             n++;
         } while (end < out->len);
         part = hf_slice(out->data + at, end - at);
-        rc = hf_link_send(s->link, MESSAGE_RECORDS, false, &part, 1);
+        if (part.len > HF_BUF_LARGE_BYTES && part.len > out->len - end) {
+            rc = lend_record(s, out, part);
+            end = rc == 0 ? 0 : end;
+        } else {
+            rc = hf_link_send(s->link, MESSAGE_RECORDS, false, &part, 1);
+        }
         if (rc == HF_E_LIMIT && n == 1 && is_reply(out->data[at + 4]))
             rc = send_too_large(s, out->data + at);
         if (rc < 0)
@@ -223,9 +246,26 @@ static int send_records(struct hf_proxy_stream *s, struct hf_buf *out)
     return rc;
 }
 
+/* A single large reply, such as that of a script, may have to wait for the one before it. Closing the stream would make
+ * all commands on it UNKNOWN. */
+static bool are_replies_stalled(struct hf_proxy_stream *s, bool has_sent)
+{
+    uint64_t now_ms;
+
+    if (s->replies.len <= REPLIES_BYTES_HIGH) {
+        s->stalled_ms = 0;
+        return false;
+    }
+    now_ms = s->p->env->boot_ms(s->p->env);
+    if (has_sent || s->stalled_ms == 0)
+        s->stalled_ms = now_ms;
+    return s->replies.len > REPLIES_BYTES_MAX || now_ms - s->stalled_ms >= REPLIES_STALL_MS;
+}
+
 static void flush_stream(struct hf_proxy_stream *s)
 {
     struct hf_proxy *p = s->p;
+    size_t replies_len = s->replies.len;
     int rc = 0, rc2 = 0;
 
     if (s->is_doomed)
@@ -234,7 +274,7 @@ static void flush_stream(struct hf_proxy_stream *s)
         rc = send_records(s, &s->calls);
     if (s->replies.len > 0)
         rc2 = send_records(s, &s->replies);
-    if (s->replies.len > REPLIES_BYTES_MAX) {
+    if (are_replies_stalled(s, s->replies.len < replies_len)) {
         doom(s, "the other side does not read its answers");
         return;
     }
@@ -537,8 +577,9 @@ static void close_remotes(struct hf_proxy_stream *s)
             close_remote(s, &s->buckets[i]);
 }
 
+/* block: NULL, or the buffer that holds `flat` and nothing else, whose memory may be taken. */
 static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_outcome outcome, uint64_t index,
-                   struct hf_slice flat)
+                   struct hf_slice flat, struct hf_buf *block)
 {
     struct hf_proxy_stream *s = r->stream;
 
@@ -549,13 +590,22 @@ static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_o
         return;
     if (flat.len > RECORD_BYTES_MAX)
         flat = hf_slice(NULL, 0); /* not a valid value, so the other side makes it UNKNOWN */
-    put_reply(&s->replies, r->connection, sequence, outcome, r->wants_index ? &index : NULL, flat);
+    put_reply_head(&s->replies, r->connection, sequence, outcome, r->wants_index ? &index : NULL, flat.len);
+    if (block && flat.len != 0)
+        hf_buf_move(&s->replies, block);
+    else
+        hf_buf_put(&s->replies, flat.ptr, flat.len);
     s->p->env->post(s->p->env, &s->p->flush_task);
 }
 
 void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_slice reply)
 {
-    answer(remote, sequence, HF_PROXY_ANSWERED, index, reply);
+    answer(remote, sequence, HF_PROXY_ANSWERED, index, reply, NULL);
+}
+
+void hf_proxy_answer_moved(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply)
+{
+    answer(remote, sequence, HF_PROXY_ANSWERED, index, hf_buf_slice(reply), reply);
 }
 
 bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
@@ -576,7 +626,7 @@ uint64_t hf_proxy_remote_node(const struct hf_proxy_remote *remote)
 
 void hf_proxy_refuse(struct hf_proxy_remote *remote, uint64_t sequence)
 {
-    answer(remote, sequence, HF_PROXY_REFUSED, 0, hf_slice(NULL, 0));
+    answer(remote, sequence, HF_PROXY_REFUSED, 0, hf_slice(NULL, 0), NULL);
 }
 
 static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bool wants_index)

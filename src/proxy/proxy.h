@@ -74,6 +74,8 @@ bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out);
 uint64_t hf_proxy_remote_node(const struct hf_proxy_remote *remote);
 /* index: of the log, that the reply reflects, 0 = says nothing about the state; told to those who want it. */
 void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_slice reply);
+/* The same without copying a large reply. The caller frees whatever is left in the buffer. */
+void hf_proxy_answer_moved(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply);
 void hf_proxy_refuse(struct hf_proxy_remote *remote, uint64_t sequence);
 
 HF_MUST_CHECK int hf_proxy_open(struct hf_env *env, const struct hf_resp_limits *limits, struct hf_stats *stats,

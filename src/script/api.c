@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/command.h"
+#include "types/collection.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -14,7 +15,8 @@
 #define CALL_STEPS       100u /* the least that a command costs */
 #define WORD_STEPS       4u
 #define BYTES_A_STEP     32u
-#define NUMBER_BYTES_MAX 32u
+#define DIGITS_STEPS     100u /* of finding the shortest form of a fraction */
+#define NUMBER_BYTES_MAX HF_SCORE_TEXT_MAX
 
 /* ---- errors ---------------------------------------------------------------------------------------- */
 
@@ -34,13 +36,16 @@ int raise(lua_State *L, const char *text)
 /* ---- commands -------------------------------------------------------------------------------------- */
 
 /* Whole numbers without a fraction or an exponent, as far as they have 64 bits. */
-static size_t format_number(char text[NUMBER_BYTES_MAX], lua_Number v)
+static size_t format_number(lua_State *L, char text[NUMBER_BYTES_MAX], lua_Number v)
 {
     if (v >= INTEGER_MIN && v < INTEGER_END && (lua_Number)(int64_t)v == v)
         return hf_format_int64(text, (int64_t)v);
     if (v != v) /* the machines differ in its sign */
         return (size_t)snprintf(text, NUMBER_BYTES_MAX, "nan");
-    return (size_t)snprintf(text, NUMBER_BYTES_MAX, "%.17g", v);
+    if (machine_of(L)->sandbox->is_legacy)
+        return (size_t)snprintf(text, NUMBER_BYTES_MAX, "%.17g", v);
+    spend(L, DIGITS_STEPS);
+    return hf_format_double(text, v, HF_LEVEL_CORRECTIONS);
 }
 
 /* The arguments as words, which stay valid as long as these are on the stack. False: the error is on the stack. */
@@ -67,7 +72,7 @@ static bool take_words(lua_State *L, struct hf_args *words)
         if (lua_type(L, at) == LUA_TNUMBER) {
             char *text = (char *)m->text.data + m->text.len;
 
-            len = format_number(text, lua_tonumber(L, at));
+            len = format_number(L, text, lua_tonumber(L, at));
             m->text.len += NUMBER_BYTES_MAX;
             m->words[i] = hf_slice(text, len);
         } else if (lua_type(L, at) == LUA_TSTRING) {
@@ -111,6 +116,8 @@ static int run_command(lua_State *L, bool raises)
     steps = m->call->run(m->call, &words, &m->reply);
     if (m->call->may_go_on && !m->call->may_go_on(m->call))
         m->over = OVER_CANCELED;
+    else if (m->call->written_bytes > m->memory_max && !m->sandbox->is_legacy)
+        m->over = OVER_WRITES;
     spend(L, steps + m->reply.buf.len / BYTES_A_STEP);
     lua_settop(L, 0);
     in = hf_reader(hf_buf_slice(&m->reply.buf));
@@ -240,19 +247,22 @@ static int redis_set_repl(lua_State *L)
     return 0;
 }
 
-/* Whoever may run a script may run all that it can call. */
+/* In a legacy sandbox, the result is true for every valid command. */
 static int redis_acl_check_cmd(lua_State *L)
 {
+    struct machine *m = machine_of(L);
     struct hf_reply problem = {.discard = true};
+    const struct hf_command *row;
     struct hf_args words;
 
     if (!take_words(L, &words)) {
         make_error(L);
         return lua_error(L);
     }
-    if (!hf_command_resolve(&words, &problem))
+    row = hf_command_resolve(&words, &problem);
+    if (!row)
         return raise(L, "ERR Invalid command passed to redis.acl_check_cmd()");
-    lua_pushboolean(L, 1);
+    lua_pushboolean(L, m->sandbox->is_legacy || !m->call || m->call->may_run(m->call, row, &words));
     return 1;
 }
 
@@ -336,6 +346,17 @@ static const char *check_text(lua_State *L, const char *problem)
     return lua_tostring(L, -1);
 }
 
+/* The name at this index of the stack. A zero byte makes it invalid when the library is loaded; libraries that were
+ * loaded below level 5 keep the part before that byte. */
+static const char *to_name(lua_State *L, int at)
+{
+    const struct machine *m = machine_of(L);
+    size_t len;
+    const char *name = lua_tolstring(L, at, &len);
+
+    return strlen(name) != len && m->on_function && !m->sandbox->is_legacy ? "" : name;
+}
+
 /* One argument with names for its parts. The function is left on top of the stack. */
 static void read_named(lua_State *L, struct script_function *f)
 {
@@ -353,7 +374,8 @@ static void read_named(lua_State *L, struct script_function *f)
             return;
         }
         if (hf_slice_is(hf_slice_str(name), "function_name")) {
-            f->name = check_text(L, "ERR function_name argument given to redis.register_function must be a string");
+            (void)check_text(L, "ERR function_name argument given to redis.register_function must be a string");
+            f->name = to_name(L, -1);
         } else if (hf_slice_is(hf_slice_str(name), "description")) {
             f->description =
                 check_text(L, "ERR description argument given to redis.register_function must be a string");
@@ -409,7 +431,7 @@ int register_function(lua_State *L)
             return raise(L, "ERR first argument to redis.register_function must be a string");
         if (!lua_isfunction(L, 2))
             return raise(L, "ERR second argument to redis.register_function must be a function");
-        f.name = lua_tostring(L, 1);
+        f.name = to_name(L, 1);
         break;
     default:
         return raise(L, "ERR wrong number of arguments to redis.register_function");

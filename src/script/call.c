@@ -8,16 +8,22 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/args.h"
 #include "command/feed.h"
+#include "command/monitor.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "script/memory.h"
 #include "store/pause.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
 
 #define ERR_READ_ONLY "ERR Write commands are not allowed from read-only scripts."
+/* Memory that a write occupies beyond its arguments, for each step that the store counts: rows, and their copies for
+ * the undo log. */
+#define WRITTEN_BYTES_A_STEP 2u
 
 struct world {
     struct hf_store *store;
@@ -26,7 +32,9 @@ struct world {
     struct hf_prng prng;
     struct hf_plan plan;
     uint32_t level;
-    bool is_read_only;
+    bool is_read_only, is_in_entry;
+    size_t reply_bytes_max; /* of one command */
+    struct hf_monitored monitored;
     struct hf_slice user_name;
     struct script_user *user; /* whose rights it has; NULL: all */
 };
@@ -104,7 +112,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
 {
     struct hf_read_ctx cx = {.store = w->store,
                              .seed = hf_prng_next(&w->prng),
-                             .bytes_max = HF_NEST_REPLY_BYTES_MAX,
+                             .bytes_max = w->reply_bytes_max,
                              .is_in_entry = w->apply != NULL,
                              .is_in_script = true};
 
@@ -113,6 +121,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
         cx.shown_clock_ms = w->read->shown_clock_ms;
         cx.is_in_entry = w->read->is_in_entry;
     }
+    hf_reads_note(w->apply ? w->apply->reads : w->read->reads, row, words);
     row->read(&cx, words, out);
     if (w->read) {
         w->read->needs_tick = w->read->needs_tick || cx.needs_tick;
@@ -121,7 +130,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
     }
     if (cx.is_too_long) {
         out->buf.len = 0;
-        hf_reply_errorf(out, "ERR the answer is longer than %u bytes", HF_NEST_REPLY_BYTES_MAX);
+        hf_reply_errorf(out, "ERR the answer is longer than %zu bytes", w->reply_bytes_max);
     }
 }
 
@@ -146,6 +155,14 @@ static void run_write(struct world *w, const struct hf_command *row, const struc
     hf_feed_changes(w->apply->feed, w->store, row->op, hf_buf_slice(&w->plan.payload));
 }
 
+static void note_write(struct script_call *call, const struct hf_args *words, uint64_t steps)
+{
+    call->has_written = true;
+    call->written_bytes += WRITTEN_BYTES_A_STEP * steps;
+    for (uint32_t i = 0; i < words->n; i++)
+        call->written_bytes += words->at[i].len;
+}
+
 static void run_any(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
     struct world *w = call->data;
@@ -153,7 +170,7 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
 
     if (!row || !script_may_call(w->user, w->user_name, row, words, out) || run_local(w, row, words, out))
         return;
-    if (!is_allowed(row)) {
+    if (!is_allowed(row) || (row->local && w->level < row->level)) { /* PUBSUB was LOCAL below its level */
         hf_reply_error(out, "ERR This Redis command is not allowed from script");
     } else if (row->level > w->level) {
         hf_reply_errorf(out, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, row->level,
@@ -163,8 +180,11 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
     } else if (w->is_read_only || !w->apply) {
         hf_reply_error(out, ERR_READ_ONLY);
     } else {
+        uint64_t before = hf_store_work(w->store);
+
         run_write(w, row, words, out);
-        call->has_written = call->has_written || hf_reply_first_tag(hf_buf_slice(&out->buf)) != HF_REPLY_ERROR;
+        if (hf_reply_first_tag(hf_buf_slice(&out->buf)) != HF_REPLY_ERROR)
+            note_write(call, words, hf_store_work(w->store) - before);
     }
 }
 
@@ -177,11 +197,20 @@ static uint64_t run_command(struct script_call *call, const struct hf_args *word
     return hf_store_work(w->store) - before;
 }
 
+static bool may_run(struct script_call *call, const struct hf_command *row, const struct hf_args *words)
+{
+    const struct world *w = call->data;
+    struct hf_reply refusal = {.discard = true};
+
+    return script_may_call(w->user, w->user_name, row, words, &refusal);
+}
+
 static bool may_go_on(struct script_call *call)
 {
     struct world *w = call->data;
 
-    return hf_store_may_go_on(w->store) && !w->read->needs_tick;
+    return hf_monitored_poll(&w->monitored) &&
+           (w->is_in_entry || (hf_store_may_go_on(w->store) && !w->read->needs_tick));
 }
 
 static void log_text(struct script_call *call, enum script_level level, struct hf_slice text)
@@ -209,34 +238,70 @@ static uint32_t find_level(struct hf_store *store)
     return (uint32_t)find_number(store, "level", HF_LEVEL_SCRIPTS);
 }
 
+_Static_assert(HF_LEVEL_LONG_SCRIPTS == HF_LEVEL_CORRECTIONS, "one flag selects the limits and the behaviour");
+
+bool script_is_legacy(struct hf_store *store)
+{
+    return hf_store_level(store) < HF_LEVEL_LONG_SCRIPTS;
+}
+
+static uint64_t find_memory(struct hf_store *store)
+{
+    struct hf_slice value;
+    char text[32];
+    uint64_t bytes;
+
+    if (!hf_store_setting_get(store, hf_slice_str("config.script-memory"), &value))
+        return SCRIPT_MEMORY_DEFAULT;
+    snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.ptr);
+    return hf_parse_bytes(text, &bytes) && bytes >= SCRIPT_MEMORY_MIN && bytes <= SCRIPT_MEMORY_MAX
+               ? bytes
+               : SCRIPT_MEMORY_DEFAULT;
+}
+
+static void set_limits(struct world *w, struct script_call *call)
+{
+    bool is_legacy = call->code->is_legacy;
+
+    call->steps_max =
+        find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
+    call->memory_max = is_legacy ? SCRIPT_LEGACY_MEMORY : find_memory(w->store);
+    w->reply_bytes_max = is_legacy ? HF_NEST_REPLY_BYTES_MAX : call->memory_max;
+}
+
 /* is_heard: somebody waits for the answer here; so this is the node whose log gets what the script says. */
 static bool run(struct world *w, const struct script_request *r, uint64_t seed, bool is_heard, bool *is_code_right,
                 struct hf_reply *out)
 {
-    bool is_in_entry = w->apply || w->read->is_in_entry;
+    struct script_code code = r->code;
     unsigned database = hf_store_selected(w->store);
-    struct script_call call = {.code = &r->code,
+    struct script_call call = {.code = &code,
                                .function = r->function,
                                .name = r->name,
                                .keys = r->keys,
                                .args = r->args,
                                .n_keys = r->n_keys,
                                .n_args = r->n_args,
-                               .steps_max = find_number(w->store, "config.script-steps", SCRIPT_STEPS_DEFAULT),
                                .now_ms = hf_store_log_time_ms(w->store),
                                .seed = seed,
                                .data = w,
                                .run = run_command,
-                               .may_go_on = is_in_entry ? NULL : may_go_on,
+                               .may_run = may_run,
+                               .may_go_on = may_go_on,
                                .log = is_heard ? log_text : NULL};
     bool is_answered;
 
+    code.is_legacy = script_is_legacy(w->store);
+    set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
+    w->is_in_entry = w->apply || w->read->is_in_entry;
     w->level = find_level(w->store);
     w->is_read_only = r->is_read_only;
     w->user_name = w->apply ? w->apply->user : w->read->user;
     w->user = script_hold_user(w->store, w->user_name);
-    is_answered = script_run(&call, is_in_entry, out);
+    hf_monitored_begin(&w->monitored, r->name);
+    is_answered = script_run(&call, w->is_in_entry, out);
+    hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     script_drop_user(w->user);
     hf_store_select(w->store, database);
     hf_plan_free(&w->plan);

@@ -24,6 +24,9 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
 /* Runs it as a read. */
 void script_read(struct hf_read_ctx *cx, const struct script_request *request, struct hf_reply *out);
 
+/* The value of script_code.is_legacy at this point of the log. */
+bool script_is_legacy(struct hf_store *store);
+
 /* The words behind "#!" on the first line, if there is one. *text is what Lua reads: the rest, with the end of that
  * line, so that its lines keep their numbers. */
 bool script_first_line(struct hf_slice all, struct hf_slice *words, struct hf_slice *text);

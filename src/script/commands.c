@@ -9,6 +9,7 @@
  * There are EVALUATED_MAX of the latter at most, the oldest goes first: programs that put values into the text have a
  * new one for each call. */
 #include "command/args.h"
+#include "command/monitor.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "script/call.h"
@@ -381,7 +382,7 @@ static void apply_load(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_slice script = hf_read_slice(in);
     char name[2 * SCRIPT_ID_BYTES + 1];
     uint8_t id[SCRIPT_ID_BYTES];
-    struct script_code code = {.id = hf_slice(id, sizeof id)};
+    struct script_code code = {.id = hf_slice(id, sizeof id), .is_legacy = script_is_legacy(cx->store)};
     struct hf_reply problem = {0};
     unsigned flags;
 
@@ -442,12 +443,16 @@ static void apply_flush(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     hf_reply_ok(out);
 }
 
-/* A script ends at its budget, within milliseconds: none can be met running. */
+/* A script that one node killed would have a different result on the others. */
 void script_kill(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    (void)cx;
+    struct hf_stats *stats = cx->ops->status(cx->ops->data)->stats;
+
     (void)args;
-    hf_reply_error(out, "NOTBUSY No scripts in execution right now.");
+    if (stats && hf_gauge_get(hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP)) != 0)
+        hf_reply_error(out, "UNKILLABLE A running script cannot be killed. It ends at the limit of script-steps.");
+    else
+        hf_reply_error(out, "NOTBUSY No scripts in execution right now.");
 }
 
 static void local_debug(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -507,7 +512,7 @@ static const struct hf_command script_subcommands[] = {
      .flags = HF_CMD_LOCAL,
      .local = script_kill,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Answers that no script runs: each ends at its budget, within milliseconds.",
+             .summary = "Reports whether a slow script is running. Only its budget can end it.",
              .since = "2.6.0",
              .complexity = "O(1)",
              .args = ""}},

@@ -148,7 +148,7 @@ static int string_rep(lua_State *L)
         lua_pushliteral(L, "");
         return 1;
     }
-    if (len > SCRIPT_MEMORY_MAX / (unsigned)n)
+    if (len > machine_of(L)->memory_max / (unsigned)n)
         return luaL_error(L, "resulting string too large");
     spend(L, (uint64_t)n);
     luaL_buffinit(L, &b);
@@ -156,6 +156,14 @@ static int string_rep(lua_State *L)
         luaL_addlstring(&b, s, len);
     luaL_pushresult(&b);
     return 1;
+}
+
+static int string_byte(lua_State *L)
+{
+    int n = call_original(L);
+
+    spend(L, (uint64_t)n);
+    return n;
 }
 
 static int string_format(lua_State *L)
@@ -269,6 +277,8 @@ void open_costs(lua_State *L)
     lua_pushcfunction(L, string_rep);
     lua_setfield(L, -2, "rep");
     replace(L, "format", string_format);
+    if (!machine_of(L)->sandbox->is_legacy)
+        replace(L, "byte", string_byte);
     lua_pop(L, 1);
     lua_getfield(L, -1, "coroutine");
     replace(L, "create", coroutine_new);

@@ -82,7 +82,46 @@ static bool find_library(struct hf_store *store, struct hf_slice name, struct li
     return true;
 }
 
-static bool find_function(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
+static bool is_name(struct hf_slice name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.ptr[i];
+
+        if (!(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(c >= '0' && c <= '9') && c != '_')
+            return false;
+    }
+    return name.len != 0;
+}
+
+struct spelling {
+    char wanted[SCRIPT_NAME_MAX + 1];
+    struct hf_slice ignored_library, found;
+};
+
+static bool match_spelling(void *data, struct hf_slice name, struct hf_slice library)
+{
+    struct spelling *s = data;
+
+    name = hf_slice(name.ptr + 1, name.len - 1);
+    if (hf_slice_is(name, s->wanted) && !hf_slice_eq(library, s->ignored_library))
+        s->found = name;
+    return s->found.len == 0;
+}
+
+/* The name of a stored function that equals this one in any case, or an empty slice. Below level 5 names were
+ * case-sensitive, so there may be several: the result is the first in byte order. */
+static struct hf_slice find_spelling(struct hf_store *store, struct hf_slice name, struct hf_slice ignored_library)
+{
+    struct spelling s = {.ignored_library = ignored_library};
+
+    if (name.len <= SCRIPT_NAME_MAX && is_name(name)) {
+        memcpy(s.wanted, name.ptr, name.len);
+        hf_store_script_visit(store, hf_slice("f", 1), match_spelling, &s);
+    }
+    return s.found;
+}
+
+static bool find_exactly(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
 {
     uint8_t stored[NAME_BYTES];
     struct hf_slice in_library;
@@ -100,21 +139,29 @@ static bool find_function(struct hf_store *store, struct hf_slice name, struct l
     return false;
 }
 
-/* ---- loading --------------------------------------------------------------------------------------- */
-
-static bool is_name(struct hf_slice name)
+static bool find_function(struct hf_store *store, struct hf_slice name, struct library *library, struct function *out)
 {
-    for (size_t i = 0; i < name.len; i++) {
-        uint8_t c = name.ptr[i];
-
-        if (!(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(c >= '0' && c <= '9') && c != '_')
-            return false;
-    }
-    return name.len != 0;
+    if (find_exactly(store, name, library, out))
+        return true;
+    if (script_is_legacy(store))
+        return false;
+    name = find_spelling(store, name, hf_slice("", 0));
+    return name.len != 0 && find_exactly(store, name, library, out);
 }
 
-/* "#!lua name=mylib". */
-static bool read_first_line(struct hf_slice code, struct hf_slice *name, struct hf_slice *text, struct hf_reply *err)
+/* ---- loading --------------------------------------------------------------------------------------- */
+
+static struct hf_slice unquote(struct hf_slice word)
+{
+    bool is_quoted =
+        word.len >= 2 && (word.ptr[0] == '"' || word.ptr[0] == '\'') && word.ptr[word.len - 1] == word.ptr[0];
+
+    return is_quoted ? hf_slice(word.ptr + 1, word.len - 2) : word;
+}
+
+/* "#!lua name=mylib". The name may be in quotes, unless is_legacy. */
+static bool read_first_line(struct hf_slice code, bool is_legacy, struct hf_slice *name, struct hf_slice *text,
+                            struct hf_reply *err)
 {
     struct hf_slice words, word;
 
@@ -141,6 +188,8 @@ static bool read_first_line(struct hf_slice code, struct hf_slice *name, struct 
             return false;
         }
         *name = hf_slice(word.ptr + 5, word.len - 5);
+        if (!is_legacy)
+            *name = unquote(*name);
     }
     if (name->ptr && is_name(*name) && name->len <= SCRIPT_NAME_MAX)
         return true;
@@ -183,17 +232,36 @@ static void delete_library(struct hf_store *store, const struct library *l)
     hf_buf_free(&names);
 }
 
-/* Whether none of them is in another library. */
+/* Whether one of these functions has the name, in any case. */
+static bool has_name(struct hf_slice functions, struct hf_slice name)
+{
+    struct hf_reader in = hf_reader(functions);
+    char wanted[SCRIPT_NAME_MAX + 1] = {0};
+
+    memcpy(wanted, name.ptr, name.len);
+    while (hf_reader_left(&in) != 0)
+        if (hf_slice_is(next_function(&in).name, wanted))
+            return true;
+    return false;
+}
+
+/* Whether their names differ from each other and from those in other libraries. */
 static bool are_free(struct hf_store *store, struct hf_slice library, const struct found *found, struct hf_reply *err)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&found->functions));
+    bool is_legacy = script_is_legacy(store);
     uint8_t stored[NAME_BYTES];
     struct hf_slice owner;
 
     while (hf_reader_left(&in) != 0) {
         struct hf_slice name = next_function(&in).name;
 
-        if (hf_store_script_get(store, make_name(stored, 'f', name), &owner) && !hf_slice_eq(owner, library)) {
+        if (!is_legacy && has_name(hf_slice(in.p, hf_reader_left(&in)), name)) {
+            hf_reply_error(err, "ERR Error registering functions: ERR Function already exists in the library");
+            return false;
+        }
+        if (is_legacy ? hf_store_script_get(store, make_name(stored, 'f', name), &owner) && !hf_slice_eq(owner, library)
+                      : find_spelling(store, name, library).len != 0) {
             hf_reply_errorf(err, "ERR Function %.*s already exists", (int)name.len, (const char *)name.ptr);
             return false;
         }
@@ -227,13 +295,14 @@ static bool load(struct hf_store *store, struct hf_slice code, bool may_replace,
                  struct hf_reply *err)
 {
     uint8_t id[SCRIPT_ID_BYTES];
-    struct script_code parsed = {.id = hf_slice(id, sizeof id), .is_library = true};
+    struct script_code parsed = {
+        .id = hf_slice(id, sizeof id), .is_library = true, .is_legacy = script_is_legacy(store)};
     struct found found = {0};
     struct hf_buf old = {0};
     struct library library;
     bool is_loaded = false, is_there;
 
-    if (!read_first_line(code, name, &parsed.text, err))
+    if (!read_first_line(code, parsed.is_legacy, name, &parsed.text, err))
         return false;
     is_there = find_library(store, *name, &library);
     if (is_there && !may_replace) {
@@ -276,6 +345,7 @@ static bool load(struct hf_store *store, struct hf_slice code, bool may_replace,
 
 static int plan_load(struct hf_plan *plan, const struct hf_args *args)
 {
+    struct hf_reply none = {.discard = true};
     struct hf_slice name, text;
 
     for (uint32_t i = 2; i < args->n - 1; i++) {
@@ -285,8 +355,10 @@ static int plan_load(struct hf_plan *plan, const struct hf_args *args)
             return -1;
         }
     }
-    if (!read_first_line(args->at[args->n - 1], &name, &text, &plan->refusal))
+    if (!read_first_line(args->at[args->n - 1], false, &name, &text, &plan->refusal))
         return -1;
+    if (!read_first_line(args->at[args->n - 1], true, &name, &text, &none))
+        hf_plan_needs(plan, HF_LEVEL_CORRECTIONS);
     if (args->at[args->n - 1].len > SCRIPT_CODE_BYTES_MAX) {
         hf_reply_errorf(&plan->refusal, "ERR a library can have %u bytes", SCRIPT_CODE_BYTES_MAX);
         return -1;
@@ -414,8 +486,8 @@ static void call(struct hf_store *store, struct hf_apply_ctx *cx, struct hf_read
     r->is_read_only = r->is_read_only || (f.flags & SCRIPT_NO_WRITES);
     if (cx)
         script_note_reader('f', name, (f.flags & SCRIPT_NO_WRITES) != 0);
-    memcpy(text, name.ptr, name.len);
-    text[name.len] = 0;
+    memcpy(text, f.name.ptr, f.name.len);
+    text[f.name.len] = 0;
     hf_buf_put(&code, library.code.ptr, library.code.len); /* a read may pause, and others change it */
     script_hash(hf_buf_slice(&code), id);
     r->code = (struct script_code){.id = hf_slice(id, sizeof id), .is_library = true};
@@ -553,12 +625,13 @@ static bool show_library(void *data, struct hf_slice name, struct hf_slice text)
 static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct listing l = {.out = out};
+    bool may_repeat = script_is_legacy(cx->store);
     size_t mark;
 
     for (uint32_t i = 2; i < args->n; i++) {
-        if (hf_arg_is(args, i, "WITHCODE")) {
+        if (hf_arg_is(args, i, "WITHCODE") && (may_repeat || !l.has_code)) {
             l.has_code = true;
-        } else if (hf_arg_is(args, i, "LIBRARYNAME")) {
+        } else if (hf_arg_is(args, i, "LIBRARYNAME") && (may_repeat || !l.has_pattern)) {
             if (i + 1 == args->n) {
                 hf_reply_error(out, "ERR library name argument was not given");
                 return;
@@ -667,21 +740,25 @@ static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-static bool take_library(void *data, struct hf_slice name, struct hf_slice text)
+static bool save_row(void *data, struct hf_slice name, struct hf_slice text)
 {
-    hf_buf_put_slice(data, read_library(name, text).code);
+    hf_buf_put_slice(data, name);
+    hf_buf_put_slice(data, text);
     return true;
 }
 
-static void load_all(struct hf_store *store, struct hf_slice codes)
+/* The libraries are not loaded again: one from below level 5 may be refused now. */
+static void put_back_rows(struct hf_store *store, struct hf_slice rows)
 {
-    struct hf_reader in = hf_reader(codes);
-    struct hf_reply none = {0};
-    struct hf_slice name;
+    struct hf_reader in = hf_reader(rows);
 
-    while (hf_reader_left(&in) != 0)
-        (void)load(store, hf_read_slice(&in), true, &name, &none);
-    hf_reply_free(&none);
+    delete_all(store);
+    while (hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        (void)hf_store_script_put(store, name, text); /* there was room for it before */
+    }
+    learn(store);
 }
 
 /* All or none: if one cannot be loaded, everything becomes what it was. */
@@ -695,7 +772,8 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     bool is_loaded = true;
 
     if (hf_reader_done(in)) {
-        hf_store_script_visit(cx->store, hf_slice("l", 1), take_library, &before);
+        hf_store_script_visit(cx->store, hf_slice("f", 1), save_row, &before);
+        hf_store_script_visit(cx->store, hf_slice("l", 1), save_row, &before);
         if (policy == RESTORE_FLUSH)
             delete_all(cx->store);
         for (uint32_t i = 0; i < n && is_loaded; i++)
@@ -703,8 +781,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         if (is_loaded) {
             hf_reply_ok(out);
         } else {
-            delete_all(cx->store);
-            load_all(cx->store, hf_buf_slice(&before));
+            put_back_rows(cx->store, hf_buf_slice(&before));
             put_result(out, &problem);
         }
     }
@@ -784,7 +861,7 @@ static const struct hf_command function_subcommands[] = {
      .arity = 2,
      .flags = HF_CMD_LOCAL,
      .local = script_kill,
-     DOC("7.0.0", "O(1)", "", "Answers that no function runs: each ends at its budget, within milliseconds.")},
+     DOC("7.0.0", "O(1)", "", "Reports whether a slow function is running. Only its budget can end it.")},
     HF_ROW_HELP("function", HF_GROUP_SCRIPTING),
     {.name = NULL},
 };

@@ -5,6 +5,7 @@
  *   sandbox.c   the globals that a script finds
  *   costs.c     functions of Lua's libraries whose price no instruction counts
  *   libc.c      functions of the C library, as Lua gets them; exact.c calculates
+ *   core.c      changes to the core of Lua: hashing, read-only tables
  *   api.c       redis.*
  *   value.c     replies as Lua's values, and back
  *   pattern.c   string.find, match, gmatch and gsub
@@ -29,32 +30,51 @@
 #define INTEGER_MIN (-9223372036854775808.0)
 #define INTEGER_END 9223372036854775808.0
 
+/* Functions of Lua and of the C library that the linker redirects (meson.build). */
+#define WRAP(name) __wrap_##name
+#define REAL(name) __real_##name
+
+#define ERR_READ_ONLY_TABLE "Attempt to modify a readonly table"
+
+#define SANDBOX_TABLES_MAX      32u
 #define SCRIPT_IMAGES_MAX       128u        /* compiled scripts that a machine keeps ... */
 #define SCRIPT_IMAGES_BYTES_MAX (32u << 20) /* ... and their bytes, unless there is one only */
 
 struct compiled {
     uint8_t id[20];
-    bool is_there;
+    bool is_there, is_legacy;
     uint64_t used; /* greater = later */
     struct script_image image;
 };
 
-enum over { OVER_NOT = 0, OVER_STEPS, OVER_MEMORY, OVER_CANCELED };
+/* A state of Lua with the globals, before any code is compiled. */
+struct sandbox {
+    bool is_legacy; /* as in struct script_code */
+    lua_State *lua; /* in the heap, and so part of each image */
+    struct script_image image;
+    uintptr_t read_only[SANDBOX_TABLES_MAX], read_only_last; /* addresses of tables, and the highest of them */
+    unsigned n_read_only;
+};
+
+enum over { OVER_NOT = 0, OVER_STEPS, OVER_MEMORY, OVER_WRITES, OVER_CANCELED };
 
 struct machine {
     struct machine *next; /* of those that wait for a run */
     struct script_heap *heap;
-    lua_State *lua; /* in the heap, and so part of each image */
-    struct script_image empty;
+    struct sandbox sandboxes[2]; /* by is_legacy; built on first use */
     struct compiled compiled[SCRIPT_IMAGES_MAX];
     size_t compiled_bytes;
     uint64_t n_runs;
 
     /* of the run */
+    struct sandbox *sandbox;
     struct script_call *call;
     struct hf_reply *out;
     size_t out_start;
-    uint64_t steps_end;
+    uint64_t steps_end, poll_at; /* values of heap->work */
+    uint64_t memory_max;
+    uint64_t value_bytes_max; /* of the reply, and of the result of cjson.encode */
+    bool is_unlocked;         /* read-only tables accept writes */
     enum over over;
     int protocol;    /* of the answers that the script gets, and of its own */
     uint64_t random; /* state of math.random */
@@ -79,6 +99,14 @@ void push_error(lua_State *L, const char *text, size_t len);
 
 /* libc.c: from now on Lua's calls of the C library on this thread are counted here; NULL = no more. */
 void count_for(struct script_heap *heap);
+
+/* core.c: protect the table at this index of the stack. */
+void make_read_only(lua_State *L, int at);
+/* core.c: stop the process if Lua was not built as that file expects. */
+void check_core(lua_State *L);
+
+/* json.c: an allocation is about to fail and unwind the stack; free what cjson holds outside the heap. */
+void abandon_json(void);
 
 /* Globals of a machine that has run nothing yet. */
 void open_sandbox(lua_State *L);

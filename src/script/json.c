@@ -1,20 +1,57 @@
-/* json.c: cjson, from the library of this name. It takes memory from the system and not from the script's, and it ends
- * the process when it gets none. So before it encodes, the length of the result is counted; and while it decodes, it
- * may have more than a script, since an error half-way through would leave behind what it holds. */
+/* json.c: cjson, from the library of this name. Its working buffer comes from malloc and not from the script's memory,
+ * and it ends the process when it gets none. So the length of the result is estimated before it encodes.
+ *
+ * The library frees that buffer before it raises an error, but not when an allocation of Lua fails under it. The linker
+ * therefore redirects its buffer functions to this file (meson.build), which remembers the buffer. */
 #include "script/internal.h"
 
 #include <lua-bitop.h>
 #include <lua-cjson.h>
 
-#define ENCODED_BYTES_MAX (64u << 20)
-#define DECODED_BYTES_MAX (8u << 20) /* a table for every two or three bytes fits in the reserve */
-#define DEPTH_MAX         1000       /* the library refuses what is deeper, unless it is told otherwise */
-#define SPARSE_RATIO_MAX  10         /* places of an array for each that is used; the library writes null for them */
-#define SPARSE_SAFE_MAX   100        /* places of any array */
-#define NUMBER_BYTES      25u
-#define NULL_BYTES        5u
-#define ESCAPED_BYTES     6u /* of one character at most */
-#define BYTES_A_STEP      8u
+#define LEGACY_DECODED_BYTES_MAX (8u << 20)
+#define DEPTH_MAX                1000 /* the library refuses what is deeper, unless it is told otherwise */
+#define SPARSE_RATIO_MAX         10   /* places of an array for each that is used; the library writes null for them */
+#define SPARSE_SAFE_MAX          100  /* places of any array */
+#define NUMBER_BYTES             25u
+#define NULL_BYTES               5u
+#define ESCAPED_BYTES            6u /* of one character at most */
+#define BYTES_A_STEP             8u
+
+struct strbuf;
+
+struct strbuf *WRAP(strbuf_new)(int len);
+struct strbuf *REAL(strbuf_new)(int len);
+void WRAP(strbuf_init)(struct strbuf *s, int len);
+void REAL(strbuf_init)(struct strbuf *s, int len);
+void WRAP(strbuf_free)(struct strbuf *s);
+void REAL(strbuf_free)(struct strbuf *s);
+
+/* The buffer of the call in progress. The library calls no code of the script, so calls do not nest. */
+static _Thread_local struct strbuf *held;
+
+struct strbuf *WRAP(strbuf_new)(int len)
+{
+    held = REAL(strbuf_new)(len);
+    return held;
+}
+
+void WRAP(strbuf_init)(struct strbuf *s, int len)
+{
+    REAL(strbuf_init)(s, len);
+    held = s;
+}
+
+void WRAP(strbuf_free)(struct strbuf *s)
+{
+    held = NULL;
+    REAL(strbuf_free)(s);
+}
+
+void abandon_json(void)
+{
+    if (held)
+        WRAP(strbuf_free)(held);
+}
 
 /* Calls the library's function, with the arguments that this one got. */
 static int call_library(lua_State *L)
@@ -24,7 +61,7 @@ static int call_library(lua_State *L)
 
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
-    m->heap->may_exceed = true;
+    m->heap->may_exceed = m->sandbox->is_legacy;
     status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
     m->heap->may_exceed = false;
     if (status != 0) {
@@ -33,11 +70,19 @@ static int call_library(lua_State *L)
         lua_concat(L, 2);
         return lua_error(L);
     }
-    if (m->heap->live > SCRIPT_MEMORY_MAX) {
+    if (m->heap->live > m->memory_max) {
         m->over = OVER_MEMORY;
         spend(L, 0);
     }
     return lua_gettop(L);
+}
+
+static void check_encoded(lua_State *L, uint64_t bytes)
+{
+    uint64_t max = machine_of(L)->value_bytes_max;
+
+    if (bytes > max)
+        luaL_error(L, "Cannot serialise, the result may be longer than %d bytes", (int)max);
 }
 
 /* Of the value on top, at most. */
@@ -56,7 +101,7 @@ static uint64_t encoded_bytes(lua_State *L, int depth)
             return 0;
         luaL_checkstack(L, 3, "in cjson.encode");
         lua_pushnil(L);
-        while (lua_next(L, -2) != 0 && sum <= ENCODED_BYTES_MAX) {
+        while (lua_next(L, -2) != 0 && sum <= machine_of(L)->value_bytes_max) {
             /* lua_next needs the key as it is: a number would become a string */
             sum += encoded_bytes(L, depth + 1) + 2 + NULL_BYTES * SPARSE_RATIO_MAX;
             lua_pop(L, 1);
@@ -66,8 +111,7 @@ static uint64_t encoded_bytes(lua_State *L, int depth)
             spend(L, 2);
         }
         sum += NULL_BYTES * (uint64_t)(last < SPARSE_SAFE_MAX ? last : SPARSE_SAFE_MAX);
-        if (sum > ENCODED_BYTES_MAX)
-            luaL_error(L, "Cannot serialise, the result may be longer than %d bytes", (int)ENCODED_BYTES_MAX);
+        check_encoded(L, sum);
         return sum;
     default:
         return NUMBER_BYTES;
@@ -80,8 +124,7 @@ static int encode(lua_State *L)
 
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
     bytes = encoded_bytes(L, 0);
-    if (bytes > ENCODED_BYTES_MAX)
-        return luaL_error(L, "Cannot serialise, the result may be longer than %d bytes", (int)ENCODED_BYTES_MAX);
+    check_encoded(L, bytes);
     spend(L, 10 + bytes / BYTES_A_STEP);
     return call_library(L);
 }
@@ -92,8 +135,8 @@ static int decode(lua_State *L)
 
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
     (void)luaL_checklstring(L, 1, &len);
-    if (len > DECODED_BYTES_MAX)
-        return luaL_error(L, "the text is longer than %d bytes", (int)DECODED_BYTES_MAX);
+    if (len > LEGACY_DECODED_BYTES_MAX && machine_of(L)->sandbox->is_legacy)
+        return luaL_error(L, "the text is longer than %d bytes", (int)LEGACY_DECODED_BYTES_MAX);
     spend(L, 10 + len);
     return call_library(L);
 }

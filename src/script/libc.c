@@ -24,9 +24,6 @@ void count_for(struct script_heap *heap)
     running = heap;
 }
 
-#define WRAP(name) __wrap_##name
-#define REAL(name) __real_##name
-
 int WRAP(strcoll)(const char *a, const char *b);
 int REAL(strcoll)(const char *a, const char *b);
 double WRAP(strtod)(const char *text, char **end);

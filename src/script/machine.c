@@ -14,7 +14,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOOK_STEPS        1000 /* instructions from one look at the budget to the next */
+#define HOOK_STEPS        1000      /* instructions from one look at the budget to the next */
+#define LOAD_STEPS        50000000u /* of compiling, and of a library's top level: half a second, as in Redis */
+#define LOAD_MEMORY       (128u << 20)
 #define KEPT_BUFFER_BYTES (1u << 20)
 #define ERROR_TEXT_MAX    4096u /* of what a script says about its end */
 
@@ -36,20 +38,10 @@ struct machine *machine_of(lua_State *L)
 
 /* ---- the budget ------------------------------------------------------------------------------------ */
 
-static void end_run(lua_State *L);
-
 static void on_count(lua_State *L, lua_Debug *ar)
 {
-    struct machine *m = machine_of(L);
-
     (void)ar;
-    m->heap->work += HOOK_STEPS;
-    if (m->call && m->call->may_go_on && m->over == OVER_NOT && !m->call->may_go_on(m->call))
-        m->over = OVER_CANCELED;
-    if (m->heap->work > m->steps_end && m->over == OVER_NOT)
-        m->over = OVER_STEPS;
-    if (m->over != OVER_NOT)
-        end_run(L);
+    spend(L, HOOK_STEPS);
 }
 
 /* Raises an error without a value: there may be no memory for one. */
@@ -65,6 +57,11 @@ void spend(lua_State *L, uint64_t steps)
     struct machine *m = machine_of(L);
 
     m->heap->work += steps;
+    if (m->heap->work >= m->poll_at && m->over == OVER_NOT) {
+        m->poll_at = m->heap->work + HOOK_STEPS;
+        if (m->call && m->call->may_go_on && !m->call->may_go_on(m->call))
+            m->over = OVER_CANCELED;
+    }
     if (m->heap->work > m->steps_end && m->over == OVER_NOT)
         m->over = OVER_STEPS;
     if (m->over != OVER_NOT)
@@ -74,16 +71,15 @@ void spend(lua_State *L, uint64_t steps)
 static void *change_memory(void *data, void *ptr, size_t old_size, size_t new_size)
 {
     struct machine *m = data;
-    void *changed;
+    bool is_spent = new_size > old_size && m->heap->work > m->steps_end;
+    void *changed = is_spent ? NULL : script_heap_change(m->heap, ptr, old_size, new_size);
 
-    if (new_size > old_size && m->heap->work > m->steps_end) {
-        m->over = m->over == OVER_NOT ? OVER_STEPS : m->over;
-        return NULL;
-    }
-    changed = script_heap_change(m->heap, ptr, old_size, new_size);
-    if (!changed && new_size != 0 && m->over == OVER_NOT)
-        m->over = OVER_MEMORY;
-    return changed;
+    if (changed || new_size == 0)
+        return changed;
+    if (m->over == OVER_NOT)
+        m->over = is_spent ? OVER_STEPS : OVER_MEMORY;
+    abandon_json();
+    return NULL;
 }
 
 /* ---- machines -------------------------------------------------------------------------------------- */
@@ -96,6 +92,8 @@ static int on_panic(lua_State *L)
 /* The names of all code, which the parser does not hold on to; and where a library's functions are. */
 static int prepare(lua_State *L)
 {
+    if (!machine_of(L)->sandbox->is_legacy)
+        check_core(L);
     open_sandbox(L);
     lua_pushliteral(L, "@user_script");
     lua_setfield(L, LUA_REGISTRYINDEX, "script");
@@ -108,6 +106,28 @@ static int prepare(lua_State *L)
 
 static int run_protected(lua_State *L);
 
+/* Builds it in the heap, whose contents are lost. */
+static void build_sandbox(struct machine *m, struct sandbox *sandbox)
+{
+    lua_State *L;
+
+    script_heap_clear(m->heap);
+    script_heap_limit(m->heap, LOAD_MEMORY);
+    m->sandbox = sandbox;
+    m->steps_end = UINT64_MAX;
+    m->over = OVER_NOT;
+    m->is_unlocked = true;
+    L = sandbox->lua = lua_newstate(change_memory, m);
+    HF_ASSERT(L);
+    (void)lua_atpanic(L, on_panic);
+    lua_sethook(L, on_count, LUA_MASKCOUNT, HOOK_STEPS);
+    if (lua_cpcall(L, prepare, NULL) != 0)
+        (void)on_panic(L);
+    (void)lua_gc(L, LUA_GCCOLLECT, 0);
+    lua_pushcfunction(L, run_protected); /* the code that it runs comes on top of it */
+    script_image_save(m->heap, &sandbox->image);
+}
+
 /* NULL: the system does not give the addresses. */
 static struct machine *new_machine(bool is_fixed)
 {
@@ -118,16 +138,8 @@ static struct machine *new_machine(bool is_fixed)
         return NULL;
     m = hf_calloc(1, sizeof *m);
     m->heap = heap;
-    m->steps_end = UINT64_MAX;
-    m->lua = lua_newstate(change_memory, m);
-    HF_ASSERT(m->lua);
-    (void)lua_atpanic(m->lua, on_panic);
-    lua_sethook(m->lua, on_count, LUA_MASKCOUNT, HOOK_STEPS);
-    if (lua_cpcall(m->lua, prepare, NULL) != 0)
-        (void)on_panic(m->lua);
-    (void)lua_gc(m->lua, LUA_GCCOLLECT, 0);
-    lua_pushcfunction(m->lua, run_protected); /* the code that it runs comes on top of it */
-    script_image_save(m->heap, &m->empty);
+    m->sandboxes[true].is_legacy = true;
+    build_sandbox(m, &m->sandboxes[false]);
     return m;
 }
 
@@ -158,6 +170,7 @@ static void give_back(struct machine *m, bool is_apply)
 {
     count_for(NULL);
     m->call = NULL;
+    script_heap_clear(m->heap);
     if (m->reply.buf.cap > KEPT_BUFFER_BYTES)
         hf_reply_free(&m->reply);
     if (m->text.cap > KEPT_BUFFER_BYTES)
@@ -184,11 +197,18 @@ bool hf_script_reserve(void)
     return is_there;
 }
 
-static void begin(struct machine *m, const struct script_image *image, uint64_t steps)
+/* image: one that was made from m->sandbox. */
+static void begin(struct machine *m, const struct script_image *image, uint64_t steps, uint64_t memory)
 {
     count_for(m->heap);
+    script_heap_clear(m->heap);
+    script_heap_limit(m->heap, memory);
     script_image_put_back(m->heap, image);
     m->steps_end = m->heap->work + steps;
+    m->poll_at = 0;
+    m->memory_max = memory;
+    m->value_bytes_max = m->sandbox->is_legacy ? SCRIPT_LEGACY_VALUE_BYTES : memory;
+    m->is_unlocked = false;
     m->over = OVER_NOT;
     m->protocol = 2;
     m->random = 0; /* what a library draws while it is loaded stays in its image */
@@ -200,25 +220,32 @@ static void relax(struct machine *m)
 {
     m->steps_end = UINT64_MAX;
     m->heap->may_exceed = true;
+    script_heap_limit(m->heap, SCRIPT_MEMORY_MAX);
 }
 
 /* ---- compiling ------------------------------------------------------------------------------------- */
 
+static unsigned load_steps(const struct machine *m)
+{
+    return m->sandbox->is_legacy ? SCRIPT_LEGACY_STEPS : LOAD_STEPS;
+}
+
 /* The error that is on top of the stack, or that ended the run. code: what stands before a text of Lua's own. */
 static void put_error(struct machine *m, struct hf_reply *out, const char *before, const char *code)
 {
+    lua_State *L = m->sandbox->lua;
+
     relax(m);
-    if (lua_istable(m->lua, -1)) {
-        lua_getfield(m->lua, -1, "err");
+    if (lua_istable(L, -1)) {
+        lua_getfield(L, -1, "err");
         code = "";
     }
     if (m->over == OVER_STEPS)
-        hf_reply_errorf(out, "ERR %sit takes more than %u steps", before, SCRIPT_STEPS_DEFAULT);
+        hf_reply_errorf(out, "ERR %sit takes more than %u steps", before, load_steps(m));
     else if (m->over == OVER_MEMORY)
-        hf_reply_errorf(out, "ERR %sit takes more than %u bytes of memory", before, SCRIPT_MEMORY_MAX);
+        hf_reply_errorf(out, "ERR %sit takes more than %u bytes of memory", before, LOAD_MEMORY);
     else
-        hf_reply_errorf(out, "ERR %s%s%s", before, code,
-                        lua_isstring(m->lua, -1) ? lua_tostring(m->lua, -1) : "unknown error");
+        hf_reply_errorf(out, "ERR %s%s%s", before, code, lua_isstring(L, -1) ? lua_tostring(L, -1) : "unknown error");
 }
 
 /* Leaves the machine with the compiled code: on the stack of Lua the function that runs, and for a library those that
@@ -228,7 +255,10 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
     const char *name = code->is_library ? "@user_function" : "@user_script";
     bool is_right;
 
-    begin(m, &m->empty, SCRIPT_STEPS_DEFAULT);
+    m->sandbox = &m->sandboxes[code->is_legacy];
+    if (!m->sandbox->lua)
+        build_sandbox(m, m->sandbox);
+    begin(m, &m->sandbox->image, load_steps(m), LOAD_MEMORY);
     if (code->text.len > SCRIPT_CODE_BYTES_MAX) {
         hf_reply_errorf(out, "ERR the code is longer than %u bytes", SCRIPT_CODE_BYTES_MAX);
         return false;
@@ -237,7 +267,7 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
         hf_reply_error(out, "ERR Error compiling script (new function): bytecode can not be loaded");
         return false;
     }
-    if (luaL_loadbuffer(m->lua, (const char *)code->text.ptr, code->text.len, name) != 0) {
+    if (luaL_loadbuffer(m->sandbox->lua, (const char *)code->text.ptr, code->text.len, name) != 0) {
         put_error(m, out,
                   code->is_library ? "Error compiling function: " : "Error compiling script (new function): ", "");
         return false;
@@ -246,7 +276,7 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
         return true;
     m->loading = code;
     m->n_functions = 0;
-    is_right = lua_pcall(m->lua, 0, 0, 0) == 0;
+    is_right = lua_pcall(m->sandbox->lua, 0, 0, 0) == 0;
     m->loading = NULL;
     if (!is_right)
         put_error(m, out, "Error registering functions: ", "ERR ");
@@ -261,12 +291,12 @@ static void forget(struct machine *m, struct compiled *c)
 }
 
 /* The place of this code, which may be there already, or one that was free or unused for longest. */
-static struct compiled *find_compiled(struct machine *m, const uint8_t *id)
+static struct compiled *find_compiled(struct machine *m, const struct script_code *code)
 {
     struct compiled *unused = &m->compiled[0];
 
     for (struct compiled *c = m->compiled; c < m->compiled + SCRIPT_IMAGES_MAX; c++) {
-        if (c->is_there && memcmp(c->id, id, sizeof c->id) == 0)
+        if (c->is_there && c->is_legacy == code->is_legacy && memcmp(c->id, code->id.ptr, sizeof c->id) == 0)
             return c;
         if (unused->is_there && (!c->is_there || c->used < unused->used))
             unused = c;
@@ -281,6 +311,7 @@ static void keep_compiled(struct machine *m, struct compiled *c, const uint8_t *
     script_image_save(m->heap, &c->image);
     memcpy(c->id, id, sizeof c->id);
     c->is_there = true;
+    c->is_legacy = m->sandbox->is_legacy;
     c->used = ++m->n_runs;
     m->compiled_bytes += c->image.len;
     while (m->compiled_bytes > SCRIPT_IMAGES_BYTES_MAX) {
@@ -295,27 +326,27 @@ static void keep_compiled(struct machine *m, struct compiled *c, const uint8_t *
     }
 }
 
-/* The machine begins a run with this code. */
-static bool begin_compiled(struct machine *m, const struct script_code *code, uint64_t steps, struct hf_reply *out)
+/* The image of this code, from the cache if possible. NULL with the error in out. */
+static const struct script_image *get_compiled(struct machine *m, const struct script_code *code, struct hf_reply *out)
 {
     struct compiled *c;
 
     HF_ASSERT(code->id.len == sizeof c->id);
-    c = find_compiled(m, code->id.ptr);
+    c = find_compiled(m, code);
     if (!c->is_there) {
         if (!compile(m, code, out))
-            return false;
+            return NULL;
         keep_compiled(m, c, code->id.ptr);
     }
     c->used = ++m->n_runs;
-    begin(m, &c->image, steps);
-    return true;
+    m->sandbox = &m->sandboxes[code->is_legacy];
+    return &c->image;
 }
 
 bool script_compile(const struct script_code *code, struct hf_reply *out)
 {
     struct machine *m = take_machine(true);
-    bool is_right = begin_compiled(m, code, 0, out);
+    bool is_right = get_compiled(m, code, out) != NULL;
 
     give_back(m, true);
     return is_right;
@@ -381,7 +412,9 @@ static void set_global(lua_State *L, const char *name)
 {
     lua_pushstring(L, name);
     lua_insert(L, -2);
+    machine_of(L)->is_unlocked = true;
     lua_rawset(L, LUA_GLOBALSINDEX);
+    machine_of(L)->is_unlocked = false;
 }
 
 /* Argument 1 is the code of a script. */
@@ -424,7 +457,7 @@ static void put_failure(struct machine *m, struct hf_reply *out)
     const struct script_call *call = m->call;
     const char *undone = call->has_written ? " (what it had written was undone)" : "";
     const char *err, *source, *line;
-    lua_State *L = m->lua;
+    lua_State *L = m->sandbox->lua;
 
     switch (m->over) {
     case OVER_STEPS:
@@ -434,8 +467,10 @@ static void put_failure(struct machine *m, struct hf_reply *out)
                         (unsigned long long)call->steps_max, undone, call->name);
         return;
     case OVER_MEMORY:
-        hf_reply_errorf(out, "ERR the script was ended: it takes more than %u bytes of memory%s script: %s",
-                        SCRIPT_MEMORY_MAX, undone, call->name);
+    case OVER_WRITES:
+        hf_reply_errorf(out, "ERR the script was ended: %s more than %llu bytes of memory%s%s script: %s",
+                        m->over == OVER_WRITES ? "its writes take" : "it takes", (unsigned long long)call->memory_max,
+                        m->sandbox->is_legacy ? "" : ", the limit of the setting script-memory", undone, call->name);
         return;
     case OVER_CANCELED:
         hf_reply_error(out, "ERR the script was ended");
@@ -467,23 +502,32 @@ static void put_failure(struct machine *m, struct hf_reply *out)
 bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
 {
     struct machine *m = take_machine(is_apply);
+    const struct script_image *image = get_compiled(m, call->code, out);
     size_t start = out->buf.len;
     bool is_answered = false;
 
     HF_ASSERT(!out->discard);
-    if (begin_compiled(m, call->code, call->steps_max, out)) {
+    if (image) {
+        lua_State *L = m->sandbox->lua;
+        uint64_t work;
+
+        begin(m, image, call->steps_max, call->memory_max);
+        work = m->heap->work;
         m->call = call;
         m->out = out;
         m->out_start = start;
         m->random = call->seed & 0xffffffffffff;
         call->is_code_right = true;
-        if (lua_pcall(m->lua, lua_gettop(m->lua) - 1, 0, 0) == 0 && m->over == OVER_NOT) {
+        if (lua_pcall(L, lua_gettop(L) - 1, 0, 0) == 0 && m->over == OVER_NOT) {
             is_answered = hf_reply_first_tag(hf_slice(out->buf.data + start, out->buf.len - start)) != HF_REPLY_ERROR;
         } else {
             out->buf.len = start;
             relax(m);
             put_failure(m, out);
         }
+        call->steps = m->heap->work - work;
+        if (m->over != OVER_NOT && m->over != OVER_CANCELED)
+            call->exceeded = m->over == OVER_STEPS ? "script-steps" : "script-memory";
     }
     give_back(m, is_apply);
     return is_answered;

@@ -26,11 +26,14 @@
 #define SMALL_MAX   512u       /* sizes up to here are multiples of 16 */
 #define WORK_STEPS  15u        /* of a piece of memory, with the collector's part */
 #define WORK_BYTES  32u        /* that are cleared or copied in the time of an instruction */
-#define BLOCK_BYTES (SCRIPT_MEMORY_RESERVE + sizeof(struct block))
+#define RESERVE     4u         /* times the limit */
+#define HEAP_BYTES  (RESERVE * SCRIPT_MEMORY_MAX)
+#define BLOCK_BYTES (HEAP_BYTES + sizeof(struct block))
 
 /* In front of the heap, and in no image. */
 struct block {
     size_t usable; /* bytes of the heap */
+    uint64_t limit;
     _Alignas(64) struct script_heap heap;
 };
 _Static_assert(sizeof(struct script_heap) % 16 == 0, "what follows it is aligned for any type");
@@ -74,10 +77,19 @@ struct script_heap *script_heap_new(bool is_fixed)
     return &b->heap;
 }
 
-void script_heap_free(struct script_heap *h)
+void script_heap_limit(struct script_heap *h, uint64_t bytes)
 {
-    if (h)
-        munmap(block_of(h), BLOCK_BYTES);
+    HF_ASSERT(bytes >= SCRIPT_MEMORY_MIN && bytes <= SCRIPT_MEMORY_MAX);
+    block_of(h)->limit = bytes;
+}
+
+void script_heap_clear(struct script_heap *h)
+{
+    size_t kept = KEPT_BYTES - offsetof(struct block, heap);
+
+    if (h->top > KEPT_BYTES)
+        (void)madvise((uint8_t *)h + kept, block_of(h)->usable - kept, MADV_DONTNEED);
+    *h = (struct script_heap){.top = sizeof *h};
 }
 
 /* The limit was asked for before: if the system has no memory now, that is a fact about this node alone. */
@@ -89,8 +101,8 @@ static void make_usable(struct script_heap *h, uint64_t top)
     if (top <= b->usable)
         return;
     more = (top - b->usable + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
-    if (more > SCRIPT_MEMORY_RESERVE - b->usable)
-        more = SCRIPT_MEMORY_RESERVE - b->usable;
+    if (more > HEAP_BYTES - b->usable)
+        more = HEAP_BYTES - b->usable;
     if (mprotect((uint8_t *)h + b->usable, more, PROT_READ | PROT_WRITE) != 0)
         hf_fatal("out of memory: a script needs %zu bytes more", more);
     b->usable += more;
@@ -100,15 +112,15 @@ static void *take(struct script_heap *h, size_t size)
 {
     size_t rounded;
     unsigned list = find_size(size, &rounded);
-    uint64_t max = h->may_exceed ? SCRIPT_MEMORY_RESERVE - STEP_BYTES : SCRIPT_MEMORY_MAX;
+    uint64_t limit = block_of(h)->limit, top_max = RESERVE * limit - STEP_BYTES;
     void *ptr = h->free[list];
 
-    if (h->live + rounded > max)
+    if (h->live + rounded > (h->may_exceed ? top_max : limit))
         return NULL;
     if (ptr) {
         memcpy(&h->free[list], ptr, sizeof(void *));
     } else {
-        if (h->top + rounded > SCRIPT_MEMORY_RESERVE - STEP_BYTES)
+        if (h->top + rounded > top_max)
             return NULL;
         make_usable(h, h->top + rounded);
         ptr = (uint8_t *)h + h->top;
@@ -141,7 +153,7 @@ void *script_heap_change(struct script_heap *h, void *ptr, size_t old_size, size
         return NULL;
     }
     h->work += WORK_STEPS + new_size / WORK_BYTES;
-    moved = new_size <= SCRIPT_MEMORY_RESERVE ? take(h, new_size) : NULL;
+    moved = new_size <= HEAP_BYTES ? take(h, new_size) : NULL;
     if (!moved) /* Lua relies on it that memory can always be made smaller */
         return new_size < old_size ? ptr : NULL;
     if (old_size != 0) {
@@ -159,13 +171,6 @@ void script_image_save(const struct script_heap *h, struct script_image *out)
 
 void script_image_put_back(struct script_heap *h, const struct script_image *image)
 {
-    struct block *b = block_of(h);
-
-    if (h->top > KEPT_BYTES && b->usable > KEPT_BYTES) {
-        size_t kept = KEPT_BYTES - offsetof(struct block, heap);
-
-        (void)madvise((uint8_t *)h + kept, b->usable - kept, MADV_DONTNEED);
-    }
     make_usable(h, image->len);
     memcpy(h, image->bytes, image->len);
 }

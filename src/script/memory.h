@@ -11,19 +11,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Of one run, compiled code and all. Part of the replicated semantics. */
-#define SCRIPT_MEMORY_MAX (128u << 20)
-/* For what must not fail half-way through a library of others (json.c): beyond it there is nothing at all. */
-#define SCRIPT_MEMORY_RESERVE (512u << 20)
+/* The range of the limit of a run. */
+#define SCRIPT_MEMORY_MIN (UINT64_C(16) << 20)
+#define SCRIPT_MEMORY_MAX (UINT64_C(1) << 30)
 
 #define SCRIPT_SIZES 128u
 
-/* At the begin of the block, and part of its images. */
+/* At the start of the block, and part of its images. Its size determines all addresses, so it must not change. */
 struct script_heap {
-    uint64_t top;  /* bytes handed out so far, those that are free again included */
-    uint64_t live; /* bytes in use */
-    uint64_t work; /* grows with what is handed out: copying and clearing take time that no instruction counts */
-    bool may_exceed;
+    uint64_t top;    /* bytes handed out so far, those that are free again included */
+    uint64_t live;   /* bytes in use */
+    uint64_t work;   /* grows with what is handed out: copying and clearing take time that no instruction counts */
+    bool may_exceed; /* allocations ignore the limit while the block has room */
     void *free[SCRIPT_SIZES]; /* by size, each holding the address of the next one */
 };
 
@@ -34,7 +33,10 @@ struct script_image {
 
 /* is_fixed: at the address that all nodes use; there is one such block in a process. NULL: the system refuses. */
 struct script_heap *script_heap_new(bool is_fixed);
-void script_heap_free(struct script_heap *h);
+/* Limit the bytes in use. Free lists are not merged, so the block may grow to four times as much. */
+void script_heap_limit(struct script_heap *h, uint64_t bytes);
+/* Discard all allocations, and return the pages of a large run to the system. */
+void script_heap_clear(struct script_heap *h);
 /* As lua_Alloc has it: old_size is exact. NULL: the limit is reached. */
 void *script_heap_change(struct script_heap *h, void *ptr, size_t old_size, size_t new_size);
 

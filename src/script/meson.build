@@ -4,10 +4,12 @@ lua_json_dep = cc.find_library('lua5.1-cjson', static: true)
 lua_bit_dep = cc.find_library('lua5.1-bitop', static: true)
 lua_wraps = []
 foreach name : ['strcoll', 'strtod', 'exp', 'log', 'log10', 'pow', 'sin', 'cos', 'tan', 'asin', 'acos', 'atan', 'atan2', 'sinh',
-                'cosh', 'tanh']
-  lua_wraps += '-Wl,--wrap=' + name # libc.c
+                'cosh', 'tanh', # libc.c
+                'luaS_newlstr', 'luaH_next', 'luaH_set', 'luaH_setnum', # core.c
+                'strbuf_new', 'strbuf_init', 'strbuf_free'] # json.c
+  lua_wraps += '-Wl,--wrap=' + name
 endforeach
-script_lib = static_library('hf_script', files('api.c', 'call.c', 'commands.c', 'costs.c', 'exact.c', 'functions.c', 'json.c', 'libc.c',
+script_lib = static_library('hf_script', files('api.c', 'call.c', 'commands.c', 'core.c', 'costs.c', 'exact.c', 'functions.c', 'json.c', 'libc.c',
     'machine.c', 'memory.c', 'msgpack.c', 'pack.c', 'pattern.c', 'readers.c', 'rights.c', 'sandbox.c', 'value.c'),
   c_args: '-ffp-contract=off', include_directories: inc,
   dependencies: [types_dep, acl_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])

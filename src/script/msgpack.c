@@ -126,10 +126,12 @@ static void put_packed(lua_State *L, struct hf_buf *to, int depth)
     lua_Number v;
 
     luaL_checkstack(L, 4, "in cmsgpack.pack");
+    if (to->len > machine_of(L)->memory_max && !machine_of(L)->sandbox->is_legacy) /* numbers, in shared tables */
+        luaL_error(L, "the packed values are too long");
     switch (lua_type(L, -1)) {
     case LUA_TSTRING:
         text = lua_tolstring(L, -1, &len);
-        if (to->len + len > SCRIPT_MEMORY_MAX)
+        if (to->len + len > machine_of(L)->memory_max)
             luaL_error(L, "the packed values are too long");
         put_length(to, len, 0xa0, 31, 0xd9, 0xda);
         hf_buf_put(to, text, len);

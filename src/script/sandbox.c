@@ -24,7 +24,7 @@ static void open_library(lua_State *L, const char *name, lua_CFunction open)
 
 static int refuse_new(lua_State *L)
 {
-    return luaL_error(L, "Attempt to modify a readonly table");
+    return luaL_error(L, ERR_READ_ONLY_TABLE);
 }
 
 static int refuse_absent(lua_State *L)
@@ -33,7 +33,8 @@ static int refuse_absent(lua_State *L)
                       lua_isstring(L, 2) ? lua_tostring(L, 2) : luaL_typename(L, 2));
 }
 
-/* Of the table on top of the stack. */
+/* Of the table on top of the stack. In a legacy sandbox, only the metatable protects it: fields that exist can change.
+ */
 static void protect(lua_State *L, bool is_globals)
 {
     lua_createtable(L, 0, 4);
@@ -45,6 +46,10 @@ static void protect(lua_State *L, bool is_globals)
     }
     lua_pushboolean(L, 1);
     lua_setfield(L, -2, READ_ONLY);
+    if (!machine_of(L)->sandbox->is_legacy) {
+        make_read_only(L, -1);
+        make_read_only(L, -2);
+    }
     lua_setmetatable(L, -2);
 }
 
@@ -53,7 +58,7 @@ static void check_change(lua_State *L)
 {
     if (!luaL_getmetafield(L, 1, READ_ONLY))
         return;
-    lua_pushliteral(L, "Attempt to modify a readonly table");
+    lua_pushliteral(L, ERR_READ_ONLY_TABLE);
     lua_error(L);
 }
 

@@ -3,12 +3,13 @@
 
 #include "types/collection.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 
-#define DEPTH_MAX       24          /* of tables in an answer: with what stands around it, a reply may have 32 */
-#define REPLY_BYTES_MAX (64u << 20) /* an answer of many values ends in an error behind so many; one always fits */
-#define BYTES_A_STEP    32u
-#define VALUE_STEPS     5u
+#define DEPTH_MAX    24 /* of tables in an answer: with what stands around it, a reply may have 32 */
+#define BYTES_A_STEP 32u
+#define VALUE_STEPS  5u
 
 /* ---- from replies ---------------------------------------------------------------------------------- */
 
@@ -282,7 +283,7 @@ static bool put_marked(lua_State *L, struct hf_reply *out, int depth)
         if (isnan(v)) /* its sign differs between machines */
             hf_reply_double_text(out, hf_slice_str("nan"));
         else
-            hf_reply_score(out, v);
+            hf_reply_double(out, v, machine_of(L)->sandbox->is_legacy ? HF_LEVEL_SCRIPTS : HF_LEVEL_CORRECTIONS);
     } else if (has_field(L, "big_number", LUA_TSTRING)) {
         put_big_number(out, text_at(L, -1));
     } else if (has_field(L, "verbatim_string", LUA_TTABLE)) {
@@ -311,9 +312,13 @@ static void put(lua_State *L, struct hf_reply *out, int depth)
     luaL_checkstack(L, 6, "reply");
     if (depth > DEPTH_MAX)
         raise(L, "ERR the script's answer has tables in tables in tables, more than 24 deep");
-    if (out->buf.len - m->out_start > REPLY_BYTES_MAX)
-        raise(L, "ERR the script's answer is longer than 67108864 bytes");
-    _Static_assert(DEPTH_MAX == 24 && REPLY_BYTES_MAX == 67108864, "the texts above name the limits");
+    _Static_assert(DEPTH_MAX == 24, "the text above names the limit");
+    if (out->buf.len - m->out_start > m->value_bytes_max) { /* one value always fits */
+        char text[64];
+
+        snprintf(text, sizeof text, "ERR the script's answer is longer than %" PRIu64 " bytes", m->value_bytes_max);
+        raise(L, text);
+    }
     spend(L, 1);
     switch (lua_type(L, -1)) {
     case LUA_TSTRING:

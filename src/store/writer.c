@@ -308,6 +308,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
         if (w->next >= w->next_touch) {
             touch_top_of_tree(w, rows->at[w->next].row);
             w->next_touch = w->next + TOUCH_ROWS;
+            w->n_writes++; /* a writer that gets little processor time, as beside a long script, is not hung */
             w->rows_permille = (uint32_t)(1000ull * w->next / rows->n);
         }
         for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {

@@ -35,6 +35,13 @@ static uint64_t run_command(struct script_call *call, const struct hf_args *word
     return words->n;
 }
 
+static bool may_run(struct script_call *call, const struct hf_command *row, const struct hf_args *words)
+{
+    (void)call;
+    (void)row;
+    return words->n % 2 == 0;
+}
+
 static void run(const struct script_code *code, const struct hf_slice args[2], struct hf_reply *out)
 {
     struct script_call call = {.code = code,
@@ -42,9 +49,11 @@ static void run(const struct script_code *code, const struct hf_slice args[2], s
                                .args = args,
                                .n_args = 2,
                                .steps_max = STEPS_MAX,
+                               .memory_max = SCRIPT_MEMORY_DEFAULT,
                                .now_ms = 1700000000000,
                                .seed = 42,
-                               .run = run_command};
+                               .run = run_command,
+                               .may_run = may_run};
     bool is_answered = script_run(&call, true, out);
 
     HF_ASSERT(hf_reply_is_valid(hf_buf_slice(&out->buf)));

@@ -51,7 +51,7 @@ EDGES = {
             "dispatch operate net admin ui script audit tls trace",
     "tools": "resp command local main datadir store uv rdb tls",
 }
-PUBLIC = {"acl/passwords.h", "acl/rights.h",
+PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "resp/reply.h", "uv/uv_env.h", "command/args.h", "command/doc.h", "command/feed.h",
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
           "main/config.h", "main/node.h",

@@ -169,6 +169,11 @@ void test_consensus_overwrite(struct hf_consensus *c, uint64_t index, uint64_t t
     c->log[index] = hf_log_entry_new(HF_ENTRY_BARRIER, index, term, 0);
 }
 
+uint64_t hf_consensus_deliverable_index(const struct hf_consensus *c)
+{
+    return c->commit_index;
+}
+
 void hf_consensus_resume(struct hf_consensus *c)
 {
     c->resumes++;
@@ -350,6 +355,12 @@ void hf_state_want_feed(struct hf_state *st, unsigned wants)
     st->feed_wants = wants;
 }
 
+bool hf_state_is_stuck(struct hf_state *st, uint64_t patience_ms)
+{
+    (void)patience_ms;
+    return st->is_stuck;
+}
+
 uint64_t hf_state_queued_index(const struct hf_state *st)
 {
     return st->queued_index;
@@ -397,6 +408,10 @@ void test_state_apply(struct hf_state *st, uint32_t n)
 
                     snprintf(text, sizeof text, "%u.%u", (unsigned)req->entry->index, i);
                     hf_reply_status(&req->result.replies, text);
+                    if (st->padding != 0 && i == st->padded_position) {
+                        memset(hf_buf_reserve(&req->result.replies.buf, st->padding), 0, st->padding);
+                        req->result.replies.buf.len += st->padding;
+                    }
                     req->result.end[i] = (uint32_t)req->result.replies.buf.len;
                 }
                 req->result.n = in.header.count;
@@ -455,10 +470,18 @@ void test_link_pair(struct hf_link *a, uint64_t a_id, struct hf_link *b, uint64_
     b->inbox_tail = &b->inbox;
 }
 
+static void release_loan(struct hf_link *l)
+{
+    if (l->loan.release)
+        l->loan.release(l->loan.data);
+    l->loan.release = NULL;
+}
+
 void test_link_free(struct hf_link *l)
 {
     struct test_message *m;
 
+    release_loan(l);
     while ((m = test_link_take(l)) != NULL)
         hf_free(m);
 }
@@ -513,8 +536,10 @@ int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, 
 {
     int rc = hf_link_send(link, type, false, (struct hf_slice[]){head, loan->bytes}, 2);
 
-    if (rc == 0)
-        loan->release(loan->data);
+    if (rc == 0) {
+        release_loan(link);
+        link->loan = *loan;
+    }
     return rc;
 }
 

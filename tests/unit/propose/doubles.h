@@ -39,6 +39,7 @@ struct hf_consensus {
     int64_t offset_ms;
     struct hf_log_entry *log[TEST_LOG_MAX]; /* by index, from 1 */
     uint64_t last_index, delivered_index;
+    uint64_t commit_index; /* may be ahead of delivered_index during a pause */
     uint32_t submits, resumes, n_clocks_told;
     uint32_t pause_us; /* between entries */
     bool is_paused;
@@ -71,6 +72,8 @@ struct hf_state {
     uint32_t level;
     int64_t log_time_ms, wall_offset_ms;
     uint32_t n_entries, n_reads, n_expected;
+    uint32_t padded_position, padding; /* this reply of each entry is followed by so many zeros */
+    bool is_stuck;
     bool has_failed; /* entries come back without having been applied */
     /* Fills in the reply of a read; NULL: "read". */
     void (*on_read)(struct hf_state *st, struct hf_state_read *read);
@@ -99,6 +102,7 @@ struct hf_link {
     int send_rc;
     size_t message_max; /* 0 = none */
     uint32_t sent;
+    struct hf_link_loan loan;                 /* the last one, which is released after the call that lent it */
     struct test_message *inbox, **inbox_tail; /* on their way to this side */
 };
 void test_link_pair(struct hf_link *a, uint64_t a_id, struct hf_link *b, uint64_t b_id);

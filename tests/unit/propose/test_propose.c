@@ -498,6 +498,56 @@ START_TEST(test_committed_entry_does_not_time_out)
 }
 END_TEST
 
+/* The state's queue is full, as behind a long script: the second entry is committed and not delivered. */
+START_TEST(test_entry_that_waits_for_a_busy_state_times_out_only_if_that_is_stuck)
+{
+    begin();
+    lead(1);
+    for (int i = 0; i < 2; i++) {
+        must_ask(&asked[i]);
+        test_env_turn(&te);
+    }
+    consensus.commit_index = 2;
+    test_env_pass(&te, 60000);
+    ck_assert_int_eq(asked[0].calls + asked[1].calls, 0);
+    test_consensus_commit(&consensus, 1);
+    test_state_apply(&state, 1);
+    ck_assert_int_eq(asked[0].fate, HF_FATE_APPLIED);
+    test_env_pass(&te, 60000);
+    ck_assert_int_eq(asked[1].calls, 0);
+    state.is_stuck = true;
+    test_env_pass(&te, 200);
+    ck_assert_int_eq(asked[1].fate, HF_FATE_UNKNOWN);
+    end();
+}
+END_TEST
+
+START_TEST(test_large_reply_moves_and_leaves_the_others_intact)
+{
+    struct hf_buf replies[3] = {{0}};
+
+    begin();
+    lead(1);
+    state.padded_position = (uint32_t)_i;
+    state.padding = 2 * HF_BUF_LARGE_BYTES;
+    for (int i = 0; i < 3; i++) {
+        must_ask(&asked[i]);
+        asked[i].req.reply = &replies[i];
+    }
+    test_env_turn(&te);
+    test_consensus_commit(&consensus, 1);
+    test_state_apply(&state, 1);
+    for (int i = 0; i < 3; i++) {
+        const char expected[] = {'1', '.', (char)('0' + i), 0};
+
+        ck_assert_str_eq(asked[i].reply, expected);
+        ck_assert_uint_eq(replies[i].len, 8 + (i == _i ? state.padding : 0));
+        hf_buf_free(&replies[i]);
+    }
+    end();
+}
+END_TEST
+
 /* Committed, but this node fails before it knows the answer. */
 START_TEST(test_entry_of_a_state_that_failed_is_unknown)
 {
@@ -879,6 +929,8 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_no_commit_in_time_is_unknown);
     tcase_add_test(t, test_a_large_entry_has_more_time);
     tcase_add_test(t, test_committed_entry_does_not_time_out);
+    tcase_add_loop_test(t, test_large_reply_moves_and_leaves_the_others_intact, 0, 3);
+    tcase_add_test(t, test_entry_that_waits_for_a_busy_state_times_out_only_if_that_is_stuck);
     tcase_add_test(t, test_entry_of_a_state_that_failed_is_unknown);
     tcase_add_test(t, test_skipped_index_is_unknown);
     tcase_add_test(t, test_foreign_nonce_is_unknown);

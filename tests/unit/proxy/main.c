@@ -334,19 +334,50 @@ START_TEST(test_unread_answers_close_the_stream)
     carry();
     far.is_busy = true;
     hf_reply_bulk(&reply, hf_slice(big, sizeof big));
-    while (!far.is_closed && n < 40) {
+    while (n < 39) {
         hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, hf_buf_slice(&reply.buf));
         test_env_turn(&te);
         n++;
     }
+    test_env_pass(&te, 9000);
+    ck_assert(!far.is_closed);
+    test_env_pass(&te, 1100);
     ck_assert(far.is_closed);
-    ck_assert_uint_gt(n, 30);
     /* Later answers to a stream that is about to end do nothing. */
     hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, hf_buf_slice(&reply.buf));
     break_link();
     for (int i = 0; i < 40; i++)
         ck_assert_int_eq(sent[i].outcome, HF_PROXY_LOST);
     hf_reply_free(&reply);
+    end();
+}
+END_TEST
+
+START_TEST(test_large_answer_waits_for_a_busy_link)
+{
+    struct hf_reply reply = {0};
+    size_t len = 40u << 20;
+    char *text = hf_calloc(len, 1);
+
+    begin();
+    for (int i = 0; i < 3; i++)
+        call(&sent[i], 1, "x");
+    carry();
+    far.is_busy = true;
+    memcpy(text, "large", sizeof "large");
+    hf_reply_bulk(&reply, hf_slice(text, len));
+    answer(&commands[0], "before");
+    hf_proxy_answer_moved(commands[1].from->remote, commands[1].sequence, 0, &reply.buf);
+    answer(&commands[2], "after");
+    test_env_pass(&te, 1000);
+    far.is_busy = false;
+    test_env_pass(&te, 10);
+    carry();
+    ck_assert_str_eq(sent[0].reply, "before");
+    ck_assert_str_eq(sent[1].reply, "large");
+    ck_assert_str_eq(sent[2].reply, "after");
+    hf_reply_free(&reply);
+    hf_free(text);
     end();
 }
 END_TEST
@@ -584,6 +615,7 @@ int main(void)
     tcase_add_test(t, test_broken_stream);
     tcase_add_test(t, test_busy_link_is_tried_again);
     tcase_add_test(t, test_unread_answers_close_the_stream);
+    tcase_add_test(t, test_large_answer_waits_for_a_busy_link);
     tcase_add_test(t, test_window);
     tcase_add_test(t, test_too_large_for_a_message);
     tcase_add_test(t, test_end_of_a_client);

@@ -1,0 +1,83 @@
+/* monitor.c: see monitor.h. */
+#include "command/monitor.h"
+
+#include "base/log.h"
+
+#include <inttypes.h>
+
+#define NS_PER_MS   1000000u
+#define SLOW_MS     100u
+#define ANNOUNCE_MS 1000u /* the log names a script that is still running after this time */
+
+static _Thread_local struct hf_monitor *attached;
+
+void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *stats)
+{
+    m->env = env;
+    m->slow = hf_stats_counter(stats, HF_METRIC_SLOW_SCRIPTS, NULL, HF_METRIC_SLOW_SCRIPTS_HELP);
+    m->ended = hf_stats_counter(stats, HF_METRIC_ENDED_SCRIPTS, NULL, HF_METRIC_ENDED_SCRIPTS_HELP);
+    m->busy = hf_stats_gauge(stats, HF_METRIC_BUSY_SCRIPTS, NULL, HF_METRIC_BUSY_SCRIPTS_HELP);
+    atomic_init(&m->interrupt_ns, UINT64_MAX);
+    atomic_init(&m->has_interrupted, false);
+}
+
+void hf_monitor_attach(struct hf_monitor *m)
+{
+    attached = m;
+}
+
+void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms)
+{
+    atomic_store(&m->interrupt_ns, m->env->boot_ns(m->env) + delay_ms * NS_PER_MS);
+}
+
+void hf_monitored_begin(struct hf_monitored *run, const char *name)
+{
+    struct hf_monitor *m = attached;
+
+    *run = (struct hf_monitored){.monitor = m, .name = name, .start_ns = m ? m->env->boot_ns(m->env) : 0};
+}
+
+bool hf_monitored_poll(struct hf_monitored *run)
+{
+    struct hf_monitor *m = run->monitor;
+    uint64_t now_ns, ms;
+
+    if (!m)
+        return true;
+    now_ns = m->env->boot_ns(m->env);
+    ms = (now_ns - run->start_ns) / NS_PER_MS;
+    if (ms >= SLOW_MS && !run->is_slow) {
+        run->is_slow = true;
+        hf_gauge_add(m->busy, 1);
+    }
+    if (ms >= ANNOUNCE_MS && !run->is_announced) {
+        run->is_announced = true;
+        HF_LOG_WARN("script", "a script is still running", "script=%s ms=%" PRIu64, run->name, ms);
+    }
+    if (now_ns < atomic_load_explicit(&m->interrupt_ns, memory_order_relaxed))
+        return true;
+    atomic_store(&m->has_interrupted, true);
+    return false;
+}
+
+void hf_monitored_end(struct hf_monitored *run, uint64_t steps, const char *limit)
+{
+    struct hf_monitor *m = run->monitor;
+    uint64_t ms;
+
+    if (!m)
+        return;
+    ms = (m->env->boot_ns(m->env) - run->start_ns) / NS_PER_MS;
+    if (run->is_slow)
+        hf_gauge_add(m->busy, -1);
+    if (ms >= SLOW_MS)
+        hf_counter_add(m->slow, 1);
+    if (limit) {
+        hf_counter_add(m->ended, 1);
+        HF_LOG_WARN("script", "a script exceeded a limit and was ended",
+                    "script=%s limit=%s ms=%" PRIu64 " steps=%" PRIu64, run->name, limit, ms, steps);
+    } else if (ms >= SLOW_MS) {
+        HF_LOG_INFO("script", "a script was slow", "script=%s ms=%" PRIu64 " steps=%" PRIu64, run->name, ms, steps);
+    }
+}

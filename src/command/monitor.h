@@ -1,0 +1,47 @@
+/* monitor.h: observes running scripts. It logs and counts those that are slow or exceed a limit, and interrupts them
+ * when the node stops. Its clock never influences a result: after an interruption the caller discards the state. */
+#ifndef HF_COMMAND_MONITOR_H
+#define HF_COMMAND_MONITOR_H
+
+#include "base/env.h"
+#include "base/stats.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#define HF_METRIC_SLOW_SCRIPTS       "scripts_slow_total"
+#define HF_METRIC_SLOW_SCRIPTS_HELP  "Scripts and functions that ran for 100 ms or longer on this node"
+#define HF_METRIC_ENDED_SCRIPTS      "scripts_ended_total"
+#define HF_METRIC_ENDED_SCRIPTS_HELP "Scripts and functions that exceeded script-steps or script-memory"
+#define HF_METRIC_BUSY_SCRIPTS       "scripts_busy"
+#define HF_METRIC_BUSY_SCRIPTS_HELP  "Scripts and functions that have been running for 100 ms or longer on this node"
+
+struct hf_monitor {
+    struct hf_env *env;
+    struct hf_counter *slow, *ended;
+    struct hf_gauge *busy;
+    _Atomic uint64_t interrupt_ns; /* boot clock */
+    atomic_bool has_interrupted;
+};
+
+void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *stats);
+/* Select the monitor for the scripts that the calling thread runs. NULL, the default, means none. */
+void hf_monitor_attach(struct hf_monitor *m);
+/* Interrupt all scripts that are running after this delay, or start later. Any thread. */
+void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms);
+
+/* One run of a script. The fields are private. */
+struct hf_monitored {
+    struct hf_monitor *monitor;
+    const char *name; /* borrowed until hf_monitored_end */
+    uint64_t start_ns;
+    bool is_slow, is_announced;
+};
+
+void hf_monitored_begin(struct hf_monitored *run, const char *name);
+/* Call this regularly during the run. False: the script must stop. */
+bool hf_monitored_poll(struct hf_monitored *run);
+/* limit: the name of the setting that the script exceeded, or NULL. */
+void hf_monitored_end(struct hf_monitored *run, uint64_t steps, const char *limit);
+
+#endif

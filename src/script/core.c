@@ -1,0 +1,226 @@
+/* core.c: changes to the core of Lua 5.1 that its API cannot express. The linker redirects four internal functions of
+ * the static library to this file (--wrap, see meson.build). A legacy machine gets the library's own behaviour.
+ *
+ * - Strings are hashed over all bytes. Lua samples at most 32, so that documents of one length that differ only in an
+ *   id collide, and loading n of them takes n * n comparisons. Redis hashes all bytes too.
+ * - Hashing, and the empty slots that `next` skips, count as steps.
+ * - The tables of the sandbox are read-only. A metatable cannot protect fields that exist.
+ *
+ * Lua does not install its internal headers, so the leading fields of its structures are declared here. Lua 5.1 is
+ * frozen, and check_core verifies the declarations and the redirection before a script runs. */
+#include "script/internal.h"
+
+#include "base/assert.h"
+
+#include <string.h>
+
+#define HASHED_BYTES_A_STEP 8u
+#define SLOTS_A_STEP        8u
+#define SMALL_TABLE_SLOTS   128u /* skipping these costs no more than the call of `next` */
+#define WHITE_BITS          3u   /* of `marked`: the two whites of the collector */
+
+struct core_string { /* TString; the bytes and a zero follow */
+    struct core_string *next;
+    uint8_t type, marked, reserved;
+    unsigned hash;
+    size_t len;
+};
+
+struct core_global { /* global_State */
+    struct core_string **buckets;
+    uint32_t n_strings;
+    int n_buckets; /* a power of two */
+    lua_Alloc allocate;
+    struct machine *machine;
+    uint8_t white;
+};
+
+struct core_value { /* TValue */
+    lua_Number value;
+    int type;
+};
+
+struct core_state { /* lua_State */
+    void *next;
+    uint8_t type, marked, status;
+    struct core_value *top, *base;
+    struct core_global *global;
+};
+
+struct core_node { /* Node */
+    struct core_value value, key;
+    struct core_node *next;
+};
+
+struct core_table { /* Table */
+    void *next;
+    uint8_t type, marked, flags, log_n_nodes;
+    struct core_table *metatable;
+    struct core_value *array;
+    struct core_node *nodes, *last_free;
+    void *gray;
+    int n_array;
+};
+
+void *luaM_realloc_(lua_State *L, void *block, size_t old_size, size_t size);
+void luaS_resize(lua_State *L, int n_buckets);
+void luaG_runerror(lua_State *L, const char *format, ...);
+const struct core_value *luaH_get(struct core_table *t, const struct core_value *key);
+
+struct core_string *WRAP(luaS_newlstr)(lua_State *L, const char *text, size_t len);
+struct core_string *REAL(luaS_newlstr)(lua_State *L, const char *text, size_t len);
+int WRAP(luaH_next)(lua_State *L, struct core_table *t, struct core_value *key);
+int REAL(luaH_next)(lua_State *L, struct core_table *t, struct core_value *key);
+struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key);
+struct core_value *REAL(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key);
+struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key);
+struct core_value *REAL(luaH_setnum)(lua_State *L, struct core_table *t, int key);
+
+static struct core_global *global_of(lua_State *L)
+{
+    return ((struct core_state *)L)->global;
+}
+
+/* ---- strings --------------------------------------------------------------------------------------- */
+
+/* Lua's own function, without the sampling. */
+static unsigned hash_text(const char *text, size_t len)
+{
+    unsigned hash = (unsigned)len;
+
+    while (len != 0)
+        hash ^= (hash << 5) + (hash >> 2) + (uint8_t)text[--len];
+    return hash;
+}
+
+static struct core_string **bucket_of(const struct core_global *g, unsigned hash)
+{
+    return &g->buckets[hash & (unsigned)(g->n_buckets - 1)];
+}
+
+static struct core_string *add_string(lua_State *L, const char *text, size_t len, unsigned hash)
+{
+    struct core_global *g = global_of(L);
+    struct core_string *s = luaM_realloc_(L, NULL, 0, sizeof *s + len + 1), **bucket = bucket_of(g, hash);
+    char *bytes = (char *)(s + 1);
+
+    *s = (struct core_string){
+        .next = *bucket, .type = LUA_TSTRING, .marked = g->white & WHITE_BITS, .hash = hash, .len = len};
+    if (len != 0)
+        memcpy(bytes, text, len);
+    bytes[len] = 0;
+    *bucket = s;
+    if (++g->n_strings > (uint32_t)g->n_buckets)
+        luaS_resize(L, 2 * g->n_buckets);
+    return s;
+}
+
+struct core_string *WRAP(luaS_newlstr)(lua_State *L, const char *text, size_t len)
+{
+    struct core_global *g = global_of(L);
+    struct script_heap *heap = g->machine->heap;
+    unsigned hash;
+
+    if (g->machine->sandbox->is_legacy)
+        return REAL(luaS_newlstr)(L, text, len);
+    hash = hash_text(text, len);
+    heap->work += len / HASHED_BYTES_A_STEP;
+    for (struct core_string *s = *bucket_of(g, hash); s; s = s->next) {
+        heap->work++;
+        if (s->hash != hash || s->len != len || (len != 0 && memcmp(s + 1, text, len) != 0))
+            continue;
+        if (s->marked & ~g->white & WHITE_BITS) /* garbage that is not swept yet becomes live again */
+            s->marked ^= WHITE_BITS;
+        return s;
+    }
+    return add_string(L, text, len, hash);
+}
+
+/* ---- traversal ------------------------------------------------------------------------------------- */
+
+static size_t count_slots(const struct core_table *t)
+{
+    return (size_t)t->n_array + ((size_t)1 << t->log_n_nodes);
+}
+
+/* The position of a key in the order of `next`. SIZE_MAX: the key was deleted and collected. */
+static size_t find_slot(struct core_table *t, const struct core_value *key)
+{
+    uintptr_t value = (uintptr_t)luaH_get(t, key);
+    size_t in_array = (value - (uintptr_t)t->array) / sizeof *t->array;
+    size_t in_nodes = (value - (uintptr_t)t->nodes) / sizeof *t->nodes;
+
+    if (in_array < (size_t)t->n_array)
+        return in_array;
+    return in_nodes < (size_t)1 << t->log_n_nodes ? (size_t)t->n_array + in_nodes : SIZE_MAX;
+}
+
+int WRAP(luaH_next)(lua_State *L, struct core_table *t, struct core_value *key)
+{
+    const struct machine *m = global_of(L)->machine;
+    size_t from, to;
+    int is_found;
+
+    if (m->sandbox->is_legacy || count_slots(t) <= SMALL_TABLE_SLOTS)
+        return REAL(luaH_next)(L, t, key);
+    from = key->type == LUA_TNIL ? 0 : find_slot(t, key);
+    is_found = REAL(luaH_next)(L, t, key);
+    to = is_found ? find_slot(t, key) : count_slots(t);
+    if (from < to && to != SIZE_MAX)
+        m->heap->work += (to - from) / SLOTS_A_STEP;
+    return is_found;
+}
+
+/* ---- read-only tables ------------------------------------------------------------------------------ */
+
+void make_read_only(lua_State *L, int at)
+{
+    struct sandbox *sandbox = machine_of(L)->sandbox;
+    uintptr_t address = (uintptr_t)lua_topointer(L, at);
+
+    HF_ASSERT(sandbox->n_read_only < SANDBOX_TABLES_MAX);
+    sandbox->read_only[sandbox->n_read_only++] = address;
+    if (address > sandbox->read_only_last)
+        sandbox->read_only_last = address;
+}
+
+static void check_writable(lua_State *L, const struct core_table *t)
+{
+    const struct machine *m = global_of(L)->machine;
+
+    if ((uintptr_t)t > m->sandbox->read_only_last || m->is_unlocked)
+        return;
+    for (unsigned i = 0; i < m->sandbox->n_read_only; i++)
+        if (m->sandbox->read_only[i] == (uintptr_t)t)
+            luaG_runerror(L, ERR_READ_ONLY_TABLE);
+}
+
+struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key)
+{
+    check_writable(L, t);
+    return REAL(luaH_set)(L, t, key);
+}
+
+struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key)
+{
+    check_writable(L, t);
+    return REAL(luaH_setnum)(L, t, key);
+}
+
+/* ---- verification ---------------------------------------------------------------------------------- */
+
+void check_core(lua_State *L)
+{
+    static const char text[] = "a text that is long enough for Lua to sample only a part of its bytes";
+    const struct core_string *s;
+    const struct core_table *t;
+
+    HF_ASSERT(global_of(L)->machine == machine_of(L));
+    lua_pushstring(L, text);
+    s = (const struct core_string *)(const void *)lua_tostring(L, -1) - 1;
+    HF_ASSERT(s->len == sizeof text - 1 && s->hash == hash_text(text, s->len));
+    lua_createtable(L, 3, 16);
+    t = lua_topointer(L, -1);
+    HF_ASSERT(t->n_array == 3 && count_slots(t) == 3 + 16 && t->last_free == t->nodes + 16);
+    lua_pop(L, 2);
+}
