@@ -7,6 +7,7 @@ import threading
 
 from harness import Cluster, Conn, ReplyError, at, run_tests, tool, wait_for, wait_level
 from releases import old_server
+from test_operate import SMALL, cut_journals, generation
 
 PUBLISH = "return redis.call(ARGV[1], ARGV[2], 'text')"
 PUBSUB = "return redis.call('PUBSUB', unpack(ARGV))"
@@ -178,14 +179,21 @@ def test_many_channels_take_few_entries_and_idle_subscribers_none():
 
 
 def test_counts_are_in_copies_and_do_not_outlive_a_restore():
-    with Cluster(3, room=1) as c:
+    with Cluster(3, extra=SMALL) as c:
         wait_level(c)
         clients = [subscribe(n, "SUBSCRIBE", "news") for n in c.nodes]
         backup = os.path.join(c.dir, "backup")
         code, _, errors = tool("backup", *at(c.leader()), "--out", backup)
         assert code == 0, errors
-        new = c.add("new").wait_ready()
-        assert count(new) == len(clients)
+        behind = c.followers()[0]
+        behind.kill()
+        before = generation(behind)
+        cut_journals(c)
+        behind.start()
+        wait_for("a copy to be installed", lambda: behind.is_ready() and generation(behind) > before)
+        wait_for("the counts of its earlier run to go", lambda: count(c.leader()) == 2)
+        clients.append(subscribe(behind, "SUBSCRIBE", "news"))
+        assert behind.call("HF.READ", "SESSION", "PUBSUB", "CHANNELS") == [b"news"] and count(behind) == 3
         c.same_digest()
         restored = Cluster(1)
         node = restored.node(1)

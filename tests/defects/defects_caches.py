@@ -8,7 +8,7 @@ defect("outdated-before-the-answer", "R46", "a change that was told before the a
        (TRACKING, "bool is_old = index < net->tracking.complete_after || ",
         "bool is_old = !$outdated-before-the-answer &&\n"
         "                      (index < net->tracking.complete_after || "),
-       (TRACKING, "*changed_at(net, key) > index;\n", "*changed_at(net, key) > index);\n"),
+       (TRACKING, "> index && !is_ignored);\n", "> index && !is_ignored));\n"),
        case="test_net test_the_feed_may_be_ahead_of_the_answer",
        jepsen="--workload cache --faults partition,net,pause")
 

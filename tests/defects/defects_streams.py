@@ -48,9 +48,9 @@ defect("message-told-by-one-node", "I2", "a message is told by the node that has
        jepsen="--workload news --faults kill,pause")
 
 defect("last-listener-is-forgotten", "I2", "of several who listen to a channel the last one gets nothing",
-       (LISTEN, "    for (const struct hf_net_subscription *s = t->first; s; s = s->behind)\n        hf_net_slot_push(",
-        "    for (const struct hf_net_subscription *s = t->first; s; s = s->behind)\n"
-        "        if (!$last-listener-is-forgotten || s->behind || !s->before)\n            hf_net_slot_push("),
+       (LISTEN, "        if (is_for_sentinels || !s->conn->client.is_sentinel)\n",
+        "        if ((!$last-listener-is-forgotten || s->behind || !s->before) &&\n"
+        "            (is_for_sentinels || !s->conn->client.is_sentinel))\n"),
        case="test_net test_messages_go_to_all_who_listen_in_their_order",
        jepsen="--workload news --faults kill,pause")
 
