@@ -1,8 +1,9 @@
 // A client that finds the leader by itself, as docs/clients.md shows: it writes on while the leader is killed, goes to
 // the next one, and finds everything that was acknowledged. Usage: node leader_test.js KIND PORT... ; the runner kills
-// the leader when this prints "READY", and writes the port of the next one to standard input.
+// the leader when this prints "READY", and writes the port of each later one to standard input.
 'use strict';
 const assert = require('node:assert');
+const readline = require('node:readline');
 const [kind, ...ports] = process.argv.slice(2);
 const nodes = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }));
 
@@ -28,7 +29,8 @@ const kinds = {
   },
   'redis-sentinel': async () => {
     const { createSentinel } = require('redis');
-    const client = createSentinel({ name: 'mymaster', sentinelRootNodes: nodes });
+    const client = createSentinel({ name: 'mymaster', sentinelRootNodes: nodes,
+      nodeClientOptions: { socket: { reconnectStrategy: (attempts) => attempts < 5 && 100 } } });
     await client.connect();
     return { client, master: () => String(client.getMasterNode()?.port), close: () => client.destroy() };
   },
@@ -36,9 +38,10 @@ const kinds = {
 
 async function main() {
   const { client, master, close } = await kinds[kind]();
-  let next = null, after = 0, errors = 0, n = 0, longest = 0, last = Date.now();
+  const leaders = new Set();
+  let after = 0, errors = 0, n = 0, longest = 0, last = Date.now();
   client.on('error', () => {});
-  process.stdin.on('data', (line) => { next = String(line).trim(); });
+  readline.createInterface({ input: process.stdin }).on('line', (port) => leaders.add(port));
   while (after < 100) {
     try {
       assert.strictEqual(await client.set(`${kind}:${n}`, String(n)), 'OK');
@@ -49,7 +52,7 @@ async function main() {
     longest = Math.max(longest, Date.now() - last);
     last = Date.now();
     if (++n === 50) console.log('READY');
-    after = master() === next ? after + 1 : 0;
+    after = leaders.has(master()) ? after + 1 : 0;
   }
   for (let i = 0; i < n; i++) assert.strictEqual(await client.get(`${kind}:${i}`), String(i));
   console.log(`${kind}: ${n} writes, ${errors} errors, longest wait ${longest} ms`);

@@ -24,8 +24,8 @@ def master(key):
     return (client.connection_pool.master_address or (None, None))[1]
 
 
-client, leader = connect(), []
-threading.Thread(target=lambda: leader.append(int(sys.stdin.readline())), daemon=True).start()
+client, leaders = connect(), []
+threading.Thread(target=lambda: leaders.extend(map(int, open(0, "rb", buffering=0))), daemon=True).start()
 n = after = errors = 0
 longest, last = 0, time.monotonic()
 while after < 100:
@@ -40,7 +40,7 @@ while after < 100:
         client = connect()
         continue
     longest, last = max(longest, time.monotonic() - last), time.monotonic()
-    after = after + 1 if leader and master(f"{kind}:{n}") == leader[0] else 0
+    after = after + 1 if master(f"{kind}:{n}") in leaders else 0
     n += 1
     if n == 50:
         print("READY", flush=True)

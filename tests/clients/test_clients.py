@@ -2,6 +2,7 @@
 """Third-party clients do real work through a failover: redis-cli, redis-benchmark, hiredis, ioredis, node-redis, RQ.
 Needs redis-tools, python3-rq, node and (once) npm install in this folder. HIREDIS_TEST names the built hiredis program.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_clients.py [part of a test's name ...]"""
+import contextlib
 import os
 import subprocess
 import sys
@@ -9,7 +10,8 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import test_tls as certificates  # noqa: E402
-from harness import CLEAN, Cluster, HOLDFASTD, PATIENCE, Skip, free_ports, run_tests, wait_level  # noqa: E402
+from harness import CLEAN, Cluster, HOLDFASTD, PATIENCE, Skip, free_ports, run_tests, wait_for, wait_level  # noqa: E402
+from test_sentinel import cluster_with_relays  # noqa: E402
 
 
 def through_a_failover(command):
@@ -54,35 +56,66 @@ def debian_python(module, package):
     return python
 
 
+def follow_the_leader(c, ways, port_of, fault):
+    """Runs the clients of docs/clients.md at once, each with the leader as the first node that it knows. After
+    fault(leader) all of them must find the next leader. port_of(way, node) is the port at which they look for it."""
+    programs = []
+    old = c.leader()
+    others = [n for n in c.nodes if n is not old]
+    try:
+        for way in ways:
+            for command in (["node", "leader_test.js", f"ioredis-{way}"], ["node", "leader_test.js", f"redis-{way}"],
+                            [debian_python("redis", "python3-redis"), "leader_test.py", f"python-{way}"]):
+                p = subprocess.Popen(command + [str(port_of(way, n)) for n in (old, *others)], stdin=subprocess.PIPE,
+                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=HERE)
+                programs.append((command[2], way, p))
+        for name, _, p in programs:
+            assert p.stdout.readline() == "READY\n", (name, p.stderr.read())
+        old = c.leader()
+        fault(old)
+        leaders = set()
+
+        def have_finished():
+            """On a busy machine the leader may change again before a slow client has arrived at it."""
+            leader = c.leader([n for n in c.nodes if n is not old])
+            for _, way, p in programs:
+                if leader not in leaders:
+                    with contextlib.suppress(BrokenPipeError):
+                        os.write(p.stdin.fileno(), b"%d\n" % (leader.cluster_port if way == "cluster" else leader.port))
+            leaders.add(leader)
+            return all(p.poll() is not None for _, _, p in programs)
+        with contextlib.suppress(AssertionError):  # the next lines name the client
+            wait_for("the clients to finish", have_finished, PATIENCE * 2, every=0.1)
+        for name, _, p in programs:
+            assert p.poll() is not None, f"{name} has not reached the next leader"
+            said, errors = p.communicate()
+            assert p.returncode == 0, (name, said, errors)
+            print("     " + said.strip())
+    finally:
+        for _, _, p in programs:
+            p.kill()
+
+
 def test_clients_that_follow_the_leader():
-    """In the ways of docs/clients.md, all at once: nobody needs the node that was killed."""
-    kinds = [["node", "leader_test.js", f"{package}-{way}"] for package in ("ioredis", "redis")
-             for way in ("cluster", "sentinel")]
-    kinds += [[debian_python("redis", "python3-redis"), "leader_test.py", f"python-{way}"]
-              for way in ("cluster", "sentinel")]
     with Cluster(3).with_cluster_ports() as c:
         wait_level(c)
+        follow_the_leader(c, ("cluster", "sentinel"), lambda way, n: n.cluster_port if way == "cluster" else n.port,
+                          lambda leader: leader.kill())
 
-        def port_of(kind, node):
-            return str(node.cluster_port if kind[2].endswith("cluster") else node.port)
-        programs = [(kind, subprocess.Popen(kind + [port_of(kind, n) for n in c.nodes], stdin=subprocess.PIPE,
-                                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=HERE))
-                    for kind in kinds]
-        try:
-            for kind, p in programs:
-                assert p.stdout.readline() == "READY\n", (kind, p.stderr.read())
-            c.leader().kill()
-            leader = c.leader()
-            for kind, p in programs:
-                p.stdin.write(port_of(kind, leader) + "\n")
-                p.stdin.flush()
-            for kind, p in programs:
-                said, errors = p.communicate(timeout=PATIENCE * 2)
-                assert p.returncode == 0, (kind, said, errors)
-                print("     " + said.strip())
-        finally:
-            for _, p in programs:
-                p.kill()
+
+def test_clients_that_notice_the_death_of_the_leader_before_the_sentinels():
+    """These still name the dead node. By default node-redis would try to connect to it for ever."""
+    with cluster_with_relays("--election-timeout", "2000") as (c, cut_off):
+        def kill_unnoticed(leader):
+            cut_off(leader)
+            leader.kill()
+        follow_the_leader(c, ("sentinel",), lambda _, n: c.sentinel_ports[n], kill_unnoticed)
+
+
+def test_clients_leave_a_leader_that_is_cut_off():
+    with cluster_with_relays("--no-leader-disconnect", "1", "--no-leader-timeout", "1000", "--unknown-timeout",
+                             "1000") as (c, cut_off):
+        follow_the_leader(c, ("sentinel",), lambda _, n: c.sentinel_ports[n], cut_off)
 
 
 def test_tls():

@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+"""The Sentinel port, and what a node that is cut off does for clients that could use another one.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_sentinel.py [part of a test's name ...]"""
+import contextlib
+
+import test_tls as certificates
+from harness import Cluster, Conn, Remote, ReplyError, free_ports, run_tests, wait_for, wait_level
+from releases import old_server
+from test_linear import Relays
+
+
+def answer(conn, *words):
+    conn.send(*words)
+    return conn.read()
+
+
+def fields(flat):
+    return {k.decode(): v.decode() for k, v in zip(flat[::2], flat[1::2])}
+
+
+def add_sentinel_ports(nodes):
+    """Before the start. Returns {node: its Sentinel port}."""
+    first = free_ports(len(nodes))
+    for i, node in enumerate(nodes):
+        node.extra += ["--sentinel-listen", f"127.0.0.1:{first + i}"]
+    return {node: first + i for i, node in enumerate(nodes)}
+
+
+def other_sentinels(conn):
+    return {int(fields(s)["port"]) for s in conn.call("SENTINEL", "SENTINELS", "mymaster")}
+
+
+def test_the_sentinel_port_is_only_a_sentinel():
+    """With the commands that StackExchange.Redis sends, for a user without any rights to commands."""
+    c = Cluster(3)
+    ports = add_sentinel_ports(c.nodes)
+    with c:
+        wait_level(c)
+        leader, (follower, _) = c.leader(), c.followers()
+        leader.call("ACL", "SETUSER", "app", "on", ">secret", "+subscribe", "&+switch-master")
+        assert leader.call("ACL", "DRYRUN", "app", "SENTINEL", "MASTERS") == "OK"
+        for node, port in ports.items():
+            conn = Conn(port)
+            conn.call("AUTH", "app", "secret")
+            hello = conn.call("HELLO", "2")
+            assert hello[hello.index(b"mode") + 1] == b"sentinel" and b"role" not in hello
+            assert fields(conn.call("SENTINEL", "MASTERS")[0])["flags"] == "master"
+            assert conn.call("INFO", "replication") == b""
+            assert b"\r\nredis_mode:sentinel\r\n" in conn.call("INFO", "server")
+            assert f"status=ok,address=127.0.0.1:{leader.port},slaves=2,sentinels=3" in conn.call("INFO").decode()
+            assert conn.call("ROLE") == [b"sentinel", [b"mymaster"]]
+            assert conn.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == [b"127.0.0.1", b"%d" % leader.port]
+            assert ({int(fields(r)["port"]) for r in conn.call("SENTINEL", "REPLICAS", "mymaster")} ==
+                    {n.port for n in c.nodes if n is not leader})
+            assert other_sentinels(conn) == set(ports.values()) - {port}
+            ordinary = node.conn()
+            ordinary.call("AUTH", "app", "secret")
+            assert other_sentinels(ordinary) == {n.port for n in c.nodes if n is not node}
+            assert str(answer(ordinary, "INFO")).startswith("NOPERM")
+            assert node.info("server")["redis_mode"] == "standalone"
+        conn = Conn(ports[follower])
+        for words in (("SET", "a", "1"), ("GET", "a"), ("MULTI",), ("CONFIG", "GET", "dir"), ("PUBLISH", "a", "b")):
+            assert "only a Sentinel" in str(answer(conn, *words)), words
+        conn.call("SUBSCRIBE", "+switch-master")
+        leader.call("HF.TRANSFER", follower.number)
+        assert conn.read()[2].decode() == f"mymaster 127.0.0.1 {leader.port} 127.0.0.1 {follower.port}"
+        follower.call("CONFIG", "SET", "requirepass", "word")
+        for words in (("INFO",), ("ROLE",), ("SENTINEL", "MASTERS")):
+            assert str(answer(Conn(ports[follower]), *words)).startswith("NOAUTH"), words
+
+
+def test_the_sentinel_port_uses_tls_if_the_advertised_port_does():
+    secure, port = free_ports(1), free_ports(1)
+    c = Cluster(1, extra=[*certificates.settings(secure, auth="no"), "--sentinel-listen", f"127.0.0.1:{port}"])
+    with c:
+        node = c.nodes[0]
+        assert Remote(port).call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1] == b"%d" % node.port
+        for extra in (["--advertise", f"127.0.0.1:{secure}"], ["--listen", "127.0.0.1:0"]):
+            node.stop()
+            node.start(*extra)
+            master = wait_for("a master", lambda: certificates.SecureConn(port).call(
+                "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
+            assert master[1] == b"%d" % secure
+            assert certificates.SecureConn(port).call("ROLE")[0] == b"sentinel"
+
+
+def test_members_of_an_older_release_accept_the_sentinel_address():
+    c = Cluster(3, extra=["--peer-secret", "of-this-test-and-nobody-else"])
+    old, a, b = c.nodes
+    old.binary = old_server(4)
+    ports = add_sentinel_ports([a, b])
+    with c:
+        assert [node.call("INCR", "n") for node in c.nodes] == [1, 2, 3]
+        wait_for("all to know each other", lambda: all(len(other_sentinels(n.conn())) == 2 for n in c.nodes))
+        assert other_sentinels(Conn(ports[a])) == {ports[b]}
+
+
+@contextlib.contextmanager
+def cluster_with_relays(*extra):
+    """Yields the cluster and a function that cuts a node off from the others, as a network that drops packets."""
+    c = Cluster(3, extra=extra)
+    relays = Relays(c)
+    c.peers = relays.peers
+    c.sentinel_ports = add_sentinel_ports(c.nodes)
+
+    def cut_off(node):
+        relays.stalled = {way for n in c.nodes if n is not node
+                          for way in ((n.number, node.number), (node.number, n.number))}
+    try:
+        with c:
+            wait_level(c)
+            yield c, cut_off
+    finally:
+        relays.close()
+
+
+def replies_until_the_end(conn):
+    replies = []
+    with contextlib.suppress(ConnectionError):
+        while True:
+            replies.append(conn.read())
+    return replies
+
+
+def check_a_node_that_is_cut_off(choose):
+    with cluster_with_relays("--no-leader-disconnect", "2", "--no-leader-timeout", "1000", "--unknown-timeout",
+                             "1000") as (c, cut_off):
+        node = choose(c)
+        writer, idle, popper, streamer, subscriber, reader, operator, sentinel = (node.conn() for _ in range(8))
+        for conn in (writer, idle, reader, operator):
+            conn.call("SET", "a", "1")
+        popper.send("BLPOP", "list", "0")
+        streamer.send("XREAD", "BLOCK", "0", "STREAMS", "stream", "$")
+        subscriber.call("SUBSCRIBE", "news")
+        assert reader.call("HF.READ", "eventual", "GET", "a") == b"1"
+        operator.call("CONFIG", "SET", "maxclients", "100")
+        sentinel.call("SUBSCRIBE", "+switch-master")
+        wait_for("two blocked clients", lambda: node.info("clients")["blocked_clients"] == "2")
+        cut_off(node)
+
+        def is_closed():
+            try:
+                reply = answer(writer, "SET", "a", "2")
+            except ConnectionError:
+                return True
+            assert reply == "OK" or str(reply).startswith(("NOLEADER", "UNKNOWN")), reply
+            return False
+        wait_for("the writer's connection to end", is_closed)
+        assert replies_until_the_end(idle) == replies_until_the_end(subscriber) == []
+        for conn in (popper, streamer):
+            [reply] = replies_until_the_end(conn)
+            assert reply is None or isinstance(reply, ReplyError), reply
+        assert reader.call("HF.READ", "eventual", "GET", "a") in (b"1", b"2")
+        assert operator.call("PING") == "PONG" and sentinel.call("PING") == [b"pong", b""]
+        assert str(answer(operator, "SENTINEL", "MASTER", "mymaster")).startswith("NOLEADER")
+        wait_for("the log", lambda: "no leader (no-leader-disconnect)" in node.log_text())
+        assert c.leader([n for n in c.nodes if n is not node]).call("SET", "a", "3") == "OK"
+
+
+def test_a_leader_that_is_cut_off_closes_the_connections_that_need_one():
+    check_a_node_that_is_cut_off(lambda c: c.leader())
+
+
+def test_a_follower_that_is_cut_off_does_the_same():
+    check_a_node_that_is_cut_off(lambda c: c.followers()[0])
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
