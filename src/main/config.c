@@ -92,14 +92,6 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
     return true;
 }
 
-bool hf_config_check_limits(uint64_t bulk_bytes_max, uint64_t query_bytes_max, char *err, size_t err_size)
-{
-    if (query_bytes_max >= bulk_bytes_max)
-        return true;
-    snprintf(err, err_size, "client-query-buffer-limit must not be below proto-max-bulk-len");
-    return false;
-}
-
 bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_ms, char *err, size_t err_size)
 {
     if (heartbeat_ms * 4 <= election_timeout_ms)
@@ -169,7 +161,7 @@ bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_s
         snprintf(err, err_size, "tls-port and tls-listen say the same, one of them is enough");
         return false;
     }
-    return hf_config_check_limits(c->bulk_bytes_max, c->query_bytes_max, err, err_size);
+    return true;
 }
 
 int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_want *want, char *err, size_t err_size)

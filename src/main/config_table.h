@@ -137,7 +137,6 @@ bool hf_config_load_file(struct hf_config *c, const char *path, char *err, size_
 
 /* ---- config.c ---- */
 
-bool hf_config_check_limits(uint64_t bulk_bytes_max, uint64_t query_bytes_max, char *err, size_t err_size);
 bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_ms, char *err, size_t err_size);
 /* What the settings must be together. */
 bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size);

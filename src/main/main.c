@@ -213,6 +213,7 @@ static void apply_live(struct server *s)
     live->held_bytes_max = s->config.clients_bytes_max;
     live->idle_timeout_ms = s->config.timeout_s * 1000;
     live->no_leader_disconnect_ms = s->config.no_leader_disconnect_s * 1000;
+    live->is_bulk_default = hf_config_is_default(&s->config, "proto-max-bulk-len");
     live->limits.bulk_bytes_max = s->config.bulk_bytes_max;
     live->limits.query_bytes_max = s->config.query_bytes_max;
     live->limits.args_max = (uint32_t)s->config.args_max;
@@ -700,6 +701,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                .cluster_address = c->cluster_tls ? "" : c->cluster_listen,
                                .sentinel_address = hf_config_advertises_tls(c) ? "" : c->sentinel_listen,
                                .no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000,
+                               .is_bulk_default = hf_config_is_default(c, "proto-max-bulk-len"),
                                .is_held = true,
                                .is_unconfirmed = true,
                                .rights = hf_node_rights(s->node),

@@ -460,6 +460,7 @@ static void protocol_error(struct hf_net_conn *c)
                  c->parser.error);
     hf_reply_error(&reply, c->parser.error);
     if (c->parser.is_skipping) {
+        c->refused_ms = c->net->env->boot_ms(c->net->env);
         hf_net_multi_refused(c, NULL, &reply);
     } else {
         hf_counter_add(c->net->protocol_errors, 1);
@@ -763,7 +764,8 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
         HF_LOG_DEBUG("net", "client closed: it does not take its last answers", "client=%" PRIu64 " addr=%s",
                      c->client.id, c->client.addr);
         hf_net_conn_close(c, false);
-    } else if (c->parser.is_skipping && !c->is_stopped && now_ms - c->active_ms >= HF_NET_SKIP_PAUSE_MS) {
+    } else if (c->parser.is_skipping && !c->is_stopped &&
+               now_ms - (c->parser.skips_line ? c->refused_ms : c->active_ms) >= HF_NET_SKIP_MS) {
         c->client.close_after_reply = true;
         hf_net_conn_mark(c);
     } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && c->n_subscriptions == 0 &&

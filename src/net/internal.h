@@ -52,8 +52,9 @@
 #define HF_NET_LAST_ANSWERS_MS 60000u
 /* So long a client's machine has to confirm an answer that took something away for it. */
 #define HF_NET_CONFIRMED_MS 10000u
-/* A client that pauses for so long inside a command that was refused for its size is closed: the length was wrong. */
-#define HF_NET_SKIP_PAUSE_MS 5000u
+/* A client is closed if it pauses for so long inside a command that was refused for its size, or if a refused line goes
+ * on for so long: it is not sending a command. */
+#define HF_NET_SKIP_MS 5000u
 /* The default of proto-max-bulk-len up to release 0.2.0. */
 #define HF_NET_OLD_BULK_BYTES (64u << 20)
 /* Clients that speak another protocol: one log line for all of so long. */
@@ -211,6 +212,7 @@ struct hf_net_conn {
     bool has_ended;                /* the client sends nothing more; it still reads, for all we know */
     bool is_closing;
     bool is_dirty;
+    uint64_t refused_ms;       /* when the command that is being skipped was refused */
     uint64_t stranger_ms;      /* since when it is one, 0 = it was none at the last tick */
     uint64_t lasting_since_ms; /* its unread output has been above output_lasting_bytes since then, 0 = it is not */
     uint64_t progress;         /* of a client that sends nothing more, when it was last seen to grow, */

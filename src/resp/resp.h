@@ -44,9 +44,9 @@ struct hf_resp_parser {
     /* The last ERROR refused a command for its size, and the rest of that command has not passed yet. Further calls,
      * with the same input at first, consume it as empty commands. */
     bool is_skipping;
+    bool skips_line; /* that command is an inline one, which has not announced its length */
     /* private */
     uint64_t skip_bytes;
-    bool skips_line;
     size_t line, pos;
     int64_t words_left;
     int64_t bulk_len;

@@ -94,7 +94,7 @@ START_TEST(test_nothing_given_is_a_single_node_on_loopback)
     ck_assert_str_eq(c.http_listen, "127.0.0.1:8379");
     ck_assert_str_eq(c.peers, "");
     ck_assert_str_eq(c.dir, "./holdfast-data");
-    ck_assert_uint_eq(c.bulk_bytes_max, 64u << 20);
+    ck_assert_uint_eq(c.bulk_bytes_max, 512u << 20);
     hf_config_free(&c);
 }
 END_TEST
@@ -152,7 +152,6 @@ START_TEST(test_what_is_wrong_is_said_with_its_place)
     ck_refused("--peers", "a:1,b:2", "each member as id=host:port");
     ck_refused("--client-output-buffer-limit", "normal 1", "CLASS HARD SOFT SECONDS");
     ck_refused("--heartbeat", "151", "a quarter of election-timeout");
-    ck_refused("--client-query-buffer-limit", "1mb", "proto-max-bulk-len");
     ck_refused("--config", "/no/such/file", "/no/such/file: no such file");
     ck_refused("--config", "/", "it is a directory");
     setenv("HOLDFAST_MAXCLIENTS", "x", 1);
@@ -357,7 +356,7 @@ START_TEST(test_config_get_knows_our_names_and_those_of_redis)
     ck_assert_str_eq(get(&c, "maxclients").last, "maxclients=10000");
     ck_assert_uint_eq(get(&c, "maxclients").n, 1);
     ck_assert_str_eq(get(&c, "MaxClients").last, "maxclients=10000");
-    ck_assert_str_eq(get(&c, "proto-max-bulk-len").last, "proto-max-bulk-len=67108864");
+    ck_assert_str_eq(get(&c, "proto-max-bulk-len").last, "proto-max-bulk-len=536870912");
     ck_assert_str_eq(get(&c, "loglevel").last, "loglevel=warning");
     ck_assert_str_eq(get(&c, "log-level").last, "log-level=warn");
     ck_assert_str_eq(get(&c, "maxmemory-policy").last, "maxmemory-policy=noeviction");
@@ -392,17 +391,17 @@ START_TEST(test_config_set_is_all_or_nothing)
 }
 END_TEST
 
-START_TEST(test_config_set_keeps_limits_that_fit_each_other)
+START_TEST(test_the_limit_of_a_command_may_be_below_that_of_an_argument)
 {
     struct hf_config c;
     enum hf_config_want want;
 
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
-    ck_assert(!set(&c, "client-query-buffer-limit", "32mb", NULL, NULL));
-    ck_assert_ptr_nonnull(strstr(err, "proto-max-bulk-len"));
-    ck_assert_uint_eq(c.query_bytes_max, 1u << 30);
-    ck_assert(set(&c, "client-query-buffer-limit", "32mb", "proto-max-bulk-len", "16mb"));
+    ck_assert(set(&c, "client-query-buffer-limit", "32mb", NULL, NULL));
     ck_assert_uint_eq(c.query_bytes_max, 32u << 20);
+    ck_assert(hf_config_is_default(&c, "proto-max-bulk-len"));
+    ck_assert(set(&c, "proto-max-bulk-len", "512mb", NULL, NULL));
+    ck_assert(!hf_config_is_default(&c, "proto-max-bulk-len"));
     hf_config_free(&c);
 }
 END_TEST
@@ -602,7 +601,6 @@ START_TEST(test_damaged_file_is_refused)
     ck_unusable("holdfast-settings 1\nmaxclients\n", "not `name value`");
     ck_unusable("holdfast-settings 1\nmaxclients \\x\n", "not `name value`");
     ck_unusable("holdfast-settings 1\nmaxclients many\n", "whole number");
-    ck_unusable("holdfast-settings 1\nclient-query-buffer-limit 1mb\n", "proto-max-bulk-len");
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
     ck_assert(set(&c, "maxclients", "20", NULL, NULL));
     hf_config_free(&c);
@@ -776,7 +774,7 @@ int main(void)
     tcase_add_test(tc, test_the_sample_file_is_the_defaults);
     tcase_add_test(tc, test_config_get_knows_our_names_and_those_of_redis);
     tcase_add_test(tc, test_config_set_is_all_or_nothing);
-    tcase_add_test(tc, test_config_set_keeps_limits_that_fit_each_other);
+    tcase_add_test(tc, test_the_limit_of_a_command_may_be_below_that_of_an_argument);
     tcase_add_test(tc, test_config_set_keeps_parameters_of_redis);
     tcase_add_test(tc, test_names_and_addresses);
     tcase_add_test(tc, test_joining);

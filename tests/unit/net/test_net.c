@@ -231,6 +231,16 @@ START_TEST(test_an_oversize_bulk_is_refused_by_its_length_line)
     fake_turn(f);
     ck_assert(c->is_closed);
 
+    /* A line has no announced length, so it gets a time limit. */
+    hf_net_config_live(f->net)->limits.inline_bytes_max = 20;
+    c = fake_connect(f);
+    for (int i = 0; i < 7 && !c->is_closed; i++) {
+        fake_send(c, "more than twenty bytes ");
+        fake_advance(f, 1000);
+    }
+    fake_expect(c, "-ERR Protocol error: too big inline request (the limit for a line is 20)\r\n");
+    ck_assert(c->is_closed);
+
     /* The limit may be changed while the server runs. */
     hf_net_config_live(f->net)->limits.bulk_bytes_max = 10;
     c = fake_connect(f);
