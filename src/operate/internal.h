@@ -58,10 +58,10 @@ struct hf_operator {
 
     struct {
         struct hf_timer timer;
-        uint64_t start_index;               /* the end of the journal when the node started */
-        uint64_t n_sets, n_sets_registered; /* CONFIG SET requirepass */
-        uint64_t index, written_index;      /* of the last registration after CONFIG SET; of the last one at all */
-        bool is_writing, is_warned;
+        uint64_t start_index;          /* the end of the journal at the start or at CONFIG SET */
+        uint32_t n_writing, n_setting; /* registrations in the lane; those for CONFIG SET */
+        uint64_t index, written_index; /* of the last registration after CONFIG SET; of the last one at all */
+        bool is_warned;
     } password;
 
     char *aclfile; /* NULL = none */

@@ -17,7 +17,7 @@
 struct registration {
     struct hf_dispatch_req req; /* first */
     struct hf_operator *o;
-    uint64_t n_sets;
+    bool is_setting; /* for CONFIG SET */
     struct hf_slice words[4];
     char id[24], since[24], hash[HF_ACL_HASH_CHARS + 1];
 };
@@ -43,7 +43,7 @@ static uint64_t own_id(const struct hf_operator *o)
 /* CONFIG SET has given the password, and this node's state does not reflect that yet. */
 static bool is_newly_set(const struct hf_operator *o)
 {
-    return o->password.n_sets != o->password.n_sets_registered || hf_state_applied_index(o->state) < o->password.index;
+    return o->password.n_setting != 0 || hf_state_applied_index(o->state) < o->password.index;
 }
 
 /* The log index from which this node has had its password. If it registered another one earlier, this one dates from
@@ -82,13 +82,13 @@ static void on_registered(struct hf_dispatch_req *req)
     struct hf_operator *o = r->o;
     bool is_error = hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR;
 
-    o->password.is_writing = false;
-    if (!is_error && r->n_sets != o->password.n_sets_registered) {
-        o->password.n_sets_registered = r->n_sets;
+    o->password.n_writing--;
+    o->password.n_setting -= r->is_setting;
+    if (!is_error && r->is_setting)
         o->password.index = req->entry;
-    }
     if (!is_error)
         o->password.written_index = req->entry;
+    judge(o);
     o->env->timer_start(o->env, &o->password.timer, is_error ? TRY_AGAIN_MS : 0);
     hf_reply_free(&req->reply);
     hf_free(r);
@@ -99,7 +99,7 @@ static void submit(struct hf_operator *o, uint64_t id, const char *hash, uint64_
     struct registration *r = hf_calloc(1, sizeof *r);
 
     r->o = o;
-    r->n_sets = o->password.n_sets;
+    r->is_setting = since_index == HF_PASSWORDS_SET_NOW;
     snprintf(r->id, sizeof r->id, "%" PRIu64, id);
     snprintf(r->since, sizeof r->since, "%" PRIu64, since_index);
     snprintf(r->hash, sizeof r->hash, "%s", hash);
@@ -111,7 +111,7 @@ static void submit(struct hf_operator *o, uint64_t id, const char *hash, uint64_
     r->req.args = (struct hf_args){r->words, 4};
     r->req.command = hf_command_internal(r->words[0]);
     HF_ASSERT(r->req.command != NULL);
-    o->password.is_writing = true;
+    o->password.n_writing++;
     hf_lane_submit(o->lane, &r->req);
 }
 
@@ -154,7 +154,7 @@ static void on_timer(struct hf_timer *timer)
     const struct hf_rights_passwords *p = passwords_of(o);
 
     judge(o);
-    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || o->password.is_writing)
+    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || o->password.n_writing != 0)
         return;
     if (o->awaited_index != 0 || hf_state_applied_index(o->state) < o->password.written_index) {
         o->env->timer_start(o->env, timer, LOOK_MS);
@@ -162,7 +162,7 @@ static void on_timer(struct hf_timer *timer)
     }
     warn_if_revoked(o);
     if (!is_registered(o))
-        submit(o, own_id(o), p->own, is_newly_set(o) ? HF_PASSWORDS_SET_NOW : since(o));
+        submit(o, own_id(o), p->own, since(o));
     else if (o->leads)
         delete_former_member(o);
 }
@@ -183,9 +183,18 @@ void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name,
     hf_operate_password_look(o);
 }
 
+/* Only a registration that is submitted at once reinstates a revoked password. A later one could follow a revocation
+ * that the client sent after CONFIG SET, and undo it. */
 void hf_operate_password_was_set(struct hf_operator *o)
 {
-    o->password.n_sets++;
+    if (!is_in_use(o))
+        return;
+    o->password.start_index = hf_consensus_last_index(o->consensus);
+    if (hf_state_level(o->state) >= HF_LEVEL_REVOCATION && hf_consensus_leader(o->consensus) != 0) {
+        judge(o);
+        o->password.n_setting++;
+        submit(o, own_id(o), passwords_of(o)->own, HF_PASSWORDS_SET_NOW);
+    }
     hf_operate_password_look(o);
 }
 

@@ -19,10 +19,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PREFIX_BYTES   (sizeof HF_SETTING_CONFIG - 1)
-#define APPLY_WAIT_MS  1000u
-#define WAIT_LOOK_MS   20u
-#define ERR_CLOSING    "UNKNOWN outcome: this node is shutting down; settings of the cluster may have been changed"
+#define PREFIX_BYTES  (sizeof HF_SETTING_CONFIG - 1)
+#define APPLY_WAIT_MS 1000u
+#define WAIT_LOOK_MS  20u
+#define ERR_CLOSING   "UNKNOWN outcome: this node is shutting down; settings of the cluster may have been changed"
+#define ERR_REVOKED                                                                                                    \
+    "UNKNOWN outcome: requirepass is set, but the password is revoked; repeat this when there is a leader"
 #define ERR_NO_SETTING "ERR settings of this node cannot be changed while it runs"
 
 struct change {
@@ -118,7 +120,10 @@ static void look_at_waiting(struct hf_operator *o)
             are_any = true;
             continue;
         }
-        hf_reply_ok(&c->op->reply);
+        if (c->sets_password && o->config.rights && hf_rights_passwords(o->config.rights)->is_own_revoked)
+            hf_reply_error(&c->op->reply, ERR_REVOKED);
+        else
+            hf_reply_ok(&c->op->reply);
         finish_change(c);
     }
     if (are_any && !hf_timer_is_active(&o->change_timer))

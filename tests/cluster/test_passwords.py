@@ -85,7 +85,8 @@ def test_a_reset_revokes_on_every_node_and_after_restarts():
         restart(one, *OLD), restart(two, *OLD), restart(three, "--requirepass", "only-three")
         conn = login(one, "old")
         assert conn.call("CONFIG", "SET", "cluster-requirepass", "of-all") == "OK"
-        wait_for("the three passwords", lambda: shown(conn) == {digest(p) for p in ("old", "only-three", "of-all")})
+        wait_for("the three passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
+        assert shown(conn) == {digest(p) for p in ("old", "only-three", "of-all")}
         three.kill()
         wait_for("a leader", lambda: outcome(conn, "SET", "a", 1) == "OK")
         assert conn.call("ACL", "SETUSER", "default", "resetpass", ">new") == "OK"
@@ -102,11 +103,12 @@ def test_a_reset_revokes_on_every_node_and_after_restarts():
         assert accepts(restart(three, "--requirepass", "fresh"), "fresh")
         assert login(two, "new").call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(two, "old")
         conn = login(one, "new")
-        wait_for("the new passwords", lambda: shown(conn) == {digest(p) for p in ("new", "old", "fresh")})
+        wait_for("the new passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
+        assert shown(conn) == {digest(p) for p in ("new", "old", "fresh")}
         conn.call("HF.MEMBER", "REMOVE", "3")
         three.wait_end()
         c.forget(three)
-        wait_for("the former member's password to go", lambda: digest("fresh") not in shown(conn))
+        wait_for("the former member's password to go", lambda: digest("fresh") not in str(conn.call("ACL", "LIST")))
 
 
 def test_each_rule_revokes_each_setting():
@@ -132,6 +134,24 @@ def test_each_rule_revokes_each_setting():
         assert "node 1, which has a requirepass" in outcome(conn, "ACL", "SETUSER", "default", "nopass")
         assert conn.call("CONFIG", "SET", "requirepass", "") == "OK"
         assert conn.call("ACL", "SETUSER", "default", "nopass") == "OK" and is_open(node) and shown(conn) == {"nopass"}
+
+
+def test_a_password_set_without_a_leader_does_not_undo_a_later_reset():
+    with Cluster(3) as c:
+        wait_level(c)
+        leader, (node, other) = c.leader(), c.followers()
+        conn = node.conn()
+        assert conn.call("GET", "a") is None
+        leader.pause(), other.pause()
+        wait_for("the loss of the leader", lambda: node.info()["raft_leader_id"] == "0")
+        assert conn.call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(node, "old")
+        conn.send("ACL", "SETUSER", "default", "resetpass", ">new")
+        leader.resume(), other.resume()
+        said = conn.read()
+        wait_for("the reset", lambda: said == "OK" or conn.call("ACL", "SETUSER", "default", "resetpass", ">new"))
+        assert not accepts(node, "old")
+        wait_for("the warning", lambda: REVOKED in node.log_text())
+        assert not accepts(node, "old")
 
 
 def test_a_revoked_password_outlasts_many_rotations():
