@@ -21,14 +21,15 @@ void hf_line_put_str(struct hf_line *l, const char *s)
     hf_line_put(l, s, strlen(s));
 }
 
-/* Length of the valid UTF-8 sequence at p, or 0. */
-static size_t utf8_len(const unsigned char *p, size_t left)
+/* Length of the valid UTF-8 sequence at p, or 0. *code: its code point. */
+static size_t utf8_len(const unsigned char *p, size_t left, uint32_t *code)
 {
     static const struct {
         unsigned char mask, lead;
         uint32_t least;
     } forms[] = {{0xe0, 0xc0, 0x80}, {0xf0, 0xe0, 0x800}, {0xf8, 0xf0, 0x10000}};
 
+    *code = p[0];
     if (p[0] < 0x80)
         return 1;
     for (size_t n = 2; n <= 4; n++) {
@@ -46,9 +47,17 @@ static size_t utf8_len(const unsigned char *p, size_t left)
         }
         if (c < forms[n - 2].least || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff))
             return 0;
+        *code = c;
         return n;
     }
     return 0;
+}
+
+/* The C1 controls, the line and paragraph separators, and the characters with the Unicode property Bidi_Control. */
+static bool is_wide_control(uint32_t c)
+{
+    return (c >= 0x80 && c <= 0x9f) || c == 0x061c || c == 0x200e || c == 0x200f || (c >= 0x2028 && c <= 0x202e) ||
+           (c >= 0x2066 && c <= 0x2069);
 }
 
 void hf_line_put_escaped(struct hf_line *l, const char *s, size_t n, bool json)
@@ -56,8 +65,9 @@ void hf_line_put_escaped(struct hf_line *l, const char *s, size_t n, bool json)
     const unsigned char *p = (const unsigned char *)s;
 
     for (size_t i = 0; i < n;) {
-        size_t len = utf8_len(p + i, n - i);
-        char esc[8];
+        uint32_t code;
+        size_t len = utf8_len(p + i, n - i, &code);
+        char esc[12];
 
         if (len == 0) {
             snprintf(esc, sizeof(esc), json ? "\\ufffd" : "\\x%02x", p[i]);
@@ -67,6 +77,10 @@ void hf_line_put_escaped(struct hf_line *l, const char *s, size_t n, bool json)
             snprintf(esc, sizeof(esc), json ? "\\u%04x" : "\\x%02x", p[i]);
             hf_line_put_str(l, esc);
             i++;
+        } else if (is_wide_control(code)) {
+            snprintf(esc, sizeof(esc), "\\u%04x", (unsigned)code);
+            hf_line_put_str(l, esc);
+            i += len;
         } else if (json && (p[i] == '"' || p[i] == '\\')) {
             esc[0] = '\\';
             esc[1] = (char)p[i];

@@ -1,5 +1,5 @@
-/* line.h: puts one line of a log together, in memory of its own. Control bytes and broken UTF-8 are escaped: what a
- * client sent cannot forge a line. Any thread. */
+/* line.h: puts one line of a log together, in memory of its own. Control characters and broken UTF-8 are escaped:
+ * what a client sent cannot forge a line or change the order in which it is displayed. Any thread. */
 #ifndef HF_BASE_LINE_H
 #define HF_BASE_LINE_H
 
@@ -18,8 +18,8 @@ struct hf_line {
 
 void hf_line_put(struct hf_line *l, const char *p, size_t n);
 void hf_line_put_str(struct hf_line *l, const char *s);
-/* Control bytes and broken UTF-8 escaped; quotes and backslashes too for JSON, where a byte that belongs to no
- * character becomes U+FFFD. */
+/* Control characters, including the bidirectional ones, and broken UTF-8 escaped; quotes and backslashes too for JSON,
+ * where a byte that belongs to no character becomes U+FFFD. */
 void hf_line_put_escaped(struct hf_line *l, const char *s, size_t n, bool json);
 /* ,"name":"value" */
 void hf_line_put_member(struct hf_line *l, const char *name, const char *value);

@@ -121,6 +121,19 @@ START_TEST(test_json_lines)
 }
 END_TEST
 
+START_TEST(test_bidirectional_and_other_wide_controls_are_escaped)
+{
+    static const unsigned char hostile[] = {0xe2, 0x80, 0xae, 0xe2, 0x81, 0xa6, 0xd8, 0x9c, 0xe2, 0x80,
+                                            0x8f, 0xe2, 0x80, 0xa8, 0xc2, 0x9b, 0xd7, 0x90, 0};
+
+    for (int is_json = 0; is_json < 2; is_json++) {
+        ck_assert(hf_log_open(log_path, HF_LOG_INFO_LEVEL, is_json, NULL));
+        HF_LOG_INFO("m", "e", "a=\"%s\"", (const char *)hostile);
+        ck_assert_ptr_nonnull(strstr(new_lines(), "\"\\u202e\\u2066\\u061c\\u200f\\u2028\\u009b\xd7\x90\""));
+    }
+}
+END_TEST
+
 START_TEST(test_long_lines_are_cut)
 {
     char *x = hf_malloc(20000);
@@ -321,6 +334,7 @@ TCase *log_case(void)
     tcase_add_test(tc, test_text_lines);
     tcase_add_test(tc, test_levels_and_silence);
     tcase_add_test(tc, test_json_lines);
+    tcase_add_test(tc, test_bidirectional_and_other_wide_controls_are_escaped);
     tcase_add_test(tc, test_long_lines_are_cut);
     tcase_add_test(tc, test_rate_limit);
     tcase_add_test(tc, test_stopping);
