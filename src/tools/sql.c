@@ -3,6 +3,7 @@
 #include "tools/state_file.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -39,7 +40,9 @@ static void print_help(void)
         "Times are milliseconds since 1970, NULL = never. What has expired is not shown. A query with key = '...'\n"
         "takes no longer in a large file. The tables of the file itself are main.keys, main.meta and others.\n\n"
         "      --header                print the names of the columns first\n"
-        "      --csv                   print comma-separated values instead of a | between them\n"
+        "      --csv                   print comma-separated values instead of a | between them; text that a\n"
+        "                              spreadsheet would run as a formula gets a ' in front\n"
+        "      --raw                   print the bytes as they are, with --csv and on a terminal\n"
         "      --json                  print an array of objects; bytes that are no text are {\"hex\":\"00ff\"}\n"
         "      --tmp DIR               where a backup is unpacked meanwhile (beside it), and for sorting\n"
         "      --quiet                 no progress\n\n"
@@ -50,7 +53,7 @@ static void print_help(void)
 
 struct printer {
     enum hf_tool_style style; /* JSON, CSV, or the values with a | between them */
-    bool has_header, is_terminal;
+    bool has_header, is_terminal, is_raw;
     uint64_t rows; /* of this statement */
     struct hf_buf out;
     struct hf_buf names; /* in JSON, each with a 0 behind it */
@@ -97,7 +100,7 @@ static void put_visible(struct hf_buf *out, struct hf_slice text)
 
 static void put_text(struct printer *p, struct hf_slice text, bool is_binary)
 {
-    if (!p->is_terminal)
+    if (!p->is_terminal || p->is_raw)
         hf_buf_put(&p->out, text.ptr, text.len);
     else if (!is_binary)
         put_visible(&p->out, text);
@@ -106,18 +109,52 @@ static void put_text(struct printer *p, struct hf_slice text, bool is_binary)
             hf_buf_printf(&p->out, text.ptr[i] >= 32 && text.ptr[i] < 127 ? "%c" : "\\x%02x", text.ptr[i]);
 }
 
-/* Quotes stand where sqlite3 puts them. */
-static void put_csv(struct printer *p, struct hf_slice text, bool is_binary)
+/* Counters are stored as text, and stay numbers in a spreadsheet. */
+static bool is_negative_number(struct hf_slice text)
 {
-    bool needs_quotes = text.len == 0;
+    size_t n_digits = 0, n_points = 0;
+
+    for (size_t i = 1; i < text.len; i++) {
+        n_digits += text.ptr[i] >= '0' && text.ptr[i] <= '9';
+        n_points += text.ptr[i] == '.';
+    }
+    return text.ptr[0] == '-' && n_digits != 0 && n_points <= 1 && 1 + n_digits + n_points == text.len;
+}
+
+/* Spreadsheets ignore the quotes of CSV, may skip white space, and in East Asian locales take the full-width signs. */
+static bool is_formula(struct hf_slice text)
+{
+    static const char *const signs[] = {"=",           "+", "-", "@", "\xef\xbc\x9d", "\xef\xbc\x8b", "\xef\xbc\x8d",
+                                        "\xef\xbc\xa0"};
+    size_t at = 0;
+
+    if (text.len == 0 || is_negative_number(text))
+        return false;
+    while (at < text.len && text.ptr[at] <= ' ')
+        at++;
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
+        if (text.len - at >= strlen(signs[i]) && memcmp(text.ptr + at, signs[i], strlen(signs[i])) == 0)
+            return true;
+    return text.ptr[0] == '\t' || text.ptr[0] == '\r';
+}
+
+/* Quotes are where sqlite3 puts them, and around a semicolon, which separates cells in many locales. */
+static void put_csv(struct printer *p, const struct hf_show_value *v)
+{
+    struct hf_slice text = v->text;
+    bool is_binary = v->kind == HF_SHOW_BYTES;
+    bool is_guarded = !p->is_raw && (is_binary || v->kind == HF_SHOW_TEXT) && is_formula(text);
+    bool needs_quotes = text.len == 0 || is_guarded;
 
     for (size_t i = 0; i < text.len && !needs_quotes; i++)
-        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || strchr("\"',", text.ptr[i]);
+        needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || strchr(p->is_raw ? "\"'," : "\"',;", text.ptr[i]);
     if (!needs_quotes) {
         hf_buf_put(&p->out, text.ptr, text.len);
         return;
     }
     hf_buf_put_u8(&p->out, '"');
+    if (is_guarded)
+        hf_buf_put_u8(&p->out, '\'');
     while (text.len != 0) {
         const uint8_t *quote = memchr(text.ptr, '"', text.len);
         size_t n = quote ? (size_t)(quote - text.ptr) + 1 : text.len;
@@ -166,7 +203,7 @@ static void put_value(struct printer *p, const struct hf_show_value *v)
     if (p->style == HF_TOOL_JSON)
         put_json(&p->out, v);
     else if (v->kind != HF_SHOW_NULL && p->style == HF_TOOL_CSV)
-        put_csv(p, v->text, v->kind == HF_SHOW_BYTES);
+        put_csv(p, v);
     else if (v->kind != HF_SHOW_NULL)
         put_text(p, v->text, v->kind == HF_SHOW_BYTES);
 }
@@ -230,27 +267,15 @@ static bool print_end(void *data)
 
 /* ---- the command line ------------------------------------------------------------------------------------- */
 
-/* All of standard input; NULL: said why not. */
+/* All of standard input; NULL after an error message. */
 static char *read_statements(void)
 {
     struct hf_buf sql = {0};
-    char reason[128];
-    ssize_t n;
+    char why[128];
 
-    do {
-        n = read(STDIN_FILENO, hf_buf_reserve(&sql, OUTPUT_BYTES), OUTPUT_BYTES);
-        sql.len += n > 0 ? (size_t)n : 0;
-    } while ((n > 0 && sql.len <= SQL_BYTES_MAX) || (n < 0 && errno == EINTR));
-    if (n < 0)
-        fprintf(stderr, "holdfast: cannot read the statement: %s\n", strerror_r(errno, reason, sizeof reason));
-    else if (sql.len > SQL_BYTES_MAX)
-        fprintf(stderr, "holdfast: the statements are longer than %u bytes\n", SQL_BYTES_MAX);
-    else if (memchr(sql.data, 0, sql.len))
-        fprintf(stderr, "holdfast: the statement has a zero in it: this is no text in UTF-8\n");
-    else {
-        hf_buf_put_u8(&sql, 0);
+    if (hf_text_read_fd(STDIN_FILENO, SQL_BYTES_MAX, &sql, why, sizeof why) == 0)
         return (char *)sql.data;
-    }
+    fprintf(stderr, "holdfast: cannot read the statements: %s\n", why);
     hf_buf_free(&sql);
     return NULL;
 }
@@ -308,6 +333,8 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
             tool->style = HF_TOOL_CSV;
         else if (is_option(argv[i], "--json"))
             tool->style = HF_TOOL_JSON;
+        else if (strcmp(argv[i], "--raw") == 0)
+            p.is_raw = true;
         else if (strcmp(argv[i], "--quiet") == 0)
             is_quiet = true;
         else if (argv[i][0] == '-' && !(n == 1 && strpbrk(argv[i], " \n"))) /* a statement may begin with a comment */
