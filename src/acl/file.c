@@ -92,8 +92,11 @@ static bool put_all(struct file *f, struct hf_buf *users, struct hf_buf *error)
     if (f->n != 0)
         qsort(f->at, f->n, sizeof f->at[0], compare);
     for (uint32_t i = 0; i < f->n; i++) {
-        if (i != 0 && hf_slice_eq(f->at[i].name, f->at[i - 1].name))
-            return refuse(error, f->at[i].line, "there is a line for this user already:", f->at[i].name);
+        if (i != 0 && hf_slice_eq(f->at[i].name, f->at[i - 1].name)) {
+            (void)refuse(error, f->at[i].line, "Duplicate user", f->at[i].name);
+            hf_buf_printf(error, " found");
+            return false;
+        }
         hf_buf_put_slice(users, f->at[i].name);
         hf_buf_put_slice(users, hf_buf_slice(&f->at[i].text));
         if (users->len > HF_USERS_BYTES_MAX)

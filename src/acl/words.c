@@ -155,7 +155,8 @@ static enum acl_problem plain_first(struct hf_slice rule, size_t bar, struct hf_
         return ACL_FIRST_OF_SUBCOMMAND;
     if (bar + 1 == rule.len || has_spaces(rule))
         return ACL_SYNTAX;
-    if (row->subcommands != NULL && hf_command_find_full(rule) == NULL)
+    /* In Redis DEBUG has no subcommands, so rules may name any first argument. */
+    if (row->subcommands != NULL && hf_command_find_full(rule) == NULL && strcmp(row->name, "debug") != 0)
         return ACL_UNKNOWN;
     put_lower(out, rule);
     return ACL_FINE;

@@ -35,6 +35,8 @@ const struct hf_redis_parameter hf_redis_parameters[] = {
     {"latency-monitor-threshold", "0", FROM_0_ON, HF_REDIS_KEPT},
     {"slowlog-log-slower-than", "10000", HF_REDIS_NUMBER, -1, INT64_MAX, NULL, HF_REDIS_KEPT},
     {"slowlog-max-len", "128", FROM_0_ON, HF_REDIS_KEPT},
+    {"acllog-max-len", "128", HF_REDIS_NUMBER, 0, 10000, NULL, HF_REDIS_KEPT},
+    {"acl-pubsub-default", "resetchannels", HF_REDIS_CHOICE, 0, 0, "resetchannels", HF_REDIS_KEPT},
     {"tracking-table-max-keys", "1000000", FROM_0_ON, HF_REDIS_KEPT},
     {"lua-time-limit", "5000", FROM_0_ON, HF_REDIS_KEPT},
     {"busy-reply-threshold", .way = HF_REDIS_ALIAS},

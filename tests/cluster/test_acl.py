@@ -163,7 +163,7 @@ def test_a_cluster_begins_with_the_users_of_its_file():
             assert listed(conn) == SAVED[:2] + [SAVED[2], "user eve on sanitize-payload resetchannels -@all"]
             write(path, FILE + "\nuser boss on\n")
             got = outcome(conn, "ACL", "LOAD")
-            assert got.startswith(f"ERR {path}, line 6: there is a line for this user already: 'boss'"), got
+            assert got.startswith(f"ERR {path}, line 6: Duplicate user 'boss' found"), got
             write(path, FILE)
             assert conn.call("ACL", "LOAD") == "OK"
             assert listed(conn) == SAVED
