@@ -85,7 +85,9 @@ enum hf_config_want {
     HF_CONFIG_PRINT_DOCS,   /* --print-docs: docs/configuration.md */
 };
 
-/* Fill *out from everything. On error a message for the operator in err names the place (flag, file:line, variable). */
+/* Fill *out from everything. On error a message for the operator in err names the place (flag, file:line, variable).
+ * It has a line for each wrong line of the file, as far as they fit. */
+#define HF_CONFIG_ERROR_BYTES (64u << 10)
 HF_MUST_CHECK int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_want *want, char *err,
                                  size_t err_size);
 void hf_config_free(struct hf_config *c);

@@ -16,8 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FILE_BYTES_MAX (4u << 20)
-#define BLANKS         " \t\r\n"
+#define FILE_BYTES_MAX  (4u << 20)
+#define LAST_LINE_BYTES 40u /* of a report: how many lines it leaves out */
+#define BLANKS          " \t\r\n"
 
 /* ---- words -------------------------------------------------------------------------------------------- */
 
@@ -257,6 +258,8 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
     else if (word[n] & 0x80)
         snprintf(err, err_size, "unknown setting '%.*s...', with a character beyond ASCII", (int)(n < 60 ? n : 60),
                  word);
+    else if (hf_redis_advice(word) != NULL)
+        snprintf(err, err_size, "unknown setting '%.60s': %s", word, hf_redis_advice(word));
     else
         snprintf(err, err_size, "unknown setting '%.60s'", word);
     hf_buf_free(&name);
@@ -265,23 +268,47 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
 
 /* ---- the file ----------------------------------------------------------------------------------------- */
 
+/* All wrong lines are reported at once: a redis.conf has dozens. The first is always there, if need be cut off. */
+static bool load_lines(struct reading *r, struct hf_text_cursor lines, char *err, size_t err_size)
+{
+    struct hf_buf report = {0};
+    unsigned n_left_out = 0;
+    const char *line;
+    char why[768];
+    bool ok = true;
+
+    while ((line = hf_text_next_line(&lines)) != NULL) {
+        size_t before = report.len;
+
+        r->line = lines.number;
+        if (load_line(r, line, why, sizeof why))
+            continue;
+        hf_buf_printf(&report, "%s%s:%u: %s", ok ? "" : "\n", r->path, r->line, why);
+        if (!ok && (n_left_out != 0 || report.len + LAST_LINE_BYTES > err_size)) {
+            report.len = before;
+            n_left_out++;
+        }
+        ok = false;
+    }
+    if (n_left_out != 0)
+        hf_buf_printf(&report, "\nfurther wrong lines: %u", n_left_out);
+    if (!ok)
+        snprintf(err, err_size, "%.*s", (int)report.len, (const char *)report.data);
+    hf_buf_free(&report);
+    return ok;
+}
+
 bool hf_config_load_file(struct hf_config *c, const char *path, char *err, size_t err_size)
 {
     struct reading r = {.config = c, .path = path};
-    char why[768], full[PATH_MAX];
+    char why[128], full[PATH_MAX];
     struct hf_buf text = {0};
     bool ok = hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0;
-    struct hf_text_cursor lines = {.rest = (char *)text.data};
-    const char *line;
 
-    if (!ok)
+    if (ok)
+        ok = load_lines(&r, (struct hf_text_cursor){.rest = (char *)text.data}, err, err_size);
+    else
         snprintf(err, err_size, "cannot read the configuration file %s: %s", path, why);
-    while (ok && (line = hf_text_next_line(&lines)) != NULL) {
-        r.line = lines.number;
-        ok = load_line(&r, line, why, sizeof why);
-        if (!ok)
-            snprintf(err, err_size, "%s:%u: %s", path, r.line, why);
-    }
     hf_buf_free(&text);
     hf_free(c->config_file);
     c->config_file = hf_strdup(realpath(path, full) ? full : path);

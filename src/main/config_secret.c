@@ -1,58 +1,62 @@
 /* config_secret.c: the secret that the nodes of a cluster share (peer-secret), from the settings or from a file of its
  * own. Both end up in struct hf_config in the same place. */
 #include "base/mem.h"
+#include "base/open.h"
+#include "base/text.h"
 #include "main/config_table.h"
 
-#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Whoever sees two nodes meet can try secrets at home: it has to be one that nobody finds that way. */
-#define SECRET_MIN 16u
-#define LINE_BYTES 1024
+#define SECRET_MIN     16u
+#define LINE_BYTES     1024u
+#define FILE_BYTES_MAX (16u << 10)
 
-/* One line without its end; false: there is none. */
-static bool read_line(FILE *f, char out[LINE_BYTES], const char **why)
+/* Releases up to 0.2 kept a byte order mark and blanks as part of the secret. Their reading becomes the former secret,
+ * so that nodes of both releases accept each other during an upgrade. */
+static void keep_earlier_reading(struct hf_config *c)
 {
-    size_t n;
+    int fd = hf_open(c->peer_secret_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
+    char line[LINE_BYTES] = "";
 
-    if (fgets(out, LINE_BYTES, f) == NULL)
-        return false;
-    n = strlen(out);
-    if (n == LINE_BYTES - 1 && out[n - 1] != '\n')
-        *why = "a line is longer than 1000 characters";
-    out[strcspn(out, "\r\n")] = '\0';
-    return true;
+    if (fd < 0)
+        return;
+    if (pread(fd, line, sizeof line - 1, 0) > 0) {
+        line[strcspn(line, "\r\n")] = 0;
+        if (strstr(line, c->peer_secret) != NULL && strcmp(line, c->peer_secret) != 0) {
+            hf_free(c->peer_secret_former);
+            c->peer_secret_former = hf_strdup(line);
+        }
+    }
+    close(fd);
 }
 
 /* The present secret, and on a second line perhaps a former one. */
 static bool read_file(struct hf_config *c, char *err, size_t err_size)
 {
-    char lines[3][LINE_BYTES] = {"", "", ""};
-    const char *why = NULL;
-    FILE *f = fopen(c->peer_secret_file, "re");
-    size_t n = 0;
+    struct hf_buf text = {0};
+    char why[128] = "";
+    bool is_read = hf_text_read(c->peer_secret_file, FILE_BYTES_MAX, &text, why, sizeof why) == 0;
+    struct hf_text_cursor lines = {.rest = (char *)text.data};
+    const char *secret = hf_text_next_line(&lines), *former = hf_text_next_line(&lines);
 
-    errno = f != NULL ? 0 : errno;
-    while (f != NULL && why == NULL && n < 3 && read_line(f, lines[n], &why))
-        n++;
-    if (f == NULL || ferror(f))
-        why = hf_strerror(hf_err_from_errno(errno));
-    else if (why == NULL && lines[0][0] == '\0')
-        why = "its first line must be the secret";
-    else if (why == NULL && lines[2][0] != '\0')
-        why = "it must have one line, or two: the secret and a former one";
-    if (f != NULL)
-        fclose(f);
-    if (why != NULL) {
-        snprintf(err, err_size, "cannot read peer-secret-file %s: %s", c->peer_secret_file, why);
-        return false;
+    if (is_read && (secret == NULL || hf_text_next_line(&lines) != NULL)) {
+        snprintf(why, sizeof why, "it must have one line, or two: the secret and a former one");
+    } else if (is_read) {
+        hf_free(c->peer_secret);
+        hf_free(c->peer_secret_former);
+        c->peer_secret = hf_strdup(secret);
+        c->peer_secret_former = hf_strdup(former != NULL ? former : "");
+        if (former == NULL)
+            keep_earlier_reading(c);
     }
-    hf_free(c->peer_secret);
-    hf_free(c->peer_secret_former);
-    c->peer_secret = hf_strdup(lines[0]);
-    c->peer_secret_former = hf_strdup(lines[1]);
-    return true;
+    if (*why)
+        snprintf(err, err_size, "cannot read peer-secret-file %s: %s", c->peer_secret_file, why);
+    hf_buf_free(&text);
+    return *why == 0;
 }
 
 bool hf_config_read_secrets(struct hf_config *c, char *err, size_t err_size)

@@ -114,6 +114,11 @@ void hf_setting_quote(const char *value, struct hf_buf *out);
 /* A bound as one would write it: sizes with their unit. */
 void hf_setting_format_limit(char *out, size_t cap, enum hf_setting_type type, uint64_t v);
 
+/* ---- config_foreign.c ---- */
+
+/* What to do about this directive of redis.conf, which is no setting here; NULL = there is no equivalent. */
+const char *hf_redis_advice(const char *name);
+
 /* ---- config_redis.c ---- */
 
 /* May CONFIG SET give it this value? out: the value as CONFIG GET shows it then. */

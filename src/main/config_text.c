@@ -125,8 +125,9 @@ void hf_config_markdown(struct hf_buf *out)
              "Up to version 0.1 quotes and backslashes were read in another way: `'a'` had three characters, and so\n"
              "had `\"a\\b\"`. Without the line `quoting redis` above them, such lines are refused, and the message\n"
              "names both readings. `holdfastd --print-config` begins with that line.\n\n"
-             "The file is UTF-8, with or without a byte order mark, and its lines end as on Unix or Windows. Another\n"
-             "encoding is refused as a whole.\n");
+             "The file is UTF-8 or UTF-16, with or without a byte order mark, and its lines end with LF, CRLF or CR.\n"
+             "`holdfastd --check --config FILE` reports all wrong lines at once. For directives of `redis.conf` that\n"
+             "are not settings here, it names the equivalent if there is one.\n");
     for (size_t i = 0; i < hf_n_settings; i++) {
         const struct hf_setting *s = &hf_settings_table[i];
         char range[80] = "", low[32], high[32];

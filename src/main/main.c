@@ -1019,7 +1019,7 @@ int main(int argc, char **argv)
     struct server s = {0};
     enum hf_config_want want;
     enum hf_log_level level = HF_LOG_INFO_LEVEL;
-    char err[512], digits[32] = "";
+    char err[HF_CONFIG_ERROR_BYTES], digits[32] = "";
     const char *prefix;
     int code;
 
