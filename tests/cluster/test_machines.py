@@ -168,6 +168,8 @@ def test_restore_with_the_old_settings():
                   f"holdfast repair --dir /var/lib/holdfast --from-peers --yes --name 1 --join {B}:17379\n"
                   "systemctl start holdfast")
         you.wait_for_voters(B, A, C)
+        you.repair(A, B)  # without --join, through the members that it remembers
+        you.wait_for_voters(B, A, C)
 
 
 def test_restore_on_other_machines_then_remove_and_add():
