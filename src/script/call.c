@@ -332,7 +332,7 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
         }
     }
     if (!out->discard)
-        hf_buf_put(&out->buf, own.buf.data, own.buf.len);
+        hf_buf_move(&out->buf, &own.buf);
     hf_reply_free(&own);
     return is_code_right;
 }

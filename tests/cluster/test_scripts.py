@@ -101,6 +101,7 @@ def test_scripts_are_known_after_failures():
 def test_what_is_undone_is_told_to_nobody():
     with Cluster(3) as c:
         wait_level(c)
+        c.nodes[0].call("CONFIG", "SET", "script-steps", 2500000)
         c.nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "KEA")
         listeners = [node.conn() for node in c.nodes]
         for listener in listeners:
