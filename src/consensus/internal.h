@@ -178,7 +178,7 @@ struct hf_read_list {
 };
 
 /* Read indexes: see readindex.c. */
-struct hf_reads {
+struct hf_read_indexes {
     struct hf_read_list fresh, asked, ended; /* not asked for yet; by sequence; to be told that the leader is gone */
     uint64_t sequence, settled;              /* of the last question; up to this one none is in flight */
     uint64_t sent_ms, due_ms;                /* of the last question; when the timer looks again */
@@ -292,7 +292,7 @@ struct hf_consensus {
     struct hf_gate *gates_confirmed, **gates_confirmed_tail; /* waiting for delivery, by sequence */
     struct hf_task gate_task;
     struct hf_timer gate_timer;
-    struct hf_reads reads;
+    struct hf_read_indexes reads;
     struct hf_read_lease lease;
 
     /* marker snapshots */
