@@ -3,12 +3,14 @@
 #include "net/internal.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 #include "local/client.h"
 
 #include <string.h>
 
-#define ENTRIES_MAX 128u
-#define SAME_MS     60000
+#define ENTRIES_DEFAULT 128
+#define NAME_BYTES_MAX  64 /* of a command */
+#define SAME_MS         60000
 
 struct hf_net_refused {
     struct hf_refused shown; /* its texts follow in this block */
@@ -73,6 +75,20 @@ static struct hf_slice copy_to(uint8_t **at, struct hf_slice text)
     return copy;
 }
 
+static void take_limit(void *arg, const char *name, const char *value)
+{
+    (void)name;
+    (void)hf_parse_int64(hf_slice_str(value), arg);
+}
+
+static uint32_t entries_max(const struct hf_net *net)
+{
+    int64_t n = ENTRIES_DEFAULT;
+
+    net->ops.config_get(net->ops.data, hf_slice_str("acllog-max-len"), take_limit, &n);
+    return (uint32_t)n;
+}
+
 /* The words are static texts. */
 static void keep(struct hf_net_conn *c, const char *reason, const char *context, struct hf_slice object,
                  struct hf_slice user)
@@ -102,7 +118,7 @@ static void keep(struct hf_net_conn *c, const char *reason, const char *context,
     r->shown.client_info = copy_to(&at, hf_slice(line.data, line.len - 1)); /* without the end of its line */
     r->older = net->refused;
     net->refused = r;
-    drop_behind(net, ENTRIES_MAX);
+    drop_behind(net, entries_max(net));
     hf_buf_free(&line);
 }
 
@@ -111,16 +127,33 @@ void hf_net_refused_login(struct hf_net_conn *c, struct hf_slice user)
     keep(c, "auth", "toplevel", hf_slice_str("AUTH"), user);
 }
 
-void hf_net_refused_note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, bool is_in_script)
+static void note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, const char *context)
 {
     static const char *const reasons[] = {
         [HF_ACL_ALLOWED] = "", [HF_ACL_COMMAND] = "command", [HF_ACL_KEY] = "key", [HF_ACL_CHANNEL] = "channel"};
-    const char *context = c->client.is_in_multi ? "multi" : "toplevel";
     struct hf_audit_client who = hf_net_audit_client(c);
 
-    keep(c, reasons[refusal->what], is_in_script ? "lua" : context, refusal->object, c->client.user);
+    keep(c, reasons[refusal->what], context, refusal->object, c->client.user);
     if (hf_audit_wants(HF_AUDIT_DENIED))
         hf_audit_denied(&who, refusal->command->name, reasons[refusal->what], refusal->object);
+}
+
+void hf_net_refused_note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, bool is_in_script)
+{
+    note(c, refusal, is_in_script ? "lua" : c->client.is_in_multi ? "multi" : "toplevel");
+}
+
+/* The command that the error names, which may be inside the one that the client sent. */
+static struct hf_slice named_command(struct hf_slice text, struct hf_slice otherwise)
+{
+    static const char before[] = "permissions to run the '";
+    const uint8_t *name = memmem(text.ptr, text.len, before, strlen(before)), *end;
+
+    if (name == NULL)
+        return otherwise;
+    name += strlen(before);
+    end = memchr(name, '\'', (size_t)(text.ptr + text.len - name));
+    return end != NULL && end - name <= NAME_BYTES_MAX ? hf_slice(name, (size_t)(end - name)) : otherwise;
 }
 
 void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *command, struct hf_slice flat)
@@ -138,5 +171,10 @@ void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *comma
         refusal.what = HF_ACL_KEY;
     else if (memmem(text.ptr, text.len, "access a channel", 16))
         refusal.what = HF_ACL_CHANNEL;
-    hf_net_refused_note(c, &refusal, memmem(text.ptr, text.len, " in script: ", 12) != NULL);
+    else
+        refusal.object = named_command(text, refusal.object);
+    if (memmem(text.ptr, text.len, " in script: ", 12) != NULL)
+        note(c, &refusal, "lua");
+    else
+        note(c, &refusal, command->special == HF_SPECIAL_EXEC ? "multi" : "toplevel");
 }
