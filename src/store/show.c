@@ -296,7 +296,28 @@ int show_fail(const struct hf_show *s, int sqlite_rc, char *why, size_t why_size
     return primary == SQLITE_ERROR ? HF_E_INVALID : store_translate(sqlite_rc);
 }
 
-static struct hf_show_value value_at(sqlite3_stmt *st, int i)
+struct real_text {
+    char text[32];
+};
+
+/* SQLite prints 15 digits, which is too few for a score such as a time in nanoseconds. */
+static struct hf_slice real_at(sqlite3_stmt *st, int i, struct real_text *to)
+{
+    double v = sqlite3_column_double(st, i), size = v < 0 ? -v : v;
+    const char *text = (const char *)sqlite3_column_text(st, i);
+
+    if (size >= 1e15 && size <= 0x1p62 && v == (double)(int64_t)v) {
+        snprintf(to->text, sizeof to->text, "%.1f", v);
+        return hf_slice_str(to->text);
+    }
+    for (int digits = 16; digits <= 17 && (!text || strtod(text, NULL) != v); digits++) {
+        snprintf(to->text, sizeof to->text, "%.*g", digits, v);
+        text = to->text;
+    }
+    return hf_slice_str(text);
+}
+
+static struct hf_show_value value_at(sqlite3_stmt *st, int i, struct real_text *real)
 {
     struct hf_show_value v = {.kind = HF_SHOW_NULL};
 
@@ -312,9 +333,7 @@ static struct hf_show_value value_at(sqlite3_stmt *st, int i)
         v.text.ptr = sqlite3_column_text(st, i);
         break;
     case SQLITE_FLOAT:
-        v.kind = HF_SHOW_REAL;
-        v.text.ptr = sqlite3_column_text(st, i);
-        break;
+        return (struct hf_show_value){.kind = HF_SHOW_REAL, .text = real_at(st, i, real)};
     default:
         v.kind = HF_SHOW_TEXT;
         v.text.ptr = sqlite3_column_text(st, i);
@@ -331,6 +350,7 @@ static int give_rows(sqlite3_stmt *st, const struct hf_show_rows *to)
     unsigned n = (unsigned)sqlite3_column_count(st);
     struct hf_show_value *values = hf_calloc(n, sizeof *values);
     const char **names = hf_calloc(n, sizeof *names);
+    struct real_text *reals = hf_calloc(n, sizeof *reals);
     bool is_wanted;
     int rc = SQLITE_ROW;
 
@@ -339,11 +359,12 @@ static int give_rows(sqlite3_stmt *st, const struct hf_show_rows *to)
     is_wanted = to->begin(to->data, n, names);
     while (is_wanted && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         for (unsigned i = 0; i < n; i++)
-            values[i] = value_at(st, (int)i);
+            values[i] = value_at(st, (int)i, &reals[i]);
         is_wanted = to->row(to->data, n, values);
     }
     if (is_wanted && rc == SQLITE_DONE)
         is_wanted = to->end(to->data);
+    hf_free(reals);
     hf_free(names);
     hf_free(values);
     return is_wanted ? rc : SQLITE_INTERRUPT;

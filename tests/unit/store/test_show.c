@@ -182,6 +182,8 @@ START_TEST(test_lists_and_sets_have_tables)
     ck_assert_str_eq(ask(show, "SELECT count(*), sum(member) FROM sets"), "1000|499500");
     ck_assert_str_eq(ask(show, "SELECT * FROM sets WHERE key = 's' AND member = '77'"), "s|77|0");
     ck_assert_str_eq(ask(show, "SELECT score FROM sorted_sets WHERE key = 'z' AND member = '77'"), "-38.5");
+    ck_assert_str_eq(ask(show, "SELECT 1e17, 1700000000123456789 + 0.0, 1798376233 + 1.0 / 64, 2.0, -9e999"),
+                     "100000000000000000.0|1700000000123456768.0|1798376233.015625|2.0|-Inf");
     ck_assert_str_eq(ask(show, "SELECT member FROM sorted_sets ORDER BY score LIMIT 2"), "999 998");
     hf_show_close(show);
 }
