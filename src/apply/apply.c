@@ -69,13 +69,16 @@ static int check_ops(struct hf_entry_reader reader, const struct hf_log_entry *e
     return 0;
 }
 
-/* The reply that begins at `start` is the last so far. What is kept for others (HF.ONCE) is not touched by this. */
-static void bound_reply(struct hf_apply_result *result, size_t start)
+/* The reply that begins at `start` is the last so far. What is kept for others (HF.ONCE) is not touched by this. The
+ * first very large reply, such as a script's, does not count: *exempt is its size. */
+static void bound_reply(struct hf_apply_result *result, size_t start, size_t *exempt)
 {
     uint64_t max = result->bytes_max ? result->bytes_max : HF_APPLY_REPLY_BYTES_MAX;
     struct hf_buf *buf = &result->replies.buf;
 
-    if (start == 0 || buf->len <= max)
+    if (*exempt == 0 && buf->len - start > HF_APPLY_REPLY_BYTES_MAX / 4)
+        *exempt = buf->len - start;
+    if (start == 0 || buf->len <= max + *exempt)
         return;
     buf->len = start;
     hf_reply_error(&result->replies, "UNKNOWN the command was executed, but the replies to the commands that were "
@@ -93,6 +96,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     struct hf_slice payload;
     uint16_t op;
     uint32_t position = 0;
+    size_t exempt = 0;
 
     for (; hf_entry_next(reader, &op, &payload); position++) {
         const struct hf_command *command = hf_command_by_op(op);
@@ -108,7 +112,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             return HF_E_CORRUPT;
         }
         if (result) {
-            bound_reply(result, result->n > 0 ? result->end[result->n - 1] : 0);
+            bound_reply(result, result->n > 0 ? result->end[result->n - 1] : 0, &exempt);
             HF_ASSERT(out->buf.len <= UINT32_MAX);
             result->end[result->n++] = (uint32_t)out->buf.len;
         }
