@@ -88,6 +88,5 @@ bool hf_parse_bound(struct hf_slice text, double *score);
  * reads back as the same number. Not NaN. Returns the length; ends with a zero byte. */
 size_t hf_format_double(char text[HF_SCORE_TEXT_MAX], double v, uint32_t level);
 void hf_reply_double(struct hf_reply *out, double v, uint32_t level); /* a double of RESP3 */
-void hf_reply_score(struct hf_reply *out, double score);              /* the same below HF_LEVEL_CORRECTIONS */
 
 #endif

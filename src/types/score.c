@@ -104,8 +104,3 @@ void hf_reply_double(struct hf_reply *out, double v, uint32_t level)
 
     hf_reply_double_text(out, hf_slice(text, hf_format_double(text, v, level)));
 }
-
-void hf_reply_score(struct hf_reply *out, double score)
-{
-    hf_reply_double(out, score, HF_LEVEL_COLLECTIONS);
-}
