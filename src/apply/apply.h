@@ -16,7 +16,7 @@
 
 /* Replies of one entry's commands, concatenated: command i's flat value is bytes[end[i-1] .. end[i]). Small commands
  * may have large replies, thousands of them in one entry: what goes beyond bytes_max is replaced by an UNKNOWN error
- * (the command was executed), except for the first reply, which may have any size. */
+ * (the command was executed), except for the first reply and one very large one, of any size. */
 #define HF_APPLY_REPLY_BYTES_MAX (256u << 20)
 struct hf_apply_result {
     uint64_t bytes_max;      /* 0 = HF_APPLY_REPLY_BYTES_MAX */

@@ -310,11 +310,12 @@ static struct hf_slice real_at(sqlite3_stmt *st, int i, struct real_text *to)
         snprintf(to->text, sizeof to->text, "%.1f", v);
         return hf_slice_str(to->text);
     }
-    for (int digits = 16; digits <= 17 && (!text || strtod(text, NULL) != v); digits++) {
-        snprintf(to->text, sizeof to->text, "%.*g", digits, v);
-        text = to->text;
-    }
-    return hf_slice_str(text);
+    if (text && strtod(text, NULL) == v)
+        return hf_slice_str(text);
+    snprintf(to->text, sizeof to->text, "%.16g", v);
+    if (strtod(to->text, NULL) != v)
+        snprintf(to->text, sizeof to->text, "%.17g", v);
+    return hf_slice_str(to->text);
 }
 
 static struct hf_show_value value_at(sqlite3_stmt *st, int i, struct real_text *real)
