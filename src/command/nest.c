@@ -169,14 +169,21 @@ bool hf_command_may_grow(const struct hf_command *cmd, const struct hf_args *arg
 
 static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    struct hf_read_ctx read = {
-        .store = cx->store, .seed = hf_prng_next(&cx->prng), .bytes_max = HF_NEST_REPLY_BYTES_MAX, .is_in_entry = true};
+    struct hf_read_ctx read = {.store = cx->store,
+                               .seed = hf_prng_next(&cx->prng),
+                               .bytes_max = HF_NEST_REPLY_BYTES_MAX,
+                               .is_in_entry = true,
+                               .reads = cx->reads};
     struct hf_reply none = {0};
     struct hf_args words = {.n = hf_read_u32(in)};
     const struct hf_command *row = NULL;
     struct hf_slice *at;
     size_t start = out->buf.len;
 
+    /* Below this level, read-only scripts ran here with the rights of `default`, and HF.ONCE has stored their replies.
+     */
+    if (hf_store_level(cx->store) >= HF_LEVEL_CORRECTIONS)
+        read.user = cx->user;
     /* Each word has at least its length. */
     if (in->failed || words.n == 0 || words.n > hf_reader_left(in) / 4) {
         in->failed = true;
