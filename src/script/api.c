@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/command.h"
-#include "types/collection.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -15,8 +14,7 @@
 #define CALL_STEPS       100u /* the least that a command costs */
 #define WORD_STEPS       4u
 #define BYTES_A_STEP     32u
-#define DIGITS_STEPS     100u /* of finding the shortest form of a fraction */
-#define NUMBER_BYTES_MAX HF_SCORE_TEXT_MAX
+#define NUMBER_BYTES_MAX 32u
 
 /* ---- errors ---------------------------------------------------------------------------------------- */
 
@@ -36,16 +34,13 @@ int raise(lua_State *L, const char *text)
 /* ---- commands -------------------------------------------------------------------------------------- */
 
 /* Whole numbers without a fraction or an exponent, as far as they have 64 bits. */
-static size_t format_number(lua_State *L, char text[NUMBER_BYTES_MAX], lua_Number v)
+static size_t format_number(char text[NUMBER_BYTES_MAX], lua_Number v)
 {
     if (v >= INTEGER_MIN && v < INTEGER_END && (lua_Number)(int64_t)v == v)
         return hf_format_int64(text, (int64_t)v);
     if (v != v) /* the machines differ in its sign */
         return (size_t)snprintf(text, NUMBER_BYTES_MAX, "nan");
-    if (machine_of(L)->sandbox->is_legacy)
-        return (size_t)snprintf(text, NUMBER_BYTES_MAX, "%.17g", v);
-    spend(L, DIGITS_STEPS);
-    return hf_format_double(text, v, HF_LEVEL_CORRECTIONS);
+    return (size_t)snprintf(text, NUMBER_BYTES_MAX, "%.17g", v);
 }
 
 /* The arguments as words, which stay valid as long as these are on the stack. False: the error is on the stack. */
@@ -72,7 +67,7 @@ static bool take_words(lua_State *L, struct hf_args *words)
         if (lua_type(L, at) == LUA_TNUMBER) {
             char *text = (char *)m->text.data + m->text.len;
 
-            len = format_number(L, text, lua_tonumber(L, at));
+            len = format_number(text, lua_tonumber(L, at));
             m->text.len += NUMBER_BYTES_MAX;
             m->words[i] = hf_slice(text, len);
         } else if (lua_type(L, at) == LUA_TSTRING) {

@@ -20,7 +20,6 @@ def library(name, *functions):
 SCRIPTS = [
     ("for i = 1, 3e6 do end return 'done'", "2500000 steps", "done"),
     ("return #cjson.decode('[1' .. string.rep(string.rep(' ', 3e3), 3e3) .. ']') .. ' item'", "error", "1 item"),
-    ("redis.call('SET', 'n', 0.1) return redis.call('GET', 'n') .. '.'", "0.10000000000000001.", "0.1."),
     *((f"{change} return 'changed'", "changed", READ_ONLY) for change in (
         "redis.call = nil", "cjson.encode = 1", "string.rep = 1", "redis = 1", "_G = {}", "KEYS = {}",
         "getmetatable(_G).__index = {}", "getmetatable(bit).x = 1", "table.insert(math, 1)")),
