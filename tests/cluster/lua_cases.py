@@ -114,6 +114,11 @@ CASES = [
     ('EVAL', "return redis.call('SET','n',1e15)", '0'),
     ('EVAL', "return redis.call('GET','n')", '0'),
     ('EVAL', "return redis.call('SET','n',0.1+0.2)", '0'),
+    # The order of long keys depends on their hash; strings that are garbage come back while the collector sweeps.
+    ('EVAL', "local t, r = {}, {} for i = 1, 50 do t[i .. string.rep('-', 99)] = i end "
+     "for _, v in pairs(t) do r[#r + 1] = v end return r", '0'),
+    ('EVAL', "local t = {} for i = 1, 2e5 do t[i % 97 + 1] = {'s' .. i * 7 % 3001} end "
+     "for i = 1, 97 do t[i] = t[i][1] end return redis.sha1hex(table.concat(t))", '0'),
     ('EVAL', "return redis.call('GET','n')", '0'),
     ('EVAL', "return redis.call('SET','n',1e300)", '0'),
     ('EVAL', "return redis.call('GET','n')", '0'),

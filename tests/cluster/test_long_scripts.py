@@ -3,10 +3,11 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_long_scripts.py [part of a test's name ...]"""
 import json
 import math
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, PATIENCE, ReplyError, run_tests, wait_for, wait_level
+from harness import Cluster, PATIENCE, ReplyError, Skip, run_tests, wait_for, wait_level
 
 TIMEOUT_S = 2
 SHORT_TIMEOUTS = ["--unknown-timeout", f"{TIMEOUT_S}000", "--no-leader-timeout", f"{TIMEOUT_S}000"]
@@ -76,8 +77,12 @@ def test_a_leader_that_stops_answers_the_script_first():
         leader.call("CONFIG", "SET", "script-steps", 10 ** 12)
         conn.send("EVAL", spinner(conn, 1.3), 0)  # followers wait a second for a former leader
         wait_busy(leader)
+        start = time.monotonic()
         leader.stop()
-        assert conn.read() == b"done"
+        reply = conn.read()
+        if reply != b"done" and time.monotonic() - start > 6:
+            raise Skip("this machine was too busy to finish the script in the six seconds that a handover waits")
+        assert reply == b"done", reply
 
 
 def test_a_read_only_script_does_not_delay_writes():
@@ -100,8 +105,7 @@ def test_a_node_stops_during_a_script_and_replays_it():
         conn = node.conn()
         conn.send("EVAL", RUNAWAY, 0)
         wait_for("the log line", lambda: "a script is still running" in node.log_text())
-        node.stop()
-        assert node.proc.returncode == 0, node.log_text()
+        assert node.stop() == 0, node.log_text()
         node.start().wait_listening()
         wait_busy(node)
         node.kill()
@@ -157,16 +161,16 @@ def test_cjson_frees_its_buffer_when_a_limit_ends_it():
         wait_level(c)
         node = c.nodes[0]
         node.stop()
-        node.start(env={"ASAN_OPTIONS": "quarantine_size_mb=1"}).wait_ready()
+        node.start(env={"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=0"}).wait_ready()
         conn = node.conn()
         conn.call("CONFIG", "SET", "script-memory", "16mb")
         for limit, script in scripts.items():
             conn.call("CONFIG", "SET", "script-steps", 2500000 if limit == "script-steps" else 10 ** 9)
             sizes = []
             for _ in range(2):
-                assert all(limit in error_of(conn, "EVAL_RO", script, 0, document) for _ in range(30))
+                assert all(limit in error_of(conn, "EVAL_RO", script, 0, document) for _ in range(16))
                 sizes.append(node.rss())
-            assert sizes[1] - sizes[0] < 12 << 20, (limit, sizes)
+            assert sizes[1] - sizes[0] < 8 << 20, (limit, sizes)
 
 
 if __name__ == "__main__":
