@@ -55,6 +55,7 @@ def test_a_reply_precedes_the_invalidation_that_its_command_causes():
         for node in (c.leader(), c.followers()[0]):
             for options in ([], ["BCAST"]):
                 node.call("SET", "n", 0)
+                node.call("GET", "n")  # a follower has then applied the SET, which BCAST would otherwise report
                 client = tracking(node, *options)
                 assert client.call("FLUSHALL") == "OK" and client.read() == [b"invalidate", None]
                 for i in range(1, 40):
