@@ -181,6 +181,25 @@ def test_a_cluster_begins_with_the_users_of_its_file():
             assert listed(conn) == SAVED
 
 
+def test_the_log_names_the_command_inside_scripts_and_transactions():
+    with Cluster(1) as c:
+        wait_level(c)
+        admin, conn = c.leader().conn(), c.leader().conn()
+
+        def logged():
+            return [(entry[5], entry[7]) for entry in admin.call("ACL", "LOG")]
+
+        assert admin.call("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-decr", "+debug|object") == "OK"
+        assert conn.call("AUTH", "ann", "pw") == "OK"
+        assert outcome(conn, "EVAL", "return redis.call('decr', 'a')", 0).startswith("NOPERM")
+        assert conn.call("MULTI") == "OK" and conn.call("INCR", "a") == "QUEUED"
+        assert admin.call("ACL", "SETUSER", "ann", "-incr") == "OK"
+        assert outcome(conn, "EXEC").startswith("NOPERM")
+        assert logged() == [(b"multi", b"incr"), (b"lua", b"decr")]
+        assert admin.call("CONFIG", "SET", "acllog-max-len", 1) == "OK"
+        assert outcome(conn, "DECR", "a").startswith("NOPERM") and logged() == [(b"toplevel", b"decr")]
+
+
 def test_nobody_is_served_before_the_users_are_known():
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "users.acl")

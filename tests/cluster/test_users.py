@@ -151,7 +151,7 @@ def test_what_was_refused_is_told():
             answer(conn, *words)
         rows = [dict(zip(r[::2], r[1::2])) for r in node.call("ACL", "LOG")]
         assert [(r[b"reason"], r[b"context"], r[b"object"], r[b"count"]) for r in rows] == [
-            (b"command", b"multi", b"del", 1), (b"auth", b"toplevel", b"AUTH", 1), (b"command", b"lua", b"eval", 1),
+            (b"command", b"multi", b"del", 1), (b"auth", b"toplevel", b"AUTH", 1), (b"command", b"lua", b"set", 1),
             (b"command", b"toplevel", b"set", 1), (b"key", b"toplevel", b"b", 2)], rows
         assert all(r[b"username"] == b"u" and b" user=u " in r[b"client-info"] for r in rows)
         assert node.call("ACL", "LOG", "RESET") == "OK" and node.call("ACL", "LOG") == []
