@@ -74,6 +74,7 @@ def error_of(reply):
 
 def test_commands_run_on_one_connection_and_replies_lose_nothing():
     with Cluster(1) as c:
+        wait_level(c)
         page = Page(c.nodes[0]).login()
         assert page.run("SELECT 3", ["SET", "k", "ä\0\"<b>"], "GET k") == ["OK", "OK", "ä\0\"<b>"]
         assert page.run("GET k", "SELECT 0", "GET k") == ["ä\0\"<b>", "OK", None]
