@@ -212,6 +212,19 @@ bool hf_rights_differ(struct hf_rights *r, struct hf_slice users)
     return differ || n + !has_default != r->n || (!has_default && r->is_default_told);
 }
 
+void hf_rights_show_default(struct hf_rights *r, struct hf_reply *out)
+{
+    struct hf_buf text = {0};
+    struct hf_acl_user *shown;
+
+    hf_acl_user_describe(hf_rights_find(r, hf_slice_str(default_name))->acl, &text);
+    shown = hf_acl_user_parse(hf_buf_slice(&text));
+    hf_passwords_add_to(&r->passwords.state, shown);
+    hf_acl_user_show(shown, out);
+    hf_acl_user_free(shown);
+    hf_buf_free(&text);
+}
+
 struct hf_rights_passwords *hf_rights_passwords(struct hf_rights *r)
 {
     return &r->passwords;

@@ -47,6 +47,9 @@ bool hf_rights_is_default(const struct hf_rights_user *u);
 /* Do these users, as hf_acl_file_read returns them, differ from the cluster's? */
 bool hf_rights_differ(struct hf_rights *r, struct hf_slice users);
 
+/* The reply to ACL GETUSER default, by what this node knows. */
+void hf_rights_show_default(struct hf_rights *r, struct hf_reply *out);
+
 /* The passwords that come from settings. operate/password.c keeps them up to date. */
 struct hf_rights_passwords {
     struct hf_passwords state;

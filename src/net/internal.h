@@ -298,6 +298,7 @@ struct hf_net {
     } watch;
     struct hf_net_tracking tracking;
     struct hf_net_reports reports;
+    uint64_t news_index;       /* the log index that the latest answer to a question for news reflects */
     uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
     struct hf_net_node nodes[HF_NET_NODES_MAX];
     struct hf_timer census_timer;

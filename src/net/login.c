@@ -17,6 +17,11 @@
 
 #include <inttypes.h>
 
+#define ERR_UNCONFIRMED                                                                                                \
+    "NOLEADER No leader has reported to this node whether clients need a password; the command was not executed"
+#define ERR_CATCHING_UP                                                                                                \
+    "LOADING This node has not caught up with the users of its cluster; the command was not executed"
+
 static struct hf_rights_user *default_user(const struct hf_net *net)
 {
     return hf_rights_find(net->config.rights, hf_slice_str("default"));
@@ -173,10 +178,19 @@ static bool needs_confirmation(struct hf_net_conn *c, const struct hf_command *c
         return false;
     if (command->flags & HF_CMD_WRITE)
         return !hf_net_is_sent_away(c, command, args);
+    if ((command->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == HF_CMD_READ) /* the leader might answer it */
+        return net->ops.status(net->ops.data)->leader_id != 0 && !hf_net_is_sent_away(c, command, args);
     if ((command->flags & HF_CMD_OPERATE) && strncmp(command->name, "hf.backup|", strlen("hf.backup|")) != 0)
         return true;
     return (command->flags & (HF_CMD_ADMIN | HF_CMD_OF_NODE | HF_CMD_READ)) == HF_CMD_ADMIN &&
            net->ops.status(net->ops.data)->applied_index == 0;
+}
+
+static bool is_confirmation_near(const struct hf_net *net)
+{
+    const struct hf_node_status *status = net->ops.status(net->ops.data);
+
+    return status->leader_id != 0 && status->applied_index >= net->news_index;
 }
 
 static bool is_login(const struct hf_command *command, const struct hf_args *args)
@@ -226,7 +240,7 @@ void hf_net_login_answered(const struct hf_net_slot *slot)
         return;
     (void)hf_read_u32(&in); /* two values: the index of the read, and the setting */
     (void)hf_read_u8(&in);
-    (void)hf_read_u64(&in);
+    net->news_index = hf_read_u64(&in);
     if (hf_read_u8(&in) == HF_REPLY_BULK && hf_parse_int64(hf_read_slice(&in), &index) &&
         (uint64_t)index > net->revocation_index)
         net->revocation_index = (uint64_t)index;
@@ -242,7 +256,7 @@ bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *comm
     if (net->config.refusal == NULL && needs_confirmation(c, command, args)) {
         /* Waits as long for a leader as any command does, and then for the confirmation, which follows at once.
          * After one wait in vain, the rest of a pipeline is refused without another. */
-        c->has_asked = knows_all && net->ops.status(net->ops.data)->leader_id == 0;
+        c->has_asked = knows_all && !is_confirmation_near(net);
         if (c->has_asked)
             return false;
         ask_leader(c);
@@ -273,8 +287,7 @@ const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command 
     if (net->config.refusal != NULL && (command->flags & HF_CMD_NOGATE) == 0)
         return net->config.refusal;
     if (needs_confirmation(c, command, args))
-        return "NOLEADER No leader has reported to this node whether clients need a password; the command was not "
-               "executed";
+        return net->ops.status(net->ops.data)->leader_id == 0 ? ERR_UNCONFIRMED : ERR_CATCHING_UP;
     if (net->revocation_index != 0 && is_login(command, args) &&
         hf_rights_passwords(net->config.rights)->state.changed_index < net->revocation_index)
         return "LOADING This node has not caught up with a change of passwords; log in later or at another node";

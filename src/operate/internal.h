@@ -70,6 +70,8 @@ struct hf_operator {
     struct hf_buf first_users; /* until the cluster has some */
     struct hf_timer first_users_timer;
     bool are_users_there, is_refusal_told;
+    struct hf_buf leaders_default; /* the reply to ACL GETUSER default, if this node lagged at its start */
+    bool has_leader_no_users;
     bool is_serving; /* settings->ready was called */
     struct hf_timer rescue_timer;
 

@@ -56,6 +56,7 @@ static void submit(struct hf_operator *o, struct file_call *call, const char *fi
                    struct hf_slice third, void (*cb)(struct hf_dispatch_req *req))
 {
     struct users_request *r = hf_calloc(1, sizeof *r + third.len + 1);
+    struct hf_reply error = {0};
 
     r->o = o;
     r->call = call;
@@ -66,7 +67,7 @@ static void submit(struct hf_operator *o, struct file_call *call, const char *fi
     r->words[2] = hf_slice(r->bytes, third.len);
     r->req.cb = cb;
     r->req.args = (struct hf_args){r->words, third.ptr ? 3 : 2};
-    r->req.command = third.ptr ? hf_command_internal(r->words[0]) : hf_command_find_full(hf_slice_str("acl|list"));
+    r->req.command = *first == '_' ? hf_command_internal(r->words[0]) : hf_command_resolve(&r->req.args, &error);
     HF_ASSERT(r->req.command != NULL);
     hf_lane_submit(o->lane, &r->req);
 }
@@ -288,15 +289,45 @@ static void compare_with_file(struct hf_operator *o)
     hf_buf_free(&o->first_users);
 }
 
+static void on_default_user(struct hf_dispatch_req *req)
+{
+    struct hf_operator *o = ((struct users_request *)(void *)req)->o;
+    struct hf_slice error = error_of(req);
+
+    if (error.len == 0) {
+        hf_buf_put(&o->leaders_default, req->reply.buf.data, req->reply.buf.len);
+    } else if (error.len > 4 && memcmp(error.ptr, "ERR ", 4) == 0) { /* a release without users */
+        o->has_leader_no_users = true;
+    }
+    o->env->timer_start(o->env, &o->first_users_timer, error.len == 0 ? 0 : TRY_AGAIN_MS);
+    free_request(req);
+}
+
+/* A node that lags may not know that `default` has got a password. */
+static bool knows_default_user(const struct hf_operator *o)
+{
+    struct hf_reply ours = {0};
+    bool is_same;
+
+    hf_rights_show_default(o->config.rights, &ours);
+    is_same = hf_slice_eq(hf_buf_slice(&ours.buf), hf_buf_slice(&o->leaders_default));
+    hf_reply_free(&ours);
+    return is_same || o->has_leader_no_users;
+}
+
 /* Until this node knows of users, its file's or others, and has caught up with the leader. */
 static void look_at_users(struct hf_operator *o)
 {
     if (o->first_users.len == 0 || hf_rights_has_users(o->config.rights)) {
-        bool is_behind = hf_state_applied_index(o->state) < o->leader_index;
+        bool is_behind = o->config.rights != NULL && hf_state_applied_index(o->state) < o->leader_index;
 
+        if (is_behind && o->leaders_default.len == 0 && !o->has_leader_no_users) {
+            submit(o, NULL, "acl", "getuser", hf_slice_str("default"), on_default_user);
+            return;
+        }
         if (!is_behind)
             compare_with_file(o);
-        if (!hf_operate_password_is_pending(o))
+        if ((!is_behind || knows_default_user(o)) && !hf_operate_password_is_pending(o))
             serve(o);
         if (!o->is_serving || o->first_users.len != 0)
             o->env->timer_start(o->env, &o->first_users_timer, TRY_AGAIN_MS);
@@ -341,5 +372,6 @@ void hf_operate_users_close(struct hf_operator *o)
         end_call(o->file_calls);
     }
     hf_buf_free(&o->first_users);
+    hf_buf_free(&o->leaders_default);
     hf_free(o->aclfile);
 }

@@ -10,6 +10,7 @@ import urllib.request
 
 from harness import HOLDFASTD, PATIENCE, Cluster, ReplyError, run_tests, wait_for, wait_level
 from releases import old_server
+from test_operate import SMALL, cut_journals
 
 OLD = ["--requirepass", "old"]
 REVOKED = "the requirepass of this node was revoked"
@@ -251,6 +252,26 @@ def test_a_node_that_was_not_admitted_changes_nothing():
         assert run_in_page(node, "CONFIG", "SET", "requirepass", "x")["error"].startswith("NOLEADER")
         assert not os.path.exists(os.path.join(node.dir, "settings"))
         assert conn.call("PING") == "PONG" and node.info()["raft_applied_index"] == "0"
+
+
+def test_a_node_that_catches_up_does_not_go_by_its_old_users():
+    with Cluster(3, extra=SMALL) as c:
+        wait_level(c)
+        leader, node = c.leader(), c.followers()[0]
+        conn = leader.conn()
+        assert conn.call("ACL", "SETUSER", "ann", "on", ">old", "+@all") == "OK"
+        assert node.call("GET", "a") is None
+        node.stop()
+        for other in c.up():
+            assert other.call("CONFIG", "SET", "transfer-rate", "1kb") == "OK"
+        cut_journals(c)
+        cut_journals(c)
+        assert conn.call("ACL", "SETUSER", "default", ">tulip") == "OK"
+        assert conn.call("ACL", "SETUSER", "ann", "resetpass", ">new") == "OK"
+        stranger = wait_for("the client port", node.start().conn)
+        for words in ("CONFIG SET requirepass x", "SET a 1", "GET a", "AUTH ann old"):
+            said = wait_for("a leader", lambda w=words: str(outcome(stranger, *w.split())).split("NOLEADER")[0])
+            assert said.startswith("LOADING"), (words, said)
 
 
 def test_a_node_that_missed_the_password_changes_nothing():
