@@ -305,6 +305,7 @@ static struct hf_slice real_at(sqlite3_stmt *st, int i, struct real_text *to)
 {
     double v = sqlite3_column_double(st, i), size = v < 0 ? -v : v;
     const char *text = (const char *)sqlite3_column_text(st, i);
+    char shorter[sizeof to->text];
 
     if (size >= 1e15 && size <= 0x1p62 && v == (double)(int64_t)v) {
         snprintf(to->text, sizeof to->text, "%.1f", v);
@@ -312,9 +313,8 @@ static struct hf_slice real_at(sqlite3_stmt *st, int i, struct real_text *to)
     }
     if (text && strtod(text, NULL) == v)
         return hf_slice_str(text);
-    snprintf(to->text, sizeof to->text, "%.16g", v);
-    if (strtod(to->text, NULL) != v)
-        snprintf(to->text, sizeof to->text, "%.17g", v);
+    snprintf(shorter, sizeof shorter, "%.16g", v);
+    snprintf(to->text, sizeof to->text, "%.*g", strtod(shorter, NULL) == v ? 16 : 17, v);
     return hf_slice_str(to->text);
 }
 
