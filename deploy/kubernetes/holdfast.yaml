@@ -122,7 +122,7 @@ spec:
             timeoutSeconds: 3
           resources:
             requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 1Gi} # an eighth of it is for keys; see state-memory
+            limits: {memory: 4Gi} # an eighth is for keys; the largest values and scripts need about 2Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
