@@ -238,8 +238,10 @@ bool hf_consensus_takes_message(struct hf_consensus *c, const struct raft_append
     for (unsigned i = 0; i < m->n_entries; i++)
         c->offered_bytes += hf_journal_bytes_for(c->journal, entries[i]->len);
     if (hf_journal_waiting_bytes(c->journal) > HF_UNWRITTEN_BYTES_MAX ||
-        is_full(c, c->offered_bytes, told > c->commit_index ? told : c->commit_index))
+        is_full(c, c->offered_bytes, told > c->commit_index ? told : c->commit_index)) {
+        hf_consensus_compact(c); /* now: a smaller message may follow, after which the journal does not look full */
         return false;
+    }
     c->offered_bytes = 0;
     return true;
 }

@@ -529,6 +529,43 @@ START_TEST(test_an_entry_above_the_limit_passes)
 }
 END_TEST
 
+/* Report whether a follower takes a message with one entry of this length. */
+static bool takes(struct member *f, uint32_t len)
+{
+    struct hf_log_entry *e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, len);
+    struct raft_append_entries m = {.prev_log_index = f->state.index, .leader_commit = f->state.index, .n_entries = 1};
+    bool is_taken = hf_consensus_takes_message(f->c, &m, &e);
+
+    hf_log_entry_unref(e);
+    return is_taken;
+}
+
+/* The leader repeats a refused message together with the smaller ones after it, so the last one always fits. */
+START_TEST(test_a_refused_message_makes_room_although_a_small_one_follows)
+{
+    struct group g;
+    struct member *l, *f;
+
+    group_new(&g, LISTED, 955);
+    use_small_journals(&g);
+    g.config.journal_retain_bytes = 64u << 10;
+    g.holds_commits = false;
+    group_start(&g);
+    l = leader(&g, 5000);
+    f = &g.m[(l->number + 1) % LISTED];
+    for (unsigned i = 0; i < 6; i++) {
+        ck_assert(offer(l, 4u << 10));
+        run(&g, 200);
+    }
+    run(&g, 1000);
+    ck_assert(!takes(f, 400u << 10));
+    ck_assert(takes(f, 16));
+    run(&g, 1000);
+    ck_assert(takes(f, 400u << 10));
+    group_close(&g);
+}
+END_TEST
+
 /* ---- members ------------------------------------------------------------------------------------------ */
 
 START_TEST(test_nodes_join_and_become_voters)
@@ -1046,6 +1083,7 @@ Suite *operate_suite(void)
     tcase_add_loop_test(t, test_writes_slow_down_behind_a_copy, 0, 2);
     tcase_add_loop_test(t, test_full_journals_take_nothing, 0, 10);
     tcase_add_test(t, test_an_entry_above_the_limit_passes);
+    tcase_add_test(t, test_a_refused_message_makes_room_although_a_small_one_follows);
     tcase_add_loop_test(t, test_burst_stays_within_a_followers_limit, 0, 4);
     tcase_add_loop_test(t, test_nodes_join_and_become_voters, 0, 4);
     tcase_add_test(t, test_joins_by_another_when_the_first_finds_no_leader);
