@@ -4,7 +4,7 @@
  *
  * DIR/identity:
  *   u32  magic 0x44494648 ("HFID")
- *   u16  version (1 to 4)
+ *   u16  version (1 to 5); from 3 on it equals the cluster's feature level, so that older releases refuse the directory
  *   u16  flags: bit 0 = formed; version 2 also: bit 1 = joining, bit 2 = wants a vote, bit 3 = removed,
  *                             bits 4 and 5 = an offline command that did not finish (enum hf_unfinished),
  *                             bit 6 = the cluster's feature level is 2 or above (up to version 3);
@@ -38,6 +38,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "entry/entry.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -518,10 +519,12 @@ int hf_identity_load(struct hf_fs *fs, const char *dir, struct hf_identity *out,
     return HF_E_AGAIN;
 }
 
+_Static_assert(HF_IDENTITY_VERSION == HF_LEVEL_MAX, "each feature level has its version");
+
 static uint16_t version_for(const struct hf_identity *id)
 {
     if (id->level >= 3)
-        return id->level == 3 ? 3 : 4;
+        return (uint16_t)id->level;
     if (id->is_joining || id->wants_vote || id->is_removed || id->name[0] != '\0' || id->replaces[0] != '\0' ||
         id->level >= 2 || id->unfinished != HF_UNFINISHED_NONE)
         return 2;

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 /* Lower ones are read too, and written while nothing of a higher one is used, so that a release can go back. */
-#define HF_IDENTITY_VERSION  4
+#define HF_IDENTITY_VERSION  5
 #define HF_MEMBERS_MAX       16
 #define HF_MEMBER_NAME_BYTES 64u
 

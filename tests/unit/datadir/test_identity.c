@@ -141,18 +141,17 @@ static uint64_t field(const char *path, size_t offset, size_t len)
     return value;
 }
 
-/* Releases of a lower level know only lower versions, and must not start on the state. From version 4 on the level is a
- * number, so that further ones need no version of their own. */
+/* Releases of a lower level know only lower versions, and must not start on the state. */
 START_TEST(test_version_rises_with_the_level)
 {
-    static const uint32_t levels[] = {2, 3, 4, 5, 1000};
+    static const uint32_t levels[] = {2, 3, 4, HF_IDENTITY_VERSION};
     struct hf_identity id = sample_identity(), back;
     char why[256] = "";
 
     for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
         id.level = levels[i];
         ck_assert_int_eq(hf_identity_save(fs, DIR, &id), 0);
-        ck_assert_uint_eq(field(DIR "/identity", 4, 2), levels[i] < 4 ? levels[i] : 4);
+        ck_assert_uint_eq(field(DIR "/identity", 4, 2), levels[i]);
         ck_assert_int_eq(hf_identity_load(fs, DIR, &back, why, sizeof(why)), 0);
         ck_assert_mem_eq(&id, &back, sizeof(id));
     }
@@ -315,8 +314,8 @@ START_TEST(test_identity_that_makes_no_sense_is_damage_and_a_newer_one_is_not)
     ck_assert_int_eq(load_changed_identity(0, 0, 0, 0), 0);
     ck_assert_int_eq(load_changed_identity(0, 0x44494649, 4, 0), HF_E_CORRUPT);
     ck_assert_int_eq(load_changed_identity(4, 0, 2, 0), HF_E_CORRUPT);
-    ck_assert_int_eq(load_changed_identity(4, 5, 2, 0), HF_E_VERSION);
-    ck_assert_int_eq(load_changed_identity(4, 5, 2, 20), HF_E_VERSION);
+    ck_assert_int_eq(load_changed_identity(4, HF_IDENTITY_VERSION + 1, 2, 0), HF_E_VERSION);
+    ck_assert_int_eq(load_changed_identity(4, HF_IDENTITY_VERSION + 1, 2, 20), HF_E_VERSION);
     ck_assert_int_eq(load_changed_identity(4, 2, 2, 0), HF_E_CORRUPT); /* has not the fields of version 2 */
     ck_assert_int_eq(load_changed_identity(6, 2, 2, 0), HF_E_CORRUPT);
     ck_assert_int_eq(load_changed_identity(8, 0, 8, 0), HF_E_CORRUPT);
