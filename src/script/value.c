@@ -314,7 +314,7 @@ static void put(lua_State *L, struct hf_reply *out, int depth)
         raise(L, "ERR the script's answer has tables in tables in tables, more than 24 deep");
     _Static_assert(DEPTH_MAX == 24, "the text above names the limit");
     if (out->buf.len - m->out_start > m->value_bytes_max) { /* one value always fits */
-        char text[64];
+        char text[80];
 
         snprintf(text, sizeof text, "ERR the script's answer is longer than %" PRIu64 " bytes", m->value_bytes_max);
         raise(L, text);
