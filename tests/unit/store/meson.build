@@ -4,6 +4,6 @@ unit_store = executable('test_store', files('fixture.c', 'main.c', 'model.c', 'r
     'test_databases.c', 'test_filter.c', 'test_gather.c', 'test_warm.c', 'test_writer.c', '../../sim/vfs.c'),
   c_args: ['-DRELEASED_FILE="@0@"'.format(meson.current_source_dir() / 'released.db.zst')],
   dependencies: [store_dep, sim_world_dep, sqlite_dep, xxhash_dep, zstd_dep, check_dep, threads_dep])
-test('store', unit_store, suite: 'unit', env: ['CK_FORK=no'], timeout: 600, priority: 1) # the longest begins first
+test('store', unit_store, suite: 'slow', env: ['CK_FORK=no'], timeout: 600, priority: 1) # the longest begins first
 # The part on real threads alone, for the run under TSan.
 test('store-threads', unit_store, suite: 'threaded', env: ['CK_FORK=no', 'CK_RUN_CASE=hold'], timeout: 600)
