@@ -113,10 +113,10 @@ static bool encode_part(struct hf_net_conn *c, struct hf_net_slot *slot, size_t 
 
 void hf_net_slots_encode(struct hf_net_conn *c, bool is_all)
 {
+    struct hf_net_slot *slot;
     bool is_whole = true;
 
-    while (is_whole && hf_net_has_answer(c)) {
-        struct hf_net_slot *slot = c->head;
+    while ((slot = c->head) != NULL && is_whole && hf_net_has_answer(c)) {
         size_t waiting = is_all ? 0 : c->out.len + hf_stream_queued(c->stream);
 
         /* on_drain comes here again. */

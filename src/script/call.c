@@ -120,8 +120,10 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
         cx.clock_ms = w->read->clock_ms;
         cx.shown_clock_ms = w->read->shown_clock_ms;
         cx.is_in_entry = w->read->is_in_entry;
+        hf_reads_note(w->read->reads, row, words);
+    } else if (w->apply) {
+        hf_reads_note(w->apply->reads, row, words);
     }
-    hf_reads_note(w->apply ? w->apply->reads : w->read->reads, row, words);
     row->read(&cx, words, out);
     if (w->read) {
         w->read->needs_tick = w->read->needs_tick || cx.needs_tick;

@@ -90,10 +90,10 @@ static bool load_certificate(SSL_CTX *cx, const struct hf_tool *tool, char *why,
 static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_size)
 {
     static SSL_CTX *contexts[2];
-    SSL_CTX **context = &contexts[hf_tool_has_local_credentials(tool)], *cx;
+    SSL_CTX **context = &contexts[hf_tool_has_local_credentials(tool)], *cx = *context;
 
-    if (*context)
-        return *context;
+    if (cx)
+        return cx;
     cx = SSL_CTX_new(TLS_client_method());
     ERR_clear_error();
     SSL_CTX_set_min_proto_version(cx, TLS1_2_VERSION);

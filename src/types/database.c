@@ -61,7 +61,7 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
     unsigned before = hf_store_selected(cx->store);
     struct hf_carrier carrier = hf_carrier_read(in);
     struct hf_slice user = cx->user;
-    struct hf_reads reads = {0};
+    struct hf_reads reads = {0}, *outer_reads = cx->reads;
 
     if (in->failed)
         return;
@@ -75,10 +75,9 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         cx->reads = &reads;
     }
     hf_apply_nested(cx, in, out);
-    if (cx->reads == &reads) {
-        cx->reads = NULL;
+    if (cx->reads == &reads)
         hf_reads_end(&reads, out);
-    }
+    cx->reads = outer_reads;
     if (cx->feed && carrier.origin != 0)
         cx->feed->origin = 0;
     cx->user = user;
@@ -112,10 +111,9 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
         cx->reads = &reads;
     }
     row->read(cx, &words, out);
-    if (carrier.wants_reads) {
-        cx->reads = NULL;
+    cx->reads = NULL;
+    if (carrier.wants_reads)
         hf_reads_end(&reads, out);
-    }
     if (cx->store) /* else whoever took it back has seen to that (hf_read_has_all) */
         hf_store_select(cx->store, before);
 }
