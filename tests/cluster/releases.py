@@ -7,18 +7,25 @@ import shutil
 import subprocess
 import time
 
-from harness import Skip
+from harness import HOLDFASTD, Skip
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 RELEASES = {3: "0462b04", 4: "6cce441"}  # by feature level: 0.1.0 and 0.2.0
 if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
 NEW_LEVEL = 5
+# Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/script/memory.c).
+ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
+
+
+def has_asan():
+    with open(HOLDFASTD, "rb") as f:
+        return b"__asan_init" in f.read()
 
 
 def old_server(level):
     """The holdfastd of the last release of this feature level. It is built once."""
-    at = os.path.join(TOP, "build-earlier", RELEASES[level])
+    at = os.path.join(TOP, "build-earlier", RELEASES[level] + ("-beside-asan" if has_asan() else ""))
     server = os.path.join(at, "build", "holdfastd")
     os.makedirs(os.path.dirname(at), exist_ok=True)
     with open(f"{at}.lock", "w", encoding="ascii") as lock:
@@ -51,8 +58,10 @@ def build(commit, at):
     env = {**os.environ, "CCACHE_NOHASHDIR": "1", "CCACHE_BASEDIR": at}
     if "CC" not in env and shutil.which("ccache"):
         env["CC"] = "ccache gcc"
-    for command in (["meson", "setup", "build", "-Doptimization=1", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"],
-                    ["ninja", "-C", "build", "holdfastd", "holdfast"]):
+    options = ["-Doptimization=1", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"]
+    if has_asan():
+        options.append(f"-Dc_args={ASAN_ADDRESS}")
+    for command in (["meson", "setup", "build", *options], ["ninja", "-C", "build", "holdfastd", "holdfast"]):
         p = subprocess.run(command, cwd=at, env=env, capture_output=True, text=True)
         assert p.returncode == 0, f"release {commit} does not build: {p.stdout[-2000:]}{p.stderr[-2000:]}"
     print(f"     built the release {commit} in {time.monotonic() - began:.0f} s")
