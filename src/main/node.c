@@ -270,6 +270,7 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
     hf_consensus_set_level(node->consensus, hf_state_level(node->state));
     if (node->operator)
         hf_operator_on_setting(node->operator, name, value);
+    tell_leader(node); /* what may be sent to it depends on the feature level */
 }
 
 static void on_user(void *data, struct hf_slice name, struct hf_slice text)
