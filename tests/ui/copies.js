@@ -6,14 +6,16 @@ export async function a_copy_on_its_way_is_shown() {
     const page = await browser.open(url_of(await cluster.leader(), 'members'));
     const copies = page.getByRole('table', { name: 'Copies under way' });
     const newcomer = page.getByRole('table', { name: 'Members' }).getByRole('row', { name: /^fourth\b/ });
-    const done = () => copies.getByRole('progressbar').evaluate((bar) => bar.value / bar.max);
+    /* A follower that lags when the journals are cut gets a copy too. */
+    const progress = copies.getByRole('row', { name: /node fourth/ }).getByRole('progressbar');
+    const done = () => progress.evaluate((bar) => bar.value / bar.max);
 
     await page.getByText('None. A member gets a copy').waitFor();
     await cluster.add('fourth');
 
     /* Both ends tell of it, and it is one copy. */
     await copies.getByText('node fourth').waitFor();
-    assert.equal(await copies.getByRole('progressbar').count(), 1);
+    assert.equal(await progress.count(), 1);
     const before = await done();
 
     await until('more of it is there', async () => (await done()) > before);
