@@ -147,8 +147,7 @@ def test_no_leader_is_a_definite_error_and_minority_serves_nothing():
             assert str(e).startswith("NOLEADER"), e
         for n in rest:
             n.start()
-        c.leader()
-        assert c.nodes[0].call("GET", "k") == b"v"
+        assert wait_for("a leader", lambda: [c.nodes[0].call("GET", "k")]) == [b"v"]
         c.same_digest()
 
 

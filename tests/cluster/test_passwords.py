@@ -290,8 +290,9 @@ def test_a_node_that_missed_the_password_changes_nothing():
         assert str(waiting.read()).startswith(("NOLEADER", "NOAUTH"))
         assert listener.file.read() == b"", "the subscriber is disconnected"
         assert outcome(conn, "GET", "a").startswith("NOAUTH")
-        node.wait_ready()
-        assert login(node, "tulip").call("GET", "a") is None
+        # The resumed nodes may hold an election that outlasts the short timeout.
+        conn = wait_for("the login", lambda: login(node, "tulip"))
+        assert wait_for("a leader", lambda: [conn.call("GET", "a")]) == [None]
 
 
 if __name__ == "__main__":

@@ -518,7 +518,7 @@ def test_a_watch_that_found_no_leader_guards_nothing():
         assert replies[1:3] == ["OK", "QUEUED"] and str(replies[3]).startswith("EXECABORT"), replies
         leader.start()
         until_done("SET", lambda: pipeline(conn, ("SET", "other", 1))[0])
-        assert conn.call("GET", "k") is None
+        assert wait_for("a leader", lambda: [conn.call("GET", "k")]) == [None]
         conn.close()
 
 
