@@ -64,6 +64,7 @@ foreach dir : [
   'apply',
   'datadir',
   'consensus',
+  'integrity',
   'propose',
   'proxy',
   'dispatch',

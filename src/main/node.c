@@ -16,6 +16,7 @@ struct hf_node {
     struct hf_node_config config;
     struct hf_stats *stats;
     char *dir;
+    struct hf_integrity *integrity;
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_proposer *proposer;
@@ -338,6 +339,15 @@ static struct hf_link *state_link(void *data, uint64_t member)
     return hf_consensus_state_link(((struct hf_node *)data)->consensus, member);
 }
 
+/* ---- integrity events --------------------------------------------------------------------------------- */
+
+static uint64_t applied_index(void *data)
+{
+    const struct hf_node *node = data;
+
+    return node->state ? hf_state_applied_index(node->state) : 0;
+}
+
 /* ---- life --------------------------------------------------------------------------------------------- */
 
 static struct hf_node_status *take_status(void *data)
@@ -398,6 +408,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                  .on_room = on_room,
                                  .on_feed = on_feed,
                                  .on_failed = on_state_failed};
+    struct hf_integrity_events ie = {.data = node, .applied_index = applied_index};
     struct hf_space_config space = {.dir = config->consensus.dir, .free_bytes_min = config->free_bytes_min};
     struct hf_state_config sc = config->state;
     struct hf_operator_config oc = config->operate;
@@ -414,6 +425,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     node->durable_gauge = hf_stats_gauge(stats, "state_durable_index", NULL, "Highest index durable in SQLite");
 
     show_release(env, stats);
+    node->integrity = hf_integrity_open(env, &ie, stats);
     hf_space_make_room(env, &space);
     rc = hf_consensus_open(env, &config->consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)
@@ -542,6 +554,7 @@ void hf_node_close(struct hf_node *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_rights_close(node->rights);
+    hf_integrity_close(node->integrity);
     hf_free(node->swap_path);
     hf_free(node->dir);
     hf_free(node);
@@ -580,6 +593,11 @@ struct hf_snapshots *hf_node_snapshots(struct hf_node *node)
 struct hf_space *hf_node_space(struct hf_node *node)
 {
     return node->space;
+}
+
+struct hf_integrity *hf_node_integrity(struct hf_node *node)
+{
+    return node->integrity;
 }
 
 #define HF_STATUS_COPIES_MAX 8u

@@ -9,6 +9,7 @@
 #include "base/stats.h"
 #include "consensus/consensus.h"
 #include "dispatch/dispatch.h"
+#include "integrity/integrity.h"
 #include "operate/operate.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"
@@ -56,6 +57,7 @@ struct hf_state *hf_node_state(struct hf_node *node);
 struct hf_proposer *hf_node_proposer(struct hf_node *node);
 struct hf_snapshots *hf_node_snapshots(struct hf_node *node);
 struct hf_space *hf_node_space(struct hf_node *node);
+struct hf_integrity *hf_node_integrity(struct hf_node *node);
 /* A status of what is known here, as one hf_malloc'ed block (strings inside); the caller frees it. */
 struct hf_node_status *hf_node_status_new(struct hf_node *node);
 

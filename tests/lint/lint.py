@@ -42,13 +42,14 @@ EDGES = {
     "datadir": "journal entry",
     "consensus": "audit datadir journal peer entry trace",
     "apply": "command store entry resp trace",
+    "integrity": "apply consensus datadir entry peer snapshot store",
     "propose": "consensus command entry apply resp trace",
     "proxy": "peer resp",
-    "dispatch": "acl command propose proxy consensus apply resp entry trace",
+    "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
     "net": "acl audit resp command local dispatch",
-    "operate": "acl command apply consensus propose dispatch snapshot store resp entry",
+    "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
     "main": "acl entry resp uv journal peer store snapshot command local apply datadir consensus propose proxy "
-            "dispatch operate net admin ui script audit tls trace",
+            "dispatch operate net admin ui script audit tls trace integrity",
     "tools": "resp command local main datadir store uv rdb tls",
 }
 PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
