@@ -2,6 +2,7 @@
  * See config.h. */
 #include "main/config_table.h"
 #include "consensus/consensus.h"
+#include "datadir/repairs.h"
 
 #include <stddef.h>
 
@@ -220,5 +221,9 @@ const struct hf_setting hf_settings_table[] = {
      "limit for the Lua memory of a script, for its writes and for its reply, each. Needs feature level 5"},
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
+    {"auto-repair", FLAG, AT(auto_repair), "yes", 0, 0, LIVE, NULL, NULL, "Integrity",
+     "whether this node replaces damaged or lost data with a copy from the other members; see docs/integrity.md"},
+    {"auto-repair-limit", NUMBER, AT(auto_repair_limit), "3", 0, HF_REPAIRS_LIMIT_MAX, LIVE, NULL, NULL, NULL,
+     "maximum number of automatic repairs of this node in 24 hours; further damage is only reported. 0 = no limit"},
 };
 const size_t hf_n_settings = sizeof hf_settings_table / sizeof hf_settings_table[0];

@@ -184,6 +184,11 @@ static void set_output_limits(const struct hf_config *c, struct hf_net_config *n
     net->pubsub_lasting_ms = pubsub->soft_s * 1000;
 }
 
+static struct hf_repair_policy repair_policy(const struct hf_config *c)
+{
+    return (struct hf_repair_policy){.is_enabled = c->auto_repair, .limit = (uint32_t)c->auto_repair_limit};
+}
+
 /* Everything that can change while the node runs, put where it takes effect; what did not change does no harm. */
 static void apply_live(struct server *s)
 {
@@ -194,6 +199,7 @@ static void apply_live(struct server *s)
         hf_log_set_level(level);
     hf_site_look(s->site);
     if (s->node) {
+        hf_node_set_repair_policy(s->node, repair_policy(&s->config));
         hf_snapshots_set_rate(hf_node_snapshots(s->node), s->config.transfer_rate);
         hf_space_set_min(hf_node_space(s->node), s->config.free_disk_min);
         hf_state_set_commit_interval(hf_node_state(s->node), s->config.commit_interval_ms);
@@ -620,6 +626,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
         .limits = {.bulk_bytes_max = HF_RESP_BULK_BYTES_LIMIT, .query_bytes_max = UINT64_MAX, .args_max = UINT32_MAX},
         .free_bytes_min = c->free_disk_min,
         .snapshot_rate = c->transfer_rate,
+        .repair = repair_policy(c),
         .settings = &s->settings_ops,
         .status = new_status,
         .status_data = s,

@@ -26,6 +26,7 @@ struct hf_node {
     struct hf_space *space;
     struct hf_snapshots *snapshots;
     struct hf_operator *operator;
+    struct hf_repairs repairs;
     struct hf_state_swap swap;
     char *swap_path; /* ours: a swap that is under way at the end outlives consensus */
     bool has_failed, is_closing;
@@ -427,6 +428,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     show_release(env, stats);
     node->integrity = hf_integrity_open(env, &ie, stats);
     hf_space_make_room(env, &space);
+    hf_repairs_load(env->fs, node->dir, &node->repairs);
     rc = hf_consensus_open(env, &config->consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)
         goto fail;
@@ -558,6 +560,11 @@ void hf_node_close(struct hf_node *node)
     hf_free(node->swap_path);
     hf_free(node->dir);
     hf_free(node);
+}
+
+void hf_node_set_repair_policy(struct hf_node *node, struct hf_repair_policy policy)
+{
+    node->config.repair = policy;
 }
 
 struct hf_dispatcher *hf_node_dispatcher(struct hf_node *node)

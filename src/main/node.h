@@ -8,6 +8,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "consensus/consensus.h"
+#include "datadir/repairs.h"
 #include "dispatch/dispatch.h"
 #include "integrity/integrity.h"
 #include "operate/operate.h"
@@ -26,6 +27,7 @@ struct hf_node_config {
     uint64_t snapshot_rate;       /* bytes a second that copies of the state are sent with at most, 0 = unlimited */
     uint64_t snapshot_chunk_bytes, snapshot_window_bytes; /* of copies on their way, 0 = default */
     struct hf_operator_config operate;
+    struct hf_repair_policy repair;
     const struct hf_settings_ops *settings; /* how CONFIG SET takes effect; borrowed. NULL: it is refused */
     /* A self-contained hf_malloc'ed snapshot for INFO and the like; the reader frees it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
@@ -49,6 +51,7 @@ HF_MUST_CHECK int hf_node_open(struct hf_env *env, const struct hf_node_config *
 void hf_node_retire(struct hf_node *node, uint64_t timeout_ms, void (*done)(void *data), void *data);
 /* Finishes the state's work and commits; lanes must be closed before. */
 void hf_node_close(struct hf_node *node);
+void hf_node_set_repair_policy(struct hf_node *node, struct hf_repair_policy policy);
 
 struct hf_dispatcher *hf_node_dispatcher(struct hf_node *node);
 struct hf_rights *hf_node_rights(struct hf_node *node); /* the users; until hf_node_close */

@@ -56,7 +56,8 @@ PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "resp/reply.h", "uv/uv_env.h", "command/args.h", "command/doc.h", "command/feed.h",
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
           "main/config.h", "main/node.h",
-          "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "store/items.h", "store/long.h",
+          "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "datadir/repairs.h",
+          "store/items.h", "store/long.h",
           "store/pause.h", "store/redo.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
           "types/collection.h", "types/trig.h"}
 # Each library is known to these folders only.

@@ -6,5 +6,6 @@
 
 Suite *identity_suite(void);
 Suite *offline_suite(void);
+Suite *repairs_suite(void);
 
 #endif
