@@ -2,7 +2,7 @@
  *
  * Looking opens the file as immutable: no lock, no WAL, nothing is written beside it. That shows the truth only when
  * all of the state is in the main file, so a WAL or a rollback journal with something in it is refused. */
-#include "store/internal.h"
+#include "store/closed_file.h"
 
 #include "base/mem.h"
 
@@ -127,17 +127,29 @@ static int read_state(const struct refusal *r, struct file_state *f, struct hf_s
     return 0;
 }
 
+int store_open_closed(struct refusal *r, const char *vfs)
+{
+    return open_at_rest(r, vfs, true);
+}
+
+int store_read_info(const struct refusal *r, struct hf_store_info *info)
+{
+    struct file_state state = {0};
+    int err = read_state(r, &state, info);
+
+    free_state(&state);
+    return err;
+}
+
 int hf_store_inspect(const char *path, const char *vfs, struct hf_store_info *info, char *why, size_t why_size)
 {
     struct refusal r = {path, NULL, false, why, why_size};
-    struct file_state state = {0};
     int err;
 
     memset(info, 0, sizeof *info);
     err = open_at_rest(&r, vfs, true);
     if (err == 0)
-        err = read_state(&r, &state, info);
-    free_state(&state);
+        err = store_read_info(&r, info);
     sqlite3_close(r.db);
     if (err != 0)
         hf_store_info_free(info);
@@ -377,6 +389,33 @@ static int check_sums(struct verify *v, const struct file_state *f)
     return err == 0 ? trees_finish(v->r, &v->trees) : err;
 }
 
+static int check_content(struct verify *v, const struct file_state *f)
+{
+    int err = trees_start(v->r, f->facts.key_seed, &v->trees);
+
+    if (err == 0)
+        err = check_rows(v, &f->facts, INT64_MIN, INT64_MAX);
+    if (err == 0)
+        err = check_nodes(v, INT64_MIN, INT64_MAX - 1);
+    if (err == 0)
+        err = check_expiry_index(v);
+    return err == 0 ? check_sums(v, f) : err;
+}
+
+int store_verify_rows(const struct refusal *r)
+{
+    struct verify v = {.r = r};
+    struct file_state state = {0};
+    struct hf_store_info info = {0};
+    int err = read_state(r, &state, &info);
+
+    if (err == 0)
+        err = check_content(&v, &state);
+    free_state(&state);
+    hf_store_info_free(&info);
+    return err;
+}
+
 int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *info,
                     bool (*progress)(void *data, uint64_t done, uint64_t total), void *data, char *why, size_t why_size)
 {
@@ -393,15 +432,7 @@ int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *inf
     if (err == 0)
         err = check_structure(&v);
     if (err == 0)
-        err = trees_start(&r, state.facts.key_seed, &v.trees);
-    if (err == 0)
-        err = check_rows(&v, &state.facts, INT64_MIN, INT64_MAX);
-    if (err == 0)
-        err = check_nodes(&v, INT64_MIN, INT64_MAX - 1);
-    if (err == 0)
-        err = check_expiry_index(&v);
-    if (err == 0)
-        err = check_sums(&v, &state);
+        err = check_content(&v, &state);
     if (err == 0 && report(&v, v.databases[0].keys))
         err = canceled(&v);
     free_state(&state);

@@ -22,7 +22,7 @@
  * The price is the WAL, which cannot start again from its beginning and grows by all that is committed meanwhile
  * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
  * hundreds of MiB at once would hold up the store for a second and more. */
-#include "store/internal.h"
+#include "store/closed_file.h"
 #include "store/pace.h"
 
 #include "base/mem.h"
@@ -176,21 +176,9 @@ static int check_header(struct hf_store_hold *h, int64_t pages, int64_t page_byt
 static int read_info(struct hf_store_hold *h)
 {
     struct refusal r = {h->path, h->db, true, h->why, h->why_size};
-    struct facts facts = {0};
-    struct settings settings = {0};
     int err = store_identify(&r, NULL);
 
-    if (err == 0)
-        err = store_read_facts(&r, &facts);
-    if (err == 0)
-        err = settings_load(&r, &settings);
-    if (err == 0)
-        err = settings_level(&r, &settings, &h->info.level);
-    if (err == 0)
-        store_copy_meta(&h->info.meta, &h->info.configuration, &facts.meta);
-    settings_free(&settings);
-    store_free_facts(&facts);
-    return err;
+    return err == 0 ? store_read_info(&r, &h->info) : err;
 }
 
 int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold **out, char *why, size_t why_size)
@@ -223,7 +211,6 @@ int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold *
         return err;
     }
     HF_ASSERT(sqlite3_txn_state(h->db, "main") == SQLITE_TXN_READ);
-    h->info.file_bytes = (uint64_t)pages * (uint64_t)page_bytes;
     h->why = NULL;
     *out = h;
     return 0;
