@@ -88,6 +88,8 @@ void __wrap_hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
         hf_sim_note(req->entry->index, req->entry->data, req->entry->len);
     if (listening && !listening->is_broken)
         hear(listening, req->entry);
+    if (listening && req->wants_replies)
+        hf_sim_note_writes(listening, st);
     __real_hf_state_apply(st, req);
 }
 
@@ -234,8 +236,9 @@ static struct hf_model_command *find_unclaimed(struct sim *s, const struct reque
 }
 
 /* The answer belongs to a command of the log that answered so, and no other answer belongs to that one. Who was told no
- * index (by a node that knows of no level yet) has any one of them, until another client proves to have that one. */
-static void check_write(struct sim *s, struct request *r, struct hf_slice flat)
+ * index (by a node that knows of no level yet) has any one of them, until another client proves to have that one.
+ * False: the answer is wrong and excused. */
+static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
 {
     struct hf_model_command *c = find_unclaimed(s, r, r->req.index, flat, false);
     struct hf_model_command *other;
@@ -250,22 +253,28 @@ static void check_write(struct sim *s, struct request *r, struct hf_slice flat)
     if (c) {
         c->is_claimed = true;
         c->is_loose = r->req.index == 0;
+    } else if (hf_sim_excuse(s, r)) {
+        return false;
     } else {
         complain_of(s, r, "the log has no such answer that is not another client's; newest entry",
                     hf_model_index(s->model));
     }
     if (r->req.index != 0 && r->req.index <= r->delivered)
         complain_of(s, r, "not after what was committed when it was sent:", r->delivered);
+    return true;
 }
 
-static void check_read(struct sim *s, struct request *r, struct hf_slice flat)
+/* False: the answer is wrong and excused. */
+static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
 {
     struct hf_reply expected = {0};
     uint64_t index = r->req.index, limit, age_ms;
+    bool is_right;
 
     if (!hf_model_read(s->model, index, &r->req.args, &expected))
         complain_of(s, r, "the model does not know it", 0);
-    else if (!hf_model_equal(flat, hf_buf_slice(&expected.buf)))
+    is_right = hf_model_equal(flat, hf_buf_slice(&expected.buf));
+    if (!is_right && !hf_sim_excuse(s, r))
         complain_of(s, r, "something else stood there; newest entry", hf_model_index(s->model));
     hf_reply_free(&expected);
     if (index > hf_model_index(s->model))
@@ -291,6 +300,7 @@ static void check_read(struct sim *s, struct request *r, struct hf_slice flat)
     case HF_READ_EVENTUAL:
         break;
     }
+    return is_right;
 }
 
 static void check_wait(struct sim *s, struct request *r, struct hf_slice flat)
@@ -341,16 +351,17 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return ANSWER_GIVEN; /* its time was up */
     if (index == 0 && r->has_level)
         complain_of(s, r, "without an index; newest entry", hf_model_index(s->model));
-    if (is_write)
-        check_write(s, r, flat);
+    /* The workloads learn nothing from an answer that is wrong and excused. */
+    if (is_write && !check_write(s, r, flat))
+        return ANSWER_UNKNOWN;
     if (index == 0)
         return ANSWER_GIVEN;
     c->batch[r->place].index = index;
     check_order(s, c, r);
     if (r->req.command->special == HF_SPECIAL_WAIT)
         check_wait(s, r, flat);
-    else if (!is_write)
-        check_read(s, r, flat);
+    else if (!is_write && !check_read(s, r, flat))
+        return ANSWER_UNKNOWN;
     if (index > c->floor)
         c->floor = index;
     if (hf_lane_token(c->lane) < c->floor)

@@ -22,8 +22,6 @@ struct change { /* to a file's bytes since its last sync */
     uint8_t data[];        /* of a WRITE */
 };
 
-#define OLD_SECTORS 4u
-
 struct inode {
     unsigned refs; /* names, handles and records */
     struct hf_sim_pages now, durable;
@@ -32,12 +30,6 @@ struct inode {
     struct hf_file *locked_by;
     bool is_unsure;    /* a sync failed: what is cached may not be what the disk has */
     unsigned n_losses; /* syncs that lost changes: each handle that was open then is told once */
-    /* What was overwritten, as a disk still has it that loses a write. */
-    struct {
-        uint64_t offset;
-        uint8_t bytes[SECTOR];
-    } old[OLD_SECTORS];
-    unsigned n_old;
 };
 
 struct name {
@@ -348,23 +340,6 @@ static int fs_write(struct hf_fs *fs, struct hf_file *file, uint64_t offset, con
     return rc;
 }
 
-/* What a disk may still hold that does not carry out one of these writes: of the last ones. */
-static void keep_old(struct inode *i)
-{
-    const struct change *last[OLD_SECTORS];
-    unsigned n = 0;
-
-    for (const struct change *c = i->changes; c; c = c->next)
-        if (c->kind != CHANGE_SIZE && c->offset / SECTOR * SECTOR + SECTOR <= i->durable.len)
-            last[n++ % OLD_SECTORS] = c;
-    for (unsigned k = n > OLD_SECTORS ? n - OLD_SECTORS : 0; k < n; k++) {
-        unsigned at = i->n_old++ % OLD_SECTORS;
-
-        i->old[at].offset = last[k % OLD_SECTORS]->offset / SECTOR * SECTOR;
-        hf_sim_pages_read(&i->durable, i->old[at].offset, i->old[at].bytes, SECTOR);
-    }
-}
-
 /* All changes are durable: as long as none was lost, the file is then what it is now. */
 static void make_durable(struct inode *i)
 {
@@ -422,7 +397,6 @@ static int fs_sync(struct hf_fs *fs, struct hf_file *file)
     if (rc < 0 || f->no_sync)
         return rc;
     count_synced(f, i);
-    keep_old(i);
     make_durable(i);
     drop_changes(i);
     if (file->n_losses == i->n_losses)
@@ -684,8 +658,6 @@ static struct inode *survivor(const struct inode *i, struct hf_prng *prng)
         }
     }
     hf_sim_pages_copy(&s->durable, &s->now);
-    memcpy(s->old, i->old, sizeof s->old);
-    s->n_old = i->n_old;
     return s;
 }
 
@@ -766,8 +738,6 @@ static struct inode *duplicate(const struct inode *i, struct hf_prng *prng)
         d->is_unsure = true;
         hf_sim_pages_copy(&d->now, &i->now);
     }
-    memcpy(d->old, i->old, sizeof d->old);
-    d->n_old = i->n_old;
     return d;
 }
 
@@ -889,35 +859,14 @@ size_t hf_sim_disk_look(struct hf_sim_disk *f, const char *path, uint64_t offset
     return i ? hf_sim_pages_read(&i->now, offset, out, n) : 0;
 }
 
-/* False: that is what stands there. */
-static bool replace_sector(struct inode *i, uint64_t offset, const uint8_t *bytes)
+bool hf_sim_disk_overwrite(struct hf_sim_disk *f, const char *path, uint64_t offset, const void *bytes, size_t n)
 {
-    uint8_t now[SECTOR];
+    struct inode *i = lookup(&f->now, path);
 
-    if (hf_sim_pages_read(&i->now, offset, now, SECTOR) < SECTOR || memcmp(now, bytes, SECTOR) == 0)
+    if (!i || offset + n > i->now.len)
         return false;
-    set_bytes(i, offset, bytes, SECTOR);
+    set_bytes(i, offset, bytes, n);
     return true;
-}
-
-bool hf_sim_disk_zero(struct hf_sim_disk *f, const char *path, uint64_t offset)
-{
-    static const uint8_t zeroes[SECTOR];
-    struct inode *i = lookup(&f->now, path);
-
-    return i && replace_sector(i, offset / SECTOR * SECTOR, zeroes);
-}
-
-bool hf_sim_disk_revert(struct hf_sim_disk *f, const char *path, unsigned which, uint64_t *offset)
-{
-    struct inode *i = lookup(&f->now, path);
-    unsigned n = i && i->n_old < OLD_SECTORS ? i->n_old : OLD_SECTORS;
-
-    if (!i || n == 0)
-        return false;
-    which %= n;
-    *offset = i->old[which].offset;
-    return replace_sector(i, *offset, i->old[which].bytes);
 }
 
 bool hf_sim_disk_shorten(struct hf_sim_disk *f, const char *path, uint64_t size)

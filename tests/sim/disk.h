@@ -48,11 +48,10 @@ uint64_t hf_sim_disk_failures(const struct hf_sim_disk *f, struct hf_sim_disk_fa
 void hf_sim_disk_limit(struct hf_sim_disk *f, uint64_t bytes_max);
 /* Flip one bit of a file's durable and present content. False when there is no such byte. */
 bool hf_sim_disk_flip(struct hf_sim_disk *f, const char *path, uint64_t offset, int bit);
-/* Damage at rest, present and durable. False: it would change nothing. */
-bool hf_sim_disk_zero(struct hf_sim_disk *f, const char *path, uint64_t offset);  /* the sector there */
-bool hf_sim_disk_shorten(struct hf_sim_disk *f, const char *path, uint64_t size); /* the file ends there */
-/* A sector is what it was before one of the last writes (`which` of them); *offset says where. */
-bool hf_sim_disk_revert(struct hf_sim_disk *f, const char *path, unsigned which, uint64_t *offset);
+/* Replace bytes of a file's durable and present content. False when the file does not have them all. */
+bool hf_sim_disk_overwrite(struct hf_sim_disk *f, const char *path, uint64_t offset, const void *bytes, size_t n);
+/* Cut a file off. False when it is no longer than that. */
+bool hf_sim_disk_shorten(struct hf_sim_disk *f, const char *path, uint64_t size);
 /* The files, in the order of their paths. */
 void hf_sim_disk_each(struct hf_sim_disk *f, void (*cb)(void *data, const char *path, uint64_t size), void *data);
 /* What can be read of a file, without an operation of the disk; returns how many bytes there were. */

@@ -11,9 +11,10 @@
 #define AIM_MEMORY_MS 300u
 
 /* In the order of their bits. */
-static const char *const kind_names[] = {"crash", "pause", "cut",       "stop",   "clock",    "handover", "hang",
-                                         "aim",   "long",  "members",   "wipe",   "short",    "kill",     "eio",
-                                         "full",  "rot",   "rot-state", "shapes", "messages", "corrupt",  "slow"};
+static const char *const kind_names[] = {"crash",    "pause",   "cut",  "stop",    "clock",  "handover",
+                                         "hang",     "aim",     "long", "members", "wipe",   "short",
+                                         "kill",     "eio",     "full", "rot",     "damage", "shapes",
+                                         "messages", "corrupt", "slow", "lost",    "apply",  "upkeep"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {
@@ -53,11 +54,14 @@ void hf_sim_choose_faults(struct sim *s)
     for (unsigned bit = FAULT_KILL; bit <= FAULT_CORRUPT; bit <<= 1)
         if (hf_prng_below(p, 3) == 0)
             s->faults |= bit;
-    s->faults &= ~(unsigned)FAULT_ROT_STATE;
     for (unsigned i = 0; i < sizeof s->rarity / sizeof s->rarity[0]; i++)
         s->rarity[i] = 1u << hf_prng_below(p, 4);
     if (hf_prng_below(p, 3) == 0)
         s->faults |= FAULT_SLOW;
+    for (unsigned bit = FAULT_LOST; bit <= FAULT_UPKEEP; bit <<= 1)
+        if (hf_prng_below(p, 5) == 0)
+            s->faults |= bit;
+    s->faults &= ~(unsigned)(FAULTS_HEALED | FAULT_UPKEEP);
 }
 
 void hf_sim_choose_calm(struct sim *s)
@@ -208,7 +212,7 @@ static void hang(struct sim *s, struct node *n)
     hf_sim_node_hang(n->fake, name, hf_sim_now_ms(s) + ms);
 }
 
-static struct node *leader_or(struct sim *s, struct node *n)
+struct node *hf_sim_leader_or(struct sim *s, struct node *n)
 {
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].node && hf_consensus_role(hf_node_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
@@ -253,7 +257,7 @@ static void aim(struct sim *s)
         isolate(s, n);
         break;
     case 4:
-        hand_over(s, leader_or(s, n));
+        hand_over(s, hf_sim_leader_or(s, n));
         break;
     case 5:
         block(s, n->number, (unsigned)hf_prng_below(&s->prng, s->n_all), true);
@@ -348,7 +352,7 @@ static void random_fault(struct sim *s)
         break;
     case 10: /* the leader sleeps, and when it wakes another one can't tell it what happened */
     case 11:
-        n = leader_or(s, n);
+        n = hf_sim_leader_or(s, n);
         if (hf_sim_is_up(n) && s->faults & FAULT_PAUSE) {
             ms = pause_ms(s);
             block(s, a, n->number, false);
@@ -357,7 +361,7 @@ static void random_fault(struct sim *s)
         break;
     case 12:
         if (hf_sim_is_up(n) && s->faults & FAULT_HANG)
-            hang(s, is_both ? leader_or(s, n) : n);
+            hang(s, is_both ? hf_sim_leader_or(s, n) : n);
         break;
     default:
         break;
@@ -367,6 +371,7 @@ static void random_fault(struct sim *s)
 void hf_sim_fault_turn(struct sim *s)
 {
     hf_sim_disk_turn(s);
+    hf_sim_damage_turn(s);
     hf_sim_net_turn(s);
     bring_back(s);
     if (s->is_healing)

@@ -1,4 +1,4 @@
-/* faults_disk.c: disks that fail, fill up or rot, and processes that end while their machine goes on.
+/* faults_disk.c: disks that fail or fill up, and processes that end while their machine goes on.
  *
  * A failed operation: one file of a node, or any, gives EIO once or from then on; a sync that fails so has lost some of
  * what it was to write. Whatever the node says then, it must stop (on_node_failed in nodes.c); its operator starts it
@@ -6,13 +6,9 @@
  * A full disk: little or nothing is free for a while. With a little, nobody may stop and service returns by itself;
  * with nothing, a node may stop for lack of space.
  * A slow disk: each sync takes up to a second, of one node or of all, for some seconds. All goes on, slowly.
- * Damage at rest: of one file of a node that is down. The node refuses to start and names the file, or is right: what
- * was damaged is needed by nobody. Whoever refuses is repaired from its peers, so this happens only where the disk
- * might be lost as well (hf_sim_may_wipe). The last batch of a journal can't be told from one that was never written as
- * long as nothing after it says that it was synced (R11); no disk is damaged there. */
+ * Damaged files are in faults_damage.c. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "journal/format.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -26,7 +22,7 @@ uint64_t hf_sim_free_bytes_min(const struct sim *s)
     return s->faults & FAULT_FULL ? MIND_BYTES : 0;
 }
 
-static struct hf_sim_disk *disk_of(const struct node *n)
+struct hf_sim_disk *hf_sim_disk_of(const struct node *n)
 {
     return n->fake ? hf_sim_node_fs(n->fake) : n->disk;
 }
@@ -51,7 +47,7 @@ static bool is_busy(const struct sim *s, const struct node *n)
 
 bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)
 {
-    struct hf_sim_disk *f = disk_of(n);
+    struct hf_sim_disk *f = hf_sim_disk_of(n);
     struct hf_sim_disk_failure last = {0};
     uint64_t failures = hf_sim_disk_failures(f, &last);
 
@@ -59,14 +55,15 @@ bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)
         s->tally[TALLY_FULL_STOPPED]++;
         return true;
     }
-    if (n->disk_trouble.damaged[0] && !n->node && (err == HF_E_CORRUPT || err == HF_E_VERSION || err == HF_E_NOENT)) {
+    if (!s->heals && n->disk_trouble.damaged[0] && !n->node &&
+        (err == HF_E_CORRUPT || err == HF_E_VERSION || err == HF_E_NOENT)) {
         if (!strstr(why, name_of(n->disk_trouble.damaged)))
             hf_sim_complain(s, "node %u was damaged in %s, and says: %s", n->number + 1, n->disk_trouble.damaged, why);
         s->tally[TALLY_ROT_FOUND]++;
         n->disk_trouble.needs_repair = true;
         return true;
     }
-    if (n->disk_trouble.damaged[0] && n->node && err == HF_E_CORRUPT) {
+    if (!s->heals && n->disk_trouble.damaged[0] && n->node && err == HF_E_CORRUPT) {
         s->tally[TALLY_ROT_FOUND]++;
         n->disk_trouble.needs_repair = true;
         return true;
@@ -81,14 +78,6 @@ bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)
 
 /* ---- failed operations -------------------------------------------------------------------------------- */
 
-static struct node *leader_or(struct sim *s, struct node *n)
-{
-    for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && hf_consensus_role(hf_node_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
-            n = &s->nodes[i];
-    return n;
-}
-
 static void fail_disk(struct sim *s, struct node *n)
 {
     static const char *const parts[] = {"",        "/journal/", ".seg",     "/vote",   ".db",
@@ -99,12 +88,12 @@ static void fail_disk(struct sim *s, struct node *n)
     uint64_t count = 1 + hf_prng_below(&s->prng, 12), seed = hf_prng_next(&s->prng);
     bool is_sticky = hf_prng_below(&s->prng, 3) == 0;
 
-    if (!disk_of(n) || n->has_failed ||
+    if (!hf_sim_disk_of(n) || n->has_failed ||
         !hf_sim_fault(s, FAULT_EIO, "%s of node %u fails: ops %d of *%s*, the %" PRIu64 "th%s", "disk", n->number + 1,
                       op, part, count, is_sticky ? " on" : ""))
         return;
     s->tally[TALLY_EIO]++;
-    hf_sim_disk_fail_at(disk_of(n), op, part, count, HF_E_IO, is_sticky, seed);
+    hf_sim_disk_fail_at(hf_sim_disk_of(n), op, part, count, HF_E_IO, is_sticky, seed);
 }
 
 /* What must not be believed after this went wrong: the node cannot go on. (SQLite's files are not among them: copies of
@@ -135,7 +124,7 @@ static void fill(struct sim *s, struct node *n)
     uint64_t low = is_crammed ? 0 : MIND_BYTES / 2, high = is_crammed ? MIND_BYTES / 4 : MIND_BYTES;
     uint64_t left = low + hf_prng_below(&s->prng, high - low), ms = 300 + hf_prng_below(&s->prng, 5000);
 
-    if (!disk_of(n) || n->disk_trouble.full_until_ms != 0 ||
+    if (!hf_sim_disk_of(n) || n->disk_trouble.full_until_ms != 0 ||
         !hf_sim_fault(s, FAULT_FULL, "the disk of node %u has %" PRIu64 " bytes left for %" PRIu64 " ms", n->number + 1,
                       left, ms))
         return;
@@ -143,191 +132,19 @@ static void fill(struct sim *s, struct node *n)
     s->tally[TALLY_FULL_LEADER] += is_busy(s, n);
     n->disk_trouble.is_crammed = is_crammed;
     n->disk_trouble.full_until_ms = hf_sim_now_ms(s) + ms;
-    hf_sim_disk_limit(disk_of(n), hf_sim_disk_used(disk_of(n)) + left);
+    hf_sim_disk_limit(hf_sim_disk_of(n), hf_sim_disk_used(hf_sim_disk_of(n)) + left);
 }
 
 static void make_room(struct sim *s, struct node *n)
 {
     if (n->disk_trouble.full_until_ms == 0 ||
-        (hf_sim_now_ms(s) < n->disk_trouble.full_until_ms && !s->is_healing && disk_of(n)))
+        (hf_sim_now_ms(s) < n->disk_trouble.full_until_ms && !s->is_healing && hf_sim_disk_of(n)))
         return;
     hf_sim_trace(s, "the disk of node %u has space again", n->number + 1);
     n->disk_trouble.full_until_ms = 0;
     n->disk_trouble.is_crammed = false;
-    if (disk_of(n))
-        hf_sim_disk_limit(disk_of(n), 0);
-}
-
-/* ---- damage at rest ----------------------------------------------------------------------------------- */
-
-#define FILES_MAX 64u
-
-struct files {
-    struct hf_sim_disk *disk;
-    unsigned n;
-    struct {
-        char path[64];
-        struct hf_slice bytes; /* a copy */
-    } at[FILES_MAX];
-};
-
-static void add_file(void *data, const char *path, uint64_t size)
-{
-    struct files *f = data;
-    uint8_t *bytes;
-
-    if (f->n == FILES_MAX || size == 0 || strlen(path) >= sizeof f->at[0].path)
-        return;
-    snprintf(f->at[f->n].path, sizeof f->at[0].path, "%s", path);
-    bytes = hf_malloc((size_t)size);
-    f->at[f->n++].bytes = hf_slice(bytes, hf_sim_disk_look(f->disk, path, 0, bytes, (size_t)size));
-}
-
-static void free_files(struct files *f)
-{
-    for (unsigned i = 0; i < f->n; i++)
-        hf_free((void *)(uintptr_t)f->at[i].bytes.ptr);
-}
-
-struct segment {
-    uint64_t id, end; /* end of the last batch; 0 = none */
-    struct hf_slice bytes;
-};
-
-/* The batches of a segment, one after the other; false: no more. */
-static bool next_batch(const struct segment *g, uint64_t *at, struct hf_jbatch *b)
-{
-    if (*at + HF_JBATCH_HEADER_BYTES > g->bytes.len ||
-        hf_jbatch_decode(b, g->bytes.ptr + *at, g->bytes.len - *at) != HF_OK || b->segment != g->id ||
-        b->offset != *at || b->body_bytes > g->bytes.len - *at - HF_JBATCH_HEADER_BYTES)
-        return false;
-    *at += HF_JBATCH_HEADER_BYTES + b->body_bytes;
-    return true;
-}
-
-/* Would [from, to) of this segment be missed? Later batches must be able to say so, or nobody needs it. */
-static bool is_provable(const struct files *f, const char *path, struct hf_slice bytes, uint64_t from, uint64_t to)
-{
-    struct segment g = {.bytes = bytes};
-    uint64_t at = HF_JSEG_HEADER_BYTES;
-    struct hf_jbatch b;
-
-    if (!hf_jseg_parse_name(name_of(path), &g.id))
-        return false;
-    while (next_batch(&g, &at, &b)) {
-        g.end = at;
-        if (b.offset >= to && (b.durable_segment > g.id || (b.durable_segment == g.id && b.durable_offset >= to)))
-            return true;
-    }
-    if (g.end == 0 || from >= g.end)
-        return true;
-    for (unsigned i = 0; i < f->n; i++) {
-        struct segment later = {.bytes = f->at[i].bytes};
-
-        at = HF_JSEG_HEADER_BYTES;
-        if (hf_jseg_parse_name(name_of(f->at[i].path), &later.id) && later.id > g.id && next_batch(&later, &at, &b))
-            return true;
-    }
-    return false;
-}
-
-/* Each slot is current when both are: then one may go back. */
-static bool has_two_votes(struct hf_slice bytes)
-{
-    struct hf_jvote a, b;
-
-    return bytes.len >= 2 * HF_JVOTE_SLOT_BYTES && hf_jvote_decode(&a, bytes.ptr, HF_JVOTE_SLOT_BYTES) == HF_OK &&
-           hf_jvote_decode(&b, bytes.ptr + HF_JVOTE_SLOT_BYTES, HF_JVOTE_SLOT_BYTES) == HF_OK &&
-           a.sequence == b.sequence;
-}
-
-static bool is_fair(const struct files *f, unsigned i, uint64_t from, uint64_t to, bool is_old)
-{
-    const char *name = name_of(f->at[i].path);
-
-    if (strstr(name, ".seg"))
-        return is_provable(f, f->at[i].path, f->at[i].bytes, from, to);
-    if (strcmp(name, "vote") == 0 && is_old)
-        return has_two_votes(f->at[i].bytes);
-    return true;
-}
-
-static bool is_state(const char *path)
-{
-    return strncmp(name_of(path), "state-", 6) == 0;
-}
-
-static void damage(struct sim *s, struct node *n, const struct files *f)
-{
-    static const char *const hows[] = {"bit", "bit", "sector", "end", "old sector"};
-    unsigned how = (unsigned)hf_prng_below(&s->prng, sizeof hows / sizeof hows[0]);
-    struct hf_sim_disk *disk = n->disk;
-    uint64_t offset, size, old = 0;
-    unsigned at, which = (unsigned)hf_prng_below(&s->prng, 4);
-    int bit = (int)hf_prng_below(&s->prng, 8);
-    struct hf_sim_disk *before;
-    bool is_done = false;
-
-    at = (unsigned)hf_prng_below(&s->prng, f->n);
-    size = f->at[at].bytes.len;
-    /* Most files are mostly empty: where they begin is what is read. */
-    offset = hf_prng_below(&s->prng, hf_prng_below(&s->prng, 2) && size > 6000 ? 6000 : size);
-    if (is_state(f->at[at].path) && !(s->faults & FAULT_ROT_STATE))
-        return;
-    if (how == 4) { /* where an old sector goes is only known afterwards: look at a copy */
-        before = hf_sim_disk_exit(disk, &s->prng);
-        is_done = hf_sim_disk_revert(before, f->at[at].path, which, &old);
-        hf_sim_disk_free(before);
-        offset = old;
-        if (!is_done || is_state(f->at[at].path))
-            return;
-    }
-    if (!is_fair(f, at, how == 2 ? offset / 512 * 512 : offset,
-                 how < 2    ? offset + 1
-                 : how == 3 ? size
-                            : offset / 512 * 512 + 512,
-                 how == 4) ||
-        !hf_sim_fault(s, FAULT_ROT, "node %u: %s at %" PRIu64 " of %s", n->number + 1, hows[how], offset,
-                      f->at[at].path))
-        return;
-    switch (how) {
-    case 0:
-    case 1:
-        is_done = hf_sim_disk_flip(disk, f->at[at].path, offset, bit);
-        break;
-    case 2:
-        is_done = hf_sim_disk_zero(disk, f->at[at].path, offset);
-        break;
-    case 3:
-        is_done = hf_sim_disk_shorten(disk, f->at[at].path, offset);
-        break;
-    case 4:
-        is_done = hf_sim_disk_revert(disk, f->at[at].path, which, &old);
-        break;
-    }
-    if (!is_done)
-        return;
-    s->tally[TALLY_ROT]++;
-    s->wiped_ms = hf_sim_now_ms(s);
-    snprintf(n->disk_trouble.damaged, sizeof n->disk_trouble.damaged, "%s", f->at[at].path);
-    if (n->id < IDS_MAX)
-        s->ids[n->id].is_lost = true;
-}
-
-static void rot(struct sim *s, struct node *n)
-{
-    struct files f = {.disk = n->disk};
-
-    hf_sim_disk_each(n->disk, add_file, &f);
-    if (f.n > 0)
-        damage(s, n, &f);
-    free_files(&f);
-}
-
-static bool may_rot(struct sim *s, const struct node *n)
-{
-    return !n->node && n->disk && n->standing == STANDING_MEMBER && !n->is_ghost && n->id != 0 &&
-           !n->disk_trouble.damaged[0] && !n->is_told_removed && hf_sim_may_wipe(s, n);
+    if (hf_sim_disk_of(n))
+        hf_sim_disk_limit(hf_sim_disk_of(n), 0);
 }
 
 /* ---- slow disks ----------------------------------------------------------------------------------------- */
@@ -384,8 +201,8 @@ void hf_sim_disk_turn(struct sim *s)
         check_failures(s, &s->nodes[i]);
         make_room(s, &s->nodes[i]);
         keep_slow(s, &s->nodes[i]);
-        if (s->is_healing && disk_of(&s->nodes[i]))
-            hf_sim_disk_fail(disk_of(&s->nodes[i]), 0, 0, 0, false);
+        if (s->is_healing && hf_sim_disk_of(&s->nodes[i]))
+            hf_sim_disk_fail(hf_sim_disk_of(&s->nodes[i]), 0, 0, 0, false);
     }
     if (s->is_healing || s->is_broken || !(s->faults & FAULTS_DISK))
         return;
@@ -393,7 +210,7 @@ void hf_sim_disk_turn(struct sim *s)
     n = &s->nodes[hf_prng_below(&s->prng, s->n_all)];
     dice = (unsigned)hf_prng_below(&s->prng, 1500 * s->rarity[1]);
     if (hf_prng_below(&s->prng, 2) == 0)
-        n = leader_or(s, n);
+        n = hf_sim_leader_or(s, n);
     if (dice < 5 && s->faults & FAULT_EIO)
         fail_disk(s, n);
     else if (dice >= 10 && dice < 13 && s->faults & FAULT_FULL)
@@ -402,7 +219,4 @@ void hf_sim_disk_turn(struct sim *s)
         kill_process(s, n);
     else if (dice >= 30 && dice < 35 && s->faults & FAULT_SLOW)
         slow_down(s, n);
-    for (unsigned i = 0; i < s->n_all && s->faults & FAULT_ROT && s->faults & FAULT_MEMBERS; i++)
-        if (hf_prng_below(&s->prng, 60) == 0 && may_rot(s, &s->nodes[i]))
-            rot(s, &s->nodes[i]);
 }

@@ -25,7 +25,7 @@ static void compare(struct node *n, uint64_t index, uint32_t sum)
     struct sim *s = n->sim;
     uint32_t known;
 
-    if (index == 0)
+    if (index == 0 || hf_sim_is_suspect(n))
         return;
     while (s->feed_sums.len <= index * sizeof sum)
         hf_buf_put_u32(&s->feed_sums, 0);

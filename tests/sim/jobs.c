@@ -330,6 +330,7 @@ char *hf_sim_command(const struct hf_sim_spec *spec)
     hf_buf_printf(&b, "sim --seed %" PRIu64, spec->seed);
     if (spec->salt != 0)
         hf_buf_printf(&b, " --salt %" PRIu64, spec->salt);
+    put_names(&b, " --with ", spec->with, false);
     put_names(&b, " --without ", spec->without, false);
     put_names(&b, " --works ", spec->works, true);
     if (spec->faults_ms != 0)

@@ -196,6 +196,15 @@ static void choose_request(struct sim *s, const struct node *by, struct hf_membe
     }
 }
 
+/* The cluster takes such a member for healthy, and would allow changes that make it a majority. */
+static bool has_hidden_harm(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (s->heals && s->nodes[i].integrity.harm != HARM_NONE)
+            return true;
+    return false;
+}
+
 static void ask(struct sim *s, struct node *by)
 {
     static const char *const names[] = {"", "join", "add", "remove", "promote", "demote", "replace", "transfer"};
@@ -206,6 +215,8 @@ static void ask(struct sim *s, struct node *by)
         return;
     memset(&req, 0, sizeof req);
     choose_request(s, by, &req);
+    if (req.op != HF_MEMBER_TRANSFER && req.op != HF_MEMBER_PROMOTE && req.op != HF_MEMBER_ADD && has_hidden_harm(s))
+        return;
     if (!hf_sim_fault(s, FAULT_MEMBERS, "an operator asks node %u: %s%s%s%s%s", by->number + 1, names[req.op],
                       req.node[0] ? " " : "", req.node, req.other[0] ? " " : "", req.other))
         return;

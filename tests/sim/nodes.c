@@ -217,6 +217,7 @@ static void take_down(struct sim *s, struct node *n, enum way way)
     struct hf_sim_disk *disk = NULL;
 
     s->by_lease += gates_by_lease(n);
+    hf_sim_check_reports(s, n, true);
     n->is_ending = true;
     if (way == WAY_CRASH)
         hf_sim_node_crash(n->fake, &disk);
@@ -281,6 +282,7 @@ static void begin_life(struct sim *s, struct node *n)
     n->was_voter = false;
     n->disk_trouble.damaged[0] = 0;
     n->disk_trouble.needs_repair = false;
+    memset(&n->integrity, 0, sizeof n->integrity);
 }
 
 void hf_sim_wipe(struct sim *s, struct node *n)
@@ -516,7 +518,7 @@ static void on_probe(struct hf_dispatch_req *req)
     if (!info_field(text, "raft_applied_index:", index_text, sizeof index_text) ||
         !info_field(text, "raft_digest:", digest, sizeof digest)) {
         hf_sim_complain(s, "INFO raft has no applied index or digest");
-    } else {
+    } else if (!hf_sim_is_suspect(r->probe)) {
         index = strtoull(index_text, NULL, 10);
         hf_sim_note(index, digest, strlen(digest));
         if (s->digests[index % DIGESTS_MAX].index == index && index > 0) {

@@ -102,6 +102,8 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
         hf_sim_check_leaders(s);
         hf_sim_check_leases(s);
         hf_sim_check_clock(s);
+        for (unsigned i = 0; i < s->n_all; i++)
+            hf_sim_check_reports(s, &s->nodes[i], false);
         if (hf_sim_now_ms(s) >= watched_ms + WATCH_MS) {
             watched_ms = hf_sim_now_ms(s);
             hf_sim_watch(s);
@@ -156,6 +158,7 @@ static struct sim *new_for(const struct hf_sim_spec *spec)
     hf_sim_choose_calm(s);
     hf_sim_audit_begin(s);
     hf_sim_logs_begin(s);
+    hf_sim_integrity_begin(s);
     running = s;
     return s;
 }
@@ -187,7 +190,9 @@ static void begin_random(struct sim *s)
     hf_sim_choose_faults(s);
     if (s->faults & FAULT_MEMBERS)
         n_all += n == 1 ? 2 : 1 + (unsigned)hf_prng_below(&s->prng, 2);
-    s->faults &= ~s->spec.without;
+    s->faults = (s->faults | s->spec.with) & ~s->spec.without;
+    s->heals = (s->faults & FAULTS_HEALED) != 0;
+    s->knows_harm = true;
     hf_sim_begin(s, n, n_all);
     choose_works(s);
     if (s->spec.works != 0)
@@ -329,6 +334,7 @@ void hf_sim_free(struct sim *s)
     hf_buf_free(&s->streams.entries);
     hf_buf_free(&s->feed_sums);
     hf_sim_logs_free(s);
+    hf_sim_integrity_free(s);
     hf_free(s);
 }
 
@@ -392,7 +398,14 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "doubled",
                                         "late",
                                         "bits flipped on the way",
-                                        "noticed"};
+                                        "noticed",
+                                        "writes of databases lost",
+                                        "wrong applies",
+                                        "wrong answers after them",
+                                        "states healed",
+                                        "nodes rejoined",
+                                        "scrubs",
+                                        "compactions"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

@@ -52,6 +52,7 @@ static const char usage[] =
     "  --jobs K              processes (default: the number of cores, one for few seeds); 0 = all seeds in this one\n"
     "  --timeout S           processor time after which a seed has failed (60)\n"
     "  --only-faults T,...   of the faults only those of these turns happen, or `none`\n"
+    "  --with KIND,...       these kinds are added to those that the seed picks\n"
     "  --without KIND,...    these kinds are left out:";
 
 static const char usage_end[] = "\n"
@@ -279,6 +280,8 @@ static bool parse_value(const char *name, char *value, struct options *o)
         return parse_range(value, o);
     if (strcmp(name, "--only-faults") == 0)
         return parse_turns(value, o);
+    if (strcmp(name, "--with") == 0)
+        return parse_names(value, hf_sim_fault_name, &o->spec.with);
     if (strcmp(name, "--without") == 0)
         return parse_names(value, hf_sim_fault_name, &o->spec.without);
     if (strcmp(name, "--works") == 0)

@@ -6,6 +6,7 @@
 #define HF_SIM_SIM_H
 
 #include "entry/entry.h"
+#include "integrity/integrity.h"
 #include "local/local.h"
 #include "main/node.h"
 #include "sim/hash.h"
@@ -39,24 +40,28 @@ enum {
     FAULT_STOP = 1 << 3,
     FAULT_CLOCK = 1 << 4,
     FAULT_HANDOVER = 1 << 5,
-    FAULT_HANG = 1 << 6,    /* disks that do not finish a write for seconds */
-    FAULT_AIM = 1 << 7,     /* at nodes that send, receive or install a copy of the state */
-    FAULT_LONG = 1 << 8,    /* nodes are away for longer */
-    FAULT_MEMBERS = 1 << 9, /* operators and nodes that join */
-    FAULT_WIPE = 1 << 10,   /* disks are lost */
-    FAULT_SHORT = 1 << 11,  /* short journals: who is away needs a copy of the state */
-    FAULT_KILL = 1 << 12,   /* processes end, their machines go on */
-    FAULT_EIO = 1 << 13,    /* operations of disks fail */
-    FAULT_FULL = 1 << 14,   /* disks are full for a while */
-    FAULT_ROT = 1 << 15,    /* files are damaged while their node is down (with MEMBERS: who repairs it joins anew) */
-    FAULT_ROT_STATE = 1 << 16, /* with ROT: the database too */
-    FAULT_SHAPES = 1 << 17,    /* partitions of all shapes */
-    FAULT_MESSAGES = 1 << 18,  /* messages of raft are lost, late, doubled or overtaken */
-    FAULT_CORRUPT = 1 << 19,   /* bits flip on the way */
-    FAULT_SLOW = 1 << 20,      /* disks work, and take long for each sync */
+    FAULT_HANG = 1 << 6,      /* disks that do not finish a write for seconds */
+    FAULT_AIM = 1 << 7,       /* at nodes that send, receive or install a copy of the state */
+    FAULT_LONG = 1 << 8,      /* nodes are away for longer */
+    FAULT_MEMBERS = 1 << 9,   /* operators and nodes that join */
+    FAULT_WIPE = 1 << 10,     /* disks are lost */
+    FAULT_SHORT = 1 << 11,    /* short journals: who is away needs a copy of the state */
+    FAULT_KILL = 1 << 12,     /* processes end, their machines go on */
+    FAULT_EIO = 1 << 13,      /* operations of disks fail */
+    FAULT_FULL = 1 << 14,     /* disks are full for a while */
+    FAULT_ROT = 1 << 15,      /* files are damaged while their node is down (with MEMBERS: who repairs it joins anew) */
+    FAULT_DAMAGE = 1 << 16,   /* any file of any node is damaged, and no operator helps */
+    FAULT_SHAPES = 1 << 17,   /* partitions of all shapes */
+    FAULT_MESSAGES = 1 << 18, /* messages of raft are lost, late, doubled or overtaken */
+    FAULT_CORRUPT = 1 << 19,  /* bits flip on the way */
+    FAULT_SLOW = 1 << 20,     /* disks work, and take long for each sync */
+    FAULT_LOST = 1 << 21,     /* writes to the database are lost: its pages are intact, but old */
+    FAULT_APPLY = 1 << 22,    /* a node stores a wrong value once */
+    FAULT_UPKEEP = 1 << 23,   /* scrubs and compactions are requested */
 };
-#define FAULTS_DISK (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_ROT | FAULT_SLOW)
-#define FAULTS_NET  (FAULT_SHAPES | FAULT_MESSAGES | FAULT_CORRUPT)
+#define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
+#define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
+#define FAULTS_NET    (FAULT_SHAPES | FAULT_MESSAGES | FAULT_CORRUPT)
 
 /* How often what happened, of faults_disk.c and faults_net.c. Names in run.c. */
 enum hf_sim_tally {
@@ -79,6 +84,13 @@ enum hf_sim_tally {
     TALLY_LATE,
     TALLY_CORRUPT,
     TALLY_CORRUPT_NOTICED, /* the reader closed the stream */
+    TALLY_LOST_WRITE,      /* of the database */
+    TALLY_WRONG_APPLY,
+    TALLY_WRONG_ANSWER, /* after one of these two */
+    TALLY_HEALED,       /* a state was replaced without an operator */
+    TALLY_REJOINED,     /* likewise a journal */
+    TALLY_SCRUB,
+    TALLY_COMPACTION,
     TALLIES
 };
 
@@ -94,7 +106,9 @@ enum hf_sim_drawer {
     DRAW_PROBE = DRAW_REPLY + CLIENTS + 1,
     DRAW_DISK, /* faults of disks */
     DRAW_NET,  /* faults of the network beyond blocked links */
-    DRAW_END,  /* nodes that could not go on, and their number */
+    DRAW_DAMAGE,
+    DRAW_UPKEEP,
+    DRAW_END, /* nodes that could not go on, and their number */
 };
 
 struct sim;
@@ -115,6 +129,7 @@ struct hf_sim_spec {
     uint64_t until_ms;  /* ends there, without a verdict, and says how the nodes stand */
     uint64_t faults_ms; /* everything heals after so long, instead of FAULT_MS */
     unsigned without;   /* FAULT_... of what the seed picks that are left out */
+    unsigned with;      /* and those that are added */
     unsigned works;     /* bits of enum work, instead of what the seed picks */
     bool has_only;      /* the faults of these turns alone may happen; sorted */
     const uint64_t *only;
@@ -146,6 +161,14 @@ enum standing {
     STANDING_MEMBER,   /* or on its way to become one */
     STANDING_REMOVED,  /* heard that it was removed; stopped */
     STANDING_WIPED,    /* its disk is lost */
+};
+
+/* What has been done to a node's data in this life. */
+enum harm {
+    HARM_NONE = 0,
+    HARM_DAMAGE, /* checksums find it before it is used */
+    HARM_LOST,   /* lost writes: the node may answer wrongly until they are found */
+    HARM_APPLY,  /* a wrong apply: likewise */
 };
 
 struct node {
@@ -188,6 +211,14 @@ struct node {
         bool needs_repair;
         char damaged[64]; /* a path; "" = none, in this life */
     } disk_trouble;
+    /* integrity.c's */
+    struct {
+        enum harm harm;
+        bool may_rejoin;               /* more than its state was damaged */
+        bool will_misapply;            /* the next string that it stores */
+        uint64_t wrong_from, wrong_to; /* indexes of wrong answers that no report has covered yet; 0 = none */
+        struct hf_fault fault;         /* when it was last looked at */
+    } integrity;
 };
 
 /* What clients do: each seed picks some. */
@@ -298,6 +329,7 @@ struct request {
     uint64_t delivered; /* the newest entry that any node had when it was sent */
     uint64_t floor;     /* the client's then */
     bool has_level;     /* the node knows that answers have an index */
+    unsigned served_by; /* bit i: the state of node i may have computed the answer */
     uint64_t sum[2];    /* of a write */
     uint64_t args[3];   /* of whoever sent it */
     struct hf_slice words[WORDS_MAX];
@@ -369,6 +401,15 @@ struct sim {
     bool is_healing, is_ending, is_broken, trace, is_telling; /* ending: clients ask nothing more */
     char complaint[1024];
     const char *complaint_format;
+    bool heals;            /* auto-repair */
+    bool knows_harm;       /* all damage is recorded in the nodes, so any other report is a false alarm */
+    struct {               /* a file as it was a moment ago, for a lost write */
+        struct node *node; /* NULL = none */
+        unsigned life;
+        uint64_t until_ms;
+        char path[64];
+        struct hf_buf bytes;
+    } earlier;
     bool has_leases;   /* of reads; each node has a length of its own, and a clock that drifts */
     uint64_t by_lease; /* gates that passed so, on nodes that ended */
     /* Of a scripted case, may be NULL: changes what a node starts with. */
@@ -571,7 +612,31 @@ void hf_sim_fault_turn(struct sim *s);
  * as `fault @TURN text` and keeps it for reports. Called once for each fault; a false answer leaves it undone. */
 bool hf_sim_fault(struct sim *s, unsigned kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
+/* The node that leads, or else this one. */
+struct node *hf_sim_leader_or(struct sim *s, struct node *n);
+
+/* ---- faults_damage.c */
+void hf_sim_damage_turn(struct sim *s);
+
+/* ---- integrity.c */
+void hf_sim_integrity_begin(struct sim *s);
+void hf_sim_integrity_free(struct sim *s);
+/* Record that the node's data is harmed. It counts as lost for hf_sim_may_wipe from now on. */
+void hf_sim_harm(struct sim *s, struct node *n, enum harm harm);
+/* The next string that the node stores has a wrong last byte. */
+void hf_sim_misapply(struct sim *s, struct node *n);
+/* May its state differ from the others without its knowledge? */
+bool hf_sim_is_suspect(const struct node *n);
+/* This state is given an entry whose replies are wanted. */
+void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
+/* The answer is wrong. True: a suspect computed it, and has to report its index. */
+bool hf_sim_excuse(struct sim *s, const struct request *r);
+/* Check what a running node reports; is_last: its process is about to end. */
+void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
+
 /* ---- faults_disk.c */
+/* NULL: the node has none. */
+struct hf_sim_disk *hf_sim_disk_of(const struct node *n);
 void hf_sim_disk_turn(struct sim *s);
 /* min-free-disk of this seed's nodes; 0 = nobody looks. */
 uint64_t hf_sim_free_bytes_min(const struct sim *s);

@@ -1,0 +1,187 @@
+/* integrity.c: what is checked when data is harmed (faults_damage.c).
+ *
+ * Damaged bytes never reach a client, so the audit accepts no wrong answer for them. A lost write or a wrong apply
+ * leaves a state that looks intact and is found later. Until then the node is a suspect: a wrong answer is excused if
+ * the suspect's state computed it, and must lie in the range of indexes that the node then reports. A node whose data
+ * was not harmed reports nothing. */
+#include "apply/internal.h"
+#include "base/mem.h"
+#include "sim/sim.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static struct sim *watched; /* --wrap passes no context */
+
+void hf_sim_integrity_begin(struct sim *s)
+{
+    watched = s;
+}
+
+void hf_sim_integrity_free(struct sim *s)
+{
+    hf_buf_free(&s->earlier.bytes);
+    watched = NULL;
+}
+
+void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
+{
+    n->integrity.harm = harm;
+    s->wiped_ms = hf_sim_now_ms(s);
+    if (n->id < IDS_MAX)
+        s->ids[n->id].is_lost = true;
+}
+
+bool hf_sim_is_suspect(const struct node *n)
+{
+    return n->integrity.harm == HARM_LOST || n->integrity.harm == HARM_APPLY;
+}
+
+/* ---- a wrong apply ------------------------------------------------------------------------------------ */
+
+void hf_sim_misapply(struct sim *s, struct node *n)
+{
+    n->integrity.will_misapply = true;
+    hf_sim_harm(s, n, HARM_APPLY);
+}
+
+void __real_hf_store_put(struct hf_store *store, struct hf_slice key, const struct hf_row *row);
+void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const struct hf_row *row);
+
+void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const struct hf_row *row)
+{
+    for (unsigned i = 0; watched && i < watched->n_all; i++) {
+        struct node *n = &watched->nodes[i];
+        struct hf_row wrong = *row;
+        uint8_t *bytes;
+
+        if (!n->integrity.will_misapply || !n->node || hf_node_state(n->node)->store != store ||
+            row->type != HF_TYPE_STRING || row->value.len == 0)
+            continue;
+        hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
+        watched->tally[TALLY_WRONG_APPLY]++;
+        n->integrity.will_misapply = false;
+        bytes = hf_memdup(row->value.ptr, row->value.len);
+        bytes[row->value.len - 1] ^= 1;
+        wrong.value.ptr = bytes;
+        __real_hf_store_put(store, key, &wrong);
+        hf_free(bytes);
+        return;
+    }
+    __real_hf_store_put(store, key, row);
+}
+
+/* ---- which node computed an answer -------------------------------------------------------------------- */
+
+static bool is_same_command(const struct hf_args *a, const struct hf_args *b)
+{
+    bool is_same = a->n == b->n;
+
+    for (uint32_t i = 1; i < a->n && is_same; i++)
+        is_same = hf_slice_eq(a->at[i], b->at[i]);
+    return is_same;
+}
+
+/* Marks the waiting requests that equal `read`, or all writes if that is NULL. */
+static void note_served(struct sim *s, const struct hf_state *st, const struct hf_args *read)
+{
+    unsigned nodes = 0;
+
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (s->nodes[i].node && hf_node_state(s->nodes[i].node) == st)
+            nodes |= 1u << i;
+    for (unsigned i = 0; i <= CLIENTS; i++) {
+        const struct client *c = i < CLIENTS ? &s->clients[i] : &s->visitor;
+
+        for (unsigned k = 0; k < c->n_busy; k++)
+            if (read ? is_same_command(read, &c->busy[k]->req.args) : c->busy[k]->req.command->flags & HF_CMD_WRITE)
+                c->busy[k]->served_by |= nodes;
+    }
+}
+
+void hf_sim_note_writes(struct sim *s, const struct hf_state *st)
+{
+    note_served(s, st, NULL);
+}
+
+void __real_hf_state_read(struct hf_state *st, struct hf_state_read *req);
+void __wrap_hf_state_read(struct hf_state *st, struct hf_state_read *req);
+
+void __wrap_hf_state_read(struct hf_state *st, struct hf_state_read *req)
+{
+    if (watched)
+        note_served(watched, st, &req->args);
+    __real_hf_state_read(st, req);
+}
+
+/* ---- reports ------------------------------------------------------------------------------------------ */
+
+bool hf_sim_excuse(struct sim *s, const struct request *r)
+{
+    for (unsigned i = 0; i < s->n_all; i++) {
+        struct node *n = &s->nodes[i];
+        uint64_t index = r->req.index;
+
+        if (!(r->served_by >> i & 1) || !hf_sim_is_suspect(n))
+            continue;
+        hf_sim_trace(s, "node %u has answered wrongly at index %" PRIu64, i + 1, index);
+        s->tally[TALLY_WRONG_ANSWER]++;
+        if (n->integrity.wrong_from == 0 || index < n->integrity.wrong_from)
+            n->integrity.wrong_from = index;
+        if (index > n->integrity.wrong_to)
+            n->integrity.wrong_to = index;
+        return true;
+    }
+    return false;
+}
+
+static bool is_bad(const struct hf_fault *f)
+{
+    return f->kind > HF_FAULT_UNDECIDED;
+}
+
+static void check_range(struct sim *s, struct node *n, const struct hf_fault *f)
+{
+    uint64_t from = n->integrity.wrong_from, to = n->integrity.wrong_to;
+
+    if (from != 0 && (from < f->from_index || to > f->to_index))
+        hf_sim_complain(
+            s, "node %u answered wrongly at indexes %" PRIu64 "-%" PRIu64 " and reports %" PRIu64 "-%" PRIu64 ": %s",
+            n->number + 1, from, to, f->from_index, f->to_index, f->why);
+    n->integrity.wrong_from = n->integrity.wrong_to = 0;
+}
+
+static bool has_suspect(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (hf_sim_is_suspect(&s->nodes[i]))
+            return true;
+    return false;
+}
+
+void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
+{
+    const struct hf_fault *now = n->node && !n->is_ghost ? hf_integrity_fault(hf_node_integrity(n->node)) : NULL;
+    struct hf_fault *before = &n->integrity.fault;
+
+    if (!now)
+        return;
+    if (now->kind != before->kind) {
+        hf_sim_trace(s, "node %u reports %s %s", n->number + 1, hf_fault_name(now->kind), now->why);
+        if (s->knows_harm && (is_bad(now) ? n->integrity.harm == HARM_NONE : now->kind && !has_suspect(s)))
+            hf_sim_complain(s, "node %u is healthy and reports %s: %s", n->number + 1, hf_fault_name(now->kind),
+                            now->why);
+        if (is_bad(before) && !is_bad(now)) {
+            s->tally[TALLY_HEALED]++;
+            check_range(s, n, hf_integrity_last(hf_node_integrity(n->node)));
+        }
+        *before = *now;
+    }
+    if (!is_last)
+        return;
+    if (is_bad(now))
+        check_range(s, n, now);
+    /* The next process may apply the entry correctly, and cannot know of these answers. */
+    n->integrity.wrong_from = n->integrity.wrong_to = 0;
+    before->kind = HF_FAULT_NONE;
+}
