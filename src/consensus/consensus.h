@@ -10,6 +10,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "entry/entry.h"
+#include "journal/journal.h"
 #include "peer/peer.h"
 
 #include <stdbool.h>
@@ -220,6 +221,11 @@ void hf_consensus_set_level(struct hf_consensus *c, uint32_t level);
 void hf_consensus_set_timeouts(struct hf_consensus *c, uint32_t election_timeout_ms, uint32_t heartbeat_ms);
 void hf_consensus_set_journal(struct hf_consensus *c, uint64_t retain_bytes, uint64_t max_bytes,
                               uint64_t snapshot_bytes);
+
+/* ---- damage ------------------------------------------------------------------------------------------- */
+
+/* One step of the scrub of the journal (hf_journal_check). The last step also reads CURRENT and identity. */
+void hf_consensus_check_log(struct hf_consensus *c, struct hf_log_check *check);
 
 /* ---- looking ------------------------------------------------------------------------------------------ */
 

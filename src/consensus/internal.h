@@ -13,6 +13,7 @@
  *   install.c   a copy of the state in the place of what a member has
  *   change.c   changes of the members, one at a time
  *   join.c      a node that is no member yet, and one that is none any more
+ *   damage.c    a running member whose journal is damaged
  *   self.c      who this node is: on disk first, then in effect
  *   pressure.c    members that cannot keep up with writing their state
  *   handover.c    leadership transfer, status

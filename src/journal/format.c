@@ -12,6 +12,7 @@
 
 static const char seg_magic[8] = {'H', 'F', 'J', 'S', 'E', 'G', '0', '1'};
 static const char vote_magic[8] = {'H', 'F', 'J', 'V', 'O', 'T', 'E', '1'};
+static const char synced_magic[8] = {'H', 'F', 'J', 'S', 'Y', 'N', 'C', '1'};
 static const char batch_magic[4] = {'H', 'J', 'B', '1'};
 
 /* ---- segment header ------------------------------------------------------------------------------ */
@@ -233,4 +234,24 @@ int hf_jvote_decode(struct hf_jvote *v, const uint8_t *in, size_t n)
     v->term = hf_load_u64(in + 24);
     v->vote = hf_load_u64(in + 32);
     return hf_load_u32(in + 12) == 0 ? HF_OK : HF_E_CORRUPT;
+}
+
+/* ---- the synced position ------------------------------------------------------------------------- */
+
+void hf_jsynced_encode(uint8_t out[HF_JSYNCED_BYTES], uint64_t segment, uint64_t offset)
+{
+    memcpy(out, synced_magic, sizeof synced_magic);
+    hf_store_u64(out + 8, segment);
+    hf_store_u64(out + 16, offset);
+    hf_store_u32(out + 24, hf_crc32c(0, out, 24));
+}
+
+bool hf_jsynced_decode(const uint8_t *in, size_t n, uint64_t *segment, uint64_t *offset)
+{
+    if (n < HF_JSYNCED_BYTES || memcmp(in, synced_magic, sizeof synced_magic) != 0 ||
+        hf_load_u32(in + 24) != hf_crc32c(0, in, 24))
+        return false;
+    *segment = hf_load_u64(in + 8);
+    *offset = hf_load_u64(in + 16);
+    return true;
 }

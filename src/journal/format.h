@@ -3,6 +3,7 @@
  * All integers are little-endian. A journal is a directory:
  *
  *   vote                      term and vote, two slots
+ *   synced                    how far the segments were synced; may be missing or old
  *   <id as 16 hex digits>.seg segments; ids are consecutive, the oldest are deleted first. The last one may be a
  *                             spare: prepared ahead of time, without a batch yet
  *   ballast                   a file of zeroes that is given up when the disk is full
@@ -67,13 +68,23 @@
  *   32  u64      vote (0 = none)
  *   40  u32      CRC-32C of the 40 bytes before it; the rest is zero
  *
+ * SYNCED. Overwritten after each sync of a batch and before that is reported, but never synced itself. It is a lower
+ * bound: exact after the end of the process, possibly older or unreadable after a power loss. It is the only evidence
+ * of the last batch, and of an end of the log that was zeroed, never written or deleted. Releases up to 0.2.0 ignore
+ * it:
+ *
+ *    0  8 bytes  "HFJSYNC1"
+ *    8  u64      segment id and
+ *   16  u64      offset of the end of the batch
+ *   24  u32      CRC-32C of the 24 bytes before it
+ *
  * RECOVERY. The log is the chain of batches from the first batch of the oldest segment (or of the newest segment
  * that begins with RESET). A segment that is followed by one whose first batch header is good ends exactly at that
  * header's prev_end; anything less is damage. In the last segment that holds batches the chain ends at the first
  * bad spot. If any good batch header further on (searched in steps of 8) carries a durable_to above the spot, it is
- * damage too; otherwise it is the tail of a write that was never reported: it is cut off. Damage refuses the
- * start and changes nothing. The last batch and both slots of the vote are written and synced once more: their first
- * sync may have failed, after which Linux takes them for written. */
+ * damage too, and so it is if `synced` lies above it; otherwise it is the tail of a write that was never reported: it
+ * is cut off. Damage fails the open and changes nothing. The last batch and both slots of the vote are written and
+ * synced once more: their first sync may have failed, after which Linux takes them for written. */
 #ifndef HF_JOURNAL_FORMAT_H
 #define HF_JOURNAL_FORMAT_H
 
@@ -170,6 +181,10 @@ struct hf_jvote {
 /* out: HF_JVOTE_SLOT_BYTES, all of them written. */
 void hf_jvote_encode(uint8_t *out, const struct hf_jvote *v);
 HF_MUST_CHECK int hf_jvote_decode(struct hf_jvote *v, const uint8_t *in, size_t n);
+
+#define HF_JSYNCED_BYTES 28u
+void hf_jsynced_encode(uint8_t out[HF_JSYNCED_BYTES], uint64_t segment, uint64_t offset);
+bool hf_jsynced_decode(const uint8_t *in, size_t n, uint64_t *segment, uint64_t *offset);
 
 /* "0123456789abcdef.seg" */
 #define HF_JSEG_NAME_BYTES 21

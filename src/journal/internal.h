@@ -3,7 +3,8 @@
  *   format    bytes on disk                        recover  open: find the end of the log, tell torn from damaged
  *   vote      the two slots of term and vote       files    prepare, seal and delete segments; the ballast
  *   segment   one run of indexes and where it is   tail     the newest entries in memory
- *   journal   the seam, the write path             read     entries from disk, at start and later */
+ *   journal   the seam, the write path             read     entries from disk, at start and later
+ *   check     the scrub */
 #ifndef HF_JOURNAL_INTERNAL_H
 #define HF_JOURNAL_INTERNAL_H
 
@@ -166,6 +167,7 @@ struct hf_jwrite {
     struct hf_job job;
     struct hf_fs *fs;
     struct hf_file *file;
+    struct hf_file *synced_file; /* NULL: it could not be opened */
     struct hf_jbatch header;
     struct hf_log_entry **entries; /* referenced */
     size_t cap_entries;
@@ -302,6 +304,14 @@ void hf_jsegments_clean(struct hf_journal *j);
 void hf_jsegments_update_stats(struct hf_journal *j);
 
 /* read.c */
+struct hf_jwindow {
+    struct hf_fs *fs;
+    struct hf_file *file;
+    uint64_t at, end; /* file offset of the first byte; end of the segment's batches */
+    struct hf_buf bytes;
+};
+/* Blocking: n bytes at offset, or NULL with *rc set. */
+const uint8_t *hf_jwindow_see(struct hf_jwindow *w, uint64_t offset, size_t n, int *rc);
 void hf_jreads_cut(struct hf_journal *j, uint64_t from_index);
 /* Blocking: hand out the entries of [first, last] in one segment through cb, until it returns non-zero. */
 struct hf_jwalk {

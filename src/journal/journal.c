@@ -13,8 +13,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* After the last write the position synced is published within this time (R11): until then rot in the very last
- * batch would look like a torn tail. On a slow disk so many votes later: one that is asked for would wait for it. */
+/* After the last write the position synced is published durably within this time (R11): until then only the file
+ * `synced` has it. On a slow disk so many votes later: one that is asked for would wait for it. */
 #define IDLE_MS    1000
 #define IDLE_VOTES 4
 /* The longest sync of the last one or two times this long tells how slow the disk is. */
@@ -97,6 +97,16 @@ static void write_in_steps(struct hf_jwrite *w, uint64_t offset, struct hf_slice
     }
 }
 
+/* R75. An older position is still true, so a failure here does not fail the journal. */
+static void note_synced(const struct hf_jwrite *w, uint64_t end)
+{
+    uint8_t bytes[HF_JSYNCED_BYTES];
+
+    hf_jsynced_encode(bytes, w->header.segment, end);
+    if (w->synced_file != NULL && w->fs->write(w->fs, w->synced_file, 0, bytes, sizeof bytes) != HF_OK)
+        HF_LOG_DEBUG("journal", "cannot write the synced position", "segment=%" PRIu64, w->header.segment);
+}
+
 static void run_write(struct hf_job *job)
 {
     struct hf_jwrite *w = HF_CONTAINER_OF(job, struct hf_jwrite, job);
@@ -115,6 +125,8 @@ static void run_write(struct hf_job *job)
         write_in_steps(w, offset, parts[i], is_large ? WRITE_BYTES_MAX : parts[i].len);
     if (w->rc == HF_OK)
         sync_file(w);
+    if (w->rc == HF_OK)
+        note_synced(w, offset);
     w->sync_us = (w->env->boot_ns(w->env) - began_ns) / 1000;
 }
 
@@ -862,6 +874,8 @@ static void free_journal(struct hf_journal *j)
     }
     if (j->vote_file != NULL)
         fs->close(fs, j->vote_file);
+    if (j->write.synced_file != NULL)
+        fs->close(fs, j->write.synced_file);
     hf_jtail_free(&j->tail);
     hf_buf_free(&j->write.buf);
     hf_free(j->write.entries);
@@ -871,12 +885,24 @@ static void free_journal(struct hf_journal *j)
     hf_free(j);
 }
 
+static void open_synced(struct hf_journal *j)
+{
+    char *path = hf_jfiles_path(j->dir, "synced");
+
+    if (j->fs->open(j->fs, path, HF_FS_WRITE | HF_FS_CREATE, &j->write.synced_file) != HF_OK) {
+        j->write.synced_file = NULL;
+        HF_LOG_WARN("journal", "cannot open the file for the synced position", "file=%s", path);
+    }
+    hf_free(path);
+}
+
 static int open_files(struct hf_journal *j, struct hf_jrecovery *r, char *why, size_t why_size)
 {
     char *vote_path = hf_jfiles_path(j->dir, "vote");
     int rc = HF_OK;
 
     j->vote = r->vote;
+    open_synced(j);
     rc = hf_jfiles_tidy(j->fs, j->dir, j->segment_bytes, &j->recycle_bytes);
     if (rc == HF_OK && r->empty)
         rc = create(j, r, vote_path);
@@ -985,6 +1011,20 @@ int hf_journal_open(struct hf_env *env, const struct hf_journal_config *config, 
     hf_jsegments_clean(j);
     hf_jspare_prepare(j, 0);
     start_idle_timer(j);
+    *out = j;
+    return HF_OK;
+}
+
+int hf_journal_open_blank(struct hf_env *env, struct hf_stats *stats, struct hf_journal **out)
+{
+    struct hf_journal *j = new_journal(env, &(struct hf_journal_config){.dir = ""}, NULL, stats);
+    int rc = env->executor_open(env, "hf-jread", &j->reader);
+
+    hf_jtail_init(&j->tail, j->next_index);
+    if (rc != HF_OK) {
+        free_journal(j);
+        return rc;
+    }
     *out = j;
     return HF_OK;
 }

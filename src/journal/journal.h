@@ -51,6 +51,8 @@ struct hf_journal_state {
 HF_MUST_CHECK int hf_journal_open(struct hf_env *env, const struct hf_journal_config *config,
                                   const struct hf_journal_events *events, struct hf_stats *stats,
                                   struct hf_journal_state *state, struct hf_journal **out, char *why, size_t why_size);
+/* An empty journal without files, for a node that cannot open its own. It can be queried and checked, not written. */
+HF_MUST_CHECK int hf_journal_open_blank(struct hf_env *env, struct hf_stats *stats, struct hf_journal **out);
 /* Finishes what was submitted (waits for the disk), closes files. No callback afterwards. */
 void hf_journal_close(struct hf_journal *j);
 
@@ -143,6 +145,23 @@ struct hf_journal_read {
     void *impl; /* private */
 };
 void hf_journal_read(struct hf_journal *j, struct hf_journal_read *req);
+
+/* One step of a scrub, which reads all synced bytes of the segments and then the vote. cb is called once, never from
+ * inside the call: with 0, HF_E_CLOSED from inside close, or HF_E_CORRUPT or an I/O error with `why`. */
+struct hf_log_check {
+    void *data;
+    void (*cb)(struct hf_log_check *check, int rc);
+    uint64_t bytes_max;       /* a step ends with the first batch that reaches it */
+    uint64_t segment, offset; /* the position; both 0 to begin a pass */
+    uint64_t bytes;           /* out: read in this step */
+    bool is_done;             /* out: the pass is complete */
+    char why[512];
+    /* Checks further files in the last step, on its thread. May be NULL. */
+    int (*check_more)(void *more_data, char *why, size_t why_size);
+    void *more_data;
+    uint64_t last_segment, last_offset; /* private */
+};
+void hf_journal_check(struct hf_journal *j, struct hf_log_check *check);
 
 /* Synchronous walk at start-up over all entries from `first` in order (before the first append). The entry
  * is borrowed (ref it to keep it). Stops when cb returns non-zero and returns that. */

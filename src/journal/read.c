@@ -10,15 +10,7 @@
 
 /* ---- walking one segment (blocking) -------------------------------------------------------------- */
 
-struct window {
-    struct hf_fs *fs;
-    struct hf_file *file;
-    uint64_t at, end; /* file offset of the first byte; end of the segment's batches */
-    struct hf_buf bytes;
-};
-
-/* n bytes at offset, or NULL with *rc set. */
-static const uint8_t *see(struct window *w, uint64_t offset, size_t n, int *rc)
+const uint8_t *hf_jwindow_see(struct hf_jwindow *w, uint64_t offset, size_t n, int *rc)
 {
     if (offset + n > w->end) {
         *rc = HF_E_CORRUPT;
@@ -75,16 +67,16 @@ static int hand_out(const struct hf_jwalk *w, const struct hf_jbatch *b, const u
 
 int hf_jwalk_run(const struct hf_jwalk *w, int (*cb)(void *data, struct hf_log_entry *e), void *data)
 {
-    struct window win = {.fs = w->fs, .end = w->end};
+    struct hf_jwindow win = {.fs = w->fs, .end = w->end};
     char *path = hf_jfiles_segment_path(w->dir, w->segment);
     uint64_t at = w->offset, next = 0;
     int rc = w->fs->open(w->fs, path, HF_FS_READ, &win.file);
 
     hf_free(path);
     if (rc != HF_OK)
-        return rc;
+        return rc == HF_E_NOENT ? HF_E_CORRUPT : rc; /* a segment is not deleted while it is read */
     while (rc == HF_OK && next <= w->last && at < w->end) {
-        const uint8_t *p = see(&win, at, HF_JBATCH_HEADER_BYTES, &rc);
+        const uint8_t *p = hf_jwindow_see(&win, at, HF_JBATCH_HEADER_BYTES, &rc);
         struct hf_jbatch b;
 
         if (p == NULL)
@@ -94,7 +86,7 @@ int hf_jwalk_run(const struct hf_jwalk *w, int (*cb)(void *data, struct hf_log_e
             rc = HF_E_CORRUPT;
         if (rc != HF_OK)
             break;
-        p = see(&win, at + HF_JBATCH_HEADER_BYTES, b.body_bytes, &rc);
+        p = hf_jwindow_see(&win, at + HF_JBATCH_HEADER_BYTES, b.body_bytes, &rc);
         if (p == NULL)
             break;
         rc = hf_jbatch_check_body(&b, p);

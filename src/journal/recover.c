@@ -373,6 +373,25 @@ static int check_no_hole(struct walk *w, size_t oldest)
     return HF_OK;
 }
 
+/* R75: the log must reach the position that was synced last. */
+static int check_end(struct walk *w)
+{
+    const struct hf_jsegment *last = w->r->segments[w->r->n - 1];
+    char *path = hf_jfiles_path(w->dir, "synced");
+    struct hf_buf bytes = {0};
+    struct head synced = {0};
+    uint64_t offset = 0;
+    bool is_known = hf_fs_read_all(w->fs, path, HF_JSEG_HEADER_BYTES, &bytes) == HF_OK &&
+                    hf_jsynced_decode(bytes.data, bytes.len, &synced.id, &offset);
+
+    hf_buf_free(&bytes);
+    hf_free(path);
+    if (!is_known || synced.id < last->id || (synced.id == last->id && offset <= last->end))
+        return HF_OK;
+    return refuse(w, &synced, synced.id == last->id ? last->end : HF_JSEG_HEADER_BYTES,
+                  "a batch that was synced at the end of the log is missing or unreadable");
+}
+
 static int walk_all(struct walk *w)
 {
     struct hf_jrecovery *r = w->r;
@@ -415,7 +434,7 @@ static int walk_all(struct walk *w)
         return HF_E_CORRUPT;
     }
     r->last_term = w->max_term;
-    return HF_OK;
+    return check_end(w);
 }
 
 int hf_jrecover(struct hf_fs *fs, const char *dir, struct hf_jrecovery *r, char *why, size_t why_size)

@@ -239,7 +239,8 @@ START_TEST(one_flipped_bit_is_refused_or_harmless)
 }
 END_TEST
 
-/* Until the idle batch is written, rot in the very last batch looks like a torn tail: the known, bounded window. */
+/* A power loss before the idle batch can take the synced position too. Then rot in the very last batch looks like a
+ * torn tail: the known, bounded window. */
 START_TEST(last_batch_before_publication_is_cut)
 {
     struct fixture f;
@@ -296,6 +297,94 @@ START_TEST(missing_files_are_named)
     remove_file(&f, "/j/vote");
     ck_assert_int_eq(fixture_open(&f), HF_E_CORRUPT);
     ck_assert_ptr_nonnull(strstr(f.why, "vote is missing"));
+    fixture_free(&f);
+}
+END_TEST
+
+#define SEGMENT_1 "/j/0000000000000001.seg"
+#define SEGMENT_2 "/j/0000000000000002.seg"
+
+/* The process is killed right after it has reported entry 3, which is the second batch of the second segment. */
+START_TEST(r75_damage_at_the_end_is_not_taken_for_a_torn_write)
+{
+    static const uint8_t zeroes[4096];
+    const uint64_t last = HF_JSEG_HEADER_BYTES + HF_JBATCH_HEADER_BYTES;
+    struct hf_file *file;
+    struct fixture f;
+
+    fixture_init(&f, 3, 65536);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 2, 100);
+    fixture_wait_durable(&f, 2);
+    fixture_close(&f);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 1, 100);
+    fixture_wait_durable(&f, 3);
+    fixture_crash(&f, LOSS_NOTHING);
+    if (_i == 0) {
+        ck_assert(hf_sim_disk_flip(f.disk, SEGMENT_2, last + HF_JBATCH_HEADER_BYTES + 30, 0));
+    } else if (_i == 1) { /* also what a lost write leaves */
+        ck_assert_int_eq(f.env->fs->open(f.env->fs, SEGMENT_2, HF_FS_WRITE, &file), HF_OK);
+        ck_assert_int_eq(f.env->fs->write(f.env->fs, file, last, zeroes, sizeof zeroes), HF_OK);
+        f.env->fs->close(f.env->fs, file);
+    } else {
+        remove_file(&f, SEGMENT_2);
+        if (fixture_file_size(&f, "/j/0000000000000003.seg") != NO_FILE)
+            remove_file(&f, "/j/0000000000000003.seg");
+    }
+    ck_assert_int_eq(fixture_open(&f), HF_E_CORRUPT);
+    ck_assert_ptr_nonnull(strstr(f.why, SEGMENT_2));
+    fixture_free(&f);
+}
+END_TEST
+
+static void on_checked(struct hf_log_check *check, int rc)
+{
+    *(int *)check->data = rc;
+}
+
+/* One pass of the scrub. If is_busy, the journal grows and is cut between the steps. */
+static int scrub(struct fixture *f, bool is_busy)
+{
+    int rc = HF_OK;
+    struct hf_log_check check = {.data = &rc, .cb = on_checked, .bytes_max = 2000};
+
+    while (rc == HF_OK && !check.is_done) {
+        rc = 1;
+        hf_journal_check(f->journal, &check);
+        if (is_busy) {
+            fixture_append(f, 1, 10, 500);
+            hf_journal_truncate_prefix(f->journal, hf_journal_durable_index(f->journal) - 30);
+        }
+        while (rc == 1)
+            ck_assert(fixture_step(f));
+        ck_assert_uint_le(check.bytes, HF_JSEG_HEADER_BYTES + 16384u);
+    }
+    snprintf(f->why, sizeof f->why, "%s", check.why);
+    return rc;
+}
+
+START_TEST(scrub_finds_damage_and_nothing_else)
+{
+    static const char *const paths[] = {SEGMENT_1, SEGMENT_1, SEGMENT_2, "/j/vote"};
+    static const uint64_t offsets[] = {20, 4200, 4500, 20};
+    struct fixture f;
+
+    fixture_init(&f, 5, 16384);
+    fixture_must_open(&f);
+    for (uint64_t i = 1; i <= 60; i++) {
+        fixture_append(&f, 1, 1, 500);
+        fixture_wait_durable(&f, i);
+    }
+    ck_assert_int_eq(scrub(&f, false), HF_OK);
+    ck_assert(hf_sim_disk_flip(f.disk, "/j/vote", HF_JVOTE_SLOT_BYTES + 20, 1)); /* one slot suffices */
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        ck_assert(hf_sim_disk_flip(f.disk, paths[i], offsets[i], 1));
+        ck_assert_int_eq(scrub(&f, false), HF_E_CORRUPT);
+        ck_assert_ptr_nonnull(strstr(f.why, paths[i]));
+        ck_assert(hf_sim_disk_flip(f.disk, paths[i], offsets[i], 1));
+    }
+    ck_assert_int_eq(scrub(&f, true), HF_OK);
     fixture_free(&f);
 }
 END_TEST
@@ -450,6 +539,8 @@ Suite *damage_suite(void)
     tcase_add_test(t, look_sees_what_open_finds);
     tcase_add_test(t, damage_names_the_repair);
     tcase_add_test(t, last_batch_before_publication_is_cut);
+    tcase_add_loop_test(t, r75_damage_at_the_end_is_not_taken_for_a_torn_write, 0, 3);
+    tcase_add_test(t, scrub_finds_damage_and_nothing_else);
     tcase_add_test(t, missing_files_are_named);
     tcase_add_test(t, missing_vote_beside_entries_is_refused);
     tcase_add_test(t, newer_formats_are_told_from_damage);

@@ -7,7 +7,7 @@
 static void check_counted(struct fixture *f)
 {
     fixture_run_ms(f, 2000); /* until preparing, sealing and deleting is done */
-    ck_assert_uint_eq(hf_journal_disk_bytes(f->journal) + VOTE_BYTES, hf_sim_disk_used(f->disk));
+    ck_assert_uint_eq(hf_journal_disk_bytes(f->journal) + VOTE_BYTES + HF_JSYNCED_BYTES, hf_sim_disk_used(f->disk));
 }
 
 /* Every file in the directory is counted, whatever the log went through. */
