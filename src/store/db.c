@@ -76,20 +76,6 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DROPPED_CLEAR] = "DELETE FROM dropped",
 };
 
-/* Whether SQLite uses pread or pread64 depends on how it is built. */
-void store_replace_call(const char *name, sqlite3_syscall_ptr call)
-{
-    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    char name64[16];
-    bool is_set;
-
-    HF_ASSERT(vfs != NULL);
-    snprintf(name64, sizeof name64, "%s64", name);
-    is_set = vfs->xSetSystemCall(vfs, name, call) == SQLITE_OK;
-    is_set = vfs->xSetSystemCall(vfs, name64, call) == SQLITE_OK || is_set;
-    HF_ASSERT(is_set);
-}
-
 uint64_t store_now_us(void)
 {
     struct timespec t;

@@ -10,22 +10,28 @@
 
 #define GATHER_BYTES (64u << 10) /* SQLite's own files take less than 128 KiB at once */
 
-/* Begins as zeros. It may not move, and has to outlive the file. */
+typedef int gather_write_fn(void *file, const void *bytes, int n, sqlite3_int64 at);
+
+/* Begins as zeros. */
 struct gather {
-    sqlite3_io_methods methods;      /* first: the file's pointer to them leads here */
-    const sqlite3_io_methods *below; /* the file's own */
+    gather_write_fn *write;
+    void *file;
     bool is_on;
-    int rc;           /* of a write that failed: no sync succeeds behind the gap */
+    int rc;           /* of a write that failed: no sync succeeds after the gap */
     sqlite3_int64 at; /* in the file, of the bytes that wait */
     uint32_t len;
     uint8_t bytes[GATHER_BYTES];
 };
 
-/* Gather the writes to this open log until frames are synced, as each commit does before a reader can see them. An
- * error of a write may then come from a later call on the file: the transaction has to be rolled back after any error.
+/* Gather writes until frames are synced, as each commit does before a reader can see them. */
+void gather_begin(struct gather *g, gather_write_fn *write, void *file);
+/* The transaction has ended. Bytes that still wait were rolled back and are discarded; return whether there were any.
  */
-void gather_begin(struct gather *g, sqlite3_file *wal);
-/* The transaction is over. What waits was rolled back, and is dropped: others may write there now. */
-void gather_end(struct gather *g);
+bool gather_end(struct gather *g);
+/* These return SQLite's code, which may be that of an earlier write. */
+int gather_write(struct gather *g, const void *bytes, int n, sqlite3_int64 at);
+int gather_flush(struct gather *g);
+int gather_before_read(struct gather *g, sqlite3_int64 end);
+int gather_before_sync(struct gather *g);
 
 #endif

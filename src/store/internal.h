@@ -504,6 +504,10 @@ struct synced {
 struct synced synced_read(const char *db_path, const char *vfs_name);
 /* After a commit has succeeded. */
 void synced_write(struct hf_writer *w);
+/* Before SQLite opens the database: refuse it if recovery would drop frames that a checkpoint has copied (R60). */
+int synced_check_wal(const struct refusal *r, const char *vfs_name);
+/* Once r->db is open: create the file in which checkpoints are recorded. */
+int synced_prepare(const struct refusal *r, const char *vfs_name);
 
 /* writer.c: by the 32 upper bits of the hash. */
 void sort_refs(struct row_ref *at, uint32_t n);

@@ -8,12 +8,9 @@
  *
  * Nothing here reads a table from end to end: a start takes as long for 4 GiB as for none. */
 #include "store/internal.h"
-#include "store/pace.h"
-#include "store/warm.h"
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/open.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -132,8 +129,13 @@ int store_refuse(const struct refusal *r, int err, const char *what)
 int store_refuse_sqlite(const struct refusal *r, int sqlite_rc, const char *doing)
 {
     int extended = sqlite3_extended_errcode(r->db);
+    const char *damage = vfs_damage(r->db);
     char what[400];
 
+    if (damage) {
+        snprintf(what, sizeof what, "damaged: %s", damage);
+        return store_refuse(r, HF_E_CORRUPT, what);
+    }
     if ((extended & 0xff) == (sqlite_rc & 0xff))
         snprintf(what, sizeof what, "%s: %s (SQLite %d)", doing, sqlite3_errmsg(r->db), extended);
     else
@@ -253,7 +255,7 @@ int store_quick_check(const struct refusal *r)
         rc = sqlite3_step(st);
     if (rc == SQLITE_ROW)
         text = (const char *)sqlite3_column_text(st, 0);
-    if (!text) {
+    if (!text || vfs_damage(r->db)) {
         err = store_refuse_sqlite(r, rc, "cannot check the file");
     } else if (strcmp(text, "ok") != 0) {
         char what[400];
@@ -517,30 +519,22 @@ static int write_frames_again(sqlite3_file *f, uint8_t *frame, const struct sync
  * that it was synced (synced.c). */
 static int write_log_again(struct refusal *r, const struct hf_store_config *config)
 {
-    sqlite3_vfs *vfs = sqlite3_vfs_find(config->vfs);
-    char *path = hf_asprintf("%s-wal", config->path);
-    sqlite3_file *f = vfs ? hf_calloc(1, (size_t)vfs->szOsFile) : NULL;
     uint8_t *frame = hf_malloc(WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES);
     struct synced synced = synced_read(config->path, config->vfs);
-    int is_there = 0, rc = vfs ? vfs->xAccess(vfs, path, SQLITE_ACCESS_EXISTS, &is_there) : SQLITE_OK;
+    sqlite3_file *f;
+    int rc = vfs_open_beside(config->path, "-wal", config->vfs, false, &f);
 
-    if (rc == SQLITE_OK && is_there) {
-        rc = vfs->xOpen(vfs, path, f, SQLITE_OPEN_READWRITE | SQLITE_OPEN_WAL, NULL);
-        if (rc == SQLITE_OK)
-            rc = write_frames_again(f, frame, &synced);
-        if (f->pMethods)
-            f->pMethods->xClose(f);
-    }
+    if (f)
+        rc = write_frames_again(f, frame, &synced);
+    vfs_close_beside(f);
     hf_free(frame);
-    hf_free(f);
-    hf_free(path);
     return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot store the end of SQLite's log again");
 }
 
 static int open_connection(struct refusal *r, struct connection *c, const struct hf_store_config *config, int flags)
 {
-    int rc = sqlite3_open_v2(config->path, &c->db,
-                             flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, config->vfs);
+    int rc = vfs_connect(config->path, &c->db,
+                         flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, config->vfs);
 
     r->db = c->db;
     if (rc != SQLITE_OK)
@@ -574,14 +568,18 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
     struct hf_writer *w = s->writer;
     bool is_new = false;
     int64_t pages = 0;
-    int rc, err = write_log_again(r, config);
+    int rc, err = synced_check_wal(r, config->vfs);
 
+    if (err == 0)
+        err = write_log_again(r, config);
     if (err == 0)
         err = open_connection(r, &w->c, config, SQLITE_OPEN_CREATE);
     if (err == 0)
         err = store_identify(r, &is_new); /* before anything is changed: a foreign database must stay as it was */
     if (err == 0)
         err = configure(r, w, config, is_new);
+    if (err == 0)
+        err = synced_prepare(r, config->vfs);
     if (err == 0)
         err = read_state(r, s);
     if (err != 0)
@@ -664,21 +662,9 @@ static void count_no_memory(void)
     HF_ASSERT(rc == SQLITE_OK || rc == SQLITE_MISUSE); /* MISUSE: it runs already */
 }
 
-/* SQLite takes a lack of descriptors for a file that cannot be opened, and the store for the end. */
-static void wait_for_descriptors(void)
-{
-    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    int rc = vfs ? vfs->xSetSystemCall(vfs, "open", (sqlite3_syscall_ptr)hf_open) : SQLITE_NOTFOUND;
-
-    HF_ASSERT(rc == SQLITE_OK);
-}
-
 void hf_store_setup(void)
 {
     count_no_memory();
-    wait_for_descriptors();
-    pace_setup();
-    warm_setup();
 }
 
 int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,

@@ -5,13 +5,10 @@
 
 #include "base/sync_steps.h"
 
-#include <errno.h>
 #include <sched.h>
-#include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <time.h>
-#include <unistd.h>
 
 /* Pages here and there, as a checkpoint writes them, take the disk much longer. In a hurry that does not count: many at
  * once are written faster. */
@@ -109,34 +106,9 @@ bool pace_wrote(off_t at, size_t n, pace_sync_fn *sync, void *file)
     return true;
 }
 
-static bool sync_descriptor(void *fd, uint64_t *took_us)
+bool pace_is_refusing(void)
 {
-    uint64_t started_us = store_now_us();
-    int rc = fdatasync(*(int *)fd);
-
-    *took_us = store_now_us() - started_us;
-    return rc == 0;
-}
-
-static ssize_t paced_pwrite(int fd, const void *bytes, size_t n, off_t at)
-{
-    ssize_t rc;
-
-    if (pace.ending_bytes > PACE_ENDING_BYTES) {
-        errno = ECANCELED;
-        return -1;
-    }
-    rc = pwrite(fd, bytes, n, at);
-    if (rc > 0 && !pace_wrote(at, (size_t)rc, sync_descriptor, &fd)) {
-        errno = EIO; /* never ENOSPC, after which the writer would go on with this file */
-        return -1;
-    }
-    return rc;
-}
-
-void pace_setup(void)
-{
-    store_replace_call("pwrite", (sqlite3_syscall_ptr)paced_pwrite);
+    return pace.ending_bytes > PACE_ENDING_BYTES;
 }
 
 void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending)
@@ -150,7 +122,7 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
 /* What is not sent yet counts on: a step of the writer may be shorter than one of these. */
 bool pace_end(void)
 {
-    bool has_refused = pace.ending_bytes > PACE_ENDING_BYTES;
+    bool has_refused = pace_is_refusing();
 
     pace.ending_bytes = 0;
     pace.n_writes = NULL;

@@ -114,7 +114,7 @@ static int open_database(struct hf_show *s, struct refusal *r)
     int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     char *uri = show_make_uri(s->path, s->wal_fd < 0 ? "mode=ro&immutable=1" : "mode=ro"), sql[200];
-    int rc = sqlite3_open_v2(uri, &s->db, flags, s->wal_fd < 0 ? NULL : "unix-none");
+    int rc = vfs_connect(uri, &s->db, flags, s->wal_fd < 0 ? NULL : "unix-none");
 
     hf_free(uri);
     r->db = s->db;

@@ -1,69 +1,212 @@
-/* synced.c: a note beside the database, in DB-synced, of how much of SQLite's log was synced: the salts of the log, and
- * where the last frame begins, which SQLite may leave to the next commit's sync. Written after a commit's sync has
- * succeeded, so the note need not be synced itself: if it is lost, a start writes all of the log again (open.c), which
- * takes seconds for a large one. A note about another log says nothing. */
-#include "store/internal.h"
+/* synced.c: the file DB-synced, which has two records about SQLite's WAL. A record about another log says nothing.
+ *
+ * At byte 0, how much of the WAL was synced: its salts, and u64 where the last frame begins, which SQLite may leave to
+ * the next commit's sync. It is written after a commit's sync has succeeded and need not be synced itself: if it is
+ * lost, a start writes all of the log again (open.c), which takes seconds for a large one.
+ *
+ * At byte 512, the last checkpoint of a database with checksums: the salts, u32 number of frames, u32 1 if the database
+ * has all of them, u64 XXH3-64 of these. SQLite's recovery silently stops at a damaged frame. That yields an earlier
+ * state only until a checkpoint has begun; afterwards it yields a mixture of two states in which every page is valid.
+ * So this record is synced before a checkpoint writes, and again before the WAL can be reset (R60). */
+#include "store/vfs_file.h"
 
-#include "base/mem.h"
+#include "base/log.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
-#define NOTE_BYTES (WAL_SALTS_BYTES + 8)
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
-static sqlite3_file *open_note(sqlite3_vfs *vfs, const char *db_path, int flags)
-{
-    char *path = hf_asprintf("%s-synced", db_path);
-    sqlite3_file *f = hf_calloc(1, (size_t)vfs->szOsFile);
+#define SUFFIX           "-synced"
+#define NOTE_BYTES       (WAL_SALTS_BYTES + 8)
+#define CHECKPOINT_AT    512
+#define FRAMES_AT        WAL_SALTS_BYTES
+#define COMPLETE_AT      (FRAMES_AT + 4)
+#define CHECKSUM_AT      (COMPLETE_AT + 4)
+#define CHECKPOINT_BYTES (CHECKSUM_AT + 8)
 
-    if (vfs->xOpen(vfs, path, f, flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_WAL, NULL) != SQLITE_OK) {
-        if (f->pMethods)
-            f->pMethods->xClose(f);
-        hf_free(f);
-        f = NULL;
-    }
-    hf_free(path);
-    return f;
-}
-
-static void close_note(sqlite3_file *f)
-{
-    f->pMethods->xClose(f);
-    hf_free(f);
-}
+/* ---- commits ------------------------------------------------------------------------------------- */
 
 struct synced synced_read(const char *db_path, const char *vfs_name)
 {
-    sqlite3_vfs *vfs = sqlite3_vfs_find(vfs_name);
-    sqlite3_file *f = vfs ? open_note(vfs, db_path, 0) : NULL;
     struct synced synced = {0};
     uint8_t note[NOTE_BYTES];
+    sqlite3_file *f;
 
-    if (!f)
-        return synced;
-    if (f->pMethods->xRead(f, note, NOTE_BYTES, 0) == SQLITE_OK) {
+    (void)vfs_open_beside(db_path, SUFFIX, vfs_name, false, &f);
+    if (f && f->pMethods->xRead(f, note, NOTE_BYTES, 0) == SQLITE_OK) {
         memcpy(synced.salts, note, WAL_SALTS_BYTES);
         synced.end = (int64_t)hf_load_u64(note + WAL_SALTS_BYTES);
     }
-    close_note(f);
+    vfs_close_beside(f);
     return synced;
 }
 
 void synced_write(struct hf_writer *w)
 {
     sqlite3_file *wal = writer_wal_file(w), *f;
-    sqlite3_vfs *vfs = NULL;
     uint8_t note[NOTE_BYTES];
 
     if (atomic_load(&w->is_abandoned))
         return;
-    if (w->wal_pages == 0 || !wal || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK ||
-        sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs) != SQLITE_OK || !vfs)
+    if (w->wal_pages == 0 || !wal || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK)
         return;
-    hf_store_u64(note + WAL_SALTS_BYTES,
-                 WAL_HEADER_BYTES + (uint64_t)(w->wal_pages - 1) * (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES));
-    f = open_note(vfs, w->path, SQLITE_OPEN_CREATE);
-    if (!f)
-        return;
-    (void)f->pMethods->xWrite(f, note, NOTE_BYTES, 0);
-    close_note(f);
+    hf_store_u64(note + WAL_SALTS_BYTES, WAL_HEADER_BYTES + (uint64_t)(w->wal_pages - 1) * WAL_FRAME_BYTES);
+    (void)vfs_open_beside(w->path, SUFFIX, ((struct vfs_file *)wal)->below_name, true, &f);
+    if (f)
+        (void)f->pMethods->xWrite(f, note, NOTE_BYTES, 0);
+    vfs_close_beside(f);
+}
+
+/* ---- checkpoints --------------------------------------------------------------------------------- */
+
+static int write_checkpoint(sqlite3_file *f, const struct wal_extent *extent, bool is_complete)
+{
+    uint8_t record[CHECKPOINT_BYTES];
+    int rc;
+
+    memcpy(record, extent->salts, WAL_SALTS_BYTES);
+    hf_store_u32(record + FRAMES_AT, extent->n_frames);
+    hf_store_u32(record + COMPLETE_AT, is_complete);
+    hf_store_u64(record + CHECKSUM_AT, XXH3_64bits(record, CHECKSUM_AT));
+    rc = f->pMethods->xWrite(f, record, sizeof record, CHECKPOINT_AT);
+    return rc == SQLITE_OK ? f->pMethods->xSync(f, SQLITE_SYNC_NORMAL) : rc;
+}
+
+/* A record that is missing or damaged reads as a complete checkpoint of no frames. */
+static int read_checkpoint(sqlite3_file *f, struct wal_extent *extent, bool *is_complete)
+{
+    uint8_t record[CHECKPOINT_BYTES];
+    int rc = f ? f->pMethods->xRead(f, record, sizeof record, CHECKPOINT_AT) : SQLITE_IOERR_SHORT_READ;
+
+    *extent = (struct wal_extent){0};
+    *is_complete = true;
+    if (rc == SQLITE_OK && hf_load_u64(record + CHECKSUM_AT) == XXH3_64bits(record, CHECKSUM_AT)) {
+        memcpy(extent->salts, record, WAL_SALTS_BYTES);
+        extent->n_frames = hf_load_u32(record + FRAMES_AT);
+        *is_complete = hf_load_u32(record + COMPLETE_AT) != 0;
+    }
+    return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_OK : rc;
+}
+
+/* It never creates the file: the database may have been deleted, or may not be a node's. */
+int synced_checkpoint(const char *db_path, const char *below, const struct wal_extent *extent, bool is_complete)
+{
+    sqlite3_file *f;
+    int rc = vfs_open_beside(db_path, SUFFIX, below, false, &f);
+
+    if (f)
+        rc = write_checkpoint(f, extent, is_complete);
+    vfs_close_beside(f);
+    return rc;
+}
+
+int synced_prepare(const struct refusal *r, const char *vfs_name)
+{
+    const struct wal_extent none = {0};
+    sqlite3_int64 size = 0;
+    sqlite3_file *f;
+    int rc;
+
+    if (!vfs_has_checksums(r->db))
+        return 0;
+    rc = vfs_open_beside(r->path, SUFFIX, vfs_name, true, &f);
+    if (rc == SQLITE_OK)
+        rc = f->pMethods->xFileSize(f, &size);
+    if (rc == SQLITE_OK && size < CHECKPOINT_AT + CHECKPOINT_BYTES)
+        rc = write_checkpoint(f, &none, true);
+    vfs_close_beside(f);
+    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot create its " SUFFIX " file");
+}
+
+/* ---- the check before recovery ------------------------------------------------------------------- */
+
+static bool is_stored(const uint32_t sum[2], const uint8_t *big_endian)
+{
+    for (unsigned i = 0; i < 8; i++)
+        if (big_endian[i] != (uint8_t)(sum[i / 4] >> (24 - 8 * (i % 4))))
+            return false;
+    return true;
+}
+
+/* Count the frames of the extent that SQLite's recovery will accept; -1 if the header is not that of this log. */
+static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent, int64_t *n)
+{
+    const uint8_t *salts = extent->salts;
+    uint8_t frame[WAL_FRAME_BYTES];
+    uint32_t sum[2] = {0, 0};
+    int rc = wal->pMethods->xRead(wal, frame, WAL_HEADER_BYTES, 0);
+
+    *n = -1;
+    if (rc == SQLITE_OK) {
+        wal_checksum(sum, frame, WAL_HEADER_BYTES - 8);
+        if (is_stored(sum, frame + WAL_HEADER_BYTES - 8) && memcmp(frame + WAL_SALTS_AT, salts, WAL_SALTS_BYTES) == 0)
+            *n = 0;
+    }
+    while (*n >= 0 && *n < extent->n_frames) {
+        rc = wal->pMethods->xRead(wal, frame, sizeof frame, WAL_HEADER_BYTES + *n * WAL_FRAME_BYTES);
+        if (rc != SQLITE_OK)
+            break;
+        wal_checksum(sum, frame, 8);
+        wal_checksum(sum, frame + WAL_FRAME_HEADER_BYTES, STORE_PAGE_BYTES);
+        if (memcmp(frame + 8, salts, WAL_SALTS_BYTES) != 0 || !is_stored(sum, frame + WAL_FRAME_HEADER_BYTES - 8))
+            break;
+        ++*n;
+    }
+    return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_OK : rc;
+}
+
+/* The WAL was lost, or another program has completed the checkpoint and deleted it. Only the rows show which. */
+static int verify_without_wal(const struct refusal *r, const char *vfs_name, sqlite3_file *note)
+{
+    const struct wal_extent none = {0};
+    struct hf_store_info info;
+    int rc, err;
+
+    HF_LOG_WARN("store", "the write-ahead log of an interrupted checkpoint is gone; verifying the database", "path=%s",
+                r->path);
+    err = hf_store_verify(r->path, vfs_name, &info, NULL, NULL, r->why, r->why_size);
+    if (err == HF_E_CORRUPT)
+        return store_refuse(r, err, "damaged: the write-ahead log of an interrupted checkpoint is missing");
+    if (err != 0 && err != HF_E_NOENT)
+        return err;
+    hf_store_info_free(&info);
+    rc = write_checkpoint(note, &none, true);
+    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot write its " SUFFIX " file");
+}
+
+static int refuse_wal(const struct refusal *r, int64_t n_valid)
+{
+    char part[40] = "the header", what[160];
+
+    if (n_valid >= 0)
+        snprintf(part, sizeof part, "frame %" PRId64, n_valid + 1);
+    snprintf(what, sizeof what, "damaged: %s of the write-ahead log is invalid, and a checkpoint of it has begun",
+             part);
+    return store_refuse(r, HF_E_CORRUPT, what);
+}
+
+int synced_check_wal(const struct refusal *r, const char *vfs_name)
+{
+    struct wal_extent extent = {0};
+    sqlite3_file *note, *wal = NULL;
+    bool is_complete = true;
+    int64_t n_valid = -1;
+    int err = 0, rc = vfs_open_beside(r->path, SUFFIX, vfs_name, false, &note);
+
+    if (rc == SQLITE_OK)
+        rc = read_checkpoint(note, &extent, &is_complete);
+    if (rc == SQLITE_OK && extent.n_frames != 0)
+        rc = vfs_open_beside(r->path, "-wal", vfs_name, false, &wal);
+    if (wal)
+        rc = count_valid_frames(wal, &extent, &n_valid);
+    if (rc != SQLITE_OK)
+        err = store_refuse(r, store_translate(rc), "cannot read the write-ahead log or the " SUFFIX " file");
+    else if (n_valid < 0 ? !is_complete : n_valid < extent.n_frames)
+        err = wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name, note);
+    vfs_close_beside(wal);
+    vfs_close_beside(note);
+    return err;
 }

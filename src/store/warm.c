@@ -9,7 +9,6 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
-#include <unistd.h>
 
 #define READ_BYTES_MAX 8192u /* longer reads are of whole files, which the kernel reads ahead itself */
 /* A piece is not asked for again for so long. It is on its way, or the page cache has no room for it. */
@@ -42,30 +41,29 @@ static void ask_for_piece(int fd, off_t at)
     (void)posix_fadvise(fd, (off_t)(piece * WARM_PIECE_BYTES), WARM_PIECE_BYTES, POSIX_FADV_WILLNEED);
 }
 
-static ssize_t warming_pread(int fd, void *bytes, size_t n, off_t at)
+enum warm_read warm_read(int fd, void *bytes, size_t n, off_t at)
 {
     struct iovec all = {bytes, n};
     ssize_t rc;
 
     if (n > READ_BYTES_MAX || atomic_load_explicit(&file_bytes_max, memory_order_relaxed) == 0)
-        return pread(fd, bytes, n, at);
+        return WARM_NOT_READ;
     rc = preadv2(fd, &all, 1, at, RWF_NOWAIT);
     /* Less says nothing about the end of the file: Linux 5.9 and 5.10 even return 0 for a page that they lack. */
     if (rc == (ssize_t)n)
-        return rc;
+        return WARM_READ;
     if (rc < 0 && errno != EAGAIN) /* some file systems cannot tell */
-        return pread(fd, bytes, n, at);
+        return WARM_NOT_READ;
     thread.n_misses++;
     /* Only a thread that waits asks for pieces, so that the disk sets their pace. Hundreds at once would stand before
      * the journal's next sync. */
     if (!thread.never_waits) {
         ask_for_piece(fd, at);
-        return pread(fd, bytes, n, at);
+        return WARM_NOT_READ;
     }
     (void)posix_fadvise(fd, at, (off_t)n, POSIX_FADV_WILLNEED); /* older kernels have not begun to read it */
     thread.has_refused = true;
-    errno = EAGAIN;
-    return -1;
+    return WARM_REFUSED;
 }
 
 uint64_t warm_count_misses(void)
@@ -83,11 +81,6 @@ bool warm_wait_again(void)
 {
     thread.never_waits = false;
     return thread.has_refused;
-}
-
-void warm_setup(void)
-{
-    store_replace_call("pread", (sqlite3_syscall_ptr)warming_pread);
 }
 
 void hf_store_set_warm_bytes(uint64_t bytes)

@@ -7,11 +7,18 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define WARM_PIECE_BYTES (512u << 10)
 
-/* Once a process, before any database is opened. Nothing changes until hf_store_set_warm_bytes is called. */
-void warm_setup(void);
+enum warm_read {
+    WARM_READ,     /* from the page cache */
+    WARM_NOT_READ, /* the caller reads in the usual way */
+    WARM_REFUSED,  /* see warm_never_wait */
+};
+/* Called by the VFS (vfs.h) before each read of a real file. It does nothing until hf_store_set_warm_bytes is called.
+ */
+enum warm_read warm_read(int fd, void *bytes, size_t n, off_t at);
 /* Return how many of this thread's reads have not found their page in the page cache. */
 uint64_t warm_count_misses(void);
 /* Between these two, a read of this thread that would wait for the disk fails instead, and its page is on the way.

@@ -334,10 +334,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 
 static void begin(struct hf_writer *w)
 {
-    sqlite3_file *wal = writer_wal_file(w);
-
-    if (wal)
-        gather_begin(&w->gather, wal);
+    vfs_gather_begin(w->c.db);
     w->started_us = store_now_us();
     w->next = w->run_end = w->next_touch = 0;
     sort_refs(w->gen.rows.at, w->gen.rows.n);
@@ -388,13 +385,15 @@ static void show_wal_bytes(struct hf_writer *w)
 
 static void commit(struct hf_writer *w)
 {
+    bool has_discarded;
+
     write_meta(w);
     hf_crash_point("state-before-commit");
     run(w, STMT_COMMIT);
     if (w->c.err != 0)
         return;
-    HF_ASSERT(w->gather.len == 0);
-    gather_end(&w->gather); /* a commit that changes no page has no sync */
+    has_discarded = vfs_gather_end(w->c.db); /* a commit that changes no page has no sync */
+    HF_ASSERT(!has_discarded);
     synced_write(w);
     hf_crash_point("state-committed");
     w->has_garbage = w->has_garbage || w->committed_dropped != w->gen.last_dropped;
@@ -562,7 +561,7 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
         break;
     }
     if (w->c.err != 0) {
-        gather_end(&w->gather);
+        vfs_gather_end(w->c.db);
         return HF_WRITE_FAILED;
     }
     return w->phase == PHASE_IDLE ? HF_WRITTEN : HF_WRITTEN_PART;
@@ -625,7 +624,7 @@ void hf_writer_free(struct hf_writer *w)
     if (!w)
         return;
     connection_reset(&w->c);
-    gather_end(&w->gather);
+    vfs_gather_end(w->c.db);
     if ((unsigned)w->wal_pages >= END_CHECKPOINT_PAGES)
         sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     connection_close(&w->c);

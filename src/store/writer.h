@@ -6,8 +6,8 @@
 #include "base/buf.h"
 #include "base/stats.h"
 #include "store/cache.h"
-#include "store/gather.h"
 #include "store/store.h"
+#include "store/vfs.h"
 
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -99,8 +99,6 @@ void connection_fail_damaged(struct connection *c, const char *what);
 void bind_slice(sqlite3_stmt *st, int i, struct hf_slice v); /* as a blob */
 /* For histograms only: no result depends on it. */
 uint64_t store_now_us(void);
-/* Make SQLite call this function instead of "pread" or "pwrite". */
-void store_replace_call(const char *name, sqlite3_syscall_ptr call);
 
 /* Statements for the writer, beside the rows: each with its values, in the order in which they are to be run. */
 void steps_put(struct hf_buf *steps, enum stmt which, const char *types, ...); /* i = int64_t, b = struct hf_slice as a
@@ -158,7 +156,6 @@ struct hf_writer {
         struct hf_gauge *wal_bytes, *database_bytes;
         struct hf_counter *rows_written;
     } stats;
-    struct gather gather;
 };
 
 /* Frees the generation's rows that the cache does not have; see cache_free. */

@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "base/util.h"
+#include "store/gather.h"
 #include "store/internal.h"
 
 #include <string.h>
@@ -11,7 +12,6 @@
 #define FILE_BYTES  (WAL_HEADER_BYTES + FRAMES * FRAME_BYTES)
 
 static struct {
-    sqlite3_file file;
     uint8_t bytes[FILE_BYTES];
     sqlite3_int64 size;
     unsigned n_writes, n_unaligned, n_syncs;
@@ -20,7 +20,7 @@ static struct {
 static uint8_t expected[FILE_BYTES];
 static struct gather gather;
 
-static int disk_write(sqlite3_file *f, const void *bytes, int n, sqlite3_int64 at)
+static int disk_write(void *f, const void *bytes, int n, sqlite3_int64 at)
 {
     (void)f;
     if (++disk.n_writes == disk.failing_write)
@@ -32,44 +32,18 @@ static int disk_write(sqlite3_file *f, const void *bytes, int n, sqlite3_int64 a
     return SQLITE_OK;
 }
 
-static int disk_read(sqlite3_file *f, void *bytes, int n, sqlite3_int64 at)
-{
-    (void)f;
-    memcpy(bytes, disk.bytes + at, (size_t)n);
-    return SQLITE_OK;
-}
-
-static int disk_sync(sqlite3_file *f, int flags)
-{
-    (void)f;
-    (void)flags;
-    disk.n_syncs++;
-    return SQLITE_OK;
-}
-
-static int disk_size(sqlite3_file *f, sqlite3_int64 *size)
-{
-    (void)f;
-    *size = disk.size;
-    return SQLITE_OK;
-}
-
 static void set_up(void)
 {
-    static const sqlite3_io_methods methods = {
-        .iVersion = 1, .xWrite = disk_write, .xRead = disk_read, .xSync = disk_sync, .xFileSize = disk_size};
-
     memset(&disk, 0, sizeof disk);
     memset(expected, 0, sizeof expected);
     memset(&gather, 0, sizeof gather);
-    disk.file.pMethods = &methods;
-    gather_begin(&gather, &disk.file);
+    gather_begin(&gather, disk_write, NULL);
 }
 
 static int fill(size_t at, size_t n, unsigned with)
 {
     memset(expected + at, (int)(with % 255 + 1), n);
-    return disk.file.pMethods->xWrite(&disk.file, expected + at, (int)n, (sqlite3_int64)at);
+    return gather_write(&gather, expected + at, (int)n, (sqlite3_int64)at);
 }
 
 /* As SQLite does. */
@@ -83,7 +57,10 @@ static int write_frame(unsigned i, unsigned with)
 
 static int sync_file(void)
 {
-    return disk.file.pMethods->xSync(&disk.file, SQLITE_SYNC_NORMAL);
+    int rc = gather_before_sync(&gather);
+
+    disk.n_syncs += rc == SQLITE_OK;
+    return rc;
 }
 
 START_TEST(test_the_frames_of_a_new_log_go_in_aligned_pieces)
@@ -111,8 +88,6 @@ END_TEST
 /* Frames are appended, overwritten and read again, mostly the last ones. _i is the seed. */
 START_TEST(test_the_file_is_what_plain_writes_would_make_it)
 {
-    uint8_t frame[FRAME_BYTES];
-    sqlite3_int64 size;
     struct hf_prng p;
 
     hf_prng_seed(&p, (uint64_t)_i);
@@ -125,11 +100,11 @@ START_TEST(test_the_file_is_what_plain_writes_would_make_it)
         } else if (what == 7) {
             ck_assert_int_eq(write_frame((unsigned)(n - back), step), SQLITE_OK);
         } else if (what == 8) {
-            ck_assert_int_eq(disk.file.pMethods->xRead(&disk.file, frame, sizeof frame, (sqlite3_int64)at), SQLITE_OK);
-            ck_assert_mem_eq(frame, expected + at, sizeof frame);
+            ck_assert_int_eq(gather_before_read(&gather, (sqlite3_int64)(at + FRAME_BYTES)), SQLITE_OK);
+            ck_assert_mem_eq(disk.bytes + at, expected + at, FRAME_BYTES);
         } else if (back < 4) {
-            ck_assert_int_eq(disk.file.pMethods->xFileSize(&disk.file, &size), SQLITE_OK);
-            ck_assert_int_eq(size, WAL_HEADER_BYTES + (sqlite3_int64)n * FRAME_BYTES);
+            ck_assert_int_eq(gather_flush(&gather), SQLITE_OK);
+            ck_assert_int_eq(disk.size, WAL_HEADER_BYTES + (sqlite3_int64)n * FRAME_BYTES);
         }
     }
     ck_assert_int_eq(sync_file(), SQLITE_OK);
@@ -140,17 +115,15 @@ END_TEST
 /* Whoever was told of it first. */
 START_TEST(test_no_sync_succeeds_behind_a_write_that_failed)
 {
-    sqlite3_int64 size;
-
     disk.failing_write = 1;
     ck_assert_int_eq(write_frame(0, 1), SQLITE_OK);
-    ck_assert_int_eq(disk.file.pMethods->xFileSize(&disk.file, &size), SQLITE_FULL);
+    ck_assert_int_eq(gather_flush(&gather), SQLITE_FULL);
     (void)write_frame(1, 2);
     ck_assert_int_eq(sync_file(), SQLITE_FULL);
     ck_assert_uint_eq(disk.n_syncs, 0);
 
     gather_end(&gather);
-    gather_begin(&gather, &disk.file);
+    gather_begin(&gather, disk_write, NULL);
     ck_assert_int_eq(write_frame(0, 3), SQLITE_OK);
     ck_assert_int_eq(write_frame(1, 4), SQLITE_OK);
     ck_assert_int_eq(sync_file(), SQLITE_OK);
