@@ -78,10 +78,10 @@ static int open_at_rest(struct refusal *r, const char *vfs_name, bool is_immutab
     if (is_immutable) {
         struct hf_buf uri = {0};
         put_uri(&uri, r->path);
-        rc = sqlite3_open_v2((const char *)uri.data, &r->db, flags | SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, vfs_name);
+        rc = vfs_connect((const char *)uri.data, &r->db, flags | SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, vfs_name);
         hf_buf_free(&uri);
     } else {
-        rc = sqlite3_open_v2(r->path, &r->db, flags | SQLITE_OPEN_READWRITE, vfs_name);
+        rc = vfs_connect(r->path, &r->db, flags | SQLITE_OPEN_READWRITE, vfs_name);
     }
     snprintf(sql, sizeof sql,
              "PRAGMA cache_size = -%d; PRAGMA mmap_size = 0; PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF;"

@@ -71,7 +71,7 @@ static int fail_source(const struct hf_store_hold *h, int err, const char *what)
 /* Never checkpoints by itself, also not when it is closed. */
 static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
 {
-    int rc = sqlite3_open_v2(h->path, out, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, h->vfs);
+    int rc = vfs_connect(h->path, out, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, h->vfs);
     char sql[160];
 
     if (rc != SQLITE_OK) {
