@@ -7,6 +7,7 @@
 #include "apply/apply.h"
 
 #include "apply/internal.h"
+#include "apply/wrong.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -100,7 +101,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
 
     for (; hf_entry_next(reader, &op, &payload); position++) {
         const struct hf_command *command = hf_command_by_op(op);
-        struct hf_reader in = hf_reader(payload);
+        struct hf_reader in = hf_reader(hf_wrong_payload(payload));
 
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));

@@ -52,6 +52,7 @@ struct hf_state_entry {
     struct hf_apply_result result; /* filled when wants_replies; owned by the caller in cb */
     struct hf_state_entry *next;   /* private */
     uint64_t given_ns;             /* private */
+    uint8_t digest[16];            /* private: of the state after it */
 };
 
 /* A read on its way. args must stay valid until cb. */
@@ -105,6 +106,8 @@ struct hf_state_events {
     /* A user has this text from now on ("" = is gone): each one that is there after open and after a swap, then each
      * change, before the answers to the entry that made it. May be NULL. */
     void (*on_user)(void *data, struct hf_slice name, struct hf_slice text);
+    /* The digest of the state at this index: from inside hf_state_open, and then after each entry. May be NULL. */
+    void (*on_digest)(void *data, uint64_t index, const uint8_t digest[16]);
     /* Earliest expiry (log time ms, 0 = none) changed. */
     void (*on_next_due)(void *data, int64_t due_ms);
     /* After hf_state_feed returned false: half of the queue is applied, more entries may come. May be NULL. */

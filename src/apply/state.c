@@ -95,6 +95,7 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
         err = HF_E_CANCELED;
         hf_store_fail(j->st->store, err, "a script was interrupted");
     }
+    memcpy(req->digest, hf_store_meta(j->st->store)->digest, sizeof req->digest);
     hf_counter_add(j->st->stats.entries, 1);
     if (result)
         hf_counter_add(j->st->stats.commands, result->n);
@@ -366,8 +367,11 @@ static void tell_first_settings(struct hf_state *st)
 
 static void deliver_entry(struct hf_state *st, struct hf_state_entry *req, bool is_done)
 {
-    if (is_done && req->entry->index > st->applied_index)
+    if (is_done && req->entry->index > st->applied_index) {
         st->applied_index = req->entry->index;
+        if (st->events.on_digest)
+            st->events.on_digest(st->events.data, st->applied_index, req->digest);
+    }
     req->is_failed = !is_done;
     if (is_done) {
         uint64_t now_ns = st->env->boot_ns(st->env);
@@ -731,6 +735,8 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     hf_buf_put(&st->configuration, meta->configuration.ptr, meta->configuration.len);
     meta->configuration = hf_buf_slice(&st->configuration);
     st->applied_index = st->queued_index = hf_store_meta(st->store)->applied_index;
+    if (events->on_digest)
+        events->on_digest(events->data, st->applied_index, hf_store_meta(st->store)->digest);
     st->time_ms = hf_store_log_time_ms(st->store);
     st->first_due_ms = hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);

@@ -363,6 +363,7 @@ struct hf_node_status {
     uint32_t n_copies;
     const struct hf_node_copy_status *copies;
     uint64_t journal_bytes_max; /* what the journal on disk is kept under */
+    struct hf_slice integrity;  /* the lines of that section of INFO */
 };
 
 /* Metrics that INFO reads from the registry by name and that other folders count: whoever counts one registers it

@@ -64,6 +64,8 @@ struct hf_consensus_events {
     void (*on_link_up)(void *data, struct hf_link *link);
     void (*on_link_down)(void *data, struct hf_link *link);
     void (*on_message)(void *data, struct hf_link *link, uint8_t type, struct hf_slice payload);
+    /* A message on the RAFT channel of a type that consensus does not know. May be NULL. */
+    void (*on_note)(void *data, uint64_t member, uint8_t type, struct hf_slice payload);
     /* A member needs the state itself, at an index >= at_least: this node leads and its log begins after what the
      * member has. Repeated while that is so. */
     void (*on_behind)(void *data, uint64_t member, uint64_t at_least);
@@ -265,6 +267,8 @@ enum hf_role hf_consensus_role(const struct hf_consensus *c);
 uint32_t hf_consensus_entry_pause_us(const struct hf_consensus *c);
 uint64_t hf_consensus_term(const struct hf_consensus *c);
 uint64_t hf_consensus_leader(const struct hf_consensus *c); /* 0 = none known in the current term */
+/* Sends a small message for on_note of a member. It is dropped if the member is not connected. */
+void hf_consensus_send_note(struct hf_consensus *c, uint64_t member, uint8_t type, struct hf_slice payload);
 /* Dialed PROXY link to a member, NULL when not connected. */
 struct hf_link *hf_consensus_proxy_link(struct hf_consensus *c, uint64_t node_id);
 /* Tell the other members whether this node's disk is low on space (R15). */

@@ -740,9 +740,16 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
     }
     default:
         /* A newer member may know more kinds of messages; they are optional by rule. */
-        HF_LOG_DEBUG("consensus", "unknown message ignored", "member=%" PRIu64 " type=%d", from, (int)type);
+        if (c->events.on_note && hf_consensus_knows(c, from))
+            c->events.on_note(c->events.data, from, type, payload);
         return;
     }
+}
+
+void hf_consensus_send_note(struct hf_consensus *c, uint64_t member, uint8_t type, struct hf_slice payload)
+{
+    if (c->is_raft_open && hf_peers_link(c->peers, member, HF_CHANNEL_RAFT))
+        hf_consensus_send_simple(c, member, type, payload);
 }
 
 void hf_consensus_send_status(struct hf_consensus *c)

@@ -3,6 +3,7 @@
 #ifndef HF_INTEGRITY_INTEGRITY_H
 #define HF_INTEGRITY_INTEGRITY_H
 
+#include "base/buf.h"
 #include "base/env.h"
 #include "base/stats.h"
 
@@ -62,6 +63,12 @@ const struct hf_fault *hf_integrity_last(const struct hf_integrity *g);
 const char *hf_integrity_action(const struct hf_integrity *g);
 /* Whether the state is damaged or outvoted: the node must not answer from it or copy it. */
 bool hf_integrity_is_state_bad(const struct hf_integrity *g);
+
+#define HF_FAULT_SUMMARY_BYTES (2 * HF_FAULT_TEXT_BYTES + 160)
+/* The present fault with its range and the action, as one line. False, and nothing is written, if there is none. */
+bool hf_integrity_describe(struct hf_integrity *g, char out[HF_FAULT_SUMMARY_BYTES]);
+/* Appends its lines of INFO. */
+void hf_integrity_put_info(struct hf_integrity *g, struct hf_buf *out);
 
 /* "ok", "undecided", "outvoted", "state-damaged" or "journal-damaged". */
 const char *hf_fault_name(enum hf_fault_kind kind);

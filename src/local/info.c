@@ -408,6 +408,11 @@ static void put_copies(struct info *info)
     }
 }
 
+static void put_integrity(struct info *info)
+{
+    hf_buf_put(&info->text, info->st->integrity.ptr, info->st->integrity.len);
+}
+
 static void put_errorstats(struct info *info)
 {
     struct hf_error_stats errors = hf_error_stats(info->st->stats);
@@ -445,6 +450,7 @@ static const struct info_section {
     {"raft", "Raft", true, put_raft},
     {"members", "Members", true, put_members},
     {"copies", "Copies", true, put_copies},
+    {"integrity", "Integrity", true, put_integrity},
 };
 
 static bool is_all(struct hf_slice word)

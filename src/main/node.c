@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "integrity/compare.h"
 #include "main/space.h"
 
 #include <inttypes.h>
@@ -17,6 +18,7 @@ struct hf_node {
     struct hf_stats *stats;
     char *dir;
     struct hf_integrity *integrity;
+    struct hf_compare *compare;
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_proposer *proposer;
@@ -113,6 +115,11 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
         hf_proxy_on_message(node->proxy, link, type, payload);
 }
 
+static void on_note(void *data, uint64_t member, uint8_t type, struct hf_slice payload)
+{
+    hf_compare_on_message(((struct hf_node *)data)->compare, member, type, payload);
+}
+
 static void on_behind(void *data, uint64_t member, uint64_t at_least)
 {
     struct hf_node *node = data;
@@ -146,6 +153,7 @@ static void on_swapped(struct hf_state_swap *swap)
     hf_gauge_set(node->durable_gauge, (int64_t)swap->meta.applied_index);
     if (node->is_closing)
         return;
+    hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
     hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
     hf_operator_on_durable(node->operator, swap->meta.applied_index);
     hf_consensus_installed(node->consensus);
@@ -230,6 +238,11 @@ static void on_durable(void *data, const struct hf_store_meta *meta)
         hf_operator_on_durable(node->operator, meta->applied_index);
     hf_consensus_state_durable(node->consensus, meta->applied_index, meta->applied_term, meta->configuration_index,
                                meta->configuration);
+}
+
+static void on_digest(void *data, uint64_t index, const uint8_t digest[16])
+{
+    hf_compare_on_digest(((struct hf_node *)data)->compare, index, digest);
 }
 
 static void on_room(void *data)
@@ -349,6 +362,23 @@ static uint64_t applied_index(void *data)
     return node->state ? hf_state_applied_index(node->state) : 0;
 }
 
+static uint32_t list_members(void *data, struct hf_compare_member out[HF_COMPARE_MEMBERS_MAX])
+{
+    struct hf_consensus_status status;
+    uint32_t n = 0;
+
+    hf_consensus_status(((struct hf_node *)data)->consensus, &status);
+    for (const struct hf_consensus_member *m = status.members; m < status.members + status.n_members; m++)
+        if (strcmp(m->role, "spare") != 0)
+            out[n++] = (struct hf_compare_member){m->id, strcmp(m->role, "voter") == 0, m->id == status.node_id};
+    return n;
+}
+
+static void send_note(void *data, uint64_t member, uint8_t type, struct hf_slice payload)
+{
+    hf_consensus_send_note(((struct hf_node *)data)->consensus, member, type, payload);
+}
+
 /* ---- life --------------------------------------------------------------------------------------------- */
 
 static struct hf_node_status *take_status(void *data)
@@ -376,6 +406,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                      .on_link_up = on_link_up,
                                      .on_link_down = on_link_down,
                                      .on_message = on_message,
+                                     .on_note = on_note,
                                      .on_behind = on_behind,
                                      .on_caught_up = on_caught_up,
                                      .take_copy = take_copy,
@@ -403,6 +434,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     struct hf_dispatch_config dc = config->dispatch;
     struct hf_state_events se = {.data = node,
                                  .on_durable = on_durable,
+                                 .on_digest = on_digest,
                                  .on_setting = on_setting,
                                  .on_user = on_user,
                                  .on_next_due = on_next_due,
@@ -410,6 +442,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                  .on_feed = on_feed,
                                  .on_failed = on_state_failed};
     struct hf_integrity_events ie = {.data = node, .applied_index = applied_index};
+    struct hf_compare_events cme = {.data = node, .members = list_members, .send = send_note};
     struct hf_space_config space = {.dir = config->consensus.dir, .free_bytes_min = config->free_bytes_min};
     struct hf_state_config sc = config->state;
     struct hf_operator_config oc = config->operate;
@@ -432,6 +465,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     rc = hf_consensus_open(env, &config->consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)
         goto fail;
+    node->compare = hf_compare_open(env, node->dir, node->integrity, &cme, stats);
     path = hf_asprintf("%s/state-%" PRIu64 ".db", node->dir, hf_consensus_generation(node->consensus));
     sc.store.path = path;
     sc.journal_last_index = hf_consensus_last_index(node->consensus);
@@ -556,6 +590,7 @@ void hf_node_close(struct hf_node *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_rights_close(node->rights);
+    hf_compare_close(node->compare);
     hf_integrity_close(node->integrity);
     hf_free(node->swap_path);
     hf_free(node->dir);
@@ -617,6 +652,8 @@ struct status_block {
     struct hf_node_copy_status copies[HF_STATUS_COPIES_MAX];
     char data_dir[512];
     char space[HF_SPACE_PROBLEM_BYTES];
+    char fault[HF_FAULT_SUMMARY_BYTES];
+    char integrity[]; /* lines of INFO */
 };
 
 static void fill_copies(struct hf_node *node, struct status_block *b)
@@ -639,10 +676,23 @@ static void fill_copies(struct hf_node *node, struct status_block *b)
     }
 }
 
+static struct status_block *new_status_block(struct hf_node *node)
+{
+    struct hf_buf lines = {0};
+    struct status_block *b;
+
+    hf_integrity_put_info(node->integrity, &lines);
+    hf_compare_put_info(node->compare, &lines);
+    b = hf_calloc(1, sizeof *b + lines.len);
+    b->status.integrity = hf_slice(memcpy(b->integrity, lines.data, lines.len), lines.len);
+    hf_buf_free(&lines);
+    return b;
+}
+
 struct hf_node_status *hf_node_status_new(struct hf_node *node)
 {
     static const char *const roles[] = {"unavailable", "follower", "candidate", "leader"};
-    struct status_block *b = hf_calloc(1, sizeof *b);
+    struct status_block *b = new_status_block(node);
     struct hf_node_status *s = &b->status;
 
     hf_consensus_status(node->consensus, &b->consensus);
@@ -712,6 +762,11 @@ struct hf_node_status *hf_node_status_new(struct hf_node *node)
     if (s->problem[0] == 0) {
         snprintf(b->space, sizeof b->space, "%s", hf_space_problem(node->space));
         s->problem = s->leader_id == 0 && !hf_space_is_low(node->space) ? "no leader is known" : b->space;
+    }
+    if (hf_integrity_describe(node->integrity, b->fault)) {
+        s->problem = b->fault;
+        s->is_ready = false;
+        s->is_serving = s->is_serving && hf_integrity_fault(node->integrity)->kind == HF_FAULT_UNDECIDED;
     }
     s->warning = b->consensus.pace;
     return s;

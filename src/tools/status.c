@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #define NODES_MAX HF_TOOL_SERVERS_MAX
 /* A paused node accepts connections and never answers. */
@@ -21,11 +22,20 @@ struct copy {
     char direction[8], phase[32];
 };
 
+/* Damage or divergence. */
+struct fault {
+    char status[24]; /* "ok", or its kind; "" when unknown */
+    char reason[512];
+    uint64_t from_index, to_index, detected_time, resolved_time;
+};
+
 struct node {
     char address[280];      /* for clients; "" of a member that nobody has heard it from */
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
-    char cluster_id[128], version[32], name[80], member_role[16], problem[256], warning[80];
+    char cluster_id[128], version[32], name[80], member_role[16], problem[1280], warning[80];
+    char digest[40], last_summary[768];
+    struct fault fault, last_fault;
     bool is_answering, is_duplicate;
     uint64_t id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
     uint64_t journal_bytes, journal_bytes_max, level, level_max;
@@ -206,7 +216,7 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
     /* A node that is running a script answers PING at once, and INFO afterwards. */
     if (hf_tool_is_alive(tool, link)) {
         redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
-        info = redisCommand(link, "INFO");
+        info = redisCommand(link, "INFO default raft"); /* only a named section has the digest */
     }
     if (!info) {
         fprintf(stderr, "holdfast: no answer from %s: %s\n", node->address, hf_tool_trouble(link));
@@ -244,6 +254,68 @@ static void read_copies(struct node *node, const redisReply *info)
     }
 }
 
+static void read_fault(const redisReply *info, const char *prefix, struct fault *f)
+{
+    char name[64];
+
+    snprintf(name, sizeof name, "%s_status", prefix);
+    text(info, name, f->status, sizeof f->status);
+    snprintf(name, sizeof name, "%s_reason", prefix);
+    text(info, name, f->reason, sizeof f->reason);
+    snprintf(name, sizeof name, "%s_suspect_from_index", prefix);
+    f->from_index = number(info, name);
+    snprintf(name, sizeof name, "%s_suspect_to_index", prefix);
+    f->to_index = number(info, name);
+    snprintf(name, sizeof name, "%s_detected_time", prefix);
+    f->detected_time = number(info, name);
+    snprintf(name, sizeof name, "%s_resolved_time", prefix);
+    f->resolved_time = number(info, name);
+}
+
+static bool is_fault(const char *status)
+{
+    return *status && strcmp(status, "ok") != 0 && strcmp(status, "unknown") != 0;
+}
+
+/* A node that does not answer here may have reported a fault to another member. */
+static void read_reported_faults(struct survey *s, const redisReply *info)
+{
+    for (struct node *node = s->nodes; node < s->nodes + s->n; node++) {
+        struct fault f = {0};
+        struct hf_slice line;
+        char name[48];
+        int n;
+
+        snprintf(name, sizeof name, "integrity_member%" PRIu64, node->id);
+        line = field(info, name);
+        if (node->is_answering || !part(line, "status", f.status, sizeof f.status) || !is_fault(f.status))
+            continue;
+        f.from_index = part_number(line, "suspect_from_index");
+        f.to_index = part_number(line, "suspect_to_index");
+        node->fault = f;
+        n = snprintf(node->problem, sizeof node->problem, "last reported as %s", f.status);
+        if (f.from_index != 0)
+            snprintf(node->problem + n, sizeof node->problem - (size_t)n,
+                     "; answers from index %" PRIu64 " to %" PRIu64 " may have been wrong", f.from_index, f.to_index);
+    }
+}
+
+/* Older releases do not compare their states. A difference is visible here if two nodes are at the same index. */
+static void compare_old_nodes(struct survey *s)
+{
+    for (struct node *old = s->nodes; old < s->nodes + s->n; old++) {
+        if (*old->fault.status || !*old->digest || *old->problem)
+            continue;
+        for (const struct node *other = s->nodes; other < s->nodes + s->n; other++)
+            if (*other->digest && !is_fault(other->fault.status) && other->applied_index == old->applied_index &&
+                strcmp(other->cluster_id, old->cluster_id) == 0 && strcmp(other->digest, old->digest) != 0)
+                snprintf(old->problem, sizeof old->problem,
+                         "replicas differ: the state differs from that of node %" PRIu64 " at or before index %" PRIu64
+                         "; this release does not compare states: upgrade the node",
+                         other->id, other->applied_index);
+    }
+}
+
 static void read_info(struct node *node, const redisReply *info)
 {
     node->is_answering = true;
@@ -263,6 +335,10 @@ static void read_info(struct node *node, const redisReply *info)
     text(info, "member_role", node->member_role, sizeof node->member_role);
     text(info, "raft_problem", node->problem, sizeof node->problem);
     text(info, "raft_warning", node->warning, sizeof node->warning);
+    text(info, "raft_digest", node->digest, sizeof node->digest);
+    text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
+    read_fault(info, "integrity", &node->fault);
+    read_fault(info, "integrity_last", &node->last_fault);
     node->journal_bytes = number(info, "journal_bytes");
     node->journal_bytes_max = number(info, "journal_bytes_max");
     node->level = number(info, "feature_level");
@@ -311,9 +387,11 @@ static void survey_nodes(struct hf_tool *tool, struct survey *s)
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         if (infos[i]) {
             add_members(s, infos[i], false);
+            read_reported_faults(s, infos[i]);
             freeReplyObject(infos[i]);
         }
     }
+    compare_old_nodes(s);
     for (uint32_t i = 0; i < s->n && s->leader; i++)
         if (s->nodes[i].is_answering && s->nodes[i].applied_index < s->leader->commit_index)
             s->nodes[i].lag = s->leader->commit_index - s->nodes[i].applied_index;
@@ -426,6 +504,19 @@ static void print_copies(const struct survey *s)
     }
 }
 
+static void print_last_fault(const struct node *node)
+{
+    time_t when = (time_t)node->last_fault.resolved_time;
+    char date[32] = "";
+    struct tm tm;
+
+    if (node->is_duplicate || !*node->last_summary)
+        return;
+    if (gmtime_r(&when, &tm))
+        strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    printf("note: node %" PRIu64 ", resolved at %s: %s\n", node->id, date, node->last_summary);
+}
+
 static void print_table(const struct survey *s)
 {
     uint32_t n_answering = 0, n_nodes = 0;
@@ -458,6 +549,8 @@ static void print_table(const struct survey *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    for (uint32_t i = 0; i < s->n; i++)
+        print_last_fault(&s->nodes[i]);
     for (uint32_t i = 0; i < s->n; i++) {
         int64_t ms = s->nodes[i].clock_ahead_ms;
 
@@ -488,6 +581,23 @@ static void print_json_copies(struct hf_buf *out, const struct node *node)
                       copy->index, copy->done_bytes, copy->total_bytes, percent_of(copy), copy->bytes_per_second);
     }
     hf_buf_put_u8(out, ']');
+}
+
+static void print_json_fault(struct hf_buf *out, const char *name, const struct fault *f)
+{
+    hf_buf_printf(out, ",\"%s\":", name);
+    if (!is_fault(f->status)) {
+        hf_buf_printf(out, "null");
+        return;
+    }
+    hf_buf_printf(out, "{\"kind\":");
+    hf_tool_print_json_text(out, f->status, strlen(f->status));
+    hf_buf_printf(out, ",\"reason\":");
+    hf_tool_print_json_text(out, f->reason, strlen(f->reason));
+    hf_buf_printf(out,
+                  ",\"suspect_from_index\":%" PRIu64 ",\"suspect_to_index\":%" PRIu64 ",\"detected_time\":%" PRIu64
+                  ",\"resolved_time\":%" PRIu64 "}",
+                  f->from_index, f->to_index, f->detected_time, f->resolved_time);
 }
 
 static void print_json(const struct survey *s)
@@ -532,7 +642,9 @@ static void print_json(const struct survey *s)
             hf_buf_printf(&out, ",\"warning\":");
             hf_tool_print_json_text(&out, node->warning, strlen(node->warning));
             print_json_copies(&out, node);
+            print_json_fault(&out, "last_fault", &node->last_fault);
         }
+        print_json_fault(&out, "fault", &node->fault);
         hf_buf_put_u8(&out, '}');
     }
     hf_buf_printf(&out, "]}\n");
@@ -546,8 +658,9 @@ static void print_help(void)
         "usage: holdfast status [options]\n\n"
         "Asks the nodes given and all members that they know of. LAG is how many log entries a node\n"
         "has not applied of those the leader has committed; JOURNAL is its size of its limit. Below the table: states\n"
-        "on their way to members that lag, and what keeps a node from serving. The exit status is 0 when there is a\n"
-        "leader, every member answers and none has a problem, else 1 (3: nobody answered).\n\n%s",
+        "on their way to members that lag, what keeps a node from serving, and damage or divergence with the log\n"
+        "indexes at which the node may have answered wrongly. The exit status is 0 when there is a leader, every\n"
+        "member answers and none has a problem, else 1 (3: nobody answered). A resolved fault is only a note.\n\n%s",
         hf_tool_options_help);
 }
 

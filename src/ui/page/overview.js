@@ -3,7 +3,7 @@ import { chart, index_at, range_of } from './chart.js';
 import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { History } from './history.js';
-import { error_of } from './reply.js';
+import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
 import { clock, count, duration, microseconds, plural, rough, size } from './text.js';
 import { refusals } from './refusal.js';
@@ -32,6 +32,17 @@ let chosen_ms = null; /* the moment in the legends; null: the latest */
 let hovered = null; /* an index that goes before it while a pointer is there */
 let parts;
 
+/* The fault that a member which cannot be asked has reported to this node, as a list of at most one text. */
+function reported_fault(id) {
+    const line = infos.get(cluster.here.id)?.[`integrity_member${id}`];
+    const { status, suspect_from_index: from, suspect_to_index: to } = line ? parts_of(line) : { status: 'unknown' };
+
+    if (status === 'ok' || status === 'unknown') return [];
+    const range = Number(from) ? `; answers from index ${from} to ${to} may have been wrong` : '';
+
+    return [`last reported as ${status}${range}`];
+}
+
 function problems() {
     const found = [];
     const peers = new Map(cluster.here?.peers.map((p) => [p.id, p]));
@@ -42,9 +53,17 @@ function problems() {
 
         if (peers.get(id)?.connected === false)
             found.push(['bad', `${name} does not answer node ${name_of(cluster.here.id)}.`]);
-        if (!told) continue;
+        if (!told) {
+            found.push(...reported_fault(id).map((text) => ['bad', `${name}: ${text}`]));
+            continue;
+        }
         if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
         if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
+        if (told.integrity_last_summary) {
+            const when = new Date(told.integrity_last_resolved_time * 1000).toLocaleString();
+
+            found.push(['warn', `${name}, resolved at ${when}: ${told.integrity_last_summary}`]);
+        }
         if (Math.abs(told.clock_ahead_ms) > CLOCK_AHEAD_MAX_MS)
             found.push(['warn', `${name}: its clock is ${clock_text(told)}.`]);
         if (lag_of(told) > LAG_MAX)
@@ -90,6 +109,7 @@ const COLUMNS = [
         cell: (id) => [name_of(id), id === cluster.here?.id && h('span', { class: 'note' }, ' this page')],
     },
     { title: 'Role', cell: role_of },
+    { title: 'Data', cell: of_info((i) => i.integrity_status ?? '–') },
     { title: 'Lag', class: 'number', cell: of_info((i) => count(lag_of(i))) },
     { title: 'Disk free', class: 'number', cell: of_info((i) => size(Number(i.disk_free_bytes))) },
     { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },

@@ -1,0 +1,26 @@
+/* wrong.c: see wrong.h. */
+#include "apply/wrong.h"
+
+#ifdef HF_CRASH_POINTS
+#include <stdlib.h>
+
+struct hf_slice hf_wrong_payload(struct hf_slice payload)
+{
+    static _Thread_local const char *text;
+    static _Thread_local uint8_t copy[4096];
+    const uint8_t *found = NULL;
+
+    if (!text) {
+        const char *value = getenv("HOLDFAST_WRONG_APPLY");
+
+        text = value ? value : "";
+    }
+    if (*text && payload.len != 0 && payload.len <= sizeof copy)
+        found = memmem(payload.ptr, payload.len, text, strlen(text));
+    if (!found)
+        return payload;
+    memcpy(copy, payload.ptr, payload.len);
+    copy[(size_t)(found - payload.ptr) + strlen(text) - 1] ^= 1;
+    return hf_slice(copy, payload.len);
+}
+#endif

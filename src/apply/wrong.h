@@ -1,0 +1,17 @@
+/* wrong.h: a wrong apply on request, for tests of the comparison of replicas. In a build with the option crash_points,
+ * a node with HOLDFAST_WRONG_APPLY=TEXT in its environment applies each command that contains TEXT as if the lowest bit
+ * of the last byte of TEXT were inverted. Its journal is not affected. Other builds contain nothing of it. */
+#ifndef HF_APPLY_WRONG_H
+#define HF_APPLY_WRONG_H
+
+#include "base/buf.h"
+
+/* Returns the payload, or a changed copy that is valid until the next call on this thread. A payload of more than 4 KiB
+ * is never changed. */
+#ifdef HF_CRASH_POINTS
+struct hf_slice hf_wrong_payload(struct hf_slice payload);
+#else
+#define hf_wrong_payload(payload) (payload)
+#endif
+
+#endif

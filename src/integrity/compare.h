@@ -1,0 +1,43 @@
+/* compare.h: continuous comparison of this node's state with that of the other members. Each node judges only itself,
+ * and reports HF_FAULT_OUTVOTED or HF_FAULT_UNDECIDED to integrity.h. Loop thread only. */
+#ifndef HF_INTEGRITY_COMPARE_H
+#define HF_INTEGRITY_COMPARE_H
+
+#include "base/buf.h"
+#include "integrity/integrity.h"
+
+#define HF_COMPARE_MEMBERS_MAX 16u
+
+struct hf_compare;
+
+struct hf_compare_member {
+    uint64_t id;
+    bool is_voter, is_self;
+};
+
+struct hf_compare_events {
+    void *data;
+    /* Fills in the voters and learners, this node included, and returns their number. */
+    uint32_t (*members)(void *data, struct hf_compare_member out[HF_COMPARE_MEMBERS_MAX]);
+    /* The message may be lost. */
+    void (*send)(void *data, uint64_t member, uint8_t type, struct hf_slice payload);
+};
+
+/* Reads a file in the data directory `dir`. */
+struct hf_compare *hf_compare_open(struct hf_env *env, const char *dir, struct hf_integrity *integrity,
+                                   const struct hf_compare_events *events, struct hf_stats *stats);
+void hf_compare_close(struct hf_compare *c);
+
+/* The digest of the state that the node starts with, and then of the state after each entry. */
+void hf_compare_on_digest(struct hf_compare *c, uint64_t index, const uint8_t digest[16]);
+/* Another database has replaced the state. */
+void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t digest[16]);
+/* Ignores types other than its own. */
+void hf_compare_on_message(struct hf_compare *c, uint64_t member, uint8_t type, struct hf_slice payload);
+
+/* The fault that another member reported last; HF_FAULT_NONE also if it has reported nothing. */
+enum hf_fault_kind hf_compare_fault_of(const struct hf_compare *c, uint64_t member);
+/* Appends its lines of INFO. */
+void hf_compare_put_info(const struct hf_compare *c, struct hf_buf *out);
+
+#endif
