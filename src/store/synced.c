@@ -60,6 +60,22 @@ void synced_write(struct hf_writer *w)
     vfs_close_beside(f);
 }
 
+/* The state is an earlier one, so the journal completes it or the start fails (consensus/life.c). */
+static void warn_of_lost_commits(const struct refusal *r, const char *vfs_name)
+{
+    struct synced synced = synced_read(r->path, vfs_name);
+    struct wal_extent recovered;
+    sqlite3_file *db;
+
+    if (sqlite3_file_control(r->db, "main", SQLITE_FCNTL_FILE_POINTER, &db) != SQLITE_OK)
+        return;
+    recovered = frames_committed((struct vfs_file *)db);
+    if (memcmp(recovered.salts, synced.salts, WAL_SALTS_BYTES) == 0 &&
+        WAL_HEADER_BYTES + (int64_t)recovered.n_frames * WAL_FRAME_BYTES < synced.end)
+        HF_LOG_WARN("store", "the write-ahead log is damaged; its later commits are applied again from the journal",
+                    "path=%s frames=%" PRIu32, r->path, recovered.n_frames);
+}
+
 /* ---- checkpoints --------------------------------------------------------------------------------- */
 
 static int write_checkpoint(sqlite3_file *f, const struct wal_extent *extent, bool is_complete)
@@ -110,6 +126,7 @@ int synced_prepare(const struct refusal *r, const char *vfs_name)
     sqlite3_file *f;
     int rc;
 
+    warn_of_lost_commits(r, vfs_name);
     if (!vfs_has_checksums(r->db))
         return 0;
     rc = vfs_open_beside(r->path, SUFFIX, vfs_name, true, &f);

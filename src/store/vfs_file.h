@@ -11,7 +11,7 @@
 enum vfs_kind { VFS_PLAIN, VFS_DATABASE, VFS_WAL };
 enum vfs_checksums { CHECKSUMS_UNKNOWN, CHECKSUMS_OFF, CHECKSUMS_ON };
 
-/* The part of a WAL that a checkpoint copies to the database. */
+/* The first frames of one log. */
 struct wal_extent {
     uint8_t salts[WAL_SALTS_BYTES];
     uint32_t n_frames;
@@ -53,6 +53,8 @@ int pages_write(struct vfs_file *db, const uint8_t *bytes, size_t n, sqlite3_int
 int pages_synced(struct vfs_file *db);
 int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at);
 int frames_write(struct vfs_file *wal, const uint8_t *bytes, size_t n, sqlite3_int64 at);
+/* Return the committed frames; none unless the database is in WAL mode with shared memory. */
+struct wal_extent frames_committed(const struct vfs_file *db);
 #define PAGE_TRAILER_BYTES 28
 /* Continue SQLite's checksum of a WAL over n bytes, a multiple of 8. */
 void wal_checksum(uint32_t sum[2], const uint8_t *bytes, size_t n);

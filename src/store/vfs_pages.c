@@ -245,16 +245,25 @@ static void keep_frame_checksum(uint8_t *page, const uint8_t *old_tail)
     memcpy(page + BALANCE_AT, balance, sizeof balance);
 }
 
+struct wal_extent frames_committed(const struct vfs_file *db)
+{
+    struct wal_extent extent = {0};
+
+    if (db->wal_index) {
+        extent.n_frames = db->wal_index[INDEX_FRAMES];
+        read_index_salts(db, extent.salts);
+    }
+    return extent;
+}
+
 /* The salts come from shared memory, because the file's header may be as stale as the frame. Before the first commit
  * they are not there yet, but then only the connection that wrote the header uses frames. */
 static uint32_t compute_place(const struct vfs_file *wal, const uint8_t *page, sqlite3_int64 frame_at)
 {
+    const struct wal_extent committed = frames_committed(wal->database);
     uint8_t place[WAL_SALTS_BYTES + 16];
 
-    if (wal->database->wal_index && wal->database->wal_index[INDEX_FRAMES] != 0)
-        read_index_salts(wal->database, place);
-    else
-        memcpy(place, wal->salts, WAL_SALTS_BYTES);
+    memcpy(place, committed.n_frames != 0 ? committed.salts : wal->salts, WAL_SALTS_BYTES);
     hf_store_u64(place + WAL_SALTS_BYTES, (uint64_t)frame_at);
     memcpy(place + WAL_SALTS_BYTES + 8, page + CHECKSUM_AT, 8);
     return (uint32_t)XXH3_64bits(place, sizeof place);

@@ -1,6 +1,6 @@
 /* vfs_system.c: the calls of the underlying VFS that need more on real files: pacing, reading ahead, and waiting for a
  * descriptor (base/open.h). When SQLite gets no descriptor it fails, falls back to read-only access, or skips the sync
- * of a directory. In all three cases errno shows the cause. */
+ * of a directory. Only errno shows the cause. */
 #include "store/pace.h"
 #include "store/vfs_file.h"
 #include "store/warm.h"
@@ -59,42 +59,56 @@ static bool wait_for_directory(const char *path, bool is_synced)
     return is_done;
 }
 
+/* After an open by SQLite, with errno cleared before it: wait if it lacked a descriptor, and return whether to repeat
+ * it. If the file was to be created, the read-only attempt has replaced the cause by ENOENT. */
+static bool prepare_retry(const char *path, const char *suffix, bool is_created)
+{
+    char *name;
+    int fd;
+
+    if (has_lacked_descriptor())
+        return wait_for_directory(path, false);
+    if (errno != ENOENT || !is_created || !path)
+        return false;
+    name = hf_asprintf("%s%s", path, suffix);
+    fd = hf_open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640); /* SQLite sets the mode of an empty file */
+    hf_free(name);
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
+}
+
 int system_open(struct vfs_file *f, sqlite3_vfs *below, int flags, int *out_flags)
 {
-    f->is_system = is_system(below);
-    f->fd = -1;
-    if (!f->is_system)
-        return below->xOpen(below, f->path, f->below, flags, out_flags);
-    hf_diskwait_check("open");
-    do {
-        int rc;
+    bool is_created = (flags & SQLITE_OPEN_CREATE) && !(flags & SQLITE_OPEN_EXCLUSIVE);
+    int rc;
 
+    f->is_system = is_system(below);
+    if (f->is_system)
+        hf_diskwait_check("open");
+    for (;;) {
         errno = 0;
         rc = below->xOpen(below, f->path, f->below, flags, out_flags);
-        if (!has_lacked_descriptor()) {
-            f->fd = rc == SQLITE_OK ? find_descriptor(f, below) : -1;
-            return rc;
-        }
+        if (!f->is_system || !prepare_retry(f->path, "", is_created && rc != SQLITE_OK))
+            break;
         if (f->below->pMethods)
             f->below->pMethods->xClose(f->below);
-        f->below->pMethods = NULL;
-    } while (wait_for_directory(f->path, false));
-    return SQLITE_CANTOPEN;
+    }
+    f->fd = rc == SQLITE_OK && f->is_system ? find_descriptor(f, below) : -1;
+    return rc;
 }
 
 int system_map(struct vfs_file *f, int region, int size, int extend, void volatile **out)
 {
-    do {
+    for (;;) {
         int rc;
 
         errno = 0;
         rc = f->below->pMethods->xShmMap(f->below, region, size, extend, out);
-        if (rc == SQLITE_OK || !f->is_system || f->wal_index || !has_lacked_descriptor())
+        if (rc == SQLITE_OK || !f->is_system || f->wal_index || !prepare_retry(f->path, "-shm", true))
             return rc;
         f->below->pMethods->xShmUnmap(f->below, 0);
-        *out = NULL;
-    } while (wait_for_directory(f->path, false));
-    return SQLITE_CANTOPEN;
+    }
 }
 
 int system_sync(struct vfs_file *f, int flags)

@@ -28,6 +28,7 @@ int main(void)
     srunner_add_suite(runner, suite_patch());
     srunner_add_suite(runner, suite_pace());
     srunner_add_suite(runner, suite_gather());
+    srunner_add_suite(runner, suite_vfs());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);
     srunner_free(runner);

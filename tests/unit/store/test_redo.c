@@ -140,6 +140,38 @@ START_TEST(test_r48_a_file_counts_as_far_as_it_is_whole)
 }
 END_TEST
 
+/* Valid bytes at the wrong place: a block of the same file, or a whole piece. */
+START_TEST(test_r48_a_misplaced_block_or_piece_ends_a_file)
+{
+    enum { BLOCK = 64 };
+    struct redo_disk d = {0};
+    struct hf_store *s = reopen(&d, NULL, 0, 0);
+    struct hf_buf *file, good = {0};
+    size_t first, second;
+
+    write_keys(&d, s, "a");
+    first = d.written;
+    write_keys(&d, s, "b");
+    second = d.written;
+    write_keys(&d, s, "c");
+    file = redo_disk_file(&d, 0);
+    hf_buf_put(&good, file->data, file->len);
+    for (size_t at = first; at + BLOCK <= second; at += BLOCK) {
+        memcpy(file->data + at, good.data + at - first, BLOCK);
+        s = reopen(&d, s, 0, 3);
+        ck_assert_uint_eq(index_of(s), 1);
+        memcpy(file->data, good.data, good.len);
+    }
+    memcpy(file->data + first, good.data + second, good.len - second);
+    file->len = first + good.len - second;
+    s = reopen(&d, s, 0, 3);
+    ck_assert_uint_eq(index_of(s), 1);
+    ck_assert(has(s, "a0") && !has(s, "c0"));
+    hf_buf_free(&good);
+    finish(&d, s);
+}
+END_TEST
+
 START_TEST(test_restoring_stays_within_the_journal_and_the_memory)
 {
     struct redo_disk d = {0};
@@ -334,6 +366,7 @@ Suite *suite_redo(void)
     tcase_add_loop_test(tc, test_random_entries_match_the_model_after_restoring, 0, 4);
     tcase_add_test(tc, test_restoring_asks_the_database_for_no_row);
     tcase_add_test(tc, test_r48_a_file_counts_as_far_as_it_is_whole);
+    tcase_add_test(tc, test_r48_a_misplaced_block_or_piece_ends_a_file);
     tcase_add_test(tc, test_restoring_stays_within_the_journal_and_the_memory);
     tcase_add_loop_test(tc, test_r48_a_file_counts_only_on_the_state_that_it_was_written_on, 0, 2);
     tcase_add_test(tc, test_r48_rows_of_two_files_are_written_as_the_database_needs_it);

@@ -1,0 +1,44 @@
+"""The VFS: page checksums, and the recovery of a damaged write-ahead log."""
+from defects import defect
+
+PAGES = "src/store/vfs_pages.c"
+SYNCED = "src/store/synced.c"
+
+EVERY_PAGE = "test_store test_r58_every_damaged_page_is_reported"
+FRAMES = "test_store test_r59_damaged_frames_are_neither_read_nor_copied"
+RECOVERY = "test_store test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error"
+
+defect("checksum-ignores-page-number", "R58", "a valid page at the wrong place passes verification",
+       (PAGES, "    hf_store_u32(name, number);\n",
+        "    hf_store_u32(name, $checksum-ignores-page-number ? 0 : number);\n"),
+       case=EVERY_PAGE)
+
+defect("page-of-another-database", "R58", "a page of another database passes verification",
+       (PAGES, "    return hf_load_u32(page + ID_AT) != db->id ? ",
+        "    return !$page-of-another-database && hf_load_u32(page + ID_AT) != db->id ? "),
+       case=EVERY_PAGE)
+
+defect("header-turns-checksums-off", "R58", "a zeroed byte in the header turns verification off",
+       (PAGES, "    if (hf_load_u32(page + MARKER_AT) == TRAILER_MARKER || ",
+        "    if ((!$header-turns-checksums-off && hf_load_u32(page + MARKER_AT) == TRAILER_MARKER) || "),
+       case="test_store test_r58_no_damage_of_the_first_page_turns_verification_off")
+
+defect("frame-of-any-place", "R59", "a frame at the wrong place or of an earlier log passes verification",
+       (PAGES, "    if (!fault && hf_load_u32(page + PLACE_AT) ",
+        "    if (!$frame-of-any-place && !fault && hf_load_u32(page + PLACE_AT) "),
+       case=FRAMES)
+
+defect("trailer-breaks-recovery", "R59", "the trailer invalidates SQLite's checksum of the frame",
+       (PAGES, "    keep_frame_checksum(page, old_tail);\n",
+        "    if (!$trailer-breaks-recovery)\n        keep_frame_checksum(page, old_tail);\n"),
+       case="test_store test_r60_a_crash_is_no_damage")
+
+defect("checkpoint-is-not-recorded", "R60", "a checkpoint writes pages before it is recorded",
+       (PAGES, "        rc = announce_checkpoint(db);\n",
+        "        rc = $checkpoint-is-not-recorded ? SQLITE_OK : announce_checkpoint(db);\n"),
+       case=RECOVERY)
+
+defect("complete-checkpoint-needs-no-log", "R60", "a part of the log is recovered over a database that has all of it",
+       (SYNCED, "    if (rc == SQLITE_OK && extent.n_frames != 0)\n",
+        "    if (rc == SQLITE_OK && extent.n_frames != 0 && !($complete-checkpoint-needs-no-log && is_complete))\n"),
+       case="test_store test_r60_the_wal_counts_until_it_is_reset")
