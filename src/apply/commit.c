@@ -9,10 +9,13 @@
  *   commit-interval has passed, and writing the last one took no more than a thirtieth of the time since, or
  *   changes fill their part of the memory, or
  *   the entries since the last one would take long to apply again after a crash, or
- *   somebody asks, as a backup does. */
+ *   somebody asks, as a backup does.
+ *
+ * Between generations the writer's thread works on the rewrite of the database, if there is one (rewrite.c). */
 #include "apply/internal.h"
 
 #include "apply/pressure.h"
+#include "apply/rewriter.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -37,9 +40,12 @@ static void go_on(struct hf_state *st);
 
 static void write_step(struct hf_job *job)
 {
-    struct commits *c = &((struct hf_state *)job->data)->commits;
+    struct hf_state *st = job->data;
+    struct commits *c = &st->commits;
 
     c->written = hf_writer_work(c->job_writer, c->step_rows);
+    if (c->written == HF_WRITTEN)
+        rewriter_measure(st->rewriter, c->job_writer);
 }
 
 static void submit_step(struct hf_state *st)
@@ -109,6 +115,7 @@ static void on_step(struct hf_job *job)
         c->written_ms = st->env->boot_ms(st->env);
         c->pause_ms = hf_writer_is_disk_short(c->writer) ? 0 : PAUSE_FACTOR * (c->written_ms - c->begun_ms);
         c->pause_ms = c->pause_ms < PAUSE_MAX_MS ? c->pause_ms : PAUSE_MAX_MS;
+        rewriter_on_written(st);
         break;
     case HF_WRITE_FAILED:
         on_write_failed(st);
@@ -132,19 +139,21 @@ bool commit_is_memory_full(const struct hf_state *st)
     return is_full_to(c, 7) && (c->has_changes || c->is_writing || c->is_unsettled);
 }
 
-static bool wants_freeze(const struct commits *c)
-{
-    /* Above half of the memory writes are about to be slowed down (pressure.h). */
-    return c->has_changes &&
-           (c->is_asked || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4));
-}
-
-/* The next generation is due already, or memory gets short, or clients wait for the writer. */
-static bool is_late(const struct hf_state *st)
+static bool wants_freeze(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
 
-    return c->is_asked || c->log_bytes >= c->log_bytes_max || is_full_to(c, 4) || hf_state_pressure(st) > PRESSURE_EASY;
+    /* Above half of the memory writes are about to be slowed down (pressure.h). */
+    return c->has_changes && (c->is_asked || c->changed_bytes >= c->bytes_max || c->log_bytes >= c->log_bytes_max ||
+                              is_full_to(c, 4) || rewriter_wants_commit(st));
+}
+
+/* The journal or the memory gets short, or clients wait for the writer. */
+static bool is_pressed(const struct hf_state *st)
+{
+    const struct commits *c = &st->commits;
+
+    return c->log_bytes >= c->log_bytes_max || is_full_to(c, 4) || hf_state_pressure(st) > PRESSURE_EASY;
 }
 
 static void submit_maintenance(struct hf_state *st, enum job_kind kind)
@@ -171,6 +180,19 @@ static void start_timer(struct hf_state *st)
     st->env->timer_start(st->env, &c->timer, c->interval_ms);
 }
 
+static void share_writer(struct hf_state *st)
+{
+    struct commits *c = &st->commits;
+
+    if (rewriter_is_at_work(st))
+        return;
+    rewriter_go_on(st);
+    if (!rewriter_is_at_work(st))
+        return;
+    hf_writer_hurry(c->writer, is_pressed(st));
+    c->stepped_ms = st->env->boot_ms(st->env);
+}
+
 /* What is to be done next on the state's thread. */
 static void go_on(struct hf_state *st)
 {
@@ -179,17 +201,19 @@ static void go_on(struct hf_state *st)
     if (st->is_closing || st->is_failed)
         return;
     if (c->is_writing)
-        hf_writer_hurry(c->writer, is_late(st));
+        hf_writer_hurry(c->writer, c->is_asked || is_pressed(st));
     if (c->is_maintaining)
         return;
     if (c->is_unsettled)
         submit_maintenance(st, JOB_SETTLE);
-    else if (!c->is_writing && wants_freeze(c))
+    else if (!c->is_writing && wants_freeze(st) && !rewriter_holds_writer(st))
         submit_maintenance(st, JOB_FREEZE);
     else if (c->has_old)
         submit_maintenance(st, JOB_FREE);
     else if (!c->is_writing && c->has_changes)
         start_timer(st);
+    if (!c->is_writing && !c->is_maintaining)
+        share_writer(st);
 }
 
 /* The pause is for when much changes: what an idle node has changed is written at once. */
@@ -210,6 +234,11 @@ void hf_state_commit(struct hf_state *st)
     HF_ASSERT(!st->is_closing);
     st->commits.is_asked = true; /* after the entries of this turn */
     st->env->post(st->env, &st->task);
+}
+
+bool hf_state_has_dead_rows(const struct hf_state *st)
+{
+    return st->reported_due_ms != 0 && st->reported_due_ms <= st->time_ms;
 }
 
 void commit_on_turn(struct hf_state *st)
@@ -236,6 +265,7 @@ void commit_change_writer(struct hf_state *st, struct hf_writer *old, struct hf_
 {
     struct end_job *end;
 
+    rewriter_leave_writer(st);
     st->commits.writer = next;
     if (!old)
         return;
@@ -260,8 +290,10 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
 
     if (j->kind == JOB_FREEZE || j->kind == JOB_SETTLE || j->kind == JOB_FREE)
         c->is_maintaining = false;
-    if (j->is_swapped)
+    if (j->is_swapped) {
         on_swap(st);
+        rewriter_on_swap(st, j->database);
+    }
     if (j->database != st->database) /* a swap is on its way */
         return;
     c->changed_bytes = j->changed_bytes;
@@ -310,6 +342,7 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
         config->commit_bytes_max ? config->commit_bytes_max : c->memory_max / 16 * 7; /* the next one has as much */
     hf_state_set_commit_log_bytes(st, config->commit_log_bytes_max);
     c->step_rows = config->write_step_rows ? config->write_step_rows : STEP_ROWS;
+    rewriter_open(st);
 }
 
 void commit_stop(struct hf_state *st)
@@ -318,6 +351,7 @@ void commit_stop(struct hf_state *st)
     st->env->timer_stop(st->env, &st->commits.retry_timer);
     if (st->commits.writer)
         hf_writer_end_soon(st->commits.writer);
+    rewriter_stop(st);
 }
 
 static void complete_redo_file(struct hf_state *st)
@@ -334,10 +368,15 @@ static void complete_redo_file(struct hf_state *st)
 void commit_end(struct hf_state *st)
 {
     struct hf_store *store = st->store;
+    bool is_current = rewriter_close(st);
     uint64_t deadline_ms;
 
     if (!store)
         return;
+    if (!is_current) { /* the journal has the changes */
+        hf_store_abandon(store);
+        return;
+    }
     complete_redo_file(st);
     deadline_ms = st->env->boot_ms(st->env);
     if (hf_store_changed_bytes(store) + hf_store_frozen_bytes(store) < END_COMMIT_BYTES)
@@ -369,10 +408,10 @@ uint64_t hf_state_stall_ms(struct hf_state *st)
     struct commits *c = &st->commits;
     uint64_t now_ms = st->env->boot_ms(st->env), progress;
 
-    if (!c->is_job_out)
+    if (!c->is_job_out && !rewriter_is_at_work(st))
         return 0;
-    if (c->job_writer == c->writer) { /* that of an old database may be gone */
-        progress = hf_writer_progress(c->job_writer);
+    if (c->writer && (!c->is_job_out || c->job_writer == c->writer)) { /* that of an old database may be gone */
+        progress = hf_writer_progress(c->writer);
         if (progress != c->progress)
             c->stepped_ms = now_ms;
         c->progress = progress;

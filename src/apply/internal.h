@@ -6,6 +6,7 @@
  *   long_read.c  reads that take long, on another thread
  *   ahead.c      reading the rows that commands will need
  *   redo.c       the files that spare a start most of the entries
+ *   rewrite.c    when the database is rewritten, and on which threads
  *   commit.c     when changes go into the database: the writer's thread */
 #ifndef HF_APPLY_INTERNAL_H
 #define HF_APPLY_INTERNAL_H
@@ -145,6 +146,7 @@ struct hf_state {
     uint32_t n_to_expect;       /* so many more of those are worth looking for */
     struct state_job *pool;     /* finished jobs, for reuse */
     struct commits commits;
+    struct rewriter *rewriter;
     struct redo_files *redo;
     struct long_reads longs;
     bool is_failed, is_closing;

@@ -83,6 +83,7 @@ enum hf_level {
     HF_LEVEL_EXPIRY_PACE = 5,  /* an entry deletes expired keys in proportion to its work */
     HF_LEVEL_CORRECTIONS = 5,  /* results of commands and scripts that differed from those of Redis */
     HF_LEVEL_LARGE_WORDS = 5,  /* a leader accepts forwarded commands of any size that the node of the client allows */
+    HF_LEVEL_CHECKSUMS = 5,    /* the state database is rewritten with page checksums */
     HF_LEVEL_MAX = 5           /* what this release supports */
 };
 

@@ -32,6 +32,7 @@
  *   long.c         long strings: what long.h promises
  *   dropped.c      trees whose key is gone, freed a few nodes at a time
  *   tree_check.c   the trees of a file, verified
+ *   rewrite.c      a new file in place of the open one; rewrite_copy.c copies the rows
  *   hold.c         online copies
  *   closed_file.c  files that nobody has open: looking, verifying, another configuration
  *
@@ -530,6 +531,10 @@ int store_read_facts(const struct refusal *r, struct facts *out);
 void store_free_facts(struct facts *f);
 /* Replaces all that the store has in memory of table meta and of the small tables. */
 int store_read_tables(const struct refusal *r, struct hf_store *s);
+/* The writer, which has no connection, goes on with config->path, which has the rows of its last commit and no WAL.
+ * *reader, to be closed also after an error, is a connection for the store. */
+int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct connection *reader, char *why,
+                    size_t why_size);
 /* PRAGMA quick_check. */
 int store_quick_check(const struct refusal *r);
 

@@ -545,21 +545,37 @@ static int open_connection(struct refusal *r, struct connection *c, const struct
 
 /* The connection that the state's thread reads with. It does without cell_size_check, which looks at all rows of a page
  * for a lookup of one: that keeps damage from spreading, and only the writer could spread it. */
-static int open_reader(struct refusal *r, struct hf_store *s, const struct hf_store_config *config)
+static int open_reader(struct refusal *r, struct connection *c, const struct hf_store_config *config)
 {
     char sql[256];
-    int rc, err = open_connection(r, &s->c, config, 0);
+    int rc, err = open_connection(r, c, config, 0);
 
     if (err != 0)
         return err;
-    sqlite3_db_config(s->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    sqlite3_db_config(c->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof sql,
              "PRAGMA query_only = ON; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -%" PRIu64
              "; PRAGMA mmap_size = 0; PRAGMA trusted_schema = OFF",
              (config->page_cache_bytes ? config->page_cache_bytes : 16u << 20) / 1024);
-    rc = sqlite3_exec(s->c.db, sql, NULL, NULL, NULL);
+    rc = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
     if (rc == SQLITE_OK)
-        rc = connection_prepare(&s->c, 0, STMT_READ_N);
+        rc = connection_prepare(c, 0, STMT_READ_N);
+    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(r, rc, "cannot read the state database");
+}
+
+static int prepare_writer(const struct refusal *r, struct hf_writer *w)
+{
+    int64_t pages = 0;
+    int rc = writer_register_run(w);
+
+    if (rc == SQLITE_OK)
+        rc = connection_prepare(&w->c, STMT_READ_N, STMT_N);
+    if (rc != SQLITE_OK) /* a table or column that must be there is not */
+        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "unexpected schema");
+    rc = store_query_int(w->c.db, "PRAGMA page_count", &pages);
+    w->database_pages = (uint64_t)pages;
+    w->wal_file_bytes = writer_measure_wal(w);
+    w->wal_pages = (int)(w->wal_file_bytes / (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES)); /* or less */
     return rc == SQLITE_OK ? 0 : store_refuse_sqlite(r, rc, "cannot read the state database");
 }
 
@@ -567,8 +583,7 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
 {
     struct hf_writer *w = s->writer;
     bool is_new = false;
-    int64_t pages = 0;
-    int rc, err = synced_check_wal(r, config->vfs);
+    int err = synced_check_wal(r, config->vfs);
 
     if (err == 0)
         err = write_log_again(r, config);
@@ -582,23 +597,28 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
         err = synced_prepare(r, config->vfs);
     if (err == 0)
         err = read_state(r, s);
-    if (err != 0)
-        return err;
-    rc = writer_register_run(w);
-    if (rc == SQLITE_OK)
-        rc = connection_prepare(&w->c, STMT_READ_N, STMT_N);
-    if (rc != SQLITE_OK) /* a table or column that must be there is not */
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "unexpected schema");
-    rc = store_query_int(w->c.db, "PRAGMA page_count", &pages);
-    w->database_pages = (uint64_t)pages;
-    w->wal_file_bytes = writer_measure_wal(w);
-    w->wal_pages = (int)(w->wal_file_bytes / (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES)); /* or less */
-    if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, rc, "cannot read the state database");
-    err = read_trees(r, s);
+    if (err == 0)
+        err = prepare_writer(r, w);
+    if (err == 0)
+        err = read_trees(r, s);
     if (err == 0)
         err = read_databases(r, s);
-    return err == 0 ? open_reader(r, s, config) : err;
+    return err == 0 ? open_reader(r, &s->c, config) : err;
+}
+
+int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct connection *reader, char *why,
+                    size_t why_size)
+{
+    struct refusal r = {config->path, NULL, true, why, why_size};
+    int err = open_connection(&r, &w->c, config, 0);
+
+    if (err == 0)
+        err = configure(&r, w, config, false);
+    if (err == 0)
+        err = synced_prepare(&r, config->vfs);
+    if (err == 0)
+        err = prepare_writer(&r, w);
+    return err == 0 ? open_reader(&r, reader, config) : err;
 }
 
 static void register_stats(struct hf_store *s, struct hf_stats *st)

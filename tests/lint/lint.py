@@ -58,8 +58,8 @@ PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "integrity/compare.h", "main/config.h", "main/node.h",
           "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "datadir/repairs.h",
           "store/items.h", "store/long.h",
-          "store/pause.h", "store/redo.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
-          "types/collection.h", "types/trig.h"}
+          "store/pause.h", "store/redo.h", "store/rewrite.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
+          "types/collection.h", "types/trig.h", "apply/rewrite.h"}
 # Each library is known to these folders only.
 LIBRARIES = {
     "raft.h": "consensus",
