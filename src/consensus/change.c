@@ -34,6 +34,9 @@ enum { CODE_DONE = 0, CODE_REFUSED = 1, CODE_NOT_LEADER = 2, CODE_UNKNOWN = 3 };
 #define TRANSFER_TIMEOUT_MS  5000u
 #define DEPOSED_PATIENCE_MS  2000u /* for the answer of a leader that is none any more */
 
+#define NAME_TAKEN                                                                                                     \
+    HF_NAME_TAKEN "%s (id %" PRIu64 ") already: choose another --name, or join in its place with --replaces %s"
+
 /* ---- names -------------------------------------------------------------------------------------------- */
 
 bool hf_consensus_is_tombstone(const struct raft_server *s)
@@ -538,10 +541,11 @@ static const struct raft_server *find_at(const struct hf_consensus *c, const cha
     return NULL;
 }
 
-/* A node that is no member wants to be one. */
+/* A node that is no member wants to be one. The operation has the text of its answer already if it is a claim. */
 static void begin_join(struct hf_consensus *c, const struct ask *ask)
 {
-    const struct raft_server *old = *ask->other ? find_replaced(c, ask->other, ask->node) : NULL, *same = NULL, *hidden;
+    const struct raft_server *old = *ask->other ? find_replaced(c, ask->other, ask->node) : NULL, *same = NULL;
+    const struct raft_server *self = NULL, *hidden;
     struct hf_member m = {.store_id = ask->store_id}, known;
     struct edit edit = {.kind = EDIT_ADD, .role = RAFT_STANDBY};
     char text[HF_MEMBER_TEXT_BYTES], why[TEXT_MAX], name[HF_MEMBER_NAME_BYTES + 1];
@@ -549,14 +553,16 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
 
-        if (s->role != RAFT_SPARE && hf_member_parse(s->id, s->address, &known) == 0 &&
-            known.store_id == ask->store_id) {
-            finish(c, CODE_DONE, "OK is a member", s->id); /* asked again: the first answer was lost */
-            return;
-        }
-        if (*ask->node && s != old && !hf_consensus_is_tombstone(s) &&
-            strcmp(hf_consensus_member_name(s, name), ask->node) == 0)
+        if (s->role != RAFT_SPARE && hf_member_parse(s->id, s->address, &known) == 0 && known.store_id == ask->store_id)
+            self = s;
+        else if (*ask->node && s != old && !hf_consensus_is_tombstone(s) && !(same && same->role == RAFT_VOTER) &&
+                 strcmp(hf_consensus_member_name(s, name), ask->node) == 0)
             same = s;
+    }
+    /* It asks again because the first answer was lost. If that was the answer to a claim, it must claim again. */
+    if (self && (*ask->other || !same || same->role != RAFT_VOTER)) {
+        finish(c, CODE_DONE, *c->operation.text ? c->operation.text : "OK is a member", self->id);
+        return;
     }
     if (ask->store_id == 0 || !hf_address_is_dialable(ask->address) ||
         (*ask->node && !hf_member_name_is_good(hf_slice_str(ask->node)))) {
@@ -587,10 +593,7 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     if (same && same->role == RAFT_STANDBY && !is_reachable(c, same->id))
         same = NULL;
     if (same && same->role != RAFT_SPARE) {
-        snprintf(why, sizeof why,
-                 "ERR there is a member called %s (id %" PRIu64
-                 ") already: choose another --name, or join in its place with --replaces %s",
-                 ask->node, (uint64_t)same->id, ask->node);
+        snprintf(why, sizeof why, NAME_TAKEN, ask->node, (uint64_t)same->id, ask->node);
         finish(c, CODE_REFUSED, why, 0);
         return;
     }
@@ -603,10 +606,67 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     hf_member_format(&m, text, sizeof text);
     edit.address = text;
     c->operation.target = edit.id;
-    snprintf(c->operation.text, sizeof c->operation.text, "OK %s joined as a learner with the id %" PRIu64,
-             *ask->node ? ask->node : "a node", edit.id);
+    if (!*c->operation.text)
+        snprintf(c->operation.text, sizeof c->operation.text, "OK %s joined as a learner with the id %" PRIu64,
+                 *ask->node ? ask->node : "a node", edit.id);
     if (!submit_edit(c, &edit, why, sizeof why))
         finish(c, CODE_REFUSED, why, 0);
+}
+
+/* The member that a node which has lost its log was (claim.c): the one with its name, or with its former id and no
+ * name. If there are several, a connected one comes first, then a voter, then the latest. */
+static const struct raft_server *find_claimed(const struct hf_consensus *c, const struct ask *ask,
+                                              struct hf_member *out)
+{
+    uint64_t old_id = strtoull(ask->other + 1, NULL, 10);
+    const struct raft_server *found = NULL;
+    char name[HF_MEMBER_NAME_BYTES + 1];
+    int best = 0;
+
+    for (unsigned i = 0; i < c->raft.configuration.n; i++) {
+        const struct raft_server *s = &c->raft.configuration.servers[i];
+        int rank = 2 * is_reachable(c, s->id) + (s->role == RAFT_VOTER);
+        struct hf_member m;
+
+        if (s->role == RAFT_SPARE || rank < best || hf_member_parse(s->id, s->address, &m) != 0 ||
+            m.store_id == ask->store_id ||
+            (strcmp(hf_member_name(&m, name), ask->node) != 0 && (s->id != old_id || m.name[0])))
+            continue;
+        found = s;
+        best = rank;
+        *out = m;
+    }
+    return found;
+}
+
+/* R74: a claim never replaces a member that is running. One from another address may be a mistake, so the member must
+ * have been silent for longer than a restart takes. */
+static void begin_claim(struct hf_consensus *c, const struct ask *ask)
+{
+    struct hf_member member;
+    const struct raft_server *old = find_claimed(c, ask, &member);
+    char id[24], why[TEXT_MAX];
+    struct ask join = *ask;
+
+    if (!old) {
+        snprintf(why, sizeof why,
+                 HF_CLAIM_UNKNOWN ": no member is called %.64s. To add it, start it with --join on an "
+                                  "empty directory",
+                 ask->node);
+    } else if (is_reachable(c, old->id)) {
+        snprintf(why, sizeof why, NAME_TAKEN, ask->node, (uint64_t)old->id, ask->node);
+    } else if (strcmp(member.address, ask->address) != 0 && (hf_peers_silence_ms(c->peers, old->id) < HF_AWAY_MS ||
+                                                             hf_consensus_now(c) - c->locked_ms < HF_AWAY_MS)) {
+        snprintf(why, sizeof why, "ERR member %.64s at %.100s may be restarting: try again", ask->node, member.address);
+    } else {
+        snprintf(id, sizeof id, "%" PRIu64, (uint64_t)old->id);
+        snprintf(c->operation.text, sizeof c->operation.text, HF_CLAIM_GRANTED "%s %s",
+                 old->role == RAFT_VOTER ? "voter" : "learner", id);
+        join.other = id;
+        begin_join(c, &join);
+        return;
+    }
+    finish(c, CODE_REFUSED, why, 0);
 }
 
 static void begin_add(struct hf_consensus *c, const struct ask *ask)
@@ -677,7 +737,10 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         return;
     }
     if (ask->op == HF_MEMBER_JOIN) {
-        begin_join(c, ask);
+        if (*ask->other == HF_CLAIM_MARK)
+            begin_claim(c, ask);
+        else
+            begin_join(c, ask);
         return;
     }
     if (ask->op == HF_MEMBER_ADD) {
@@ -709,6 +772,11 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
             snprintf(why, sizeof why,
                      s->role == RAFT_STANDBY ? "OK %s is a learner already" : "ERR %s has not joined yet", name);
             finish(c, s->role == RAFT_STANDBY ? CODE_DONE : CODE_REFUSED, why, 0);
+            return;
+        }
+        /* R76: a member with a damaged journal asks this for itself. */
+        if (*ask->other == HF_CLAIM_MARK && (c->damage.is_found || hf_consensus_voters(c) < 3)) {
+            finish(c, CODE_REFUSED, "ERR the cluster cannot do without this voter now", 0);
             return;
         }
         snprintf(op->text, sizeof op->text, "OK %s (id %" PRIu64 ") is a learner now", name, op->target);

@@ -31,6 +31,7 @@ enum hf_raft_message_type {
     HF_MSG_CLOCK = 26,        /* what it knows of time: see clock.c. Older releases ignore it */
     HF_MSG_PACE = 27,         /* u32 ms that the sender needs to store a vote: see elect.c; u16 how full its memory of
                                * changes is: see pressure.c. Older releases ignore it */
+    HF_MSG_MATCH = 44,        /* what the receiver has acknowledged: see damage.c. Older releases ignore it */
     HF_MSG_REMOVED = 23,      /* u64 index of the committed configuration that the receiver is not in */
 };
 

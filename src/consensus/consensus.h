@@ -9,6 +9,7 @@
 
 #include "base/env.h"
 #include "base/stats.h"
+#include "datadir/repairs.h"
 #include "entry/entry.h"
 #include "journal/journal.h"
 #include "peer/peer.h"
@@ -49,6 +50,10 @@ struct hf_consensus_config {
     uint64_t journal_pin_bytes;      /* kept at most, beyond that, while a state copy travels (R17) */
     uint64_t snapshot_journal_bytes; /* take a marker when the journal grew by this much since the last */
     uint32_t lease_ms;               /* of reads (see gate.c): 0 = none; at most HF_LEASE_MAX_MS */
+    /* Borrowed until close. With a policy that is enabled, a node whose log is damaged or lost joins again. NULL: it
+     * does not. */
+    const struct hf_repair_policy *repair;
+    struct hf_repairs *repairs;
 };
 
 struct hf_consensus_events {
@@ -93,6 +98,11 @@ struct hf_consensus_events {
     bool (*has_next_entry)(void *data);
     /* As leader: whether a submitted entry is not applied yet. A transfer waits for it. May be NULL. */
     bool (*is_applying)(void *data);
+    /* The journal is damaged; `action` is what this node does about it. Repeated. May be NULL. */
+    void (*on_damage)(void *data, const char *why, const char *action);
+    /* The owner must close this node and open it again. has_failed: it cannot answer any more, so no clean stop is
+     * possible. Called at most once, and only if config.repair is enabled. */
+    void (*on_restart)(void *data, bool has_failed);
     /* This node was removed from the cluster: the owner stops it cleanly. */
     void (*on_removed)(void *data, const char *why);
     /* The node cannot go on; err and text say why. Called at most once; the owner stops. */
@@ -226,6 +236,8 @@ void hf_consensus_set_journal(struct hf_consensus *c, uint64_t retain_bytes, uin
 
 /* ---- damage ------------------------------------------------------------------------------------------- */
 
+/* The journal of this running node is damaged: it joins again when the other voters can do without it. */
+void hf_consensus_damaged(struct hf_consensus *c, const char *why);
 /* One step of the scrub of the journal (hf_journal_check). The last step also reads CURRENT and identity. */
 void hf_consensus_check_log(struct hf_consensus *c, struct hf_log_check *check);
 

@@ -491,9 +491,13 @@ static void on_delivery_read(struct hf_journal_read *req, int rc, struct hf_log_
     c->is_delivery_reading = false;
     if (c->install.is_active || req->first != c->delivered_index + 1)
         rc = 0; /* a copy of the state came in between: those entries are behind it */
-    if (goes_on && rc < 0)
-        hf_consensus_fail(c, rc, "committed entry %" PRIu64 " cannot be read from the journal in %s: %s", req->first,
-                          c->dir, hf_strerror(rc));
+    if (goes_on && rc < 0) {
+        char why[512];
+
+        snprintf(why, sizeof why, "committed entry %" PRIu64 " cannot be read from the journal in %s: %s", req->first,
+                 c->dir, hf_strerror(rc));
+        hf_consensus_fail_damaged(c, rc, why);
+    }
     for (size_t i = 0; i < n; i++) {
         goes_on = goes_on && !c->is_delivery_paused && !c->has_failed && !c->install.is_active &&
                   entries[i]->index == c->delivered_index + 1 &&

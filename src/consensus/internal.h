@@ -13,6 +13,7 @@
  *   install.c   a copy of the state in the place of what a member has
  *   change.c   changes of the members, one at a time
  *   join.c      a node that is no member yet, and one that is none any more
+ *   claim.c     a node that has lost its log takes its place again
  *   damage.c    a running member whose journal is damaged
  *   self.c      who this node is: on disk first, then in effect
  *   pressure.c    members that cannot keep up with writing their state
@@ -32,6 +33,7 @@
 #include "base/util.h"
 #include "consensus/codec.h"
 #include "consensus/consensus.h"
+#include "datadir/damaged.h"
 #include "datadir/identity.h"
 #include "journal/journal.h"
 
@@ -143,6 +145,30 @@ struct hf_saving {
     int rc;
 };
 
+/* See claim.c. */
+struct hf_claim {
+    bool is_lost; /* the directory is damaged, and the identity in memory is not that of the file */
+    bool is_active, has_answer, is_granted;
+    uint64_t old_id; /* 0 = unknown */
+    uint32_t alive_refusals;
+    uint64_t without_log;        /* bit k: the k-th address to join by has no log either */
+    uint64_t hopeless_ms;        /* when the node stops if that stays so for all; 0 = it is not so */
+    struct hf_identity identity; /* these two are being written */
+    struct hf_repairs repairs;
+};
+
+/* See damage.c. */
+struct hf_damage {
+    bool is_found, is_asking, is_restarting;
+    char cause[HF_DAMAGED_WHY_BYTES];
+    struct hf_timer timer;
+    struct hf_member_request request;
+    uint64_t unreadable_index; /* a member that lacks this entry cannot catch up from this leader */
+    uint64_t handover_ms, pause_ms;
+    struct hf_job job;
+    int rc;
+};
+
 /* A change of the members that this node carries out as leader; one at a time. */
 struct hf_operation_state {
     bool is_active;
@@ -226,6 +252,10 @@ struct hf_consensus {
     struct hf_identity identity;      /* what the file says, and so what this node is */
     struct hf_identity identity_next; /* what it is to become: see hf_consensus_save_identity */
     struct hf_saving saving;
+    struct hf_member listed[HF_MEMBERS_MAX]; /* by the setting, or this node alone */
+    uint32_t n_listed;
+    struct hf_claim claim;
+    struct hf_damage damage;
     struct hf_marker marker;
     struct hf_journal *journal;
     struct hf_journal_state recovered;
@@ -417,6 +447,39 @@ bool hf_consensus_is_tombstone(const struct raft_server *s);
 uint64_t hf_consensus_id_max(const struct hf_consensus *c);
 /* A formed node with this id was let in after our configuration was written. */
 bool hf_consensus_may_be_newer(const struct hf_consensus *c, uint64_t id);
+
+/* claim.c */
+#define HF_CLAIM_MARK '=' /* in no name, so older leaders refuse a claim */
+/* How the leader's answers begin. */
+#define HF_CLAIM_GRANTED "OK replaces " /* then "voter" or "learner", and the id */
+#define HF_CLAIM_UNKNOWN "ERR this node is not a former member"
+#define HF_NAME_TAKEN    "ERR there is a member called "
+/* The directory is damaged as `why` says. 0: the node starts as lost. HF_E_CORRUPT: it cannot. */
+HF_MUST_CHECK int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size);
+void hf_consensus_claim_start(struct hf_consensus *c);
+/* The directory is new, and the cluster may know this node. */
+void hf_consensus_claim_empty(struct hf_consensus *c);
+bool hf_consensus_is_claiming(const struct hf_consensus *c);
+/* Appends the name and the member to replace to a JOIN request. False: none is to be sent now. */
+bool hf_consensus_put_claim(struct hf_consensus *c, struct hf_buf *out);
+/* The address that was dialed has answered, or has refused the link. */
+void hf_consensus_claim_heard(struct hf_consensus *c, bool has_log);
+void hf_consensus_claim_refused(struct hf_consensus *c, const char *why);
+void hf_consensus_claim_tick(struct hf_consensus *c, uint32_t n_addresses);
+void hf_consensus_claim_granted(struct hf_consensus *c, const struct hf_identity *admitted, const char *text);
+void hf_consensus_claim_denied(struct hf_consensus *c, const char *text);
+
+/* damage.c */
+bool hf_consensus_is_repair_enabled(const struct hf_consensus *c);
+bool hf_consensus_may_repair(const struct hf_consensus *c, char *why, size_t why_size);
+void hf_consensus_set_cause(struct hf_consensus *c, const char *why);
+void hf_consensus_show_damage(struct hf_consensus *c, const char *action);
+/* `write` runs on a thread and sets damage.rc. */
+void hf_consensus_write_and_restart(struct hf_consensus *c, void (*write)(struct hf_job *job));
+/* As hf_consensus_fail, but with HF_E_CORRUPT the node restarts and joins again if it may. */
+void hf_consensus_fail_damaged(struct hf_consensus *c, int err, const char *why);
+void hf_consensus_send_match(struct hf_consensus *c, uint64_t to);
+void hf_consensus_on_match(struct hf_consensus *c, struct hf_slice payload);
 
 /* join.c */
 void hf_consensus_join_begin(struct hf_consensus *c);

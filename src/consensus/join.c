@@ -63,6 +63,16 @@ static bool address_at(const struct hf_consensus *c, uint32_t k, char out[256])
     return false;
 }
 
+static uint32_t count_addresses(const struct hf_consensus *c)
+{
+    char address[256];
+    uint32_t n = 0;
+
+    while (address_at(c, n, address))
+        n++;
+    return n;
+}
+
 static void dial_next(struct hf_consensus *c)
 {
     char address[256];
@@ -76,8 +86,10 @@ static void dial_next(struct hf_consensus *c)
             return;
         }
     }
-    snprintf(c->problem, sizeof c->problem, "joining by way of %.200s", address);
-    HF_LOG_INFO("consensus", "joining", "by=%s", address);
+    if (!hf_consensus_is_claiming(c)) {
+        snprintf(c->problem, sizeof c->problem, "joining by way of %.200s", address);
+        HF_LOG_INFO("consensus", "joining", "by=%s", address);
+    }
     hf_peers_dial_join(c->peers, address);
 }
 
@@ -98,8 +110,14 @@ static void ask(struct hf_consensus *c, struct hf_link *link)
     struct hf_slice bytes;
 
     hf_buf_put_u64(&buf, c->identity.store_id);
-    hf_buf_put_slice(&buf, hf_slice_str(c->identity.name));
-    hf_buf_put_slice(&buf, hf_slice_str(is_at_home(c, hf_link_hello(link)->cluster_id) ? c->identity.replaces : ""));
+    if (!hf_consensus_is_claiming(c)) {
+        hf_buf_put_slice(&buf, hf_slice_str(c->identity.name));
+        hf_buf_put_slice(&buf,
+                         hf_slice_str(is_at_home(c, hf_link_hello(link)->cluster_id) ? c->identity.replaces : ""));
+    } else if (!hf_consensus_put_claim(c, &buf)) {
+        hf_buf_free(&buf);
+        return;
+    }
     hf_buf_put_slice(&buf, hf_slice_str(self.address));
     bytes = hf_buf_slice(&buf);
     if (hf_link_send(link, HF_MSG_JOIN, true, &bytes, 1) < 0)
@@ -109,7 +127,8 @@ static void ask(struct hf_consensus *c, struct hf_link *link)
 
 static bool is_asking(const struct hf_consensus *c)
 {
-    return c->identity.is_joining && c->identity_next.node_id == 0 && !c->is_closing && !c->has_failed;
+    return ((c->identity.is_joining && c->identity_next.node_id == 0) || hf_consensus_is_claiming(c)) &&
+           !c->is_closing && !c->has_failed;
 }
 
 /* Nobody answers: that may be the wrong port, which only the operator can know. */
@@ -127,12 +146,17 @@ static void tell_unreached(struct hf_consensus *c)
 static void on_join_timer(struct hf_timer *timer)
 {
     struct hf_consensus *c = timer->data;
+    bool is_unreached;
 
     if (!is_asking(c))
         return;
-    if (!hf_peers_join_link(c->peers))
+    is_unreached = !hf_peers_join_link(c->peers) && *hf_peers_join_why(c->peers);
+    if (hf_consensus_is_claiming(c))
+        hf_consensus_claim_tick(c, count_addresses(c));
+    else if (is_unreached)
         tell_unreached(c);
-    if (hf_consensus_now(c) - c->join_since_ms > JOIN_PATIENCE_MS) {
+    /* The addresses of a claim were right before, so one that fails is a member that is down. */
+    if (hf_consensus_now(c) - c->join_since_ms > JOIN_PATIENCE_MS || (is_unreached && hf_consensus_is_claiming(c))) {
         c->join_at++;
         dial_next(c);
     }
@@ -150,7 +174,7 @@ void hf_consensus_join_begin(struct hf_consensus *c)
 }
 
 /* The leader let us in. */
-static void become_member(struct hf_consensus *c, struct hf_reader *r)
+static void become_member(struct hf_consensus *c, struct hf_reader *r, const char *answer)
 {
     struct hf_identity id = c->identity_next;
     const uint8_t *cluster_id, *incarnation;
@@ -184,6 +208,11 @@ static void become_member(struct hf_consensus *c, struct hf_reader *r)
     }
     if (!hf_reader_done(r) || id.n_members == 0)
         return;
+    if (hf_consensus_is_claiming(c) && (c->claim.is_lost || !id.is_joining || strstr(answer, HF_CLAIM_GRANTED))) {
+        hf_consensus_claim_granted(c, &id, answer);
+        return;
+    }
+    c->claim.is_active = false;
     c->identity_next = id;
     hf_consensus_save_identity(c);
 }
@@ -214,24 +243,27 @@ void hf_consensus_joined(struct hf_consensus *c)
 
 static void on_joined(struct hf_consensus *c, struct hf_slice payload)
 {
-    static const char no_leader[] = "NOLEADER";
     struct hf_reader r = hf_reader(payload);
     uint8_t code = hf_read_u8(&r);
-    struct hf_slice text = hf_read_slice(&r);
+    char text[512];
 
-    if (r.failed || !is_asking(c))
+    if (!hf_consensus_take_text(&r, text, sizeof text) || !is_asking(c))
         return;
     /* Who knows no leader may be cut off, or removed without knowing: that does not count as an answer. */
-    if (text.len < strlen(no_leader) || memcmp(text.ptr, no_leader, strlen(no_leader)) != 0)
+    if (strstr(text, "NOLEADER") != text)
         c->join_since_ms = hf_consensus_now(c);
     if (code == JOINED_YES) {
-        become_member(c, &r);
+        become_member(c, &r, text);
         return;
     }
-    snprintf(c->problem, sizeof c->problem, "joining: %.*s", (int)(text.len < 200 ? text.len : 200),
-             (const char *)text.ptr);
-    HF_LOG_WARN("consensus", "not let in yet", "reason=\"%.*s\"", (int)(text.len < 200 ? text.len : 200),
-                (const char *)text.ptr);
+    HF_LOG_WARN("consensus", "not let in yet", "reason=\"%.200s\"", text);
+    if (hf_consensus_is_claiming(c)) {
+        hf_consensus_claim_denied(c, text);
+        return;
+    }
+    snprintf(c->problem, sizeof c->problem, "joining: %.200s", text);
+    if (strstr(text, HF_NAME_TAKEN) == text && !c->identity.replaces[0])
+        hf_consensus_claim_empty(c);
 }
 
 /* ---- the member that is asked ------------------------------------------------------------------------- */
@@ -326,8 +358,10 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
 
 void hf_consensus_on_join_link(struct hf_consensus *c, struct hf_link *link, bool is_up)
 {
-    if (is_up && hf_link_is_dialed(link) && is_asking(c))
+    if (is_up && hf_link_is_dialed(link) && is_asking(c)) {
+        hf_consensus_claim_heard(c, true);
         ask(c, link);
+    }
     if (is_up)
         return;
     for (struct hf_join *j = c->joins; j; j = j->next)
@@ -361,7 +395,9 @@ static void on_self_answer(struct hf_member_request *req, int rc, const char *te
 
         if (req->index != 0)
             hf_audit_write(&(struct hf_audit_event){.kind = HF_AUDIT_MEMBERS,
-                                                    .command = *req->other ? "replace" : "promote",
+                                                    .command = req->op == HF_MEMBER_REMOVE ? "remove"
+                                                               : *req->other               ? "replace"
+                                                                                           : "promote",
                                                     .objects = objects,
                                                     .n_objects = *req->other ? 2 : 1,
                                                     .index = req->index,
@@ -391,6 +427,15 @@ void hf_consensus_ask_for_vote_soon(struct hf_consensus *c)
     c->env->post(c->env, &c->request_task);
 }
 
+/* R74: only the setting `replaces` takes the place of a member that is running. */
+static bool is_replaced_alive(const struct hf_consensus *c)
+{
+    int64_t id;
+
+    return !*c->replaces && hf_parse_int64(hf_slice_str(c->identity.replaces), &id) && id > 0 &&
+           hf_peers_link(c->peers, (uint64_t)id, HF_CHANNEL_RAFT) != NULL;
+}
+
 /* A node that joined to vote asks for its vote until it has it. */
 void hf_consensus_ask_for_vote(struct hf_consensus *c)
 {
@@ -398,13 +443,18 @@ void hf_consensus_ask_for_vote(struct hf_consensus *c)
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
 
     if (!c->identity.wants_vote || c->identity.is_joining || c->is_self_asking || c->is_removed_told || !self ||
-        self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0)
+        self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0 || c->damage.is_found)
         return;
     memset(req, 0, sizeof *req);
     req->data = c;
     req->cb = on_self_answer;
     req->timeout_ms = 10000;
-    if (c->identity.replaces[0]) {
+    if (is_replaced_alive(c)) {
+        HF_LOG_WARN("consensus", "the member that this node was to replace is running, so this node leaves",
+                    "member=%s", c->identity.replaces);
+        req->op = HF_MEMBER_REMOVE;
+        snprintf(req->node, sizeof req->node, "%" PRIu64, c->config.node_id);
+    } else if (c->identity.replaces[0]) {
         req->op = HF_MEMBER_REPLACE;
         snprintf(req->node, sizeof req->node, "%s", c->identity.replaces);
         snprintf(req->other, sizeof req->other, "%" PRIu64, c->config.node_id);
@@ -449,6 +499,30 @@ void hf_consensus_removal_saved(struct hf_consensus *c)
         c->events.on_removed(c->events.data, text);
 }
 
+/* The identity keeps the members, so that a node finds them after it has lost its journal. Returns whether they have
+ * changed. The address of a single node is left as it was created. */
+static bool note_members(const struct hf_consensus *c, struct hf_identity *id)
+{
+    struct hf_member members[HF_MEMBERS_MAX];
+    bool is_same = true;
+    uint32_t n = 0;
+
+    for (unsigned i = 0; i < c->raft.configuration.n && n < HF_MEMBERS_MAX; i++) {
+        const struct raft_server *s = &c->raft.configuration.servers[i];
+
+        if (s->role == RAFT_SPARE || (n > 0 && s->id <= members[n - 1].id) ||
+            hf_member_parse(s->id, s->address, &members[n]) != 0)
+            continue;
+        is_same = is_same && id->members[n].id == s->id && strcmp(id->members[n].address, members[n].address) == 0;
+        n++;
+    }
+    if (n == id->n_members && (is_same || n == 1))
+        return false;
+    memcpy(id->members, members, n * sizeof members[0]);
+    id->n_members = n;
+    return true;
+}
+
 void hf_consensus_check_self(struct hf_consensus *c)
 {
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
@@ -467,11 +541,11 @@ void hf_consensus_check_self(struct hf_consensus *c)
         next->is_formed = true;
         is_changed = true;
     }
-    if (next->wants_vote && self->role == RAFT_VOTER) {
+    if (next->wants_vote && self->role == RAFT_VOTER && !c->damage.is_found) {
         next->wants_vote = false;
         next->replaces[0] = 0;
         is_changed = true;
     }
-    if (is_changed)
+    if (note_members(c, next) || is_changed)
         hf_consensus_save_identity(c);
 }

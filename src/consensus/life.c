@@ -226,7 +226,7 @@ static int new_identity(struct hf_consensus *c, const struct hf_member *members,
             c->dir);
         return HF_E_AGAIN;
     }
-    if (is_there(c, "CURRENT")) { /* identity is written before anything else */
+    if (is_there(c, "CURRENT") || is_there(c, "journal/vote")) { /* identity is written before anything else */
         snprintf(why, why_size,
                  "%s/identity is missing, though other parts of a node are there: put it back as it was, or let this "
                  "node start again from the other members: holdfast repair --dir %s --from-peers --name NAME --join "
@@ -346,6 +346,80 @@ static int open_identity(struct hf_consensus *c, const struct hf_member *members
     return 0;
 }
 
+static int open_files(struct hf_consensus *c, char *why, size_t why_size)
+{
+    struct hf_fs *fs = c->env->fs;
+    int rc = hf_consensus_is_repair_enabled(c) ? hf_damaged_finish_rejoin(fs, c->dir, why, why_size) : 0;
+    char *path;
+
+    if (rc == 0)
+        rc = open_identity(c, c->listed, c->n_listed, why, why_size);
+    if (rc == 0)
+        rc = hf_damaged_check(fs, c->dir, why, why_size);
+    if (rc < 0)
+        return rc;
+    c->config.node_id = c->identity.node_id;
+    rc = hf_marker_load(fs, c->dir, &c->marker, why, why_size);
+    if (rc == HF_E_NOENT) {
+        c->marker.generation = 1;
+        if (c->identity.is_formed) {
+            /* Written before the cluster was formed; its loss means lost state. */
+            snprintf(why, why_size,
+                     "%s/CURRENT is missing although this node was a member before: the directory is damaged; put it "
+                     "back, or run holdfast repair --dir %s --from-peers",
+                     c->dir, c->dir);
+            return HF_E_CORRUPT;
+        }
+        rc = hf_marker_save(fs, c->dir, &c->marker);
+        if (rc < 0)
+            snprintf(why, why_size, "cannot write %s/CURRENT: %s", c->dir, hf_strerror(rc));
+    }
+    if (rc < 0)
+        return rc;
+
+    path = hf_asprintf("%s/journal", c->dir);
+    struct hf_journal_config jc = {
+        .dir = path, .segment_bytes = c->config.journal_segment_bytes, .tail_bytes_max = c->config.journal_tail_bytes};
+    rc = hf_journal_open(c->env, &jc, &c->journal_events, c->stats, &c->recovered, &c->journal, why, why_size);
+    hf_free(path);
+    if (rc < 0)
+        return rc;
+    if (c->recovered.torn_tail)
+        HF_LOG_WARN("consensus", "the journal ended in an unfinished write, which was cut", "next=%" PRIu64,
+                    c->recovered.next_index);
+    bool is_journal_empty = c->recovered.next_index == 1 && c->recovered.term == 0;
+    if (c->identity.is_formed && c->recovered.next_index == 1 && !c->marker.install_pending) {
+        snprintf(why, why_size,
+                 "the journal in %s is empty although this node was a member before: a voter that lost its log must "
+                 "not come back under the same identity; run holdfast repair --dir %s --from-peers",
+                 c->dir, c->dir);
+        return HF_E_CORRUPT;
+    }
+    if (!c->identity.is_formed && !c->identity.is_joining && !is_journal_empty && c->recovered.next_index > 1) {
+        /* Stopped between writing the first entry and saying so. */
+        c->identity.is_formed = true;
+        rc = hf_identity_save(fs, c->dir, &c->identity);
+        if (rc < 0) {
+            snprintf(why, why_size, "cannot write %s/identity: %s", c->dir, hf_strerror(rc));
+            return rc;
+        }
+    }
+    return 0;
+}
+
+/* A lost node leaves its files alone. It has a blank journal, and an empty state of generation 0. */
+static int open_as_lost(struct hf_consensus *c, char *why, size_t why_size)
+{
+    int rc;
+
+    if (c->journal)
+        hf_journal_close(c->journal);
+    c->journal = NULL;
+    hf_marker_free(&c->marker);
+    rc = hf_consensus_lose(c, why, why_size);
+    return rc < 0 ? rc : hf_journal_open_blank(c->env, c->stats, &c->journal);
+}
+
 int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *config,
                       const struct hf_consensus_events *events, struct hf_stats *stats, struct hf_consensus **out,
                       char *why, size_t why_size)
@@ -434,57 +508,13 @@ int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *conf
     }
     hf_free(path);
     c->locked_ms = hf_consensus_now(c);
-    rc = open_identity(c, members, n, why, why_size);
+    memcpy(c->listed, members, n * sizeof *members);
+    c->n_listed = n;
+    rc = open_files(c, why, why_size);
+    if (rc == HF_E_CORRUPT)
+        rc = open_as_lost(c, why, why_size);
     if (rc < 0)
         goto fail;
-    c->config.node_id = c->identity.node_id;
-    rc = hf_marker_load(fs, c->dir, &c->marker, why, why_size);
-    if (rc == HF_E_NOENT) {
-        c->marker.generation = 1;
-        if (c->identity.is_formed) {
-            /* Written before the cluster was formed; its loss means lost state. */
-            snprintf(why, why_size,
-                     "%s/CURRENT is missing although this node was a member before: the directory is damaged; put it "
-                     "back, or run holdfast repair --dir %s --from-peers",
-                     c->dir, c->dir);
-            rc = HF_E_CORRUPT;
-            goto fail;
-        }
-        rc = hf_marker_save(fs, c->dir, &c->marker);
-        if (rc < 0)
-            snprintf(why, why_size, "cannot write %s/CURRENT: %s", c->dir, hf_strerror(rc));
-    }
-    if (rc < 0)
-        goto fail;
-
-    path = hf_asprintf("%s/journal", c->dir);
-    struct hf_journal_config jc = {
-        .dir = path, .segment_bytes = config->journal_segment_bytes, .tail_bytes_max = config->journal_tail_bytes};
-    rc = hf_journal_open(env, &jc, &c->journal_events, stats, &c->recovered, &c->journal, why, why_size);
-    hf_free(path);
-    if (rc < 0)
-        goto fail;
-    if (c->recovered.torn_tail)
-        HF_LOG_WARN("consensus", "the journal ended in an unfinished write, which was cut", "next=%" PRIu64,
-                    c->recovered.next_index);
-    bool is_journal_empty = c->recovered.next_index == 1 && c->recovered.term == 0;
-    if (c->identity.is_formed && c->recovered.next_index == 1 && !c->marker.install_pending) {
-        snprintf(why, why_size,
-                 "the journal in %s is empty although this node was a member before: a voter that lost its log must "
-                 "not come back under the same identity; run holdfast repair --dir %s --from-peers",
-                 c->dir, c->dir);
-        rc = HF_E_CORRUPT;
-        goto fail;
-    }
-    if (!c->identity.is_formed && !c->identity.is_joining && !is_journal_empty && c->recovered.next_index > 1) {
-        /* Stopped between writing the first entry and saying so. */
-        c->identity.is_formed = true;
-        rc = hf_identity_save(fs, c->dir, &c->identity);
-        if (rc < 0) {
-            snprintf(why, why_size, "cannot write %s/identity: %s", c->dir, hf_strerror(rc));
-            goto fail;
-        }
-    }
     c->identity_next = c->identity;
     *out = c;
     return 0;
@@ -530,7 +560,7 @@ static int check_parts(struct hf_consensus *c, uint64_t applied_index, char *why
 {
     if (!c->marker.install_pending &&
         (c->recovered.next_index <= applied_index || c->recovered.next_index <= c->marker.index ||
-         c->recovered.first_index > applied_index + 1)) {
+         c->recovered.first_index > applied_index + 1 || c->recovered.first_index > c->marker.index + 1)) {
         snprintf(why, why_size,
                  "the parts of %s do not fit together: journal %" PRIu64 "..%" PRIu64 ", state at %" PRIu64
                  ", marker at %" PRIu64
@@ -551,8 +581,10 @@ static int check_parts(struct hf_consensus *c, uint64_t applied_index, char *why
 int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
                        size_t why_size)
 {
-    int rc = check_parts(c, durable_index, why, why_size);
+    int rc = c->claim.is_lost ? 0 : check_parts(c, durable_index, why, why_size);
 
+    if (rc < 0)
+        rc = hf_consensus_lose(c, why, why_size);
     if (rc < 0)
         return rc;
     rc = c->env->executor_open(c->env, "hf-meta", &c->meta_executor);
@@ -563,10 +595,15 @@ int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t 
     c->applied_at_start = applied_index;
     c->state_durable_index = durable_index;
     c->is_started = true;
-    hf_consensus_delete_old(c);
+    if (!c->claim.is_lost)
+        hf_consensus_delete_old(c);
     rc = hf_consensus_listen(c, why, why_size);
     if (rc < 0)
         return rc;
+    if (c->claim.is_lost) {
+        hf_consensus_claim_start(c);
+        return 0;
+    }
     if (c->marker.install_pending) {
         c->is_finishing_install = true;
         hf_journal_reset(c->journal, c->marker.index + 1);
@@ -601,6 +638,7 @@ void hf_consensus_close(struct hf_consensus *c)
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
     c->env->timer_stop(c->env, &c->gate_timer);
+    c->env->timer_stop(c->env, &c->damage.timer);
     c->env->unpost(c->env, &c->delivery_task);
     c->env->unpost(c->env, &c->gate_task);
     c->env->timer_stop(c->env, &c->thrift.timer);

@@ -248,7 +248,11 @@ static void on_refused(void *data, uint64_t node_id, const char *why)
             hf_consensus_on_removed(c, index, why);
         return;
     }
-    if (!is_member_of_something(c) && node_id != 0) { /* 0: a request to join, of which join.c tells */
+    if (node_id == 0) /* a request to join, of which join.c tells */
+        hf_consensus_claim_refused(c, why);
+    else if (!is_member_of_something(c))
+        hf_consensus_claim_empty(c);
+    if (!is_member_of_something(c) && node_id != 0 && !c->claim.has_answer) {
         const struct hf_other *o = hf_consensus_other(c, node_id);
         size_t n = strcspn(why, ":");
 
@@ -292,6 +296,7 @@ static void on_link_up(void *data, struct hf_link *link)
         hf_consensus_send_clock(c, hf_link_node_id(link)); /* before any vote that this link carries */
         send_level(c, hf_link_node_id(link));
         hf_consensus_send_pace(c, hf_link_node_id(link));
+        hf_consensus_send_match(c, hf_link_node_id(link));
         return;
     case HF_CHANNELS:
         break;
@@ -703,6 +708,9 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
     case HF_MSG_PACE:
         hf_consensus_on_pace(c, from, payload);
         return;
+    case HF_MSG_MATCH:
+        hf_consensus_on_match(c, payload);
+        return;
     case HF_MSG_OPERATE:
         hf_consensus_on_operate(c, from, payload);
         return;
@@ -770,6 +778,7 @@ void hf_consensus_send_status(struct hf_consensus *c)
         hf_consensus_send_clock(c, c->others[i].id);
         send_level(c, c->others[i].id);
         hf_consensus_send_pace(c, c->others[i].id);
+        hf_consensus_send_match(c, c->others[i].id);
     }
     hf_consensus_watch_clocks(c);
 }

@@ -66,6 +66,8 @@ static void on_written(struct hf_job *job)
 
 void hf_consensus_save_identity(struct hf_consensus *c)
 {
+    if (c->claim.is_lost || c->claim.is_granted) /* R74: claim.c writes the next one */
+        return;
     if (c->saving.is_running)
         c->saving.is_stale = true;
     else

@@ -4,6 +4,7 @@
 #include "consensus/internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define MESSAGE_KEEP_BYTES (64u << 10)
 
@@ -243,6 +244,22 @@ static void pump(struct hf_consensus *c, struct hf_other *o)
     }
 }
 
+/* The cluster may need this node's vote, so damage does not stop it: another leader sends the entry. */
+static void fail_read(struct hf_consensus *c, struct hf_other *o, uint64_t index, int rc)
+{
+    char why[512];
+
+    snprintf(why, sizeof why, "entry %" PRIu64 " cannot be read from the journal in %s: %s", index, c->dir,
+             hf_strerror(rc));
+    if (rc != HF_E_CORRUPT || !hf_consensus_is_repair_enabled(c)) {
+        hf_consensus_fail(c, rc, "%s", why);
+        return;
+    }
+    c->damage.unreadable_index = index;
+    hf_consensus_drop_sends(o);
+    hf_consensus_damaged(c, why);
+}
+
 static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **entries, size_t n)
 {
     struct hf_other *o = req->data;
@@ -253,8 +270,7 @@ static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **e
 
     o->is_reading = o->is_leaving = false;
     if (is_wanted && rc < 0 && rc != HF_E_NOENT) {
-        hf_consensus_fail(c, rc, "entry %" PRIu64 " cannot be read from the journal in %s: %s", req->first, c->dir,
-                          hf_strerror(rc));
+        fail_read(c, o, req->first, rc);
         return;
     }
     /* The core may have begun elsewhere meanwhile: then this is not what is to be sent next. */

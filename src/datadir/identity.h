@@ -36,7 +36,7 @@ struct hf_identity {
     uint8_t cluster_id[16];
     uint8_t incarnation[16];
     bool is_formed;
-    uint32_t n_members; /* of the initial list, or of the configuration as last known when joining */
+    uint32_t n_members; /* of the initial list, later of a committed configuration */
     /* Sorted by id. While joining, ids may be 0 (first): places to join by of which only the address is known. */
     struct hf_member members[HF_MEMBERS_MAX];
     /* version 2 */

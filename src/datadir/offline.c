@@ -298,13 +298,15 @@ static bool is_any(const char *name)
 static bool is_state(const char *name)
 {
     return strncmp(name, "CURRENT", 7) == 0 || strncmp(name, "state-", 6) == 0 || strncmp(name, "copy-", 5) == 0 ||
-           strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0;
+           strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0 ||
+           strcmp(name, "damaged") == 0;
 }
 
-/* If the journal has lost its end, these have entries whose places recovery gives to others. */
-static bool is_redo(const char *name)
+/* If the journal has lost its end, redo files have entries whose places recovery gives to others. The operator accepts
+ * that loss, so the mark of damage goes too. */
+static bool is_void_after_recovery(const char *name)
 {
-    return strncmp(name, "state-", 6) == 0 && strstr(name, ".db-redo-") != NULL;
+    return (strncmp(name, "state-", 6) == 0 && strstr(name, ".db-redo-") != NULL) || strcmp(name, "damaged") == 0;
 }
 
 static int wipe(struct hf_fs *fs, const char *dir, const char *keep, char *why, size_t why_size)
@@ -477,7 +479,7 @@ static int recover(struct hf_env *env, const struct hf_offline_loop *loop, struc
     rc = save_identity(env->fs, f->dir, &id, HF_UNFINISHED_RECOVER, why, why_size);
     hf_crash_point("offline-recover-begun");
     if (rc == 0) {
-        rc = delete_files(env->fs, f->dir, is_redo, NULL);
+        rc = delete_files(env->fs, f->dir, is_void_after_recovery, NULL);
         if (rc != 0)
             snprintf(why, why_size, "cannot delete the redo files in %s: %s", f->dir, hf_strerror(rc));
     }
@@ -691,6 +693,14 @@ static int may_rejoin(struct hf_fs *fs, const struct hf_offline_found *f, const 
     return 0;
 }
 
+int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why, size_t why_size)
+{
+    int rc = wipe(fs, dir, NULL, why, why_size);
+
+    hf_crash_point("offline-rejoin-wiped");
+    return rc == 0 ? save_identity(fs, dir, id, HF_UNFINISHED_NONE, why, why_size) : rc;
+}
+
 static int rejoin(struct hf_fs *fs, const struct hf_offline_found *f, const char *name, const char *join, uint64_t seed,
                   char *why, size_t why_size)
 {
@@ -707,12 +717,7 @@ static int rejoin(struct hf_fs *fs, const struct hf_offline_found *f, const char
     next.store_id = draw_nonzero(&prng);
     rc = save_identity(fs, f->dir, &next, HF_UNFINISHED_REJOIN, why, why_size);
     hf_crash_point("offline-rejoin-begun");
-    if (rc == 0)
-        rc = wipe(fs, f->dir, NULL, why, why_size);
-    hf_crash_point("offline-rejoin-wiped");
-    if (rc == 0)
-        rc = save_identity(fs, f->dir, &next, HF_UNFINISHED_NONE, why, why_size);
-    return rc;
+    return rc == 0 ? hf_offline_finish_rejoin(fs, f->dir, &next, why, why_size) : rc;
 }
 
 int hf_offline_rejoin(struct hf_env *env, const char *dir, const char *name, const char *join, uint64_t seed, char *why,

@@ -39,6 +39,10 @@ HF_MUST_CHECK int hf_offline_lock(struct hf_fs *fs, const char *dir, bool may_cr
                                   size_t why_size);
 void hf_offline_unlock(struct hf_fs *fs, struct hf_file *lock);
 
+/* Steps 2 and 3 of a rejoin (offline.c). */
+HF_MUST_CHECK int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why,
+                                           size_t why_size);
+
 bool hf_offline_is_file(struct hf_fs *fs, const char *path);
 bool hf_offline_has_identity(struct hf_fs *fs, const char *dir);
 /* DIR/restored: see offline_look.c. */

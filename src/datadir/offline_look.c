@@ -2,6 +2,7 @@
 #include "datadir/offline_internal.h"
 
 #include "base/mem.h"
+#include "datadir/damaged.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -300,6 +301,8 @@ int hf_offline_look(struct hf_env *env, const char *dir, struct hf_offline_summa
     hf_offline_find(env->fs, dir, &f);
     hf_offline_summarise(&f, out);
     rc = hf_offline_judge(env->fs, &f, why, why_size);
+    if (rc == 0)
+        rc = hf_damaged_check(env->fs, dir, why, why_size);
     if (f.identity_rc == 0 && f.identity.unfinished != HF_UNFINISHED_NONE) {
         struct hf_identity again;
 

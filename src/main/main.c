@@ -36,6 +36,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -79,7 +80,9 @@ struct server {
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* that others are told */
     uint64_t started_ms;
+    char **argv;
     bool is_stopping, is_net_closed;
+    bool is_restarting;       /* the stop ends with a new start */
     bool was_password_wanted; /* when clients were let in */
     int exit_code;
 };
@@ -429,6 +432,7 @@ static void on_stop_timeout(struct hf_timer *timer)
 
 static void begin_stop(struct server *s, const char *why)
 {
+    s->is_restarting = false; /* an operator's stop overrides a restart */
     if (s->is_stopping)
         return;
     s->is_stopping = true;
@@ -485,6 +489,33 @@ static void on_node_failed(void *data, int err, const char *why)
     hf_log_tell("holdfastd: %s (%s)", why, hf_strerror(err));
     hf_log_flush();
     _exit(EXIT_FAILED);
+}
+
+/* The process keeps its id, so the restart needs no supervisor and does not disturb one. */
+static _Noreturn void restart(const struct server *s)
+{
+    const char *program = (const char *)getauxval(AT_EXECFN);
+
+    hf_log_flush();
+    execv(program, s->argv);
+    hf_log_tell("holdfastd: cannot restart %s: %s; start it again to finish the repair", program,
+                hf_strerror(hf_err_from_errno(errno)));
+    hf_log_flush();
+    _exit(EXIT_FAILED);
+}
+
+static void on_node_restart(void *data, bool has_failed)
+{
+    struct server *s = data;
+
+    if (s->is_stopping)
+        return;
+    if (has_failed) {
+        hf_audit_close();
+        restart(s);
+    }
+    begin_stop(s, "repair");
+    s->is_restarting = true;
 }
 
 /* ---- start -------------------------------------------------------------------------------------------- */
@@ -634,6 +665,8 @@ static int open_node(struct server *s, char *why, size_t why_size)
         .leader_data = s,
         .on_failed = on_node_failed,
         .failed_data = s,
+        .on_restart = on_node_restart,
+        .restart_data = s,
         .on_removed = on_node_removed,
         .removed_data = s,
     };
@@ -1006,6 +1039,8 @@ static int run(struct server *s)
     if (s->is_stopping && !s->is_net_closed) {
         HF_LOG_WARN("main", "leaving with clients attached", "%s", "");
         hf_audit_close();
+        if (s->is_restarting)
+            restart(s);
         hf_log_flush();
         _exit(s->exit_code);
     }
@@ -1023,7 +1058,7 @@ static int run(struct server *s)
 
 int main(int argc, char **argv)
 {
-    struct server s = {0};
+    struct server s = {.argv = argv};
     enum hf_config_want want;
     enum hf_log_level level = HF_LOG_INFO_LEVEL;
     char err[HF_CONFIG_ERROR_BYTES], digits[32] = "";
@@ -1057,6 +1092,8 @@ int main(int argc, char **argv)
         HF_LOG_WARN("main", "the log has no thread of its own: a slow disk or reader of it holds up this node", "%s",
                     "");
     code = run(&s);
+    if (s.is_restarting)
+        restart(&s);
     hf_config_free(&s.config);
     hf_log_stop();
     return code;

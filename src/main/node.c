@@ -218,6 +218,21 @@ static void on_removed(void *data, const char *why)
         node->config.on_removed(node->config.removed_data, why);
 }
 
+static void on_damage(void *data, const char *why, const char *action)
+{
+    struct hf_node *node = data;
+
+    hf_integrity_report(node->integrity, HF_FAULT_JOURNAL, 0, why);
+    hf_integrity_set_action(node->integrity, action);
+}
+
+static void on_restart(void *data, bool has_failed)
+{
+    struct hf_node *node = data;
+
+    node->config.on_restart(node->config.restart_data, has_failed);
+}
+
 static void on_consensus_failed(void *data, int err, const char *why)
 {
     fail(data, err, why);
@@ -355,6 +370,26 @@ static struct hf_link *state_link(void *data, uint64_t member)
 
 /* ---- integrity events --------------------------------------------------------------------------------- */
 
+static void on_fault(void *data)
+{
+    struct hf_node *node = data;
+    const struct hf_fault *fault = hf_integrity_fault(node->integrity);
+
+    if (fault->kind == HF_FAULT_JOURNAL && node->consensus && !node->is_closing)
+        hf_consensus_damaged(node->consensus, fault->why);
+}
+
+/* A rejoin includes a restart, so only the record of repairs has its reason. */
+static void show_last_rejoin(struct hf_node *node)
+{
+    const struct hf_repairs *r = &node->repairs;
+    struct hf_fault fault = {.kind = HF_FAULT_JOURNAL, .found_ms = r->times_ms[0], .ended_ms = r->times_ms[0]};
+
+    snprintf(fault.why, sizeof fault.why, "%s", r->last_reason);
+    if (r->n_times > 0 && r->last_kind == HF_REPAIR_REJOIN)
+        hf_integrity_set_last(node->integrity, &fault);
+}
+
 static uint64_t applied_index(void *data)
 {
     const struct hf_node *node = data;
@@ -418,6 +453,8 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                      .state_pressure = state_pressure,
                                      .has_next_entry = has_next_entry,
                                      .is_applying = is_applying,
+                                     .on_damage = on_damage,
+                                     .on_restart = on_restart,
                                      .on_removed = on_removed,
                                      .on_failed = on_consensus_failed};
     struct hf_snapshots_events sne = {.data = node,
@@ -441,7 +478,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                  .on_room = on_room,
                                  .on_feed = on_feed,
                                  .on_failed = on_state_failed};
-    struct hf_integrity_events ie = {.data = node, .applied_index = applied_index};
+    struct hf_integrity_events ie = {.data = node, .applied_index = applied_index, .on_change = on_fault};
     struct hf_compare_events cme = {.data = node, .members = list_members, .send = send_note};
     struct hf_space_config space = {.dir = config->consensus.dir, .free_bytes_min = config->free_bytes_min};
     struct hf_state_config sc = config->state;
@@ -462,7 +499,10 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     node->integrity = hf_integrity_open(env, &ie, stats);
     hf_space_make_room(env, &space);
     hf_repairs_load(env->fs, node->dir, &node->repairs);
-    rc = hf_consensus_open(env, &config->consensus, &ce, stats, &node->consensus, why, why_size);
+    show_last_rejoin(node);
+    node->config.consensus.repair = &node->config.repair;
+    node->config.consensus.repairs = &node->repairs;
+    rc = hf_consensus_open(env, &node->config.consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)
         goto fail;
     node->compare = hf_compare_open(env, node->dir, node->integrity, &cme, stats);

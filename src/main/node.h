@@ -38,6 +38,10 @@ struct hf_node_config {
     /* The node cannot go on; `why` says what to do. Called once; the owner exits. */
     void (*on_failed)(void *data, int err, const char *why);
     void *failed_data;
+    /* To repair itself, the node must be closed and opened again with the same configuration and new seeds, not from
+     * inside this call. has_failed: it cannot retire or answer any more. Required if repair is enabled. */
+    void (*on_restart)(void *data, bool has_failed);
+    void *restart_data;
     /* This node was removed from the cluster: the owner stops it cleanly. */
     void (*on_removed)(void *data, const char *why);
     void *removed_data;

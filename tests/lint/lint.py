@@ -57,6 +57,7 @@ PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
           "integrity/compare.h", "main/config.h", "main/node.h",
           "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "datadir/repairs.h",
+          "datadir/damaged.h",
           "store/items.h", "store/long.h",
           "store/pause.h", "store/redo.h", "store/rewrite.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
           "types/collection.h", "types/trig.h", "apply/rewrite.h"}

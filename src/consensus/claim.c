@@ -1,0 +1,269 @@
+/* claim.c: a node that has lost its log claims its place in the cluster (R74).
+ *
+ * A node whose journal, vote, CURRENT or identity is damaged starts as "lost": without an id and without raft, and it
+ * writes to none of these files. A node with an empty directory finds out that it has lost its log when the members
+ * refuse it or its name is taken. Both send a JOIN request (join.c) with a new store id and, as the member to replace,
+ * HF_CLAIM_MARK and the id that they had (0: unknown). The leader grants the claim by committing the entry that adds
+ * the node as a learner (change.c). That commit proves that a majority without this disk has all committed entries.
+ * Only then the directory changes, in the steps of `holdfast repair`:
+ *
+ *   1. The repair is counted.
+ *   2. The identity gets the new id and is marked as an unfinished rejoin. The owner restarts the node.
+ *   3. The start deletes journal and state, and removes the mark.
+ *
+ * After a crash before step 2 the node claims again, and the leader drops the learner that never came. */
+#include "base/crashpoint.h"
+#include "consensus/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* A member that is connected at so many claims, one a second, is not a connection that is about to break. */
+#define ALIVE_REFUSALS_MAX 3u
+/* A node that finds no log on any member waits so long before it stops, so that the others find the same. */
+#define HOPELESS_MS 10000u
+
+#define RESTORE "restore a backup with holdfast restore FILE --dir NEW-DIR (docs/disasters.md)"
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- starting ----------------------------------------------------------------------------------------- */
+
+static void choose_name(const struct hf_consensus *c, struct hf_identity *id, uint64_t old_id)
+{
+    if (id->name[0])
+        return;
+    if (*c->name || old_id == 0)
+        snprintf(id->name, sizeof id->name, "%s", c->name);
+    else
+        snprintf(id->name, sizeof id->name, "%" PRIu64, old_id);
+}
+
+/* Removes this node from the members, and keeps the address by which the others know it. */
+static void drop_self(struct hf_consensus *c, struct hf_identity *id)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < id->n_members; i++) {
+        const struct hf_member *m = &id->members[i];
+
+        if (m->id == 0 || m->id != c->claim.old_id) {
+            id->members[n++] = *m;
+        } else if (!*c->peer_address) {
+            hf_free(c->peer_address);
+            c->config.peer_address = c->peer_address = hf_strdup(m->address);
+        }
+    }
+    id->n_members = n;
+}
+
+/* What the directory and the settings say about this node. */
+static void recall(struct hf_consensus *c, struct hf_identity *id)
+{
+    hf_damaged_salvage(c->env->fs, c->dir, id);
+    c->claim.old_id = id->node_id;
+    if (id->store_id == 0) {
+        c->claim.old_id = *c->join ? 0 : c->config.node_id;
+        id->wants_vote = !c->config.join_as_learner;
+        if (*c->cluster_word || (!*c->join && c->n_listed > 1))
+            hf_cluster_id(c->cluster_word, c->listed, c->n_listed, id->cluster_id);
+    }
+    choose_name(c, id, c->claim.old_id);
+    drop_self(c, id);
+    /* The directory of a restored or recovered node is right if it names no others. */
+    for (uint32_t i = 0; i < c->n_listed && (id->n_members > 0 || !id->is_formed); i++)
+        if (c->listed[i].id != c->config.node_id)
+            hf_damaged_add_member(id, &c->listed[i]);
+}
+
+int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size)
+{
+    struct hf_identity id;
+    size_t n = strlen(why);
+
+    if (!hf_consensus_is_repair_enabled(c))
+        return HF_E_CORRUPT;
+    recall(c, &id);
+    if (id.n_members == 0 && (id.is_formed || !*c->join)) {
+        snprintf(why + n, why_size - n, ". This node knows no other member: if there is none, " RESTORE);
+        return HF_E_CORRUPT;
+    }
+    if (!id.name[0])
+        return HF_E_CORRUPT;
+    id.node_id = c->config.node_id = 0;
+    id.is_formed = false;
+    id.is_joining = true;
+    do
+        id.store_id = hf_prng_next(&c->prng);
+    while (id.store_id == 0 || id.store_id == c->identity.store_id);
+    c->identity = c->identity_next = id;
+    c->claim.is_lost = c->claim.is_active = true;
+    hf_consensus_set_cause(c, why);
+    return 0;
+}
+
+void hf_consensus_claim_empty(struct hf_consensus *c)
+{
+    if (c->claim.is_active || c->claim.alive_refusals >= ALIVE_REFUSALS_MAX || !hf_consensus_is_repair_enabled(c))
+        return;
+    c->claim.is_active = true;
+    c->claim.old_id = c->identity.node_id;
+    hf_consensus_set_cause(c, "the data directory was empty");
+    if (!c->identity.is_joining)
+        hf_consensus_join_begin(c);
+}
+
+/* ---- asking ------------------------------------------------------------------------------------------- */
+
+bool hf_consensus_is_claiming(const struct hf_consensus *c)
+{
+    return c->claim.is_active && !c->identity_next.is_formed;
+}
+
+/* A lost node shows its progress as a fault of its own, an empty one as the reason why it does not serve. */
+static void show(struct hf_consensus *c, const char *text)
+{
+    snprintf(c->problem, sizeof c->problem, "%.250s", text);
+    if (c->claim.is_lost)
+        hf_consensus_show_damage(c, text);
+}
+
+bool hf_consensus_put_claim(struct hf_consensus *c, struct hf_buf *out)
+{
+    struct hf_identity id = c->identity;
+    char text[256];
+
+    if (c->claim.is_granted)
+        return false;
+    if (!hf_consensus_may_repair(c, text, sizeof text)) {
+        show(c, text);
+        return false;
+    }
+    choose_name(c, &id, c->claim.old_id);
+    snprintf(text, sizeof text, "%c%" PRIu64, HF_CLAIM_MARK, c->claim.old_id);
+    hf_buf_put_slice(out, hf_slice_str(id.name));
+    hf_buf_put_slice(out, hf_slice_str(text));
+    return true;
+}
+
+static void show_waiting(struct hf_consensus *c)
+{
+    c->claim.has_answer = true;
+    show(c, "this node has lost its log and joins again as soon as the other voters have a leader; nothing is deleted "
+            "before that. If they are gone for good, use holdfast recover or restore a backup (docs/disasters.md)");
+}
+
+void hf_consensus_claim_start(struct hf_consensus *c)
+{
+    char why[256];
+
+    hf_consensus_join_begin(c);
+    if (hf_consensus_may_repair(c, why, sizeof why))
+        show_waiting(c);
+    else
+        show(c, why);
+}
+
+/* An address keeps its mark when it stops answering, because its node may have come to the same result and ended. */
+void hf_consensus_claim_heard(struct hf_consensus *c, bool has_log)
+{
+    uint64_t bit = UINT64_C(1) << c->join_at;
+
+    c->claim.without_log = has_log ? c->claim.without_log & ~bit : c->claim.without_log | bit;
+}
+
+void hf_consensus_claim_refused(struct hf_consensus *c, const char *why)
+{
+    hf_consensus_claim_heard(c, !strstr(why, "is no member") && !strstr(why, "is this node itself"));
+}
+
+void hf_consensus_claim_tick(struct hf_consensus *c, uint32_t n_addresses)
+{
+    uint64_t now = hf_consensus_now(c);
+
+    if (!c->claim.is_lost || c->claim.without_log != (UINT64_C(1) << n_addresses) - 1)
+        c->claim.hopeless_ms = 0;
+    else if (c->claim.hopeless_ms == 0)
+        c->claim.hopeless_ms = now + HOPELESS_MS;
+    else if (now >= c->claim.hopeless_ms)
+        hf_consensus_fail(c, HF_E_CORRUPT, "%.300s. No other member has an intact log either: " RESTORE,
+                          c->damage.cause);
+}
+
+/* ---- the answer --------------------------------------------------------------------------------------- */
+
+static void write_grant(struct hf_job *job)
+{
+    struct hf_consensus *c = job->data;
+
+    hf_crash_point("rejoin-granted");
+    c->damage.rc = hf_repairs_save(c->env->fs, c->dir, &c->claim.repairs);
+    hf_crash_point("rejoin-counted");
+    if (c->damage.rc == 0)
+        c->damage.rc = hf_identity_save(c->env->fs, c->dir, &c->claim.identity);
+    hf_crash_point("rejoin-begun");
+}
+
+void hf_consensus_claim_granted(struct hf_consensus *c, const struct hf_identity *admitted, const char *text)
+{
+    struct hf_identity *id = &c->claim.identity;
+    struct hf_hello self = hf_consensus_hello(c);
+    char role[16];
+    uint64_t old_id;
+    uint32_t at;
+
+    if (c->claim.is_granted || sscanf(text, HF_CLAIM_GRANTED "%15s %" SCNu64, role, &old_id) != 2)
+        return;
+    *id = *admitted;
+    choose_name(c, id, c->claim.old_id);
+    id->is_joining = true;
+    id->level = 0;
+    id->unfinished = HF_UNFINISHED_REJOIN;
+    id->wants_vote |= strcmp(role, "voter") == 0 || (!c->claim.is_lost && !c->config.join_as_learner);
+    if (strcmp(role, "voter") == 0 || !id->replaces[0]) /* else the old one had yet to replace a voter */
+        snprintf(id->replaces, sizeof id->replaces, "%" PRIu64, old_id);
+    /* Its own entry has the address to announce until the configuration arrives. */
+    for (at = 0; at < id->n_members && id->members[at].id < id->node_id;)
+        at++;
+    if (id->n_members < HF_MEMBERS_MAX && (at == id->n_members || id->members[at].id != id->node_id)) {
+        memmove(&id->members[at + 1], &id->members[at], (id->n_members++ - at) * sizeof id->members[0]);
+        id->members[at] = (struct hf_member){.id = id->node_id, .store_id = id->store_id};
+        memcpy(id->members[at].address, self.address, sizeof self.address);
+    }
+    c->claim.is_granted = true;
+    hf_repairs_add(c->config.repairs, HF_REPAIR_REJOIN, c->env->wall_ms(c->env), c->damage.cause);
+    c->claim.repairs = *c->config.repairs;
+    HF_LOG_WARN("consensus", "this node joins again and gets its data from the other members",
+                "old_id=%" PRIu64 " id=%" PRIu64 " reason=\"%s\"", old_id, id->node_id, c->damage.cause);
+    show(c, "the cluster has admitted this node with a new id: it restarts and gets the data from the other members");
+    hf_consensus_write_and_restart(c, write_grant);
+}
+
+void hf_consensus_claim_denied(struct hf_consensus *c, const char *text)
+{
+    bool is_alive = starts_with(text, HF_NAME_TAKEN), is_unknown = starts_with(text, HF_CLAIM_UNKNOWN);
+    char line[256];
+
+    c->claim.alive_refusals += is_alive;
+    if (starts_with(text, "NOLEADER") || starts_with(text, "UNKNOWN")) {
+        show_waiting(c);
+        return;
+    }
+    c->claim.has_answer = true;
+    snprintf(line, sizeof line, "joining: %.240s", text);
+    show(c, line);
+    if (!is_unknown && c->claim.alive_refusals < ALIVE_REFUSALS_MAX)
+        return;
+    /* This process is not that member, and must not take its place the next time that it is down. */
+    c->claim.alive_refusals = ALIVE_REFUSALS_MAX;
+    c->claim.is_active = false;
+    HF_LOG_WARN("consensus", "this node does not claim a member's place any more", "reason=\"%s\"", text);
+    if (c->claim.is_lost)
+        hf_consensus_fail(c, HF_E_CORRUPT, "%.250s. The cluster does not admit this node again: %.200s",
+                          c->damage.cause, text);
+    else if (!c->identity.is_joining)
+        hf_peers_dial_join(c->peers, NULL);
+}
