@@ -72,6 +72,8 @@ Suite *suite_leases(void);
 Suite *suite_sessions(void);
 Suite *suite_rest(void);
 Suite *suite_copy(void);
+Suite *suite_scrub(void);
+Suite *suite_vfs(void);
 Suite *suite_pause(void);
 Suite *suite_random(void);
 Suite *suite_items(void);
