@@ -147,6 +147,17 @@ void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice te
         r->listeners[i].cb(r->listeners[i].data);
 }
 
+void hf_rights_delete_older(struct hf_rights *r, uint64_t era)
+{
+    for (uint32_t i = 0; i <= r->mask; i++) {
+        for (struct hf_rights_user *u = r->buckets[i], *next; u; u = next) {
+            next = u->next;
+            if (u->changed <= era && (r->is_default_told || !hf_rights_is_default(u)))
+                hf_rights_set(r, hf_rights_name(u), hf_slice("", 0));
+        }
+    }
+}
+
 uint64_t hf_rights_era(const struct hf_rights *r)
 {
     return r->era;

@@ -23,6 +23,8 @@ struct hf_rights *hf_rights_open(void);
 void hf_rights_close(struct hf_rights *r); /* nobody may hold a user */
 /* A user has this text from now on; none: it is gone, or, for `default`, as at the beginning. */
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text);
+/* After a whole state was told: the users that were not set since this era are gone. */
+void hf_rights_delete_older(struct hf_rights *r, uint64_t era);
 /* Counts the changes, from 1 on. */
 uint64_t hf_rights_era(const struct hf_rights *r);
 /* Somebody has made or changed a user. */

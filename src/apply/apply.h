@@ -88,6 +88,7 @@ struct hf_state_config {
     uint64_t commit_bytes_max;     /* with this much changed in memory; 0 = 7/16 of the store's memory */
     uint64_t commit_log_bytes_max; /* with so many bytes of entries that are not in the database; 0 = 192 MiB */
     uint64_t write_step_rows;      /* rows that it writes in one step; 0 = 8192 */
+    uint64_t index_min;            /* a database that is older is refused as damaged */
     uint64_t journal_last_index;   /* redo files bring the state no further at its opening */
     uint64_t redo_free_bytes_min;  /* they leave so much of the disk */
     uint64_t queue_bytes_max;      /* entries waiting to be applied, before hf_state_feed asks for a pause; 0 = 128 MiB.
@@ -115,6 +116,8 @@ struct hf_state_events {
     /* What entries have changed (command/feed.h), as far as it is wanted, before the answers to them are told. May be
      * NULL. */
     void (*on_feed)(void *data, struct hf_slice records);
+    /* The database is damaged, and the state has suspended itself. NULL: that is on_failed. */
+    void (*on_damaged)(void *data, const char *why);
     /* The store or an entry failed: the node must stop. */
     void (*on_failed)(void *data, int err, const char *why);
     void *data;
@@ -137,6 +140,13 @@ struct hf_state_swap {
     void *impl;                             /* private */
 };
 void hf_state_swap(struct hf_state *st, struct hf_state_swap *swap);
+/* Stops using the database and closes it without a commit; store.is_blank opens a state in this condition. Entries that
+ * are under way or given in later end with is_failed, and no event comes from them. Reads that are under way may still
+ * succeed, and later ones find nothing: the caller must discard those that depend on the state. Index, level and
+ * settings stay as they were told. A swap that is asked for after this call ends it; an earlier one still gets its cb.
+ */
+void hf_state_suspend(struct hf_state *st);
+bool hf_state_is_suspended(const struct hf_state *st);
 /* Path and VFS of the present database, for copies of it. Loop thread; valid until a swap. */
 const char *hf_state_path(const struct hf_state *st);
 const char *hf_state_vfs(const struct hf_state *st);

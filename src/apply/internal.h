@@ -38,7 +38,7 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
  */
 HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
-enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
+enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_SUSPEND, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
 /* An entry or a read, by the lowest bit of its address. */
 #define ITEM_IS_READ ((uintptr_t)1)
@@ -57,6 +57,7 @@ struct state_job {
     /* what the run found */
     uint32_t n_done;
     int err;
+    bool is_damaged; /* err is about the database */
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, frozen_bytes, held_bytes;
@@ -122,6 +123,7 @@ struct hf_state {
     struct hf_store_config store_config; /* but for the path */
     struct hf_stats *registry;
     struct hf_store *store; /* NULL after a swap that failed */
+    bool is_blank;          /* the store stands in for a suspended one: its error is none */
     bool is_noting;         /* the store notes changes */
     bool is_stopped;        /* something failed, or the node is in a hurry to end: nothing more is run */
     int64_t log_time_ms;    /* as last seen */
@@ -149,8 +151,10 @@ struct hf_state {
     struct rewriter *rewriter;
     struct redo_files *redo;
     struct long_reads longs;
-    bool is_failed, is_closing;
-    bool wants_room; /* on_room is owed */
+    bool is_failed, is_closing; /* is_failed: also while it is suspended */
+    bool is_suspended;
+    uint64_t suspended_database; /* the last blank one: what jobs for earlier ones have found is void */
+    bool wants_room;             /* on_room is owed */
     int64_t time_ms;
     int64_t reported_due_ms, first_due_ms;
     uint64_t applied_index, queued_index, queued_bytes;
@@ -170,7 +174,7 @@ int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms);
 /* With the items of this turn of the loop. */
 void state_queue_read(struct hf_state *st, struct hf_state_read *req);
 void state_submit(struct hf_state *st, struct state_job *j);
-/* The node must stop; told once. */
+/* The node must stop; told once. HF_E_CORRUPT suspends the state instead. */
 void state_fail(struct hf_state *st, int err, const char *why);
 /* Tells that more entries may come, if somebody waits for it and there is room. */
 void state_give_room(struct hf_state *st);

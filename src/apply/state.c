@@ -53,7 +53,7 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->n = j->n_done = 0;
     j->entry_bytes = j->grown_bytes = j->n_loaded = 0;
     j->err = 0;
-    j->is_unfinished = j->is_swapped = j->has_settings = false;
+    j->is_damaged = j->is_unfinished = j->is_swapped = j->has_settings = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
     j->settings.len = j->keys.len = 0;
@@ -120,7 +120,7 @@ static int run_read(struct state_job *j, struct hf_state_read *req, uint64_t now
 
     long_reads_try(j->st, req, now_ms);
     /* A store that failed under a read has answered "absent": that must not become a reply (R15). */
-    err = hf_store_error(j->st->store, &text);
+    err = j->st->is_blank ? 0 : hf_store_error(j->st->store, &text);
     if (err != 0)
         snprintf(j->why, sizeof j->why, "%s", text);
     return err;
@@ -220,7 +220,9 @@ static void run_swap(struct state_job *j)
     struct hf_buf users = {0};
 
     long_reads_leave(st);
-    hf_store_user_visit(st->store, put_user, &users);
+    if (!st->is_blank)
+        hf_store_user_visit(st->store, put_user, &users);
+    st->is_blank = false;
     j->old_writer = hf_store_abandon_at_work(st->store);
     st->store = NULL;
     config.path = j->swap->path;
@@ -231,6 +233,7 @@ static void run_swap(struct state_job *j)
         tell_swapped_users(j, &users);
     hf_buf_free(&users);
     if (j->err != 0) {
+        j->is_damaged = j->err == HF_E_CORRUPT;
         hf_store_abandon(st->store);
         st->store = NULL;
         return;
@@ -244,12 +247,28 @@ static void run_swap(struct state_job *j)
     j->writer = hf_store_writer(st->store);
 }
 
+/* INFO and the like need a store. */
+static void run_suspend(struct state_job *j)
+{
+    struct hf_state *st = j->st;
+    struct hf_store_config config = st->store_config;
+
+    long_reads_leave(st);
+    if (st->store)
+        j->old_writer = hf_store_abandon_at_work(st->store);
+    config.path = "";
+    config.is_blank = st->is_blank = true;
+    j->err = hf_store_open(&config, st->registry, &st->store, j->why, sizeof j->why);
+    HF_ASSERT(j->err == 0);
+    st->is_stopped = st->is_noting = false;
+}
+
 static void run_in_turn(struct state_job *j)
 {
     struct hf_state *st = j->st;
     const char *text;
 
-    if (st->is_stopped)
+    if (st->is_stopped && j->kind != JOB_SUSPEND)
         return;
     switch (j->kind) {
     case JOB_ITEMS:
@@ -272,7 +291,12 @@ static void run_in_turn(struct state_job *j)
     case JOB_SWAP:
         run_swap(j);
         break;
+    case JOB_SUSPEND:
+        run_suspend(j);
+        break;
     }
+    if (st->is_blank)
+        return;
     if (j->err == 0 && st->store != NULL) {
         j->err = hf_store_error(st->store, &text);
         if (j->err != 0)
@@ -281,6 +305,7 @@ static void run_in_turn(struct state_job *j)
     st->is_stopped = st->is_stopped || j->err != 0;
     if (st->store == NULL)
         return;
+    j->is_damaged = j->err != 0 && hf_store_error(st->store, NULL) == HF_E_CORRUPT;
     hf_store_rest(st->store);
     if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
@@ -394,7 +419,7 @@ static void deliver_entry(struct hf_state *st, struct hf_state_entry *req, bool 
     hf_free(req);
 }
 
-static void deliver_items(struct state_job *j)
+static void deliver_items(struct state_job *j, bool is_void)
 {
     for (uint32_t i = 0; i < j->n; i++) {
         uintptr_t item = j->items[i];
@@ -402,7 +427,7 @@ static void deliver_items(struct state_job *j)
         if (item & ITEM_IS_READ)
             long_reads_deliver(j->st, (struct hf_state_read *)(item & ~ITEM_IS_READ), i < j->n_done);
         else
-            deliver_entry(j->st, (struct hf_state_entry *)item, i < j->n_done);
+            deliver_entry(j->st, (struct hf_state_entry *)item, i < j->n_done && !is_void);
     }
     hf_gauge_set(j->st->stats.queued_bytes, (int64_t)j->st->queued_bytes);
 }
@@ -416,6 +441,8 @@ static void deliver_swap(struct state_job *j)
     hf_free(st->path);
     st->path = hf_strdup(swap->path);
     redo_files_swap(st->redo, st->path);
+    if (st->is_suspended)
+        st->is_suspended = st->is_failed = false;
     st->applied_index = j->meta.applied_index;
     if (st->queued_index < st->applied_index)
         st->queued_index = st->applied_index;
@@ -424,14 +451,32 @@ static void deliver_swap(struct state_job *j)
     swap->cb(swap);
 }
 
-void state_fail(struct hf_state *st, int err, const char *why)
+static void stop_node(struct hf_state *st, int err, const char *why)
 {
-    if (st->is_failed)
+    if (st->is_failed && !st->is_suspended)
         return;
     st->is_failed = true;
     commit_stop(st);
     if (st->events.on_failed && !atomic_load(&st->monitor.has_interrupted))
         st->events.on_failed(st->events.data, err, why);
+}
+
+/* Whether the newest database is a blank one. */
+static bool is_blank(const struct hf_state *st)
+{
+    return st->is_suspended && st->suspended_database == st->database;
+}
+
+void state_fail(struct hf_state *st, int err, const char *why)
+{
+    if (is_blank(st))
+        return;
+    if (err != HF_E_CORRUPT || !st->events.on_damaged || st->is_closing) {
+        stop_node(st, err, why);
+        return;
+    }
+    hf_state_suspend(st);
+    st->events.on_damaged(st->events.data, why);
 }
 
 static uint64_t queue_limit(const struct hf_state *st)
@@ -449,11 +494,41 @@ void state_give_room(struct hf_state *st)
         st->events.on_room(st->events.data); /* more entries may come from inside */
 }
 
+/* The job belongs to a database that was suspended meanwhile, or to the blank one: only those that wait are told. */
+static void finish_void_job(struct state_job *j)
+{
+    struct hf_state *st = j->st;
+
+    if (j->piece.bytes.len != 0)
+        redo_files_append(st->redo, &j->piece);
+    if (j->kind == JOB_ITEMS) {
+        st->n_out--;
+        deliver_items(j, true);
+        if (st->is_held && !st->is_closing)
+            st->env->post(st->env, &st->task);
+    }
+    if (j->old_writer)
+        commit_change_writer(st, j->old_writer, j->writer);
+    if (j->kind == JOB_SUSPEND) {
+        st->commits.is_maintaining = st->commits.is_writing = false;
+        st->commits.changed_bytes = st->commits.frozen_bytes = st->commits.held_bytes = 0;
+    }
+    if (j->kind == JOB_SWAP)
+        j->swap->cb(j->swap);
+    state_job_recycle(j);
+}
+
 static void finish_job(struct hf_job *job)
 {
     struct state_job *j = job->data;
     struct hf_state *st = j->st;
 
+    if (j->is_damaged && j->database >= st->suspended_database)
+        state_fail(st, HF_E_CORRUPT, j->why);
+    if (st->is_suspended && j->database <= st->suspended_database) {
+        finish_void_job(j);
+        return;
+    }
     state_note_loaded(st, j->n_loaded);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
@@ -470,7 +545,7 @@ static void finish_job(struct hf_job *job)
     if (j->kind == JOB_ITEMS) {
         st->n_out--;
         room_note_applied(&st->room, j->entry_bytes, j->grown_bytes);
-        deliver_items(j);
+        deliver_items(j, false);
         if (st->is_held && !st->is_closing)
             st->env->post(st->env, &st->task);
     }
@@ -479,7 +554,7 @@ static void finish_job(struct hf_job *job)
     if (j->is_swapped)
         deliver_swap(j);
     if (j->err != 0) {
-        state_fail(st, j->err, j->why);
+        stop_node(st, j->err, j->why);
     } else if (!st->is_failed) {
         if (j->kind != JOB_SWAP)
             report_due(st, j->next_due_ms);
@@ -604,6 +679,25 @@ void hf_state_swap(struct hf_state *st, struct hf_state_swap *swap)
     state_submit(st, j);
 }
 
+void hf_state_suspend(struct hf_state *st)
+{
+    if (is_blank(st) || st->is_closing)
+        return;
+    submit_open(st);
+    state_submit_expected(st);
+    st->is_suspended = st->is_failed = true;
+    commit_stop(st);
+    st->first_due_ms = 0;
+    st->n_to_expect = 0;
+    st->suspended_database = ++st->database;
+    state_submit(st, state_job_new(st, JOB_SUSPEND));
+}
+
+bool hf_state_is_suspended(const struct hf_state *st)
+{
+    return st->is_suspended;
+}
+
 const char *hf_state_path(const struct hf_state *st)
 {
     return st->path;
@@ -696,6 +790,13 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     *out = NULL;
     if (err != 0)
         goto free_state;
+    if (hf_store_durable_index(st->store) < config->index_min) {
+        snprintf(why, why_size,
+                 "%s is at index %" PRIu64 " but CURRENT says %" PRIu64 ": the database was replaced or damaged",
+                 config->store.path, hf_store_durable_index(st->store), config->index_min);
+        err = HF_E_CORRUPT;
+        goto close_store;
+    }
     err = env->executor_open(env, "hf-state", &st->executor);
     if (err == 0)
         err = env->executor_open(env, "hf-writer", &st->write_executor);
@@ -704,7 +805,9 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
         err = redo_files_open(env, config->store.path, config->redo_free_bytes_min, stats, &st->redo);
     if (err != 0)
         goto lack_threads;
-    err = redo_files_restore(st->redo, st->store, st->executor, config->journal_last_index, why, why_size);
+    st->is_blank = st->is_suspended = st->is_failed = config->store.is_blank;
+    if (!st->is_blank)
+        err = redo_files_restore(st->redo, st->store, st->executor, config->journal_last_index, why, why_size);
     if (err == 0)
         err = hf_accept_store(st->store, config->store.path, why, why_size);
     if (err != 0)
@@ -720,6 +823,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->store_config = config->store;
     st->store_config.vfs = st->vfs;
     st->store_config.path = NULL;
+    st->store_config.is_blank = false;
     st->registry = stats;
     st->ends_with_process = config->ends_with_process;
     st->reads_take_long = config->reads_take_long;
@@ -738,7 +842,7 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     if (events->on_digest)
         events->on_digest(events->data, st->applied_index, hf_store_meta(st->store)->digest);
     st->time_ms = hf_store_log_time_ms(st->store);
-    st->first_due_ms = hf_store_next_due_ms(st->store);
+    st->first_due_ms = st->is_blank ? 0 : hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);
     hf_store_user_visit(st->store, put_user, &st->users);
     env->post(env, &st->task);

@@ -46,6 +46,11 @@ static void save_marker(struct hf_job *job)
     c->marker_rc = hf_marker_save(c->env->fs, c->dir, &c->marker_next);
 }
 
+static bool is_cut_due(const struct hf_consensus *c, uint64_t index)
+{
+    return c->cut_index != 0 && index >= c->cut_index && (c->pin_index == 0 || c->pin_index > c->cut_index);
+}
+
 /* First index to keep when the marker stands at `index`. */
 static uint64_t keep_from(const struct hf_consensus *c, uint64_t index)
 {
@@ -67,6 +72,8 @@ static uint64_t keep_from(const struct hf_consensus *c, uint64_t index)
 
         from = allowed > from ? from : allowed > needed ? allowed : needed;
     }
+    if (is_cut_due(c, index) && from <= c->cut_index)
+        from = c->cut_index + 1;
     /* A member that has nothing asks for the first entry. The core gives it a copy when that entry is neither in the
      * log nor the last of the snapshot; in the latter case it sends nothing at all. */
     if (index == 1)
@@ -121,6 +128,8 @@ static void on_marker_saved(struct hf_job *job)
         return;
     }
     from = keep_from(c, next.index);
+    if (from > c->cut_index)
+        c->cut_index = 0;
     event.snapshot.metadata.index = next.index;
     event.snapshot.metadata.term = next.term;
     event.snapshot.metadata.configuration_index = next.configuration_index;
@@ -141,6 +150,12 @@ static uint64_t bytes_max(const struct hf_consensus *c, bool is_pinned)
     if (is_pinned)
         kept += k->journal_pin_bytes;
     return hf_journal_bytes_bound(c->journal, kept, 4 * k->snapshot_journal_bytes, 0);
+}
+
+/* The journal has to reach the index of the copy, however full it was before. */
+static bool awaits_copy(const struct hf_consensus *c)
+{
+    return c->suspension.is_active && c->marker_limit != 0;
 }
 
 /* Has the log grown enough since the last marker for another one? */
@@ -164,11 +179,13 @@ void hf_consensus_compact(struct hf_consensus *c)
     if (c->pin_index == 0 && hf_journal_disk_bytes(c->journal) <= bytes_max(c, false))
         c->was_pinned = false;
     if (!c->is_raft_open || c->is_marker_running || c->is_held || c->has_failed || c->is_closing ||
-        c->install.is_active)
+        c->install.is_active || c->switching.is_active)
         return; /* R29 */
+    if (c->marker_limit != 0 && index > c->marker_limit)
+        return;
     if (index <= c->marker.index || index > c->delivered_index || index >= hf_journal_next_index(c->journal))
         return;
-    if (!is_worth_it(c, index) && !hf_consensus_is_journal_full(c))
+    if (!is_worth_it(c, index) && !hf_consensus_is_journal_full(c) && !is_cut_due(c, index))
         return;
     c->is_marker_running = true;
     c->marker_next = c->marker_durable;
@@ -178,6 +195,19 @@ void hf_consensus_compact(struct hf_consensus *c)
     c->marker_job.run = save_marker;
     c->marker_job.done = on_marker_saved;
     c->env->executor_submit(c->env, c->meta_executor, &c->marker_job);
+}
+
+void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index)
+{
+    c->was_pinned |= awaits_copy(c);
+    c->marker_limit = index;
+}
+
+void hf_consensus_cut_journal(struct hf_consensus *c, uint64_t index)
+{
+    if (index > c->cut_index && index >= hf_journal_first_index(c->journal))
+        c->cut_index = index;
+    hf_consensus_compact(c);
 }
 
 void hf_consensus_state_durable(struct hf_consensus *c, uint64_t index, uint64_t term, uint64_t configuration_index,
@@ -204,7 +234,7 @@ void hf_consensus_state_durable(struct hf_consensus *c, uint64_t index, uint64_t
  * is: a leader takes no command, a follower takes no entry. */
 uint64_t hf_consensus_journal_bytes_max(const struct hf_consensus *c)
 {
-    return bytes_max(c, c->pin_index != 0 || c->was_pinned);
+    return bytes_max(c, c->pin_index != 0 || c->was_pinned || awaits_copy(c));
 }
 
 static uint64_t bytes_between(const struct hf_consensus *c, uint64_t index, uint64_t last)

@@ -197,6 +197,35 @@ void hf_consensus_installed(struct hf_consensus *c);
 /* Dialed STATE link to a member, NULL when not connected. */
 struct hf_link *hf_consensus_state_link(struct hf_consensus *c, uint64_t node_id);
 
+/* ---- another database for the same log ---------------------------------------------------------------- */
+
+/* Makes `from`, a synced and closed database at this delivered index, the current one, and then calls cb with
+ * its new path. Journal, term and vote stay, and delivery continues. HF_E_AGAIN: not now; HF_E_INVALID: the marker is
+ * beyond the index. hf_consensus_may_switch returns the same without doing anything. */
+HF_MUST_CHECK int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index,
+                                            void (*cb)(void *data, const char *path), void *data);
+int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index);
+/* The owner uses the new database. With `redeliver`, delivery restarts after its index and the old one is deleted. */
+void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver);
+/* No marker is taken beyond this index, so the journal keeps the entries after it; 0 = no limit. */
+void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index);
+/* Cuts the journal up to this index, whatever it would retain, at the next marker that is not below it. */
+void hf_consensus_cut_journal(struct hf_consensus *c, uint64_t index);
+
+/* ---- a member without a usable state ------------------------------------------------------------------ */
+
+/* Meanwhile the node lets the other voters campaign first, passes no read gate and offers no copy. */
+void hf_consensus_suspend(struct hf_consensus *c, bool is_suspended);
+/* Another member is in that condition, so the lead is not handed to it. Expires unless it is repeated each second. */
+void hf_consensus_note_suspended(struct hf_consensus *c, uint64_t member, bool is_suspended);
+/* Begins a handover if this node leads and none is under way. */
+void hf_consensus_step_down(struct hf_consensus *c);
+/* Call repeatedly while no state will ever need the delivered entries: lets go of those that all members have. */
+void hf_consensus_cut_without_state(struct hf_consensus *c);
+/* Before the start: whether this node was a member; the index that its state must have reached. */
+bool hf_consensus_was_member(const struct hf_consensus *c);
+uint64_t hf_consensus_marker_index(const struct hf_consensus *c);
+
 /* ---- membership --------------------------------------------------------------------------------------- */
 
 /* One change asked for by an operator (the leader or any member), or by a node that wants to join. Answered by cb

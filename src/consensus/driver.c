@@ -443,10 +443,13 @@ static void on_journal_failed(void *data, int err, const char *what)
 static void apply_configuration(struct hf_consensus *c, const struct hf_log_entry *e)
 {
     struct raft_event event = {.type = RAFT_CONFIGURATION};
-    void *copy = raft_malloc(e->len); /* the core's decoder reads aligned words */
-    struct raft_buffer buf = {copy, e->len};
+    struct raft_buffer buf = {NULL, e->len};
+    void *copy;
     int rv;
 
+    if (e->index <= c->redelivered_index)
+        return;
+    buf.base = copy = raft_malloc(e->len); /* the core's decoder reads aligned words */
     HF_ASSERT(copy != NULL);
     memcpy(copy, e->data, e->len);
     rv = raft_configuration_decode(&buf, &event.configuration.conf);
@@ -468,6 +471,7 @@ static void deliver_one(struct hf_consensus *c, struct hf_log_entry *e)
 
     HF_ASSERT(e->index == c->delivered_index + 1);
     c->delivered_index = e->index;
+    c->delivered_term = e->term;
     hf_gauge_set(c->delivered_gauge, (int64_t)e->index);
     /* Also for entries that the state holds already: the core needs to know that they committed (R18). */
     if (e->type == HF_ENTRY_CONFIGURATION && e->index > c->marker.configuration_index)

@@ -125,7 +125,8 @@ bool hf_consensus_yields(struct hf_consensus *c)
     if (c->raft.state != RAFT_FOLLOWER || !self || self->role != RAFT_VOTER || c->install.is_active ||
         p->yields_timer_ms == c->raft.election_timer_start)
         return false;
-    ms = modesty_ms(c);
+    /* Without a state it campaigns only if the others have failed: it may have entries that they lack (R70). */
+    ms = c->suspension.is_active ? 3ull * c->config.election_timeout_ms + 4 * others_vote_ms(c) : modesty_ms(c);
     if (ms == 0)
         return false;
     p->yields_timer_ms = c->raft.election_timer_start;

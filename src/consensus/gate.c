@@ -171,7 +171,7 @@ static void open_round(struct hf_consensus *c)
 {
     if (c->gates_new == NULL && c->gates_pinged == NULL)
         return;
-    if (!hf_consensus_is_leader(c)) {
+    if (!hf_consensus_is_leader(c) || c->suspension.is_active) {
         hf_consensus_gate_reset(c, HF_E_NOT_LEADER);
         return;
     }

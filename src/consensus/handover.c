@@ -28,7 +28,7 @@ static uint64_t best_target(struct hf_consensus *c)
         raft_index match = 0;
 
         if (s->role != RAFT_VOTER || s->id == c->config.node_id || !hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT) ||
-            raft_match_index(&c->raft, s->id, &match) != 0)
+            raft_match_index(&c->raft, s->id, &match) != 0 || hf_consensus_is_member_suspended(c, s->id))
             continue;
         if (best == 0 || match > best_match) {
             best = s->id;
@@ -97,7 +97,8 @@ void hf_consensus_transfer(struct hf_consensus *c, uint64_t target, uint64_t tim
         return;
     }
     c->transfer_target = target ? target : best_target(c);
-    if (c->transfer_target == 0 || !hf_consensus_server(c, c->transfer_target)) {
+    if (c->transfer_target == 0 || !hf_consensus_server(c, c->transfer_target) ||
+        hf_consensus_is_member_suspended(c, c->transfer_target)) {
         finish_transfer(c, HF_E_NOENT);
         return;
     }

@@ -15,7 +15,10 @@
  *
  * A start that finds "install pending" does 3 and 4 again; a start deletes databases of other generations. From the
  * core's request until step 5 nothing is delivered and no entry is reported as stored (R12), and no marker snapshot is
- * taken (R29). */
+ * taken (R29).
+ *
+ * A switch puts another database in place for the log that is here already (R71): step 1, then CURRENT with the new
+ * generation and the old marker, then step 5 and 6. The core does not hear of it. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 
@@ -50,7 +53,7 @@ void hf_consensus_note_behind(struct hf_consensus *c, struct hf_other *o)
     if (is_away(c, o))
         return;
     o->needs_copy = true;
-    if (o->level >= HF_LEVEL_COPIES && c->events.on_behind && !c->is_closing)
+    if (o->level >= HF_LEVEL_COPIES && c->events.on_behind && !c->is_closing && !c->suspension.is_active)
         c->events.on_behind(c->events.data, o->id, oldest_copy(c));
 }
 
@@ -90,6 +93,8 @@ void hf_consensus_send_install(struct hf_consensus *c, uint64_t member, uint64_t
 
     if (!o || !hf_consensus_is_leader(c) || hf_consensus_is_mute(c) || c->is_held || index > c->commit_index)
         return;
+    if (hf_consensus_is_member_suspended(c, member) && !o->needs_copy)
+        return; /* it has asked for the copy, and keeps its log */
     hf_codec_put_install(&buf, raft_current_term(&c->raft), index, term, configuration_index, configuration);
     hf_consensus_send_simple(c, member, HF_MSG_INSTALL_SNAPSHOT, hf_buf_slice(&buf));
     hf_buf_free(&buf);
@@ -110,10 +115,13 @@ bool hf_consensus_may_receive(const struct hf_consensus *c, uint64_t member, uin
         snprintf(why, why_size, "node %" PRIu64 " is not ready", c->config.node_id);
     else if (!hf_consensus_knows(c, member))
         snprintf(why, why_size, "node %" PRIu64 " does not know member %" PRIu64, c->config.node_id, member);
-    else if (c->install.is_active || c->raft.snapshot.installing) /* the latter first, while a new term is stored */
+    else if (c->switching.is_active || c->install.is_active ||
+             c->raft.snapshot.installing) /* the last one first, while a new term is stored */
         snprintf(why, why_size, "node %" PRIu64 " installs a copy already", c->config.node_id);
     else if (c->install.dropping) /* the next one would get its name */
         snprintf(why, why_size, "node %" PRIu64 " deletes a copy that it did not need", c->config.node_id);
+    else if (c->suspension.is_active && index >= c->marker.index && term != 0)
+        return true;
     else if (index <= c->commit_index || term == 0)
         snprintf(why, why_size, "node %" PRIu64 " has committed up to %" PRIu64 " already", c->config.node_id,
                  c->commit_index);
@@ -129,7 +137,7 @@ bool hf_consensus_admit_install(struct hf_consensus *c, const struct raft_instal
 {
     const char *path = NULL;
 
-    if (c->install.is_active)
+    if (c->install.is_active || c->switching.is_active)
         return false;
     if (m->term < raft_current_term(&c->raft) || c->raft.trail.snapshot.index >= m->last_index)
         return true; /* the core only answers it */
@@ -167,7 +175,7 @@ void hf_consensus_drop_unused_copy(struct hf_consensus *c)
 {
     bool is_wanted = c->install.is_active || (c->is_held && (c->update.flags & (RAFT_UPDATE_SNAPSHOT)));
 
-    if (!c->install.from || is_wanted || c->has_failed || c->is_closing)
+    if (!c->install.from || is_wanted || c->switching.is_active || c->has_failed || c->is_closing)
         return;
     HF_ASSERT(!c->install.dropping); /* see hf_consensus_may_receive */
     c->install.dropping = c->install.from;
@@ -386,6 +394,7 @@ void hf_consensus_install_progress(struct hf_consensus *c)
     memset(&c->install.marker, 0, sizeof c->install.marker);
     hf_marker_free(&c->marker_durable);
     c->delivered_index = index;
+    c->delivered_term = 0;
     c->applied_at_start = index;
     c->state_durable_index = index;
     if (c->commit_index < index)
@@ -418,6 +427,78 @@ void hf_consensus_installed(struct hf_consensus *c)
     c->install.phase = HF_INSTALL_TELL;
     hf_consensus_install_progress(c);
 }
+
+/* ---- another database for the same log ---------------------------------------------------------------- */
+
+int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index)
+{
+    if (index < c->marker.index)
+        return HF_E_INVALID;
+    if (!c->is_raft_open || c->is_closing || c->has_failed || c->switching.is_active || c->is_marker_running ||
+        c->install.is_active || c->install.from || c->install.is_cleaning || index > c->delivered_index)
+        return HF_E_AGAIN;
+    return 0;
+}
+
+static void on_switched(struct hf_job *job)
+{
+    struct hf_consensus *c = job->data;
+
+    if (!goes_on(c, "placing state-*.db and writing CURRENT"))
+        return;
+    c->marker.generation = c->install.marker.generation;
+    hf_marker_free(&c->install.marker);
+    memset(&c->install.marker, 0, sizeof c->install.marker);
+    hf_free(c->install.from);
+    c->install.from = NULL;
+    hf_free(c->install.path);
+    c->install.path = state_path(c, c->marker.generation, "");
+    c->switching.on_placed(c->switching.data, c->install.path);
+}
+
+int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t index,
+                              void (*cb)(void *data, const char *path), void *data)
+{
+    int rc = hf_consensus_may_switch(c, index);
+
+    if (rc != 0)
+        return rc;
+    c->switching.is_active = true;
+    c->switching.index = index;
+    c->switching.on_placed = cb;
+    c->switching.data = data;
+    c->install.from = hf_strdup(from);
+    hf_marker_free(&c->install.marker);
+    c->install.marker = c->marker;
+    c->install.marker.generation++;
+    c->install.marker.configuration = (struct hf_buf){0};
+    hf_buf_put(&c->install.marker.configuration, c->marker.configuration.data, c->marker.configuration.len);
+    submit(c, place_files, on_switched);
+    return 0;
+}
+
+void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver)
+{
+    uint64_t index = c->switching.index;
+
+    HF_ASSERT(c->switching.is_active);
+    c->switching.is_active = false;
+    if (!redeliver) {
+        hf_consensus_compact(c);
+        return;
+    }
+    if (c->redelivered_index < c->delivered_index)
+        c->redelivered_index = c->delivered_index;
+    c->delivered_index = c->applied_at_start = c->state_durable_index = index;
+    c->delivered_term = 0;
+    /* Neither of these describes the new database. */
+    c->marker_durable.index = c->suspension.mark.index = 0;
+    hf_gauge_set(c->delivered_gauge, (int64_t)index);
+    hf_consensus_resume(c);
+    begin_cleanup(c);
+}
+
+/* ---- start and end ------------------------------------------------------------------------------------ */
 
 static void run_finish_at_start(struct hf_job *job)
 {
@@ -452,6 +533,7 @@ void hf_consensus_install_free(struct hf_consensus *c)
     if (c->install.is_active)
         raft_configuration_close(&c->install.metadata.configuration);
     hf_marker_free(&c->install.marker);
+    hf_marker_free(&c->suspension.mark);
     hf_free(c->install.from);
     hf_free(c->install.path);
 }

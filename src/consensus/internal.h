@@ -16,6 +16,7 @@
  *   claim.c     a node that has lost its log takes its place again
  *   damage.c    a running member whose journal is damaged
  *   self.c      who this node is: on disk first, then in effect
+ *   suspend.c   a member whose state is unusable
  *   pressure.c    members that cannot keep up with writing their state
  *   handover.c    leadership transfer, status
  *   life.c      open, start, close
@@ -94,12 +95,13 @@ struct hf_other {
     uint32_t level;          /* feature level it announced, 0 = not heard */
     uint32_t vote_ms;        /* what it needs to store a vote: it said so (has_pace), or was found out */
     bool has_pace;
-    uint32_t pressure;      /* how far changes are ahead of its writer; see pressure.c */
-    uint32_t told_pressure; /* what it knows of ours */
-    uint64_t voted_term;    /* last of ours in which it answered our request for a vote */
-    bool is_added;          /* to the peers */
-    bool is_leaving;        /* no member any more: gone once its read is back */
-    char refused[200];      /* why it refused us last, and when that was logged */
+    uint32_t pressure;           /* how far changes are ahead of its writer; see pressure.c */
+    uint32_t told_pressure;      /* what it knows of ours */
+    uint64_t suspended_until_ms; /* see hf_consensus_note_suspended */
+    uint64_t voted_term;         /* last of ours in which it answered our request for a vote */
+    bool is_added;               /* to the peers */
+    bool is_leaving;             /* no member any more: gone once its read is back */
+    char refused[200];           /* why it refused us last, and when that was logged */
     uint64_t refused_ms;
     char hello_address[256]; /* how it says it is reached; "" = not heard */
     /* Outgoing entries: n_entries are still to be sent after prev_log_index, up to where the core is with it. They are
@@ -336,6 +338,19 @@ struct hf_consensus {
     uint64_t state_durable_index;
 
     struct hf_install install;
+    struct { /* see hf_consensus_switch_begin; uses the job, the paths and the marker of `install` */
+        bool is_active;
+        uint64_t index;
+        void (*on_placed)(void *data, const char *path);
+        void *data;
+    } switching;
+    struct {
+        bool is_active;
+        struct hf_marker mark; /* the next marker, once all members have its entry; index 0 = none */
+    } suspension;
+    uint64_t redelivered_index; /* entries up to here were delivered before a switch */
+    uint64_t delivered_term;    /* of the entry at delivered_index, 0 = not known */
+    uint64_t marker_limit, cut_index;
     uint64_t pin_index;
     bool was_pinned;        /* there was a pin, and the journal is still longer than it may be without */
     uint64_t offered_bytes; /* space for the entries that were refused last: a marker is taken to make it */
@@ -428,6 +443,9 @@ void hf_consensus_install_progress(struct hf_consensus *c);
 void hf_consensus_finish_install_at_start(struct hf_consensus *c);
 void hf_consensus_delete_old(struct hf_consensus *c);
 void hf_consensus_install_free(struct hf_consensus *c);
+
+/* suspend.c */
+bool hf_consensus_is_member_suspended(struct hf_consensus *c, uint64_t member);
 
 /* change.c */
 #define HF_MEMBER_MOVE 100 /* the leader itself: a member says that it is reached at another address */

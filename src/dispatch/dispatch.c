@@ -617,6 +617,15 @@ void hf_dispatcher_on_role(struct hf_dispatcher *d)
     hf_dispatch_ask_run(d);
 }
 
+void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing)
+{
+    if (d->delivered_index < hf_state_queued_index(d->state))
+        d->delivered_index = hf_state_queued_index(d->state);
+    d->is_bypassing = is_bypassing;
+    d->wakes_awaiting = true;
+    hf_dispatcher_on_role(d);
+}
+
 void hf_dispatcher_refuse_writes(struct hf_dispatcher *d, const char *error_text)
 {
     hf_free(d->refuse_text);

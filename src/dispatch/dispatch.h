@@ -63,6 +63,10 @@ void hf_dispatcher_close(struct hf_dispatcher *d);
 void hf_dispatcher_on_role(struct hf_dispatcher *d);
 /* consensus.on_commit, from the wiring: this entry was just given to the state. */
 void hf_dispatcher_on_delivered(struct hf_dispatcher *d, uint64_t index);
+/* While the state is unusable, this node acts as a follower that forwards every read, those in flight included. */
+void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing);
+/* The entries that were delivered so far will not be in the feed. */
+void hf_dispatcher_on_gap(struct hf_dispatcher *d);
 /* state.on_feed, from the wiring. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 /* Who else wants the feed (command/feed.h); and what of it, as hf_feed_wants. */

@@ -128,6 +128,8 @@ struct hf_dispatcher {
     struct req_list awaiting;       /* reads that wait until this node's state has an index */
     uint64_t awaited_index;         /* the least of theirs, UINT64_MAX = none */
     bool wakes_awaiting;
+    bool is_bypassing;        /* see hf_dispatcher_bypass_state */
+    uint64_t delivered_index; /* the highest so far */
     struct hf_timer await_timer;
     uint64_t await_timer_ms, await_turn;
     uint64_t n_in_flight, next_lane_id;
@@ -194,6 +196,11 @@ struct hf_dispatcher {
     struct hf_gauge *lanes_gauge, *waiting_gauge;
     int64_t n_lanes;
 };
+
+static inline bool hf_dispatch_leads(const struct hf_dispatcher *d)
+{
+    return !d->is_bypassing && hf_consensus_role(d->consensus) == HF_ROLE_LEADER;
+}
 
 /* dispatch.c */
 void hf_dispatch_push(struct req_list *list, struct hf_dispatch_req *req);
@@ -270,6 +277,8 @@ struct hf_args hf_dispatch_wait_words(struct hf_dispatch_req *req);
 void hf_dispatch_lose_wait(struct hf_dispatch_req *req);
 /* XREAD has read and found nothing: true, it waits. */
 bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req);
+/* XREAD is about to be forwarded. */
+void hf_dispatch_leave_lines(struct hf_dispatch_req *req);
 /* The client of this lane waits no longer. */
 void hf_dispatch_leave(struct hf_lane *lane);
 /* The leader went without knowing what it has done for this command. */

@@ -16,6 +16,9 @@
  * that ran while an earlier command of its lane is waiting again runs again too, after it: its answer may not be older
  * than that one's.
  *
+ * While the state is bypassed (R70), only NOGATE reads run here. All others go to the leader, also those whose answer
+ * was already on its way back from the state. HF.WAIT then needs the index only to be committed.
+ *
  * EVALSHA and FCALL of what only reads run as reads too. Whether that is so may have changed: one that has to write
  * after all returns to its place in its lane, and reads behind it that have run already run again after it. To the
  * leader they go as writes, since others may follow at once.
@@ -48,16 +51,44 @@ static uint64_t now_ms(const struct hf_dispatcher *d)
 /* ---- running on the state thread ---------------------------------------------------------------------- */
 
 static void on_read(struct hf_state_read *read);
+static void give_back(struct hf_dispatch_req *req);
+
+static uint64_t reached_index(const struct hf_dispatcher *d)
+{
+    return d->is_bypassing ? d->delivered_index : hf_state_queued_index(d->state);
+}
+
+static bool is_about_node(const struct hf_dispatch_req *req)
+{
+    return (req->command->flags & HF_CMD_NOGATE) && req->command->special != HF_SPECIAL_WAIT;
+}
+
+static void bypass_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
+{
+    if (req->command->special != HF_SPECIAL_WAIT) {
+        hf_dispatch_leave_lines(req);
+        give_back(req);
+        return;
+    }
+    req->index = d->delivered_index;
+    hf_reply_int(&req->reply, (int64_t)req->index);
+    hf_dispatch_landed(req);
+    hf_dispatch_finish(req, OUTCOME_RAN);
+}
 
 static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     struct hf_state_read *read = &req->op.read;
-    bool is_local = (req->command->flags & HF_CMD_NOGATE) && req->command->special != HF_SPECIAL_WAIT;
+    bool is_local = is_about_node(req);
     uint64_t term;
 
     if (d->is_stopped) {
         hf_dispatch_landed(req);
         hf_dispatch_finish_error(req, OUTCOME_REJECTED, stopping);
+        return;
+    }
+    if (d->is_bypassing && !is_local) {
+        bypass_state(d, req);
         return;
     }
     memset(read, 0, sizeof *read);
@@ -179,6 +210,13 @@ static void on_read(struct hf_state_read *read)
     lane->n_in_state--;
     if (req->trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_READ);
+    if (d->is_bypassing && (read->is_failed || !is_about_node(req))) {
+        hf_reply_free(&read->reply);
+        if (lane->has_ticked)
+            end_ticking(lane->ticking, true);
+        give_to_state(d, req);
+        return;
+    }
     if (read->is_failed) {
         if (lane->has_ticked)
             end_ticking(lane->ticking, true);
@@ -297,7 +335,7 @@ static void await(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t
         d->await_timer_ms = req->deadline_ms;
         d->env->timer_start(d->env, &d->await_timer, wait_ms);
     }
-    if (hf_state_queued_index(d->state) >= index) {
+    if (reached_index(d) >= index || d->is_bypassing) {
         d->wakes_awaiting = true;
         hf_dispatch_ask_run(d);
     }
@@ -306,7 +344,7 @@ static void await(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t
 /* Behind those of its lane that wait: an index may be there and they not woken yet. */
 static void run_when_reached(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t index, uint64_t wait_ms)
 {
-    if (d->is_stopped || (hf_state_queued_index(d->state) >= index && req->lane->n_awaiting == 0))
+    if (d->is_stopped || (reached_index(d) >= index && req->lane->n_awaiting == 0))
         give_to_state(d, req);
     else
         await(d, req, index, wait_ms);
@@ -330,7 +368,7 @@ static void give_up(struct hf_dispatcher *d, struct hf_dispatch_req *req)
         hf_reply_errorf(&req->reply,
                         "TIMEOUT this node has reached index %llu of the log and not %llu within the time limit; wait "
                         "longer, or read at another node",
-                        (unsigned long long)hf_state_queued_index(d->state), (unsigned long long)req->needed_index);
+                        (unsigned long long)reached_index(d), (unsigned long long)req->needed_index);
         hf_dispatch_landed(req);
         hf_dispatch_finish(req, OUTCOME_RAN);
         return;
@@ -345,7 +383,7 @@ static void give_up(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 void hf_dispatch_wake_awaiting(struct hf_dispatcher *d)
 {
     struct req_list list = d->awaiting, late = {0};
-    uint64_t reached = hf_state_queued_index(d->state), now = now_ms(d), next_ms = UINT64_MAX;
+    uint64_t reached = reached_index(d), now = now_ms(d), next_ms = UINT64_MAX;
     struct hf_dispatch_req *req;
 
     d->wakes_awaiting = false;
@@ -358,7 +396,7 @@ void hf_dispatch_wake_awaiting(struct hf_dispatcher *d)
         bool is_wait = req->command->special == HF_SPECIAL_WAIT;
 
         lane->n_awaiting--;
-        if (d->is_stopped || lane->is_closed || (!is_wait && lane->late_turn == d->await_turn)) {
+        if (d->is_stopped || lane->is_closed || (!is_wait && (d->is_bypassing || lane->late_turn == d->await_turn))) {
             hf_dispatch_push(&late, req);
         } else if (req->needed_index <= reached) {
             if (lane->ticking == req)
@@ -384,6 +422,8 @@ void hf_dispatch_wake_awaiting(struct hf_dispatcher *d)
 
 void hf_dispatcher_on_delivered(struct hf_dispatcher *d, uint64_t index)
 {
+    if (index > d->delivered_index)
+        d->delivered_index = index;
     if (index < d->awaited_index)
         return;
     d->wakes_awaiting = true;
@@ -471,7 +511,7 @@ static enum hf_wait start_linearizable(struct hf_dispatcher *d, struct hf_lane *
     leader = hf_consensus_leader(d->consensus);
     if (leader == 0)
         return WAIT_LEADER;
-    if (req->is_for_leader || hf_state_level(d->state) < HF_LEVEL_READS ||
+    if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
         (lane->n_in_flight > 0 && lane->kind == KIND_FORWARDED)) {
         if (req->writer)
             hf_dispatch_write_after_all(req);
@@ -558,7 +598,7 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
         return hf_dispatch_start_ask(d, lane, req, leads, term);
     if (req->command->flags & HF_CMD_NOGATE)
         return start_here(d, lane, req, LOCAL_NOGATE, 0);
-    if (req->is_for_leader || hf_state_level(d->state) < HF_LEVEL_READS ||
+    if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
         (level == HF_READ_SESSION && lane->is_token_behind) || may_users_be_old(d, req, leads))
         level = HF_READ_LINEARIZABLE;
     switch (level) {

@@ -455,7 +455,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
 
 enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
-    bool leads = hf_consensus_role(d->consensus) == HF_ROLE_LEADER;
+    bool leads = hf_dispatch_leads(d);
     uint64_t term = hf_consensus_term(d->consensus), leader;
 
     if (lane->is_remote && !(req->command->flags & HF_CMD_NOGATE) &&

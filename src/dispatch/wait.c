@@ -22,7 +22,8 @@
  * Because they need a moment to arrive, a new leader gives away nothing before LINE_OPENS_MS.
  *
  * XREAD takes nothing: it waits at the node of its client, and reads again when its stream has got more. It runs twice
- * before it waits, since entries may have come before it stood in line. */
+ * before it waits, since entries may have come before it stood in line. While the node's state is bypassed there is no
+ * feed, and it asks the leader each POLL_MS. */
 #include "base/assert.h"
 #include "base/crashpoint.h"
 #include "base/log.h"
@@ -36,6 +37,7 @@
 
 #define LINE_OPENS_MS 100u
 #define RETRY_MS      10u
+#define POLL_MS       100u
 #define READY_MS_MAX  3600000u /* of ready_timer; a look then sets it again */
 /* Numbers that one command takes along to the leader, to be forgotten there. */
 #define KNOWN_MAX 32u
@@ -433,6 +435,15 @@ void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records)
         d->listener.on_feed(d->listener.data, records);
 }
 
+void hf_dispatcher_on_gap(struct hf_dispatcher *d)
+{
+    struct hf_feed feed = {.index = d->delivered_index};
+
+    hf_feed_gap(&feed);
+    hf_dispatcher_on_feed(d, hf_buf_slice(&feed.records));
+    hf_buf_free(&feed.records);
+}
+
 void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener)
 {
     d->listener = *listener;
@@ -645,7 +656,7 @@ static bool is_leading(const struct hf_waiter *w)
 {
     const struct hf_dispatcher *d = w->d;
 
-    return hf_consensus_role(d->consensus) == HF_ROLE_LEADER && hf_consensus_term(d->consensus) == w->req->lane->term;
+    return hf_dispatch_leads(d) && hf_consensus_term(d->consensus) == w->req->lane->term;
 }
 
 /* The node stops. */
@@ -707,6 +718,13 @@ static void on_looked(struct hf_state_read *read)
     struct spot *earlier;
 
     hf_reply_free(&read->reply);
+    if (w->d->is_bypassing && !w->d->is_stopped) {
+        if (w->row->flags & HF_CMD_READ)
+            read_again(w);
+        else
+            go_back(w);
+        return;
+    }
     if (read->is_failed || w->d->is_stopped) {
         turn_away(w);
         return;
@@ -765,7 +783,8 @@ static bool look_at_wrong_type(struct hf_waiter *w)
 {
     const char *word = hf_error_word_of(hf_buf_slice(&w->req->reply.buf));
 
-    if (!w->has_waited || w->row->op == HF_OP_XREADGROUP || word == NULL || strcmp(word, "WRONGTYPE") != 0)
+    if (!w->has_waited || w->d->is_bypassing || w->row->op == HF_OP_XREADGROUP || word == NULL ||
+        strcmp(word, "WRONGTYPE") != 0)
         return false;
     look(w);
     return true;
@@ -915,7 +934,9 @@ static void on_ready_timer(struct hf_timer *timer)
 {
     struct hf_waiter *w = timer->data;
 
-    if (w->state == WAITING)
+    if (w->state == WAITING && w->row->flags & HF_CMD_READ)
+        read_again(w);
+    else if (w->state == WAITING)
         look(w);
 }
 
@@ -1083,13 +1104,24 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
         join_lines(w);
         start_timer(w);
     }
-    if (!w->has_looked_twice || w->is_called) {
+    if (w->d->is_bypassing) {
+        w->state = WAITING;
+        w->d->env->timer_start(w->d->env, &w->ready_timer, POLL_MS);
+    } else if (!w->has_looked_twice || w->is_called) {
         w->has_looked_twice = true;
         read_again(w);
     } else {
         w->state = WAITING;
     }
     return true;
+}
+
+void hf_dispatch_leave_lines(struct hf_dispatch_req *req)
+{
+    if (req->waiter == NULL)
+        return;
+    leave_lines(req->waiter);
+    req->waiter->has_looked_twice = false;
 }
 
 /* ---- leaving ------------------------------------------------------------------------------------- */
@@ -1166,7 +1198,7 @@ void hf_dispatch_look_at_waiters(struct hf_dispatcher *d)
 
 void hf_dispatch_waits_on_role(struct hf_dispatcher *d)
 {
-    bool leads = hf_consensus_role(d->consensus) == HF_ROLE_LEADER;
+    bool leads = hf_dispatch_leads(d);
     uint64_t term = hf_consensus_term(d->consensus);
 
     if (leads && d->lines.term != term)

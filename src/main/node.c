@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "integrity/compare.h"
+#include "integrity/heal.h"
 #include "main/space.h"
 
 #include <inttypes.h>
@@ -19,6 +20,7 @@ struct hf_node {
     char *dir;
     struct hf_integrity *integrity;
     struct hf_compare *compare;
+    struct hf_healer *healer;
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_proposer *proposer;
@@ -30,7 +32,8 @@ struct hf_node {
     struct hf_operator *operator;
     struct hf_repairs repairs;
     struct hf_state_swap swap;
-    char *swap_path; /* ours: a swap that is under way at the end outlives consensus */
+    uint64_t swap_era; /* of the rights, when the swap began */
+    char *swap_path;   /* ours: a swap that is under way at the end outlives consensus */
     bool has_failed, is_closing;
     void (*retired)(void *data);
     void *retired_data;
@@ -75,6 +78,8 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
 
     if (leader_id != 0)
         node->last_leader_id = leader_id;
+    if (role == HF_ROLE_LEADER && !hf_healer_is_serving(node->healer))
+        role = HF_ROLE_FOLLOWER; /* it proposes nothing */
     hf_propose_on_role(node->proposer, role, term);
     hf_dispatcher_on_role(node->dispatcher);
     hf_operator_on_role(node->operator, role);
@@ -117,7 +122,12 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
 
 static void on_note(void *data, uint64_t member, uint8_t type, struct hf_slice payload)
 {
-    hf_compare_on_message(((struct hf_node *)data)->compare, member, type, payload);
+    struct hf_node *node = data;
+
+    if (type == HF_MSG_HEAL)
+        hf_healer_on_message(node->healer, member, payload);
+    else
+        hf_compare_on_message(node->compare, member, type, payload);
 }
 
 static void on_behind(void *data, uint64_t member, uint64_t at_least)
@@ -149,26 +159,38 @@ static void on_swapped(struct hf_state_swap *swap)
 {
     struct hf_node *node = swap->data;
 
-    node->durable_index = swap->meta.applied_index;
-    hf_gauge_set(node->durable_gauge, (int64_t)swap->meta.applied_index);
     if (node->is_closing)
         return;
-    hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
-    hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
-    hf_operator_on_durable(node->operator, swap->meta.applied_index);
-    hf_consensus_installed(node->consensus);
+    if (!hf_state_is_suspended(node->state)) {
+        node->durable_index = swap->meta.applied_index;
+        hf_gauge_set(node->durable_gauge, (int64_t)swap->meta.applied_index);
+        if (!hf_healer_is_serving(node->healer)) /* the old state could not say which users it had */
+            hf_rights_delete_older(node->rights, node->swap_era);
+        hf_healer_on_durable(node->healer, swap->meta.applied_index);
+        hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
+        hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
+        hf_operator_on_durable(node->operator, swap->meta.applied_index);
+    }
+    if (!hf_healer_on_swapped(node->healer))
+        hf_consensus_installed(node->consensus);
     hf_dispatcher_on_delivered(node->dispatcher, swap->meta.applied_index);
 }
 
-static void on_install(void *data, const char *path, uint64_t index)
+static void swap_state(void *data, const char *path)
 {
     struct hf_node *node = data;
 
-    (void)index;
+    node->swap_era = hf_rights_era(node->rights);
     hf_free(node->swap_path);
     node->swap_path = hf_strdup(path);
     node->swap = (struct hf_state_swap){.data = node, .cb = on_swapped, .path = node->swap_path};
     hf_state_swap(node->state, &node->swap);
+}
+
+static void on_install(void *data, const char *path, uint64_t index)
+{
+    (void)index;
+    swap_state(data, path);
 }
 
 static int64_t log_clock_ms(void *data)
@@ -251,6 +273,7 @@ static void on_durable(void *data, const struct hf_store_meta *meta)
         return;
     if (node->operator)
         hf_operator_on_durable(node->operator, meta->applied_index);
+    hf_healer_on_durable(node->healer, meta->applied_index);
     hf_consensus_state_durable(node->consensus, meta->applied_index, meta->applied_term, meta->configuration_index,
                                meta->configuration);
 }
@@ -311,6 +334,14 @@ static void on_user(void *data, struct hf_slice name, struct hf_slice text)
         hf_rights_set(node->rights, name, text);
 }
 
+static void on_state_damaged(void *data, const char *why)
+{
+    struct hf_node *node = data;
+
+    hf_integrity_report(node->integrity, HF_FAULT_STATE, 0, why);
+    hf_healer_on_fault(node->healer); /* the fault may have been known, or be a worse one */
+}
+
 static void on_state_failed(void *data, int err, const char *why)
 {
     fail(data, err, why);
@@ -338,7 +369,7 @@ static void on_delivered(void *data, uint64_t member, const struct hf_snapshot_i
 
 static void on_send_failed(void *data, uint64_t member, const char *why)
 {
-    (void)data;
+    hf_healer_on_send_failed(((struct hf_node *)data)->healer, member, why);
     HF_LOG_WARN("node", "a copy of the state did not reach a member; it is tried again",
                 "member=%" PRIu64 " reason=\"%s\"", member, why);
 }
@@ -347,6 +378,7 @@ static bool may_receive(void *data, uint64_t member, const struct hf_snapshot_in
 {
     struct hf_node *node = data;
     uint64_t free_bytes = hf_space_free_bytes(node->space);
+    bool has_room = free_bytes == 0 || free_bytes >= info->bytes + hf_space_min(node->space);
 
     if (info->level > HF_LEVEL_MAX) {
         snprintf(why, why_size,
@@ -354,13 +386,13 @@ static bool may_receive(void *data, uint64_t member, const struct hf_snapshot_in
                  info->level, HF_LEVEL_MAX);
         return false;
     }
-    if (free_bytes != 0 && free_bytes < info->bytes + hf_space_min(node->space)) {
+    if (!hf_consensus_may_receive(node->consensus, member, info->index, info->term, why, why_size))
+        return false;
+    if (!has_room)
         snprintf(why, why_size,
                  "the disk has %" PRIu64 " bytes free, the copy needs %" PRIu64 " besides min-free-disk: free some",
                  free_bytes, info->bytes);
-        return false;
-    }
-    return hf_consensus_may_receive(node->consensus, member, info->index, info->term, why, why_size);
+    return hf_healer_may_receive(node->healer, member, info, has_room, why, why_size);
 }
 
 static struct hf_link *state_link(void *data, uint64_t member)
@@ -377,6 +409,8 @@ static void on_fault(void *data)
 
     if (fault->kind == HF_FAULT_JOURNAL && node->consensus && !node->is_closing)
         hf_consensus_damaged(node->consensus, fault->why);
+    if (node->healer)
+        hf_healer_on_fault(node->healer);
 }
 
 /* A rejoin includes a restart, so only the record of repairs has its reason. */
@@ -395,6 +429,20 @@ static uint64_t applied_index(void *data)
     const struct hf_node *node = data;
 
     return node->state ? hf_state_applied_index(node->state) : 0;
+}
+
+static void on_serving(void *data)
+{
+    struct hf_node *node = data;
+    struct hf_consensus *c = node->consensus;
+
+    hf_dispatcher_bypass_state(node->dispatcher, !hf_healer_is_serving(node->healer));
+    on_role(node, hf_consensus_role(c), hf_consensus_term(c), hf_consensus_leader(c));
+}
+
+static void on_gap(void *data)
+{
+    hf_dispatcher_on_gap(((struct hf_node *)data)->dispatcher);
 }
 
 static uint32_t list_members(void *data, struct hf_compare_member out[HF_COMPARE_MEMBERS_MAX])
@@ -477,8 +525,15 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                  .on_next_due = on_next_due,
                                  .on_room = on_room,
                                  .on_feed = on_feed,
+                                 .on_damaged = on_state_damaged,
                                  .on_failed = on_state_failed};
     struct hf_integrity_events ie = {.data = node, .applied_index = applied_index, .on_change = on_fault};
+    struct hf_healer_events he = {.data = node,
+                                  .on_serving = on_serving,
+                                  .on_gap = on_gap,
+                                  .on_placed = swap_state,
+                                  .on_failed = on_state_failed};
+    struct hf_healer_parts parts = {.repairs = &node->repairs, .policy = &node->config.repair};
     struct hf_compare_events cme = {.data = node, .members = list_members, .send = send_note};
     struct hf_space_config space = {.dir = config->consensus.dir, .free_bytes_min = config->free_bytes_min};
     struct hf_state_config sc = config->state;
@@ -510,7 +565,10 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     sc.store.path = path;
     sc.journal_last_index = hf_consensus_last_index(node->consensus);
     sc.redo_free_bytes_min = 2 * config->free_bytes_min; /* from there on a lack of space is told */
-    rc = hf_state_open(env, &sc, &se, stats, &node->state, &meta, why, why_size);
+    parts.dir = node->dir;
+    parts.integrity = node->integrity;
+    parts.consensus = node->consensus;
+    rc = hf_heal_open_state(env, &parts, &sc, &se, stats, &node->state, &meta, why, why_size);
     hf_free(path);
     if (rc < 0)
         goto fail;
@@ -521,6 +579,10 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     if (rc < 0)
         goto fail;
     hf_snapshots_set_link_of(node->snapshots, state_link, node);
+    parts.state = node->state;
+    parts.snapshots = node->snapshots;
+    node->healer = hf_healer_open(env, &parts, &he, stats);
+    hf_healer_on_durable(node->healer, meta.applied_index);
     rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, hf_state_time_ms(node->state),
                           &node->proposer);
     if (rc == 0)
@@ -540,7 +602,11 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     }
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
-    rc = hf_consensus_start(node->consensus, meta.applied_index, hf_state_applied_index(node->state), why, why_size);
+    rc = hf_consensus_start(
+        node->consensus, meta.applied_index,
+        hf_state_is_suspended(node->state) ? meta.applied_index : hf_state_applied_index(node->state), why, why_size);
+    if (rc == 0)
+        rc = hf_healer_start(node->healer, why, why_size);
     if (rc < 0)
         goto fail;
     if (meta.applied_index > 0 && meta.configuration.len > 0)
@@ -612,6 +678,7 @@ void hf_node_close(struct hf_node *node)
         return;
     node->is_closing = true;
     node->env->timer_stop(node->env, &node->retire_timer);
+    hf_healer_close(node->healer);
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
     hf_space_close(node->space);
@@ -630,6 +697,7 @@ void hf_node_close(struct hf_node *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_rights_close(node->rights);
+    hf_healer_free(node->healer);
     hf_compare_close(node->compare);
     hf_integrity_close(node->integrity);
     hf_free(node->swap_path);

@@ -280,11 +280,16 @@ bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *comm
     return false;
 }
 
+const char hf_net_no_rights[] =
+    "LOADING This node's state is damaged, so it does not know the users and passwords of its "
+    "cluster; the command was not executed";
+
 const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     const struct hf_net *net = c->net;
 
-    if (net->config.refusal != NULL && (command->flags & HF_CMD_NOGATE) == 0)
+    if (net->config.refusal != NULL &&
+        ((command->flags & HF_CMD_NOGATE) == 0 || net->config.refusal == hf_net_no_rights))
         return net->config.refusal;
     if (needs_confirmation(c, command, args))
         return net->ops.status(net->ops.data)->leader_id == 0 ? ERR_UNCONFIRMED : ERR_CATCHING_UP;

@@ -14,6 +14,9 @@
 
 struct hf_net;
 
+/* As hf_net_config.refusal, it answers every command. */
+extern const char hf_net_no_rights[];
+
 struct hf_net_config {
     const char *address;           /* host:port to listen on; "" = nowhere. Copied. */
     const char *cluster_address;   /* the same for clients of Redis Cluster; NULL or "" = nowhere. Copied. */

@@ -712,7 +712,9 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
         stats = s->own_stats = hf_stats_new();
     register_stats(s, stats);
     cache_init(&s->cache, &s->leases);
-    err = open_database(&r, s, config);
+    if (config->is_blank)
+        hf_store_fail(s, HF_E_CANCELED, "there is no usable state");
+    err = config->is_blank ? 0 : open_database(&r, s, config);
     if (err != 0) {
         hf_store_abandon(s);
         return err;

@@ -43,6 +43,7 @@ struct hf_store_config {
     const char *vfs;           /* SQLite VFS name or NULL (simulator). Copied. */
     uint64_t memory_max;       /* for rows: those in use and those changed (default 64 MiB) */
     uint64_t page_cache_bytes; /* SQLite's (default 16 MiB) */
+    bool is_blank;             /* no file is opened: the store has failed with HF_E_CANCELED, and finds nothing */
     uint32_t level_max;        /* the feature level this release knows: a state above is refused (0 = no check) */
     uint32_t redo_rows_min;    /* changed rows from which on they go to a redo file (default 131,072) */
     uint32_t filter_rows_min;  /* rows from which on a filter spares lookups of absent keys (default 131,072) */

@@ -124,9 +124,10 @@ defect("store-locks-others-out", "R27", "the state database is opened with locki
        case="schedules test_r16_power_loss_at_each_step_of_an_install")
 
 defect("failed-store-answers", "R15", "a read that a failed store answered becomes a reply",
-       (STATE, "    err = hf_store_error(j->st->store, &text);\n    if (err != 0)\n"
+       (STATE, "    err = j->st->is_blank ? 0 : hf_store_error(j->st->store, &text);\n    if (err != 0)\n"
         "        snprintf(j->why, sizeof j->why, \"%s\", text);\n    return err;\n}\n\nstatic void note_changes",
-        "    err = $failed-store-answers ? 0 : hf_store_error(j->st->store, &text);\n    if (err != 0)\n"
+        "    err = j->st->is_blank || $failed-store-answers ? 0 : hf_store_error(j->st->store, &text);\n"
+        "    if (err != 0)\n"
         "        snprintf(j->why, sizeof j->why, \"%s\", text);\n    return err;\n}\n\nstatic void note_changes"),
        case="test_apply test_a_failed_store_answers_no_read")
 

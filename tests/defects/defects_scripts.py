@@ -16,8 +16,8 @@ defect("scripts-hear-of-others", "I2", "random numbers of a script go on where t
        case=ANSWERS)
 
 defect("function-loses-its-place", "R2", "reads behind a function that turns out to write are not done again",
-       ("src/dispatch/read.c", "    if (d->is_stopped || (hf_state_queued_index(d->state) >= index && "
+       ("src/dispatch/read.c", "    if (d->is_stopped || (reached_index(d) >= index && "
         "req->lane->n_awaiting == 0))\n",
-        "    if (d->is_stopped || (hf_state_queued_index(d->state) >= index &&\n"
+        "    if (d->is_stopped || (reached_index(d) >= index &&\n"
         "                          (req->lane->n_awaiting == 0 || $function-loses-its-place)))\n"),
        case="unit_dispatch test_function_that_writes_after_all_elsewhere")

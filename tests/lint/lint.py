@@ -55,7 +55,7 @@ EDGES = {
 PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "resp/reply.h", "uv/uv_env.h", "command/args.h", "command/doc.h", "command/feed.h",
           "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
-          "integrity/compare.h", "main/config.h", "main/node.h",
+          "integrity/compare.h", "integrity/heal.h", "main/config.h", "main/node.h",
           "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "datadir/repairs.h",
           "datadir/damaged.h",
           "store/items.h", "store/long.h",

@@ -1,0 +1,136 @@
+/* heal_internal.h: the parts of the healer.
+ *
+ *   heal.c        the repair of this node, step by step
+ *   heal_source.c the messages, and copies for other members
+ *   heal_files.c  the verdict, the files that are kept aside, and opening the state */
+#ifndef HF_INTEGRITY_HEAL_INTERNAL_H
+#define HF_INTEGRITY_HEAL_INTERNAL_H
+
+#include "datadir/identity.h"
+#include "integrity/heal.h"
+
+#define HF_HEAL_TICK_MS 100u
+/* A message counts for this long. */
+#define HF_HEAL_WORD_MS 3000u
+
+/* What a member says of its state. The numbers are sent. */
+enum hf_heal_condition {
+    HF_HEAL_SOUND = 1,
+    HF_HEAL_RECOVERING = 2, /* it has a copy, and does not serve yet */
+    HF_HEAL_UNUSABLE = 3
+};
+
+/* The transfer that the receiver of the message has asked for. The numbers are sent. */
+enum hf_heal_transfer { HF_HEAL_NO_TRANSFER = 0, HF_HEAL_SENDING = 1, HF_HEAL_SEND_FAILED = 2 };
+
+#define HF_HEAL_WHY_BYTES 256
+
+struct hf_heal_message {
+    bool is_answer;
+    enum hf_heal_condition condition;
+    uint64_t attempt;               /* the number that the asking node gives each request */
+    uint64_t at_least;              /* request: it wants a copy of this index or a later one; 0 = none */
+    enum hf_heal_transfer transfer; /* answer */
+    char why[HF_HEAL_WHY_BYTES];    /* answer, with HF_HEAL_SEND_FAILED */
+};
+
+struct hf_heal_member {
+    uint64_t id, heard_ms;
+    enum hf_heal_condition condition;
+    uint64_t tried_ms; /* when it was last asked for a copy */
+    /* Its request; at_least 0 = none. */
+    uint64_t attempt, at_least;
+    bool is_sending, has_failed;
+    char why[HF_HEAL_WHY_BYTES];
+};
+
+/* DIR/state-N.db-verdict: this database must not be used again. */
+struct hf_verdict {
+    struct hf_fault fault;
+    bool is_counted; /* its repair is in the record of repairs */
+};
+
+/* What the healer's thread does in one job, in this order. */
+struct hf_heal_work {
+    struct hf_job job;
+    struct hf_fs *fs;
+    const char *dir;
+    uint64_t generation;
+    bool saves_verdict, saves_repairs, sets_aside, makes_room;
+    struct hf_verdict verdict;
+    struct hf_repairs repairs;
+    uint64_t room_bytes; /* the database is kept aside if so much is free */
+    int rc;
+};
+
+enum hf_heal_phase {
+    HF_HEAL_IDLE = 0,
+    HF_HEAL_WAITING, /* for permission, or for a source */
+    HF_HEAL_FETCHING,
+    HF_HEAL_PLACING,
+    HF_HEAL_CATCHING_UP
+};
+
+struct hf_healer {
+    struct hf_env *env;
+    struct hf_healer_parts parts;
+    struct hf_healer_events events;
+    struct hf_timer timer;
+    bool is_closed;
+    struct hf_heal_member members[HF_MEMBERS_MAX];
+    uint64_t durable_index;
+
+    enum hf_heal_phase phase;
+    uint64_t gap_ms;      /* the last on_gap */
+    uint64_t hopeless_ms; /* since then no member has had a usable state; 0 = one may have */
+    uint64_t caught_up_index;
+    unsigned n_rounds;
+    bool is_late; /* the state has needed more than a tick for caught_up_index */
+
+    struct {
+        uint64_t source, attempt, at_least;
+        uint64_t alive_ms;             /* the last sign of progress */
+        uint64_t not_before_ms;        /* the next attempt */
+        uint64_t index, term;          /* of the copy that was accepted */
+        unsigned n_failures, n_wasted; /* the latter: after a copy had begun to arrive */
+        bool has_arrived;
+        bool is_tainted; /* what has arrived is from a member that is not sound any more */
+        char why[HF_HEAL_WHY_BYTES];
+    } fetch;
+
+    struct hf_executor *executor; /* from the first fault on */
+    struct hf_heal_work work;
+    bool is_working;
+    struct hf_verdict verdict;
+    uint64_t verdict_generation; /* for which it is on disk; 0 = none */
+    uint64_t save_not_before_ms;
+    bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
+    uint64_t copy_bytes;
+
+    struct hf_counter *repaired;
+};
+
+static inline uint64_t hf_heal_now(const struct hf_healer *h)
+{
+    return h->env->boot_ms(h->env);
+}
+
+/* heal.c */
+void hf_heal_on_answer(struct hf_healer *h, uint64_t member, const struct hf_heal_message *m);
+enum hf_heal_condition hf_heal_condition(const struct hf_healer *h);
+
+/* heal_source.c */
+void hf_heal_put(struct hf_buf *out, const struct hf_heal_message *m);
+bool hf_heal_decode(struct hf_slice payload, struct hf_heal_message *out);
+void hf_heal_send(struct hf_healer *h, uint64_t member, const struct hf_heal_message *m);
+/* NULL: it has said nothing lately. */
+struct hf_heal_member *hf_heal_member(struct hf_healer *h, uint64_t id);
+/* Ends the transfers that are not wanted or not allowed any more. Returns whether there are others. */
+bool hf_heal_tend_transfers(struct hf_healer *h);
+
+/* heal_files.c */
+void hf_heal_run_work(struct hf_job *job);
+/* False: there is none. */
+bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t generation, struct hf_verdict *out);
+
+#endif
