@@ -309,7 +309,7 @@ static int by_end_descending(const void *a, const void *b)
 static struct hf_range common_range(const struct hf_compare *c, uint32_t n_wanted, uint64_t index_min,
                                     uint32_t *n_found)
 {
-    struct hf_range offers[HF_COMPARE_MEMBERS_MAX], common = hf_trail_offer(&c->trail);
+    struct hf_range offers[HF_COMPARE_MEMBERS_MAX] = {0}, common = hf_trail_offer(&c->trail);
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < c->n_others; i++)
