@@ -645,6 +645,7 @@ static void begin_claim(struct hf_consensus *c, const struct ask *ask)
 {
     struct hf_member member;
     const struct raft_server *old = find_claimed(c, ask, &member);
+    uint64_t silence_ms = old && old->id != c->config.node_id ? hf_peers_silence_ms(c->peers, old->id) : 0;
     char id[24], why[TEXT_MAX];
     struct ask join = *ask;
 
@@ -653,10 +654,11 @@ static void begin_claim(struct hf_consensus *c, const struct ask *ask)
                  HF_CLAIM_UNKNOWN ": no member is called %.64s. To add it, start it with --join on an "
                                   "empty directory",
                  ask->node);
-    } else if (is_reachable(c, old->id)) {
+    } else if (is_reachable(c, old->id) && silence_ms < HF_STATUS_INTERVAL_MS) {
         snprintf(why, sizeof why, NAME_TAKEN, ask->node, (uint64_t)old->id, ask->node);
-    } else if (strcmp(member.address, ask->address) != 0 && (hf_peers_silence_ms(c->peers, old->id) < HF_AWAY_MS ||
-                                                             hf_consensus_now(c) - c->locked_ms < HF_AWAY_MS)) {
+    } else if (is_reachable(c, old->id) ||
+               (strcmp(member.address, ask->address) != 0 &&
+                (silence_ms < HF_AWAY_MS || hf_consensus_now(c) - c->locked_ms < HF_AWAY_MS))) {
         snprintf(why, sizeof why, "ERR member %.64s at %.100s may be restarting: try again", ask->node, member.address);
     } else {
         snprintf(id, sizeof id, "%" PRIu64, (uint64_t)old->id);

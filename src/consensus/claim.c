@@ -18,8 +18,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A member that is connected at so many claims, one a second, is not a connection that is about to break. */
-#define ALIVE_REFUSALS_MAX 3u
+/* The leader reports a name as taken if it has heard from that member within HF_STATUS_INTERVAL_MS. If it still does so
+ * this long after the first time, the member is not this node's predecessor. */
+#define ALIVE_MS (UINT64_C(2) * HF_STATUS_INTERVAL_MS)
 /* A node that finds no log on any member waits so long before it stops, so that the others find the same. */
 #define HOPELESS_MS 10000u
 
@@ -107,7 +108,7 @@ int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size)
 
 void hf_consensus_claim_empty(struct hf_consensus *c)
 {
-    if (c->claim.is_active || c->claim.alive_refusals >= ALIVE_REFUSALS_MAX || !hf_consensus_is_repair_enabled(c))
+    if (c->claim.is_active || c->claim.is_abandoned || !hf_consensus_is_repair_enabled(c))
         return;
     c->claim.is_active = true;
     c->claim.old_id = c->identity.node_id;
@@ -189,8 +190,7 @@ void hf_consensus_claim_tick(struct hf_consensus *c, uint32_t n_addresses)
     else if (c->claim.hopeless_ms == 0)
         c->claim.hopeless_ms = now + HOPELESS_MS;
     else if (now >= c->claim.hopeless_ms)
-        hf_consensus_fail(c, HF_E_CORRUPT, "%.300s. No other member has an intact log either: " RESTORE,
-                          c->damage.cause);
+        hf_consensus_fail(c, HF_E_CORRUPT, "%.300s. No other member has an intact log: " RESTORE, c->damage.cause);
 }
 
 /* ---- the answer --------------------------------------------------------------------------------------- */
@@ -245,20 +245,22 @@ void hf_consensus_claim_granted(struct hf_consensus *c, const struct hf_identity
 void hf_consensus_claim_denied(struct hf_consensus *c, const char *text)
 {
     bool is_alive = starts_with(text, HF_NAME_TAKEN), is_unknown = starts_with(text, HF_CLAIM_UNKNOWN);
+    uint64_t now = hf_consensus_now(c);
     char line[256];
 
-    c->claim.alive_refusals += is_alive;
-    if (starts_with(text, "NOLEADER") || starts_with(text, "UNKNOWN")) {
+    if (is_alive && c->claim.alive_ms == 0)
+        c->claim.alive_ms = now + ALIVE_MS;
+    if (starts_with(text, "NOLEADER") || starts_with(text, "UNKNOWN") || starts_with(text, "ERR no quorum")) {
         show_waiting(c);
         return;
     }
     c->claim.has_answer = true;
     snprintf(line, sizeof line, "joining: %.240s", text);
     show(c, line);
-    if (!is_unknown && c->claim.alive_refusals < ALIVE_REFUSALS_MAX)
+    if (!is_unknown && !(is_alive && now >= c->claim.alive_ms))
         return;
     /* This process is not that member, and must not take its place the next time that it is down. */
-    c->claim.alive_refusals = ALIVE_REFUSALS_MAX;
+    c->claim.is_abandoned = true;
     c->claim.is_active = false;
     HF_LOG_WARN("consensus", "this node does not claim a member's place any more", "reason=\"%s\"", text);
     if (c->claim.is_lost)

@@ -41,8 +41,9 @@ void hf_consensus_set_cause(struct hf_consensus *c, const char *why)
 {
     /* How the advice for a manual repair begins in the messages of the journal and the data directory. */
     static const char *const advice[] = {". Nothing was changed", ": put ", "; put ", "; run holdfast"};
+    static const char kind[] = "journal damaged: "; /* the fault has it as its name */
 
-    snprintf(c->damage.cause, sizeof c->damage.cause, "%s", why);
+    snprintf(c->damage.cause, sizeof c->damage.cause, "%s", strstr(why, kind) == why ? why + strlen(kind) : why);
     for (size_t i = 0; i < sizeof advice / sizeof advice[0]; i++) {
         char *at = strstr(c->damage.cause, advice[i]);
 

@@ -150,11 +150,11 @@ struct hf_saving {
 /* See claim.c. */
 struct hf_claim {
     bool is_lost; /* the directory is damaged, and the identity in memory is not that of the file */
-    bool is_active, has_answer, is_granted;
-    uint64_t old_id; /* 0 = unknown */
-    uint32_t alive_refusals;
-    uint64_t without_log;        /* bit k: the k-th address to join by has no log either */
-    uint64_t hopeless_ms;        /* when the node stops if that stays so for all; 0 = it is not so */
+    bool is_active, has_answer, is_granted, is_abandoned;
+    uint64_t old_id;      /* 0 = unknown */
+    uint64_t alive_ms;    /* from then on, a connected member of this name ends the claim; 0 = none was reported */
+    uint64_t without_log; /* bit k: the k-th address to join by has no log either */
+    uint64_t hopeless_ms; /* when the node stops if that stays so for all; 0 = it is not so */
     struct hf_identity identity; /* these two are being written */
     struct hf_repairs repairs;
 };

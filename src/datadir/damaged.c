@@ -46,6 +46,7 @@ void hf_damaged_salvage(struct hf_fs *fs, const char *dir, struct hf_identity *o
     struct hf_offline_found f;
     uint32_t n;
 
+    (void)!hf_offline_delete_scratch(fs, dir); /* if it remains, it is opened like any other state */
     hf_offline_find(fs, dir, &f);
     *out = f.identity;
     out->n_members = 0;

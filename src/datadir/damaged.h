@@ -14,7 +14,8 @@ HF_MUST_CHECK int hf_damaged_mark(struct hf_fs *fs, const char *dir, const char 
 HF_MUST_CHECK int hf_damaged_check(struct hf_fs *fs, const char *dir, char *why, size_t why_size);
 
 /* Reads the identity, which is all zero if it is unreadable, and adds the members of the newest readable configuration
- * to its own. These are hints for finding the cluster: they are not sorted and may be out of date. */
+ * to its own. These are hints for finding the cluster: they are not sorted and may be out of date. Deletes the
+ * scratch state of an earlier attempt, which may be damaged too. */
 void hf_damaged_salvage(struct hf_fs *fs, const char *dir, struct hf_identity *out);
 /* Appends a member unless its address is known or the list is full. */
 void hf_damaged_add_member(struct hf_identity *id, const struct hf_member *member);

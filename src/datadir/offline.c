@@ -299,7 +299,17 @@ static bool is_state(const char *name)
 {
     return strncmp(name, "CURRENT", 7) == 0 || strncmp(name, "state-", 6) == 0 || strncmp(name, "copy-", 5) == 0 ||
            strncmp(name, "incoming.db", 11) == 0 || strcmp(name, "restored") == 0 || strcmp(name, "offline") == 0 ||
-           strcmp(name, "damaged") == 0;
+           strncmp(name, "damaged", 7) == 0 || strncmp(name, "scrubbed", 8) == 0;
+}
+
+static bool is_scratch(const char *name)
+{
+    return strncmp(name, "state-0.db", 10) == 0;
+}
+
+int hf_offline_delete_scratch(struct hf_fs *fs, const char *dir)
+{
+    return delete_files(fs, dir, is_scratch, NULL);
 }
 
 /* If the journal has lost its end, redo files have entries whose places recovery gives to others. The operator accepts

@@ -43,6 +43,9 @@ void hf_offline_unlock(struct hf_fs *fs, struct hf_file *lock);
 HF_MUST_CHECK int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why,
                                            size_t why_size);
 
+/* Deletes the state of generation 0, which a lost node uses until it is admitted again. */
+HF_MUST_CHECK int hf_offline_delete_scratch(struct hf_fs *fs, const char *dir);
+
 bool hf_offline_is_file(struct hf_fs *fs, const char *path);
 bool hf_offline_has_identity(struct hf_fs *fs, const char *dir);
 /* DIR/restored: see offline_look.c. */

@@ -338,8 +338,8 @@ def test_same_directory_twice():
         refused(node, "another process uses this data directory")
 
 
-def test_wiped_voter_does_not_come_back_by_itself():
-    with Cluster(3) as c:
+def test_wiped_voter_stays_out_without_auto_repair():
+    with Cluster(3, extra=["--auto-repair", "no"]) as c:
         c.leader().call("SET", "k", "v")
         n = next(x for x in c.nodes if x is not c.leader())
         n.kill()
@@ -357,7 +357,7 @@ def test_wiped_voter_does_not_come_back_by_itself():
 
 
 def test_damaged_files_are_named():
-    with Cluster(3) as c:
+    with Cluster(3, extra=["--auto-repair", "no"]) as c:
         c.expects_fatal = True
         conn = c.leader().conn()
         for i in range(3000):

@@ -97,6 +97,24 @@ def test_pods_form_a_cluster_and_more_join_it():
         assert shell.run("holdfast cli --raw GET greeting") == "hello"
 
 
+def test_pods_with_new_volumes_join_again():
+    with machines(*Pods.ADDRESSES) as shell:
+        pods = Pods(shell)
+        for i in range(4):
+            pods.start(i)
+        pods.wait_ready(0, 1, 2, 3)
+        assert shell.run("holdfast cli --raw SET greeting hello") == "OK"
+        for i in (0, 3):  # one that formed the cluster, and one that joined it
+            pods.stop(i)
+            assert shell.run(f"rm -r machines/{Pods.ADDRESSES[i]}/home/data") == ""
+            pods.start(i)
+            pods.wait_ready(i)
+            assert shell.run(f"holdfast cli --raw --server {Pods.ADDRESSES[i]}:7379 GET greeting") == "hello"
+        members = shell.run("holdfast member list --server 10.0.0.4:7379").splitlines()[1:]
+        assert [line.split()[:3] for line in members] == [
+            ["2", "2", "voter"], ["3", "3", "voter"], ["5", "1", "voter"], ["6", "holdfast-3", "voter"]], members
+
+
 def test_pods_of_the_former_release_get_their_new_names():
     former, server = manifest("6cce441"), old_server(4)
     with machines(*Pods.ADDRESSES[:3]) as shell:

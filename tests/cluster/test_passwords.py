@@ -238,7 +238,7 @@ def run_in_page(node, *words):
 
 
 def test_a_node_that_was_not_admitted_changes_nothing():
-    with Cluster(3, extra=["--no-leader-timeout", "300"]) as c:
+    with Cluster(3, extra=["--no-leader-timeout", "300", "--auto-repair", "no"]) as c:
         wait_level(c)
         leader, node = c.leader(), c.followers()[0]
         node.stop()

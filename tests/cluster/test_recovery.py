@@ -19,6 +19,8 @@ from load import Load, Moments
 from test_operate import (SMALL, cut_journals, done, fill, finish, generation, one_database, role, wait_caught_up,
                           wait_role)
 
+MANUAL = ["--auto-repair", "no"]
+
 
 def flip(path, where=0.5, n=16):
     """Damage in the middle of a file."""
@@ -159,7 +161,7 @@ def damage_identity(node):
 
 
 def test_damaged_and_wiped_nodes_are_repaired_from_their_peers():
-    with Cluster(3, extra=SMALL) as c, Load(c.nodes, rate=200) as load:
+    with Cluster(3, extra=SMALL + MANUAL) as c, Load(c.nodes, rate=200) as load:
         fill(c.leader(), 20, 100000)
         wait_level(c)
         for damage in (damage_segment, damage_state, damage_vote, damage_current, damage_identity, None):
@@ -525,7 +527,7 @@ def points(prefix):
 
 def test_death_while_directories_are_repaired_and_recovered():
     need_crash_points()
-    with Cluster(3, extra=SMALL) as c:
+    with Cluster(3, extra=SMALL + MANUAL) as c:
         load = Load(c.nodes, rate=300).start()
         load.wait(200)
         ledger = load.stop()

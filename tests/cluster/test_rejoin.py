@@ -105,7 +105,7 @@ def test_nothing_is_deleted_without_a_majority_of_others():
         damage_segment(damaged)
         files = contents(damaged.dir)
         damaged.start()
-        waits(damaged, "journal damaged")
+        waits(damaged, "the journal is damaged")
         wait_for("the claim to be refused", lambda: "not let in yet" in damaged.log_text())
         assert damaged.stop() == 0
         assert files.items() <= contents(damaged.dir).items()
