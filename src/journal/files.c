@@ -121,6 +121,12 @@ static int prepare_once(struct hf_jprepare *p)
             rc = write_zeroes(p, f, size);
         goto out;
     }
+    if (p->is_clean) {
+        rc = fs->unlink(fs, recycle);
+        if (rc != HF_OK && rc != HF_E_NOENT)
+            goto out;
+        p->recycled_used = true;
+    }
     rc = open_recycled(p, recycle, &f);
     if (rc == HF_OK) {
         p->recycled_used = true;

@@ -100,6 +100,7 @@ struct hf_jprepare {
     const _Atomic bool *stop; /* give up early (HF_E_CANCELED) */
     uint64_t id, salt, bytes;
     bool in_place;                /* the segment file is there already: enlarge it to `bytes` */
+    bool is_clean;                /* delete the file for reuse instead of using it */
     uint64_t reserve_bytes;       /* ballast to have, if there is space for it */
     _Atomic uint64_t progress_ms; /* boot clock when the disk last finished a part of it */
     /* answer */
@@ -195,7 +196,7 @@ struct hf_jcleanup_item {
     struct hf_jsegment *segment;
     bool is_delete;
     bool cut;
-    bool is_kept; /* for reuse */
+    bool may_keep, is_kept; /* for reuse */
 };
 
 /* All that there is to clean goes into one job: one file a job would fall behind, since each segment that is filled
@@ -272,6 +273,7 @@ struct hf_journal {
     uint64_t recycle_bytes, ballast_bytes; /* of the file for reuse and of the reserve, 0 = there is none */
     uint64_t blocked_ms;                   /* since when a write waits for a segment; 0 = none does */
     bool spare_last_chance;                /* the present attempt was made because a write waits */
+    uint64_t clean_id;                     /* segments below it are being erased, see hf_journal_erase */
 
     struct hf_jsegment **doomed; /* out of the log, oldest first, to be deleted in this order */
     size_t n_doomed, cap_doomed;

@@ -336,6 +336,12 @@ static bool form_write(struct hf_journal *j)
         j->cut = HF_JCUT_NONE;
         return true;
     }
+    if (active(j)->id < j->clean_id && j->spare_state == HF_JSPARE_READY && !atomic_load(&j->stopping)) {
+        hf_jspare_activate(j, j->submitted_index + 1);
+        j->generation++;
+        begin_batch(j, HF_JBATCH_START, j->submitted_index + 1);
+        return true;
+    }
     if (j->submitted_index + 1 < j->next_index) {
         uint64_t first = j->submitted_index + 1;
         uint64_t size = hf_jrecord_size(hf_jtail_at(&j->tail, first)->entry->len), room = room_in(active(j));

@@ -82,6 +82,19 @@ void hf_journal_truncate_prefix(struct hf_journal *j, uint64_t up_to_index);
  * index is 0 and a crash leaves either the old log or the empty one. */
 void hf_journal_reset(struct hf_journal *j, uint64_t next_index);
 
+/* Begins to erase all that has been written so far (R63): the log moves on to a segment made of zeroes, without holding
+ * up a write, and no older file is kept for reuse. */
+void hf_journal_erase(struct hf_journal *j);
+enum hf_erasure {
+    HF_ERASURE_MOVING,   /* the new segment is not begun yet */
+    HF_ERASURE_NO_SPACE, /* likewise, and the disk is too full for it */
+    HF_ERASURE_CUT,      /* the owner has to cut the log up to *index */
+    HF_ERASURE_DELETING,
+    HF_ERASURE_DONE,
+};
+/* Call repeatedly until it returns HF_ERASURE_DONE. */
+enum hf_erasure hf_journal_erase_step(struct hf_journal *j, uint64_t *index);
+
 /* ---- reading ------------------------------------------------------------------------------------- */
 
 /* The owner will soon ask for the entries from this index on. One large entry among them may then stay in memory

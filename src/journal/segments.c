@@ -103,6 +103,7 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
         p->id = j->segments[j->n_segments - 1]->id + 1;
         p->salt = hf_prng_next(&j->prng);
     }
+    p->is_clean = p->id == j->clean_id;
     p->bytes = bytes > j->segment_bytes ? in_whole_blocks(bytes) : j->segment_bytes;
     p->rc = HF_OK;
     p->job.data = p;
@@ -144,7 +145,7 @@ static void run_cleanup(struct hf_job *job)
         if (s->file != NULL)
             j->fs->close(j->fs, s->file);
         if (c->rc == HF_OK && item->is_delete)
-            c->rc = hf_jfiles_delete(j->fs, j->dir, s->id, s->capacity, j->segment_bytes, &item->is_kept);
+            c->rc = hf_jfiles_delete(j->fs, j->dir, s->id, s->capacity, item->may_keep ? j->segment_bytes : UINT64_MAX, &item->is_kept);
         if (c->rc != HF_OK)
             return;
     }
@@ -208,10 +209,14 @@ static void add_deletes(struct hf_journal *j, struct hf_jcleanup *c)
     uint64_t bytes = hf_timer_is_active(&j->delete_timer) ? DELETE_BYTES : 0;
 
     for (size_t i = 0; i < j->n_doomed && j->doomed[i]->reads == 0 && c->n < HF_JCLEANUP_MAX; i++) {
+        struct hf_jcleanup_item *item;
+
         if (bytes >= DELETE_BYTES && !is_urgent)
             break;
         bytes += j->doomed[i]->capacity;
-        add_cleanup(c, j->doomed[i])->is_delete = true;
+        item = add_cleanup(c, j->doomed[i]);
+        item->is_delete = true;
+        item->may_keep = j->doomed[i]->id >= j->clean_id;
     }
 }
 
@@ -254,4 +259,36 @@ void hf_jsegments_doom(struct hf_journal *j, size_t n)
     j->n_segments -= n;
     memmove(j->segments, j->segments + n, j->n_segments * sizeof(struct hf_jsegment *));
     hf_jsegments_clean(j);
+}
+
+/* ---- erasing ------------------------------------------------------------------------------------- */
+
+/* A spare that exists already may be a recycled file, so the log passes through it. Jobs run in order: a file that an
+ * earlier one keeps for reuse is there when the clean segment is prepared, and is deleted then. */
+void hf_journal_erase(struct hf_journal *j)
+{
+    bool has_spare = j->spare != NULL || j->spare_state == HF_JSPARE_PREPARING;
+
+    if (j->n_segments == 0)
+        return;
+    j->clean_id = j->segments[j->n_segments - 1]->id + (has_spare ? 2 : 1);
+    hf_journal_pump(j);
+}
+
+enum hf_erasure hf_journal_erase_step(struct hf_journal *j, uint64_t *index)
+{
+    if (j->durable_segment < j->clean_id)
+        return j->spare_state == HF_JSPARE_FAILED ? HF_ERASURE_NO_SPACE : HF_ERASURE_MOVING;
+    *index = 0;
+    for (size_t i = 0; i < j->n_segments && j->segments[i]->id < j->clean_id; i++)
+        if (!hf_jsegment_is_empty(j->segments[i]))
+            *index = j->segments[i]->last_index;
+    if (*index != 0)
+        return HF_ERASURE_CUT;
+    if (j->n_segments != 0 && j->segments[0]->id < j->clean_id) {
+        if (j->truncations == j->truncations_durable)
+            hf_journal_truncate_prefix(j, 0); /* segments without entries */
+        return HF_ERASURE_DELETING;
+    }
+    return j->n_doomed != 0 && j->doomed[0]->id < j->clean_id ? HF_ERASURE_DELETING : HF_ERASURE_DONE;
 }
