@@ -92,18 +92,25 @@ static int measure_disk(struct hf_rewrite *rw, uint64_t *free_bytes)
     return err;
 }
 
+static uint64_t in_mb(uint64_t bytes)
+{
+    return (bytes + 999999) / 1000000;
+}
+
+/* The free pages of the database count for up to half of spare_bytes, as they do when writes are refused. */
 static int reserve_disk(struct hf_rewrite *rw, const struct hf_store_usage *usage)
 {
     uint64_t free_bytes = 0, spare = rw->config.spare_bytes, needs = hf_rewrite_needs_bytes(usage);
     int err = measure_disk(rw, &free_bytes);
 
+    spare -= usage->free_bytes < spare / 2 ? usage->free_bytes : spare / 2;
     rw->floor_bytes = free_bytes >= spare || spare < RESERVE_BYTES ? spare : RESERVE_BYTES;
     if (err != 0 || free_bytes >= needs + rw->floor_bytes)
         return err;
     snprintf(rw->why, sizeof rw->why,
              "compaction needs %" PRIu64 " MB of free disk space (%" PRIu64 " MB for the live data and %" PRIu64
-             " MB %s), and %s has %" PRIu64 " MB",
-             (needs + rw->floor_bytes + 999999) / 1000000, (needs + 999999) / 1000000, rw->floor_bytes / 1000000,
+             " MB %s), and %s has %" PRIu64 " MB; free some space or delete keys",
+             in_mb(needs) + in_mb(rw->floor_bytes), in_mb(needs), in_mb(rw->floor_bytes),
              rw->floor_bytes == spare ? "for min-free-disk" : "in reserve", rw->dir, free_bytes / 1000000);
     return HF_E_NOSPC;
 }
@@ -179,7 +186,7 @@ static int copy_changes(struct hf_rewrite *rw, enum copy_part part, int64_t *n_l
 
     if (c->ids.n != 0 && !c->is_sorted)
         sort_changes(c);
-    while (err == 0 && c->n_done<c->ids.n && * n_left> 0) {
+    while (err == 0 && *n_left > 0 && c->n_done < c->ids.n) {
         uint64_t first = (uint64_t)c->ids.at[c->n_done++] << c->shift;
 
         err = copier_sync(&rw->copier, part, (int64_t)first, (int64_t)(first | mask), n_left);
