@@ -186,8 +186,6 @@ void hf_state_read(struct hf_state *st, struct hf_state_read *req);
 /* Loop thread: this planned command is on its way into the log, and the rows of its keys may be read meanwhile. The
  * payload is not kept. */
 void hf_state_expect(struct hf_state *st, uint16_t op, struct hf_slice payload);
-/* Whether the state has rows that have expired or were flushed, and that further entries will delete. Loop thread. */
-bool hf_state_has_dead_rows(const struct hf_state *st);
 /* Ask for a commit soon (before a marker snapshot); on_durable follows. */
 void hf_state_commit(struct hf_state *st);
 

@@ -236,11 +236,6 @@ void hf_state_commit(struct hf_state *st)
     st->env->post(st->env, &st->task);
 }
 
-bool hf_state_has_dead_rows(const struct hf_state *st)
-{
-    return st->reported_due_ms != 0 && st->reported_due_ms <= st->time_ms;
-}
-
 void commit_on_turn(struct hf_state *st)
 {
     go_on(st);

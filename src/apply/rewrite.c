@@ -501,6 +501,12 @@ void hf_state_set_rewrite_policy(struct hf_state *st, const struct hf_rewrite_po
     plan(r);
 }
 
+/* Flushed rows and the keys of an ended lease are due at the present log time. */
+bool hf_state_has_dead_rows(const struct hf_state *st, int64_t time_ms)
+{
+    return st->reported_due_ms != 0 && (st->reported_due_ms <= time_ms || st->reported_due_ms == st->time_ms);
+}
+
 void hf_state_rewrite(struct hf_state *st)
 {
     struct rewriter *r = st->rewriter;

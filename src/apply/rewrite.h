@@ -29,6 +29,8 @@ void hf_state_enable_rewrite(struct hf_state *st, const struct hf_rewrite_events
 void hf_state_set_rewrite_policy(struct hf_state *st, const struct hf_rewrite_policy *policy);
 void hf_state_rewrite_placed(struct hf_state *st, const char *path);
 
+/* Whether further entries will delete rows that were flushed, or that had expired at this log time. */
+bool hf_state_has_dead_rows(const struct hf_state *st, int64_t time_ms);
 /* Requests a rewrite. The new file has nothing that was deleted up to the present durable index. */
 void hf_state_rewrite(struct hf_state *st);
 

@@ -305,6 +305,10 @@ struct hf_operator_ops {
     /* ACL LOAD and SAVE: from and to this node's `aclfile`. */
     void (*users_load)(void *data, struct hf_operation *op);
     void (*users_save)(void *data, struct hf_operation *op);
+    /* HF.COMPACT, which has a provider of its own. */
+    void *compaction;
+    void (*compact_start)(void *compaction, struct hf_operation *op);
+    void (*compact_status)(void *compaction, struct hf_operation *op);
 };
 
 /* Everything INFO, ROLE, HELLO and the status tools tell about this node, gathered on the loop thread. Strings

@@ -211,6 +211,8 @@ void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver);
 void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index);
 /* Cuts the journal up to this index, whatever it would retain, at the next marker that is not below it. */
 void hf_consensus_cut_journal(struct hf_consensus *c, uint64_t index);
+/* For hf_journal_erase. */
+struct hf_journal *hf_consensus_journal(struct hf_consensus *c);
 
 /* ---- a member without a usable state ------------------------------------------------------------------ */
 

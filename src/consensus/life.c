@@ -685,3 +685,8 @@ void hf_consensus_close(struct hf_consensus *c)
     hf_free(c->replaces);
     hf_free(c);
 }
+
+struct hf_journal *hf_consensus_journal(struct hf_consensus *c)
+{
+    return c->journal;
+}

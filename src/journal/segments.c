@@ -145,7 +145,8 @@ static void run_cleanup(struct hf_job *job)
         if (s->file != NULL)
             j->fs->close(j->fs, s->file);
         if (c->rc == HF_OK && item->is_delete)
-            c->rc = hf_jfiles_delete(j->fs, j->dir, s->id, s->capacity, item->may_keep ? j->segment_bytes : UINT64_MAX, &item->is_kept);
+            c->rc = hf_jfiles_delete(j->fs, j->dir, s->id, s->capacity, item->may_keep ? j->segment_bytes : UINT64_MAX,
+                                     &item->is_kept);
         if (c->rc != HF_OK)
             return;
     }

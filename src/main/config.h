@@ -71,7 +71,7 @@ struct hf_config {
     uint64_t script_steps, script_memory; /* of all nodes; scripts read them in the state */
     bool enable_debug_command;
     /* integrity */
-    bool auto_repair;
+    bool auto_compact, auto_repair;
     uint64_t auto_repair_limit;
     /* where it came from */
     char *config_file;         /* "" or the absolute path */

@@ -213,6 +213,8 @@ const struct hf_setting hf_settings_table[] = {
      "memory for pages of the database, once for reading and once for writing"},
     {"min-free-disk", BYTES, AT(free_disk_min), "256mb", 0, 1024 * GB, CLUSTER, NULL, NULL, NULL,
      "minimum free disk space; with less on any member, writes that add data fail with NOSPACE. 0 = no limit"},
+    {"auto-compact", FLAG, AT(auto_compact), "yes", 0, 0, CLUSTER, NULL, NULL, NULL,
+     "whether the database shrinks by itself when more than half of its file is free; see also holdfast compact"},
     {"script-steps", NUMBER, AT(script_steps), "500000000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL,
      NULL,
      "work after which a script is ended and undone. A step is an instruction of Lua or about 10 ns of other work, so "

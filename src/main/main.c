@@ -204,6 +204,8 @@ static void apply_live(struct server *s)
     if (s->node) {
         hf_node_set_repair_policy(s->node, repair_policy(&s->config));
         hf_snapshots_set_rate(hf_node_snapshots(s->node), s->config.transfer_rate);
+        hf_state_set_rewrite_policy(hf_node_state(s->node),
+                                    &(struct hf_rewrite_policy){.is_automatic = s->config.auto_compact});
         hf_space_set_min(hf_node_space(s->node), s->config.free_disk_min);
         hf_state_set_commit_interval(hf_node_state(s->node), s->config.commit_interval_ms);
         hf_state_set_commit_log_bytes(hf_node_state(s->node), s->config.journal_max_bytes / 4);
@@ -660,6 +662,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
         .free_bytes_min = c->free_disk_min,
         .snapshot_rate = c->transfer_rate,
         .repair = repair_policy(c),
+        .rewrite = {.is_automatic = c->auto_compact},
         .settings = &s->settings_ops,
         .status = new_status,
         .status_data = s,

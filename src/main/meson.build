@@ -1,4 +1,4 @@
-main_lib = static_library('hf_main', files('descriptors.c', 'memory.c', 'node.c', 'peer_port.c', 'space.c'), include_directories: inc,
+main_lib = static_library('hf_main', files('compaction.c', 'descriptors.c', 'memory.c', 'node.c', 'peer_port.c', 'space.c'), include_directories: inc,
   dependencies: [base_dep, dispatch_dep, proxy_dep, propose_dep, consensus_dep, apply_dep, snapshot_dep, operate_dep, integrity_dep])
 main_dep = declare_dependency(link_with: main_lib, include_directories: inc,
   dependencies: [base_dep, dispatch_dep, proxy_dep, propose_dep, consensus_dep, apply_dep, snapshot_dep, operate_dep, integrity_dep])

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
+#include "main/compaction.h"
 #include "main/space.h"
 
 #include <inttypes.h>
@@ -30,6 +31,8 @@ struct hf_node {
     struct hf_space *space;
     struct hf_snapshots *snapshots;
     struct hf_operator *operator;
+    struct hf_operator_ops operator_ops;
+    struct hf_compaction *compaction;
     struct hf_repairs repairs;
     struct hf_state_swap swap;
     uint64_t swap_era; /* of the rights, when the swap began */
@@ -479,6 +482,20 @@ static void show_release(struct hf_env *env, struct hf_stats *stats)
                  env->wall_ms(env) / 1000);
 }
 
+static void open_compaction(struct hf_node *node)
+{
+    struct hf_compaction_parts parts = {.dir = node->dir,
+                                        .consensus = node->consensus,
+                                        .state = node->state,
+                                        .dispatcher = node->dispatcher,
+                                        .snapshots = node->snapshots,
+                                        .integrity = node->integrity,
+                                        .space = node->space};
+
+    hf_state_set_rewrite_policy(node->state, &node->config.rewrite);
+    node->compaction = hf_compaction_open(node->env, &parts, &node->operator_ops);
+}
+
 int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct hf_stats *stats, struct hf_node **out,
                  char *why, size_t why_size)
 {
@@ -591,7 +608,8 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
         rc = hf_operator_open(env, &oc, node->consensus, node->proposer, node->state, node->snapshots, config->settings,
                               stats, &node->operator);
     if (rc == 0) {
-        dc.operator_ops = hf_operator_ops(node->operator);
+        node->operator_ops = *hf_operator_ops(node->operator);
+        dc.operator_ops = &node->operator_ops;
         dc.rights = node->rights;
         rc = hf_dispatcher_open(env, &dc, node->consensus, node->proposer, node->state, node->proxy, take_status, node,
                                 stats, &node->dispatcher);
@@ -617,6 +635,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
         snprintf(why, why_size, "cannot start: %s", hf_strerror(rc));
         goto fail;
     }
+    open_compaction(node);
     *out = node;
     return 0;
 
@@ -678,6 +697,7 @@ void hf_node_close(struct hf_node *node)
         return;
     node->is_closing = true;
     node->env->timer_stop(node->env, &node->retire_timer);
+    hf_compaction_stop(node->compaction);
     hf_healer_close(node->healer);
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
@@ -697,6 +717,7 @@ void hf_node_close(struct hf_node *node)
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
     hf_rights_close(node->rights);
+    hf_compaction_close(node->compaction);
     hf_healer_free(node->healer);
     hf_compare_close(node->compare);
     hf_integrity_close(node->integrity);
@@ -738,6 +759,11 @@ struct hf_proposer *hf_node_proposer(struct hf_node *node)
 struct hf_snapshots *hf_node_snapshots(struct hf_node *node)
 {
     return node->snapshots;
+}
+
+struct hf_compaction *hf_node_compaction(struct hf_node *node)
+{
+    return node->compaction;
 }
 
 struct hf_space *hf_node_space(struct hf_node *node)

@@ -5,6 +5,7 @@
 #define HF_MAIN_NODE_H
 
 #include "apply/apply.h"
+#include "apply/rewrite.h"
 #include "base/env.h"
 #include "base/stats.h"
 #include "consensus/consensus.h"
@@ -28,6 +29,7 @@ struct hf_node_config {
     uint64_t snapshot_chunk_bytes, snapshot_window_bytes; /* of copies on their way, 0 = default */
     struct hf_operator_config operate;
     struct hf_repair_policy repair;
+    struct hf_rewrite_policy rewrite;
     const struct hf_settings_ops *settings; /* how CONFIG SET takes effect; borrowed. NULL: it is refused */
     /* A self-contained hf_malloc'ed snapshot for INFO and the like; the reader frees it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
@@ -63,6 +65,7 @@ struct hf_consensus *hf_node_consensus(struct hf_node *node);
 struct hf_state *hf_node_state(struct hf_node *node);
 struct hf_proposer *hf_node_proposer(struct hf_node *node);
 struct hf_snapshots *hf_node_snapshots(struct hf_node *node);
+struct hf_compaction *hf_node_compaction(struct hf_node *node);
 struct hf_space *hf_node_space(struct hf_node *node);
 struct hf_integrity *hf_node_integrity(struct hf_node *node);
 /* A status of what is known here, as one hf_malloc'ed block (strings inside); the caller frees it. */

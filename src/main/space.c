@@ -3,9 +3,9 @@
  * decides here whether the dispatcher refuses writes that grow the state.
  *
  * The marks come from one setting, min-free-disk (M): warning below 2 M, low below M, critical below the size of the
- * reserve. What is free inside the database counts as well, since its file does not shrink at once when keys are deleted: else
- * deletes, the only thing that clients can do then, would never bring service back. Log and WAL need real space: with
- * less than M / 2 of that nothing else counts.
+ * reserve. What is free inside the database counts as well, since its file does not shrink at once when keys are
+ * deleted: else deletes, the only thing that clients can do then, might never bring service back. Log and WAL need real
+ * space: with less than M / 2 of that nothing else counts.
  *
  * Between low and critical only deletes, log entries that were under way and the commit of the database use space, so a
  * look each 100 ms sees the critical mark in time, unless a large commit or another program fills the disk meanwhile.

@@ -22,6 +22,7 @@ static const struct {
     {"member", "list the members, add, remove, promote, demote, replace one", hf_tool_member, false},
     {"transfer", "hand leadership over", hf_tool_transfer, false},
     {"backup", "write the cluster's state into a file; backup verify FILE checks one", hf_tool_backup, false},
+    {"compact", "return unused disk space and erase deleted data, member by member", hf_tool_compact, false},
     {"restore", "make a new cluster from a backup", hf_tool_restore, true},
     {"import", "write the keys of a dump.rdb of Redis into the cluster", hf_tool_import, false},
     {"sql", "query the keys of a backup or of a stopped node with SQL", hf_tool_sql, false},

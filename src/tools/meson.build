@@ -21,6 +21,7 @@ tools_files = files(
   'certificates.c',
   'certify.c',
   'cli.c',
+  'compact.c',
   'connect.c',
   'dev.c',
   'dev_ask.c',

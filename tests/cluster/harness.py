@@ -2,6 +2,7 @@
 acknowledged. Standard library only. Waiting is always for a condition with a deadline."""
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -301,6 +302,11 @@ class Node(Remote):
         with open(f"/proc/{self.proc.pid}/status", encoding="ascii") as f:
             return next(int(line.split()[1]) << 10 for line in f if line.startswith(name))
 
+    def state_file(self):
+        """The path of the newest database. It changes with each rewrite, first when the node gets its checksums."""
+        numbers = [int(name[6:-3]) for name in os.listdir(self.dir) if re.fullmatch(r"state-\d+\.db", name)]
+        return os.path.join(self.dir, f"state-{max(numbers)}.db")
+
     def log_text(self):
         with open(self.log, encoding="utf-8", errors="replace") as f:
             return f.read()
@@ -442,6 +448,15 @@ def wait_level(c):
     """All members run this release and the leader knows it: then members and settings of all can be changed."""
     wait_for("the newest feature level", lambda: all(
         i["feature_level"] == i["feature_level_max"] for i in (n.info("members") for n in c.up())))
+
+
+def wait_checksums(nodes):
+    """The rewrite that follows feature level 5 has ended, and the old file is deleted."""
+    def has_checksums(node):
+        status = node.call("HF.COMPACT", "STATUS")
+        status = dict(zip(status[::2], status[1::2]))
+        return status[b"checksums"] == 1 and status[b"step"] == b"idle"
+    wait_for("page checksums", lambda: all(map(has_checksums, nodes)))
 
 
 class Load:
