@@ -10,6 +10,10 @@
 
 #define VFS_NAME       "holdfast"
 #define VFS_NAME_BYTES 128
+/* It locks other processes out of a database that is open for writing, and keeps the index of the WAL on the heap. A
+ * -shm file would be mapped into memory unverified, and damage there makes SQLite read valid but outdated pages (R59).
+ */
+#define SYSTEM_VFS "unix-excl"
 
 /* One for each underlying VFS, until the process ends. It keeps only the name: the simulator replaces its VFSs. */
 struct layer {
@@ -270,7 +274,7 @@ static int register_layer(const char *name, const sqlite3_vfs *below)
 
 int vfs_connect(const char *path, sqlite3 **db, int flags, const char *below)
 {
-    const sqlite3_vfs *found = sqlite3_vfs_find(below);
+    const sqlite3_vfs *found = sqlite3_vfs_find(below ? below : SYSTEM_VFS);
     sqlite3_mutex *mutex = sqlite3_mutex_alloc(SQLITE_MUTEX_STATIC_VFS3);
     char name[sizeof VFS_NAME + VFS_NAME_BYTES] = VFS_NAME;
     int rc = SQLITE_OK;

@@ -4,7 +4,8 @@
  *
  * In a database with checksums, a read of a damaged page fails with SQLITE_CORRUPT. That includes xRead of any range on
  * the handle from SQLITE_FCNTL_FILE_POINTER; such a read is valid only while no checkpoint is incomplete (hold.c).
- * `below` is the name of the underlying VFS, NULL for the system's. Any thread. */
+ * `below` is the name of the underlying VFS, NULL for the system's. On that one, no other process can open a database
+ * while this process has it open for writing. Any thread. */
 #ifndef HF_STORE_VFS_H
 #define HF_STORE_VFS_H
 

@@ -23,6 +23,10 @@ defect("header-turns-checksums-off", "R58", "a zeroed byte in the header turns v
         "    if ((!$header-turns-checksums-off && hf_load_u32(page + MARKER_AT) == TRAILER_MARKER) || "),
        case="test_store test_r58_no_damage_of_the_first_page_turns_verification_off")
 
+defect("wal-index-in-a-file", "R59", "the index of the write-ahead log is mapped from a file without verification",
+       ("src/store/vfs.c", "below ? below : SYSTEM_VFS", "below || $wal-index-in-a-file ? below : SYSTEM_VFS"),
+       case="test_store test_r59_the_index_of_the_wal_is_not_read_from_a_file")
+
 defect("frame-of-any-place", "R59", "a frame at the wrong place or of an earlier log passes verification",
        (PAGES, "    if (!fault && hf_load_u32(page + PLACE_AT) ",
         "    if (!$frame-of-any-place && !fault && hf_load_u32(page + PLACE_AT) "),

@@ -227,7 +227,7 @@ END_TEST
 START_TEST(test_files_are_not_readable_by_everyone)
 {
     struct hf_store *s = open_store();
-    static const char *const names[] = {"a.db", "a.db-wal", "a.db-shm"};
+    static const char *const names[] = {"a.db", "a.db-wal", "a.db-synced"};
     char path[128];
     struct stat st;
 

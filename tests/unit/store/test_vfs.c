@@ -470,6 +470,27 @@ static void check_real_file(const char *name, uint64_t index)
     ck_assert_int_eq(read_range(path_of(name), NULL, 0, file_size(name)), SQLITE_OK);
 }
 
+/* With an empty index SQLite would take the pages of the last checkpoint for the current ones. */
+START_TEST(test_r59_the_index_of_the_wal_is_not_read_from_a_file)
+{
+    static const uint8_t zeros[7 * PAGE];
+    struct hf_store *s;
+    int fd;
+
+    create(path_of("a.db"), NULL);
+    ck_assert_int_eq(open_at(path_of("a.db"), NULL, &s), 0);
+    commit_entry(s);
+    ck_assert_int_eq(checkpoint(s), SQLITE_OK);
+    commit_entry(s);
+    fd = open(path_of("a.db-shm"), O_WRONLY | O_CREAT, 0600);
+    ck_assert_int_eq(pwrite(fd, zeros, sizeof zeros, PAGE), sizeof zeros);
+    close(fd);
+    ck_assert_int_eq(read_all(s), 0);
+    hf_store_close(s);
+    check_real_file("a.db", 2);
+}
+END_TEST
+
 /* It recovers the WAL, completes an interrupted checkpoint and deletes the WAL. */
 START_TEST(test_plain_sqlite_may_read_the_files_of_a_crashed_store)
 {
@@ -592,7 +613,7 @@ static int open_with_shortage(const char *path, int flags, int mode)
     return -1;
 }
 
-/* SQLite would fail, or open the database or its shared memory read-only. */
+/* SQLite would fail, or open the database read-only. */
 START_TEST(test_a_shortage_of_descriptors_fails_nothing)
 {
     sqlite3_vfs *system = sqlite3_vfs_find(NULL);
@@ -625,6 +646,7 @@ Suite *suite_vfs(void)
     tcase_add_test(tc, test_r58_no_damage_of_the_first_page_turns_verification_off);
     tcase_add_loop_test(tc, test_r58_a_short_file_is_reported, 0, 2);
     tcase_add_loop_test(tc, test_r59_damaged_frames_are_neither_read_nor_copied, 0, DAMAGES);
+    tcase_add_test(tc, test_r59_the_index_of_the_wal_is_not_read_from_a_file);
     tcase_add_test(tc, test_r60_a_crash_is_no_damage);
     tcase_add_loop_test(tc, test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error, 0, LOSSES);
     tcase_add_test(tc, test_r60_the_wal_counts_until_it_is_reset);
