@@ -88,6 +88,8 @@ uint64_t store_now_us(void)
 
 int store_translate(int sqlite_rc)
 {
+    if (sqlite_rc == SQLITE_IOERR_SHORT_READ) /* the WAL lacks a committed frame */
+        return HF_E_CORRUPT;
     switch (sqlite_rc & 0xff) {
     case SQLITE_FULL:
         return HF_E_NOSPC;
