@@ -130,6 +130,8 @@ void connection_fail(struct connection *c, int sqlite_rc, const char *doing)
 
     if (c->err != 0)
         return;
+    if (sqlite_rc == SQLITE_ERROR && strncmp(sqlite3_errmsg(c->db), "no such ", 8) == 0) /* an outdated schema page */
+        sqlite_rc = SQLITE_CORRUPT;
     store_refuse_sqlite(&r, sqlite_rc, doing);
     c->err = store_translate(sqlite_rc);
     connection_reset(c);
