@@ -869,6 +869,17 @@ bool hf_sim_disk_overwrite(struct hf_sim_disk *f, const char *path, uint64_t off
     return true;
 }
 
+void hf_sim_disk_write_back(struct hf_sim_disk *f, const char *path)
+{
+    struct inode *i = lookup(&f->now, path);
+
+    if (!i)
+        return;
+    make_durable(i);
+    drop_changes(i);
+    set_name(&f->durable, path, i);
+}
+
 bool hf_sim_disk_shorten(struct hf_sim_disk *f, const char *path, uint64_t size)
 {
     struct inode *i = lookup(&f->now, path);

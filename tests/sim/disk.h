@@ -50,6 +50,8 @@ void hf_sim_disk_limit(struct hf_sim_disk *f, uint64_t bytes_max);
 bool hf_sim_disk_flip(struct hf_sim_disk *f, const char *path, uint64_t offset, int bit);
 /* Replace bytes of a file's durable and present content. False when the file does not have them all. */
 bool hf_sim_disk_overwrite(struct hf_sim_disk *f, const char *path, uint64_t offset, const void *bytes, size_t n);
+/* Make a file and its name durable, as the kernel does by itself after a while. */
+void hf_sim_disk_write_back(struct hf_sim_disk *f, const char *path);
 /* Cut a file off. False when it is no longer than that. */
 bool hf_sim_disk_shorten(struct hf_sim_disk *f, const char *path, uint64_t size);
 /* The files, in the order of their paths. */

@@ -4,8 +4,9 @@
  * With FAULT_ROT a file of a stopped node is damaged, but not its state, and an operator repairs the node if it refuses
  * to start. With FAULTS_HEALED any file of any node is, and the node has to repair itself.
  *
- * A damaged last batch of a journal cannot be distinguished from one that was never written, as long as nothing after
- * it says that it was synced (R11). No disk is damaged there. */
+ * A damaged last batch of a journal cannot be distinguished from one that was never written, unless a later batch (R11)
+ * or the file `synced` (R75) shows that it was synced. That file may be lost in a crash, so damage at the end of a
+ * journal makes it durable. */
 #include "base/mem.h"
 #include "journal/format.h"
 #include "sim/sim.h"
@@ -14,9 +15,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SECTOR    512u
-#define BLOCK     4096u
-#define RANGE_MAX (4 * BLOCK)
+#define SECTOR      512u
+#define BLOCK       4096u
+#define RESERVED_AT 20u /* in the header of a database: the number of bytes reserved in each page */
+#define RANGE_MAX   (4 * BLOCK)
 
 static const char *name_of(const char *path)
 {
@@ -59,6 +61,11 @@ static void free_files(struct files *f)
 static bool is_journal(const char *path)
 {
     return strstr(path, "/journal/") != NULL;
+}
+
+static bool is_sync_note(const char *path)
+{
+    return strstr(path, "/journal/synced") != NULL;
 }
 
 /* These are replaced as a whole, by a new file. */
@@ -105,6 +112,16 @@ static bool next_batch(const struct segment *g, uint64_t *at, struct hf_jbatch *
     return true;
 }
 
+static bool is_noted_as_synced(const struct files *f, uint64_t id, uint64_t to)
+{
+    uint64_t segment, offset;
+
+    for (unsigned i = 0; i < f->n; i++)
+        if (is_sync_note(f->at[i].path) && hf_jsynced_decode(f->at[i].bytes.ptr, f->at[i].bytes.len, &segment, &offset))
+            return segment > id || (segment == id && offset >= to);
+    return false;
+}
+
 /* Would [from, to) of this segment be missed? Later batches must be able to say so, or nobody needs it. */
 static bool is_provable(const struct files *f, const char *path, struct hf_slice bytes, uint64_t from, uint64_t to)
 {
@@ -119,7 +136,7 @@ static bool is_provable(const struct files *f, const char *path, struct hf_slice
         if (b.offset >= to && (b.durable_segment > g.id || (b.durable_segment == g.id && b.durable_offset >= to)))
             return true;
     }
-    if (g.end == 0 || from >= g.end)
+    if (g.end == 0 || from >= g.end || is_noted_as_synced(f, g.id, g.end))
         return true;
     for (unsigned i = 0; i < f->n; i++) {
         struct segment later = {.bytes = f->at[i].bytes};
@@ -129,6 +146,17 @@ static bool is_provable(const struct files *f, const char *path, struct hf_slice
             return true;
     }
     return false;
+}
+
+/* Of the database that this file belongs to. A new node's first one has none. */
+static bool has_checksums(const struct files *f, const char *path)
+{
+    const char *end = strstr(path, ".db");
+
+    for (unsigned i = 0; i < f->n && end; i++)
+        if (hf_slice_eq(hf_slice_str(f->at[i].path), hf_slice(path, (size_t)(end - path) + strlen(".db"))))
+            return f->at[i].bytes.len > RESERVED_AT && f->at[i].bytes.ptr[RESERVED_AT] != 0;
+    return true;
 }
 
 /* Each slot is current when both are: then one may go back. */
@@ -158,7 +186,7 @@ static bool is_fair(const struct node *n, const struct files *f, const struct da
     struct hf_slice bytes = f->at[d->file].bytes;
 
     if (is_state(path))
-        return true;
+        return has_checksums(f, path);
     /* A second damage could destroy the evidence of the first. */
     if (n->integrity.may_rejoin)
         return false;
@@ -182,6 +210,9 @@ static void inflict(struct sim *s, struct node *n, const struct files *f, const 
         !hf_sim_fault(s, kind, "node %u: %s at %" PRIu64 "+%" PRIu64 " of %s", n->number + 1, names[d->how], d->offset,
                       d->size, name_of(path)))
         return;
+    for (unsigned i = 0; i < f->n && strstr(path, ".seg"); i++)
+        if (is_sync_note(f->at[i].path))
+            hf_sim_disk_write_back(f->disk, f->at[i].path);
     if (d->how == HOW_CUT)
         hf_sim_disk_shorten(f->disk, path, d->offset);
     else

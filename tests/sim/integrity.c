@@ -9,6 +9,7 @@
 #include "sim/sim.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 static struct sim *watched; /* --wrap passes no context */
@@ -24,9 +25,11 @@ void hf_sim_integrity_free(struct sim *s)
     watched = NULL;
 }
 
-void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
+static void mark(struct sim *s, struct node *n, enum harm harm)
 {
     n->integrity.harm = harm;
+    n->integrity.is_harmed_again = true;
+    n->integrity.is_replaced = false;
     s->wiped_ms = hf_sim_now_ms(s);
     if (n->id < IDS_MAX)
         s->ids[n->id].is_lost = true;
@@ -35,6 +38,42 @@ void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
 bool hf_sim_is_suspect(const struct node *n)
 {
     return n->integrity.harm == HARM_LOST || n->integrity.harm == HARM_APPLY;
+}
+
+/* A wrong state can be consistent in itself, so its copy passes every check. */
+static void note_copy(struct sim *s, const struct node *from, uint64_t member)
+{
+    for (unsigned i = 0; i < s->n_all && from->integrity.harm == HARM_APPLY; i++) {
+        struct node *n = &s->nodes[i];
+        struct hf_consensus_status st = {.node_id = n->id};
+
+        if (n->node)
+            hf_consensus_status(hf_node_consensus(n->node), &st);
+        if (st.node_id == member)
+            mark(s, n, HARM_APPLY);
+    }
+}
+
+void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
+{
+    struct hf_snapshot_progress copies[NODES_MAX];
+    uint32_t n_copies = n->node ? hf_snapshots_progress(hf_node_snapshots(n->node), copies, NODES_MAX) : 0;
+
+    mark(s, n, harm);
+    for (uint32_t i = 0; i < n_copies && i < NODES_MAX; i++)
+        if (copies[i].is_sending)
+            note_copy(s, n, copies[i].member);
+}
+
+void __real_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, uint64_t at_least);
+void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, uint64_t at_least);
+
+void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, uint64_t at_least)
+{
+    for (unsigned i = 0; watched && i < watched->n_all; i++)
+        if (watched->nodes[i].node && hf_node_snapshots(watched->nodes[i].node) == snapshots)
+            note_copy(watched, &watched->nodes[i], member);
+    __real_hf_snapshots_send(snapshots, member, at_least);
 }
 
 /* ---- a wrong apply ------------------------------------------------------------------------------------ */
@@ -55,7 +94,7 @@ void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const stru
         struct hf_row wrong = *row;
         uint8_t *bytes;
 
-        if (!n->integrity.will_misapply || !n->node || hf_node_state(n->node)->store != store ||
+        if (!n->integrity.will_misapply || watched->is_healing || !n->node || hf_node_state(n->node)->store != store ||
             row->type != HF_TYPE_STRING || row->value.len == 0)
             continue;
         hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
@@ -159,6 +198,21 @@ static bool has_suspect(const struct sim *s)
     return false;
 }
 
+static uint64_t confirmed_index(const struct node *n)
+{
+    return (uint64_t)hf_gauge_get(hf_stats_gauge(n->stats, "integrity_confirmed_index", NULL, ""));
+}
+
+/* The node is checked like any other again, and another node may be harmed. */
+static void forget_harm(struct sim *s, struct node *n)
+{
+    hf_sim_trace(s, "node %u is whole again", n->number + 1);
+    n->integrity.harm = HARM_NONE;
+    n->integrity.is_replaced = false;
+    if (n->id < IDS_MAX)
+        s->ids[n->id].is_lost = false;
+}
+
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
 {
     const struct hf_fault *now = n->node && !n->is_ghost ? hf_integrity_fault(hf_node_integrity(n->node)) : NULL;
@@ -171,12 +225,17 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         if (s->knows_harm && (is_bad(now) ? n->integrity.harm == HARM_NONE : now->kind && !has_suspect(s)))
             hf_sim_complain(s, "node %u is healthy and reports %s: %s", n->number + 1, hf_fault_name(now->kind),
                             now->why);
+        if (!is_bad(before) && is_bad(now))
+            n->integrity.is_harmed_again = n->integrity.will_misapply;
         if (is_bad(before) && !is_bad(now)) {
             s->tally[TALLY_HEALED]++;
             check_range(s, n, hf_integrity_last(hf_node_integrity(n->node)));
+            n->integrity.is_replaced = !n->integrity.is_harmed_again && !n->integrity.may_rejoin;
         }
         *before = *now;
     }
+    if (n->integrity.is_replaced && confirmed_index(n) != 0)
+        forget_harm(s, n);
     if (!is_last)
         return;
     if (is_bad(now))
@@ -184,4 +243,33 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
     /* The next process may apply the entry correctly, and cannot know of these answers. */
     n->integrity.wrong_from = n->integrity.wrong_to = 0;
     before->kind = HF_FAULT_NONE;
+}
+
+/* ---- the end ------------------------------------------------------------------------------------------ */
+
+bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
+{
+    char fault[HF_FAULT_SUMMARY_BYTES];
+
+    for (unsigned i = 0; i < s->n_all && s->heals; i++) {
+        const struct node *n = &s->nodes[i];
+
+        if (!n->node || n->id == 0)
+            continue;
+        if (hf_integrity_describe(hf_node_integrity(n->node), fault))
+            snprintf(why, why_size, "node %u is not repaired: %.700s", i + 1, fault);
+        else if (confirmed_index(n) < hf_state_applied_index(hf_node_state(n->node)))
+            snprintf(why, why_size, "the state of node %u is not confirmed", i + 1);
+        else
+            continue;
+        return false;
+    }
+    return true;
+}
+
+void hf_sim_trust_all(struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (hf_sim_is_suspect(&s->nodes[i]))
+            forget_harm(s, &s->nodes[i]);
 }

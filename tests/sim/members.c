@@ -74,15 +74,16 @@ static void lose_disk(struct sim *s, struct node *n)
     n->restart_at_ms = hf_sim_now_ms(s) + ms;
 }
 
-/* With its old command line and an empty disk: it must not form a cluster, nor vote. */
+/* With its old command line and an empty disk: it must not form a cluster, nor vote. With auto-repair it claims its
+ * place, and needs an operator only if it has none. */
 static bool may_haunt(struct sim *s, const struct node *n)
 {
-    if (n->is_joiner || s->n == 1 || n->number >= s->n || s->is_healing)
+    if (s->n == 1 || s->is_healing || (n->is_joiner ? !s->heals || !n->name[0] : n->number >= s->n))
         return false;
     for (unsigned i = 0; i < s->n_all; i++)
         if (s->nodes[i].is_ghost)
             return false;
-    return hf_prng_below(&s->prng, 2) == 0 &&
+    return (s->heals || hf_prng_below(&s->prng, 2) == 0) &&
            hf_sim_fault(s, FAULT_WIPE, "node %u starts as what it was, with an empty disk", n->number + 1);
 }
 
@@ -95,11 +96,22 @@ static bool is_stranded(const struct sim *s, const struct node *n)
     return n->node && n->is_joiner && n->id == 0;
 }
 
+static bool is_ghost_over(const struct sim *s, const struct node *n)
+{
+    struct hf_consensus_status st = {0};
+
+    if (!s->heals)
+        return hf_sim_now_ms(s) >= n->ghost_until_ms || s->is_healing;
+    if (n->node)
+        hf_consensus_status(hf_node_consensus(n->node), &st);
+    return n->node && strstr(st.problem, "is not a former member");
+}
+
 static void look_after(struct sim *s, struct node *n)
 {
     uint64_t now = hf_sim_now_ms(s);
 
-    if (n->is_ghost && (now >= n->ghost_until_ms || s->is_healing)) {
+    if (n->is_ghost && is_ghost_over(s, n)) {
         hf_sim_trace(s, "the ghost of node %u ends", n->number + 1);
         if (n->resume_at_ms) {
             hf_sim_node_resume(n->fake);
@@ -118,6 +130,7 @@ static void look_after(struct sim *s, struct node *n)
         return;
     if (may_haunt(s, n)) {
         n->is_ghost = true;
+        n->replaces[0] = 0;
         n->standing = STANDING_MEMBER;
         n->ghost_until_ms = now + GHOST_MS;
         hf_sim_start(s, n);
@@ -205,6 +218,19 @@ static bool has_hidden_harm(const struct sim *s)
     return false;
 }
 
+static void submit(struct sim *s, struct node *by, const struct hf_member_request *req)
+{
+    for (unsigned i = 0; i < s->n_all && req->op == HF_MEMBER_DEMOTE; i++)
+        s->nodes[i].was_demoted |= s->nodes[i].id == strtoull(req->node, NULL, 10);
+    s->ask = *req;
+    s->ask.data = s;
+    s->ask.cb = on_answer;
+    s->ask.timeout_ms = 5000;
+    s->is_asking = true;
+    s->asked_ms = hf_sim_now_ms(s);
+    hf_consensus_operate(hf_node_consensus(by->node), &s->ask);
+}
+
 static void ask(struct sim *s, struct node *by)
 {
     static const char *const names[] = {"", "join", "add", "remove", "promote", "demote", "replace", "transfer"};
@@ -223,13 +249,16 @@ static void ask(struct sim *s, struct node *by)
     if (req.op == HF_MEMBER_ADD)
         snprintf(s->nodes[atoi(req.node + 1) - 1].name, sizeof s->nodes[0].name, "%.*s",
                  (int)sizeof s->nodes[0].name - 1, req.node);
-    s->ask = req;
-    s->ask.data = s;
-    s->ask.cb = on_answer;
-    s->ask.timeout_ms = 5000;
-    s->is_asking = true;
-    s->asked_ms = hf_sim_now_ms(s);
-    hf_consensus_operate(hf_node_consensus(by->node), &s->ask);
+    submit(s, by, &req);
+}
+
+void hf_sim_demote(struct sim *s, struct node *by, uint64_t id)
+{
+    struct hf_member_request req = {.op = HF_MEMBER_DEMOTE};
+
+    snprintf(req.node, sizeof req.node, "%" PRIu64, id);
+    hf_sim_trace(s, "an operator asks node %u: demote %s", by->number + 1, req.node);
+    submit(s, by, &req);
 }
 
 /* ---- turns -------------------------------------------------------------------------------------------- */
@@ -341,7 +370,7 @@ bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
             s->refusals++;
             continue;
         }
-        if (!is_member || (!is_voter && !n->was_voter)) {
+        if (!is_member || (!is_voter && !(s->heals ? n->was_demoted : n->was_voter))) {
             snprintf(why, why_size, "node %u (id %" PRIu64 ") is %s: %s", i + 1, n->id,
                      is_member ? "a learner and wants to vote" : "no member and does not stop", st.problem);
             return false;

@@ -32,6 +32,18 @@ static void on_node_failed(void *data, int err, const char *why)
     hf_sim_node_halt(n->fake);
 }
 
+static void on_node_restart(void *data, bool has_failed)
+{
+    struct node *n = data;
+
+    if (n->has_failed || n->is_ending)
+        return;
+    n->wants_restart = true;
+    n->has_failed = has_failed;
+    if (has_failed)
+        hf_sim_node_halt(n->fake);
+}
+
 static void on_node_removed(void *data, const char *why)
 {
     struct node *n = data;
@@ -79,6 +91,8 @@ static void set_sizes(const struct sim *s, struct hf_node_config *c)
     c->state.commit_log_bytes_max = 16u << 10;
     c->state.write_step_rows = 5;
     c->state.reads_take_long = s->seed % 4 == 3;
+    if (s->faults & FAULT_UPKEEP)
+        c->rewrite = (struct hf_rewrite_policy){.is_automatic = true, .free_bytes_min = 8u << 10, .delay_ms = 500};
     c->proposer.entry_bytes_max = 64u << 10;
     c->proposer.entries_in_flight = 4;
     c->proposer.queue_bytes_max = 1u << 20;
@@ -114,6 +128,7 @@ int __wrap_hf_store_open(const struct hf_store_config *config, struct hf_stats *
 }
 
 static bool repair(struct sim *s, struct node *n);
+static void note_rejoin(struct sim *s, struct node *n);
 
 static void free_outside(struct node *n)
 {
@@ -139,7 +154,7 @@ void hf_sim_start(struct sim *s, struct node *n)
 
     if (n->disk_trouble.needs_repair && !repair(s, n))
         return;
-    n->has_failed = n->is_ending = false;
+    n->has_failed = n->is_ending = n->wants_restart = false;
     n->disk_trouble.seen = n->disk ? hf_sim_disk_failures(n->disk, NULL) : 0;
     n->fake = hf_sim_node_new(s->world, n->number);
     if (n->disk)
@@ -179,6 +194,9 @@ void hf_sim_start(struct sim *s, struct node *n)
     c.state.store.vfs = hf_sim_vfs_name(n->vfs);
     c.on_failed = on_node_failed;
     c.failed_data = n;
+    c.repair.is_enabled = s->heals;
+    c.on_restart = on_node_restart;
+    c.restart_data = n;
     c.on_removed = on_node_removed;
     c.removed_data = n;
     n->is_told_removed = false;
@@ -200,6 +218,7 @@ void hf_sim_start(struct sim *s, struct node *n)
         return;
     }
     n->restart_at_ms = 0;
+    note_rejoin(s, n);
     hf_sim_listen(n);
     n->probe_lane = hf_lane_open(hf_node_dispatcher(n->node));
     n->is_probing = n->is_transferring = false;
@@ -260,9 +279,15 @@ void hf_sim_reap(struct sim *s)
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
 
-        if (!n->has_failed || !n->node)
+        if (!n->node || !(n->has_failed || n->wants_restart))
             continue;
         hf_sim_draw_as(s, DRAW_END + i);
+        if (n->wants_restart) {
+            hf_sim_trace(s, "node %u restarts itself", i + 1);
+            take_down(s, n, n->has_failed ? WAY_EXIT : WAY_CLEAN);
+            hf_sim_start(s, n);
+            continue;
+        }
         take_down(s, n, hf_prng_below(&s->prng, 3) == 0 ? WAY_CRASH : WAY_EXIT);
         n->restart_at_ms = hf_sim_now_ms(s) + 50 + hf_prng_below(&s->prng, 2000);
     }
@@ -283,6 +308,24 @@ static void begin_life(struct sim *s, struct node *n)
     n->disk_trouble.damaged[0] = 0;
     n->disk_trouble.needs_repair = false;
     memset(&n->integrity, 0, sizeof n->integrity);
+}
+
+/* A node that the cluster has admitted again starts with a new id. */
+static void note_rejoin(struct sim *s, struct node *n)
+{
+    uint64_t first_id = n->is_joiner ? 0 : n->number + 1;
+    struct hf_consensus_status st;
+
+    hf_consensus_status(hf_node_consensus(n->node), &st);
+    if (!s->heals || st.node_id == 0 || st.node_id == (n->is_ghost ? first_id : n->id) || (n->id == 0 && !n->is_ghost))
+        return;
+    hf_sim_trace(s, "node %u has joined again with the id %" PRIu64, n->number + 1, st.node_id);
+    if (s->knows_harm && !n->is_ghost && !n->integrity.may_rejoin)
+        hf_sim_complain(s, "node %u has given up its log and vote, which were intact", n->number + 1);
+    s->tally[TALLY_REJOINED]++;
+    s->wiped_ms = hf_sim_now_ms(s);
+    begin_life(s, n);
+    n->is_ghost = false;
 }
 
 void hf_sim_wipe(struct sim *s, struct node *n)
@@ -387,6 +430,7 @@ static void look_at(struct sim *s, struct node *n)
     struct hf_consensus_status st;
 
     hf_consensus_status(hf_node_consensus(n->node), &st);
+    note_rejoin(s, n);
     if (n->is_ghost) {
         if (st.is_formed || st.role != HF_ROLE_UNAVAILABLE)
             hf_sim_complain(s, "node %u lost its disk and takes part again as what it was", n->number + 1);
@@ -468,12 +512,15 @@ struct file_check {
 
 static void check_file(void *data, const char *name)
 {
+    static const char *const records[] = {"CURRENT", "identity", "lock", "repairs", "scrubbed"};
     struct file_check *f = data;
     bool is_state = strncmp(name, f->state, strlen(f->state)) == 0;
     bool is_reserve = hf_sim_free_bytes_min(f->s) > 0 && strcmp(name, "ballast") == 0;
+    bool is_kept = f->s->heals && strncmp(name, "damaged-", strlen("damaged-")) == 0;
 
-    if (!is_state && !is_reserve && strcmp(name, "CURRENT") != 0 && strcmp(name, "identity") != 0 &&
-        strcmp(name, "lock") != 0)
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
+        is_kept |= strcmp(name, records[i]) == 0;
+    if (!is_state && !is_reserve && !is_kept)
         hf_sim_complain(f->s, "node %u left the file %s behind", f->n->number + 1, name);
 }
 

@@ -111,6 +111,7 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
         if (with_faults && !s->is_broken) {
             hf_sim_fault_turn(s);
             hf_sim_member_turn(s);
+            hf_sim_upkeep_turn(s);
         }
         for (unsigned i = 0; i < CLIENTS; i++)
             hf_sim_client_turn(s, &s->clients[i]);
@@ -238,12 +239,13 @@ void hf_sim_settle(struct sim *s)
         hf_sim_watch(s);
         for (unsigned i = 0; i < CLIENTS; i++)
             is_idle &= s->clients[i].n_busy == 0;
-        is_settled = is_idle && hf_sim_members_settled(s, why, sizeof why);
+        is_settled = is_idle && hf_sim_members_settled(s, why, sizeof why) && hf_sim_is_whole(s, why, sizeof why);
     }
     if (!hf_sim_is_over(s) && !is_settled)
         hf_sim_complain(s, "not settled within %u ms after everything healed: %s", CONVERGE_MS, why);
     if (hf_sim_is_over(s))
         return;
+    hf_sim_trust_all(s);
     hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
@@ -404,6 +406,7 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "wrong answers after them",
                                         "states healed",
                                         "nodes rejoined",
+                                        "differences without a majority",
                                         "scrubs",
                                         "compactions"};
 

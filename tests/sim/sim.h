@@ -89,6 +89,7 @@ enum hf_sim_tally {
     TALLY_WRONG_ANSWER, /* after one of these two */
     TALLY_HEALED,       /* a state was replaced without an operator */
     TALLY_REJOINED,     /* likewise a journal */
+    TALLY_UNDECIDED,    /* an operator had to choose the right state */
     TALLY_SCRUB,
     TALLY_COMPACTION,
     TALLIES
@@ -168,7 +169,7 @@ enum harm {
     HARM_NONE = 0,
     HARM_DAMAGE, /* checksums find it before it is used */
     HARM_LOST,   /* lost writes: the node may answer wrongly until they are found */
-    HARM_APPLY,  /* a wrong apply: likewise */
+    HARM_APPLY,  /* a wrong apply, or a copy from such a node: likewise */
 };
 
 struct node {
@@ -186,6 +187,7 @@ struct node {
     uint64_t resume_at_ms;         /* 0 = not paused */
     bool has_failed;               /* it said that it cannot go on; nothing happens on it any more */
     bool is_ending;                /* is being taken down: what it says does not matter */
+    bool wants_restart;            /* to repair itself */
     struct hf_lane *probe_lane;
     bool is_probing, is_transferring;
     /* membership */
@@ -193,9 +195,10 @@ struct node {
     unsigned life;    /* rises when the directory becomes another node's */
     unsigned may_ask; /* bit i: node i is among the addresses that it joins by */
     bool is_joiner;   /* starts with --join */
-    bool is_ghost;    /* its disk was lost and it runs as what it was: it must stay out */
+    bool is_ghost;    /* its disk was lost and it runs as what it was: it must stay out, or get a new id */
     bool is_told_removed;
     bool was_voter;          /* in this life; or needs not become one */
+    bool was_demoted;        /* by an operator, possibly */
     uint64_t id;             /* 0 = none yet */
     uint64_t old_id;         /* of the life before */
     uint64_t aimed_until_ms; /* it received a copy just now */
@@ -215,6 +218,8 @@ struct node {
     struct {
         enum harm harm;
         bool may_rejoin;               /* more than its state was damaged */
+        bool is_harmed_again;          /* since the node reported its fault */
+        bool is_replaced;              /* its state is a copy that is not confirmed yet */
         bool will_misapply;            /* the next string that it stores */
         uint64_t wrong_from, wrong_to; /* indexes of wrong answers that no report has covered yet; 0 = none */
         struct hf_fault fault;         /* when it was last looked at */
@@ -410,8 +415,9 @@ struct sim {
         char path[64];
         struct hf_buf bytes;
     } earlier;
-    bool has_leases;   /* of reads; each node has a length of its own, and a clock that drifts */
-    uint64_t by_lease; /* gates that passed so, on nodes that ended */
+    struct node *trusted; /* by the operator, when replicas differ and no majority agrees */
+    bool has_leases;      /* of reads; each node has a length of its own, and a clock that drifts */
+    uint64_t by_lease;    /* gates that passed so, on nodes that ended */
     /* Of a scripted case, may be NULL: changes what a node starts with. */
     void (*tune)(struct sim *s, struct node *n, struct hf_consensus_config *c);
     void (*sizes)(const struct sim *s, struct hf_node_config *c); /* may be NULL: other sizes than a seed's */
@@ -511,7 +517,7 @@ void hf_sim_start(struct sim *s, struct node *n);
 void hf_sim_stop(struct sim *s, struct node *n, bool is_crash);
 /* The process ends, the machine goes on. */
 void hf_sim_exit(struct sim *s, struct node *n);
-/* After each turn of the world: takes away nodes that could not go on. */
+/* After each turn of the world: takes away nodes that could not go on, and restarts those that ask for it. */
 void hf_sim_reap(struct sim *s);
 /* The disk is gone; the number is free for another node. */
 void hf_sim_wipe(struct sim *s, struct node *n);
@@ -633,6 +639,13 @@ void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
 bool hf_sim_excuse(struct sim *s, const struct request *r);
 /* Check what a running node reports; is_last: its process is about to end. */
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
+/* All faults have ended. False with `why`: a node has a fault, or has not examined its data since. */
+bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size);
+/* From now on no wrong answer and no other digest is excused. */
+void hf_sim_trust_all(struct sim *s);
+
+/* ---- upkeep.c */
+void hf_sim_upkeep_turn(struct sim *s);
 
 /* ---- faults_disk.c */
 /* NULL: the node has none. */
@@ -651,6 +664,8 @@ void hf_sim_net_free(struct sim *s);
 
 /* ---- members.c */
 void hf_sim_member_turn(struct sim *s);
+/* An operator asks this node to demote a member. */
+void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
 /* May this node's disk be lost: can the others form a quorum whatever configuration they end with? */
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim);
 /* Every node is where it belongs; else `why` says which is not. */

@@ -1,0 +1,94 @@
+/* upkeep.c: what an operator does for the integrity of a cluster: requests for scrubs and compactions, and the decision
+ * between replicas that differ when no majority is left to decide. */
+#include "main/compaction.h"
+#include "sim/sim.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define TURNS_PER_REQUEST 300u   /* on average, of 5 ms */
+#define UNDECIDED_MS      20000u /* after everything healed: until then, members that return may decide it */
+
+static void request(struct sim *s)
+{
+    struct node *n = &s->nodes[hf_prng_below(&s->prng, s->n_all)];
+
+    if (!hf_sim_is_up(n))
+        return;
+    if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to compact", n->number + 1)) {
+        s->tally[TALLY_COMPACTION]++;
+        (void)hf_compaction_start(hf_node_compaction(n->node));
+    }
+}
+
+/* ---- no majority -------------------------------------------------------------------------------------- */
+
+static bool is_undecided(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (s->nodes[i].node && s->nodes[i].integrity.fault.kind == HF_FAULT_UNDECIDED)
+            return true;
+    return false;
+}
+
+static bool is_voter(const struct view *view, uint64_t id)
+{
+    for (unsigned i = 0; i < view->n; i++)
+        if (view->members[i].id == id)
+            return view->members[i].is_voter;
+    return false;
+}
+
+static void find_unconfirmed(void *data, const char *path, uint64_t size)
+{
+    (void)size;
+    *(bool *)data |= strstr(path, "/unconfirmed") != NULL;
+}
+
+/* A copy that arrived after a node went wrong has no vote (R69). Otherwise the majority is there and has to decide. */
+static void choose_trusted(struct sim *s, const struct view *view)
+{
+    unsigned voters = 0, witnesses = 0;
+
+    for (unsigned i = 0; i < view->n; i++)
+        voters += view->members[i].is_voter;
+    for (unsigned i = 0; i < s->n_all; i++) {
+        struct node *n = &s->nodes[i];
+        bool is_copy = false;
+
+        if (!n->node || !is_voter(view, n->id) || hf_sim_is_suspect(n))
+            continue;
+        hf_sim_disk_each(hf_sim_disk_of(n), find_unconfirmed, &is_copy);
+        witnesses += !is_copy;
+        s->trusted = n;
+    }
+    s->tally[TALLY_UNDECIDED]++;
+    if (witnesses > voters / 2)
+        hf_sim_complain(s, "%u of %u voters computed the right state, and the others are not outvoted", witnesses,
+                        voters);
+    else if (!s->trusted)
+        hf_sim_complain(s, "no voter is known to have the right state");
+}
+
+/* As the alarm says: demote every voter but one that is right. */
+static void decide(struct sim *s)
+{
+    struct node *leader = hf_sim_leader_or(s, NULL);
+
+    if (!leader || s->is_asking || hf_sim_now_ms(s) < s->heal_ms + UNDECIDED_MS || !is_undecided(s))
+        return;
+    if (!s->trusted)
+        choose_trusted(s, &leader->view);
+    for (unsigned i = 0; i < leader->view.n && s->trusted && !s->is_asking; i++)
+        if (leader->view.members[i].is_voter && leader->view.members[i].id != s->trusted->id)
+            hf_sim_demote(s, leader, leader->view.members[i].id);
+}
+
+void hf_sim_upkeep_turn(struct sim *s)
+{
+    hf_sim_draw_as(s, DRAW_UPKEEP);
+    if (s->is_ending && s->knows_harm && s->heals)
+        decide(s);
+    else if (!s->is_healing && s->faults & FAULT_UPKEEP && hf_prng_below(&s->prng, TURNS_PER_REQUEST) == 0)
+        request(s);
+}
