@@ -86,6 +86,7 @@ static void on_write_failed(struct hf_state *st)
         return;
     c->is_retrying = true;
     redo_files_cut(st->redo, UINT64_MAX); /* their space is needed */
+    rewriter_on_disk_full(st);
     HF_LOG_WARN("state", "the database cannot be written now, trying again", "error=\"%s\"", text);
     st->env->timer_start(st->env, &c->retry_timer, RETRY_MS);
 }

@@ -50,7 +50,7 @@ struct rewriter {
     char *path;
     enum hf_rewrite_next next;
     struct hf_rewrite_reader *reader;
-    struct hf_store_usage measured;
+    struct hf_store_usage measured, first_measured; /* a generation may follow the job that takes the latter */
     atomic_bool is_canceled;
     int job_err;
     char job_why[512];
@@ -122,9 +122,9 @@ static void on_start_timer(struct hf_timer *timer)
     commit_on_turn(r->st);
 }
 
-static void take_usage(struct rewriter *r)
+static void take_usage(struct rewriter *r, const struct hf_store_usage *usage)
 {
-    r->usage = r->measured;
+    r->usage = *usage;
     r->is_measured = true;
     hf_gauge_set(r->checksums, r->usage.has_checksums);
     plan(r);
@@ -137,14 +137,14 @@ void rewriter_measure(struct rewriter *r, struct hf_writer *w)
 
 void rewriter_on_written(struct hf_state *st)
 {
-    take_usage(st->rewriter);
+    take_usage(st->rewriter, &st->rewriter->measured);
 }
 
 static void run_measure(struct hf_job *job)
 {
     struct rewriter *r = job->data;
 
-    rewriter_measure(r, r->job_writer);
+    r->first_measured = hf_writer_usage(r->job_writer);
 }
 
 static void on_measured(struct hf_job *job)
@@ -153,7 +153,7 @@ static void on_measured(struct hf_job *job)
 
     r->is_busy = r->is_at_work = false;
     if (r->job_writer == r->st->commits.writer)
-        take_usage(r);
+        take_usage(r, &r->first_measured);
     commit_on_turn(r->st);
 }
 
@@ -275,7 +275,7 @@ static void on_reader_adopted(struct hf_job *job)
         hf_free(st->path);
         st->path = hf_strdup(r->path);
         redo_files_swap(st->redo, st->path);
-        take_usage(r);
+        take_usage(r, &r->measured);
         r->phase = REMOVING;
     }
     end_switch(r);
@@ -469,7 +469,7 @@ bool rewriter_holds_writer(const struct hf_state *st)
 {
     const struct rewriter *r = st->rewriter;
 
-    return r->is_at_work || r->is_switching || r->phase == PLACING ||
+    return (r->is_at_work && r->job_rw) || r->is_switching || r->phase == PLACING ||
            (r->phase == COPYING && hf_rewrite_is_behind(r->rw));
 }
 
@@ -537,6 +537,14 @@ struct hf_rewrite_status hf_state_rewrite_status(const struct hf_state *st)
                                       .why = r->why};
 }
 
+void rewriter_on_disk_full(struct hf_state *st)
+{
+    struct rewriter *r = st->rewriter;
+
+    if (r->rw && r->phase < PLACING)
+        end(r, HF_E_NOSPC, "the disk became full during the compaction; free some space or delete keys");
+}
+
 void rewriter_leave_writer(struct hf_state *st)
 {
     abandon(st->rewriter);
@@ -582,7 +590,7 @@ void rewriter_open(struct hf_state *st)
     r->checksums = hf_stats_gauge(st->registry, "store_checksums", NULL, "1 if the database has page checksums");
     hf_state_set_rewrite_policy(st, &(struct hf_rewrite_policy){.is_automatic = true});
     rewriter_measure(r, st->commits.writer);
-    take_usage(r);
+    take_usage(r, &r->measured);
 }
 
 bool rewriter_close(struct hf_state *st)

@@ -10,6 +10,8 @@ void rewriter_open(struct hf_state *st);
 void rewriter_stop(struct hf_state *st);
 /* After the state's threads have ended. False: a start opens another file than the store has. */
 bool rewriter_close(struct hf_state *st);
+/* A generation cannot be written: the space of the new file is needed. */
+void rewriter_on_disk_full(struct hf_state *st);
 /* Before the end of the present writer is submitted. */
 void rewriter_leave_writer(struct hf_state *st);
 /* The swap with this number is done. */
