@@ -336,7 +336,7 @@ static bool form_write(struct hf_journal *j)
         j->cut = HF_JCUT_NONE;
         return true;
     }
-    if (active(j)->id < j->clean_id && j->spare_state == HF_JSPARE_READY && !atomic_load(&j->stopping)) {
+    if (j->spare_state == HF_JSPARE_READY && active(j)->id < j->clean_id && !atomic_load(&j->stopping)) {
         hf_jspare_activate(j, j->submitted_index + 1);
         j->generation++;
         begin_batch(j, HF_JBATCH_START, j->submitted_index + 1);
