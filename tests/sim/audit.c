@@ -223,6 +223,15 @@ static void complain_of(struct sim *s, const struct request *r, const char *what
                     r->req.index, what, limit);
 }
 
+static void trace_reply(const struct sim *s, const char *label, struct hf_slice flat)
+{
+    char text[400] = "";
+
+    for (size_t i = 0; i < flat.len && 2 * i + 2 < sizeof text; i++)
+        snprintf(text + 2 * i, 3, "%02x", flat.ptr[i]);
+    hf_sim_trace(s, "%s: %s", label, text);
+}
+
 static struct hf_model_command *find_unclaimed(struct sim *s, const struct request *r, uint64_t index,
                                                struct hf_slice flat, bool is_loose)
 {
@@ -256,6 +265,10 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
     } else if (hf_sim_excuse(s, r)) {
         return false;
     } else {
+        trace_reply(s, "answered", flat);
+        for (c = hf_model_commands(s->model, r->sum); c; c = c->next)
+            if (c->index == r->req.index && memcmp(c->sum, r->sum, sizeof c->sum) == 0)
+                trace_reply(s, "expected", hf_buf_slice(&c->reply.buf));
         complain_of(s, r, "the log has no such answer that is not another client's; newest entry",
                     hf_model_index(s->model));
     }
@@ -274,8 +287,11 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     if (!hf_model_read(s->model, index, &r->req.args, &expected))
         complain_of(s, r, "the model does not know it", 0);
     is_right = hf_model_equal(flat, hf_buf_slice(&expected.buf));
-    if (!is_right && !hf_sim_excuse(s, r))
+    if (!is_right && !hf_sim_excuse(s, r)) {
+        trace_reply(s, "answered", flat);
+        trace_reply(s, "expected", hf_buf_slice(&expected.buf));
         complain_of(s, r, "something else stood there; newest entry", hf_model_index(s->model));
+    }
     hf_reply_free(&expected);
     if (index > hf_model_index(s->model))
         complain_of(s, r, "later than the newest entry", hf_model_index(s->model));

@@ -247,10 +247,22 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
 
 /* ---- the end ------------------------------------------------------------------------------------------ */
 
+static struct hf_slice digest_of(const struct node *n)
+{
+    const struct hf_store_meta *meta = hf_store_meta(hf_node_state(n->node)->store);
+
+    return hf_slice(meta->digest, sizeof meta->digest);
+}
+
 bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
 {
+    const struct node *leader = hf_sim_leader_or(s, NULL);
     char fault[HF_FAULT_SUMMARY_BYTES];
 
+    if (s->heals && (!leader || (!(s->faults & FAULT_MEMBERS) && hf_sim_has_dead_member(s, leader)))) {
+        snprintf(why, why_size, "there is no leader, or a member that has joined again still has its old place");
+        return false;
+    }
     for (unsigned i = 0; i < s->n_all && s->heals; i++) {
         const struct node *n = &s->nodes[i];
 
@@ -258,8 +270,8 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
             continue;
         if (hf_integrity_describe(hf_node_integrity(n->node), fault))
             snprintf(why, why_size, "node %u is not repaired: %.700s", i + 1, fault);
-        else if (confirmed_index(n) < hf_state_applied_index(hf_node_state(n->node)))
-            snprintf(why, why_size, "the state of node %u is not confirmed", i + 1);
+        else if (!hf_slice_eq(digest_of(n), digest_of(leader)))
+            snprintf(why, why_size, "the state of node %u differs from the leader's", i + 1);
         else
             continue;
         return false;

@@ -315,6 +315,16 @@ void hf_sim_member_turn(struct sim *s)
         act(s, &s->nodes[hf_prng_below(&s->prng, s->n_all)]);
 }
 
+bool hf_sim_has_dead_member(const struct sim *s, const struct node *by)
+{
+    unsigned n_running = 0;
+
+    for (unsigned k = 0; k < by->view.n; k++)
+        for (unsigned i = 0; i < s->n_all; i++)
+            n_running += s->nodes[i].node && s->nodes[i].id == by->view.members[k].id;
+    return n_running < by->view.n;
+}
+
 static const struct node *leader(struct sim *s)
 {
     const struct node *best = NULL;

@@ -555,10 +555,13 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
     case HF_OP_SETTING:     /* the cluster's own; not shown to clients */
         hf_reply_ok(out);
         break;
-    case HF_OP_LEVEL: /* it is only ever raised */
-        m->level = hf_read_u32(&in);
+    case HF_OP_LEVEL: {
+        uint32_t level = hf_read_u32(&in);
+
+        m->level = level > m->level ? level : m->level;
         hf_reply_int(out, m->level);
         break;
+    }
     default:
         if (!hf_model_run_key(m, op, &in, out) && !hf_model_run_hash(m, op, &in, out) &&
             !hf_model_run_items(m, op, &in, out) && !hf_model_run_stream(m, op, &in, out) &&

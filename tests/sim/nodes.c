@@ -26,7 +26,9 @@ static void on_node_failed(void *data, int err, const char *why)
     if (n->has_failed || n->is_ending)
         return;
     n->has_failed = true;
-    if (!hf_sim_may_fail(n->sim, n, err, why))
+    /* It was removed and had not heard of it. members.c checks that. */
+    n->is_told_removed |= strstr(why, "is not a former member") != NULL;
+    if (!n->is_told_removed && !hf_sim_may_fail(n->sim, n, err, why))
         hf_sim_complain(n->sim, "node %u stopped: %s (%s)", n->number + 1, why, hf_strerror(err));
     hf_sim_trace(n->sim, "node %u ends: %s (%s)", n->number + 1, why, hf_strerror(err));
     hf_sim_node_halt(n->fake);
@@ -201,7 +203,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     c.removed_data = n;
     n->is_told_removed = false;
     rc = hf_node_open(hf_sim_node_env(n->fake), &c, n->stats, &n->node, why, sizeof why);
-    if (rc == 0 && n->standing == STANDING_REMOVED)
+    if (rc == 0 && n->standing == STANDING_REMOVED && !n->integrity.may_rejoin)
         hf_sim_complain(s, "node %u starts although it was removed", n->number + 1);
     if (rc < 0) {
         n->node = NULL;
@@ -520,6 +522,8 @@ static void check_file(void *data, const char *name)
 
     for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
         is_kept |= strcmp(name, records[i]) == 0;
+    /* The confirmation of a copy may need every voter. */
+    is_kept |= strcmp(name, "unconfirmed") == 0 && hf_sim_has_dead_member(f->s, f->n);
     if (!is_state && !is_reserve && !is_kept)
         hf_sim_complain(f->s, "node %u left the file %s behind", f->n->number + 1, name);
 }

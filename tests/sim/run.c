@@ -249,6 +249,7 @@ void hf_sim_settle(struct sim *s)
     hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
+            hf_sim_check_reports(s, &s->nodes[i], false);
             hf_sim_check_files(s, &s->nodes[i]);
             hf_sim_probe(s, &s->nodes[i]);
         }

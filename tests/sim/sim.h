@@ -639,7 +639,7 @@ void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
 bool hf_sim_excuse(struct sim *s, const struct request *r);
 /* Check what a running node reports; is_last: its process is about to end. */
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
-/* All faults have ended. False with `why`: a node has a fault, or has not examined its data since. */
+/* All faults have ended. False with `why`: a node has a fault or another state, or has not been scrubbed since. */
 bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size);
 /* From now on no wrong answer and no other digest is excused. */
 void hf_sim_trust_all(struct sim *s);
@@ -668,6 +668,8 @@ void hf_sim_member_turn(struct sim *s);
 void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
 /* May this node's disk be lost: can the others form a quorum whatever configuration they end with? */
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim);
+/* Does this node know a member that does not run? */
+bool hf_sim_has_dead_member(const struct sim *s, const struct node *by);
 /* Every node is where it belongs; else `why` says which is not. */
 bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size);
 
