@@ -305,7 +305,7 @@ static void begin_life(struct sim *s, struct node *n)
     n->id = 0;
     n->view.n = 0;
     n->life++;
-    n->generation = 0;
+    n->generation = n->n_installs = 0;
     n->was_voter = false;
     n->disk_trouble.damaged[0] = 0;
     n->disk_trouble.needs_repair = false;
@@ -439,8 +439,12 @@ static void look_at(struct sim *s, struct node *n)
         return;
     }
     check_id(s, n, st.node_id);
-    if (n->generation != 0 && hf_consensus_generation(hf_node_consensus(n->node)) > n->generation)
+    /* A rewrite of the database begins a generation too. */
+    if (n->generation != 0 && hf_consensus_generation(hf_node_consensus(n->node)) > n->generation &&
+        hf_counter_get(hf_stats_counter(n->stats, "raft_state_installs_total", NULL, "")) > n->n_installs) {
+        n->n_installs++;
         s->installs++;
+    }
     n->generation = hf_consensus_generation(hf_node_consensus(n->node));
     /* Segments that are cut off wait for a disk that may hang here. */
     if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + JOURNAL_SLACK)
@@ -524,6 +528,8 @@ static void check_file(void *data, const char *name)
         is_kept |= strcmp(name, records[i]) == 0;
     /* The confirmation of a copy may need every voter. */
     is_kept |= strcmp(name, "unconfirmed") == 0 && hf_sim_has_dead_member(f->s, f->n);
+    /* Left by a power loss, until the file is replaced again. */
+    is_kept |= strcmp(name, "CURRENT.tmp") == 0 || strcmp(name, "unconfirmed.tmp") == 0;
     if (!is_state && !is_reserve && !is_kept)
         hf_sim_complain(f->s, "node %u left the file %s behind", f->n->number + 1, name);
 }

@@ -204,7 +204,7 @@ struct node {
     uint64_t aimed_until_ms; /* it received a copy just now */
     char name[24];           /* --name */
     char replaces[24];       /* --replaces */
-    uint64_t ghost_until_ms, generation;
+    uint64_t ghost_until_ms, generation, n_installs;
     struct view view; /* when it was last looked at */
     /* faults_disk.c's */
     struct {
