@@ -19,7 +19,7 @@
 #include <string.h>
 
 #define CHANGED_MAX   (4u << 20)
-#define ROWS_OWED     3          /* for each changed row: two to copy it again, and one to gain on a growing table */
+#define ROWS_OWED     2          /* for each new row, to gain on a table that grows */
 #define RESERVE_BYTES (8u << 20) /* left free on a disk that is short of space already */
 #define CUT_BYTES     (4u << 20) /* of an old file, at a time */
 #define GIVE_WAY_OPS  1000       /* instructions of SQLite between two looks at the time */
@@ -43,7 +43,7 @@ struct hf_rewrite {
     uint64_t floor_bytes, done_bytes;
     struct copier copier;
     struct changed changed[COPY_NODES + 1];
-    int64_t n_owed;
+    int64_t n_owed; /* rows by which the copy has to advance before the next generation */
     bool is_cleared, has_committed; /* by a generation since the copy began; since it was last complete */
     bool is_unlinked;
     struct connection old; /* the writer's former one */
@@ -161,15 +161,16 @@ static void note_change(void *data, int operation, const char *database, const c
     enum copy_part part = strcmp(table, "keys") == 0 ? COPY_KEYS : COPY_NODES;
     struct changed *c = &rw->changed[part];
 
-    (void)operation;
     (void)database;
     if (rw->w->phase == PHASE_COMMIT) { /* table meta */
         rw->has_committed = true;
+        rw->n_owed++;
         rw->is_cleared = rw->is_cleared || rw->w->gen.is_cleared;
     }
     if (part == COPY_NODES && strcmp(table, "nodes") != 0)
         return;
-    rw->n_owed += ROWS_OWED;
+    if (operation == SQLITE_INSERT || rw->copier.part > COPY_NODES) /* an update may add an entry to an index */
+        rw->n_owed += ROWS_OWED;
     if (!copier_has_passed(&rw->copier, part, id))
         return;
     if (c->ids.n >= rw->config.changed_max)
@@ -301,6 +302,8 @@ static int copy_some(struct hf_rewrite *rw, int64_t *n_left)
         HF_ASSERT(!has_changes(rw));
         err = copier_step(c, n_left);
     }
+    rw->n_owed = c->part != COPY_PARTS && rw->n_owed > c->n_rows ? rw->n_owed - c->n_rows : 0;
+    c->n_rows = 0;
     if (err == 0 && store_query_int(c->to.db, "PRAGMA page_count", &pages) == SQLITE_OK)
         rw->done_bytes = (uint64_t)pages * STORE_PAGE_BYTES;
     return err;
@@ -321,7 +324,6 @@ static enum hf_rewrite_next copy(struct hf_rewrite *rw, int64_t n_max)
             rw->err = copier_finish(&rw->copier);
         connection_reset(&rw->w->c);
     }
-    rw->n_owed = rw->n_owed > n_max - n_left ? rw->n_owed - (n_max - n_left) : 0;
     if (!is_complete || rw->err != 0)
         return HF_REWRITE_STEP;
     rw->has_committed = false;
@@ -521,7 +523,7 @@ int hf_rewrite_error(const struct hf_rewrite *rw, const char **text)
 
 bool hf_rewrite_is_behind(const struct hf_rewrite *rw)
 {
-    return rw->n_owed > 0;
+    return rw->n_owed > 0 || has_changes(rw);
 }
 
 uint64_t hf_rewrite_done_bytes(const struct hf_rewrite *rw)

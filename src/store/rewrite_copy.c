@@ -194,9 +194,11 @@ int copier_step(struct copier *c, int64_t *n_left)
         sqlite3_bind_blob64(st, 2, c->key.len ? (const void *)c->key.data : "", c->key.len, SQLITE_TRANSIENT);
     else
         sqlite3_bind_int64(st, 2, INT64_MAX);
-    while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW && (n++ < n_min || *n_left > 0))
+    while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW && (n++ < n_min || *n_left > 0)) {
+        c->n_rows++;
         if (c->part != COPY_NODES || !is_skipped(c, sqlite3_column_int64(st, 0)))
             err = copy_row(c, st, c->insert[c->part], n_left);
+    }
     if (err == 0)
         err = check_read(c, rc);
     if (err == 0 && rc == SQLITE_ROW) {
