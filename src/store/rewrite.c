@@ -43,7 +43,7 @@ struct hf_rewrite {
     uint64_t floor_bytes, done_bytes;
     struct copier copier;
     struct changed changed[COPY_NODES + 1];
-    int64_t n_owed; /* rows by which the copy has to advance before the next generation */
+    int64_t n_owed;                 /* rows by which the copy has to advance before the next generation */
     bool is_cleared, has_committed; /* by a generation since the copy began; since it was last complete */
     bool is_unlinked;
     struct connection old; /* the writer's former one */

@@ -12,8 +12,8 @@ import subprocess
 import threading
 import time
 
-from harness import (Cluster, Conn, HOLDFASTD, Load, Node, PATIENCE, ReplyError, at, run_tests, tool, wait_for,
-                     wait_level)
+from harness import (Cluster, Conn, HOLDFASTD, Load, Node, PATIENCE, ReplyError, at, run_tests, tool, wait_checksums,
+                     wait_for, wait_level)
 
 SHIM = os.environ.get("HF_DISK_SHIM", os.path.join(os.path.dirname(os.path.abspath(HOLDFASTD)),
                                                    "tests/cluster/libdisk_shim.so"))
@@ -636,12 +636,13 @@ def test_a_state_that_the_page_cache_has_lost_gives_the_same_answers():
 
     with Cluster(1) as c:
         node = c.leader()
+        wait_checksums([node])
         for start in range(0, keys, step):
             node.call("MSET", *[word for i in range(start, start + step) if value(i) for word in (f"k{i}", value(i))])
         node.stop()
         node.start("--state-memory", "1mb", "--store-page-cache-bytes", "256kb")
         conn = c.leader().conn()
-        with open(os.path.join(node.dir, "state-1.db"), "rb") as state:
+        with open(node.state_file(), "rb") as state:
             for start in range(0, keys, step):
                 batch = range(start, start + step)
                 os.posix_fadvise(state.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

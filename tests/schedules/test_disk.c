@@ -592,7 +592,7 @@ static void raise_level(struct sim *s, struct node *n)
 
     hf_sim_node_set_fs(fake, n->disk);
     vfs = hf_sim_vfs_new("newer", hf_sim_node_env(fake)->fs);
-    snprintf(path, sizeof path, "/n%u/state-1.db", n->number + 1);
+    snprintf(path, sizeof path, "/n%u/state-%" PRIu64 ".db", n->number + 1, n->generation);
     snprintf(level, sizeof level, "%u", HF_LEVEL_MAX + 1);
     config.path = path;
     config.vfs = hf_sim_vfs_name(vfs);

@@ -677,7 +677,7 @@ START_TEST(test_i1_an_entry_of_an_older_term_is_not_committed_by_counting)
     story_connect(s, 0, &n[0]);
     story_judge(spread, &sp);
     story_send(s, 0, "SET k old", &a);
-    story_run(s, 30);
+    story_run(s, 80);
     sp.place = hf_journal_next_index(story_member(&n[0])->journal) - 1;
     ck_assert_uint_eq(hf_journal_durable_index(story_member(&n[1])->journal), sp.place);
     ck_assert_uint_lt(hf_journal_durable_index(story_member(&n[2])->journal), sp.place);

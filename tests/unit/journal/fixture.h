@@ -76,6 +76,7 @@ Suite *journal_suite(void);
 Suite *damage_suite(void);
 Suite *property_suite(void);
 Suite *space_suite(void);
+Suite *erase_suite(void);
 Suite *threads_suite(void);
 
 #endif

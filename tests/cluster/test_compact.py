@@ -1,0 +1,378 @@
+#!/usr/bin/env python3
+"""Compaction on real processes: disk space comes back, deleted data is erased, and files of earlier releases get their
+checksums. Run: HOLDFASTD=build/holdfastd tests/cluster/test_compact.py [part of a test's name ...]"""
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+
+from harness import (HOLDFASTD, Cluster, Load, Skip, at, need_crash_points, run_tests, tool, wait_checksums,
+                     wait_for, wait_level)
+from releases import for_each_release, old_server, old_tool
+
+MB = 1000000
+SMALL_JOURNAL = ["--journal-segment-bytes", "256kb"]
+SHORT_JOURNAL = [*SMALL_JOURNAL, "--journal-retain-bytes", "256kb", "--journal-max-bytes", "1mb"]
+
+
+def status(node):
+    reply = node.call("HF.COMPACT", "STATUS")
+    return {k.decode(): v.decode() if isinstance(v, bytes) else v for k, v in zip(reply[::2], reply[1::2])}
+
+
+def wait_compaction(node, number):
+    wait_for(f"the end of compaction {number}", lambda: status(node)["ended"] >= number)
+    return status(node)
+
+
+def compact(node, *args):
+    code, out, err = tool("compact", *at(node), "--json", *args)
+    return code, json.loads(out), err
+
+
+def pipeline(node, commands):
+    conn = node.conn()
+    commands = list(commands)
+    for start in range(0, len(commands), 200):
+        batch = commands[start:start + 200]
+        conn.raw(b"".join(conn.encode(*command) for command in batch))
+        for _ in batch:
+            reply = conn.read()
+            assert not isinstance(reply, Exception), reply
+    conn.close()
+
+
+def fill(node, megabytes, prefix="filler"):
+    pipeline(node, (("SET", f"{prefix}:{i}", os.urandom(10000)) for i in range(megabytes * 100)))
+
+
+def database_bytes(node):
+    return sum(os.path.getsize(os.path.join(node.dir, name)) for name in os.listdir(node.dir)
+               if name.startswith("state-"))
+
+
+def database_files(node):
+    return sorted(name for name in os.listdir(node.dir) if re.fullmatch(r"state-\d+\.db(-new)?", name))
+
+
+def has_checksums(path):
+    with open(path, "rb") as f:
+        return f.read(21)[20] != 0  # the reserved bytes of each page
+
+
+def secrets_in(directory):
+    """{(file, kind)} for each text SECRET-kind in the directory."""
+    found = set()
+    for folder, _, names in os.walk(directory):
+        for name in names:
+            try:
+                with open(os.path.join(folder, name), "rb") as f:
+                    found |= {(name, kind.decode()) for kind in re.findall(rb"SECRET-([a-z]+)-", f.read())}
+            except FileNotFoundError:  # the next segment of the journal has got its name meanwhile
+                assert name.endswith(".tmp"), name
+    return found
+
+
+def wait_committed(node):
+    index = int(node.info()["raft_applied_index"])
+    wait_for("a commit of the state", lambda: node.counter("state_durable_index") >= index)
+
+
+# ---- disk space -----------------------------------------------------------------------------------------------
+
+def test_the_database_shrinks_by_itself():
+    """One cluster for each way of deleting, because each waits for the same delay."""
+    def flushall(node):
+        fill(node, 8)
+        node.call("HSET", "hash", *[word for i in range(600) for word in (i, os.urandom(10000))])
+        return [("FLUSHALL",)]
+
+    def flushdb(node):
+        fill(node, 14)
+        return [("FLUSHDB",)]
+
+    def collections(node):
+        node.call("RPUSH", "list", *[os.urandom(700) for _ in range(10000)])
+        node.call("SET", "long", os.urandom(7 * MB))
+        return [("DEL", "list", "long")]
+
+    with Cluster(1) as a, Cluster(1) as b, Cluster(1) as c, Cluster(1) as off:
+        nodes = [cluster.leader() for cluster in (off, a, b, c)]
+        wait_checksums(nodes)
+        assert nodes[0].call("CONFIG", "SET", "auto-compact", "no") == "OK"
+        for node, prepare in zip(nodes, (flushall, flushall, flushdb, collections)):
+            deletes = prepare(node)
+            wait_for("a large database", lambda: status(node)["file-bytes"] > 12 * MB)
+            pipeline(node, [*deletes, ("SET", "kept", "value")])
+        for node in nodes[1:]:
+            wait_for("a small database", lambda: database_bytes(node) < MB, 120)
+            assert node.call("GET", "kept") == b"value" and status(node)["checksums"] == 1
+        assert status(nodes[0])["file-bytes"] > 12 * MB
+
+
+def test_compact_shrinks_all_members_under_load():
+    with Cluster(3, [*SMALL_JOURNAL, "--auto-compact", "no"]) as c:
+        leader = c.leader()
+        wait_checksums(c.nodes)
+        fill(leader, 6)
+        for node in c.nodes:
+            wait_for("a large database", lambda: status(node)["file-bytes"] > 6 * MB)
+        pipeline(leader, (("DEL", f"filler:{i}") for i in range(100, 600)))
+        load = Load(c, writers=4).start()
+        load.wait_acks(20)
+        code, result, err = compact(c.followers()[0])
+        load.wait_acks(20)
+        load.stop().verify()
+        assert code == 0 and result["ok"] and len(result["nodes"]) == 3, (result, err)
+        for row in result["nodes"]:
+            assert row["result"] == "ok" and row["bytes_before"] > 6 * MB and MB < row["bytes"] < 2 * MB, row
+        assert (load.refused, load.unknown) == (0, 0)
+        for node in c.nodes:
+            assert len(database_files(node)) == 1
+            assert node.counter("raft_state_installs_total") == 0, "the cut of a journal left a member behind"
+        c.same_digest()
+        for node in c.nodes:
+            node.kill()
+        for node in c.nodes:
+            node.start()
+        load.verify()
+        assert c.leader().call("DBSIZE") >= 100
+        c.same_digest()
+
+
+def test_a_member_that_is_down_is_reported_and_returns():
+    with Cluster(3, SMALL_JOURNAL) as c:
+        wait_checksums(c.nodes)
+        away = c.followers()[0]
+        away.kill()
+        c.leader().call("SET", "while-away", "1")
+        code, out, _ = tool("compact", *at(c.leader()), "--quiet")
+        assert code == 1 and out.count(": ok: database ") == 2 and f"node {away.number} " in out, out
+        assert ": unreachable: " in out, out
+        away.start().wait_ready()
+        c.same_digest()
+        code, result, _ = compact(c.leader(), "--node", f"127.0.0.1:{away.port}")
+        assert code == 0 and [row["name"] for row in result["nodes"]] == [away.name], result
+
+
+def test_a_single_node_serves_while_it_compacts():
+    with Cluster(1, SMALL_JOURNAL) as c:
+        node = c.leader()
+        wait_checksums([node])
+        fill(node, 10)
+        number, conn, n = node.call("HF.COMPACT", "START"), node.conn(), 0
+        while status(node)["ended"] < number:
+            n += 1
+            assert conn.call("INCR", "counter") == n and conn.call("STRLEN", f"filler:{n % 1000}") == 10000
+        assert status(node)["result"] == "ok"
+        assert node.call("DBSIZE") == 1001 and node.counter("store_rewrites_total") == 2
+
+
+def test_compact_works_while_writes_are_refused_for_lack_of_space():
+    with Cluster(1, SMALL_JOURNAL) as c:
+        node = c.leader()
+        if shutil.disk_usage(node.dir).free >= 1 << 39:
+            raise Skip("the disk is larger than min-free-disk can be")
+        wait_checksums([node])
+        fill(node, 2)
+        wait_for("a large database", lambda: status(node)["file-bytes"] > 2 * MB)
+        node.call("CONFIG", "SET", "min-free-disk", "1024gb")
+        wait_for("a full disk", lambda: node.counter("disk_space_level") >= 2)
+        pipeline(node, (("DEL", f"filler:{i}") for i in range(1, 200)))
+        assert compact(node)[0] == 0
+        assert database_bytes(node) < MB and node.call("STRLEN", "filler:0") == 10000
+
+
+# ---- erasure --------------------------------------------------------------------------------------------------
+
+def secret(kind, i, size):
+    return f"SECRET-{kind}-{i}-".ljust(size, ".")
+
+
+def write_secrets(node):
+    """Returns the commands that delete them."""
+    many = range(300)
+    pipeline(node, [
+        *[("SET", f"small:{i}", secret("small", i, 100)) for i in many],
+        *[("SET", secret("name", i, 20), "value", "EX", 1000) for i in many],
+        *[("SET", f"replaced:{i}", secret("replaced", i, 100)) for i in many],
+        *[("SET", f"expired:{i}", secret("expired", i, 100)) for i in many],
+        *[("HSET", "hash", i, secret("hash", i, 200 if i % 10 else 3000)) for i in many],
+        *[("HSET", "fields", i, secret("field", i, 200) if i % 2 else "kept") for i in many],
+        *[("RPUSH", "list", secret("list", i, 200)) for i in many],
+        *[("ZADD", "zset", i, secret("zset", i, 50)) for i in many],
+        *[("XADD", "stream", f"1-{i + 1}", "field", secret("stream", i, 100)) for i in many],
+        ("SET", "long", "".join(secret("long", i, 1000) for i in many)),
+        ("SELECT", 1),
+        *[("SET", i, secret("flushed", i, 100)) for i in range(3000)],
+    ])
+    return [
+        *[("DEL", f"small:{i}", secret("name", i, 20)) for i in many],
+        *[("SET", f"replaced:{i}", "new") for i in many],
+        *[("PEXPIRE", f"expired:{i}", 1) for i in many],
+        *[("HDEL", "fields", i) for i in many if i % 2],
+        ("DEL", "hash", "long", "zset"), ("RPUSH", "list", "kept"), ("LTRIM", "list", -1, -1),
+        ("XTRIM", "stream", "MAXLEN", 0), ("SELECT", 1), ("FLUSHDB",),
+    ]
+
+
+KINDS = {"small", "name", "replaced", "expired", "hash", "field", "list", "zset", "stream", "long", "flushed"}
+
+
+def test_r63_no_file_has_deleted_data_after_compact():
+    with Cluster(3, [*SMALL_JOURNAL, "--journal-retain-bytes", "512kb"]) as c:
+        leader = c.leader()
+        wait_checksums(c.nodes)
+        deletes = write_secrets(leader)
+        c.same_digest()
+        for node in c.nodes:
+            wait_committed(node)
+            for name in ("damaged-1.db", "damaged-1.db-wal"):  # as a repair keeps them
+                with open(os.path.join(node.dir, name), "w", encoding="ascii") as f:
+                    f.write(secret("aside", 0, 100))
+        backup = leader.call("HF.BACKUP", "START")
+        pipeline(leader, deletes)
+        for node in c.nodes:
+            found = secrets_in(node.dir)
+            assert {kind for _, kind in found} == KINDS | {"aside"}, found
+            assert any(name.endswith(".seg") for name, _ in found) and any("state-" in name for name, _ in found)
+        number = leader.call("HF.COMPACT", "START")
+        wait_for("the wait for the open backup", lambda: status(leader)["step"] == "copies")
+        leader.call("HF.BACKUP", "END", backup[1])
+        assert wait_compaction(leader, number)["result"] == "ok"
+        assert secrets_in(leader.dir) == set()
+        for node in c.nodes:
+            if node is not leader:
+                assert compact(node, "--node", f"127.0.0.1:{node.port}")[0] == 0
+                assert secrets_in(node.dir) == set()
+        assert leader.call("HLEN", "fields") == 150 and leader.call("LRANGE", "list", 0, -1) == [b"kept"]
+        c.same_digest()
+
+
+def test_compact_twice_on_an_idle_node():
+    with Cluster(1, SMALL_JOURNAL) as c:
+        node = c.leader()
+        for i in range(2):
+            pipeline(node, [("SET", "key", secret("small", i, 100)), ("DEL", "key")])
+            assert compact(node)[0] == 0 and compact(node)[0] == 0
+            assert secrets_in(node.dir) == set()
+        assert node.stop() == 0
+        node.start().wait_ready()
+
+
+# ---- crashes --------------------------------------------------------------------------------------------------
+
+CRASH_POINTS = ["compaction-journal-moved", "compact-marker-saved", "compact-journal-cut", "compaction-journal-erased",
+                "rewrite-copying", "rewrite-copied", "rewrite-ready", "install-before-rename", "install-after-rename",
+                "install-current-pending", "rewrite-placed", "rewrite-switched", "rewrite-old-deleted"]
+
+
+def test_r62_a_crash_at_any_step_loses_nothing():
+    """A single node, so that no other member can make up for a loss."""
+    need_crash_points()
+    with Cluster(1, [*SMALL_JOURNAL, "--commit-interval", "20"]) as c:
+        node = c.leader()
+        wait_checksums([node])
+        fill(node, 3)
+        load = Load(c, writers=2).start()
+        for point in CRASH_POINTS:
+            node.kill()
+            node.start(env={"HOLDFAST_CRASH_AT": point}).wait_ready()
+            assert len(database_files(node)) == 1, "a start leaves no other database"
+            load.wait_acks(5)
+            try:
+                node.call("HF.COMPACT", "START")
+            except OSError:  # it has crashed before the reply was sent
+                pass
+            assert node.wait_end() == -signal.SIGKILL, point
+        node.start().wait_ready()
+        load.wait_acks(5)
+        load.stop().verify()
+        assert len(database_files(node)) == 1 and status(node)["checksums"] == 1
+        assert node.call("EXISTS", *[f"filler:{i}" for i in range(300)]) == 300
+        assert compact(node)[0] == 0 and node.stop() == 0
+        assert tool("inspect", "--dir", node.dir)[0] == 0
+
+
+# ---- earlier releases -----------------------------------------------------------------------------------------
+
+def replace(node, binary):
+    assert node.stop() == 0
+    node.binary = binary
+    node.start().wait_ready()
+
+
+def with_checksums_after_an_upgrade(level):
+    """Also the old release's backup, which is restored by this one."""
+    with Cluster(3, SMALL_JOURNAL, binary=old_server(level)) as c, Cluster(0, room=1) as other:
+        fill(c.leader(), 2)
+        wait_committed(c.leader())  # a backup of the first release has only that
+        backup = os.path.join(c.dir, "backup")
+        subprocess.run([old_tool(level), "backup", *at(c.leader()), "--out", backup], check=True, capture_output=True)
+        load = Load(c, writers=2).start()
+        for node in c.nodes:
+            assert not any(has_checksums(n.state_file()) for n in c.nodes)
+            replace(node, HOLDFASTD)
+            load.wait_acks(5)
+        wait_level(c)
+        wait_checksums(c.nodes)
+        load.wait_acks(5)
+        load.stop().verify()
+        c.same_digest()
+        assert all(has_checksums(node.state_file()) and len(database_files(node)) == 1 for node in c.nodes)
+
+        restored = other.add("1", through=c.nodes, start=False)
+        restored.join, restored.is_alone = None, True
+        code, _, err = tool("restore", backup, "--dir", restored.dir, "--quiet")
+        assert code == 0, err
+        wait_checksums([restored.start().wait_ready()])
+        assert has_checksums(restored.state_file())
+        assert restored.call("DBSIZE") == 200, restored.call("DBSIZE")
+
+
+def test_below_level_5_the_last_release_reads_what_was_compacted():
+    """Its own directory after a compaction, and copies in both directions."""
+    old = old_server(4)
+    with Cluster(3, SHORT_JOURNAL, binary=old) as c:
+        new, other, stays = c.nodes
+
+        def lead(node):
+            if c.leader() is not node:
+                c.leader().call("HF.TRANSFER", node.name)
+            wait_for(f"node {node.number} to lead", lambda: c.leader() is node)
+
+        def miss_the_journal(node, source, prefix):
+            node.kill()
+            lead(source)
+            fill(source, 1, prefix)
+
+        c.leader().call("HSET", "hash", *[word for i in range(500) for word in (i, "x" * 100)])
+        c.leader().call("SET", "expires", "value", "EX", 1000)
+        replace(new, HOLDFASTD)
+        miss_the_journal(other, new, "first")
+        code, result, _ = compact(new)
+        assert code == 1 and [row["result"] for row in result["nodes"]] == ["ok", "unreachable", "failed"], result
+        assert "its release cannot compact" in result["nodes"][2]["detail"]
+        assert database_files(new) == ["state-2.db"] and not has_checksums(new.state_file())
+        other.start().wait_ready()
+        c.same_digest()
+        assert other.counter("raft_state_installs_total") == 1
+
+        replace(new, old)
+        c.same_digest()
+        assert new.call("HLEN", "hash") == 500 and new.call("TTL", "expires") > 0
+        last_index = int(new.info()["raft_applied_index"])
+        miss_the_journal(new, other, "second")
+        wait_for("a cut of the old leader's journal",
+                 lambda: fill(other, 1, "third") or int(other.info()["raft_first_index"]) > last_index + 10)
+        new.binary = HOLDFASTD
+        new.start().wait_ready()
+        c.same_digest()
+        assert new.counter("raft_state_installs_total") >= 1 and not has_checksums(new.state_file())
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in list(globals().items()) if k.startswith("test_")]
+              + for_each_release(with_checksums_after_an_upgrade, [3, 4]))

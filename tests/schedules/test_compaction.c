@@ -1,0 +1,104 @@
+/* test_compaction.c: a node that compacts: commands meanwhile, and a power loss at each step (R62). */
+#include "story.h"
+#include "suites.h"
+
+#include "main/compaction.h"
+
+#include <string.h>
+
+static bool is_at_step(const struct node *n, const char *step)
+{
+    return strcmp(hf_state_rewrite_status(hf_node_state(n->node)).step, step) == 0;
+}
+
+static bool is_idle(struct sim *s, void *node)
+{
+    (void)s;
+    return is_at_step(node, "idle");
+}
+
+static void write_keys(struct sim *s, const char *name)
+{
+    for (unsigned i = 0; i < 5; i++) {
+        ck_assert_str_eq(story_askf(s, 0, "SET %s%u %s", name, i, name), "OK");
+        hf_state_commit(hf_node_state(s->nodes[0].node));
+        story_run(s, 200);
+    }
+}
+
+static void check_keys(struct sim *s, const char *name)
+{
+    for (unsigned i = 0; i < 5; i++)
+        ck_assert_str_eq(story_askf(s, 0, "GET %s%u", name, i), name);
+}
+
+/* The thread that has the next step hangs. A single node goes on serving, and commits nothing to the old file that the
+ * new one lacks. */
+START_TEST(test_r62_what_is_written_during_a_rewrite_is_in_the_new_file)
+{
+    static const char *const steps[][2] = {
+        {"copying", "hf-writer"}, {"verifying", "hf-rewrite"}, {"switching", "hf-meta"}, {"removing", "hf-writer"}};
+    struct sim *s = story_of(1, 6200 + (uint64_t)_i);
+    struct node *n = &s->nodes[0];
+    uint64_t generation = hf_consensus_generation(story_member(n));
+
+    story_connect(s, 0, n);
+    write_keys(s, "before");
+    hf_state_rewrite(hf_node_state(n->node));
+    while (!is_at_step(n, steps[_i][0]))
+        ck_assert(story_step(s));
+    story_hang(s, n, steps[_i][1], 4000);
+    write_keys(s, "during");
+    check_keys(s, "before");
+    ck_assert(is_at_step(n, steps[_i][0]));
+    story_wait(s, is_idle, n, 5000, "end of the rewrite");
+    ck_assert_uint_eq(hf_consensus_generation(story_member(n)), generation + 1);
+    write_keys(s, "after");
+    story_crash(s, n);
+    story_start(s, n);
+    story_connect(s, 0, story_leader(s, NULL, 5000));
+    check_keys(s, "before");
+    check_keys(s, "during");
+    check_keys(s, "after");
+    story_end(s);
+}
+END_TEST
+
+/* On a single node, where no other member can make up for a loss. */
+START_TEST(test_r62_power_loss_at_each_step_of_a_compaction)
+{
+    bool has_ended = false;
+
+    for (unsigned n_events = 0; !has_ended; n_events++) {
+        struct sim *s = story_of(1, 6210 + n_events);
+        struct node *n = &s->nodes[0];
+        uint64_t generation = hf_consensus_generation(story_member(n));
+
+        story_connect(s, 0, n);
+        write_keys(s, "key");
+        (void)hf_compaction_start(hf_node_compaction(n->node));
+        for (unsigned i = 0; i < n_events; i++)
+            ck_assert(story_step(s));
+        has_ended = hf_consensus_generation(story_member(n)) > generation && is_at_step(n, "idle");
+        story_crash(s, n);
+        story_start(s, n);
+        story_connect(s, 0, story_leader(s, NULL, 5000));
+        check_keys(s, "key");
+        generation = hf_consensus_generation(story_member(n));
+        (void)hf_compaction_start(hf_node_compaction(n->node));
+        story_run(s, 2000);
+        ck_assert_uint_eq(hf_consensus_generation(story_member(n)), generation + 1);
+        story_end(s);
+    }
+}
+END_TEST
+
+TCase *compaction_cases(void)
+{
+    TCase *tc = tcase_create("compaction");
+
+    tcase_set_timeout(tc, 120);
+    tcase_add_loop_test(tc, test_r62_what_is_written_during_a_rewrite_is_in_the_new_file, 0, 4);
+    tcase_add_test(tc, test_r62_power_loss_at_each_step_of_a_compaction);
+    return tc;
+}
