@@ -462,7 +462,7 @@ void rewriter_go_on(struct hf_state *st)
 
 bool rewriter_is_at_work(const struct hf_state *st)
 {
-    return st->rewriter->is_at_work;
+    return st->rewriter && st->rewriter->is_at_work;
 }
 
 bool rewriter_holds_writer(const struct hf_state *st)

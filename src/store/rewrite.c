@@ -255,7 +255,7 @@ static int start_over(struct hf_rewrite *rw)
 static int has_old_garbage(struct hf_rewrite *rw, bool *out)
 {
     struct refusal r = source_of(rw);
-    struct tree_check trees;
+    struct tree_check trees = {0};
     int64_t first = 0;
     int err = query_source(rw, "SELECT min(id) FROM dropped", &first);
 

@@ -49,7 +49,7 @@ def main():
         print(f"database {database_bytes(c.leader()) / 1e6:.0f} MB", flush=True)
         spans = {}
         with Load(c.nodes, rate=options.rate) as load:
-            load.wait(2 * options.rate)
+            load.wait(options.seconds * options.rate // 2)  # until the disk has recovered from the fill
             for name, node in {"usual": None, "follower": c.followers()[0], "leader": c.leader()}.items():
                 begin = time.monotonic()
                 if node:
