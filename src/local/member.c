@@ -330,9 +330,10 @@ static const struct hf_command backup_subcommands[] = {
         .audit = {.kind = HF_AUDIT_BACKUP},
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Makes a copy of this node's state for reading, and returns a map: id, index, term, bytes, "
-                           "digest, level, read-index. It contains every write that was acknowledged before. With "
-                           "STALE it contains what this node has, and needs no leader. The copy is a SQLite database, "
-                           "and is deleted when nobody reads it.",
+                           "digest, level, read-index, live-only. It contains every write that was acknowledged "
+                           "before. With STALE it contains what this node has, and needs no leader. The copy is a "
+                           "verified SQLite database, and is deleted when nobody reads it. It contains no deleted "
+                           "data, unless the disk is too full for that (live-only 0).",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the size of the state",
                 .args = "[STALE]"},

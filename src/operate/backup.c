@@ -5,9 +5,13 @@
  * waits until the state here has come as far, and has the state committed to the file that copies are made of. START
  * STALE takes what this node has, for when there is no leader to ask.
  *
+ * The copy is verified and has live rows only (snapshot.h). Keys that have expired or were flushed are rows until log
+ * entries delete them, so START waits for that for a while.
+ *
  * A client that forgot END, or is gone, is noticed by its silence: a backup that nobody reads from for
  * backup_idle_ms is closed, so that its file does not fill the disk. The numbers of backups begin at the wall clock's
  * milliseconds, so that one of an earlier process is not taken for one of this. */
+#include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "operate/internal.h"
@@ -18,6 +22,8 @@
 
 /* Between two looks at what a START waits for. */
 #define WAIT_LOOK_MS 20u
+/* For the deletion of expired and flushed keys. */
+#define DEAD_ROWS_WAIT_MS 30000u
 
 static const char no_leader_text[] = "NOLEADER No leader can say how far a backup must reach; "
                                      "HF.BACKUP START STALE (holdfast backup --stale) takes what this node has";
@@ -37,6 +43,7 @@ enum backup_step {
     ASKING,       /* the leader, for a read index */
     ASKING_AGAIN, /* soon: there was no answer */
     CATCHING_UP,  /* until the state here is at the read index */
+    PURGING,      /* until expired and flushed keys are deleted */
     COMMITTING,   /* until that is in the database's file */
     COPYING,
     OPEN
@@ -49,6 +56,8 @@ struct backup {
     enum backup_step step;
     struct hf_read_index question; /* consensus' during ASKING */
     uint64_t started_ms;
+    int64_t last_fault_ms; /* the end of the last fault before START */
+    int64_t purge_ms;      /* log time: what had expired by then is deleted first */
     bool has_old_leader;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     struct hf_snapshot_request request;
@@ -83,6 +92,19 @@ static struct backup *find_backup(struct hf_operator *o, uint64_t id)
         if (b->id == id && b->reader && !b->is_ended)
             return b;
     return NULL;
+}
+
+/* A node that was outvoted has copied wrong rows with right checksums, and its repair does not change that copy. */
+static bool refuse_if_faulty(const struct backup *b, struct hf_reply *out)
+{
+    struct hf_integrity *g = b->o->config.integrity;
+    bool is_bad = hf_integrity_is_state_bad(g);
+    const struct hf_fault *fault = is_bad ? hf_integrity_fault(g) : hf_integrity_last(g);
+
+    if (!is_bad && (fault->kind == HF_FAULT_UNDECIDED || fault->ended_ms == b->last_fault_ms))
+        return false;
+    hf_reply_errorf(out, "ERR the data of this node is damaged; take the backup from another member: %s", fault->why);
+    return true;
 }
 
 static bool is_idle(const struct backup *b)
@@ -140,7 +162,11 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     if (rc != 0) {
         free_backup(b);
         hf_reply_errorf(&op->reply, "%s %s",
-                        rc == HF_E_NOSPC ? "NOSPACE" : "ERR no copy of the state could be made:", why);
+                        rc == HF_E_NOSPC ? "NOSPACE"
+                        : rc == HF_E_CORRUPT
+                            ? "ERR the data of this node is damaged; take the backup from another member:"
+                            : "ERR no copy of the state could be made:",
+                        why);
         hf_operation_done(op);
         return;
     }
@@ -153,7 +179,7 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     op->term = info->term;
     for (size_t i = 0; i < sizeof info->digest; i++)
         snprintf(digest + 2 * i, 3, "%02x", info->digest[i]);
-    hf_reply_map(&op->reply, 7);
+    hf_reply_map(&op->reply, 8);
     put_number(&op->reply, "id", b->id);
     put_number(&op->reply, "index", info->index);
     put_number(&op->reply, "term", info->term);
@@ -162,6 +188,10 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     hf_reply_bulk_str(&op->reply, digest);
     put_number(&op->reply, "level", info->level);
     put_number(&op->reply, "read-index", b->read_index);
+    put_number(&op->reply, "live-only", hf_snapshot_reader_is_clean(reader));
+    if (!hf_snapshot_reader_is_clean(reader))
+        HF_LOG_WARN("operate", "too little free disk space to leave deleted data out of a backup", "id=%" PRIu64,
+                    b->id);
     hf_counter_add(o->backups_total, 1);
     HF_LOG_INFO("operate", "a backup begins", "id=%" PRIu64 " index=%" PRIu64 " bytes=%" PRIu64, b->id, info->index,
                 info->bytes);
@@ -211,6 +241,11 @@ static void on_wait_timer(struct hf_timer *timer)
 
         next = b->next;
         if (b->step == CATCHING_UP && hf_state_applied_index(o->state) >= b->read_index) {
+            b->step = PURGING;
+            b->purge_ms = hf_state_time_ms(o->state);
+        }
+        if (b->step == PURGING &&
+            (!hf_state_has_dead_rows(o->state, b->purge_ms) || now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
             b->request.at_least = hf_state_applied_index(o->state);
             go_on(o, b);
         } else if (b->step == CATCHING_UP && is_late) {
@@ -228,7 +263,7 @@ static void on_wait_timer(struct hf_timer *timer)
         }
     }
     for (struct backup *b = o->backups; b; b = b->next)
-        is_waiting |= b->step == ASKING_AGAIN || b->step == CATCHING_UP;
+        is_waiting |= b->step == ASKING_AGAIN || b->step == CATCHING_UP || b->step == PURGING;
     if (is_waiting)
         o->env->timer_start(o->env, timer, WAIT_LOOK_MS);
 }
@@ -273,7 +308,11 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale)
     b->request.cb = on_copied;
     b->question.data = b;
     b->question.cb = on_read_index;
-    if (is_stale) {
+    b->last_fault_ms = hf_integrity_last(o->config.integrity)->ended_ms;
+    if (refuse_if_faulty(b, &op->reply)) {
+        free_backup(b);
+        hf_operation_done(op);
+    } else if (is_stale) {
         b->request.at_least = hf_state_applied_index(o->state);
         go_on(o, b);
     } else {
@@ -319,14 +358,14 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     struct hf_operation *op = b->first->op;
 
     b->used_ms = o->env->boot_ms(o->env);
-    if (rc == 0) {
+    if (rc != 0) {
+        hf_reply_errorf(&op->reply, "ERR the copy cannot be read: %s; end this backup and start another",
+                        hf_strerror(rc));
+    } else if (!refuse_if_faulty(b, &op->reply)) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
         if (read->offset + bytes.len == hf_snapshot_reader_info(b->reader)->bytes)
             hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
-    } else {
-        hf_reply_errorf(&op->reply, "ERR the copy cannot be read: %s; end this backup and start another",
-                        hf_strerror(rc));
     }
     (void)take_reading(b);
     while (b->is_ended && b->first)

@@ -22,6 +22,7 @@
 #include "snapshot/hash.h"
 #include "snapshot/snapshot.h"
 #include "snapshot/wire.h"
+#include "store/scrub.h"
 
 #include <stdatomic.h>
 
@@ -70,12 +71,16 @@ struct copy {
     struct hf_snapshots *s;
     uint64_t number;
     char *path, *live;
-    bool is_making;   /* a job holds the live database still */
-    bool is_ready;    /* can be read */
-    bool is_held;     /* ready, and what is read is the live database's main file */
-    bool is_settling; /* held, and a job brings it into a file of its own, step by step */
-    bool is_removed;  /* a job deletes it */
-    bool is_suspect;  /* a target found it damaged, or it cannot be read: nobody else gets it */
+    bool is_making;             /* a job holds the live database still */
+    bool is_ready;              /* can be read */
+    bool is_held;               /* ready, and what is read is the live database's main file */
+    bool is_settling;           /* held, and a job brings it into a file of its own, step by step */
+    bool is_removed;            /* a job deletes it */
+    bool is_suspect;            /* a target found it damaged, or it cannot be read: nobody else gets it */
+    struct hf_copy_wants wants; /* what is asked of the job that prepares it */
+    bool is_prepared;           /* that job was started */
+    bool is_clean;              /* its result: `hold` reads a rewritten file, not the live database */
+    struct hf_throttle throttle;
     uint32_t users;
     uint64_t idle_ms; /* when the last user left */
     struct hf_held_info held;
@@ -226,6 +231,8 @@ struct hf_snapshots {
     struct copy *copies;
     uint32_t n_copies;
     uint64_t copy_not_before_ms;
+    uint64_t free_bytes_min;
+    bool is_doubted; /* a target refused a copy as damaged: the database is verified before the next one */
     struct hf_snapshot_request *requests; /* linked through impl, in order */
     struct hf_snapshot_reader *readers;
     /* source */
@@ -269,8 +276,12 @@ struct copy *hf_copies_making(const struct hf_snapshots *s);
 void hf_copies_work(struct hf_snapshots *s);
 /* Looks at the WAL behind a copy that is held. */
 void hf_copies_tick(struct hf_snapshots *s);
-/* Exactly n bytes of a ready copy; on the executor. HF_E_CORRUPT: the file is shorter. */
+/* Exactly n bytes of a ready copy; on the executor. HF_E_CORRUPT: the file is shorter, or a page is damaged. */
 HF_MUST_CHECK int hf_copies_read(struct copy *c, uint64_t offset, void *buf, size_t n);
+/* A read of a copy has failed with rc. */
+void hf_copies_unreadable(struct copy *c, int rc);
+/* Before the executors are closed. */
+void hf_copies_cancel(struct hf_snapshots *s);
 /* After the executor is gone. */
 void hf_copies_close(struct hf_snapshots *s);
 

@@ -5,6 +5,10 @@
  * who read go on; then the hold ends. It is the same copy before and after, byte for byte. A held copy that nobody has
  * to read any more just ends.
  *
+ * A copy for a backup, or of a file that is mostly free, is rewritten instead, with live rows only, and verified; the
+ * hold ends before anybody reads it. Of any other copy, each page is checked when it is read and the target recomputes
+ * the digest. The source verifies it in advance if the file has no checksums, or if a target has refused the last one.
+ *
  * Each copy is shared by everyone who reads from it, given to whoever asks next while it is recent enough, and deleted
  * when nobody uses it and keep_ms have passed. */
 #include "snapshot/internal.h"
@@ -14,6 +18,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+
+#define HOLD_RETRY_MS 20u /* while the scrub releases the database */
 
 static void free_copy(struct copy *c)
 {
@@ -44,6 +51,14 @@ struct copy *hf_copies_making(const struct hf_snapshots *s)
             return c;
     }
     return NULL;
+}
+
+/* Another file may have taken the place of the one that the copy is of: after an install, a repair or a rewrite. */
+static bool is_of_live_file(const struct copy *c)
+{
+    const char *live = c->s->events.live_path(c->s->events.data);
+
+    return live != NULL && strcmp(live, c->live) == 0;
 }
 
 /* ---- making -------------------------------------------------------------------------------------- */
@@ -84,10 +99,19 @@ static void make_run(struct hf_job *job)
     c->wal_bytes_before = hf_store_hold_wal_bytes(c->hold);
 }
 
+static void prepare_run(struct hf_job *job)
+{
+    struct copy *c = job->data;
+
+    c->rc = hf_store_hold_prepare(c->hold, c->path, c->wants, &c->throttle, &c->is_clean, c->why, sizeof(c->why));
+    if (c->rc == 0)
+        c->held.info.bytes = c->bytes = hf_store_hold_info(c->hold)->file_bytes;
+}
+
 /* Whether anybody waits for a copy that is not there. */
 static bool is_wanted(const struct hf_snapshots *s)
 {
-    return s->requests != NULL || hf_source_wants_copy(s);
+    return s->requests != NULL || s->is_doubted || hf_source_wants_copy(s);
 }
 
 static void abandon_run(struct hf_job *job)
@@ -127,25 +151,35 @@ static void remove_copy(struct copy *c)
     c->s->env->executor_submit(c->s->env, c->s->executor, &c->job);
 }
 
-/* Everybody who waits for this copy hears that there is none. */
-static void fail_copy(struct copy *c, int rc, const char *why)
+/* Fails every request and transfer that waits for a copy. */
+static void refuse_all(struct hf_snapshots *s, int rc, const char *why)
 {
-    struct hf_snapshots *s = c->s;
     struct hf_snapshot_request *req = s->requests, *next;
-    char text[256];
 
-    snprintf(text, sizeof(text), "%s", why);
-    HF_LOG_WARN(HF_COPY_LOG, "no local copy", "file=%s error=\"%s\"", c->path, text);
-    hf_counter_add(s->stats.copies_failed, 1);
     s->copy_not_before_ms = hf_snapshots_now(s) + HF_COPY_RETRY_MS;
-    remove_copy(c);
-    hf_source_copied(s, text);
+    s->is_doubted = false;
+    hf_source_copied(s, why);
     s->requests = NULL;
     for (; req != NULL; req = next) {
         next = req->impl;
         req->impl = NULL;
-        req->cb(req, rc, NULL, text);
+        req->cb(req, rc, NULL, why);
     }
+}
+
+static void fail_copy(struct copy *c)
+{
+    struct hf_snapshots *s = c->s;
+    char why[sizeof(c->why)];
+    int rc = c->rc;
+
+    snprintf(why, sizeof(why), "%s", c->why);
+    HF_LOG_WARN(HF_COPY_LOG, "no local copy", "file=%s error=\"%s\"", c->path, why);
+    hf_counter_add(s->stats.copies_failed, 1);
+    remove_copy(c);
+    refuse_all(s, rc, why);
+    if (rc == HF_E_CORRUPT && s->events.on_damaged != NULL)
+        s->events.on_damaged(s->events.data, why);
 }
 
 static void copy_ready(struct copy *c)
@@ -154,13 +188,17 @@ static void copy_ready(struct copy *c)
     uint64_t now = hf_snapshots_now(s);
 
     c->is_making = false;
-    c->is_ready = c->is_held = true;
+    c->is_ready = true;
+    c->is_held = !c->is_clean;
+    if (c->wants.is_verified)
+        s->is_doubted = false;
     c->ready_ms = c->idle_ms = now;
     /* If it is too old for somebody, the next one must wait for the store's next commit. */
     s->copy_not_before_ms = now + HF_COPY_RETRY_MS;
     hf_counter_add(s->stats.copies, 1);
-    HF_LOG_INFO(HF_COPY_LOG, "database held still", "index=%" PRIu64 " bytes=%" PRIu64 " ms=%" PRIu64,
-                c->held.info.index, c->held.info.bytes, now - c->started_ms);
+    HF_LOG_INFO(HF_COPY_LOG, c->is_clean ? "live rows copied" : "database held still",
+                "index=%" PRIu64 " bytes=%" PRIu64 " ms=%" PRIu64, c->held.info.index, c->held.info.bytes,
+                now - c->started_ms);
     hf_source_copied(s, NULL);
 }
 
@@ -172,15 +210,31 @@ static void make_done(struct hf_job *job)
     hf_snapshots_poke(c->s);
 }
 
-/* The job that held it still is done: what now. */
+/* On the second executor, because it may take minutes: the first one keeps serving the other copies. */
+static void start_preparing(struct copy *c)
+{
+    struct hf_snapshots *s = c->s;
+
+    c->is_prepared = true;
+    c->throttle.vfs = s->config.vfs;
+    c->throttle.fs = s->env->fs;
+    c->throttle.dir = s->config.dir;
+    c->throttle.free_bytes_min = s->free_bytes_min;
+    c->job = (struct hf_job){.data = c, .run = prepare_run, .done = make_done};
+    s->env->executor_submit(s->env, s->syncer, &c->job);
+}
+
+/* The job that held the database, or prepared the copy, is done. */
 static void go_on_making(struct copy *c)
 {
     c->has_result = false;
-    if (c->rc != 0) {
-        fail_copy(c, c->rc, c->why);
-    } else if (!is_wanted(c->s)) {
+    if (c->rc != 0 && c->rc != HF_E_CANCELED && is_of_live_file(c)) {
+        fail_copy(c);
+    } else if (c->rc != 0 || !is_wanted(c->s)) {
         HF_LOG_INFO(HF_COPY_LOG, "copy given up", "from=%s", c->live);
         remove_copy(c);
+    } else if (!c->is_prepared) {
+        start_preparing(c);
     } else {
         copy_ready(c);
     }
@@ -196,6 +250,8 @@ static void start_copy(struct hf_snapshots *s, const char *live)
     c->live = hf_strdup(live);
     c->hash = hf_file_hash_new();
     c->is_making = true;
+    c->wants.is_clean = s->requests != NULL;
+    c->wants.is_verified = s->is_doubted;
     c->started_ms = hf_snapshots_now(s);
     c->next = s->copies;
     s->copies = c;
@@ -323,6 +379,8 @@ static void go_on_settling(struct copy *c)
         HF_LOG_WARN(HF_COPY_LOG, "no local copy", "file=%s error=\"%s\"", c->path,
                     c->rc != 0 ? hf_strerror(c->rc) : "it takes too long");
     }
+    if (c->rc != 0)
+        hf_copies_unreadable(c, c->rc);
     end_hold(c);
 }
 
@@ -385,8 +443,10 @@ static void look_done(struct hf_job *job)
 
 void hf_copies_tick(struct hf_snapshots *s)
 {
-    struct copy *c = find_held(s);
+    struct copy *c = find_held(s), *making = hf_copies_making(s);
 
+    if (making != NULL && making->is_prepared)
+        hf_source_copy_progress(s);
     if (c == NULL || c->is_looking || c->is_settling)
         return;
     c->is_looking = true;
@@ -416,6 +476,8 @@ static void start_if_wanted(struct hf_snapshots *s)
 {
     uint64_t now = hf_snapshots_now(s);
     const char *live;
+    char why[256];
+    int rc;
 
     if (!is_wanted(s) || hf_copies_making(s) != NULL || s->n_copies >= HF_COPY_FILES_MAX)
         return;
@@ -423,24 +485,61 @@ static void start_if_wanted(struct hf_snapshots *s)
         hf_snapshots_poke_in(s, s->copy_not_before_ms - now);
         return;
     }
+    rc = s->events.may_hold != NULL ? s->events.may_hold(s->events.data, why, sizeof(why)) : 0;
     live = s->events.live_path(s->events.data);
-    if (live == NULL) {
+    if (rc == HF_E_AGAIN) {
+        hf_snapshots_poke_in(s, HOLD_RETRY_MS);
+    } else if (rc != 0) {
+        refuse_all(s, rc, why);
+    } else if (live == NULL) {
         s->copy_not_before_ms = now + HF_COPY_RETRY_MS;
         hf_snapshots_poke_in(s, HF_COPY_RETRY_MS);
-        return;
-    }
-    if (is_free_to_hold(s))
+    } else if (is_free_to_hold(s)) {
         start_copy(s, live);
+    }
+}
+
+bool hf_snapshots_release_database(struct hf_snapshots *s)
+{
+    bool is_free = !is_wanted(s);
+
+    for (struct copy *c = s->copies; c != NULL; c = c->next) {
+        if (is_free && c->is_held && !c->is_settling && c->users == 0)
+            remove_copy(c);
+        is_free = is_free && !c->is_making && !c->is_held && !c->is_removed;
+    }
+    return is_free;
+}
+
+bool hf_snapshots_has_old_copies(struct hf_snapshots *s)
+{
+    for (const struct copy *c = s->copies; c != NULL; c = c->next) {
+        if (!is_of_live_file(c)) {
+            hf_snapshots_poke(s);
+            return true;
+        }
+    }
+    return false;
+}
+
+void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes)
+{
+    s->free_bytes_min = free_bytes;
 }
 
 /* ---- sharing ------------------------------------------------------------------------------------- */
+
+static bool is_usable(const struct copy *c)
+{
+    return c->is_ready && !c->is_suspect && is_of_live_file(c);
+}
 
 struct copy *hf_copies_acquire(struct hf_snapshots *s, uint64_t at_least)
 {
     struct copy *best = NULL;
 
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (c->is_ready && !c->is_suspect && c->held.info.index >= at_least &&
+        if (is_usable(c) && c->held.info.index >= at_least &&
             (best == NULL || c->held.info.index > best->held.info.index))
             best = c;
     }
@@ -465,7 +564,7 @@ static void delete_unused(struct hf_snapshots *s)
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
         if (!c->is_ready || c->users != 0 || c->is_settling)
             continue;
-        if (!c->is_suspect && now - c->idle_ms < s->config.keep_ms && s->n_copies < HF_COPY_FILES_MAX)
+        if (is_usable(c) && now - c->idle_ms < s->config.keep_ms && s->n_copies < HF_COPY_FILES_MAX)
             hf_snapshots_poke_in(s, s->config.keep_ms - (now - c->idle_ms));
         else
             remove_copy(c);
@@ -477,7 +576,8 @@ static struct copy *recent_copy(struct hf_snapshots *s, uint64_t at_least)
     uint64_t now = hf_snapshots_now(s);
 
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
-        if (c->is_ready && !c->is_suspect && now - c->ready_ms <= s->config.keep_ms && c->held.info.index >= at_least)
+        if (is_usable(c) && c->wants.is_clean && now - c->ready_ms <= s->config.keep_ms &&
+            c->held.info.index >= at_least)
             return c;
     }
     return NULL;
@@ -511,6 +611,8 @@ void hf_copies_work(struct hf_snapshots *s)
 
     if (making != NULL && making->has_result)
         go_on_making(making);
+    else if (making != NULL && !is_wanted(s))
+        atomic_store(&making->throttle.is_canceled, true);
     for (struct copy *c = s->copies; c != NULL; c = c->next) {
         if (c->is_settling && c->has_result)
             go_on_settling(c);
@@ -549,6 +651,15 @@ int hf_copies_read(struct copy *c, uint64_t offset, void *buf, size_t n)
     return 0;
 }
 
+/* The verification that follows shows whether the damage is in the live database or in the file of the copy. */
+void hf_copies_unreadable(struct copy *c, int rc)
+{
+    c->is_suspect = true;
+    if (rc == HF_E_CORRUPT)
+        c->s->is_doubted = true;
+    hf_snapshots_poke(c->s);
+}
+
 /* ---- readers ------------------------------------------------------------------------------------- */
 
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
@@ -570,6 +681,11 @@ const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_
     return &r->held.info;
 }
 
+bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
+{
+    return r->copy != NULL && r->copy->is_clean;
+}
+
 static void reader_run(struct hf_job *job)
 {
     struct hf_snapshot_reader *r = job->data;
@@ -585,6 +701,8 @@ static void reader_done(struct hf_job *job)
     r->read = NULL;
     if (r->s == NULL || r->s->is_closing)
         return;
+    if (r->rc != 0)
+        hf_copies_unreadable(r->copy, r->rc);
     read->cb(read, r->rc, hf_slice(r->buf, r->rc == 0 ? r->got : 0));
 }
 
@@ -621,6 +739,12 @@ void hf_snapshot_reader_close(struct hf_snapshot_reader *r)
     hf_held_info_free(&r->held);
     hf_free(r->buf);
     hf_free(r);
+}
+
+void hf_copies_cancel(struct hf_snapshots *s)
+{
+    for (struct copy *c = s->copies; c != NULL; c = c->next)
+        atomic_store(&c->throttle.is_canceled, true);
 }
 
 void hf_copies_close(struct hf_snapshots *s)

@@ -309,6 +309,7 @@ void hf_snapshots_close(struct hf_snapshots *s)
     env = s->env;
     s->is_closing = true;
     atomic_store(&s->in.cancel, true);
+    hf_copies_cancel(s);
     env->unpost(env, &s->task);
     env->timer_stop(env, &s->tick);
     env->timer_stop(env, &s->retry);

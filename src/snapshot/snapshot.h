@@ -54,6 +54,11 @@ struct hf_snapshots_events {
     void *data;
     /* Where the live database is now. A copy shows what was committed last (at most about a second ago). */
     const char *(*live_path)(void *data);
+    /* Whether the database may be held now. HF_E_AGAIN: soon, ask again. Another error, with a reason: this node gives
+     * no copy. May be NULL. */
+    int (*may_hold)(void *data, char *why, size_t why_size);
+    /* The live database is damaged. May be NULL. */
+    void (*on_damaged)(void *data, const char *why);
     /* As source: the journal must keep everything from this index on while transfers run (R17); 0 = nothing now. */
     void (*on_pin)(void *data, uint64_t index);
     /* As source: `member` has verified and synced this copy: tell it to install (consensus sends InstallSnapshot).
@@ -94,7 +99,14 @@ void hf_snapshots_send(struct hf_snapshots *s, uint64_t member, uint64_t at_leas
 /* The member needs none any more (it caught up, was removed), or this node does not lead any more (member 0 = all). */
 void hf_snapshots_stop(struct hf_snapshots *s, uint64_t member);
 
-/* A local copy for reading by someone else (backup). cb once: rc 0 with a reader, else `why`. */
+/* Ends the hold of a copy that nobody uses. Returns whether the database is neither held nor wanted. */
+bool hf_snapshots_release_database(struct hf_snapshots *s);
+/* Whether a copy of an earlier database file still exists. Such a copy is deleted as soon as nobody reads it. */
+bool hf_snapshots_has_old_copies(struct hf_snapshots *s);
+/* A copy is rewritten only while the disk keeps this much free. */
+void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes);
+
+/* A verified local copy for a backup. cb once: rc 0 with a reader, else `why`. */
 struct hf_snapshot_reader;
 struct hf_snapshot_request {
     void *data;
@@ -104,6 +116,8 @@ struct hf_snapshot_request {
 };
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req);
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r);
+/* Whether the copy has live rows only. If the disk lacked the space for that, it is the database file as it is. */
+bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
 /* Read n bytes at offset on the executor; cb gets rc and the bytes (borrowed). One at a time for one reader. */
 struct hf_snapshot_read {
     void *data;

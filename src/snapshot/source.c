@@ -342,7 +342,7 @@ static void read_done(struct hf_job *job)
 
     t->is_reading = t->is_stale = false;
     if (t->rc != 0)
-        t->reading->is_suspect = true;
+        hf_copies_unreadable(t->reading, t->rc);
     if (!is_stale && !t->is_ended && !s->is_closing && t->rc == 0 && !t->is_hashing)
         send_read(t);
     s->tokens += (int64_t)t->reserved; /* what was not sent */
@@ -550,7 +550,7 @@ static void on_failed(struct transfer *t, const struct hf_transfer_wire *w)
     char why[HF_COPY_WHY_MAX + 32];
 
     if (w->reason == HF_TRANSFER_DAMAGED)
-        t->copy->is_suspect = true; /* perhaps it is ours that is damaged: the next try makes another */
+        t->copy->is_suspect = t->s->is_doubted = true; /* the damage may be this node's */
     snprintf(why, sizeof(why), "member %" PRIu64 ": %s", t->member, w->why);
     fail_transfer(t, NULL, why);
 }

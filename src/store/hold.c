@@ -22,6 +22,7 @@
  * The price is the WAL, which cannot start again from its beginning and grows by all that is committed meanwhile
  * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
  * hundreds of MiB at once would hold up the store for a second and more. */
+#include "store/hold.h"
 #include "store/closed_file.h"
 #include "store/pace.h"
 
@@ -31,7 +32,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOLD_CACHE_KIB  64
+#define HOLD_CACHE_KIB  512
 #define HOLD_ATTEMPTS   20 /* with a pause before each but the first few */
 #define HOLD_QUICK      3
 #define HOLD_PAUSE_MS   10
@@ -56,14 +57,14 @@ static int execute(sqlite3 *db, const char *sql)
 
 static int fail(const struct hf_store_hold *h, sqlite3 *db, int sqlite_rc, const char *doing)
 {
-    struct refusal r = {h->path, db, true, h->why, h->why_size};
+    struct refusal r = {h->path, db, false, h->why, h->why_size};
 
     return store_refuse_sqlite(&r, sqlite_rc, doing);
 }
 
 static int fail_source(const struct hf_store_hold *h, int err, const char *what)
 {
-    struct refusal r = {h->path, h->db, true, h->why, h->why_size};
+    struct refusal r = {h->path, h->db, false, h->why, h->why_size};
 
     return store_refuse(&r, err, what);
 }
@@ -72,7 +73,7 @@ static int fail_source(const struct hf_store_hold *h, int err, const char *what)
 static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
 {
     int rc = vfs_connect(h->path, out, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, h->vfs);
-    char sql[160];
+    char sql[200];
 
     if (rc != SQLITE_OK) {
         sqlite3_vfs *vfs = sqlite3_vfs_find(h->vfs);
@@ -85,7 +86,8 @@ static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
     sqlite3_busy_timeout(*out, STORE_BUSY_TIMEOUT_MS);
     sqlite3_db_config(*out, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof sql,
-             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA mmap_size = 0; PRAGMA cache_size = -%d",
+             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA mmap_size = 0; PRAGMA cache_size = -%d;"
+             "PRAGMA cell_size_check = ON",
              HOLD_CACHE_KIB);
     rc = execute(*out, sql);
     return rc == SQLITE_OK ? 0 : fail(h, *out, rc, "cannot read the state database");
@@ -175,7 +177,7 @@ static int check_header(struct hf_store_hold *h, int64_t pages, int64_t page_byt
 
 static int read_info(struct hf_store_hold *h)
 {
-    struct refusal r = {h->path, h->db, true, h->why, h->why_size};
+    struct refusal r = {h->path, h->db, false, h->why, h->why_size};
     int err = store_identify(&r, NULL);
 
     return err == 0 ? store_read_info(&r, &h->info) : err;
@@ -228,7 +230,7 @@ int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size
     HF_ASSERT(n <= INT32_MAX && offset + n <= h->info.file_bytes);
     rc = h->main->pMethods->xRead(h->main, buf, (int)n, (sqlite3_int64)offset);
     if (rc != SQLITE_OK)
-        return rc == SQLITE_IOERR_SHORT_READ ? HF_E_CORRUPT : store_translate(rc);
+        return rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS ? HF_E_CORRUPT : store_translate(rc);
     for (uint64_t at = HEADER_VERSIONS; at < HEADER_VERSIONS + 2; at++)
         if (at >= offset && at < offset + n)
             ((uint8_t *)buf)[at - offset] = 1;
@@ -240,20 +242,22 @@ uint64_t hf_store_hold_wal_bytes(struct hf_store_hold *h)
     sqlite3_file *wal = NULL;
     sqlite3_int64 size = 0;
 
-    if (sqlite3_file_control(h->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || !wal ||
-        !wal->pMethods || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
+    if (!h->writer || sqlite3_file_control(h->writer, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+        !wal || !wal->pMethods || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
         return 0;
     return (uint64_t)size;
 }
 
-void hf_store_hold_close(struct hf_store_hold *h)
+struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t why_size)
 {
-    int64_t pages;
-    bool was_held;
+    return (struct refusal){h->path, h->db, false, why, why_size};
+}
 
-    if (!h)
-        return;
-    was_held = h->main != NULL;
+static void release(struct hf_store_hold *h)
+{
+    bool was_held = h->writer && h->main;
+    int64_t pages;
+
     if (h->db && !sqlite3_get_autocommit(h->db))
         execute(h->db, "ROLLBACK");
     /* Brings the WAL's content into the database, as far as no reader is in the way, while the store goes on; its own
@@ -265,6 +269,34 @@ void hf_store_hold_close(struct hf_store_hold *h)
         execute(h->db, "ROLLBACK");
     sqlite3_close(h->db);
     sqlite3_close(h->writer);
+    h->db = h->writer = NULL;
+    h->main = NULL;
+}
+
+int hold_switch_to_file(struct hf_store_hold *h, const char *path, char *why, size_t why_size)
+{
+    struct refusal r;
+    int err;
+
+    release(h);
+    hf_store_info_free(&h->info);
+    hf_free(h->path);
+    h->path = hf_strdup(path);
+    r = hold_connection(h, why, why_size);
+    err = store_open_closed(&r, h->vfs);
+    h->db = r.db;
+    if (err == 0)
+        err = store_read_info(&r, &h->info);
+    if (err == 0 && sqlite3_file_control(h->db, "main", SQLITE_FCNTL_FILE_POINTER, &h->main) != SQLITE_OK)
+        err = store_refuse(&r, HF_E_IO, "cannot read the file");
+    return err;
+}
+
+void hf_store_hold_close(struct hf_store_hold *h)
+{
+    if (!h)
+        return;
+    release(h);
     hf_store_info_free(&h->info);
     hf_free(h->path);
     hf_free(h->vfs);

@@ -1,11 +1,12 @@
 /* backup.c: `holdfast backup`: chooses a node, reads a copy of its state (backup_fetch.h) into a file (backup_file.h);
  * and `holdfast backup verify`. */
-#include "tools/backup_fetch.h"
+#include "tools/backup_save.h"
 
 #include "base/mem.h"
 #include "store/store.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,7 +21,8 @@ static void print_help(void)
         "usage: holdfast backup --out FILE [options]\n"
         "       holdfast backup verify FILE [--tmp DIR] [--quiet] [--json]\n\n"
         "Writes the state of the cluster, as it is at one index, into FILE while the nodes serve. Every write that\n"
-        "was answered OK before is in it. The file is a zstd file with the SQLite database in it:\n"
+        "was answered OK before is in it, and no deleted data. The data is verified first; if a member's is damaged,\n"
+        "the next member is asked. The file is a zstd file with the SQLite database in it:\n"
         "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
         "      --out FILE              the file; it appears under this name when it is complete (until then\n"
         "                              FILE.part)\n"
@@ -29,6 +31,9 @@ static void print_help(void)
         "                              had, from the leader\n"
         "      --stale                 needs no leader: takes what the node has that is furthest, or the one of\n"
         "                              --node; writes that it has not heard of are missing\n"
+        "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the node\n"
+        "                              cannot (an older release, or a nearly full disk); default: beside FILE\n"
+        "      --raw                   save such a copy as it is, which needs no space but keeps deleted data\n"
         "      --level N               of compression, 1 to 19 (3)\n"
         "      --quiet                 no progress\n%s"
         "\nverify reads FILE, checks every sum in it, unpacks the database beside it (or into DIR) for a moment, has\n"
@@ -121,9 +126,9 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
 }
 
 struct plan {
-    const char *path, *node; /* node: NULL = whoever can */
-    int level;
-    bool replace, is_stale, is_quiet;
+    const char *node; /* NULL = whoever can */
+    bool is_stale;
+    struct hf_backup_target save;
 };
 
 /* Without a leader to ask, the node that is furthest has the most of what was acknowledged. */
@@ -143,41 +148,42 @@ static void put_furthest_first(const struct hf_tool *tool, struct candidate *lis
     }
 }
 
-static bool choose_source(const struct plan *plan, struct candidate *list, uint32_t n, struct hf_backup_source *source,
-                          struct hf_backup_info *info)
+/* With HF_BACKUP_SOURCE_FAILED another member is tried. */
+static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan *plan, const struct candidate *from)
 {
-    char why[700] = "";
+    struct hf_backup_source source = {.tool = tool, .node = from->address, .is_stale = plan->is_stale};
+    struct hf_backup_info info = {0};
+    enum hf_backup_outcome outcome = HF_BACKUP_SOURCE_FAILED;
+    char why[1024] = "";
+    uint64_t file_bytes = 0;
 
-    for (uint32_t i = 0; i < n; i++) {
-        source->node = list[i].address;
-        if (!plan->node && !plan->is_stale && !plan->is_quiet && list[i].is_leader)
-            fprintf(stderr, "holdfast: no follower can be asked: the leader %s gives the backup\n", source->node);
-        if (hf_backup_start(source, info, why, sizeof why)) {
-            if (plan->is_stale)
-                fprintf(stderr,
-                        "holdfast: --stale: this is what %s has, up to index %" PRIu64
-                        "; writes behind it that were answered OK, if any, are missing\n",
-                        source->node, info->index);
-            return true;
-        }
-        fprintf(stderr, "holdfast: %s\n", why);
+    if (!plan->node && !plan->is_stale && !plan->save.is_quiet && from->is_leader)
+        fprintf(stderr, "holdfast: no follower can be asked: the leader %s gives the backup\n", source.node);
+    if (hf_backup_start(&source, &info, why, sizeof why)) {
+        if (plan->is_stale)
+            fprintf(stderr,
+                    "holdfast: --stale: this is what %s has, up to index %" PRIu64
+                    "; writes behind it that were answered OK, if any, are missing\n",
+                    source.node, info.index);
+        hf_tool_catch_signals();
+        outcome = hf_backup_save(&source, &plan->save, &info, &file_bytes, why, sizeof why);
+        hf_backup_end(&source);
     }
-    return false;
+    if (outcome == HF_BACKUP_SAVED)
+        print_result(tool, source.node, plan->save.path, &info, file_bytes);
+    else
+        fprintf(stderr, "holdfast: %s\n", why);
+    return outcome;
 }
 
 static int run_backup(struct hf_tool *tool, const struct plan *plan)
 {
     struct candidate list[CANDIDATES_MAX];
-    struct hf_backup_source source = {.tool = tool, .is_stale = plan->is_stale};
-    struct hf_backup_info info = {0};
-    struct hf_backup_writer *writer;
-    struct hf_tool_progress progress;
-    char why[700] = "";
-    uint64_t file_bytes = 0;
+    enum hf_backup_outcome outcome = HF_BACKUP_SOURCE_FAILED;
     uint32_t n = 0;
     int code;
 
-    if (!hf_tool_may_write(plan->path, plan->replace))
+    if (!hf_tool_may_write(plan->save.path, plan->save.replace))
         return HF_TOOL_FAILED;
     if (plan->node) {
         add_candidate(list, &n, plan->node, false);
@@ -188,27 +194,15 @@ static int run_backup(struct hf_tool *tool, const struct plan *plan)
         if (plan->is_stale)
             put_furthest_first(tool, list, n);
     }
-    if (!choose_source(plan, list, n, &source, &info))
-        return HF_TOOL_FAILED;
-    code = HF_TOOL_FAILED;
-    if (hf_backup_create(plan->path, &info, plan->level, &writer, why, sizeof why) == 0) {
-        bool is_read;
-
-        hf_tool_catch_signals();
-        hf_tool_progress_begin(&progress, "backing up", info.bytes, true, plan->is_quiet);
-        is_read = hf_backup_fetch(&source, writer, &progress, why, sizeof why);
-        hf_tool_progress_end(&progress);
-        if (!is_read)
-            hf_backup_abandon(writer);
-        else if (hf_backup_finish(writer, plan->replace, &file_bytes, why, sizeof why) == 0)
-            code = HF_TOOL_OK;
+    for (uint32_t i = 0; i < n && outcome == HF_BACKUP_SOURCE_FAILED && !hf_tool_is_stopped(); i++) {
+        if (i > 0) { /* nothing needs cleaning up while a node prepares its copy */
+            signal(SIGINT, SIG_DFL);
+            signal(SIGTERM, SIG_DFL);
+            signal(SIGHUP, SIG_DFL);
+        }
+        outcome = take_from(tool, plan, &list[i]);
     }
-    hf_backup_end(&source);
-    if (code == HF_TOOL_OK)
-        print_result(tool, source.node, plan->path, &info, file_bytes);
-    else
-        fprintf(stderr, "holdfast: %s\n", why);
-    return code;
+    return outcome == HF_BACKUP_SAVED ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
 /* ---- verify ------------------------------------------------------------------------------------------------ */
@@ -325,7 +319,7 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
-    const char *tmp = NULL, *words[2] = {0};
+    const char *words[2] = {0};
     bool is_verify;
     uint64_t level = LEVEL_DEFAULT;
     uint32_t n = 0;
@@ -334,11 +328,11 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         int taken = hf_tool_option(tool, argc, argv, &i);
 
         if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--out", &plan.path);
+            taken = hf_tool_value(argc, argv, &i, "--out", &plan.save.path);
         if (taken == 0)
             taken = hf_tool_value(argc, argv, &i, "--node", &plan.node);
         if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--tmp", &tmp);
+            taken = hf_tool_value(argc, argv, &i, "--tmp", &plan.save.tmp);
         if (taken == 0)
             taken = hf_tool_number(argc, argv, &i, "--level", 1, LEVEL_MAX, &level);
         if (taken < 0)
@@ -346,20 +340,22 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         if (taken > 0)
             continue;
         if (strcmp(argv[i], "--force") == 0)
-            plan.replace = true;
+            plan.save.replace = true;
+        else if (strcmp(argv[i], "--raw") == 0)
+            plan.save.is_raw_allowed = true;
         else if (strcmp(argv[i], "--stale") == 0)
             plan.is_stale = true;
         else if (strcmp(argv[i], "--quiet") == 0)
-            plan.is_quiet = true;
+            plan.save.is_quiet = true;
         else if (argv[i][0] == '-' || n == 2)
             return hf_tool_unknown(argc, argv, i, "backup", print_help);
         else
             words[n++] = argv[i];
     }
     is_verify = n > 0 && strcmp(words[0], "verify") == 0;
-    if (is_verify && n == 2 && !plan.path && !plan.node)
-        return run_verify(tool, words[1], tmp, plan.is_quiet);
-    if (n > 0 || !plan.path) {
+    if (is_verify && n == 2 && !plan.save.path && !plan.node)
+        return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
+    if (n > 0 || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;
     }
@@ -367,6 +363,6 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         hf_tool_change_server(tool, plan.node);
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
-    plan.level = (int)level;
+    plan.save.level = (int)level;
     return run_backup(tool, &plan);
 }

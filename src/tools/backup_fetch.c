@@ -137,6 +137,7 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
     }
     b->id = hf_tool_uint(reply, "id");
     b->bytes = info->bytes = hf_tool_uint(reply, "bytes");
+    b->is_clean = hf_tool_uint(reply, "live-only") != 0;
     b->chunk = CHUNK_FIRST;
     info->index = hf_tool_uint(reply, "index");
     info->term = hf_tool_uint(reply, "term");
@@ -242,8 +243,8 @@ static void adapt_chunk(struct hf_backup_source *b)
         b->chunk /= 2;
 }
 
-static bool take_chunk(struct hf_backup_source *b, struct hf_backup_writer *writer, const redisReply *reply, char *why,
-                       size_t why_size)
+static bool take_chunk(struct hf_backup_source *b, const struct hf_backup_sink *sink, const redisReply *reply,
+                       char *why, size_t why_size)
 {
     uint64_t n = b->lengths[0];
 
@@ -265,13 +266,13 @@ static bool take_chunk(struct hf_backup_source *b, struct hf_backup_writer *writ
     b->n_lengths--;
     memmove(b->lengths, b->lengths + 1, b->n_lengths * sizeof b->lengths[0]);
     adapt_chunk(b);
-    if (hf_backup_write(writer, reply->str, reply->len, why, why_size) != 0)
+    if (sink->write(sink->data, reply->str, reply->len, why, why_size) != 0)
         return false;
     b->done += reply->len;
     return true;
 }
 
-bool hf_backup_fetch(struct hf_backup_source *b, struct hf_backup_writer *writer, struct hf_tool_progress *progress,
+bool hf_backup_fetch(struct hf_backup_source *b, const struct hf_backup_sink *sink, struct hf_tool_progress *progress,
                      char *why, size_t why_size)
 {
     unsigned n_broken = 0;
@@ -290,7 +291,7 @@ bool hf_backup_fetch(struct hf_backup_source *b, struct hf_backup_writer *writer
                 return false;
             continue;
         }
-        is_taken = take_chunk(b, writer, answer, why, why_size);
+        is_taken = take_chunk(b, sink, answer, why, why_size);
         freeReplyObject(answer);
         if (!is_taken)
             return false;

@@ -11,6 +11,8 @@ struct hf_backup_source {
     struct hf_tool *tool;
     const char *node; /* HOST:PORT */
     bool is_stale;    /* what the node has, without asking a leader how far that must reach */
+    /* Set by hf_backup_start: the node has verified the copy, and it contains live data only. */
+    bool is_clean;
     /* private */
     redisContext *link;
     uint64_t id, bytes, asked, done;
@@ -21,8 +23,13 @@ struct hf_backup_source {
 
 /* Has the node make a copy and describes it in *info. False: why says. */
 bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, char *why, size_t why_size);
+/* Where the bytes go, in order. write returns 0, or -1 with a reason. */
+struct hf_backup_sink {
+    void *data;
+    int (*write)(void *data, const void *bytes, size_t n, char *why, size_t why_size);
+};
 /* Reads all of it. False: why says. */
-bool hf_backup_fetch(struct hf_backup_source *b, struct hf_backup_writer *writer, struct hf_tool_progress *progress,
+bool hf_backup_fetch(struct hf_backup_source *b, const struct hf_backup_sink *sink, struct hf_tool_progress *progress,
                      char *why, size_t why_size);
 /* Lets go of the copy and the connection; also after an error. */
 void hf_backup_end(struct hf_backup_source *b);

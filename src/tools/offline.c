@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "store/store.h"
+#include "store/scrub.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>
@@ -203,29 +203,48 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
 
 static void print_inspect_help(void)
 {
-    printf(
-        "usage: holdfast inspect --dir DIR [--json]\n\n"
-        "Tells what a data directory holds: whose it is, how far its journal goes, the members it knows, its state.\n"
-        "Changes nothing. The node must not run on it.\n\n"
-        "Exit status: 0 sound as far as a look can tell; 1 damaged, unfinished, locked, or no data directory (said\n"
-        "on stderr, with what repairs it); 2 wrong usage.\n");
+    printf("usage: holdfast inspect --dir DIR [--quick] [--quiet] [--json]\n\n"
+           "Shows what a data directory holds: whose it is, how far its journal goes, the members it knows, its\n"
+           "state. Verifies the journal and every page of the database, and recomputes the digest from the rows.\n"
+           "Changes nothing, also after a crash. The node must not run on it.\n\n"
+           "      --quick                 do not verify the pages and rows of the database\n"
+           "      --quiet                 no progress\n\n"
+           "Exit status: 0 no damage found; 1 damaged, unfinished, locked, or no data directory (reported on stderr,\n"
+           "with what repairs it); 2 wrong usage.\n");
 }
 
-static void look_at_state(const struct hf_offline_summary *s, struct hf_store_info *state, bool *has_state, char *why,
-                          size_t why_size)
+static bool show_progress(void *data, uint64_t done, uint64_t total)
 {
-    char wal[sizeof s->state_path + 8];
+    struct hf_tool_progress *p = data;
+
+    p->total = total;
+    hf_tool_progress_step(p, done);
+    return true;
+}
+
+/* A node that has just begun to join may have no database yet. */
+static bool has_database(const struct hf_offline_summary *s)
+{
     struct stat st;
 
-    *has_state = false;
-    why[0] = 0;
-    snprintf(wal, sizeof wal, "%s-wal", s->state_path);
-    if (!*s->state_path || access(s->state_path, F_OK) != 0)
-        return;
-    if (stat(wal, &st) == 0 && st.st_size > 0)
-        snprintf(why, why_size, "more than in the file itself: its node did not stop cleanly (%s)", wal);
-    else
-        *has_state = hf_store_inspect(s->state_path, NULL, state, why, why_size) == 0;
+    return *s->state_path && stat(s->state_path, &st) == 0 && (st.st_size > 0 || s->marker_index > 0);
+}
+
+static int check_state(const struct hf_offline_summary *s, bool is_quick, bool is_quiet, struct hf_store_info *state,
+                       char *why, size_t why_size)
+{
+    struct hf_tool_progress progress;
+    int rc;
+
+    hf_tool_progress_begin(&progress, "checking", 0, true, is_quiet || is_quick);
+    rc = hf_store_scrub_stopped(s->state_path, is_quick, state, show_progress, &progress, why, why_size);
+    hf_tool_progress_end(&progress);
+    if (rc == 0 && state->meta.applied_index < s->marker_index) { /* SQLite ignores a WAL from its first bad frame on */
+        snprintf(why, why_size, "%s: damaged: it ends at index %" PRIu64 ", but index %" PRIu64 " was committed to it",
+                 s->state_path, state->meta.applied_index, s->marker_index);
+        rc = HF_E_CORRUPT;
+    }
+    return rc;
 }
 
 int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
@@ -235,8 +254,8 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     struct hf_tool_world world;
     const char *dir = NULL;
     char why[HF_WHY_BYTES] = "", state_why[HF_WHY_BYTES] = "";
-    bool has_state;
-    int rc;
+    bool has_state = false, is_quick = false, is_quiet = false;
+    int rc, state_rc = 0;
 
     for (int i = 1; i < argc; i++) {
         int taken = hf_tool_option(tool, argc, argv, &i);
@@ -245,7 +264,13 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
             taken = hf_tool_value(argc, argv, &i, "--dir", &dir);
         if (taken < 0)
             return HF_TOOL_USAGE;
-        if (taken == 0)
+        if (taken > 0)
+            continue;
+        if (strcmp(argv[i], "--quick") == 0)
+            is_quick = true;
+        else if (strcmp(argv[i], "--quiet") == 0)
+            is_quiet = true;
+        else
             return hf_tool_unknown(argc, argv, i, "inspect", print_inspect_help);
     }
     if (!dir) {
@@ -256,7 +281,10 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
         return HF_TOOL_FAILED;
     rc = hf_offline_look(world.env, dir, &s, why, sizeof why);
     hf_tool_world_close(&world);
-    look_at_state(&s, &state, &has_state, state_why, sizeof state_why);
+    if (has_database(&s)) {
+        state_rc = check_state(&s, is_quick, is_quiet, &state, state_why, sizeof state_why);
+        has_state = state_rc == 0;
+    }
     if (rc == 0)
         why[0] = 0;
     if (tool->style == HF_TOOL_JSON) {
@@ -273,7 +301,12 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     hf_store_info_free(&state);
     if (rc != 0)
         fprintf(stderr, "holdfast: %s\n", why);
-    return rc == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (state_rc != 0)
+        fprintf(stderr, "holdfast: %s%s\n", state_why,
+                state_rc != HF_E_CORRUPT ? ""
+                                         : ". In a cluster, start the node and run holdfast check: the node fetches a "
+                                           "copy from another member. A single node needs holdfast restore");
+    return rc == 0 && state_rc == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
 /* ---- recover ---------------------------------------------------------------------------------------------- */

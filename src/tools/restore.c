@@ -9,7 +9,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "datadir/identity.h"
-#include "store/store.h"
+#include "store/scrub.h"
 #include "uv/uv_env.h"
 
 #include <errno.h>
@@ -118,6 +118,34 @@ struct plan {
     bool is_quiet;
 };
 
+static bool is_going_on(void *data, uint64_t done, uint64_t total)
+{
+    (void)data;
+    (void)done;
+    (void)total;
+    return !hf_tool_is_stopped();
+}
+
+/* A backup of an earlier release, or one made with --raw, has the free pages of its node. If the disk lacks the space
+ * for a rewrite, they stay. */
+static int shrink(const char *state, char *why, size_t why_size)
+{
+    char *live = hf_asprintf("%s.live", state), reason[128];
+    int rc = 0;
+
+    hf_tool_remove_database(live);
+    if (hf_store_is_mostly_free(state)) {
+        rc = hf_store_clean(state, live, is_going_on, NULL, why, why_size);
+        if (rc == 0 && (chmod(live, 0600) != 0 || rename(live, state) != 0)) {
+            snprintf(why, why_size, "cannot rename %s: %s", live, strerror_r(errno, reason, sizeof reason));
+            rc = HF_E_IO;
+        }
+        hf_tool_remove_database(live);
+    }
+    hf_free(live);
+    return rc == HF_E_NOSPC ? 0 : rc;
+}
+
 static int unpack(const struct plan *plan, const char *state, struct hf_backup_info *info, char *why, size_t why_size)
 {
     int rc;
@@ -125,7 +153,9 @@ static int unpack(const struct plan *plan, const char *state, struct hf_backup_i
     hf_tool_remove_database(state);
     rc = hf_backup_unpack(plan->file, state, info, plan->is_quiet, why, why_size);
     hf_crash_point("restore-unpacked");
-    return rc != 0 ? rc : hf_backup_check(plan->file, state, info, plan->is_quiet, why, why_size);
+    if (rc == 0)
+        rc = hf_backup_check(plan->file, state, info, plan->is_quiet, why, why_size);
+    return rc != 0 ? rc : shrink(state, why, why_size);
 }
 
 static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state,

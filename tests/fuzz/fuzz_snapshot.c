@@ -96,6 +96,19 @@ const struct hf_store_info *hf_store_hold_info(const struct hf_store_hold *h)
     return &h->info;
 }
 
+int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struct hf_copy_wants wants,
+                          struct hf_throttle *t, bool *is_clean, char *why, size_t why_size)
+{
+    (void)h;
+    (void)clean_path;
+    (void)wants;
+    (void)t;
+    (void)why;
+    (void)why_size;
+    *is_clean = false;
+    return 0;
+}
+
 int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size_t n)
 {
     (void)h;
@@ -251,7 +264,12 @@ static void feed(struct hf_snapshots *s, struct hf_sim_world *world, struct hf_r
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hf_snapshots_config config = {.dir = "n", .chunk_bytes = 1024, .window_bytes = WINDOW};
-    struct hf_snapshots_events events = {NULL, live_path, on_pin, on_delivered, on_send_failed, may_receive};
+    struct hf_snapshots_events events = {.data = NULL,
+                                         .live_path = live_path,
+                                         .on_pin = on_pin,
+                                         .on_delivered = on_delivered,
+                                         .on_send_failed = on_send_failed,
+                                         .may_receive = may_receive};
     struct hf_reader in = hf_reader(hf_slice(data, size));
     struct hf_sim_world *world = hf_sim_world_new(1);
     struct hf_sim_node *node = hf_sim_node_new(world, 0);

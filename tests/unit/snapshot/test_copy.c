@@ -534,6 +534,37 @@ START_TEST(test_damaged_copy_is_given_to_nobody_else)
 }
 END_TEST
 
+/* R66: the source of a refused copy verifies its own database. */
+START_TEST(test_refused_copy_makes_the_source_verify_itself)
+{
+    struct node *a = start(0), *b = start(1);
+
+    fake_store.live[0].is_damaged = true;
+    fake_store.live[1].verify_rc = HF_E_CORRUPT;
+    send_to(a, b, 1);
+    ck_assert(run_until(20 * SECONDS, has_failed));
+    run(20 * SECONDS);
+    ck_assert_uint_eq(counter(a, "snapshot_copies_failed_total", NULL), 1);
+    ck_assert_int_eq(fake_store.holds_open, 0);
+}
+END_TEST
+
+/* A copy for a member is not verified in advance, so a backup cannot share it. */
+START_TEST(test_backup_does_not_share_an_unverified_copy)
+{
+    struct node *a = start(0), *b = start(1);
+    struct asked backup;
+
+    fake_store.live[0].is_damaged = true;
+    send_to(a, b, 1);
+    ck_assert(run_until(20 * SECONDS, is_delivered));
+    ask(a, &backup);
+    run(5 * SECONDS);
+    ck_assert_int_eq(backup.answers, 1);
+    ck_assert_int_eq(backup.rc, HF_E_CORRUPT);
+}
+END_TEST
+
 /* Closing at any moment: nothing leaks, nothing is called, no file stays. */
 START_TEST(test_close_at_any_moment)
 {
@@ -638,6 +669,8 @@ Suite *copy_suite(void)
     tcase_add_test(t, test_copy_waits_until_there_is_a_live_database);
     tcase_add_test(t, test_copy_that_cannot_be_read_fails_the_transfer_and_is_not_used_again);
     tcase_add_test(t, test_damaged_copy_is_given_to_nobody_else);
+    tcase_add_test(t, test_refused_copy_makes_the_source_verify_itself);
+    tcase_add_test(t, test_backup_does_not_share_an_unverified_copy);
     tcase_add_test(t, test_close_at_any_moment);
     tcase_add_test(t, test_left_overs_are_removed_and_nothing_else);
     tcase_add_test(t, test_left_over_that_cannot_be_removed_stops_the_start);

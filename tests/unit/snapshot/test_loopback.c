@@ -145,7 +145,12 @@ static void open_end(struct end *e, struct hf_env *env, uint64_t id, const struc
 {
     struct hf_peers_config peers = {.message_bytes_max = 64u << 20};
     struct hf_peers_events peer_events = {e, on_hello, on_refused, on_link_up, on_link_down, on_message, on_progress};
-    struct hf_snapshots_events events = {e, live_path, on_pin, on_delivered, on_send_failed, may_receive};
+    struct hf_snapshots_events events = {.data = e,
+                                         .live_path = live_path,
+                                         .on_pin = on_pin,
+                                         .on_delivered = on_delivered,
+                                         .on_send_failed = on_send_failed,
+                                         .may_receive = may_receive};
     struct hf_snapshots_config config = *settings;
     char why[256] = "";
 
