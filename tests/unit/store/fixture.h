@@ -74,6 +74,7 @@ Suite *suite_rest(void);
 Suite *suite_copy(void);
 Suite *suite_scrub(void);
 Suite *suite_vfs(void);
+Suite *suite_rewrite(void);
 Suite *suite_pause(void);
 Suite *suite_random(void);
 Suite *suite_items(void);
