@@ -295,10 +295,13 @@ struct hf_operator_ops {
     /* nodes are named by name or id; replies "+OK ..." with what was done, or an error that says why not. */
     void (*member)(void *data, struct hf_operation *op, enum hf_member_op what, struct hf_slice node,
                    struct hf_slice other);
-    /* START: a map with id, index, term, bytes, digest (hex), level, read-index. READ: a bulk. END: OK. */
+    /* START: a map with id, index, term, bytes, digest (hex), level, read-index, live-only. READ: a bulk. */
     void (*backup_start)(void *data, struct hf_operation *op, bool is_stale);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
+    /* HF.CHECK START: the number of the check. STATUS: a map. */
+    void (*check_start)(void *data, struct hf_operation *op);
+    void (*check_status)(void *data, struct hf_operation *op);
     /* CONFIG SET: n pairs, all or nothing. */
     void (*config_set)(void *data, struct hf_operation *op, const struct hf_slice *names, const struct hf_slice *values,
                        uint32_t n);

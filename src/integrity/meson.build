@@ -8,6 +8,7 @@ integrity_files = files(
   'integrity.c',
   'trail.c',
   'unconfirmed.c',
+  'scrub.c',
 )
 integrity_deps = [base_dep, apply_dep, consensus_dep, datadir_dep, peer_dep, snapshot_dep, store_dep]
 integrity_lib = static_library('hf_integrity', integrity_files, include_directories: inc, dependencies: integrity_deps)

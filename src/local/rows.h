@@ -9,6 +9,7 @@ extern const struct hf_command hf_commands_server[];
 extern const struct hf_command hf_commands_import[];
 extern const struct hf_command hf_commands_compact[];
 extern const struct hf_command hf_commands_member[];
+extern const struct hf_command hf_commands_check[];
 extern const struct hf_command hf_commands_pubsub[];
 extern const struct hf_command hf_commands_unwatch[];
 extern const struct hf_command hf_commands_consistency[];

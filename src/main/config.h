@@ -73,6 +73,7 @@ struct hf_config {
     /* integrity */
     bool auto_compact, auto_repair;
     uint64_t auto_repair_limit;
+    uint64_t scrub_period_s, scrub_rate;
     /* where it came from */
     char *config_file;         /* "" or the absolute path */
     struct hf_buf users;       /* its lines "user NAME RULE...", each at its own place among empty lines */

@@ -227,5 +227,10 @@ const struct hf_setting hf_settings_table[] = {
      "whether this node replaces damaged or lost data with a copy from the other members; see docs/integrity.md"},
     {"auto-repair-limit", NUMBER, AT(auto_repair_limit), "3", 0, HF_REPAIRS_LIMIT_MAX, LIVE, NULL, NULL, NULL,
      "maximum number of automatic repairs of this node in 24 hours; further damage is only reported. 0 = no limit"},
+    {"scrub-period", SECONDS, AT(scrub_period_s), "86400", 0, 31536000, CLUSTER, NULL, NULL, NULL,
+     "time from the start of one scrub to the next; a scrub verifies all data on this node's disk. 0 = only by "
+     "holdfast check"},
+    {"scrub-rate", BYTES, AT(scrub_rate), "32mb", 0, 1024 * GB, CLUSTER, NULL, NULL, NULL,
+     "bytes a second that a scrub reads, unless the write-ahead log grows quickly meanwhile; 0 = unlimited"},
 };
 const size_t hf_n_settings = sizeof hf_settings_table / sizeof hf_settings_table[0];

@@ -192,6 +192,11 @@ static struct hf_repair_policy repair_policy(const struct hf_config *c)
     return (struct hf_repair_policy){.is_enabled = c->auto_repair, .limit = (uint32_t)c->auto_repair_limit};
 }
 
+static struct hf_scrub_policy scrub_policy(const struct hf_config *c)
+{
+    return (struct hf_scrub_policy){.period_ms = c->scrub_period_s * 1000, .rate_bytes = c->scrub_rate};
+}
+
 /* Everything that can change while the node runs, put where it takes effect; what did not change does no harm. */
 static void apply_live(struct server *s)
 {
@@ -206,6 +211,8 @@ static void apply_live(struct server *s)
         hf_snapshots_set_rate(hf_node_snapshots(s->node), s->config.transfer_rate);
         hf_state_set_rewrite_policy(hf_node_state(s->node),
                                     &(struct hf_rewrite_policy){.is_automatic = s->config.auto_compact});
+        hf_scrub_set_policy(hf_node_scrub(s->node), scrub_policy(&s->config));
+        hf_snapshots_set_free_min(hf_node_snapshots(s->node), s->config.free_disk_min);
         hf_space_set_min(hf_node_space(s->node), s->config.free_disk_min);
         hf_state_set_commit_interval(hf_node_state(s->node), s->config.commit_interval_ms);
         hf_state_set_commit_log_bytes(hf_node_state(s->node), s->config.journal_max_bytes / 4);
@@ -663,6 +670,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
         .snapshot_rate = c->transfer_rate,
         .repair = repair_policy(c),
         .rewrite = {.is_automatic = c->auto_compact},
+        .scrub = scrub_policy(c),
         .settings = &s->settings_ops,
         .status = new_status,
         .status_data = s,

@@ -30,6 +30,7 @@ struct hf_node {
     struct hf_rights *rights;
     struct hf_space *space;
     struct hf_snapshots *snapshots;
+    struct hf_scrub *scrub;
     struct hf_operator *operator;
     struct hf_operator_ops operator_ops;
     struct hf_compaction *compaction;
@@ -354,7 +355,29 @@ static void on_state_failed(void *data, int err, const char *why)
 
 static const char *live_path(void *data)
 {
-    return hf_state_path(((struct hf_node *)data)->state);
+    struct hf_node *node = data;
+
+    return hf_integrity_is_state_bad(node->integrity) ? NULL : hf_state_path(node->state);
+}
+
+static int may_hold_for_copy(void *data, char *why, size_t why_size)
+{
+    struct hf_node *node = data;
+
+    if (!hf_integrity_is_state_bad(node->integrity))
+        return hf_scrub_yield(node->scrub) ? 0 : HF_E_AGAIN;
+    snprintf(why, why_size, "%s", hf_integrity_fault(node->integrity)->why);
+    return HF_E_CORRUPT;
+}
+
+static bool may_hold_for_scrub(void *data)
+{
+    return hf_snapshots_release_database(((struct hf_node *)data)->snapshots);
+}
+
+static void on_source_damaged(void *data, const char *why)
+{
+    hf_scrub_report(((struct hf_node *)data)->scrub, why);
 }
 
 static void on_pin(void *data, uint64_t index)
@@ -524,6 +547,8 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                      .on_failed = on_consensus_failed};
     struct hf_snapshots_events sne = {.data = node,
                                       .live_path = live_path,
+                                      .may_hold = may_hold_for_copy,
+                                      .on_damaged = on_source_damaged,
                                       .on_pin = on_pin,
                                       .on_delivered = on_delivered,
                                       .on_send_failed = on_send_failed,
@@ -533,6 +558,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                       .rate_bytes = config->snapshot_rate,
                                       .chunk_bytes = config->snapshot_chunk_bytes,
                                       .window_bytes = config->snapshot_window_bytes};
+    struct hf_scrub_events sce = {.data = node, .live_path = live_path, .may_hold = may_hold_for_scrub};
     struct hf_dispatch_config dc = config->dispatch;
     struct hf_state_events se = {.data = node,
                                  .on_durable = on_durable,
@@ -600,6 +626,11 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     parts.snapshots = node->snapshots;
     node->healer = hf_healer_open(env, &parts, &he, stats);
     hf_healer_on_durable(node->healer, meta.applied_index);
+    hf_snapshots_set_free_min(node->snapshots, config->free_bytes_min);
+    node->scrub = hf_scrub_open(env, &(struct hf_scrub_config){node->dir, config->state.store.vfs, config->scrub}, &sce,
+                                node->consensus, node->integrity, stats);
+    oc.scrub = node->scrub;
+    oc.integrity = node->integrity;
     rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, hf_state_time_ms(node->state),
                           &node->proposer);
     if (rc == 0)
@@ -704,6 +735,7 @@ void hf_node_close(struct hf_node *node)
     hf_space_close(node->space);
     if (node->consensus)
         hf_consensus_close(node->consensus);
+    hf_scrub_close(node->scrub);
     if (node->snapshots)
         hf_snapshots_close(node->snapshots);
     if (node->state)
@@ -766,6 +798,11 @@ struct hf_compaction *hf_node_compaction(struct hf_node *node)
     return node->compaction;
 }
 
+struct hf_scrub *hf_node_scrub(struct hf_node *node)
+{
+    return node->scrub;
+}
+
 struct hf_space *hf_node_space(struct hf_node *node)
 {
     return node->space;
@@ -817,6 +854,7 @@ static struct status_block *new_status_block(struct hf_node *node)
 
     hf_integrity_put_info(node->integrity, &lines);
     hf_compare_put_info(node->compare, &lines);
+    hf_scrub_put_info(node->scrub, &lines);
     b = hf_calloc(1, sizeof *b + lines.len);
     b->status.integrity = hf_slice(memcpy(b->integrity, lines.data, lines.len), lines.len);
     hf_buf_free(&lines);

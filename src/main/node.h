@@ -12,6 +12,7 @@
 #include "datadir/repairs.h"
 #include "dispatch/dispatch.h"
 #include "integrity/integrity.h"
+#include "integrity/scrub.h"
 #include "operate/operate.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"
@@ -30,6 +31,7 @@ struct hf_node_config {
     struct hf_operator_config operate;
     struct hf_repair_policy repair;
     struct hf_rewrite_policy rewrite;
+    struct hf_scrub_policy scrub;
     const struct hf_settings_ops *settings; /* how CONFIG SET takes effect; borrowed. NULL: it is refused */
     /* A self-contained hf_malloc'ed snapshot for INFO and the like; the reader frees it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
@@ -68,6 +70,7 @@ struct hf_snapshots *hf_node_snapshots(struct hf_node *node);
 struct hf_compaction *hf_node_compaction(struct hf_node *node);
 struct hf_space *hf_node_space(struct hf_node *node);
 struct hf_integrity *hf_node_integrity(struct hf_node *node);
+struct hf_scrub *hf_node_scrub(struct hf_node *node);
 /* A status of what is known here, as one hf_malloc'ed block (strings inside); the caller frees it. */
 struct hf_node_status *hf_node_status_new(struct hf_node *node);
 

@@ -2,6 +2,7 @@
  *
  *   operate.c   the seam; members and leadership (consensus answers); the feature level
  *   backup.c    backups: local copies that a client reads in chunks
+ *   check.c     HF.CHECK
  *   setting.c   CONFIG SET: what each setting's way is, and what it does when it is applied
  *   awaited.c   the setting that is asked of the leader before clients are served
  *   password.c  this node's requirepass in the replicated state
@@ -90,6 +91,10 @@ void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, ui
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);
 void hf_operate_backups_open(struct hf_operator *o, struct hf_stats *stats);
 void hf_operate_backups_close(struct hf_operator *o);
+
+/* check.c */
+void hf_operate_check_start(void *data, struct hf_operation *op);
+void hf_operate_check_status(void *data, struct hf_operation *op);
 
 /* setting.c */
 void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *names,

@@ -197,6 +197,8 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
                                       .backup_start = hf_operate_backup_start,
                                       .backup_read = hf_operate_backup_read,
                                       .backup_end = hf_operate_backup_end,
+                                      .check_start = hf_operate_check_start,
+                                      .check_status = hf_operate_check_status,
                                       .config_set = hf_operate_config_set_pairs,
                                       .users_load = hf_operate_users_load,
                                       .users_save = hf_operate_users_save};

@@ -15,6 +15,7 @@
 #include "command/command.h"
 #include "consensus/consensus.h"
 #include "dispatch/dispatch.h"
+#include "integrity/scrub.h"
 #include "propose/propose.h"
 #include "snapshot/snapshot.h"
 
@@ -45,16 +46,18 @@ struct hf_settings_ops {
 };
 
 struct hf_operator_config {
-    uint64_t backups_max;        /* open at once (default 2) */
-    uint64_t backup_idle_ms;     /* one that nobody reads from for this long is closed (default 60 s) */
-    uint64_t backup_chunk_max;   /* longest READ (default 4 MiB) */
-    uint64_t backup_wait_ms;     /* for a leader, and until this node has what the leader had (default 10 s) */
-    uint64_t member_timeout_ms;  /* default 30 s */
-    struct hf_rights *rights;    /* borrowed */
-    const char *aclfile;         /* for ACL LOAD and SAVE; NULL or "" = none */
-    const char *users_source;    /* the file that first_users come from, for warnings; NULL = none. Borrowed */
-    const char *rescue_password; /* of `default`, which gets all rights again; NULL or "" = it does not. Borrowed */
-    struct hf_slice first_users; /* of it, as hf_acl_file_read gives them: for a cluster that has none */
+    uint64_t backups_max;           /* open at once (default 2) */
+    uint64_t backup_idle_ms;        /* one that nobody reads from for this long is closed (default 60 s) */
+    uint64_t backup_chunk_max;      /* longest READ (default 4 MiB) */
+    uint64_t backup_wait_ms;        /* for a leader, and until this node has what the leader had (default 10 s) */
+    uint64_t member_timeout_ms;     /* default 30 s */
+    struct hf_rights *rights;       /* borrowed */
+    struct hf_integrity *integrity; /* borrowed */
+    struct hf_scrub *scrub;         /* borrowed */
+    const char *aclfile;            /* for ACL LOAD and SAVE; NULL or "" = none */
+    const char *users_source;       /* the file that first_users come from, for warnings; NULL = none. Borrowed */
+    const char *rescue_password;    /* of `default`, which gets all rights again; NULL or "" = it does not. Borrowed */
+    struct hf_slice first_users;    /* of it, as hf_acl_file_read gives them: for a cluster that has none */
 };
 
 /* All borrowed. settings may be NULL (simulator): CONFIG SET is refused then. */

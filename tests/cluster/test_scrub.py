@@ -15,6 +15,8 @@ from test_disk import ShimCluster
 
 PAGE = 4096
 NO_REPAIR = ("--auto-repair", "no")
+SMALL_JOURNAL = ("--journal-segment-bytes", "64kb", "--journal-retain-bytes", "64kb", "--snapshot-journal-bytes",
+                 "64kb")
 
 
 def pipeline(node, commands):
@@ -216,9 +218,7 @@ def test_backup_of_damaged_data_comes_from_another_member():
 
 
 def test_member_joins_although_the_leader_is_damaged():
-    small_journal = ("--journal-segment-bytes", "64kb", "--journal-retain-bytes", "64kb", "--snapshot-journal-bytes",
-                     "64kb")
-    with Cluster(extra=small_journal, room=1) as c:
+    with Cluster(extra=SMALL_JOURNAL, room=1) as c:
         fill(c.leader())
         settle(c)
         victim = c.followers()[0]
@@ -283,6 +283,31 @@ def test_tool_removes_deleted_data_if_the_node_has_no_room():
         assert_live_only(backup(c)[0])
 
 
+def leave_mostly_free(node):
+    for commands in [("SET", i, "x" * 3000) for i in range(1500)], [("DEL", i) for i in range(1, 1500)]:
+        pipeline(node, commands)
+        index = int(node.info()["raft_applied_index"])
+        wait_for("a commit", lambda: node.counter("state_durable_index") >= index)
+
+
+def test_new_member_does_not_inherit_free_pages():
+    with Cluster(1, extra=(*SMALL_JOURNAL, "--auto-compact", "no"), room=1) as c:
+        settle(c)
+        leave_mostly_free(c.node(1))
+        new = c.add("new").wait_ready()
+        c.same_digest()
+        assert os.path.getsize(new.state_file()) < 500000 < os.path.getsize(c.node(1).state_file())
+
+
+def test_restore_does_not_inherit_free_pages(level):
+    with Cluster(1, binary=old_server(level)) as c:
+        leave_mostly_free(c.node(1))
+        assert os.path.getsize(backup(c, "--raw")[0]) > 4000000
+        assert tool("restore", f"{c.dir}/backup.zst", "--dir", f"{c.dir}/restored")[0] == 0
+        assert os.path.getsize(f"{c.dir}/restored/state-1.db") < 500000
+        assert not glob.glob(f"{c.dir}/restored/restore.db*")
+
+
 def test_backups_pass_between_releases(level):
     with Cluster(1, binary=old_server(level)) as c:
         node = c.node(1)
@@ -311,5 +336,7 @@ def live_keys(path):
 
 if __name__ == "__main__":
     tests = [f for name, f in sorted(globals().items()) if name.startswith("test_") and callable(f)]
-    tests.remove(test_backups_pass_between_releases)
-    run_tests(tests + for_each_release(test_backups_pass_between_releases))
+    for test in test_backups_pass_between_releases, test_restore_does_not_inherit_free_pages:
+        tests.remove(test)
+        tests += for_each_release(test)
+    run_tests(tests)

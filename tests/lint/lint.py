@@ -60,6 +60,7 @@ PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
           "datadir/damaged.h",
           "store/items.h", "store/long.h",
           "store/pause.h", "store/redo.h", "store/rewrite.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
+          "store/scrub.h", "integrity/scrub.h",
           "types/collection.h", "types/trig.h", "apply/rewrite.h"}
 # Each library is known to these folders only.
 LIBRARIES = {

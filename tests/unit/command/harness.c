@@ -203,7 +203,7 @@ static void forget_slow(void *data)
     ((struct harness *)data)->is_slow_forgotten = true;
 }
 
-static void answer_users(void *data, struct hf_operation *op)
+static void answer_ok(void *data, struct hf_operation *op)
 {
     (void)data;
     hf_reply_ok(&op->reply);
@@ -248,8 +248,12 @@ void harness_open(struct harness *h)
         .backup_read = answer_read,
         .backup_end = answer_end,
         .config_set = set_config,
-        .users_load = answer_users,
-        .users_save = answer_users,
+        .check_start = answer_ok,
+        .check_status = answer_ok,
+        .compact_start = answer_ok,
+        .compact_status = answer_ok,
+        .users_load = answer_ok,
+        .users_save = answer_ok,
     };
     for (int i = 0; i < HARNESS_CLIENTS; i++) {
         struct hf_client *c = &h->clients[i];

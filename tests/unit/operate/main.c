@@ -3,6 +3,7 @@
 #include "doubles.h"
 #include "local/local.h"
 
+#include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "operate/operate.h"
@@ -151,6 +152,11 @@ const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_
     return &r->info;
 }
 
+bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
+{
+    return !r->is_closed;
+}
+
 void hf_snapshot_reader_read(struct hf_snapshot_reader *r, struct hf_snapshot_read *read)
 {
     ck_assert_ptr_null(r->read);
@@ -180,6 +186,41 @@ static void give_bytes(struct hf_snapshot_reader *r, int rc, const char *bytes)
 
     r->read = NULL;
     read->cb(read, rc, hf_slice_str(bytes));
+}
+
+/* ---- integrity ----------------------------------------------------------------------------------------- */
+
+static struct hf_integrity *integrity;
+
+bool hf_state_has_dead_rows(const struct hf_state *st, int64_t time_ms)
+{
+    (void)st;
+    (void)time_ms;
+    return false;
+}
+
+static uint64_t answered_index(void *data)
+{
+    (void)data;
+    return applied_index;
+}
+
+uint64_t hf_scrub_request(struct hf_scrub *s)
+{
+    (void)s;
+    return 1;
+}
+
+struct hf_scrub_status hf_scrub_status(const struct hf_scrub *s)
+{
+    (void)s;
+    return (struct hf_scrub_status){.step = "idle", .detail = ""};
+}
+
+const char *hf_scrub_result_name(enum hf_scrub_result result)
+{
+    (void)result;
+    return "none";
 }
 
 /* ---- the configuration --------------------------------------------------------------------------------- */
@@ -330,6 +371,8 @@ static void begin_with(const struct hf_settings_ops *s)
     refused_value = NULL;
     config = (struct hf_operator_config){
         .backups_max = 2, .backup_idle_ms = 1000, .backup_chunk_max = 50, .backup_wait_ms = 3000};
+    config.integrity = integrity =
+        hf_integrity_open(&te.env, &(struct hf_integrity_events){.applied_index = answered_index}, stats);
     ck_assert_int_eq(hf_operator_open(&te.env, &config, &consensus, NULL, &state, NULL, s, stats, &o), 0);
     ops = hf_operator_ops(o);
     applied_index = 0;
@@ -350,6 +393,7 @@ static void end(void)
     for (int i = 0; i < 8; i++)
         fresh(&rq[i]);
     test_consensus_free(&consensus);
+    hf_integrity_close(integrity);
     hf_stats_free(stats);
     test_env_free(&te);
 }
@@ -447,7 +491,7 @@ static uint64_t id_of(struct request *r)
 
     ck_assert_int_eq(r->calls, 1);
     ck_assert_uint_eq(hf_read_u8(&in), HF_REPLY_MAP);
-    ck_assert_uint_eq(hf_read_u32(&in), 7);
+    ck_assert_uint_eq(hf_read_u32(&in), 8);
     ck_assert_uint_eq(hf_read_u8(&in), HF_REPLY_BULK);
     ck_assert(hf_slice_is(hf_read_slice(&in), "id"));
     ck_assert_uint_eq(hf_read_u8(&in), HF_REPLY_INT);
@@ -503,6 +547,24 @@ START_TEST(test_backup_is_read_and_ended)
     done(&rq[0], "ERR there is no such backup");
     ops->backup_read(ops->data, fresh(&rq[0]), id, 0, 1);
     done(&rq[0], "ERR there is no such backup");
+    end();
+}
+END_TEST
+
+/* The copy of an outvoted node has wrong rows, also after the node is repaired. */
+START_TEST(test_backup_fails_once_the_node_is_faulty)
+{
+    uint64_t id;
+
+    begin();
+    id = start_backup(&rq[0]);
+    hf_integrity_report(integrity, HF_FAULT_OUTVOTED, 1, "test");
+    ops->backup_start(ops->data, fresh(&rq[1]), true);
+    done(&rq[1], "ERR the data of this node is damaged");
+    hf_integrity_clear(integrity);
+    ops->backup_read(ops->data, fresh(&rq[0]), id, 0, 5);
+    give_bytes(&readers[0], 0, "hello");
+    done(&rq[0], "ERR the data of this node is damaged");
     end();
 }
 END_TEST
@@ -975,6 +1037,7 @@ int main(void)
     tcase_add_test(t, test_member_words_have_limits);
     tcase_add_test(t, test_close_answers_everybody);
     tcase_add_test(t, test_backup_is_read_and_ended);
+    tcase_add_test(t, test_backup_fails_once_the_node_is_faulty);
     tcase_add_test(t, test_backup_limits);
     tcase_add_test(t, test_backup_waits_for_the_commit);
     tcase_add_test(t, test_backup_waits_for_what_the_leader_committed);

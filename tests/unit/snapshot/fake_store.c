@@ -125,6 +125,19 @@ const struct hf_store_info *hf_store_hold_info(const struct hf_store_hold *h)
     return &h->info;
 }
 
+/* As on a disk without room for a rewrite. */
+int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struct hf_copy_wants wants,
+                          struct hf_throttle *t, bool *is_clean, char *why, size_t why_size)
+{
+    (void)clean_path;
+    (void)t;
+    *is_clean = false;
+    if (!fake_store.live[h->node].is_damaged || (!wants.is_clean && !wants.is_verified))
+        return 0;
+    snprintf(why, why_size, "damaged by this test");
+    return HF_E_CORRUPT;
+}
+
 int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size_t n)
 {
     struct fake_live *live = &fake_store.live[h->node];

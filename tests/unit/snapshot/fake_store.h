@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "base/fs.h"
-#include "store/store.h"
+#include "store/scrub.h"
 
 #define FAKE_NODES 4
 #define FAKE_PAGE  4096u
@@ -21,6 +21,7 @@ struct fake_live { /* what the running store of a node committed last */
     uint64_t fail_at;   /* once */
     uint64_t damage_at; /* a bit of this byte is wrong in what is read from the present hold; 0 = none */
     int verify_rc;
+    bool is_damaged; /* hf_store_hold_prepare finds it, if it is asked to verify */
 };
 
 struct fake_store {

@@ -150,7 +150,12 @@ void open_node(struct node *n)
 {
     struct hf_peers_config peers = {.listen_address = address_of(n->number), .message_bytes_max = 80 * MB};
     struct hf_peers_events peer_events = {n, on_hello, on_refused, on_link_up, on_link_down, on_message, on_progress};
-    struct hf_snapshots_events events = {n, live_path, on_pin, on_delivered, on_send_failed, may_receive};
+    struct hf_snapshots_events events = {.data = n,
+                                         .live_path = live_path,
+                                         .on_pin = on_pin,
+                                         .on_delivered = on_delivered,
+                                         .on_send_failed = on_send_failed,
+                                         .may_receive = may_receive};
     char why[256] = "";
 
     fake_store.fs[n->number] = n->env->fs;

@@ -13,6 +13,7 @@ int main(void)
     srunner_add_suite(runner, suite_sessions());
     srunner_add_suite(runner, suite_rest());
     srunner_add_suite(runner, suite_copy());
+    srunner_add_suite(runner, suite_scrub());
     srunner_add_suite(runner, suite_pause());
     srunner_add_suite(runner, suite_random());
     srunner_add_suite(runner, suite_items());
