@@ -5,6 +5,7 @@
  *   u8   kind of the last repair
  *   u32  length, the reason for the last repair
  *   u32  count, then an i64 wall clock time for each, the latest first
+ *   u8   1 if the state was outvoted before the last repair, u64 first and u64 last index of possibly wrong answers
  *
  * Bytes after these are ignored, so that a later release can add fields. */
 #include "datadir/repairs.h"
@@ -39,6 +40,9 @@ static bool decode(struct hf_slice bytes, struct hf_repairs *out)
         memcpy(out->last_reason, reason.ptr, reason.len);
     for (uint32_t i = 0; i < out->n_times; i++)
         out->times_ms[i] = (int64_t)hf_read_u64(&in);
+    out->last_detail.was_outvoted = hf_read_u8(&in) != 0;
+    out->last_detail.from_index = hf_read_u64(&in);
+    out->last_detail.to_index = hf_read_u64(&in);
     return !in.failed;
 }
 
@@ -69,6 +73,9 @@ int hf_repairs_save(struct hf_fs *fs, const char *dir, const struct hf_repairs *
     hf_buf_put_u32(&b, repairs->n_times);
     for (uint32_t i = 0; i < repairs->n_times; i++)
         hf_buf_put_u64(&b, (uint64_t)repairs->times_ms[i]);
+    hf_buf_put_u8(&b, repairs->last_detail.was_outvoted);
+    hf_buf_put_u64(&b, repairs->last_detail.from_index);
+    hf_buf_put_u64(&b, repairs->last_detail.to_index);
     rc = hf_fs_write_small(fs, path, b.data, b.len);
     hf_buf_free(&b);
     hf_free(path);
@@ -114,5 +121,6 @@ void hf_repairs_add(struct hf_repairs *repairs, enum hf_repair_kind kind, int64_
     repairs->times_ms[0] = wall_ms;
     repairs->counts[kind]++;
     repairs->last_kind = kind;
+    repairs->last_detail = (struct hf_repair_detail){0};
     snprintf(repairs->last_reason, sizeof repairs->last_reason, "%s", reason);
 }

@@ -29,8 +29,12 @@ struct hf_repairs {
     uint64_t counts[HF_REPAIR_KINDS];
     uint32_t n_times;
     int64_t times_ms[HF_REPAIRS_LIMIT_MAX]; /* wall clock, the latest first */
-    enum hf_repair_kind last_kind;          /* these two are valid if n_times > 0 */
+    enum hf_repair_kind last_kind;          /* this and the following fields are valid if n_times > 0 */
     char last_reason[HF_REPAIRS_REASON_BYTES];
+    struct hf_repair_detail {
+        bool was_outvoted;
+        uint64_t from_index, to_index; /* of possibly wrong answers */
+    } last_detail;                     /* hf_repairs_add resets it */
 };
 
 /* A file that is missing or damaged gives an empty record: it must not prevent the repair of the other files. Both

@@ -4,9 +4,9 @@
  * since the last comparison. An answer also says which indexes the member can answer for, and the next range is chosen
  * from that, so a member that lags delays nobody (R67).
  *
- * Only witnesses vote: voters without a fault whose state is not an unconfirmed copy (R69). A node is outvoted when the
- * witnesses that agree on another sum are a majority of all voters (R68). It is confirmed when such a majority, or
- * every voter, has its own sum.
+ * Only witnesses vote: voters whose state is neither damaged, outvoted nor an unconfirmed copy (R69). A node is
+ * outvoted when the witnesses that agree on another sum are a majority of all voters (R68). It is confirmed when such a
+ * majority, or every voter, has its own sum.
  *
  * A difference without a verdict is a dispute. The question is repeated for one round, so that a slow member can still
  * decide it. Later rounds ask about a single index that all members have, because one that has restarted lacks the
@@ -119,15 +119,15 @@ static void update_members(struct hf_compare *c)
         c->others[c->n_others] = others[c->n_others];
 }
 
-/* An undecided node may be the one that is right, so its answers count. */
+/* An undecided node may be the one that is right, and damage to a journal does not affect what has been applied. */
 static bool is_sound(enum hf_fault_kind fault)
 {
-    return fault <= HF_FAULT_UNDECIDED;
+    return !hf_fault_spoils_state(fault);
 }
 
 static bool is_self_sound(const struct hf_compare *c)
 {
-    return !c->is_outvoted && is_sound(hf_integrity_fault(c->integrity)->kind);
+    return !c->is_outvoted && !hf_integrity_is_state_bad(c->integrity);
 }
 
 static bool is_self_witness(const struct hf_compare *c)

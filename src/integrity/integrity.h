@@ -1,18 +1,21 @@
 /* integrity.h: the condition of this node's data. Every detector reports here, and the repair and everything that an
- * operator sees (log, metrics, INFO, /readyz) read from here. Loop thread only. */
+ * operator sees (log, metrics, INFO, /readyz) read from here. The state and the journal can each have a fault at the
+ * same time, and they are repaired independently. Loop thread only. */
 #ifndef HF_INTEGRITY_INTEGRITY_H
 #define HF_INTEGRITY_INTEGRITY_H
 
 #include "base/buf.h"
 #include "base/env.h"
 #include "base/stats.h"
+#include "datadir/repairs.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct hf_integrity;
 
-/* In ascending order of severity. The numbers are sent to other members. */
+/* Those of the state in ascending order of severity, then that of the journal. The numbers are sent to other members.
+ */
 enum hf_fault_kind {
     HF_FAULT_NONE = 0,
     HF_FAULT_UNDECIDED = 1, /* digests differ and no majority agrees: the node keeps serving, nothing is replaced */
@@ -45,30 +48,43 @@ struct hf_integrity *hf_integrity_open(struct hf_env *env, const struct hf_integ
                                        struct hf_stats *stats);
 void hf_integrity_close(struct hf_integrity *g);
 
+/* Shows the counts of the node's record of repairs, and takes the last fault from it. The record is borrowed. */
+void hf_integrity_use_repairs(struct hf_integrity *g, struct hf_repairs *repairs);
+
 /* Records and logs a fault. from_index is the first index at which an answer may have been wrong: 0 if none was (a
  * checksum stopped the read), 1 if it is not known. The range ends at the applied index. While a fault lasts, another
  * report widens the range, and replaces kind and reason if it is more severe. */
 void hf_integrity_report(struct hf_integrity *g, enum hf_fault_kind kind, uint64_t from_index, const char *why);
-/* What the repair is doing, or why there is none and what the operator should do. Logged when it changes, and reset
- * when the kind changes. */
+/* The same with the end of the range, for a fault that an earlier process has found. */
+void hf_integrity_report_range(struct hf_integrity *g, enum hf_fault_kind kind, uint64_t from_index, uint64_t to_index,
+                               const char *why);
+/* What the repair of the state is doing, or why there is none and what the operator should do. Logged when it changes,
+ * and reset when the kind changes. */
 void hf_integrity_set_action(struct hf_integrity *g, const char *text);
-/* The fault has ended, and becomes the last fault. Does nothing on a healthy node. */
+void hf_integrity_set_journal_action(struct hf_integrity *g, const char *text);
+/* Adds a repair of the state's present fault to the record of repairs, which the caller saves. */
+void hf_integrity_count_repair(struct hf_integrity *g);
+/* The fault of the state, if any, has ended and becomes the last fault. That of the journal ends with the process. */
 void hf_integrity_clear(struct hf_integrity *g);
-/* Sets the last fault to one that an earlier process repaired. */
-void hf_integrity_set_last(struct hf_integrity *g, const struct hf_fault *fault);
 
-/* Never NULL; the kind is HF_FAULT_NONE if there is none. */
+/* Never NULL; the kind is HF_FAULT_NONE if there is none. The first returns the fault of the state if there is one, and
+ * otherwise that of the journal. */
 const struct hf_fault *hf_integrity_fault(struct hf_integrity *g);
+const struct hf_fault *hf_integrity_journal_fault(const struct hf_integrity *g);
 const struct hf_fault *hf_integrity_last(const struct hf_integrity *g);
-const char *hf_integrity_action(const struct hf_integrity *g);
 /* Whether the state is damaged or outvoted: the node must not answer from it or copy it. */
 bool hf_integrity_is_state_bad(const struct hf_integrity *g);
 
-#define HF_FAULT_SUMMARY_BYTES (2 * HF_FAULT_TEXT_BYTES + 160)
-/* The present fault with its range and the action, as one line. False, and nothing is written, if there is none. */
+#define HF_FAULT_SUMMARY_BYTES (4 * HF_FAULT_TEXT_BYTES + 320)
+/* The present faults with their ranges and actions, as one line. False, and nothing is written, if there is none. */
 bool hf_integrity_describe(struct hf_integrity *g, char out[HF_FAULT_SUMMARY_BYTES]);
 /* Appends its lines of INFO. */
 void hf_integrity_put_info(struct hf_integrity *g, struct hf_buf *out);
+
+static inline bool hf_fault_spoils_state(enum hf_fault_kind kind)
+{
+    return kind == HF_FAULT_OUTVOTED || kind == HF_FAULT_STATE;
+}
 
 /* "ok", "undecided", "outvoted", "state-damaged" or "journal-damaged". */
 const char *hf_fault_name(enum hf_fault_kind kind);

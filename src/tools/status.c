@@ -33,9 +33,10 @@ struct node {
     char address[280];      /* for clients; "" of a member that nobody has heard it from */
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
-    char cluster_id[128], version[32], name[80], member_role[16], problem[1280], warning[80];
+    char cluster_id[128], version[32], name[80], member_role[16], problem[2400], warning[80];
     char digest[40], last_summary[768];
     struct fault fault, last_fault;
+    uint64_t n_repairs;
     bool is_answering, is_duplicate;
     uint64_t id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
     uint64_t journal_bytes, journal_bytes_max, level, level_max;
@@ -339,6 +340,7 @@ static void read_info(struct node *node, const redisReply *info)
     text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
     read_fault(info, "integrity", &node->fault);
     read_fault(info, "integrity_last", &node->last_fault);
+    node->n_repairs = number(info, "integrity_state_repairs") + number(info, "integrity_rejoins");
     node->journal_bytes = number(info, "journal_bytes");
     node->journal_bytes_max = number(info, "journal_bytes_max");
     node->level = number(info, "feature_level");
@@ -514,7 +516,8 @@ static void print_last_fault(const struct node *node)
         return;
     if (gmtime_r(&when, &tm))
         strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &tm);
-    printf("note: node %" PRIu64 ", resolved at %s: %s\n", node->id, date, node->last_summary);
+    printf("note: node %" PRIu64 ", resolved at %s: %s; automatic repairs of this node: %" PRIu64 "\n", node->id, date,
+           node->last_summary, node->n_repairs);
 }
 
 static void print_table(const struct survey *s)
@@ -642,6 +645,7 @@ static void print_json(const struct survey *s)
             hf_buf_printf(&out, ",\"warning\":");
             hf_tool_print_json_text(&out, node->warning, strlen(node->warning));
             print_json_copies(&out, node);
+            hf_buf_printf(&out, ",\"repairs\":%" PRIu64, node->n_repairs);
             print_json_fault(&out, "last_fault", &node->last_fault);
         }
         print_json_fault(&out, "fault", &node->fault);

@@ -13,6 +13,12 @@ defect("compare-forgets-laggards", "R67", "comparison: a member that lags far is
         "    if (!$compare-forgets-laggards && n_found == 0 && n_wanted != 0 &&"),
        case="unit_compare test_r67_a_member_that_lags_is_compared")
 
+defect("damaged-journal-ends-comparison", "R67", "comparison: a node with a damaged journal does not compare",
+       (COMPARE, "    return !c->is_outvoted && !hf_integrity_is_state_bad(c->integrity);",
+        "    return !c->is_outvoted && !hf_integrity_is_state_bad(c->integrity) &&\n"
+        "           !($damaged-journal-ends-comparison && hf_integrity_journal_fault(c->integrity)->kind);"),
+       case="unit_compare test_r67_a_damaged_journal_hides_no_wrong_state")
+
 defect("outvoted-by-a-minority", "R68", "comparison: two voters outvote a third, however many voters there are",
        (COMPARE, "own_sum && n >= majority(c))", "own_sum && n >= ($outvoted-by-a-minority ? 2 : majority(c)))"),
        case="unit_compare test_r68_two_of_five_voters_outvote_nobody")

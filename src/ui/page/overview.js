@@ -13,6 +13,8 @@ const CLOCK_AHEAD_MAX_MS = 1000;
 /* What is measured over a network is not more exact. */
 const CLOCK_EXACT_MS = 50;
 const LAG_MAX = 10000;
+/* A resolved fault is listed for so long. The count of repairs remains in the table. */
+const RESOLVED_SHOWN_MS = 7 * 86400000;
 const CHART_WIDTH = 330,
     GAP = 24;
 
@@ -59,11 +61,10 @@ function problems() {
         }
         if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
         if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
-        if (told.integrity_last_summary) {
-            const when = new Date(told.integrity_last_resolved_time * 1000).toLocaleString();
+        const resolved = new Date(told.integrity_last_resolved_time * 1000);
 
-            found.push(['warn', `${name}, resolved at ${when}: ${told.integrity_last_summary}`]);
-        }
+        if (Date.now() - resolved < RESOLVED_SHOWN_MS)
+            found.push(['warn', `${name}, resolved at ${resolved.toLocaleString()}: ${told.integrity_last_summary}`]);
         if (Math.abs(told.clock_ahead_ms) > CLOCK_AHEAD_MAX_MS)
             found.push(['warn', `${name}: its clock is ${clock_text(told)}.`]);
         if (lag_of(told) > LAG_MAX)
@@ -103,13 +104,19 @@ function role_of(id) {
 
 const of_info = (format) => (id) => (infos.has(id) ? format(infos.get(id)) : '–');
 
+function data_text(info) {
+    const repairs = Number(info.integrity_state_repairs) + Number(info.integrity_rejoins);
+
+    return `${info.integrity_status ?? '–'}${repairs ? `, ${plural(repairs, 'repair')}` : ''}`;
+}
+
 const COLUMNS = [
     {
         title: 'Node',
         cell: (id) => [name_of(id), id === cluster.here?.id && h('span', { class: 'note' }, ' this page')],
     },
     { title: 'Role', cell: role_of },
-    { title: 'Data', cell: of_info((i) => i.integrity_status ?? '–') },
+    { title: 'Data', cell: of_info(data_text) },
     { title: 'Lag', class: 'number', cell: of_info((i) => count(lag_of(i))) },
     { title: 'Disk free', class: 'number', cell: of_info((i) => size(Number(i.disk_free_bytes))) },
     { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },

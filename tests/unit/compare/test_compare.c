@@ -333,6 +333,30 @@ START_TEST(test_r68_a_damaged_voter_has_no_vote)
 }
 END_TEST
 
+/* The damage is found before the difference if _i == 0, and after it otherwise. */
+START_TEST(test_r67_a_damaged_journal_hides_no_wrong_state)
+{
+    char text[HF_FAULT_SUMMARY_BYTES];
+
+    begin(3, 0, 1);
+    hf_integrity_report(c->integrity, HF_FAULT_JOURNAL, 0, "a segment"); /* it keeps its vote */
+    if (_i == 0)
+        hf_integrity_report(b->integrity, HF_FAULT_JOURNAL, 0, "a segment");
+    go_wrong(b, 1);
+    run(PROMISED_MS);
+    hf_integrity_report(b->integrity, HF_FAULT_JOURNAL, 0, "a segment");
+    hf_integrity_set_action(b->integrity, "fetching");
+    hf_integrity_set_journal_action(b->integrity, "waiting");
+    ck_assert(hf_integrity_is_state_bad(b->integrity));
+    ck_assert(hf_integrity_describe(b->integrity, text));
+    ck_assert_ptr_nonnull(strstr(text, "wrong; fetching; also, the journal is damaged: a segment"));
+    copy(a, b);
+    ck_assert_int_eq(hf_integrity_last(b->integrity)->kind, HF_FAULT_OUTVOTED);
+    ck_assert(hf_integrity_describe(b->integrity, text));
+    ck_assert_str_eq(text, "the journal is damaged: a segment; no wrong answers were given; waiting");
+}
+END_TEST
+
 /* With _i == 1 the member that has the copy restarts. */
 START_TEST(test_r69_a_copy_of_a_wrong_state_has_no_vote)
 {
@@ -464,6 +488,7 @@ int main(void)
     tcase_add_loop_test(cluster, test_two_voters_record_a_difference_that_has_ended, 0, 3);
     tcase_add_test(cluster, test_r68_two_of_five_voters_outvote_nobody);
     tcase_add_test(cluster, test_r68_a_damaged_voter_has_no_vote);
+    tcase_add_loop_test(cluster, test_r67_a_damaged_journal_hides_no_wrong_state, 0, 2);
     tcase_add_loop_test(cluster, test_r69_a_copy_of_a_wrong_state_has_no_vote, 0, 2);
     tcase_add_test(cluster, test_r69_a_copy_of_a_right_state_gets_its_vote);
     tcase_add_loop_test(cluster, test_disturbances_raise_no_alarm_and_leave_the_comparison_working, 0, 24);

@@ -45,12 +45,15 @@ START_TEST(test_record_is_loaded_as_saved_and_a_damaged_one_is_empty)
     for (uint32_t i = 0; i < HF_REPAIRS_LIMIT_MAX + 5; i++)
         hf_repairs_add(&r, HF_REPAIR_STATE, NOW + i, "page 7");
     hf_repairs_add(&r, HF_REPAIR_REJOIN, NOW + 1000, "journal");
+    r.last_detail = (struct hf_repair_detail){.was_outvoted = true, .from_index = 7, .to_index = 9};
     ck_assert_int_eq(hf_repairs_save(fs, DIR, &r), 0);
     hf_repairs_load(fs, DIR, &loaded);
     ck_assert_uint_eq(loaded.counts[HF_REPAIR_STATE], HF_REPAIRS_LIMIT_MAX + 5);
     ck_assert_uint_eq(loaded.counts[HF_REPAIR_REJOIN], 1);
     ck_assert_int_eq(loaded.last_kind, HF_REPAIR_REJOIN);
     ck_assert_str_eq(loaded.last_reason, "journal");
+    ck_assert(loaded.last_detail.was_outvoted && loaded.last_detail.from_index == 7 &&
+              loaded.last_detail.to_index == 9);
     ck_assert_int_eq(loaded.times_ms[0], NOW + 1000);
     ck_assert(!allows(&loaded, true, HF_REPAIRS_LIMIT_MAX, NOW));
 
