@@ -94,6 +94,66 @@ groups:
           summary: The nodes run different releases for hours
           description: Finish the upgrade. New features wait for the last node.
 
+  - name: holdfast-data
+    rules:
+      - alert: HoldfastReplicasDiffer
+        expr: holdfast_integrity_fault{kind="undecided"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The state of {{ $labels.instance }} differs from another member's, and no majority agrees
+          description: >-
+            {{ $node := printf "{cluster=%q,instance=%q}" $labels.cluster $labels.instance -}}
+            Suspect log indexes (0 = none):
+            {{ range query (print "holdfast_integrity_suspect_from_index" $node) }}{{ printf "%.0f" .Value }}{{ end }} to
+            {{ range query (print "holdfast_integrity_suspect_to_index" $node) }}{{ printf "%.0f" .Value }}{{ end }}.
+            Clients may get wrong answers, and nothing is repaired. Start the voters that are down; `holdfast status`
+            has the further steps.
+      - alert: HoldfastNodeFault
+        expr: holdfast_integrity_fault{kind!="undecided"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has the fault {{ $labels.kind }}
+          description: >-
+            {{ $node := printf "{cluster=%q,instance=%q}" $labels.cluster $labels.instance -}}
+            Suspect log indexes (0 = none):
+            {{ range query (print "holdfast_integrity_suspect_from_index" $node) }}{{ printf "%.0f" .Value }}{{ end }} to
+            {{ range query (print "holdfast_integrity_suspect_to_index" $node) }}{{ printf "%.0f" .Value }}{{ end }}.
+            `holdfast status` shows the reason and the progress of the repair.
+      - alert: HoldfastFaultNotRepaired
+        expr: holdfast_integrity_fault{kind!="undecided"} == 1
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has had the fault {{ $labels.kind }} for 30 minutes
+          description: The cluster has one good copy less. `holdfast status` shows what prevents the repair.
+      - alert: HoldfastFaultResolved
+        # A repair can be over between two scrapes. While another fault lasts, the range is that of the other fault.
+        expr: |
+          time() - (holdfast_integrity_last_resolved_seconds > 0) < 86400
+          unless ignoring (kind) holdfast_integrity_fault == 1
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} had damaged or diverged data within the last day
+          description: >-
+            {{ $node := printf "{cluster=%q,instance=%q}" $labels.cluster $labels.instance -}}
+            Suspect log indexes (0 = none):
+            {{ range query (print "holdfast_integrity_suspect_from_index" $node) }}{{ printf "%.0f" .Value }}{{ end }} to
+            {{ range query (print "holdfast_integrity_suspect_to_index" $node) }}{{ printf "%.0f" .Value }}{{ end }}.
+            The fault has ended. Its log has the reason; check its disk and memory.
+      - alert: HoldfastRepairsRepeat
+        expr: round(sum without (kind) (increase(holdfast_repairs_total[7d]))) > 1
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} was repaired {{ $value }} times within a week
+          description: Its disk or memory is probably failing. Replace the machine.
+      - alert: HoldfastNotCompared
+        expr: holdfast_integrity_confirmed_index < holdfast_applied_index offset 10m
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: No majority has confirmed the state of {{ $labels.instance }} for an hour
+          description: Divergence could go unnoticed. Start the voters that are down, and finish a pending upgrade.
+
   - name: holdfast-clients
     rules:
       - alert: HoldfastRequestsFail

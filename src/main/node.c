@@ -249,7 +249,7 @@ static void on_damage(void *data, const char *why, const char *action)
     struct hf_node *node = data;
 
     hf_integrity_report(node->integrity, HF_FAULT_JOURNAL, 0, why);
-    hf_integrity_set_action(node->integrity, action);
+    hf_integrity_set_journal_action(node->integrity, action);
 }
 
 static void on_restart(void *data, bool has_failed)
@@ -431,23 +431,12 @@ static struct hf_link *state_link(void *data, uint64_t member)
 static void on_fault(void *data)
 {
     struct hf_node *node = data;
-    const struct hf_fault *fault = hf_integrity_fault(node->integrity);
+    const struct hf_fault *fault = hf_integrity_journal_fault(node->integrity);
 
     if (fault->kind == HF_FAULT_JOURNAL && node->consensus && !node->is_closing)
         hf_consensus_damaged(node->consensus, fault->why);
     if (node->healer)
         hf_healer_on_fault(node->healer);
-}
-
-/* A rejoin includes a restart, so only the record of repairs has its reason. */
-static void show_last_rejoin(struct hf_node *node)
-{
-    const struct hf_repairs *r = &node->repairs;
-    struct hf_fault fault = {.kind = HF_FAULT_JOURNAL, .found_ms = r->times_ms[0], .ended_ms = r->times_ms[0]};
-
-    snprintf(fault.why, sizeof fault.why, "%s", r->last_reason);
-    if (r->n_times > 0 && r->last_kind == HF_REPAIR_REJOIN)
-        hf_integrity_set_last(node->integrity, &fault);
 }
 
 static uint64_t applied_index(void *data)
@@ -597,7 +586,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     node->integrity = hf_integrity_open(env, &ie, stats);
     hf_space_make_room(env, &space);
     hf_repairs_load(env->fs, node->dir, &node->repairs);
-    show_last_rejoin(node);
+    hf_integrity_use_repairs(node->integrity, &node->repairs);
     node->config.consensus.repair = &node->config.repair;
     node->config.consensus.repairs = &node->repairs;
     rc = hf_consensus_open(env, &node->config.consensus, &ce, stats, &node->consensus, why, why_size);
@@ -938,7 +927,8 @@ struct hf_node_status *hf_node_status_new(struct hf_node *node)
     if (hf_integrity_describe(node->integrity, b->fault)) {
         s->problem = b->fault;
         s->is_ready = false;
-        s->is_serving = s->is_serving && hf_integrity_fault(node->integrity)->kind == HF_FAULT_UNDECIDED;
+        s->is_serving = s->is_serving && !hf_integrity_is_state_bad(node->integrity) &&
+                        hf_integrity_journal_fault(node->integrity)->kind == HF_FAULT_NONE;
     }
     s->warning = b->consensus.pace;
     return s;

@@ -216,3 +216,79 @@ tests:
           - {labels: '{alertname="HoldfastCopiesFail"}', value: 2}
           - {labels: '{alertname="HoldfastRestarts"}', value: 1}
           - {labels: '{alertname="HoldfastCertificateExpires"}', value: 1}
+
+  - name: node a is outvoted and repaired after 40 minutes; the range is its own
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_integrity_fault{cluster="main", instance="a", kind="outvoted"}', values: 0x4 1x39 0x20}
+      - {series: 'holdfast_integrity_fault{cluster="main", instance="a", kind="undecided"}', values: 0x65}
+      - {series: 'holdfast_integrity_suspect_from_index{cluster="main", instance="a"}', values: 0x4 12345678x60}
+      - {series: 'holdfast_integrity_suspect_to_index{cluster="main", instance="a"}', values: 0x4 12345699x60}
+      - {series: 'holdfast_integrity_last_resolved_seconds{cluster="main", instance="a"}', values: 0x44 2700x20}
+      - {series: 'holdfast_integrity_suspect_from_index{cluster="main", instance="b"}', values: 7x65}
+      - {series: 'holdfast_integrity_last_resolved_seconds{cluster="main", instance="b"}', values: 0x65}
+    alert_rule_test:
+      - {alertname: HoldfastNodeFault, eval_time: 4m, exp_alerts: []}
+      - {alertname: HoldfastReplicasDiffer, eval_time: 5m, exp_alerts: []}
+      - alertname: HoldfastNodeFault
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a, kind: outvoted}
+            exp_annotations:
+              summary: Node a has the fault outvoted
+              description: >-
+                Suspect log indexes (0 = none): 12345678 to 12345699.
+                `holdfast status` shows the reason and the progress of the repair.
+      - {alertname: HoldfastFaultNotRepaired, eval_time: 34m, exp_alerts: []}
+      - alertname: HoldfastFaultNotRepaired
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main, instance: a, kind: outvoted}
+            exp_annotations:
+              summary: Node a has had the fault outvoted for 30 minutes
+              description: >-
+                The cluster has one good copy less. `holdfast status` shows what prevents the repair.
+      - {alertname: HoldfastFaultResolved, eval_time: 44m, exp_alerts: []}
+      - {alertname: HoldfastNodeFault, eval_time: 46m, exp_alerts: []}
+      - alertname: HoldfastFaultResolved
+        eval_time: 46m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: Node a had damaged or diverged data within the last day
+              description: >-
+                Suspect log indexes (0 = none): 12345678 to 12345699.
+                The fault has ended. Its log has the reason; check its disk and memory.
+
+  - name: replicas differ without a majority, so node a is not confirmed; node b is
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_integrity_fault{cluster="main", instance="a", kind="undecided"}', values: 0x4 1x90}
+      - {series: 'holdfast_integrity_suspect_from_index{cluster="main", instance="a"}', values: 0x4 401x90}
+      - {series: 'holdfast_integrity_suspect_to_index{cluster="main", instance="a"}', values: 0x4 500+100x90}
+      - {series: 'holdfast_integrity_last_resolved_seconds{cluster="main", instance="a"}', values: 1x95}
+      - {series: 'holdfast_integrity_confirmed_index{cluster="main", instance="a"}', values: 0+100x4 400x90}
+      - {series: 'holdfast_applied_index{cluster="main", instance="a"}', values: 0+100x95}
+      - {series: 'holdfast_integrity_confirmed_index{cluster="main", instance="b"}', values: 0+100x95}
+      - {series: 'holdfast_applied_index{cluster="main", instance="b"}', values: 50+100x95}
+    alert_rule_test:
+      - alertname: HoldfastReplicasDiffer
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main, instance: a, kind: undecided}
+            exp_annotations:
+              summary: The state of a differs from another member's, and no majority agrees
+              description: >-
+                Suspect log indexes (0 = none): 401 to 600. Clients may get wrong answers, and nothing is repaired.
+                Start the voters that are down; `holdfast status` has the further steps.
+      - {alertname: HoldfastNodeFault, eval_time: 6m, exp_alerts: []}
+      - {alertname: HoldfastFaultResolved, eval_time: 6m, exp_alerts: []}
+      - {alertname: HoldfastNotCompared, eval_time: 70m, exp_alerts: []}
+      - alertname: HoldfastNotCompared
+        eval_time: 80m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: No majority has confirmed the state of a for an hour
+              description: >-
+                Divergence could go unnoticed. Start the voters that are down, and finish a pending upgrade.

@@ -33,3 +33,23 @@ tests:
             exp_annotations:
               summary: The last backup is 9d 0h 0m 0s old
               description: Look at what runs `holdfast backup`.
+
+  - name: node a is repaired twice in a week, node b once after many earlier repairs
+    interval: 1h
+    input_series:
+      - {series: 'holdfast_repairs_total{cluster="main", instance="a", kind="state"}', values: 0x23 1x300}
+      - {series: 'holdfast_repairs_total{cluster="main", instance="a", kind="rejoin"}', values: 0x71 1x252}
+      - {series: 'holdfast_repairs_total{cluster="main", instance="b", kind="state"}', values: 5x23 6x300}
+      - {series: 'holdfast_integrity_last_resolved_seconds{cluster="main", instance="b"}', values: 0x23 86400x300}
+    alert_rule_test:
+      - {alertname: HoldfastRepairsRepeat, eval_time: 2d, exp_alerts: []}
+      - {alertname: HoldfastFaultResolved, eval_time: 2d1h, exp_alerts: []}
+      - alertname: HoldfastRepairsRepeat
+        eval_time: 4d
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: Node a was repaired 2 times within a week
+              description: >-
+                Its disk or memory is probably failing. Replace the machine.
+      - {alertname: HoldfastRepairsRepeat, eval_time: 9d, exp_alerts: []}
