@@ -213,6 +213,20 @@ static bool is_meant_for_us(const struct hf_link *link, const struct hf_hello *h
     return true;
 }
 
+static bool computes_alike(const struct hf_link *link, const struct hf_hello *h, char *why, size_t why_size)
+{
+    const struct hf_peer_probes *ours = &link->p->config.self.probes, *theirs = &h->probes;
+
+    for (unsigned i = 0; i < ours->n && i < theirs->n; i++) {
+        if (ours->hashes[i] != theirs->hashes[i]) {
+            snprintf(why, why_size, HF_PEER_PROBE_REFUSAL " (probe %u): run the same build of holdfastd on all nodes",
+                     i + 1);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Whoever it is has proved what it had to. */
 static void judge(struct hf_link *link, const struct hf_hello *h)
 {
@@ -225,6 +239,10 @@ static void judge(struct hf_link *link, const struct hf_hello *h)
     }
     link->channel = h->channel;
     if (hf_link_is_encrypted(link) && !hf_link_is_certified(link, h->node_id, why, sizeof(why))) {
+        refuse(link, why);
+        return;
+    }
+    if (!computes_alike(link, h, why, sizeof(why))) {
         refuse(link, why);
         return;
     }

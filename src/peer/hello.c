@@ -9,6 +9,7 @@
 /* From this protocol on a hello has the cluster address, the abilities and the nonce. */
 #define PROTOCOL_CLUSTER_ADDRESS  2u
 #define PROTOCOL_SENTINEL_ADDRESS 3u
+#define PROTOCOL_PROBES           4u
 
 static void put_string(struct hf_buf *out, const char *s)
 {
@@ -20,7 +21,7 @@ static void put_string(struct hf_buf *out, const char *s)
 
 void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
 {
-    size_t start = out->len;
+    size_t start = out->len, probes_bytes = h->protocol_max < PROTOCOL_PROBES ? 0 : 1 + 4 * (size_t)h->probes.n, len;
 
     hf_buf_put_u16(out, h->protocol_min);
     hf_buf_put_u16(out, h->protocol_max);
@@ -43,8 +44,13 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
     if (h->protocol_max < PROTOCOL_SENTINEL_ADDRESS)
         return;
     /* Four addresses of the greatest length exceed what older releases accept. Clients can do without this one. */
-    put_string(out,
-               out->len - start + 1 + strlen(h->sentinel_address) <= HF_HELLO_BYTES_MAX ? h->sentinel_address : "");
+    len = out->len - start + 1 + strlen(h->sentinel_address) + probes_bytes;
+    put_string(out, len <= HF_HELLO_BYTES_MAX ? h->sentinel_address : "");
+    if (h->protocol_max < PROTOCOL_PROBES)
+        return;
+    hf_buf_put_u8(out, (uint8_t)h->probes.n);
+    for (unsigned i = 0; i < h->probes.n; i++)
+        hf_buf_put_u32(out, h->probes.hashes[i]);
 }
 
 /* Addresses end up in logs and in replies to clients: printable or nothing. */
@@ -72,6 +78,16 @@ static bool read_abilities(struct hf_reader *in, struct hf_hello *h)
     if (s.len == sizeof(h->nonce))
         memcpy(h->nonce, s.ptr, s.len);
     return !in->failed && (abilities & ~ABLE_TO_ENCRYPT) == 0 && (s.len == 0 || s.len == sizeof(h->nonce));
+}
+
+static bool read_probes(struct hf_reader *in, struct hf_peer_probes *out)
+{
+    out->n = hf_read_u8(in);
+    if (out->n > HF_PEER_PROBES_MAX)
+        return false;
+    for (unsigned i = 0; i < out->n; i++)
+        out->hashes[i] = hf_read_u32(in);
+    return !in->failed;
 }
 
 static void read_fixed(struct hf_reader *in, uint8_t out[16])
@@ -112,7 +128,8 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     is_good = read_string(&in, h.address) && read_string(&in, h.client_address) &&
               (h.protocol_max < PROTOCOL_CLUSTER_ADDRESS ||
                (read_string(&in, h.cluster_address) && read_abilities(&in, &h))) &&
-              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_string(&in, h.sentinel_address)) && !in.failed;
+              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_string(&in, h.sentinel_address)) &&
+              (h.protocol_max < PROTOCOL_PROBES || read_probes(&in, &h.probes)) && !in.failed;
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
     /* Whoever has no id yet may ask to join; everything else is between members. */

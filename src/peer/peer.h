@@ -30,7 +30,7 @@ enum hf_channel {
 };
 
 #define HF_PEER_PROTOCOL_MIN 1
-#define HF_PEER_PROTOCOL_MAX 3 /* the versions differ only in the fields of a hello (frame.h) */
+#define HF_PEER_PROTOCOL_MAX 4 /* the versions differ only in the fields of a hello (frame.h) */
 #define HF_PEER_SECRETS      2 /* the present one and a former one */
 #define HF_PEER_SEED_BYTES   32
 #define HF_PEER_FRAME_BYTES  (256u << 10) /* a longer message travels in several frames */
@@ -43,6 +43,15 @@ enum hf_channel {
 /* Bulk has budgets of its own; they also end at message_bytes_max and queue_bytes_max. */
 #define HF_PEER_STATE_MESSAGE_BYTES_MAX (4u << 20)
 #define HF_PEER_STATE_QUEUE_BYTES_MAX   (16u << 20)
+
+/* Hashes of computations that all nodes must perform alike. Two nodes compare the hashes that both have, and make no
+ * link if one differs (R77); the reason of the refusal then begins with HF_PEER_PROBE_REFUSAL. */
+#define HF_PEER_PROBES_MAX    32u
+#define HF_PEER_PROBE_REFUSAL "scripts give different results on the two nodes"
+struct hf_peer_probes {
+    unsigned n; /* 0 from a release that has none */
+    uint32_t hashes[HF_PEER_PROBES_MAX];
+};
 
 /* What each side says first. Fixed size on the wire but for the texts (addresses have at most 255 bytes each). */
 struct hf_hello {
@@ -58,6 +67,7 @@ struct hf_hello {
     char client_address[256];   /* where the sender serves clients */
     char cluster_address[256];  /* and those that speak Redis Cluster's protocol; "" = nowhere */
     char sentinel_address[256]; /* its Sentinel port; "" = none */
+    struct hf_peer_probes probes;
     /* Set by peer itself: its links can be encrypted; it knows the cluster's secret and will prove it, for this number
      * that is used once. */
     bool has_tls, has_secret;

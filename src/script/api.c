@@ -190,7 +190,7 @@ static int redis_status_reply(lua_State *L)
 
 static int redis_setresp(lua_State *L)
 {
-    int protocol = (int)lua_tonumber(L, 1);
+    int protocol = int_at(L, 1);
 
     if (lua_gettop(L) != 1)
         return raise(L, "ERR redis.setresp() requires one argument.");
@@ -212,7 +212,7 @@ static int redis_log(lua_State *L)
         return raise(L, "ERR redis.log() requires two arguments or more.");
     if (!lua_isnumber(L, 1))
         return raise(L, "ERR First argument must be a number (log level).");
-    level = (int)lua_tonumber(L, 1);
+    level = int_at(L, 1);
     if (level < SCRIPT_DEBUG || level > SCRIPT_WARNING)
         return raise(L, "ERR Invalid log level.");
     luaL_buffinit(L, &b);
@@ -237,7 +237,7 @@ static int redis_set_repl(lua_State *L)
 {
     if (lua_gettop(L) != 1)
         return raise(L, "ERR redis.set_repl() requires one argument.");
-    if (((int)lua_tonumber(L, 1) & ~3) != 0)
+    if ((int_at(L, 1) & ~3) != 0)
         return raise(L, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
     return 0;
 }

@@ -4,11 +4,8 @@
  * - Strings are hashed over all bytes. Lua samples at most 32, so that documents of one length that differ only in an
  *   id collide, and loading n of them takes n * n comparisons. Redis hashes all bytes too.
  * - Hashing, and the empty slots that `next` skips, count as steps.
- * - The tables of the sandbox are read-only. A metatable cannot protect fields that exist.
- *
- * Lua does not install its internal headers, so the leading fields of its structures are declared here. Lua 5.1 is
- * frozen, and check_core verifies the declarations and the redirection before a script runs. */
-#include "script/internal.h"
+ * - The tables of the sandbox are read-only. A metatable cannot protect fields that exist. */
+#include "script/core.h"
 
 #include "base/assert.h"
 
@@ -17,55 +14,6 @@
 #define HASHED_BYTES_A_STEP 8u
 #define SLOTS_A_STEP        8u
 #define SMALL_TABLE_SLOTS   128u /* skipping these costs no more than the call of `next` */
-#define WHITE_BITS          3u   /* of `marked`: the two whites of the collector */
-
-struct core_string { /* TString; the bytes and a zero follow */
-    struct core_string *next;
-    uint8_t type, marked, reserved;
-    unsigned hash;
-    size_t len;
-};
-
-struct core_global { /* global_State */
-    struct core_string **buckets;
-    uint32_t n_strings;
-    int n_buckets; /* a power of two */
-    lua_Alloc allocate;
-    struct machine *machine;
-    uint8_t white;
-};
-
-struct core_value { /* TValue */
-    lua_Number value;
-    int type;
-};
-
-struct core_state { /* lua_State */
-    void *next;
-    uint8_t type, marked, status;
-    struct core_value *top, *base;
-    struct core_global *global;
-};
-
-struct core_node { /* Node */
-    struct core_value value, key;
-    struct core_node *next;
-};
-
-struct core_table { /* Table */
-    void *next;
-    uint8_t type, marked, flags, log_n_nodes;
-    struct core_table *metatable;
-    struct core_value *array;
-    struct core_node *nodes, *last_free;
-    void *gray;
-    int n_array;
-};
-
-void *luaM_realloc_(lua_State *L, void *block, size_t old_size, size_t size);
-void luaS_resize(lua_State *L, int n_buckets);
-void luaG_runerror(lua_State *L, const char *format, ...);
-const struct core_value *luaH_get(struct core_table *t, const struct core_value *key);
 
 struct core_string *WRAP(luaS_newlstr)(lua_State *L, const char *text, size_t len);
 struct core_string *REAL(luaS_newlstr)(lua_State *L, const char *text, size_t len);
@@ -78,7 +26,7 @@ struct core_value *REAL(luaH_setnum)(lua_State *L, struct core_table *t, int key
 
 static struct core_global *global_of(lua_State *L)
 {
-    return ((struct core_state *)L)->global;
+    return state_of(L)->global;
 }
 
 /* ---- strings --------------------------------------------------------------------------------------- */
@@ -216,6 +164,8 @@ void check_core(lua_State *L)
     const struct core_table *t;
 
     HF_ASSERT(global_of(L)->machine == machine_of(L));
+    HF_ASSERT(global_of(L)->bytes / 1024 == (size_t)lua_gc(L, LUA_GCCOUNT, 0));
+    HF_ASSERT(state_of(L)->hook == lua_gethook(L) && state_of(L)->hook_period == lua_gethookcount(L));
     lua_pushstring(L, text);
     s = (const struct core_string *)(const void *)lua_tostring(L, -1) - 1;
     HF_ASSERT(s->len == sizeof text - 1 && s->hash == hash_text(text, s->len));

@@ -177,7 +177,7 @@ static int string_format(lua_State *L)
         steps += v != 0 && (v > 1e20 || v < 1e-20) ? DIGITS_STEPS : FORMAT_STEPS;
     }
     spend(L, steps);
-    return call_original(L);
+    return machine_of(L)->sandbox->is_legacy ? call_original(L) : format_string(L);
 }
 
 /* ---- the rest -------------------------------------------------------------------------------------- */

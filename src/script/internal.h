@@ -6,6 +6,9 @@
  *   costs.c     functions of Lua's libraries whose price no instruction counts
  *   libc.c      functions of the C library, as Lua gets them; exact.c calculates
  *   core.c      changes to the core of Lua: hashing, read-only tables
+ *   interpreter.c  the loop that executes bytecode
+ *   numbers.c   conversions and functions that would depend on the processor
+ *   probe.c     the scripts by which nodes find out whether they compute alike
  *   api.c       redis.*
  *   value.c     replies as Lua's values, and back
  *   pattern.c   string.find, match, gmatch and gsub
@@ -19,16 +22,13 @@
 
 #include "script/machine.h"
 #include "script/memory.h"
+#include "script/numbers.h"
 
 #include "base/util.h"
 
 #include <lauxlib.h>
 #include <lua.h>
 #include <lualib.h>
-
-/* Numbers from the first one up to the second fit 64 bits. */
-#define INTEGER_MIN (-9223372036854775808.0)
-#define INTEGER_END 9223372036854775808.0
 
 /* Functions of Lua and of the C library that the linker redirects (meson.build). */
 #define WRAP(name) __wrap_##name
@@ -105,6 +105,10 @@ void make_read_only(lua_State *L, int at);
 /* core.c: stop the process if Lua was not built as that file expects. */
 void check_core(lua_State *L);
 
+/* numbers.c: the number at this index of the stack, converted as C does on amd64; and string.format. */
+int int_at(lua_State *L, int at);
+int format_string(lua_State *L);
+
 /* json.c: an allocation is about to fail and unwind the stack; free what cjson holds outside the heap. */
 void abandon_json(void);
 
@@ -113,6 +117,7 @@ void open_sandbox(lua_State *L);
 /* Each adds its functions to the table on top of the stack, or replaces those of Lua's own libraries there. */
 void open_redis(lua_State *L);
 void open_patterns(lua_State *L);
+void open_numbers(lua_State *L); /* math */
 void open_json(lua_State *L);
 void open_msgpack(lua_State *L);
 void open_pack(lua_State *L);

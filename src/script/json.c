@@ -53,6 +53,41 @@ void abandon_json(void)
         WRAP(strbuf_free)(held);
 }
 
+/* The library finds the length of an array by converting its largest key to an int. Beyond INT_MAX, amd64 then encodes
+ * an object, and arm64 fails. So the first of the two traversals of such a table gets a key that no array has. */
+static _Thread_local enum { KEYS_FIT = 0, KEYS_TO_CHECK, KEYS_CHECKED } keys;
+
+int WRAP(lua_next)(lua_State *L, int at);
+int REAL(lua_next)(lua_State *L, int at);
+
+/* The key is on top of the stack. */
+static bool is_large_key(lua_State *L)
+{
+    return lua_type(L, -1) == LUA_TNUMBER && lua_tonumber(L, -1) > INT_MAX;
+}
+
+int WRAP(lua_next)(lua_State *L, int at)
+{
+    if (keys == KEYS_FIT || !lua_isnil(L, -1))
+        return REAL(lua_next)(L, at);
+    if (keys == KEYS_CHECKED) {
+        keys = KEYS_TO_CHECK;
+        return REAL(lua_next)(L, at);
+    }
+    while (REAL(lua_next)(L, at) != 0) {
+        lua_pop(L, 1);
+        if (is_large_key(L)) {
+            keys = KEYS_CHECKED;
+            lua_pop(L, 1);
+            lua_pushboolean(L, 0);
+            lua_pushboolean(L, 0);
+            return 1;
+        }
+    }
+    lua_pushnil(L);
+    return REAL(lua_next)(L, at);
+}
+
 /* Calls the library's function, with the arguments that this one got. */
 static int call_library(lua_State *L)
 {
@@ -64,6 +99,7 @@ static int call_library(lua_State *L)
     m->heap->may_exceed = m->sandbox->is_legacy;
     status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
     m->heap->may_exceed = false;
+    keys = KEYS_FIT;
     if (status != 0) {
         luaL_where(L, 1);
         lua_insert(L, -2);
@@ -86,7 +122,7 @@ static void check_encoded(lua_State *L, uint64_t bytes)
 }
 
 /* Of the value on top, at most. */
-static uint64_t encoded_bytes(lua_State *L, int depth)
+static uint64_t encoded_bytes(lua_State *L, int depth, bool *has_large_key)
 {
     lua_Number last = 0;
     uint64_t sum = 2;
@@ -103,13 +139,14 @@ static uint64_t encoded_bytes(lua_State *L, int depth)
         lua_pushnil(L);
         while (lua_next(L, -2) != 0 && sum <= machine_of(L)->value_bytes_max) {
             /* lua_next needs the key as it is: a number would become a string */
-            sum += encoded_bytes(L, depth + 1) + 2 + NULL_BYTES * SPARSE_RATIO_MAX;
+            sum += encoded_bytes(L, depth + 1, has_large_key) + 2 + NULL_BYTES * SPARSE_RATIO_MAX;
             lua_pop(L, 1);
             if (lua_type(L, -1) == LUA_TNUMBER)
                 last = lua_tonumber(L, -1) > last ? lua_tonumber(L, -1) : last;
             sum += lua_type(L, -1) == LUA_TSTRING ? ESCAPED_BYTES * lua_objlen(L, -1) + 2 : NUMBER_BYTES + 2;
             spend(L, 2);
         }
+        *has_large_key = *has_large_key || last > INT_MAX;
         sum += NULL_BYTES * (uint64_t)(last < SPARSE_SAFE_MAX ? last : SPARSE_SAFE_MAX);
         check_encoded(L, sum);
         return sum;
@@ -120,12 +157,15 @@ static uint64_t encoded_bytes(lua_State *L, int depth)
 
 static int encode(lua_State *L)
 {
+    bool has_large_key = false;
     uint64_t bytes;
 
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
-    bytes = encoded_bytes(L, 0);
+    bytes = encoded_bytes(L, 0, &has_large_key);
     check_encoded(L, bytes);
     spend(L, 10 + bytes / BYTES_A_STEP);
+    if (has_large_key && !machine_of(L)->sandbox->is_legacy)
+        keys = KEYS_TO_CHECK;
     return call_library(L);
 }
 

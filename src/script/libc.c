@@ -115,7 +115,7 @@ static double hyperbolic_sine(double x)
 
 static double hyperbolic_cosine(double x)
 {
-    return (exact_exp(x) + exact_exp(-x)) / 2;
+    return fix_nan((exact_exp(x) + exact_exp(-x)) / 2, -x, x);
 }
 
 static double hyperbolic_tangent(double x)

@@ -123,13 +123,6 @@ static void put_integer(luaL_Buffer *b, const struct layout *l, uint64_t v)
     }
 }
 
-static uint64_t to_bits(lua_Number v)
-{
-    if (v >= 0)
-        return v < 0x1p64 ? (uint64_t)v : 0;
-    return v >= INTEGER_MIN ? (uint64_t)(int64_t)v : 1ull << 63;
-}
-
 static void put_text(lua_State *L, luaL_Buffer *b, struct layout *l, int arg)
 {
     size_t len;
@@ -181,7 +174,7 @@ static int pack(lua_State *L)
             put_text(L, &b, &l, arg++);
             break;
         default:
-            put_integer(&b, &l, to_bits(luaL_checknumber(L, arg++)));
+            put_integer(&b, &l, to_uint64(luaL_checknumber(L, arg++)));
             break;
         }
         behind += l.padding + l.size;

@@ -180,6 +180,8 @@ void open_sandbox(lua_State *L)
     set_functions(L, base_functions);
     lua_getfield(L, -1, "math");
     set_functions(L, math_functions);
+    if (!machine_of(L)->sandbox->is_legacy)
+        open_numbers(L);
     lua_pop(L, 1);
     lua_newtable(L);
     set_functions(L, os_functions);

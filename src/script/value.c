@@ -197,12 +197,6 @@ void push_reply(lua_State *L, struct hf_reader *in, int protocol)
 
 /* ---- to replies ------------------------------------------------------------------------------------ */
 
-/* As the conversion of C does it on every machine that counts, also where it has no result. */
-static int64_t to_integer(lua_Number v)
-{
-    return v >= INTEGER_MIN && v < INTEGER_END ? (int64_t)v : INT64_MIN;
-}
-
 /* The value of a field by which tables stand for other types; it stays on the stack if it has the type. */
 static bool has_field(lua_State *L, const char *name, int type)
 {
@@ -334,7 +328,7 @@ static void put(lua_State *L, struct hf_reply *out, int depth)
             hf_reply_null(out);
         break;
     case LUA_TNUMBER:
-        hf_reply_int(out, to_integer(lua_tonumber(L, -1)));
+        hf_reply_int(out, to_int64(lua_tonumber(L, -1)));
         break;
     case LUA_TTABLE:
         if (!put_marked(L, out, depth))

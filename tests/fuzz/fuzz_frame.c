@@ -11,7 +11,7 @@
 #define FRAME_MAX   2000u
 #define MESSAGE_MAX 5000u
 
-static const struct hf_hello ours = {.protocol_min = 1, .protocol_max = 3, .node_id = 1};
+static const struct hf_hello ours = {.protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .node_id = 1};
 
 static void repair(uint8_t *bytes, size_t size)
 {

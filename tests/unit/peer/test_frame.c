@@ -467,6 +467,34 @@ START_TEST(test_hello_with_a_sentinel_address)
 }
 END_TEST
 
+/* The longest hello has room for all probes, and a node of release 0.2.0 skips them. */
+START_TEST(test_hello_with_probes)
+{
+    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_buf b = {0};
+    char why[256];
+
+    reader.protocol_max = h.protocol_max = 4;
+    memset(h.address, 'a', 255);
+    memset(h.client_address, 'c', 255);
+    memset(h.cluster_address, 'd', 255);
+    memset(h.sentinel_address, 's', 100);
+    h.has_secret = true;
+    h.probes = (struct hf_peer_probes){HF_PEER_PROBES_MAX, {1, [HF_PEER_PROBES_MAX - 1] = 0xfedcba98}};
+    hf_hello_put(&b, &h);
+    ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_mem_eq(&back.probes, &h.probes, sizeof h.probes);
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    reader.protocol_max = 2;
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    b.data[b.len - sizeof h.probes.hashes - 1]++;
+    hf_buf_put_u32(&b, 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    hf_buf_free(&b);
+}
+END_TEST
+
 /* Versions are judged before anything else, and a newer sender may say more than we know. */
 START_TEST(test_hello_of_other_versions)
 {
@@ -517,6 +545,7 @@ Suite *frame_suite(void)
     tcase_add_test(t, test_hello_of_a_member_has_the_bytes_of_the_first_release);
     tcase_add_test(t, test_hello_with_a_cluster_address_and_a_nonce);
     tcase_add_test(t, test_hello_with_a_sentinel_address);
+    tcase_add_test(t, test_hello_with_probes);
     tcase_add_test(t, test_hello_of_other_versions);
     tcase_add_test(t, test_refusal_text_is_made_printable);
     suite_add_tcase(s, t);

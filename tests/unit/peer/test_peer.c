@@ -152,14 +152,14 @@ START_TEST(test_no_common_protocol_version_is_refused_naming_both)
 {
     struct node *a = boot(0), *b = start(1);
 
-    a->config.self.protocol_min = 4;
-    a->config.self.protocol_max = 5;
+    a->config.self.protocol_min = 5;
+    a->config.self.protocol_max = 6;
     open_peers(a);
     add(a, 1);
     run(100);
     ck_assert_int_eq(a->ups + b->ups, 0);
     ck_assert_int_eq(b->hellos, 0);
-    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 4 to 5, this node 1 to 3");
+    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 5 to 6, this node 1 to 4");
 }
 END_TEST
 
@@ -168,12 +168,45 @@ START_TEST(test_overlapping_protocol_versions_meet)
     struct node *a = boot(0);
 
     a->config.self.protocol_min = 1;
-    a->config.self.protocol_max = 4;
+    a->config.self.protocol_max = 5;
     open_peers(a);
     start(1);
     add(a, 1);
     run(100);
     assert_links(a, 2);
+}
+END_TEST
+
+/* Node 1 has the probes of an earlier release, of the same one, or of a later one. */
+START_TEST(test_nodes_meet_if_their_common_probes_agree)
+{
+    struct node *a = boot(0), *b = boot(1);
+
+    a->config.self.probes = (struct hf_peer_probes){(unsigned)_i, {7, 8, 9}};
+    b->config.self.probes = (struct hf_peer_probes){2, {7, 8}};
+    open_peers(a);
+    open_peers(b);
+    add(a, 1);
+    run(100);
+    assert_links(a, 2);
+}
+END_TEST
+
+START_TEST(test_r77_another_probe_is_refused)
+{
+    struct node *a = boot(0), *b = boot(1);
+
+    a->config.self.probes = (struct hf_peer_probes){3, {7, 6, 9}};
+    b->config.self.probes = (struct hf_peer_probes){2, {7, 8}};
+    open_peers(a);
+    open_peers(b);
+    add(a, 1);
+    add(b, 0);
+    run(100);
+    ck_assert_int_eq(a->ups + b->ups + a->hellos + b->hellos, 0);
+    ck_assert_str_eq(a->refused_why, "scripts give different results on the two nodes (probe 2): run the same build "
+                                     "of holdfastd on all nodes");
+    ck_assert_str_eq(b->refused_why, a->refused_why);
 }
 END_TEST
 
@@ -568,6 +601,8 @@ Suite *peer_suite(void)
     tcase_add_test(t, test_second_node_with_our_id_is_refused);
     tcase_add_test(t, test_no_common_protocol_version_is_refused_naming_both);
     tcase_add_test(t, test_overlapping_protocol_versions_meet);
+    tcase_add_loop_test(t, test_nodes_meet_if_their_common_probes_agree, 0, 4);
+    tcase_add_test(t, test_r77_another_probe_is_refused);
     tcase_add_test(t, test_urgent_messages_overtake_a_large_one);
     tcase_add_loop_test(t, test_a_loan_is_released_once_when_it_is_sent_or_its_link_ends, 0, 4);
     tcase_add_test(t, test_small_messages_in_pieces_are_no_progress);
