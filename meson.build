@@ -9,7 +9,7 @@ cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wundef', '-Wvla', '-Wformat=2', '-Wcast-align', '-Wimplicit-fallthrough',
-  '-fno-strict-aliasing'), language: 'c')
+  '-fno-strict-aliasing', '-fsigned-char'), language: 'c')
 if get_option('optimization') != '3'
   add_project_arguments('-fno-omit-frame-pointer', language: 'c') # for profilers; it takes 3 % of the instructions
 endif

@@ -41,6 +41,7 @@ struct hf_consensus_config {
     const char *replaces;     /* joining in the place of this member (name or id), "" = of nobody */
     struct hf_peer_secrets secrets; /* borrowed until start has returned, as is the next */
     struct hf_peers_encryption encryption;
+    struct hf_peer_probes probes;
     uint64_t seed; /* randomises elections; unique per start */
     uint32_t election_timeout_ms, heartbeat_ms;
     uint64_t message_bytes_max; /* longest entry plus slack */

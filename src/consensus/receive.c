@@ -46,6 +46,7 @@ struct hf_hello hf_consensus_hello(const struct hf_consensus *c)
     memcpy(h.incarnation, c->identity.incarnation, sizeof h.incarnation);
     h.node_id = c->config.node_id;
     h.store_id = c->identity.store_id;
+    h.probes = c->config.probes;
     h.is_formed = c->identity.is_formed || (c->identity.is_joining && c->identity.node_id != 0);
     self_address(c, h.address);
     hf_consensus_client_address(h.address, c->client_address, h.client_address, sizeof h.client_address);
@@ -240,6 +241,8 @@ static void on_refused(void *data, uint64_t node_id, const char *why)
     if (is_news(hf_consensus_other(c, node_id), hf_consensus_now(c), why))
         HF_LOG_WARN("consensus", "a member refuses this node", "member=%" PRIu64 " reason=\"%s\"", node_id, why);
     if (c->is_closing || c->has_failed)
+        return;
+    if (strncmp(why, HF_PEER_PROBE_REFUSAL, sizeof HF_PEER_PROBE_REFUSAL - 1) == 0) /* no repair would help */
         return;
     if (is_member_of_something(c) && strncmp(why, REFUSAL_REMOVED, sizeof REFUSAL_REMOVED - 1) == 0) {
         uint64_t index = strtoull(why + sizeof REFUSAL_REMOVED - 1, &end, 10);

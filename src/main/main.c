@@ -609,6 +609,14 @@ static int read_users(struct server *s, char *why, size_t why_size)
     return rc;
 }
 
+static struct hf_peer_probes script_probes(void)
+{
+    struct hf_peer_probes probes = {0};
+
+    probes.n = hf_script_probe(probes.hashes, HF_PEER_PROBES_MAX);
+    return probes;
+}
+
 static int open_node(struct server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -622,6 +630,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
                       .join_as_learner = c->join_as_learner,
                       .replaces = c->replaces,
                       .secrets = peer_secrets(c),
+                      .probes = script_probes(),
                       .encryption = hf_secure_nodes(s->secure, on_node_certificate, s),
                       .peer_address = c->peer_advertise,
                       .listen_address = c->peer_listen,

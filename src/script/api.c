@@ -242,6 +242,13 @@ static int redis_set_repl(lua_State *L)
     return 0;
 }
 
+const struct hf_command *script_resolve(const struct hf_args *words, bool is_legacy, struct hf_reply *problem)
+{
+    if (is_legacy && (hf_slice_is(words->at[0], "hf.check") || hf_slice_is(words->at[0], "hf.compact")))
+        return NULL;
+    return hf_command_resolve(words, problem);
+}
+
 /* In a legacy sandbox, the result is true for every valid command. */
 static int redis_acl_check_cmd(lua_State *L)
 {
@@ -254,7 +261,7 @@ static int redis_acl_check_cmd(lua_State *L)
         make_error(L);
         return lua_error(L);
     }
-    row = hf_command_resolve(&words, &problem);
+    row = script_resolve(&words, m->sandbox->is_legacy, &problem);
     if (!row)
         return raise(L, "ERR Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(L, m->sandbox->is_legacy || !m->call || m->call->may_run(m->call, row, &words));

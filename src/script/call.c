@@ -86,14 +86,14 @@ static bool run_local(struct world *w, const struct hf_command *row, const struc
     return true;
 }
 
-static const struct hf_command *resolve(const struct hf_args *words, struct hf_reply *out)
+static const struct hf_command *resolve(const struct world *w, const struct hf_args *words, struct hf_reply *out)
 {
     struct hf_reply problem = {0};
-    const struct hf_command *row = hf_command_resolve(words, &problem);
+    const struct hf_command *row = script_resolve(words, w->level < HF_LEVEL_CORRECTIONS, &problem);
     struct hf_slice text = hf_buf_slice(&problem.buf);
 
     if (!row)
-        hf_reply_error(out, memmem(text.ptr, text.len, "wrong number", 12)
+        hf_reply_error(out, text.len && memmem(text.ptr, text.len, "wrong number", 12)
                                 ? "ERR Wrong number of args calling Redis command from script"
                                 : "ERR Unknown Redis command called from script");
     hf_reply_free(&problem);
@@ -168,7 +168,7 @@ static void note_write(struct script_call *call, const struct hf_args *words, ui
 static void run_any(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
     struct world *w = call->data;
-    const struct hf_command *row = resolve(words, out);
+    const struct hf_command *row = resolve(w, words, out);
 
     if (!row || !script_may_call(w->user, w->user_name, row, words, out) || run_local(w, row, words, out))
         return;

@@ -88,4 +88,8 @@ unsigned script_flag(struct hf_slice word);
 /* The name of the lowest flag of these, which is taken out. */
 const char *script_flag_name(unsigned *flags);
 
+/* As hf_command_resolve. A legacy script does not see commands that were added after release 0.2.0, since it could
+ * store a result that nodes of that release do not compute; `problem` then stays empty. */
+const struct hf_command *script_resolve(const struct hf_args *words, bool is_legacy, struct hf_reply *problem);
+
 #endif

@@ -10,6 +10,8 @@ from releases import TOP, old_server
 REFUSAL = "scripts give different results on the two nodes (probe 1)"
 # A library that changes the floating-point mode of the process, as one built with -ffast-math does.
 LIBRARY = "#include <fenv.h>\n__attribute__((constructor)) static void change(void) { fesetround(FE_UPWARD); }\n"
+STORE_ERRORS = """local known = pcall(redis.acl_check_cmd, unpack(ARGV))
+redis.call('SET', KEYS[1], tostring(known) .. redis.pcall(unpack(ARGV)).err)"""
 
 
 def make_odd(node):
@@ -44,6 +46,11 @@ def test_release_0_2_0_sends_no_probes_and_computes_the_same():
         wait_for("level 4", lambda: all(node.info("members")["feature_level"] == "4" for node in c.nodes))
         c.leader().call("CONFIG", "SET", "script-steps", 50000000)
         keys = store_golden_results(c.leader(), "old")
+        added = set(c.node(2).call("COMMAND", "LIST")) - set(c.node(1).call("COMMAND", "LIST"))
+        assert added
+        for name in sorted(added):  # a script can store the error for a command that only new nodes have
+            keys.append(name)
+            c.leader().call("EVAL", STORE_ERRORS, 1, name, *name.split(b"|"))
         for key in keys:
             assert c.node(1).call("GET", key) == c.node(2).call("GET", key), key
         c.same_digest()

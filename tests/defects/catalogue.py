@@ -14,6 +14,7 @@ import defects_caches  # noqa: F401
 import defects_scripts  # noqa: F401
 import defects_streams  # noqa: F401
 import defects_rights  # noqa: F401
+import defects_lua  # noqa: F401
 import defects_vfs  # noqa: F401
 import defects_compare  # noqa: F401
 import defects_verify  # noqa: F401
