@@ -19,6 +19,8 @@ struct hf_rights {
         void *data;
     } listeners[LISTENERS_MAX];
     uint32_t n_listeners;
+    bool (*are_outdated)(void *data, uint64_t index);
+    void *supplier;
     bool is_default_told;
     struct hf_rights_passwords passwords;
 };
@@ -147,15 +149,56 @@ void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice te
         r->listeners[i].cb(r->listeners[i].data);
 }
 
-void hf_rights_delete_older(struct hf_rights *r, uint64_t era)
+static bool is_told(const struct hf_rights *r, const struct hf_rights_user *u)
 {
+    return r->is_default_told || !hf_rights_is_default(u);
+}
+
+void hf_rights_list(const struct hf_rights *r, struct hf_buf *out)
+{
+    struct hf_buf text = {0};
+
+    for (uint32_t i = 0; i <= r->mask; i++) {
+        for (const struct hf_rights_user *u = r->buckets[i]; u; u = u->next) {
+            if (!is_told(r, u))
+                continue;
+            text.len = 0;
+            hf_acl_user_describe(u->acl, &text);
+            hf_buf_put_slice(out, hf_rights_name(u));
+            hf_buf_put_slice(out, hf_buf_slice(&text));
+        }
+    }
+    hf_buf_free(&text);
+}
+
+void hf_rights_replace(struct hf_rights *r, struct hf_slice list)
+{
+    struct hf_reader in = hf_reader(list);
+    uint64_t era = r->era;
+
+    while (hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in);
+
+        hf_rights_set(r, name, text);
+    }
     for (uint32_t i = 0; i <= r->mask; i++) {
         for (struct hf_rights_user *u = r->buckets[i], *next; u; u = next) {
             next = u->next;
-            if (u->changed <= era && (r->is_default_told || !hf_rights_is_default(u)))
+            if (u->changed <= era && is_told(r, u))
                 hf_rights_set(r, hf_rights_name(u), hf_slice("", 0));
         }
     }
+}
+
+bool hf_rights_are_outdated(const struct hf_rights *r, uint64_t index)
+{
+    return r->are_outdated != NULL && r->are_outdated(r->supplier, index);
+}
+
+void hf_rights_set_supplier(struct hf_rights *r, bool (*are_outdated)(void *data, uint64_t index), void *data)
+{
+    r->are_outdated = are_outdated;
+    r->supplier = data;
 }
 
 uint64_t hf_rights_era(const struct hf_rights *r)

@@ -23,8 +23,14 @@ struct hf_rights *hf_rights_open(void);
 void hf_rights_close(struct hf_rights *r); /* nobody may hold a user */
 /* A user has this text from now on; none: it is gone, or, for `default`, as at the beginning. */
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text);
-/* After a whole state was told: the users that were not set since this era are gone. */
-void hf_rights_delete_older(struct hf_rights *r, uint64_t era);
+/* Appends the name and the text of each user that was set, as hf_buf_put_slice writes them. */
+void hf_rights_list(const struct hf_rights *r, struct hf_buf *out);
+/* Sets the users of such a list, and deletes all others. */
+void hf_rights_replace(struct hf_rights *r, struct hf_slice list);
+/* True if this node has no usable state and the users that another member has supplied are older than this log index.
+ * The callback decides that, and asks for newer ones. */
+bool hf_rights_are_outdated(const struct hf_rights *r, uint64_t index);
+void hf_rights_set_supplier(struct hf_rights *r, bool (*are_outdated)(void *data, uint64_t index), void *data);
 /* Counts the changes, from 1 on. */
 uint64_t hf_rights_era(const struct hf_rights *r);
 /* Somebody has made or changed a user. */

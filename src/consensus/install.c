@@ -477,6 +477,11 @@ int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t
     return 0;
 }
 
+uint64_t hf_consensus_switched_generation(const struct hf_consensus *c)
+{
+    return c->marker.generation + (c->switching.is_active && c->install.from);
+}
+
 void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver)
 {
     uint64_t index = c->switching.index;

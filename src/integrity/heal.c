@@ -79,6 +79,7 @@ static void start_work(struct hf_healer *h)
                                .fs = h->env->fs,
                                .dir = h->parts.dir,
                                .generation = generation,
+                               .last_generation = hf_consensus_switched_generation(h->parts.consensus),
                                .saves_verdict = h->wants_verdict,
                                .saves_repairs = h->wants_record,
                                .sets_aside = h->wants_aside,
@@ -180,6 +181,7 @@ static void look_for_source(struct hf_healer *h, const struct hf_consensus_statu
         snprintf(text, sizeof text, "fetching a copy of the state from member %" PRIu64, source);
         if (!h->verdict.is_counted) {
             hf_repairs_add(h->parts.repairs, HF_REPAIR_STATE, h->env->wall_ms(h->env), h->verdict.fault.why);
+            hf_counter_add(h->repairs, 1);
             h->verdict.is_counted = h->wants_record = h->wants_verdict = true;
         }
         begin_fetch(h, source, status->commit_index > 1 ? status->commit_index : 1);
@@ -354,6 +356,9 @@ static void watch_catching_up(struct hf_healer *h, const struct hf_consensus_sta
         h->caught_up_index = hf_consensus_deliverable_index(h->parts.consensus);
         return;
     }
+    h->n_rounds = CATCH_UP_ROUNDS_MAX;
+    if (!hf_heal_end_loan(h))
+        return;
     HF_LOG_INFO("integrity", "this node serves from its state again", "index=%" PRIu64, status->delivered_index);
     set_serving(h, HF_HEAL_IDLE);
 }
@@ -388,6 +393,7 @@ static bool step(struct hf_healer *h)
         hf_consensus_cut_without_state(h->parts.consensus);
     }
     tell_members(h, &status);
+    hf_heal_ask_for_rights(h);
     if (h->phase == HF_HEAL_WAITING && !status.is_installing && stop_if_hopeless(h, &status))
         return false;
     if (hf_state_is_suspended(h->parts.state)) {
@@ -423,6 +429,7 @@ static void begin(struct hf_healer *h)
     h->verdict = (struct hf_verdict){.fault = *hf_integrity_fault(h->parts.integrity)};
     h->gap_ms = h->hopeless_ms = 0;
     h->is_aside = false;
+    memset(&h->loan, 0, sizeof h->loan);
     set_serving(h, HF_HEAL_WAITING);
     h->env->timer_start(h->env, &h->timer, 0);
 }
@@ -461,13 +468,21 @@ bool hf_healer_on_swapped(struct hf_healer *h)
     h->verdict_generation = 0;
     h->wants_verdict = h->wants_aside = h->wants_room = false;
     start_work(h); /* the record of repairs, if the disk was full */
-    hf_counter_add(h->repaired, 1);
     if (hf_integrity_is_state_bad(h->parts.integrity))
         hf_integrity_clear(h->parts.integrity);
     return is_own;
 }
 
 /* ---- life --------------------------------------------------------------------------------------------- */
+
+static struct hf_counter *count_repairs(struct hf_stats *stats, const char *label, uint64_t so_far)
+{
+    struct hf_counter *counter =
+        hf_stats_counter(stats, "repairs_total", label, "Automatic repairs begun in this data directory");
+
+    hf_counter_add(counter, so_far);
+    return counter;
+}
 
 struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_parts *parts,
                                  const struct hf_healer_events *events, struct hf_stats *stats)
@@ -478,9 +493,10 @@ struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_part
     h->parts = *parts;
     h->events = *events;
     h->timer = (struct hf_timer){.data = h, .cb = on_timer};
-    h->fetch.attempt = (uint64_t)env->wall_ms(env); /* not that of the process before */
-    h->repaired = hf_stats_counter(stats, "integrity_state_replacements_total", NULL,
-                                   "Damaged or outvoted states that this process has replaced with a copy");
+    h->fetch.attempt = h->epoch = (uint64_t)env->wall_ms(env) << 20;
+    hf_rights_set_supplier(parts->rights, hf_heal_are_rights_outdated, h);
+    h->repairs = count_repairs(stats, "kind=\"state\"", parts->repairs->counts[HF_REPAIR_STATE]);
+    (void)count_repairs(stats, "kind=\"rejoin\"", parts->repairs->counts[HF_REPAIR_REJOIN]); /* includes a restart */
     return h;
 }
 

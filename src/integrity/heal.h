@@ -4,6 +4,7 @@
 #ifndef HF_INTEGRITY_HEAL_H
 #define HF_INTEGRITY_HEAL_H
 
+#include "acl/rights.h"
 #include "apply/apply.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"
@@ -12,8 +13,9 @@
 
 struct hf_healer;
 
-/* The type of its messages on the RAFT channel. Older releases ignore it. */
-#define HF_MSG_HEAL 32u
+/* The types of its messages on the RAFT channel. Older releases ignore them. */
+#define HF_MSG_HEAL   32u
+#define HF_MSG_RIGHTS 33u
 
 /* All of it is borrowed for the life of the healer. */
 struct hf_healer_parts {
@@ -22,6 +24,7 @@ struct hf_healer_parts {
     struct hf_consensus *consensus;
     struct hf_state *state;
     struct hf_snapshots *snapshots;
+    struct hf_rights *rights;
     struct hf_repairs *repairs;
     const struct hf_repair_policy *policy;
 };
@@ -59,7 +62,7 @@ bool hf_healer_is_serving(const struct hf_healer *h);
 /* integrity.on_change, and state.on_damaged after that was reported */
 void hf_healer_on_fault(struct hf_healer *h);
 /* consensus.on_note */
-void hf_healer_on_message(struct hf_healer *h, uint64_t member, struct hf_slice payload);
+void hf_healer_on_message(struct hf_healer *h, uint64_t member, uint8_t type, struct hf_slice payload);
 /* snapshots.on_send_failed */
 void hf_healer_on_send_failed(struct hf_healer *h, uint64_t member, const char *why);
 /* snapshots.may_receive, unless consensus has refused. has_room: the disk has space for the copy. False with `why`. */

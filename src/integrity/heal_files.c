@@ -26,9 +26,9 @@ static char *state_path(const char *dir, uint64_t generation, const char *suffix
 
 /* ---- the verdict -------------------------------------------------------------------------------------- */
 
-static int save_verdict(const struct hf_heal_work *w)
+static int save_verdict(const struct hf_heal_work *w, uint64_t generation)
 {
-    char *path = state_path(w->dir, w->generation, "-verdict");
+    char *path = state_path(w->dir, generation, "-verdict");
     struct hf_buf b = {0};
     int rc;
 
@@ -156,8 +156,8 @@ void hf_heal_run_work(struct hf_job *job)
     struct hf_heal_work *w = job->data;
 
     w->rc = w->saves_repairs ? hf_repairs_save(w->fs, w->dir, &w->repairs) : 0;
-    if (w->saves_verdict) {
-        int rc = save_verdict(w);
+    for (uint64_t g = w->generation; w->saves_verdict && g <= w->last_generation; g++) {
+        int rc = save_verdict(w, g);
 
         w->rc = w->rc != 0 ? w->rc : rc;
     }
@@ -179,20 +179,30 @@ static bool is_missing(struct hf_fs *fs, const char *path)
     return rc == HF_E_NOENT;
 }
 
+/* The store advises a manual repair, which would give up the journal. */
+static void drop_advice(char *why)
+{
+    char *at = strstr(why, "; do not edit the file");
+
+    if (at)
+        *at = 0;
+}
+
 int hf_heal_open_state(struct hf_env *env, const struct hf_healer_parts *parts, const struct hf_state_config *config,
                        const struct hf_state_events *events, struct hf_stats *stats, struct hf_state **out,
                        struct hf_store_meta *meta, char *why, size_t why_size)
 {
-    uint64_t marker = hf_consensus_marker_index(parts->consensus);
+    uint64_t marker = hf_consensus_marker_index(parts->consensus),
+             generation = hf_consensus_generation(parts->consensus);
     struct hf_state_config blank = *config;
     struct hf_verdict verdict;
     int rc;
 
     if (!hf_consensus_was_member(parts->consensus))
         return hf_state_open(env, config, events, stats, out, meta, why, why_size);
-    if (hf_verdict_load(env->fs, parts->dir, hf_consensus_generation(parts->consensus), &verdict)) {
+    if (hf_verdict_load(env->fs, parts->dir, generation, &verdict)) {
         snprintf(why, why_size, "%s", verdict.fault.why);
-    } else if (marker != 0 && is_missing(env->fs, config->store.path)) {
+    } else if ((marker != 0 || generation > 1) && is_missing(env->fs, config->store.path)) {
         snprintf(why, why_size, "%s is missing", config->store.path);
     } else {
         struct hf_state_config first = *config;
@@ -201,6 +211,7 @@ int hf_heal_open_state(struct hf_env *env, const struct hf_healer_parts *parts, 
         rc = hf_state_open(env, &first, events, stats, out, meta, why, why_size);
         if (rc != HF_E_CORRUPT)
             return rc;
+        drop_advice(why);
     }
     hf_integrity_report(parts->integrity, verdict.fault.kind, verdict.fault.from_index, why);
     blank.store.is_blank = true;

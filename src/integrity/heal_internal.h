@@ -2,6 +2,7 @@
  *
  *   heal.c        the repair of this node, step by step
  *   heal_source.c the messages, and copies for other members
+ *   heal_rights.c users and settings for a node without a state
  *   heal_files.c  the verdict, the files that are kept aside, and opening the state */
 #ifndef HF_INTEGRITY_HEAL_INTERNAL_H
 #define HF_INTEGRITY_HEAL_INTERNAL_H
@@ -55,7 +56,7 @@ struct hf_heal_work {
     struct hf_job job;
     struct hf_fs *fs;
     const char *dir;
-    uint64_t generation;
+    uint64_t generation, last_generation; /* they differ while a rewrite of the database is put in place */
     bool saves_verdict, saves_repairs, sets_aside, makes_room;
     struct hf_verdict verdict;
     struct hf_repairs repairs;
@@ -98,6 +99,13 @@ struct hf_healer {
         char why[HF_HEAL_WHY_BYTES];
     } fetch;
 
+    struct {
+        uint64_t lender, version; /* of the users that this node has borrowed; 0 = none */
+        uint64_t due_ms;          /* of the answer that is awaited; 0 = none is */
+        bool is_ending, is_ended;
+    } loan;
+    uint64_t epoch; /* differs between the processes of a node */
+
     struct hf_executor *executor; /* from the first fault on */
     struct hf_heal_work work;
     bool is_working;
@@ -107,7 +115,7 @@ struct hf_healer {
     bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
     uint64_t copy_bytes;
 
-    struct hf_counter *repaired;
+    struct hf_counter *repairs;
 };
 
 static inline uint64_t hf_heal_now(const struct hf_healer *h)
@@ -127,6 +135,22 @@ void hf_heal_send(struct hf_healer *h, uint64_t member, const struct hf_heal_mes
 struct hf_heal_member *hf_heal_member(struct hf_healer *h, uint64_t id);
 /* Ends the transfers that are not wanted or not allowed any more. Returns whether there are others. */
 bool hf_heal_tend_transfers(struct hf_healer *h);
+
+/* heal_rights.c */
+struct hf_heal_rights {
+    bool is_answer, has_users;
+    uint64_t version, index;
+    uint32_t level;
+    struct hf_slice settings, users; /* in the payload */
+};
+bool hf_heal_decode_rights(struct hf_slice payload, struct hf_heal_rights *out);
+void hf_heal_on_rights(struct hf_healer *h, uint64_t member, struct hf_slice payload);
+/* Does nothing while this node serves or awaits an answer. */
+void hf_heal_ask_for_rights(struct hf_healer *h);
+/* For hf_rights_set_supplier. */
+bool hf_heal_are_rights_outdated(void *data, uint64_t index);
+/* Call repeatedly once the state has caught up. True: users and settings are those of the state again. */
+bool hf_heal_end_loan(struct hf_healer *h);
 
 /* heal_files.c */
 void hf_heal_run_work(struct hf_job *job);

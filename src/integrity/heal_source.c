@@ -134,17 +134,21 @@ static void answer(struct hf_healer *h, struct hf_heal_member *m, const struct h
     hf_heal_send(h, m->id, &out);
 }
 
-void hf_healer_on_message(struct hf_healer *h, uint64_t member, struct hf_slice payload)
+void hf_healer_on_message(struct hf_healer *h, uint64_t member, uint8_t type, struct hf_slice payload)
 {
     struct hf_heal_message in;
     struct hf_heal_member *m;
 
-    if (h->is_closed || !hf_heal_decode(payload, &in))
+    if (type == HF_MSG_RIGHTS && !h->is_closed)
+        hf_heal_on_rights(h, member, payload);
+    if (type != HF_MSG_HEAL || h->is_closed || !hf_heal_decode(payload, &in))
         return;
     m = place_of(h, member);
     m->heard_ms = hf_heal_now(h);
     m->condition = in.condition;
     hf_consensus_note_suspended(h->parts.consensus, member, in.condition >= HF_HEAL_RECOVERING);
+    if (h->loan.lender == 0)
+        hf_heal_ask_for_rights(h);
     if (in.is_answer)
         hf_heal_on_answer(h, member, &in);
     else

@@ -2,7 +2,8 @@
  *
  * A connection is of one user: `default` until it says another one. The users are those that this node knows
  * (acl/rights.h). Before a password is judged, a command is refused, or a certificate is taken for nobody's, the leader
- * is asked whether there is news: rights that were just granted or revoked may not have reached this node.
+ * is asked whether there is news: rights that were just granted or revoked may not have reached this node. A
+ * node without a usable state refuses a login unless another member has supplied users that are as recent.
  *
  * Until a leader has confirmed that no password is needed, a client that has given none cannot change anything.
  *
@@ -16,6 +17,8 @@
 #include "base/util.h"
 
 #include <inttypes.h>
+
+#define NEWS_WAIT_MS 2000u
 
 #define ERR_UNCONFIRMED                                                                                                \
     "NOLEADER No leader has reported to this node whether clients need a password; the command was not executed"
@@ -241,9 +244,19 @@ void hf_net_login_answered(const struct hf_net_slot *slot)
     (void)hf_read_u32(&in); /* two values: the index of the read, and the setting */
     (void)hf_read_u8(&in);
     net->news_index = hf_read_u64(&in);
+    if (slot->conn->news_index == 0) {
+        slot->conn->news_index = net->news_index;
+        slot->conn->news_deadline_ms = net->env->boot_ms(net->env) + NEWS_WAIT_MS;
+    }
     if (hf_read_u8(&in) == HF_REPLY_BULK && hf_parse_int64(hf_read_slice(&in), &index) &&
         (uint64_t)index > net->revocation_index)
         net->revocation_index = (uint64_t)index;
+}
+
+static bool lacks_news(const struct hf_net_conn *c)
+{
+    return c->news_index != 0 && c->net->config.rights != NULL &&
+           hf_rights_are_outdated(c->net->config.rights, c->news_index);
 }
 
 bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
@@ -253,6 +266,12 @@ bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *comm
 
     c->has_asked = false;
     c->allowed = NULL;
+    if (!knows_all)
+        c->news_index = 0;
+    if (lacks_news(c) && net->env->boot_ms(net->env) < c->news_deadline_ms) {
+        ask_leader(c); /* takes about as long as the users do */
+        return true;
+    }
     if (net->config.refusal == NULL && needs_confirmation(c, command, args)) {
         /* Waits as long for a leader as any command does, and then for the confirmation, which follows at once.
          * After one wait in vain, the rest of a pipeline is refused without another. */
@@ -293,6 +312,8 @@ const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command 
         return net->config.refusal;
     if (needs_confirmation(c, command, args))
         return net->ops.status(net->ops.data)->leader_id == 0 ? ERR_UNCONFIRMED : ERR_CATCHING_UP;
+    if (lacks_news(c) && is_login(command, args))
+        return hf_net_no_rights;
     if (net->revocation_index != 0 && is_login(command, args) &&
         hf_rights_passwords(net->config.rights)->state.changed_index < net->revocation_index)
         return "LOADING This node has not caught up with a change of passwords; log in later or at another node";

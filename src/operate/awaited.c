@@ -88,7 +88,7 @@ static void on_timer(struct hf_timer *timer)
 
     if (!o->is_awaited_known) {
         ask(o);
-    } else if (hf_state_applied_index(o->state) < o->awaited_index) {
+    } else if (hf_state_reported_index(o->state) < o->awaited_index) {
         o->env->timer_start(o->env, timer, LOOK_MS);
     } else {
         o->awaited_index = 0;

@@ -43,7 +43,7 @@ static uint64_t own_id(const struct hf_operator *o)
 /* CONFIG SET has given the password, and this node's state does not reflect that yet. */
 static bool is_newly_set(const struct hf_operator *o)
 {
-    return o->password.n_setting != 0 || hf_state_applied_index(o->state) < o->password.index;
+    return o->password.n_setting != 0 || hf_state_reported_index(o->state) < o->password.index;
 }
 
 /* The log index from which this node has had its password. If it registered another one earlier, this one dates from
@@ -156,7 +156,7 @@ static void on_timer(struct hf_timer *timer)
     judge(o);
     if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || o->password.n_writing != 0)
         return;
-    if (o->awaited_index != 0 || hf_state_applied_index(o->state) < o->password.written_index) {
+    if (o->awaited_index != 0 || hf_state_reported_index(o->state) < o->password.written_index) {
         o->env->timer_start(o->env, timer, LOOK_MS);
         return;
     }

@@ -319,7 +319,7 @@ static bool knows_default_user(const struct hf_operator *o)
 static void look_at_users(struct hf_operator *o)
 {
     if (o->first_users.len == 0 || hf_rights_has_users(o->config.rights)) {
-        bool is_behind = o->config.rights != NULL && hf_state_applied_index(o->state) < o->leader_index;
+        bool is_behind = o->config.rights != NULL && hf_state_reported_index(o->state) < o->leader_index;
 
         if (is_behind && o->leaders_default.len == 0 && !o->has_leader_no_users) {
             submit(o, NULL, "acl", "getuser", hf_slice_str("default"), on_default_user);
