@@ -116,6 +116,8 @@ struct hf_state_events {
     /* What entries have changed (command/feed.h), as far as it is wanted, before the answers to them are told. May be
      * NULL. */
     void (*on_feed)(void *data, struct hf_slice records);
+    /* In place of on_user after a suspension: name and text of all users, as hf_buf_put_slice writes them. */
+    void (*on_users)(void *data, struct hf_slice list);
     /* The database is damaged, and the state has suspended itself. NULL: that is on_failed. */
     void (*on_damaged)(void *data, const char *why);
     /* The store or an entry failed: the node must stop. */
@@ -147,6 +149,16 @@ void hf_state_swap(struct hf_state *st, struct hf_state_swap *swap);
  */
 void hf_state_suspend(struct hf_state *st);
 bool hf_state_is_suspended(const struct hf_state *st);
+/* Name and value of each setting that was reported, as hf_buf_put_slice writes them. Valid until the next event. */
+struct hf_slice hf_state_settings(const struct hf_state *st);
+/* Reports another member's settings and level at this index. From now on, those of the database and its users are not
+ * reported, since they may be older. */
+void hf_state_borrow(struct hf_state *st, uint64_t index, uint32_t level, struct hf_slice settings);
+bool hf_state_is_borrowing(const struct hf_state *st);
+/* Ends that after the entries given in so far, which must reach the borrowed index, by reporting everything. */
+void hf_state_end_borrowing(struct hf_state *st);
+/* The index that the reported settings and users reflect: the borrowed one, or else the applied one. */
+uint64_t hf_state_reported_index(const struct hf_state *st);
 /* Path and VFS of the present database, for copies of it. Loop thread; valid until a swap. */
 const char *hf_state_path(const struct hf_state *st);
 const char *hf_state_vfs(const struct hf_state *st);

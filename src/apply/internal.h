@@ -38,7 +38,7 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
  */
 HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
-enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_SUSPEND, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
+enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
 /* An entry or a read, by the lowest bit of its address. */
 #define ITEM_IS_READ ((uintptr_t)1)
@@ -57,7 +57,8 @@ struct state_job {
     /* what the run found */
     uint32_t n_done;
     int err;
-    bool is_damaged; /* err is about the database */
+    bool has_all_users; /* feed.users is a complete list */
+    bool is_damaged;    /* err is about the database */
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, frozen_bytes, held_bytes;
@@ -153,6 +154,7 @@ struct hf_state {
     struct long_reads longs;
     bool is_failed, is_closing; /* is_failed: also while it is suspended */
     bool is_suspended;
+    uint64_t borrowed_index;     /* 0 = settings and users are those of the database */
     uint64_t suspended_database; /* the last blank one: what jobs for earlier ones have found is void */
     bool wants_room;             /* on_room is owed */
     int64_t time_ms;

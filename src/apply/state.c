@@ -53,7 +53,7 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->n = j->n_done = 0;
     j->entry_bytes = j->grown_bytes = j->n_loaded = 0;
     j->err = 0;
-    j->is_damaged = j->is_unfinished = j->is_swapped = j->has_settings = false;
+    j->is_damaged = j->has_all_users = j->is_unfinished = j->is_swapped = j->has_settings = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
     j->settings.len = j->keys.len = 0;
@@ -220,6 +220,7 @@ static void run_swap(struct state_job *j)
     struct hf_buf users = {0};
 
     long_reads_leave(st);
+    j->has_all_users = st->is_blank;
     if (!st->is_blank)
         hf_store_user_visit(st->store, put_user, &users);
     st->is_blank = false;
@@ -293,6 +294,11 @@ static void run_in_turn(struct state_job *j)
         break;
     case JOB_SUSPEND:
         run_suspend(j);
+        break;
+    case JOB_REPORT:
+        hf_settings_list(st->store, &j->settings, &j->level);
+        hf_store_user_visit(st->store, put_user, &j->feed.users);
+        j->has_settings = j->has_all_users = true;
         break;
     }
     if (st->is_blank)
@@ -373,6 +379,19 @@ static void tell_users(struct hf_state *st, const struct hf_buf *users)
 
         st->events.on_user(st->events.data, name, text);
     }
+}
+
+static void tell_settings_and_users(struct state_job *j)
+{
+    struct hf_state *st = j->st;
+
+    if (j->has_settings && j->database == st->database)
+        tell_settings(st, &j->settings, j->level, j->kind == JOB_SWAP);
+    /* Also of a database that is about to be replaced: the swap tells what has changed since its last entry. */
+    if (j->has_all_users && st->events.on_users)
+        st->events.on_users(st->events.data, hf_buf_slice(&j->feed.users));
+    else
+        tell_users(st, &j->feed.users);
 }
 
 /* Those that the database of open had, and its users. */
@@ -532,11 +551,10 @@ static void finish_job(struct hf_job *job)
     state_note_loaded(st, j->n_loaded);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
-    if (j->has_settings && j->err == 0 && j->database == st->database)
-        tell_settings(st, &j->settings, j->level, j->kind == JOB_SWAP);
-    /* Also of a database that is about to be replaced: the swap tells what has changed since its last entry. */
-    if (j->err == 0)
-        tell_users(st, &j->feed.users);
+    if (j->kind == JOB_REPORT)
+        st->borrowed_index = 0;
+    if (j->err == 0 && st->borrowed_index == 0)
+        tell_settings_and_users(j);
     if (j->err == 0 && j->log_time_ms > st->time_ms)
         st->time_ms = j->log_time_ms;
     /* A store that failed under an entry has not done all of it. */
@@ -696,6 +714,40 @@ void hf_state_suspend(struct hf_state *st)
 bool hf_state_is_suspended(const struct hf_state *st)
 {
     return st->is_suspended;
+}
+
+struct hf_slice hf_state_settings(const struct hf_state *st)
+{
+    return hf_buf_slice(&st->settings);
+}
+
+void hf_state_borrow(struct hf_state *st, uint64_t index, uint32_t level, struct hf_slice settings)
+{
+    struct hf_buf now = {0};
+
+    HF_ASSERT(index != 0);
+    tell_first_settings(st);
+    hf_buf_put(&now, settings.ptr, settings.len);
+    tell_settings(st, &now, level, false);
+    hf_buf_free(&now);
+    st->borrowed_index = index;
+}
+
+bool hf_state_is_borrowing(const struct hf_state *st)
+{
+    return st->borrowed_index != 0;
+}
+
+void hf_state_end_borrowing(struct hf_state *st)
+{
+    HF_ASSERT(!st->is_suspended && st->queued_index >= st->borrowed_index);
+    submit_open(st);
+    state_submit(st, state_job_new(st, JOB_REPORT));
+}
+
+uint64_t hf_state_reported_index(const struct hf_state *st)
+{
+    return st->borrowed_index != 0 ? st->borrowed_index : st->applied_index;
 }
 
 const char *hf_state_path(const struct hf_state *st)

@@ -208,6 +208,8 @@ HF_MUST_CHECK int hf_consensus_switch_begin(struct hf_consensus *c, const char *
 int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index);
 /* The owner uses the new database. With `redeliver`, delivery restarts after its index and the old one is deleted. */
 void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver);
+/* The generation that CURRENT names when a switch that is under way has ended. */
+uint64_t hf_consensus_switched_generation(const struct hf_consensus *c);
 /* No marker is taken beyond this index, so the journal keeps the entries after it; 0 = no limit. */
 void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index);
 /* Cuts the journal up to this index, whatever it would retain, at the next marker that is not below it. */

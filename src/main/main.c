@@ -317,7 +317,7 @@ static void on_password_timer(struct hf_timer *timer)
         hf_net_config_live(s->net)->refusal =
             "LOADING This node has not joined its cluster yet and does not know whether clients need a password; the "
             "command was not executed";
-    else if (hf_state_is_suspended(hf_node_state(s->node)) && hf_state_applied_index(hf_node_state(s->node)) == 0)
+    else if (hf_state_is_suspended(hf_node_state(s->node)) && hf_state_reported_index(hf_node_state(s->node)) == 0)
         hf_net_config_live(s->net)->refusal = hf_net_no_rights;
     else if (s->begins_with_users && !hf_rights_has_users(hf_node_rights(s->node)))
         hf_net_config_live(s->net)->refusal =

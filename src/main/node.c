@@ -36,8 +36,7 @@ struct hf_node {
     struct hf_compaction *compaction;
     struct hf_repairs repairs;
     struct hf_state_swap swap;
-    uint64_t swap_era; /* of the rights, when the swap began */
-    char *swap_path;   /* ours: a swap that is under way at the end outlives consensus */
+    char *swap_path; /* ours: a swap that is under way at the end outlives consensus */
     bool has_failed, is_closing;
     void (*retired)(void *data);
     void *retired_data;
@@ -128,8 +127,8 @@ static void on_note(void *data, uint64_t member, uint8_t type, struct hf_slice p
 {
     struct hf_node *node = data;
 
-    if (type == HF_MSG_HEAL)
-        hf_healer_on_message(node->healer, member, payload);
+    if (type == HF_MSG_HEAL || type == HF_MSG_RIGHTS)
+        hf_healer_on_message(node->healer, member, type, payload);
     else
         hf_compare_on_message(node->compare, member, type, payload);
 }
@@ -168,8 +167,6 @@ static void on_swapped(struct hf_state_swap *swap)
     if (!hf_state_is_suspended(node->state)) {
         node->durable_index = swap->meta.applied_index;
         hf_gauge_set(node->durable_gauge, (int64_t)swap->meta.applied_index);
-        if (!hf_healer_is_serving(node->healer)) /* the old state could not say which users it had */
-            hf_rights_delete_older(node->rights, node->swap_era);
         hf_healer_on_durable(node->healer, swap->meta.applied_index);
         hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
         hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
@@ -184,7 +181,6 @@ static void swap_state(void *data, const char *path)
 {
     struct hf_node *node = data;
 
-    node->swap_era = hf_rights_era(node->rights);
     hf_free(node->swap_path);
     node->swap_path = hf_strdup(path);
     node->swap = (struct hf_state_swap){.data = node, .cb = on_swapped, .path = node->swap_path};
@@ -336,6 +332,14 @@ static void on_user(void *data, struct hf_slice name, struct hf_slice text)
 
     if (!node->is_closing)
         hf_rights_set(node->rights, name, text);
+}
+
+static void on_users(void *data, struct hf_slice list)
+{
+    struct hf_node *node = data;
+
+    if (!node->is_closing)
+        hf_rights_replace(node->rights, list);
 }
 
 static void on_state_damaged(void *data, const char *why)
@@ -554,6 +558,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
                                  .on_digest = on_digest,
                                  .on_setting = on_setting,
                                  .on_user = on_user,
+                                 .on_users = on_users,
                                  .on_next_due = on_next_due,
                                  .on_room = on_room,
                                  .on_feed = on_feed,
@@ -613,6 +618,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     hf_snapshots_set_link_of(node->snapshots, state_link, node);
     parts.state = node->state;
     parts.snapshots = node->snapshots;
+    parts.rights = node->rights;
     node->healer = hf_healer_open(env, &parts, &he, stats);
     hf_healer_on_durable(node->healer, meta.applied_index);
     hf_snapshots_set_free_min(node->snapshots, config->free_bytes_min);

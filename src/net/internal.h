@@ -201,6 +201,8 @@ struct hf_net_conn {
     uint64_t rights_seen;          /* hf_rights_user.changed when its subscriptions were last looked at */
     const struct hf_args *allowed; /* the command that was just found to be; only compared */
     bool has_asked;                /* whether there is news of users, for the command that comes next */
+    uint64_t news_index;           /* of the first answer to that question, 0 = none */
+    uint64_t news_deadline_ms;     /* for users of that index, on a node without a state */
     bool is_certificate_open;      /* it names no user that this node knows of, but the leader may know one */
     bool must_have_password;       /* as in struct hf_net_arrival */
     bool needs_leader;             /* for its latest command about the data */

@@ -42,7 +42,7 @@ EDGES = {
     "datadir": "journal entry",
     "consensus": "audit datadir journal peer entry trace",
     "apply": "command store entry resp trace",
-    "integrity": "apply consensus datadir entry peer snapshot store",
+    "integrity": "acl apply consensus datadir entry peer snapshot store",
     "propose": "consensus command entry apply resp trace",
     "proxy": "peer resp",
     "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",

@@ -668,6 +668,45 @@ def steady():
         highest_beside_a_fourth(c, leader, keys)
 
 
+@row
+def heal():
+    """GET and SET at all nodes at half the highest rate, before and while a follower with --megabytes is repaired."""
+    from harness import wait_checksums, wait_for
+    with leader_cluster(extra=["--auto-repair", "no"]) as c:
+        leader, bad, keys, size = c.leader(), c.followers()[0], OPTIONS.megabytes * 1024, 1000
+        ports = [node.port for node in c.nodes]
+        wait_checksums(c.nodes)
+        fill(leader.port, keys, size=size)
+        wait_written(c)
+        options = {"clients": 24, "keys": keys, "size": size}
+        rates = [int(load(ports, *command, **options)["per_s"] / 4) or 1 for command in (GET, SET)]
+
+        def measure(name, until):
+            loads = [start_load(ports, *command, rate=rate, seconds=3600, **options)
+                     for command, rate in zip((GET, SET), rates)]
+            began = time.monotonic()
+            until()
+            for process in loads:
+                process.send_signal(signal.SIGINT)
+            for command, process in zip((GET, SET), loads):
+                got = result(process, may_fail=True)[-1]
+                note(f"{command[0]} {name}", seconds=round(time.monotonic() - began, 1), per_s=int(got["per_s"]),
+                     **latencies(got), errors=got["errors"])
+
+        def repair():
+            bad.call("CONFIG", "SET", "auto-repair", "yes")
+            wait_for("the repair", lambda: "serves from its state again" in bad.log_text(), 3000, every=0.2)
+
+        measure("usual", lambda: time.sleep(max(OPTIONS.seconds, 10)))
+        bad.stop()
+        with open(bad.state_file(), "r+b") as f:
+            f.write(bytes(4096))
+        pathlib.Path(bad.state_file() + "-wal").unlink(missing_ok=True)
+        bad.start()
+        wait_for("forwarding", lambda: bad.call("SET", "probe", 1))
+        measure("during the repair", repair)
+
+
 def wait_just_before_a_commit(c):
     """Under load: until the leader has nearly as many changes again as at its largest commit. Return their bytes."""
     from harness import wait_for

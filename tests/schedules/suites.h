@@ -18,5 +18,6 @@ TCase *election_cases(void);
 TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *stream_cases(void);
+TCase *heal_cases(void);
 
 #endif

@@ -110,6 +110,13 @@ bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password)
     HF_UNREACHABLE();
 }
 
+bool hf_rights_are_outdated(const struct hf_rights *r, uint64_t index)
+{
+    (void)r;
+    (void)index;
+    return false;
+}
+
 bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args)
 {
     (void)r;

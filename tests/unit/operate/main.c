@@ -39,6 +39,11 @@ uint64_t hf_state_applied_index(const struct hf_state *st)
     return applied_index;
 }
 
+uint64_t hf_state_reported_index(const struct hf_state *st)
+{
+    return hf_state_applied_index(st);
+}
+
 void hf_state_commit(struct hf_state *st)
 {
     (void)st;

@@ -1,0 +1,226 @@
+/* test_heal.c: a node whose state is wrong, and its repair (R70 to R73). */
+#include "story.h"
+#include "suites.h"
+
+static struct hf_integrity *integrity_of(const struct node *n)
+{
+    return hf_node_integrity(n->node);
+}
+
+static bool is_bad(struct sim *s, void *node)
+{
+    (void)s;
+    return hf_integrity_is_state_bad(integrity_of(node));
+}
+
+static bool is_repaired(struct sim *s, void *node)
+{
+    return !is_bad(s, node);
+}
+
+static bool has_misapplied(struct sim *s, void *node)
+{
+    (void)s;
+    return !((struct node *)node)->integrity.will_misapply;
+}
+
+static void allow_repair(struct sim *s, struct node *n)
+{
+    s->heals = true;
+    hf_node_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+}
+
+static uint64_t first_index(const struct node *n)
+{
+    return hf_journal_first_index(story_member(n)->journal);
+}
+
+/* A follower stores a wrong value for the key `victim`, and does not know it yet. Client 0 is at the leader. */
+static struct node *begin_with_a_wrong_follower(struct sim *s, unsigned n)
+{
+    struct node *bad;
+
+    s->journal_max = s->journal_pin = 32u << 10;
+    s->chunk_bytes = 8u << 10;
+    story_begin(s, n, n);
+    story_run(s, 3000); /* the databases get their checksums */
+    bad = story_other(s, story_leader_now(s), NULL);
+    story_connect(s, 0, story_leader_now(s));
+    hf_sim_misapply(s, bad);
+    ck_assert_str_eq(story_ask(s, 0, "SET victim right"), "OK");
+    story_wait(s, has_misapplied, bad, 1000, "wrong value");
+    return bad;
+}
+
+static struct node *begin_with_a_verdict(struct sim *s, unsigned n)
+{
+    struct node *bad = begin_with_a_wrong_follower(s, n);
+
+    story_wait(s, is_bad, bad, 5000, "verdict");
+    return bad;
+}
+
+static void end_with_a_repair(struct sim *s, struct node *bad)
+{
+    allow_repair(s, bad);
+    story_end(s);
+}
+
+START_TEST(test_r70_a_read_in_flight_is_answered_by_the_leader)
+{
+    struct sim *s = story_new(7000);
+    struct node *bad = begin_with_a_wrong_follower(s, 3);
+    struct story_answer a = {0};
+
+    story_run(s, 20);
+    story_hang(s, bad, "hf-state", 5000);
+    story_connect(s, 1, bad);
+    ck_assert(!is_bad(s, bad));
+    story_send_at(s, 1, "GET victim", HF_READ_EVENTUAL, 0, &a);
+    story_wait(s, is_bad, bad, 4000, "verdict");
+    ck_assert(!a.is_done);
+    story_hang(s, bad, "hf-state", 0);
+    story_await(s, &a, 6000);
+    ck_assert_str_eq(a.text, "right");
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
+static bool leads(struct sim *s, void *node)
+{
+    return story_leader_now(s) == node;
+}
+
+START_TEST(test_r70_the_only_complete_log_is_passed_on)
+{
+    struct sim *s = story_new(7001);
+    struct node *bad = begin_with_a_verdict(s, 3), *leader = story_leader_now(s);
+    struct node *other = story_other(s, leader, bad);
+
+    story_isolate(s, other);
+    ck_assert_str_eq(story_ask(s, 0, "SET late value"), "OK");
+    story_run(s, 3000); /* what its streams hold is lost */
+    story_crash(s, leader);
+    story_heal_links(s);
+    story_wait(s, leads, other, 20000, "handover to the sound node");
+    ck_assert_str_eq(story_ask_at(s, bad, "GET late"), "value");
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
+/* Markers would pass the index of the copy while it travels. */
+START_TEST(test_r71_a_slow_copy_meets_the_journal)
+{
+    struct sim *s = story_new(7100);
+    struct story_answer a = {0};
+    struct node *bad;
+    uint64_t term;
+    unsigned n = 0;
+
+    s->snapshot_rate = 16u << 10;
+    bad = begin_with_a_verdict(s, 3);
+    term = hf_consensus_term(story_member(bad));
+    allow_repair(s, bad);
+    while (is_bad(s, bad)) {
+        ck_assert_msg(n++ < 150, "the first copy was not enough");
+        story_fill(s, "key", 1, 0);
+        for (uint64_t end_ms = hf_sim_now_ms(s) + 100; hf_sim_now_ms(s) < end_ms && is_bad(s, bad);)
+            story_run(s, 1);
+    }
+    story_hang(s, bad, "hf-state", 3000);
+    ck_assert_str_eq(story_ask(s, 0, "SET counter last"), "OK");
+    story_run(s, 500);
+    story_connect(s, 1, bad);
+    story_send_at(s, 1, "GET counter", HF_READ_EVENTUAL, 0, &a);
+    story_await(s, &a, 500);
+    ck_assert_str_eq(a.text, "last");
+    ck_assert_uint_eq(hf_consensus_term(story_member(bad)), term);
+    ck_assert_uint_eq(hf_counter_get(story_member(bad)->installs), 0);
+    story_end(s);
+}
+END_TEST
+
+static bool is_switching(struct sim *s, void *node)
+{
+    (void)s;
+    return story_member(node)->switching.is_active;
+}
+
+START_TEST(test_r71_power_loss_at_each_step_of_the_switch)
+{
+    struct sim *s = story_new(7110 + (uint64_t)_i);
+    struct node *bad = begin_with_a_verdict(s, 3);
+
+    allow_repair(s, bad);
+    while (!is_switching(s, bad))
+        ck_assert(story_step(s) && !is_repaired(s, bad));
+    for (int i = 0; i < _i * _i; i++)
+        story_step(s);
+    story_crash(s, bad);
+    story_start(s, bad);
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_r72_a_node_without_a_state_keeps_acknowledging)
+{
+    struct sim *s = story_new(7200);
+    struct node *bad = begin_with_a_verdict(s, 3);
+
+    story_fill(s, "key", 400, 20);
+    ck_assert_msg(is_bad(s, bad), "it fell behind and got a copy from the leader");
+    ck_assert_uint_gt(first_index(bad), 100);
+    story_crash(s, story_other(s, story_leader_now(s), bad));
+    ck_assert_str_eq(story_ask(s, 0, "SET two voters"), "OK");
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
+START_TEST(test_r72_it_keeps_the_entries_that_a_member_lacks)
+{
+    struct sim *s = story_new(7201);
+    struct node *bad = begin_with_a_verdict(s, 5), *leader = story_leader_now(s);
+    struct node *away = story_other(s, leader, bad);
+    uint64_t lacks = hf_journal_next_index(story_member(away)->journal);
+
+    story_isolate(s, away);
+    /* In the end its journal is full, it falls behind, and the leader sends it a copy. */
+    for (unsigned i = 0; !story_member(bad)->install.is_active && is_bad(s, bad); i++) {
+        ck_assert_uint_le(first_index(bad), lacks);
+        ck_assert_uint_lt(i, 1000);
+        story_fill(s, "key", 1, 20);
+    }
+    ck_assert_uint_gt(first_index(leader), lacks);
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
+START_TEST(test_r73_the_verdict_survives_a_power_loss)
+{
+    struct sim *s = story_new(7300);
+    struct node *bad = begin_with_a_verdict(s, 3);
+
+    story_run(s, 500);
+    story_isolate(s, bad);
+    story_crash(s, bad);
+    story_start(s, bad);
+    ck_assert_int_eq(hf_integrity_fault(integrity_of(bad))->kind, HF_FAULT_OUTVOTED);
+    ck_assert(hf_state_is_suspended(hf_node_state(bad->node)));
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
+TCase *heal_cases(void)
+{
+    TCase *tc = tcase_create("heal");
+
+    tcase_set_timeout(tc, 20);
+    tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);
+    tcase_add_test(tc, test_r70_the_only_complete_log_is_passed_on);
+    tcase_add_test(tc, test_r71_a_slow_copy_meets_the_journal);
+    tcase_add_loop_test(tc, test_r71_power_loss_at_each_step_of_the_switch, 0, 8);
+    tcase_add_test(tc, test_r72_a_node_without_a_state_keeps_acknowledging);
+    tcase_add_test(tc, test_r72_it_keeps_the_entries_that_a_member_lacks);
+    tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
+    return tc;
+}
