@@ -613,14 +613,23 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
         finish(c, CODE_REFUSED, why, 0);
 }
 
-/* The member that a node which has lost its log was (claim.c): the one with its name, or with its former id and no
- * name. If there are several, a connected one comes first, then a voter, then the latest. */
+/* A node that has lost its log (claim.c) is recognised by its name, or by its former id if the member has no name. One
+ * that knows neither is recognised by its address. */
+static bool is_claimed(const struct hf_member *m, const struct ask *ask)
+{
+    char name[HF_MEMBER_NAME_BYTES + 1];
+
+    if (!*ask->node)
+        return strcmp(m->address, ask->address) == 0;
+    return strcmp(hf_member_name(m, name), ask->node) == 0 ||
+           (!m->name[0] && m->id == strtoull(ask->other + 1, NULL, 10));
+}
+
+/* If several members match, a connected one comes first, then a voter, then the latest. */
 static const struct raft_server *find_claimed(const struct hf_consensus *c, const struct ask *ask,
                                               struct hf_member *out)
 {
-    uint64_t old_id = strtoull(ask->other + 1, NULL, 10);
     const struct raft_server *found = NULL;
-    char name[HF_MEMBER_NAME_BYTES + 1];
     int best = 0;
 
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
@@ -629,8 +638,7 @@ static const struct raft_server *find_claimed(const struct hf_consensus *c, cons
         struct hf_member m;
 
         if (s->role == RAFT_SPARE || rank < best || hf_member_parse(s->id, s->address, &m) != 0 ||
-            m.store_id == ask->store_id ||
-            (strcmp(hf_member_name(&m, name), ask->node) != 0 && (s->id != old_id || m.name[0])))
+            m.store_id == ask->store_id || !is_claimed(&m, ask))
             continue;
         found = s;
         best = rank;

@@ -92,11 +92,10 @@ int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size)
         snprintf(why + n, why_size - n, ". This node knows no other member: if there is none, " RESTORE);
         return HF_E_CORRUPT;
     }
-    if (!id.name[0])
-        return HF_E_CORRUPT;
     id.node_id = c->config.node_id = 0;
     id.is_formed = false;
     id.is_joining = true;
+    id.level = 0; /* so that no read is answered from the scratch state */
     do
         id.store_id = hf_prng_next(&c->prng);
     while (id.store_id == 0 || id.store_id == c->identity.store_id);

@@ -354,7 +354,7 @@ def test_lost_quorum_is_recovered_from_a_survivor():
             back.start()
             wait_back(c, back, {1, 2, 3})
             c.forget(lost)
-            n4 = c.add("n4", through=[survivor])
+            c.add("n4", through=[survivor])
             wait_role(c, "n4", "voter")
             more.wait(100)
             finish(c, more)

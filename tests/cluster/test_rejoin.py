@@ -96,6 +96,21 @@ def test_nodes_that_joined_and_the_first_node_are_repaired():
         assert c.leader().members()["d"]["id"] not in before and c.leader().members()["d"]["role"] == "learner"
 
 
+def test_node_without_a_name_is_recognised_by_its_address():
+    with Cluster(3, room=1) as c:
+        filled(c)
+        node = c.add("unused", start=False)
+        with_name = node.command
+        node.command = lambda *extra: with_name(*extra, "--name", "")
+        node.start()
+        wait_role(c, "4", "voter")
+        node.stop()
+        damage_identity(node)
+        node.start()
+        wait_role(c, "5", "voter")
+        assert ids(c) == {1, 2, 3, 5}
+
+
 def test_nothing_is_deleted_without_a_majority_of_others():
     with Cluster(3) as c:
         filled(c)
@@ -200,7 +215,7 @@ def test_without_any_intact_log_nodes_stop_and_name_the_backup():
         refuses_to_start(single.nodes[0], "journal/vote", "holdfast restore")
         for node in c.nodes:
             assert node.wait_end() == 70
-            assert "holdfast restore" in node.log_text() and os.path.exists(os.path.join(node.dir, "state-1.db"))
+            assert "holdfast restore" in node.log_text() and glob.glob(os.path.join(node.dir, "state-[1-9].db"))
 
 
 def test_death_at_every_step():

@@ -22,7 +22,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, ReplyError, free_ports, run_tests,  # noqa: E402
-                     wait_for, wait_level)
+                     wait_checksums, wait_for, wait_level)
 from test_docs import Shell  # noqa: E402
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -732,7 +732,8 @@ def test_sql_and_export_show_what_the_cluster_answers():
             assert p.wait(PATIENCE) == -end and p.stderr.read() == b""
             p.stderr.close()
         # The file of a node: not while it runs, and unchanged afterwards.
-        state = os.path.join(node.dir, "state-1.db")
+        wait_checksums([node])
+        state = node.state_file()
         code, _, err = tool("sql", state, "SELECT 1")
         assert code == 1 and "running node" in err, err
         node.stop()

@@ -13,6 +13,7 @@ TCase *generation_cases(void);
 TCase *tree_cases(void);
 TCase *core_cases(void);
 TCase *member_cases(void);
+TCase *rejoin_cases(void);
 TCase *time_cases(void);
 TCase *election_cases(void);
 TCase *wait_cases(void);
