@@ -51,6 +51,9 @@ bool hj_connect(struct hj_client *c)
         timeout = timeout / 10 + (unsigned)hf_prng_below(&c->rng, timeout / 4 + 1);
     if (!c->conn) {
         c->conn = connect_to(&c->cluster->nodes[c->node], c->cluster->o->password, timeout);
+        /* Checked afterwards: a connection is either refused here or is there when the node is told to close all. */
+        if (c->cluster->nodes[c->node].is_avoided)
+            hj_disconnect(c);
         c->connections += c->conn != NULL;
     }
     return c->conn != NULL;
@@ -187,6 +190,20 @@ enum hj_fate hj_ask(struct hj_client *c, const char *fmt, ...)
     return hj_ask_all(c, line);
 }
 
+static char *numbers_of(const redisReply *map)
+{
+    struct hf_buf out = {0};
+    char *text;
+
+    for (size_t i = 0; i + 1 < map->elements; i += 2)
+        if (map->element[i]->type == REDIS_REPLY_STRING && map->element[i + 1]->type == REDIS_REPLY_INTEGER)
+            hf_buf_printf(&out, "%s:%lld\n", map->element[i]->str, map->element[i + 1]->integer);
+    hf_buf_put_u8(&out, 0);
+    text = hf_strdup((char *)out.data);
+    hf_buf_free(&out);
+    return text;
+}
+
 char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command)
 {
     redisContext *conn = connect_to(node, password, (unsigned)timeout_ms);
@@ -200,6 +217,8 @@ char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_
         text = hf_strdup(reply->str);
     else if (reply && reply->type == REDIS_REPLY_INTEGER)
         text = hf_asprintf("%lld", reply->integer);
+    else if (reply && reply->type == REDIS_REPLY_ARRAY)
+        text = numbers_of(reply);
     if (reply)
         freeReplyObject(reply);
     redisFree(conn);

@@ -139,6 +139,12 @@ static void add_journal_limits(const struct hj_cluster *c, const struct hj_node 
     }
 }
 
+/* Another for each process, so that a later one replays the entry correctly. */
+void hj_node_wrong_text(const struct hj_node *node, char *text, size_t size)
+{
+    snprintf(text, size, "wrong-on-%u-%u.", node->number, node->starts);
+}
+
 /* The shims lie below the sanitizers' own calls, which is what these would warn of. */
 static void set_environment(const struct hj_cluster *c, const struct hj_node *node)
 {
@@ -150,6 +156,9 @@ static void set_environment(const struct hj_cluster *c, const struct hj_node *no
         setenv("HOLDFAST_CRASH_AT", node->crash_at, 1);
     else
         unsetenv("HOLDFAST_CRASH_AT");
+    hj_node_wrong_text(node, text, sizeof text);
+    if (c->o->faults >> HJ_F_DAMAGE & 1)
+        setenv("HOLDFAST_WRONG_APPLY", text, 1);
     setenv("HOLDFAST_PEER_SECRET", "known to the nodes of this run", 0); /* they are not on loopback alone */
     if (!has_clock && !has_disk)
         return;
@@ -217,12 +226,19 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         argv[n++] = "32mb";
     }
     add_journal_limits(c, node, argv, &n);
+    if (c->o->faults >> HJ_F_DAMAGE & 1) {
+        argv[n++] = "--scrub-period";
+        argv[n++] = "1";
+        argv[n++] = "--auto-repair-limit";
+        argv[n++] = "0";
+    }
     if (c->o->server_args) {
         extra = hf_strdup(c->o->server_args);
         add_words(argv, &n, 60, extra);
     }
     argv[n] = NULL;
     log = open(node->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    node->starts++;
     node->pid = fork();
     if (node->pid == 0) {
         no_signals();
@@ -398,13 +414,18 @@ static bool field(const char *text, const char *name, char *out, size_t size)
     return true;
 }
 
-int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node)
+int64_t hj_node_number(const struct hj_cluster *c, const struct hj_node *node, const char *command, const char *name)
 {
-    char *text = hj_ask_node(node, c->o->password, 1000, "INFO raft"), index[32];
-    int64_t applied = text && field(text, "raft_applied_index:", index, sizeof index) ? strtoll(index, NULL, 10) : -1;
+    char *text = hj_ask_node(node, c->o->password, 1000, command), digits[32];
+    int64_t number = text && field(text, name, digits, sizeof digits) ? strtoll(digits, NULL, 10) : -1;
 
     hf_free(text);
-    return applied;
+    return number;
+}
+
+int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node)
+{
+    return hj_node_number(c, node, "INFO raft", "raft_applied_index:");
 }
 
 struct hj_node *hj_cluster_leader(struct hj_cluster *c)
@@ -439,6 +460,25 @@ int64_t hj_cluster_term(struct hj_cluster *c)
     return highest;
 }
 
+/* A healthy node is undecided while it hears only the one that differs. */
+static bool is_alarm(const char *line)
+{
+    return strstr(line, "fault detected") && !strstr(line, "kind=undecided");
+}
+
+unsigned hj_node_alarms(const struct hj_node *node)
+{
+    FILE *f = fopen(node->log, "r");
+    char line[1024];
+    unsigned n = 0;
+
+    while (f && fgets(line, sizeof line, f))
+        n += is_alarm(line);
+    if (f)
+        fclose(f);
+    return n;
+}
+
 static void read_log(struct hj_cluster *c, const struct hj_node *node)
 {
     FILE *f = fopen(node->log, "r");
@@ -447,7 +487,7 @@ static void read_log(struct hj_cluster *c, const struct hj_node *node)
 
     while (f && fgets(line, sizeof line, f) && found < 5)
         if (strstr(line, "Sanitizer") || strstr(line, "runtime error:") || strstr(line, " FATAL ") ||
-            strstr(line, "ssertion")) {
+            strstr(line, "ssertion") || (is_alarm(line) && !node->was_damaged)) {
             hf_buf_printf(&c->troubles, "log of node %u: %s", node->number, line);
             found++;
         }
@@ -567,7 +607,8 @@ bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o)
     if (o->use_relay || !hj_network_open(c)) {
         if (!o->use_relay)
             fprintf(stderr, "holdfast-jepsen: no network namespaces here; relays on loopback instead%s\n",
-                    o->faults >> HJ_F_MEMBER & 1 ? ", and the members stay" : "");
+                    o->faults & (1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE) ? ", without the faults member and damage"
+                                                                        : "");
         c->mode = HJ_MODE_RELAY;
         if (!hj_relays_open(c))
             return false;

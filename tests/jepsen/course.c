@@ -163,10 +163,12 @@ static void describe(const struct hj_options *o, const struct hj_cluster *c, con
         if (o->faults >> i & 1)
             hf_buf_printf(out, " %s %u", hj_fault_names[i], f->fired[i]);
     if (o->faults >> HJ_F_DISK & 1)
+        hf_buf_printf(out, " (%u unsynced writes lost, %u nodes stopped by their disk)", f->lost_writes, f->stopped);
+    if (f->fired[HJ_F_DAMAGE])
         hf_buf_printf(out,
-                      " (%u unsynced writes lost, %u nodes stopped by their disk, %u came back right after damage, "
-                      "%u refused, %u repaired)",
-                      f->lost_writes, f->stopped, f->was_right, f->refused, f->repaired);
+                      " (detected and repaired: %u of %u damaged files, %u of %u wrong applies, %u of %u lost disks)",
+                      f->repaired[HJ_DAMAGE_FILE], f->damaged[HJ_DAMAGE_FILE], f->repaired[HJ_DAMAGE_APPLY],
+                      f->damaged[HJ_DAMAGE_APPLY], f->repaired[HJ_DAMAGE_DISK], f->damaged[HJ_DAMAGE_DISK]);
     if (c->crashes)
         hf_buf_printf(out, " (%u crashes at points that were set)", c->crashes);
     if (!o->faults)

@@ -1,14 +1,12 @@
 /* disk.c: the nodes' disks. Calls that fail or hang are the work of a library in the node (tests/cluster/disk_shim.c
  * has the rules); so is the memory of what was not synced yet (undo_shim.c), which is lost here as a loss of power
  * would lose it: per file all, nothing, or sector by sector. Where mounting is allowed each node has a file system of
- * its own, of limited size, that can be filled. Files are damaged, and older copies put back, while their node is down.
- */
+ * its own, of limited size, that can be filled.  */
 #include "jepsen/run.h"
 #include "jepsen/undo.h"
 
 #include "base/mem.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -205,124 +203,4 @@ unsigned hj_disk_lose(struct hj_node *node, struct hf_prng *rng)
     hf_buf_free(&log);
     unlink(path);
     return lost;
-}
-
-/* ---- damage ---- */
-
-/* The file of the folder whose name ends so, the largest part of which is not zero; "" when there is none. used: how
- * much of it. */
-static void find_file(const char *dir, const char *start, const char *suffix, char *out, size_t size, size_t *used)
-{
-    DIR *d = opendir(dir);
-    struct dirent *e;
-
-    *used = 0;
-    *out = 0;
-    while (d && (e = readdir(d)) != NULL) {
-        size_t len = strlen(e->d_name), n = 0, end = 0, got;
-        char path[PATH_BYTES];
-        uint8_t data[65536];
-        FILE *f;
-
-        if (len < strlen(suffix) || strcmp(e->d_name + len - strlen(suffix), suffix) != 0 ||
-            strncmp(e->d_name, start, strlen(start)) != 0)
-            continue;
-        snprintf(path, sizeof path, "%s/%s", dir, e->d_name);
-        f = fopen(path, "r");
-        while (f && (got = fread(data, 1, sizeof data, f)) > 0) {
-            for (size_t i = 0; i < got; i++)
-                if (data[i])
-                    end = n + i + 1;
-            n += got;
-        }
-        if (f)
-            fclose(f);
-        if (end > *used) {
-            *used = end;
-            snprintf(out, size, "%s", path);
-        }
-    }
-    if (d)
-        closedir(d);
-}
-
-/* Other bytes there. */
-static bool spoil(const char *path, size_t offset, size_t n, bool is_one_bit)
-{
-    uint8_t data[4096] = {0};
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    ssize_t got = fd >= 0 ? pread(fd, data, n < sizeof data ? n : sizeof data, (off_t)offset) : -1;
-    bool ok = got > 0;
-
-    for (ssize_t i = 0; i < got; i++)
-        data[i] ^= is_one_bit ? (i == got / 2 ? 0x10 : 0) : 0x5a;
-    ok = ok && pwrite(fd, data, (size_t)got, (off_t)offset) == got;
-    if (fd >= 0)
-        close(fd);
-    return ok;
-}
-
-bool hj_disk_damage(struct hj_node *node, enum hj_damage kind, struct hf_prng *rng, char *text, size_t size)
-{
-    char path[PATH_BYTES], dir[PATH_BYTES];
-    size_t used;
-    bool ok = false;
-
-    snprintf(dir, sizeof dir, "%s/journal", node->dir);
-    switch (kind) {
-    case HJ_DAMAGE_JOURNAL:
-        find_file(dir, "", ".seg", path, sizeof path, &used);
-        /* Far from the end of what was written. */
-        ok = used > 8192 && spoil(path, used / 4 + hf_prng_below(rng, used / 4), 64, hf_prng_below(rng, 2));
-        snprintf(text, size, "bits of a journal file flipped");
-        break;
-    case HJ_DAMAGE_VOTE:
-        snprintf(path, sizeof path, "%s/journal/vote", node->dir);
-        ok = spoil(path, 0, 4096, false);
-        snprintf(text, size, "the file of term and vote overwritten");
-        break;
-    case HJ_DAMAGE_STATE:
-        find_file(node->dir, "state-", ".db", path, sizeof path, &used);
-        ok = used && spoil(path, 0, 4096, false);
-        snprintf(text, size, "the head of the database overwritten");
-        break;
-    case HJ_DAMAGE_CURRENT:
-        snprintf(path, sizeof path, "%s/CURRENT", node->dir);
-        ok = spoil(path, 0, 4096, hf_prng_below(rng, 2));
-        snprintf(text, size, "CURRENT damaged");
-        break;
-    case HJ_DAMAGE_CUT_JOURNAL:
-        find_file(dir, "", ".seg", path, sizeof path, &used);
-        ok = used && truncate(path, (off_t)(used / 2)) == 0;
-        snprintf(text, size, "a journal file cut to half");
-        break;
-    case HJ_DAMAGE_CUT_STATE:
-        find_file(node->dir, "state-", ".db", path, sizeof path, &used);
-        ok = used && truncate(path, (off_t)(used / 2)) == 0;
-        snprintf(text, size, "the database cut to half");
-        break;
-    case HJ_DAMAGE_WIPED:
-        hj_remove_tree(node->dir);
-        snprintf(text, size, "everything deleted");
-        ok = true;
-        break;
-    case HJ_DAMAGE_STALE:
-    case HJ_DAMAGE_COUNT:
-        break;
-    }
-    return ok;
-}
-
-/* ---- yesterday's copy ---- */
-
-bool hj_disk_copy(const char *from, const char *to)
-{
-    char source[PATH_BYTES];
-    const char *const argv[] = {"cp", "-a", source, to, NULL};
-
-    hj_remove_tree(to);
-    if (mkdir(to, 0755) != 0 && errno != EEXIST)
-        return false;
-    snprintf(source, sizeof source, "%s/.", from);
-    return hj_run(-1, argv, NULL);
 }

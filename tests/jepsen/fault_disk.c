@@ -1,21 +1,10 @@
-/* fault_disk.c: what goes wrong with disks.
- *
- * Losing power and calls that fail, hang or find no space may hit any node at any time. Damage, and an older copy put
- * back, are a disk that breaks its promise: Raft survives that only while the others have all that was acknowledged. So
- * one node at a time is stopped for it, when all others run and have what it had; afterwards it must refuse to start,
- * or come back right, and is repaired as docs/operations.md says. */
+/* fault_disk.c: disks lose power, or their calls fail, hang or find no space. That may hit any node at any time. */
 #include "jepsen/faults.h"
 
 #include "base/assert.h"
-#include "base/mem.h"
 
-#include <libgen.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
-
-#define GIVE_UP_MS 90000 /* for hangs, not for slow machines */
 
 enum what {
     POWER = 0,
@@ -23,7 +12,6 @@ enum what {
     HANGING,
     SLOW,
     FULL,
-    DAMAGE,
     WHATS,
 };
 
@@ -144,109 +132,6 @@ static void fill(struct hj_faults *f, unsigned depth)
     hj_load_note(f->load, HJ_NOTE_END, "disk", text);
 }
 
-/* ---- damage ---- */
-
-/* As docs/operations.md has it: what is left is wiped, and the node joins again under its name. */
-static bool repair(struct hj_faults *f, struct hj_node *node)
-{
-    char server[PATH_MAX], tool[PATH_MAX + 16], join[512] = "";
-    const struct hj_cluster *c = f->cluster;
-    const char *argv[] = {tool,       "repair", "--dir", node->dir, "--from-peers", "--yes", "--name",
-                          node->name, "--join", join,    NULL};
-
-    snprintf(server, sizeof server, "%s", c->o->server);
-    if (strchr(server, '/'))
-        snprintf(tool, sizeof tool, "%s/holdfast", dirname(server));
-    else
-        snprintf(tool, sizeof tool, "holdfast");
-    for (unsigned i = 0; i < c->n; i++)
-        if (&c->nodes[i] != node)
-            snprintf(join + strlen(join), sizeof join - strlen(join), "%s%s:%d", *join ? "," : "", c->nodes[i].host,
-                     c->nodes[i].peer_port);
-    return hj_run_quietly(-1, argv);
-}
-
-/* Whether it has what the others have, within the time; it may also have ended. */
-static bool comes_back(struct hj_faults *f, struct hj_node *node, int64_t index, int64_t ms)
-{
-    int64_t until = hj_now() + ms * HJ_MS;
-
-    while (hj_now() < until && !hj_interrupted && hj_node_runs(f->cluster, node)) {
-        if (hj_node_applied(f->cluster, node) >= index && hj_is_voter(f, node->name))
-            return true;
-        hj_wait_ms(f, 50);
-    }
-    return false;
-}
-
-/* Whatever it had accepted others have too, once all of them stand behind an entry that came after its end. */
-static bool others_have_all(struct hj_faults *f, const struct hj_node *node, int64_t *index)
-{
-    int64_t until = hj_now() + GIVE_UP_MS * HJ_MS;
-
-    while (hj_now() < until && !hj_interrupted) {
-        const struct hj_node *leader = hj_cluster_leader(f->cluster);
-        char *answer = leader ? hj_ask_node(leader, f->o->password, 2000, "SET holdfast-jepsen behind") : NULL;
-
-        hf_free(answer);
-        *index = answer ? hj_node_applied(f->cluster, leader) : -1;
-        if (*index >= 0)
-            return hj_wait_caught_up(f, *index, node, GIVE_UP_MS);
-        hj_wait_ms(f, 50);
-    }
-    return false;
-}
-
-static void damage(struct hj_faults *f)
-{
-    struct hj_cluster *c = f->cluster;
-    enum hj_damage kind = (enum hj_damage)hj_dice(f, HJ_DAMAGE_COUNT);
-    bool is_leader;
-    struct hj_node *node = &c->nodes[hj_choose_node(f, &is_leader)];
-    char what[128] = "an older copy of everything put back", text[256], *copy = hf_asprintf("%s.old", node->dir);
-    int64_t index;
-    const char *became = "not damaged: the others were behind";
-
-    snprintf(text, sizeof text, "n%u%s is stopped and damaged", node->number, is_leader ? " (leader)" : "");
-    hj_load_note(f->load, HJ_NOTE_BEGIN, "disk", text);
-    node->is_expected_dead = true;
-    if (kind == HJ_DAMAGE_STALE) {
-        hj_node_kill(c, node, SIGTERM);
-        hj_disk_copy(node->dir, copy);
-        hj_node_start(c, node);
-        hj_wait_ms(f, 1000 + (int64_t)hj_dice(f, 2000));
-    }
-    hj_node_kill(c, node, hj_dice(f, 2) ? SIGKILL : SIGTERM);
-    if (others_have_all(f, node, &index)) {
-        if (kind == HJ_DAMAGE_STALE ? hj_disk_copy(copy, node->dir)
-                                    : hj_disk_damage(node, kind, &f->rng, what, sizeof what)) {
-            hj_node_start(c, node);
-            if (comes_back(f, node, index, 5000)) {
-                became = "it came back right";
-                f->was_right++;
-            } else {
-                bool refused = !hj_node_runs(f->cluster, node);
-
-                f->refused += refused;
-                hj_node_kill(c, node, SIGKILL);
-                became = refused ? "it refused, and was repaired" : "it waited, and was repaired";
-                if (!repair(f, node))
-                    hf_buf_printf(&c->troubles, "node %u could not be repaired after: %s\n", node->number, what);
-                f->repaired++;
-                hj_node_start(c, node);
-                if (!comes_back(f, node, index, GIVE_UP_MS) && !hj_interrupted)
-                    hf_buf_printf(&c->troubles, "node %u did not come back after a repair (%s)\n", node->number, what);
-            }
-        }
-    }
-    hj_node_start(c, node);
-    node->is_expected_dead = false;
-    hj_remove_tree(copy);
-    hf_free(copy);
-    snprintf(text, sizeof text, "n%u: %s; %s", node->number, what, became);
-    hj_load_note(f->load, HJ_NOTE_END, "disk", text);
-}
-
 void hj_disk_fault(struct hj_faults *f, unsigned depth)
 {
     struct hj_cluster *c = f->cluster;
@@ -254,14 +139,11 @@ void hj_disk_fault(struct hj_faults *f, unsigned depth)
 
     if (what == FULL && !c->nodes[0].is_mounted)
         what = FAILING_CALL;
-    /* With relays a node does not know its peers by the addresses that a repair needs. */
-    if (what == DAMAGE && (depth || c->n < 3 || c->mode != HJ_MODE_NETWORK))
-        what = POWER;
     /* Every kind has its turn first. */
     if (depth == 0 && f->fired[HJ_F_DISK] <= WHATS) {
         enum what turn = (enum what)((f->fired[HJ_F_DISK] + f->o->seed) % WHATS);
 
-        if ((turn != FULL || c->nodes[0].is_mounted) && (turn != DAMAGE || (c->n >= 3 && c->mode == HJ_MODE_NETWORK)))
+        if (turn != FULL || c->nodes[0].is_mounted)
             what = turn;
     }
     switch (what) {
@@ -277,9 +159,6 @@ void hj_disk_fault(struct hj_faults *f, unsigned depth)
         break;
     case FULL:
         fill(f, depth);
-        break;
-    case DAMAGE:
-        damage(f);
         break;
     case WHATS:
         HF_UNREACHABLE();

@@ -34,20 +34,6 @@ static const char *role_in(const char *list, const char *name)
     return NULL;
 }
 
-bool hj_is_voter(struct hj_faults *f, const char *name)
-{
-    for (unsigned i = 0; i < f->cluster->n; i++) {
-        char *list = hj_member_roles(&f->cluster->nodes[i], f->o->password);
-        const char *role = list ? role_in(list, name) : NULL;
-        bool found = role && strncmp(role, "voter", 5) == 0;
-
-        hf_free(list);
-        if (found)
-            return true;
-    }
-    return false;
-}
-
 /* Some node is asked, until one says that it was done. */
 static bool ask_some(struct hj_faults *f, const struct hj_node *but, unsigned tries, const char *command)
 {

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const hj_fault_names[HJ_F_COUNT] = {"kill", "pause", "partition", "clock", "member", "disk", "net"};
+const char *const hj_fault_names[HJ_F_COUNT] = {"kill",   "pause", "partition", "clock",
+                                                "member", "disk",  "net",       "damage"};
 
 uint64_t hj_dice(struct hj_faults *f, uint64_t n)
 {
@@ -271,10 +272,18 @@ static void end_kill(struct hj_faults *f, unsigned nodes)
 
 static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth);
 
-/* Relays know the first members only. */
+/* Relays know the first members only, and a repair needs a majority without the damaged node. */
 unsigned hj_possible(const struct hj_faults *f)
 {
-    return f->cluster->mode == HJ_MODE_RELAY ? f->o->faults & ~(1u << HJ_F_MEMBER) : f->o->faults;
+    if (f->cluster->mode == HJ_MODE_RELAY)
+        return f->o->faults & ~(1u << HJ_F_MEMBER | 1u << HJ_F_DAMAGE);
+    return f->cluster->n < 3 ? f->o->faults & ~(1u << HJ_F_DAMAGE) : f->o->faults;
+}
+
+/* Damage needs all other nodes at first, and their data until it is repaired. */
+static bool goes_on_top(enum hj_fault other, enum hj_fault kind)
+{
+    return other != kind && other != HJ_F_DAMAGE && !(other == HJ_F_MEMBER && kind == HJ_F_DAMAGE);
 }
 
 void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned depth)
@@ -284,7 +293,7 @@ void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned d
     if (depth == 0 && hj_dice(f, 3) == 0) {
         enum hj_fault other = (enum hj_fault)hj_dice(f, HJ_F_COUNT);
 
-        if (other != kind && (hj_possible(f) >> other & 1)) {
+        if (goes_on_top(other, kind) && (hj_possible(f) >> other & 1)) {
             hj_wait_ms(f, ms / 4);
             do_fault(f, other, 1);
         }
@@ -306,6 +315,9 @@ static void do_fault(struct hj_faults *f, enum hj_fault kind, unsigned depth)
         break;
     case HJ_F_DISK:
         hj_disk_fault(f, depth);
+        break;
+    case HJ_F_DAMAGE:
+        hj_damage_fault(f);
         break;
     case HJ_F_NET:
         hj_net_fault(f, depth);

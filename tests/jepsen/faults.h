@@ -24,15 +24,14 @@ unsigned hj_possible(const struct hj_faults *f);
 void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned depth);
 /* All members run and have applied what this index stands for, within the time. */
 bool hj_wait_caught_up(struct hj_faults *f, int64_t index, const struct hj_node *but, int64_t ms);
-/* Whether any node says that this one is a voter. */
-bool hj_is_voter(struct hj_faults *f, const char *name);
 
 /* Links between the nodes of one side and the others are cut, in one direction or both; hj_cluster_links makes it so.
  */
 void hj_cut_sides(struct hj_cluster *c, unsigned side, bool to_side, bool from_side);
 void hj_heal_links(struct hj_cluster *c);
 
-/* fault_disk.c, fault_net.c, fault_member.c */
+/* fault_disk.c, fault_damage.c, fault_net.c, fault_member.c */
+void hj_damage_fault(struct hj_faults *f);
 void hj_disk_fault(struct hj_faults *f, unsigned depth);
 void hj_net_fault(struct hj_faults *f, unsigned depth);
 void hj_member_fault(struct hj_faults *f, unsigned depth);

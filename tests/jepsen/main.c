@@ -50,7 +50,8 @@ static const char help[] =
     "      partition     nodes are cut off from each other, in one direction or both\n"
     "      clock         wall clocks jump\n"
     "      member        members are removed, join again, lose their vote; leadership is handed on\n"
-    "      disk          power is lost, calls fail or hang, disks are full or damaged\n"
+    "      disk          power is lost, calls fail or hang, disks are full\n"
+    "      damage        a file is damaged, a disk is lost or an entry is misapplied; the node must repair itself\n"
     "      net           networks are slow, late or lossy\n"
     "  --time S          how long the load lasts (60); longer when a fault has not had its turn by then\n"
     "  --rate N          operations per second of all clients together (1000)\n"
@@ -283,6 +284,8 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
         return usage("members, disks and the quality of networks are changed only in a cluster of our own", "");
     if (o->use_relay && (o->faults >> HJ_F_MEMBER & 1))
         return usage("relays know the first members only: no --faults member with --relay", "");
+    if (o->faults >> HJ_F_DAMAGE & 1 && o->faults != (1u << HJ_F_COUNT) - 1 && (o->use_relay || o->nodes < 3))
+        return usage("--faults damage needs three nodes or more, and no --relay", "");
     return -1;
 }
 

@@ -18,7 +18,7 @@ endforeach
 jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.c', 'again.c', 'cluster.c', 'network.c',
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
   'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
-  'fault_member.c',
+  'fault_member.c', 'fault_damage.c', 'damage.c',
   'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.
   c_args: ['-DHJ_SHIMS_FROM_BIN="' + '..' / get_option('libdir') / 'holdfast' + '"',

@@ -8,7 +8,8 @@
  *     network.c   a private network with one namespace per node; links are cut per direction
  *     relay.c     the same with relays on loopback, where namespaces are not allowed
  *     disk.c      disks that fail, fill up and lose what was not synced
- *     faults.c    what goes wrong, and when; with fault_disk.c, fault_net.c
+ *     damage.c    one damaged place in a file
+ *     faults.c    what goes wrong, and when; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
  *     client.c    connections, and what a reply means for the history
  *     load.c      client threads and their pace
  *     workload.c  what clients ask for; with work_read.c, work_txn.c, work_lock.c, work_log.c,
@@ -61,6 +62,7 @@ enum hj_fault {
     HJ_F_MEMBER,
     HJ_F_DISK,
     HJ_F_NET,
+    HJ_F_DAMAGE,
     HJ_F_COUNT,
 };
 extern const char *const hj_fault_names[HJ_F_COUNT];
@@ -104,11 +106,13 @@ struct hj_node {
     _Atomic pid_t pid; /* 0: not running; relays look at it */
     int netns;
     bool is_paused, is_joined /* came with --join */, is_expected_dead, is_mounted /* its folder */;
-    bool is_leaving;      /* somebody was asked to remove it, perhaps in vain */
-    const char *crash_at; /* name of a point in the server's code, for its next start; see base/crashpoint.h */
-    bool is_armed;        /* it was started with one */
-    bool is_hurt;         /* since its start its disk has failed it: it may stop, also a while later */
-    unsigned generation, ends /* by itself */;
+    bool is_leaving;        /* somebody was asked to remove it, perhaps in vain */
+    const char *crash_at;   /* name of a point in the server's code, for its next start; see base/crashpoint.h */
+    bool is_armed;          /* it was started with one */
+    bool is_hurt;           /* since its start its disk has failed it: it may stop, also a while later */
+    bool was_damaged;       /* only then may it report a fault of its data */
+    atomic_bool is_avoided; /* clients do not connect to it */
+    unsigned generation, starts, ends /* by itself */;
 };
 
 struct hj_cluster {
@@ -147,6 +151,12 @@ void hj_cluster_judge(struct hj_cluster *c, double seconds);
 struct hj_node *hj_cluster_leader(struct hj_cluster *c);
 /* Whether it runs; one that has ended is noticed. False also for a cluster that is not ours. */
 bool hj_node_runs(struct hj_cluster *c, const struct hj_node *node);
+/* The number that follows `name` in the node's answer to a command; -1 if there is none. */
+int64_t hj_node_number(const struct hj_cluster *c, const struct hj_node *node, const char *command, const char *name);
+/* The text that the node's present process applies wrongly, if it was built for that (apply/wrong.h). */
+void hj_node_wrong_text(const struct hj_node *node, char *text, size_t size);
+/* How many faults of its own data the node has logged. */
+unsigned hj_node_alarms(const struct hj_node *node);
 /* The index that it has applied, -1: it does not tell. */
 int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node);
 void hj_remove_tree(const char *path);
@@ -188,20 +198,6 @@ bool hj_disk_fill(struct hj_node *node, bool full);
 void hj_disk_rule(struct hj_node *node, const char *rule);
 /* After its process was killed: what it had not synced is lost, or some of it. How many writes. */
 unsigned hj_disk_lose(struct hj_node *node, struct hf_prng *rng);
-enum hj_damage {
-    HJ_DAMAGE_JOURNAL = 0,
-    HJ_DAMAGE_VOTE,
-    HJ_DAMAGE_STATE,
-    HJ_DAMAGE_CURRENT,
-    HJ_DAMAGE_CUT_JOURNAL,
-    HJ_DAMAGE_CUT_STATE,
-    HJ_DAMAGE_WIPED,
-    HJ_DAMAGE_STALE, /* an older copy is put back; hj_disk_copy */
-    HJ_DAMAGE_COUNT,
-};
-/* To a node that is down. False: there was nothing to damage. */
-bool hj_disk_damage(struct hj_node *node, enum hj_damage kind, struct hf_prng *rng, char *text, size_t size);
-bool hj_disk_copy(const char *from, const char *to);
 
 /* ---- recorder: a history under a lock ---- */
 
@@ -252,7 +248,8 @@ bool hj_connect(struct hj_client *c);
 void hj_disconnect(struct hj_client *c);
 /* Another node, for the next request. */
 void hj_move(struct hj_client *c);
-/* An answer outside of a client: text of the reply (bulk, status or number), to be freed; NULL. */
+/* An answer outside of a client: text of the reply (bulk, status or number; of a map, its numbers as lines
+ * NAME:NUMBER), to be freed; NULL. */
 char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command);
 
 /* Members as this node knows them, " name=role name=role", to be freed; NULL. */
@@ -322,13 +319,21 @@ struct hj_worker {
 
 /* ---- faults.c ---- */
 
+enum hj_damage {
+    HJ_DAMAGE_FILE = 0,
+    HJ_DAMAGE_APPLY,
+    HJ_DAMAGE_DISK, /* it is empty, or an older copy */
+    HJ_DAMAGES,
+};
+
 struct hj_faults {
     struct hj_cluster *cluster;
     struct hj_load *load;
     const struct hj_options *o;
     struct hf_prng rng;
     unsigned fired[HJ_F_COUNT];
-    unsigned lost_writes, refused, repaired, was_right, stopped /* by a failing disk */;
+    unsigned lost_writes, stopped /* by a failing disk */;
+    unsigned damaged[HJ_DAMAGES], repaired[HJ_DAMAGES];
     int64_t term;
     unsigned elections[HJ_F_COUNT]; /* faults during which a new term began */
 };

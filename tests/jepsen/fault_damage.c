@@ -1,0 +1,214 @@
+/* fault_damage.c: one node at a time has a file damaged, loses its disk or applies an entry wrongly. It must become
+ * whole again without any command; the nodes scrub once a second for that.
+ *
+ * No checksum shows a lost write in the database, and the node may answer wrongly until a scrub or a comparison finds
+ * it. The histories must be valid nevertheless, so that node is kept from clients and from leading meanwhile.
+ * tests/cluster/test_sweep.py checks its answers against the range of indexes that it reports. */
+#include "jepsen/damage.h"
+#include "jepsen/faults.h"
+
+#include "base/mem.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#define GIVE_UP_MS 90000 /* for hangs, not for slow machines */
+#define WRITES_MS  1200  /* longer than the interval between two commits of the database */
+#define TRIES      20u   /* to find a place where the harm changes something */
+
+struct damage {
+    struct hj_faults *f;
+    struct hj_node *node;
+    int signal; /* that stops the node; 0: it keeps running */
+    int64_t until;
+    char text[192]; /* what was done; "" if nothing */
+};
+
+/* Waits a moment. False when the time is up. */
+static bool goes_on(const struct damage *d)
+{
+    hj_wait_ms(d->f, 50);
+    return hj_now() < d->until && !hj_interrupted;
+}
+
+static int64_t number_of(const struct damage *d, const char *command, const char *name)
+{
+    return hj_node_number(d->f->cluster, d->node, command, name);
+}
+
+/* Repeats a command until a leader accepts it. Returns an index that includes its effect; -1 when the time is up. */
+static int64_t command(const struct damage *d, const char *words, const char *last_word)
+{
+    char *text = hf_asprintf("%s %s", words, last_word);
+    int64_t index = -1;
+
+    do {
+        const struct hj_node *leader = hj_cluster_leader(d->f->cluster);
+        char *answer = leader ? hj_ask_node(leader, d->f->o->password, 2000, text) : NULL;
+
+        index = answer ? hj_node_applied(d->f->cluster, leader) : -1;
+        hf_free(answer);
+    } while (index < 0 && goes_on(d));
+    hf_free(text);
+    return index;
+}
+
+/* Raft survives a disk that silently forgets only if the others have every entry that the node has acknowledged. They
+ * do when they have applied a later one. */
+static bool stop(const struct damage *d, bool may_forget)
+{
+    int64_t index;
+
+    if (d->signal != 0)
+        hj_node_kill(d->f->cluster, d->node, d->signal);
+    if (!may_forget)
+        return true;
+    index = command(d, "SET holdfast-jepsen", "damage");
+    return index >= 0 && hj_wait_caught_up(d->f, index, d->node, GIVE_UP_MS);
+}
+
+static bool avoid(const struct damage *d)
+{
+    d->node->is_avoided = true;
+    if (command(d, "HF.MEMBER DEMOTE", d->node->name) < 0)
+        return false;
+    while (number_of(d, "CLIENT KILL TYPE normal", "") < 0 || number_of(d, "CLIENT KILL TYPE pubsub", "") < 0)
+        if (!goes_on(d))
+            return false;
+    return true;
+}
+
+static void damage_file(struct damage *d)
+{
+    enum hj_harm harm = (enum hj_harm)((d->f->damaged[HJ_DAMAGE_FILE] + d->f->o->seed) % HJ_HARMS);
+
+    for (unsigned i = 0; i < TRIES && !*d->text && goes_on(d); i++) {
+        struct hj_target target = {0};
+        bool is_ready = hj_target_choose(&target, d->node->dir, &d->f->rng);
+        size_t offset = 0;
+
+        if (is_ready && harm == HJ_HARM_LOSE) {
+            hj_node_start(d->f->cluster, d->node);
+            hj_wait_ms(d->f, WRITES_MS);
+            is_ready = !hj_target_is_database(&target) || avoid(d);
+        }
+        if (is_ready && stop(d, harm != HJ_HARM_FLIP) && hj_target_harm(&target, harm, &d->f->rng, &offset))
+            snprintf(d->text, sizeof d->text, "%s at %zu of %s", hj_harm_names[harm], offset, target.name);
+        hj_target_free(&target);
+    }
+}
+
+/* No client reads this key, so the histories stay valid. */
+static void misapply(struct damage *d)
+{
+    char value[64];
+
+    hj_node_wrong_text(d->node, value, sizeof value);
+    if (command(d, "SET holdfast-jepsen-wrong", value) >= 0)
+        snprintf(d->text, sizeof d->text, "an entry applied wrongly");
+}
+
+static bool copy_tree(const char *from, const char *to)
+{
+    const char *const argv[] = {"cp", "-aT", from, to, NULL};
+
+    hj_remove_tree(to);
+    return hj_run(-1, argv, NULL);
+}
+
+static void lose_disk(struct damage *d)
+{
+    char *copy = hf_asprintf("%s.old", d->node->dir);
+
+    if (hj_dice(d->f, 2)) {
+        stop(d, false);
+        hj_remove_tree(d->node->dir);
+        snprintf(d->text, sizeof d->text, "all files lost");
+    } else if (stop(d, false) && copy_tree(d->node->dir, copy)) {
+        hj_node_start(d->f->cluster, d->node);
+        hj_wait_ms(d->f, WRITES_MS + hj_a_while(d->f) / 2);
+        if (stop(d, true) && copy_tree(copy, d->node->dir))
+            snprintf(d->text, sizeof d->text, "all files replaced by older copies");
+    }
+    hj_remove_tree(copy);
+    hf_free(copy);
+}
+
+static bool has_role(const struct damage *d, const char *role)
+{
+    char field[48];
+
+    snprintf(field, sizeof field, "member_role:%s", role);
+    return number_of(d, "INFO members", field) >= 0;
+}
+
+/* Until the node has its role, a scrub that began after the damage has found nothing, and the others have confirmed
+ * the node's digest. Of the scrubs that end from now on, only the first can have begun earlier. */
+static bool wait_whole(const struct damage *d)
+{
+    int64_t index = command(d, "SET holdfast-jepsen", "whole"), scrubbed = -1;
+    unsigned scrubs = 0;
+
+    while (goes_on(d)) {
+        int64_t time = number_of(d, "INFO integrity", "scrub_last_completed_time:");
+
+        scrubs += scrubbed >= 0 && time > 0 && time != scrubbed;
+        scrubbed = time >= 0 ? time : scrubbed;
+        if (scrubs >= 2 && number_of(d, "INFO integrity", "integrity_status:ok") >= 0 &&
+            number_of(d, "INFO integrity", "integrity_confirmed_index:") >= index &&
+            has_role(d, d->node->is_avoided ? "learner" : "voter"))
+            return true;
+    }
+    return false;
+}
+
+/* A database gets its checksums shortly after the cluster has formed. */
+static void wait_for_checksums(const struct damage *d)
+{
+    while (number_of(d, "HF.COMPACT STATUS", "checksums:") != 1 && goes_on(d))
+        continue;
+}
+
+void hj_damage_fault(struct hj_faults *f)
+{
+    static const enum hj_damage turns[] = {HJ_DAMAGE_DISK,  HJ_DAMAGE_FILE, HJ_DAMAGE_FILE,
+                                           HJ_DAMAGE_APPLY, HJ_DAMAGE_FILE, HJ_DAMAGE_FILE};
+    static void (*const causes[HJ_DAMAGES])(struct damage *) = {damage_file, misapply, lose_disk};
+    enum hj_damage kind = turns[(f->fired[HJ_F_DAMAGE] + f->o->seed) % (sizeof turns / sizeof turns[0])];
+    bool is_leader;
+    struct hj_node *node = &f->cluster->nodes[hj_choose_node(f, &is_leader)];
+    struct damage d = {.f = f, .node = node, .until = hj_now() + GIVE_UP_MS * HJ_MS};
+    unsigned alarms = hj_node_alarms(node);
+    const char *result = "it was harmless";
+    char text[320];
+    int64_t id;
+
+    wait_for_checksums(&d);
+    id = number_of(&d, "INFO raft", "raft_node_id:");
+    if (kind == HJ_DAMAGE_DISK || (kind == HJ_DAMAGE_FILE && hj_dice(f, 2)))
+        d.signal = hj_dice(f, 2) ? SIGKILL : SIGTERM;
+    snprintf(text, sizeof text, "n%u%s, %s", node->number, is_leader ? " (leader)" : "",
+             d.signal ? "stopped" : "running");
+    hj_load_note(f->load, HJ_NOTE_BEGIN, "damage", text);
+    node->was_damaged = true;
+    causes[kind](&d);
+    f->damaged[kind] += *d.text != 0;
+    hj_node_start(f->cluster, node);
+    /* Other faults may hit the repair, unless they could make a node with a wrong state answer. */
+    if (!node->is_avoided)
+        hj_last_for(f, HJ_F_DAMAGE, (int64_t)hj_dice(f, 1000), 0);
+    d.until = hj_now() + GIVE_UP_MS * HJ_MS;
+    if (!wait_whole(&d)) {
+        result = "it was not repaired";
+        hf_buf_printf(&f->cluster->troubles, "node %u did not become whole after: %s\n", node->number, d.text);
+    } else if (hj_node_alarms(node) > alarms || number_of(&d, "INFO raft", "raft_node_id:") != id) {
+        result = "it repaired itself";
+        f->repaired[kind] += *d.text != 0;
+    }
+    if (node->is_avoided)
+        command(&d, "HF.MEMBER PROMOTE", node->name);
+    node->is_avoided = false;
+    snprintf(text, sizeof text, "n%u: %s; %s", node->number, *d.text ? d.text : "nothing was changed", result);
+    hj_load_note(f->load, HJ_NOTE_END, "damage", text);
+}
