@@ -180,8 +180,7 @@ static void look_for_source(struct hf_healer *h, const struct hf_consensus_statu
     } else {
         snprintf(text, sizeof text, "fetching a copy of the state from member %" PRIu64, source);
         if (!h->verdict.is_counted) {
-            hf_repairs_add(h->parts.repairs, HF_REPAIR_STATE, h->env->wall_ms(h->env), h->verdict.fault.why);
-            hf_counter_add(h->repairs, 1);
+            hf_integrity_count_repair(h->parts.integrity);
             h->verdict.is_counted = h->wants_record = h->wants_verdict = true;
         }
         begin_fetch(h, source, status->commit_index > 1 ? status->commit_index : 1);

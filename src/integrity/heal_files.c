@@ -213,7 +213,8 @@ int hf_heal_open_state(struct hf_env *env, const struct hf_healer_parts *parts, 
             return rc;
         drop_advice(why);
     }
-    hf_integrity_report(parts->integrity, verdict.fault.kind, verdict.fault.from_index, why);
+    hf_integrity_report_range(parts->integrity, verdict.fault.kind, verdict.fault.from_index, verdict.fault.to_index,
+                              why);
     blank.store.is_blank = true;
     rc = hf_state_open(env, &blank, events, stats, out, meta, why, why_size);
     *meta = (struct hf_store_meta){.applied_index = marker};
