@@ -449,8 +449,7 @@ HF_MUST_CHECK int hf_store_commit(struct hf_store *s);
 bool hf_store_is_durable(const struct hf_store *s);
 /* A part of it, of n_max rows at most. True when nothing is left to do, garbage included, or the store is poisoned. */
 bool hf_store_commit_some(struct hf_store *s, uint64_t n_max);
-/* Tells by the gauge store_reusable_bytes how much of the file is free for new rows: deleting does not make it smaller.
- */
+/* Tells by the gauge store_reusable_bytes how much of the file is free for new rows. */
 #define HF_STORE_REUSABLE_HELP "Free space inside the state database, which new rows take first"
 void hf_store_measure(struct hf_store *s);
 /* Everything up to this index survives a power loss. */

@@ -187,6 +187,14 @@ struct sim *story_new(uint64_t seed)
     return hf_sim_new(seed);
 }
 
+static bool is_rewritten(const struct node *n)
+{
+    struct hf_state *state = hf_node_state(n->node);
+    struct hf_rewrite_status status = hf_state_rewrite_status(state);
+
+    return hf_state_level(state) < HF_LEVEL_CHECKSUMS || (status.has_checksums && strcmp(status.step, "idle") == 0);
+}
+
 static bool is_formed(struct sim *s, void *data)
 {
     const struct node *l = story_leader_now(s);
@@ -196,7 +204,8 @@ static bool is_formed(struct sim *s, void *data)
         const struct hf_consensus *c = story_member(&s->nodes[i]);
 
         if (!l || hf_consensus_leader(c) != l->id || hf_state_level(hf_node_state(s->nodes[i].node)) < LEVEL ||
-            hf_state_applied_index(hf_node_state(s->nodes[i].node)) != story_member(l)->commit_index)
+            hf_state_applied_index(hf_node_state(s->nodes[i].node)) != story_member(l)->commit_index ||
+            !is_rewritten(&s->nodes[i]))
             return false;
     }
     return true;

@@ -8,6 +8,7 @@ TCase *order_cases(void);
 TCase *read_cases(void);
 TCase *disk_cases(void);
 TCase *command_cases(void);
+TCase *compaction_cases(void);
 TCase *copy_cases(void);
 TCase *generation_cases(void);
 TCase *tree_cases(void);

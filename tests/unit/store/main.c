@@ -15,6 +15,7 @@ int main(void)
     srunner_add_suite(runner, suite_copy());
     srunner_add_suite(runner, suite_scrub());
     srunner_add_suite(runner, suite_pause());
+    srunner_add_suite(runner, suite_rewrite());
     srunner_add_suite(runner, suite_random());
     srunner_add_suite(runner, suite_items());
     srunner_add_suite(runner, suite_orders());
