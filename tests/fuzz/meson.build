@@ -22,6 +22,7 @@ fuzz_targets = {
   'config': {'deps': [config_dep, datadir_dep, sim_world_dep]},
   'entry': {'deps': [entry_dep]},
   'frame': {'deps': [peer_dep]},
+  'heal': {'deps': [integrity_dep, local_dep]},
   'history': {'deps': [jepsen_check_dep]},
   'journal': {'deps': [journal_dep, sim_world_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
