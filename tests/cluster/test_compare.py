@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Replicas compare their states, and every view of an operator shows a difference.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_compare.py [part of a test's name ...]"""
+import glob
 import json
 import re
 
@@ -87,6 +88,60 @@ def test_an_outvoted_node_is_shown_everywhere():
         assert code == 1 and f"node {bad.number}: last reported as outvoted; {words}" in out, out
         assert good.is_ready()
         assert_no_alarm(c.up())
+
+
+def test_a_repaired_fault_remains_visible_across_restarts():
+    with cluster(3, NO_REPAIR) as c:
+        wait_level(c)
+        bad = c.followers()[0]
+        wait_confirmed(c)
+        for i in range(3):  # entries that are not confirmed yet widen the range
+            c.leader().call("SET", "other", i)
+        go_wrong(c, bad)
+        suspect = range_of(wait_status(bad, "outvoted"))
+        wait_for("the stored verdict", lambda: glob.glob(f"{bad.dir}/*-verdict"))
+        bad.kill()
+        bad.start()
+        assert range_of(wait_status(bad, "outvoted")) == suspect
+        bad.call("CONFIG", "SET", "auto-repair", "yes")
+        for is_restarted in (False, True):
+            if is_restarted:
+                bad.kill()
+                bad.start()
+            bad.wait_ready()
+            info = bad.info("integrity")
+            assert info["integrity_last_status"] == "outvoted" and range_of(info, "integrity_last") == suspect
+            assert bad.counter('repairs_total{kind="state"}') == 1 and bad.counter("integrity_last_resolved_seconds")
+            assert (bad.counter("integrity_suspect_from_index"), bad.counter("integrity_suspect_to_index")) == suspect
+            wait_for("exit status 0", lambda: tool("status", *at(bad))[0] == 0)
+            out = tool("status", *at(bad))[1]
+            assert re.search(f"note: node {bad.number}, resolved at .*index {suspect[0]} to {suspect[1]} .*: 1\n", out)
+            nodes = json.loads(tool("status", "--json", *at(bad))[1])["nodes"]
+            assert [(n["id"], n["last_fault"]["kind"]) for n in nodes if n["repairs"]] == [(bad.number, "outvoted")]
+
+
+def test_without_a_majority_nothing_is_replaced_until_the_operator_decides():
+    """The steps are those that the alarm names. The operator trusts the follower."""
+    with cluster(2) as c:
+        wait_level(c)
+        bad, good = c.leader(), c.followers()[0]
+        wait_confirmed(c)
+        go_wrong(c, bad)
+        for node in c.nodes:
+            wait_status(node, "undecided")
+        code, out, _ = tool("status", *at(good))
+        assert code == 1 and out.count("nothing is replaced without a majority") == 2, out
+        assert bad.call("GET", "victim") != good.call("GET", "victim")
+        assert all(node.info("integrity")["integrity_state_repairs"] == "0" for node in c.nodes)
+
+        code, _, err = tool("member", "demote", bad.name, *at(good))
+        assert code == 0, err
+        wait_for("the repair", lambda: bad.info("integrity").get("integrity_last_status") == "outvoted")
+        wait_for("exit status 0", lambda: tool("status", *at(good))[0] == 0)
+        code, _, err = tool("member", "promote", bad.name, *at(good))
+        assert code == 0, err
+        wait_confirmed(c)
+        assert bad.call("GET", "victim") == f"wrong-on-{bad.number}.".encode()
 
 
 def test_a_wrong_value_that_is_overwritten_under_load_is_noticed():

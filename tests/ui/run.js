@@ -3,6 +3,7 @@
 import { browser, cluster } from './browser.js';
 import * as copies from './copies.js';
 import * as failover from './failover.js';
+import * as faults from './faults.js';
 import * as keys from './keys.js';
 import * as look from './look.js';
 import * as rights from './rights.js';
@@ -10,7 +11,7 @@ import * as rights from './rights.js';
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [look, keys, rights, failover, copies];
+    : [look, keys, rights, failover, faults, copies];
 let passed = 0,
     failed = 0;
 

@@ -14,7 +14,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from harness import CLEAN, Cluster, ReplyError, wait_level  # noqa: E402
+from harness import CLEAN, Cluster, ReplyError, Skip, need_crash_points, wait_for, wait_level  # noqa: E402
 from test_operate import SMALL, cut_journals, fill  # noqa: E402
 
 
@@ -67,6 +67,26 @@ class Hands:
 
     def end_copies(self):
         self.cluster.leader().call("CONFIG", "SET", "transfer-rate", "0")
+
+    def make_wrong(self):
+        """A follower applies a command wrongly and is not repaired. None if this build cannot do that."""
+        try:
+            need_crash_points()
+        except Skip:
+            return None
+        node = self.cluster.followers()[0]
+        node.kill()
+        node.start(env={"HOLDFAST_WRONG_APPLY": "applied-wrongly"}).wait_ready()
+        node.call("CONFIG", "SET", "auto-repair", "no")
+        self.cluster.leader().call("SET", "victim", "applied-wrongly")
+        wait_for("the verdict", lambda: node.info("integrity")["integrity_status"] == "outvoted")
+        info = node.info("integrity")
+        return {"number": node.number, "from": info["integrity_suspect_from_index"],
+                "to": info["integrity_suspect_to_index"]}
+
+    def allow_repairs(self):
+        for node in self.cluster.nodes:
+            node.call("CONFIG", "SET", "auto-repair", "yes")
 
     def processor_ms(self, number):
         """Of a node, since it was started."""
