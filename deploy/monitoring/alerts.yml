@@ -153,6 +153,15 @@ groups:
         annotations:
           summary: No majority has confirmed the state of {{ $labels.instance }} for an hour
           description: Divergence could go unnoticed. Start the voters that are down, and finish a pending upgrade.
+      - alert: HoldfastScrubOverdue
+        expr: |
+          time() - ((holdfast_scrub_last_completed_seconds > 0) or holdfast_start_time_seconds)
+            > 3 * (holdfast_scrub_period_seconds > 0)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has not completed a scrub for {{ $value | humanizeDuration }}
+          description: Damage in data that is rarely read could go unnoticed. Raise scrub-rate, or run `holdfast check`.
 
   - name: holdfast-clients
     rules:

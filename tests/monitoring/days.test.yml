@@ -53,3 +53,26 @@ tests:
               description: >-
                 Its disk or memory is probably failing. Replace the machine.
       - {alertname: HoldfastRepairsRepeat, eval_time: 9d, exp_alerts: []}
+
+  - name: node a completes no scrub, node b one each day, and node c has them turned off
+    interval: 1h
+    input_series:
+      - {series: 'holdfast_start_time_seconds{cluster="main", instance="a"}', values: 0x100}
+      - {series: 'holdfast_scrub_last_completed_seconds{cluster="main", instance="a"}', values: 0x100}
+      - {series: 'holdfast_scrub_period_seconds{cluster="main", instance="a"}', values: 86400x100}
+      - {series: 'holdfast_start_time_seconds{cluster="main", instance="b"}', values: 0x100}
+      - {series: 'holdfast_scrub_last_completed_seconds{cluster="main", instance="b"}', values: 1+3600x100}
+      - {series: 'holdfast_scrub_period_seconds{cluster="main", instance="b"}', values: 86400x100}
+      - {series: 'holdfast_start_time_seconds{cluster="main", instance="c"}', values: 0x100}
+      - {series: 'holdfast_scrub_last_completed_seconds{cluster="main", instance="c"}', values: 0x100}
+      - {series: 'holdfast_scrub_period_seconds{cluster="main", instance="c"}', values: 0x100}
+    alert_rule_test:
+      - {alertname: HoldfastScrubOverdue, eval_time: 3d, exp_alerts: []}
+      - alertname: HoldfastScrubOverdue
+        eval_time: 4d
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: Node a has not completed a scrub for 4d 0h 0m 0s
+              description: >-
+                Damage in data that is rarely read could go unnoticed. Raise scrub-rate, or run `holdfast check`.
