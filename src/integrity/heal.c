@@ -474,17 +474,8 @@ bool hf_healer_on_swapped(struct hf_healer *h)
 
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-static struct hf_counter *count_repairs(struct hf_stats *stats, const char *label, uint64_t so_far)
-{
-    struct hf_counter *counter =
-        hf_stats_counter(stats, "repairs_total", label, "Automatic repairs begun in this data directory");
-
-    hf_counter_add(counter, so_far);
-    return counter;
-}
-
 struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_parts *parts,
-                                 const struct hf_healer_events *events, struct hf_stats *stats)
+                                 const struct hf_healer_events *events)
 {
     struct hf_healer *h = hf_calloc(1, sizeof *h);
 
@@ -494,8 +485,6 @@ struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_part
     h->timer = (struct hf_timer){.data = h, .cb = on_timer};
     h->fetch.attempt = h->epoch = (uint64_t)env->wall_ms(env) << 20;
     hf_rights_set_supplier(parts->rights, hf_heal_are_rights_outdated, h);
-    h->repairs = count_repairs(stats, "kind=\"state\"", parts->repairs->counts[HF_REPAIR_STATE]);
-    (void)count_repairs(stats, "kind=\"rejoin\"", parts->repairs->counts[HF_REPAIR_REJOIN]); /* includes a restart */
     return h;
 }
 

@@ -49,7 +49,7 @@ HF_MUST_CHECK int hf_heal_open_state(struct hf_env *env, const struct hf_healer_
                                      char *why, size_t why_size);
 
 struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_parts *parts,
-                                 const struct hf_healer_events *events, struct hf_stats *stats);
+                                 const struct hf_healer_events *events);
 /* After consensus has started. HF_E_CORRUPT with `why`: the state is unusable, and there is no other member. */
 HF_MUST_CHECK int hf_healer_start(struct hf_healer *h, char *why, size_t why_size);
 /* First of all parts. The healer does nothing afterwards, and is freed by hf_healer_free. Both accept NULL. */

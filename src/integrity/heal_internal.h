@@ -115,7 +115,6 @@ struct hf_healer {
     bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
     uint64_t copy_bytes;
 
-    struct hf_counter *repairs;
 };
 
 static inline uint64_t hf_heal_now(const struct hf_healer *h)

@@ -619,7 +619,7 @@ int hf_node_open(struct hf_env *env, const struct hf_node_config *config, struct
     parts.state = node->state;
     parts.snapshots = node->snapshots;
     parts.rights = node->rights;
-    node->healer = hf_healer_open(env, &parts, &he, stats);
+    node->healer = hf_healer_open(env, &parts, &he);
     hf_healer_on_durable(node->healer, meta.applied_index);
     hf_snapshots_set_free_min(node->snapshots, config->free_bytes_min);
     node->scrub = hf_scrub_open(env, &(struct hf_scrub_config){node->dir, config->state.store.vfs, config->scrub}, &sce,
