@@ -531,10 +531,11 @@ int store_read_facts(const struct refusal *r, struct facts *out);
 void store_free_facts(struct facts *f);
 /* Replaces all that the store has in memory of table meta and of the small tables. */
 int store_read_tables(const struct refusal *r, struct hf_store *s);
+struct vfs_prints;
 /* The writer, which has no connection, goes on with config->path, which has the rows of its last commit and no WAL.
  * *reader, to be closed also after an error, is a connection for the store. */
-int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct connection *reader, char *why,
-                    size_t why_size);
+int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,
+                    struct connection *reader, char *why, size_t why_size);
 /* PRAGMA quick_check. */
 int store_quick_check(const struct refusal *r);
 

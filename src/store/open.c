@@ -606,14 +606,16 @@ static int open_database(struct refusal *r, struct hf_store *s, const struct hf_
     return err == 0 ? open_reader(r, &s->c, config) : err;
 }
 
-int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct connection *reader, char *why,
-                    size_t why_size)
+int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,
+                    struct connection *reader, char *why, size_t why_size)
 {
     struct refusal r = {config->path, NULL, true, why, why_size};
     int err = open_connection(&r, &w->c, config, 0);
 
-    if (err == 0)
+    if (err == 0) {
+        vfs_use_prints(w->c.db, prints);
         err = configure(&r, w, config, false);
+    }
     if (err == 0)
         err = synced_prepare(&r, config->vfs);
     if (err == 0)

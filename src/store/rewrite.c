@@ -42,6 +42,7 @@ struct hf_rewrite {
     int64_t last_dropped;
     uint64_t floor_bytes, done_bytes;
     struct copier copier;
+    struct vfs_prints *prints; /* of the new file, once it is ready */
     struct changed changed[COPY_NODES + 1];
     int64_t n_owed;                 /* rows by which the copy has to advance before the next generation */
     bool is_cleared, has_committed; /* by a generation since the copy began; since it was last complete */
@@ -333,6 +334,8 @@ static enum hf_rewrite_next copy(struct hf_rewrite *rw, int64_t n_max)
         return HF_REWRITE_VERIFY;
     }
     hf_crash_point("rewrite-ready");
+    rw->prints = rw->copier.prints;
+    rw->copier.prints = NULL;
     stop_copying(rw);
     rw->stage = STAGE_READY;
     return HF_REWRITE_READY;
@@ -380,7 +383,9 @@ int hf_rewrite_adopt(struct hf_rewrite *rw, const char *path, struct hf_rewrite_
     config.path = w->path = hf_strdup(path);
     w->c = (struct connection){.path = w->path};
     out->c.path = out->path = hf_strdup(path);
-    rw->err = w->c.err = store_reconnect(w, &config, &out->c, rw->why, sizeof rw->why);
+    rw->err = w->c.err = store_reconnect(w, &config, rw->prints, &out->c, rw->why, sizeof rw->why);
+    vfs_prints_release(rw->prints);
+    rw->prints = NULL;
     if (rw->err != 0) {
         hf_rewrite_reader_free(out);
         return rw->err;
@@ -558,6 +563,7 @@ void hf_rewrite_free(struct hf_rewrite *rw)
     stop_copying(rw);
     (void)delete_new_file(rw); /* or the next start deletes it */
     connection_close(&rw->old);
+    vfs_prints_release(rw->prints);
     hf_free(rw->old_path);
     hf_free(rw->new_path);
     hf_free(rw->dir);

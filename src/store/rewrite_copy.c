@@ -345,9 +345,10 @@ static int open_new_file(struct copier *c, int flags)
     int rc = vfs_connect(c->to.path, &c->to.db,
                          flags | SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, c->vfs);
 
-    if (rc == SQLITE_OK)
-        rc = sqlite3_create_function(c->to.db, "due_of", 2, SQLITE_UTF8, NULL, due_of, NULL, NULL);
-    return check_write(c, rc);
+    if (rc != SQLITE_OK)
+        return check_write(c, rc);
+    vfs_use_prints(c->to.db, c->prints);
+    return check_write(c, sqlite3_create_function(c->to.db, "due_of", 2, SQLITE_UTF8, NULL, due_of, NULL, NULL));
 }
 
 /* secure_delete: see vfs_add_checksums. */
@@ -380,6 +381,7 @@ int copier_open(struct copier *c, const struct refusal *from, const char *to_pat
     *c = (struct copier){.from = *from,
                          .to = {.path = to_path, .why = from->why, .why_size = from->why_size},
                          .vfs = vfs,
+                         .prints = vfs_prints_new(),
                          .next = INT64_MIN,
                          .first_node = INT64_MIN};
     err = open_new_file(c, SQLITE_OPEN_CREATE);
@@ -441,6 +443,7 @@ int copier_finish(struct copier *c)
 void copier_close(struct copier *c)
 {
     close_new_file(c);
+    vfs_prints_release(c->prints);
     hf_buf_free(&c->key);
     hf_free(c->skipped.at);
     memset(c, 0, sizeof *c);

@@ -26,11 +26,12 @@ void ids_sort(struct ids *ids);
 struct copier {
     struct refusal from, to;
     const char *vfs;
-    enum copy_part part; /* being copied; COPY_PARTS = all are */
-    int64_t next;        /* first column of the first row that is not copied yet ... */
-    struct hf_buf key;   /* ... and its second column, in an index */
-    int64_t n_rows;      /* raised by copier_step for each row; the owner may reset it */
-    bool skips_dropped;  /* table `dropped`, the nodes below first_node and those in `skipped` are left out */
+    struct vfs_prints *prints; /* of the new file. The owner may take them before copier_close */
+    enum copy_part part;       /* being copied; COPY_PARTS = all are */
+    int64_t next;              /* first column of the first row that is not copied yet ... */
+    struct hf_buf key;         /* ... and its second column, in an index */
+    int64_t n_rows;            /* raised by copier_step for each row; the owner may reset it */
+    bool skips_dropped;        /* table `dropped`, the nodes below first_node and those in `skipped` are left out */
     int64_t first_node;
     struct ids skipped;
     size_t n_skipped;

@@ -1,4 +1,5 @@
-/* synced.c: the file DB-synced, which has two records about SQLite's WAL. A record about another log says nothing.
+/* synced.c: the file DB-synced, which has two records about SQLite's WAL, and then the fingerprints of vfs_prints.c. A
+ * record about another log says nothing.
  *
  * At byte 0, how much of the WAL was synced: its salts, and u64 where the last frame begins, which SQLite may leave to
  * the next commit's sync. It is written after a commit's sync has succeeded and need not be synced itself: if it is
@@ -11,6 +12,7 @@
 #include "store/vfs_file.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +21,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define SUFFIX           "-synced"
 #define NOTE_BYTES       (WAL_SALTS_BYTES + 8)
 #define CHECKPOINT_AT    512
 #define FRAMES_AT        WAL_SALTS_BYTES
@@ -35,7 +36,7 @@ struct synced synced_read(const char *db_path, const char *vfs_name)
     uint8_t note[NOTE_BYTES];
     sqlite3_file *f;
 
-    (void)vfs_open_beside(db_path, SUFFIX, vfs_name, false, &f);
+    (void)vfs_open_beside(db_path, SYNCED_SUFFIX, vfs_name, false, &f);
     if (f && f->pMethods->xRead(f, note, NOTE_BYTES, 0) == SQLITE_OK) {
         memcpy(synced.salts, note, WAL_SALTS_BYTES);
         synced.end = (int64_t)hf_load_u64(note + WAL_SALTS_BYTES);
@@ -54,7 +55,7 @@ void synced_write(struct hf_writer *w)
     if (w->wal_pages == 0 || !wal || wal->pMethods->xRead(wal, note, WAL_SALTS_BYTES, WAL_SALTS_AT) != SQLITE_OK)
         return;
     hf_store_u64(note + WAL_SALTS_BYTES, WAL_HEADER_BYTES + (uint64_t)(w->wal_pages - 1) * WAL_FRAME_BYTES);
-    (void)vfs_open_beside(w->path, SUFFIX, ((struct vfs_file *)wal)->below_name, true, &f);
+    (void)vfs_open_beside(w->path, SYNCED_SUFFIX, ((struct vfs_file *)wal)->below_name, true, &f);
     if (f)
         (void)f->pMethods->xWrite(f, note, NOTE_BYTES, 0);
     vfs_close_beside(f);
@@ -111,7 +112,7 @@ static int read_checkpoint(sqlite3_file *f, struct wal_extent *extent, bool *is_
 int synced_checkpoint(const char *db_path, const char *below, const struct wal_extent *extent, bool is_complete)
 {
     sqlite3_file *f;
-    int rc = vfs_open_beside(db_path, SUFFIX, below, false, &f);
+    int rc = vfs_open_beside(db_path, SYNCED_SUFFIX, below, false, &f);
 
     if (f)
         rc = write_checkpoint(f, extent, is_complete);
@@ -119,23 +120,36 @@ int synced_checkpoint(const char *db_path, const char *below, const struct wal_e
     return rc;
 }
 
+int synced_delete(const char *db_path, const char *below)
+{
+    char *path = hf_asprintf("%s" SYNCED_SUFFIX, db_path);
+    int rc = system_delete(sqlite3_vfs_find(below), path, 1);
+
+    hf_free(path);
+    return rc == SQLITE_IOERR_DELETE_NOENT ? SQLITE_OK : rc;
+}
+
 int synced_prepare(const struct refusal *r, const char *vfs_name)
 {
     const struct wal_extent none = {0};
     sqlite3_int64 size = 0;
-    sqlite3_file *f;
+    sqlite3_file *f, *db;
     int rc;
 
     warn_of_lost_commits(r, vfs_name);
     if (!vfs_has_checksums(r->db))
         return 0;
-    rc = vfs_open_beside(r->path, SUFFIX, vfs_name, true, &f);
+    rc = vfs_open_beside(r->path, SYNCED_SUFFIX, vfs_name, true, &f);
     if (rc == SQLITE_OK)
         rc = f->pMethods->xFileSize(f, &size);
     if (rc == SQLITE_OK && size < CHECKPOINT_AT + CHECKPOINT_BYTES)
         rc = write_checkpoint(f, &none, true);
     vfs_close_beside(f);
-    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot create its " SUFFIX " file");
+    if (rc == SQLITE_OK)
+        rc = sqlite3_file_control(r->db, "main", SQLITE_FCNTL_FILE_POINTER, &db);
+    if (rc == SQLITE_OK) /* those of a rewrite */
+        rc = prints_save((struct vfs_file *)db);
+    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot create its " SYNCED_SUFFIX " file");
 }
 
 /* ---- the check before recovery ------------------------------------------------------------------- */
@@ -176,9 +190,8 @@ static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent
 }
 
 /* The WAL was lost, or another program has completed the checkpoint and deleted it. Only the rows show which. */
-static int verify_without_wal(const struct refusal *r, const char *vfs_name, sqlite3_file *note)
+static int verify_without_wal(const struct refusal *r, const char *vfs_name)
 {
-    const struct wal_extent none = {0};
     struct hf_store_info info;
     int rc, err;
 
@@ -190,8 +203,8 @@ static int verify_without_wal(const struct refusal *r, const char *vfs_name, sql
     if (err != 0 && err != HF_E_NOENT)
         return err;
     hf_store_info_free(&info);
-    rc = write_checkpoint(note, &none, true);
-    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot write its " SUFFIX " file");
+    rc = synced_delete(r->path, vfs_name); /* the fingerprints are older than the pages of that checkpoint */
+    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot delete its " SYNCED_SUFFIX " file");
 }
 
 static int refuse_wal(const struct refusal *r, int64_t n_valid)
@@ -209,9 +222,9 @@ int synced_check_wal(const struct refusal *r, const char *vfs_name)
 {
     struct wal_extent extent = {0};
     sqlite3_file *note, *wal = NULL;
-    bool is_complete = true;
+    bool is_complete = true, has_wal;
     int64_t n_valid = -1;
-    int err = 0, rc = vfs_open_beside(r->path, SUFFIX, vfs_name, false, &note);
+    int rc = vfs_open_beside(r->path, SYNCED_SUFFIX, vfs_name, false, &note);
 
     if (rc == SQLITE_OK)
         rc = read_checkpoint(note, &extent, &is_complete);
@@ -219,11 +232,12 @@ int synced_check_wal(const struct refusal *r, const char *vfs_name)
         rc = vfs_open_beside(r->path, "-wal", vfs_name, false, &wal);
     if (wal)
         rc = count_valid_frames(wal, &extent, &n_valid);
-    if (rc != SQLITE_OK)
-        err = store_refuse(r, store_translate(rc), "cannot read the write-ahead log or the " SUFFIX " file");
-    else if (n_valid < 0 ? !is_complete : n_valid < extent.n_frames)
-        err = wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name, note);
+    has_wal = wal != NULL;
     vfs_close_beside(wal);
     vfs_close_beside(note);
-    return err;
+    if (rc != SQLITE_OK)
+        return store_refuse(r, store_translate(rc), "cannot read the write-ahead log or the " SYNCED_SUFFIX " file");
+    if (n_valid < 0 ? is_complete : n_valid >= extent.n_frames)
+        return 0;
+    return has_wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name);
 }

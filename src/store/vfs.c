@@ -97,6 +97,7 @@ static int file_close(sqlite3_file *base)
     struct vfs_file *f = file_of(base);
     int rc = f->below->pMethods ? f->below->pMethods->xClose(f->below) : SQLITE_OK;
 
+    vfs_prints_release(f->prints);
     hf_free(f->below);
     hf_free(f->gather);
     base->pMethods = NULL;
@@ -137,8 +138,10 @@ static int shm_map(sqlite3_file *base, int region, int size, int extend, void vo
 {
     int rc = system_map(file_of(base), region, size, extend, out);
 
-    if (region == 0 && (rc == SQLITE_OK || rc == SQLITE_READONLY))
+    if (region == 0 && (rc == SQLITE_OK || rc == SQLITE_READONLY) && *out) {
         file_of(base)->wal_index = *out;
+        prints_share(file_of(base));
+    }
     return rc;
 }
 
@@ -154,6 +157,8 @@ static void shm_barrier(sqlite3_file *base)
 
 static int shm_unmap(sqlite3_file *base, int is_deleted)
 {
+    vfs_prints_release(file_of(base)->prints);
+    file_of(base)->prints = NULL;
     file_of(base)->wal_index = NULL;
     return below_of(base)->pMethods->xShmUnmap(below_of(base), is_deleted);
 }
@@ -332,6 +337,14 @@ bool vfs_has_checksums(sqlite3 *db)
     if (f && f->checksums == CHECKSUMS_UNKNOWN)
         (void)store_query_int(db, "PRAGMA main.schema_version", &version); /* reads the first page */
     return f && f->checksums == CHECKSUMS_ON;
+}
+
+void vfs_use_prints(sqlite3 *db, struct vfs_prints *prints)
+{
+    struct vfs_file *f = find_file(db, SQLITE_FCNTL_FILE_POINTER);
+
+    HF_ASSERT(f != NULL);
+    prints_use(f, prints);
 }
 
 const char *vfs_damage(sqlite3 *db)

@@ -1,5 +1,5 @@
 /* vfs.h: Holdfast's SQLite VFS, "holdfast". It is layered over the system's VFS or over a named one (the simulator's)
- * and changes nothing for other connections of the process. It verifies page checksums (vfs_pages.c), joins the writes
+ * and changes nothing for other connections of the process. It verifies pages (vfs_pages.c), joins the writes
  * to the WAL (gather.h), and on real files paces writes (pace.h), reads ahead (warm.h) and waits for descriptors.
  *
  * In a database with checksums, a read of a damaged page fails with SQLITE_CORRUPT. That includes xRead of any range on
@@ -21,6 +21,12 @@ int vfs_connect(const char *path, sqlite3 **db, int flags, const char *below);
 int vfs_add_checksums(sqlite3 *db);
 /* False also if the database is empty or cannot be read. */
 bool vfs_has_checksums(sqlite3 *db);
+/* Fingerprints reveal lost writes (vfs_prints.c). A database in WAL mode has them by itself. A new file that is written
+ * without a WAL has them if each of its connections is given the same ones before its first read. The last of those
+ * connections may switch to WAL mode, which makes them the database's own. */
+struct vfs_prints *vfs_prints_new(void);
+void vfs_use_prints(sqlite3 *db, struct vfs_prints *prints);
+void vfs_prints_release(struct vfs_prints *prints);
 /* Describe the last damaged page that the connection has read from its main database, or return NULL. */
 const char *vfs_damage(sqlite3 *db);
 /* Call cb before each read of n bytes from the main database or its WAL; NULL removes it. If it returns false, the read

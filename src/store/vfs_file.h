@@ -31,6 +31,8 @@ struct vfs_file {
     uint32_t id;                        /* in the trailer of each of its pages */
     const volatile uint32_t *wal_index; /* SQLite's shared memory, while it is mapped */
     struct wal_extent announced;        /* by this connection, see synced_checkpoint */
+    struct vfs_prints *prints;          /* while the database is in WAL mode, or after vfs_use_prints */
+    bool has_written_directly;          /* not by a checkpoint */
     char damage[120];
     bool (*watch_cb)(void *data, size_t n);
     void *watch_data;
@@ -59,6 +61,16 @@ struct wal_extent frames_committed(const struct vfs_file *db);
 /* Continue SQLite's checksum of a WAL over n bytes, a multiple of 8. */
 void wal_checksum(uint32_t sum[2], const uint8_t *bytes, size_t n);
 
+/* vfs_prints.c. Without db->prints the last three do nothing. */
+void prints_use(struct vfs_file *db, struct vfs_prints *p);
+/* Join the other connections that have the same db->wal_index. */
+void prints_share(struct vfs_file *db);
+/* Set *is_last to false if another version of this page has been written since. */
+int prints_check(const struct vfs_file *db, uint32_t number, uint64_t checksum, bool *is_last);
+int prints_note(const struct vfs_file *db, uint32_t number, uint64_t checksum);
+/* Make the notes durable, if the database has a DB-synced. */
+int prints_save(const struct vfs_file *db);
+
 /* vfs_system.c: calls of the underlying VFS, with what real files need in addition. */
 int system_open(struct vfs_file *f, sqlite3_vfs *below, int flags, int *out_flags);
 int system_read(struct vfs_file *f, void *bytes, int n, sqlite3_int64 at);
@@ -67,7 +79,11 @@ int system_sync(struct vfs_file *f, int flags);
 int system_map(struct vfs_file *f, int region, int size, int extend, void volatile **out);
 int system_delete(sqlite3_vfs *below, const char *path, int sync_dir);
 
+#define SYNCED_SUFFIX    "-synced"
+#define SYNCED_PRINTS_AT 4096
 /* synced.c: record durably that a checkpoint is about to copy these frames, or that the database has all of them. */
 int synced_checkpoint(const char *db_path, const char *below, const struct wal_extent *extent, bool is_complete);
+/* Delete DB-synced durably, if it exists. */
+int synced_delete(const char *db_path, const char *below);
 
 #endif

@@ -7,8 +7,9 @@
  *   u32 place     in the WAL: a hash of the checksum, the WAL's salts and the offset of the frame
  *   u64 balance   in the WAL: see keep_frame_checksum
  *
- * A page gets its trailer when it is written to the WAL, and a checkpoint copies it unchanged. So the checkpoint of
- * another program, such as the sqlite3 shell, also leaves a valid database. There, place and balance mean nothing. */
+ * A page gets its trailer when it is written to the WAL. So the checkpoint of another program, such as the sqlite3
+ * shell, also leaves a valid database. Only our own checkpoint sets place and balance to zero, which marks the pages
+ * that have a fingerprint (vfs_prints.c). */
 #include "store/vfs_file.h"
 
 #include <inttypes.h>
@@ -107,6 +108,17 @@ static uint32_t page_number(sqlite3_int64 at)
     return (uint32_t)(at / STORE_PAGE_BYTES + 1);
 }
 
+static int compare_with_print(const struct vfs_file *db, const uint8_t *page, uint32_t number, const char **fault)
+{
+    bool is_last = true;
+    int rc = SQLITE_OK;
+
+    if (hf_load_u32(page + PLACE_AT) == 0 && hf_load_u64(page + BALANCE_AT) == 0)
+        rc = prints_check(db, number, hf_load_u64(page + CHECKSUM_AT), &is_last);
+    *fault = is_last ? NULL : "is not the version that was written last: the disk has lost a write";
+    return rc;
+}
+
 static int read_whole_pages(struct vfs_file *db, uint8_t *pages, size_t n, sqlite3_int64 at)
 {
     int rc = vfs_read(db, pages, n, at);
@@ -115,8 +127,15 @@ static int read_whole_pages(struct vfs_file *db, uint8_t *pages, size_t n, sqlit
         return rc;
     for (size_t done = 0; done < n; done += STORE_PAGE_BYTES) {
         uint32_t number = page_number(at + (sqlite3_int64)done);
-        const char *fault = number == LOCK_PAGE ? NULL : find_fault(db, pages + done, number);
+        const char *fault;
+        int prints_rc;
 
+        if (number == LOCK_PAGE)
+            continue;
+        fault = find_fault(db, pages + done, number);
+        prints_rc = fault ? SQLITE_OK : compare_with_print(db, pages + done, number, &fault);
+        if (prints_rc != SQLITE_OK)
+            return prints_rc;
         if (fault) {
             snprintf(db->damage, sizeof db->damage, "page %" PRIu32 " %s%s", number, fault,
                      rc == SQLITE_OK ? "" : " (the file is too short)");
@@ -194,22 +213,31 @@ int pages_write(struct vfs_file *db, const uint8_t *bytes, size_t n, sqlite3_int
         return vfs_write(db, bytes, n, at);
     if (n != sizeof page || at % STORE_PAGE_BYTES != 0 || (at == 0 && bytes[HEADER_RESERVED_AT] != PAGE_TRAILER_BYTES))
         return SQLITE_IOERR_WRITE; /* the trailer would overwrite data */
-    if (db->wal_index) {           /* only checkpoints write */
-        rc = announce_checkpoint(db);
-        return rc == SQLITE_OK ? vfs_write(db, bytes, n, at) : rc;
-    }
     memcpy(page, bytes, n);
-    seal(db, page, page_number(at));
-    return vfs_write(db, page, n, at);
+    memset(page + PLACE_AT, 0, sizeof page - PLACE_AT);
+    if (db->wal_index) { /* only checkpoints write */
+        rc = announce_checkpoint(db);
+    } else {
+        seal(db, page, page_number(at));
+        rc = db->has_written_directly ? SQLITE_OK : synced_delete(db->path, db->below_name); /* its fingerprints */
+        db->has_written_directly = rc == SQLITE_OK;
+    }
+    if (rc == SQLITE_OK)
+        rc = vfs_write(db, page, n, at);
+    return rc == SQLITE_OK ? prints_note(db, page_number(at), hf_load_u64(page + CHECKSUM_AT)) : rc;
 }
 
 /* In WAL mode SQLite syncs the database only when a checkpoint has copied all frames. */
 int pages_synced(struct vfs_file *db)
 {
     struct wal_extent extent;
+    int rc;
 
     if (db->checksums != CHECKSUMS_ON || !db->wal_index)
         return SQLITE_OK;
+    rc = prints_save(db);
+    if (rc != SQLITE_OK)
+        return rc;
     extent = checkpoint_extent(db);
     db->announced.n_frames = 0;
     return synced_checkpoint(db->path, db->below_name, &extent, true);

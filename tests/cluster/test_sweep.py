@@ -5,8 +5,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_sweep.py [--places N] [--seed 
 
 After each place, every key is read from the damaged node and HF.CHECK takes the place of the daily scrub.
 
-- No answer is wrong. The exception is a lost write in the database, which no checksum shows: wrong answers must then
-  lie in the range of indexes that the node reports, or before it if the node was outvoted.
+- No answer is wrong.
 - The node becomes a healthy voter again, with the digest of the others and all acknowledged writes.
 - The other nodes report no damage and keep their ids."""
 import argparse
@@ -26,7 +25,7 @@ SECTOR, BLOCK = 512, 4096
 KEYS, FIELDS, CHANGES = 600, 300, 60
 # Each kind of file is equally likely, apart from those that have most of the bytes.
 WEIGHTS = {"state-N.db": 7, "journal/N.seg": 4, "state-N.db-wal": 3}
-ENDS = ("harmless", "healed", "rejoined", "wrong answers")
+ENDS = ("harmless", "healed", "rejoined")
 SETTINGS = ("--auto-repair-limit", "0", "--commit-interval", "20", "--journal-segment-bytes", "64kb",
             "--journal-retain-bytes", "64kb", "--snapshot-journal-bytes", "64kb", "--min-free-disk", "0",
             "--store-page-cache-bytes", "256kb")
@@ -120,13 +119,12 @@ class Sweep:
         wait_for(f"{field} {index}", lambda: all(int(n.info(field.split("_")[0])[field]) >= index for n in nodes))
 
     def read(self, node):
-        """Reads everything. Returns the index of an answer that is wrong, or 0."""
+        """Asserts that the node returns all values."""
         conn = node.conn()
         try:
             for command, values in ((("MGET",), self.keys), (("HMGET", "hash"), self.fields)):
-                if conn.call(*command, *values) != list(values.values()):
-                    return conn.call("HF.TOKEN")
-            return 0
+                assert conn.call(*command, *values) == list(values.values()), "a wrong answer"
+            return True
         finally:
             conn.close()
 
@@ -157,7 +155,7 @@ class Sweep:
         wait_for(f"node {node.number} to be whole", lambda: self.is_whole(node), 2 * PATIENCE, every=0.1)
 
     def damage(self, node, stop):
-        """Returns the kind of file, whether checksums cannot show the damage, and a description."""
+        """Returns the kind of file and a description."""
         while True:
             self.change(node)
             self.settle([node])
@@ -180,32 +178,24 @@ class Sweep:
             if stop:
                 node.start()
             if what:
-                return kind, harm is lose and kind == "state-N.db", what
+                return kind, what
             self.wait_whole(node)
 
-    def judge(self, node, before, is_silent=False):
+    def judge(self, node, before):
         """Returns what has become of the damaged node. before: the records of all nodes."""
-        wrong = wait_for("an answer", lambda: [self.read(node)])[0]
-        assert is_silent or not wrong, "a wrong answer"
+        wait_for("an answer", lambda: self.read(node))
         if self.rng.randrange(2):
             self.change(node)
         if self.rng.randrange(4) == 0:  # must not give damaged rows valid checksums
             wait_for("a compaction", lambda: node.call("HF.COMPACT", "START"))
         self.wait_whole(node)
         after = record(node)
-        if wrong:
-            info = node.info("integrity")
-            assert after != before[node], "a wrong answer, and no report"
-            first, last = (int(info[f"integrity_last_suspect_{end}_index"]) for end in ("from", "to"))
-            # The range of an outvoted node begins with the first wrong write, and omits stale reads before that.
-            is_outvoted = info["integrity_last_status"] == "outvoted"
-            assert (is_outvoted or first <= wrong) and wrong <= last, f"a wrong answer at index {wrong}: {info}"
-        assert wait_for("an answer", lambda: [self.read(node)]) == [0], "a wrong answer after the repair"
+        wait_for("an answer after the repair", lambda: self.read(node))
         assert all(record(n) == before[n] for n in before if n is not node), "a healthy node was reported or repaired"
         if after == before[node]:
             return "harmless"
         self.settle([node], "integrity_confirmed_index")  # until then its copy does not count in comparisons
-        return "wrong answers" if wrong else "healed" if after[0] == before[node][0] else "rejoined"
+        return "healed" if after[0] == before[node][0] else "rejoined"
 
     def place(self):
         """Damages one place and checks the consequences. Returns the kind of file and what has become of the node."""
@@ -213,9 +203,9 @@ class Sweep:
         node = self.rng.choice([leader, *self.cluster.nodes])
         before = {n: record(n) for n in self.cluster.nodes}
         stop = self.rng.choice((None, node.stop, node.kill))
-        kind, is_silent, what = self.damage(node, stop)
+        kind, what = self.damage(node, stop)
         try:
-            return kind, self.judge(node, before, is_silent)
+            return kind, self.judge(node, before)
         except (AssertionError, OSError, ReplyError) as e:
             state = stop.__name__ if stop else "running"
             raise AssertionError(f"{what} ({state}{', leader' * (node is leader)}): {e}") from e

@@ -46,3 +46,18 @@ defect("complete-checkpoint-needs-no-log", "R60", "a part of the log is recovere
        (SYNCED, "    if (rc == SQLITE_OK && extent.n_frames != 0)\n",
         "    if (rc == SQLITE_OK && extent.n_frames != 0 && !($complete-checkpoint-needs-no-log && is_complete))\n"),
        case="test_store test_r60_the_wal_counts_until_it_is_reset")
+
+LOST = "test_store test_r78_every_lost_write_is_reported"
+
+defect("earlier-page-passes", "R78", "an earlier version of a page passes verification",
+       (PAGES, "    *fault = is_last ? NULL", "    *fault = is_last || $earlier-page-passes ? NULL"),
+       case=LOST)
+
+defect("fingerprints-not-saved", "R78", "a restart forgets which version of a page was written last",
+       (PAGES, "    rc = prints_save(db);\n", "    rc = $fingerprints-not-saved ? SQLITE_OK : prints_save(db);\n"),
+       case=LOST)
+
+defect("rewrite-drops-fingerprints", "R78", "a write to the new file of a rewrite is lost unnoticed",
+       ("src/store/open.c", "        vfs_use_prints(w->c.db, prints);\n",
+        "        if (!$rewrite-drops-fingerprints)\n            vfs_use_prints(w->c.db, prints);\n"),
+       case="test_store test_r78_a_lost_write_of_the_last_step_is_reported")

@@ -51,9 +51,6 @@ bool hj_connect(struct hj_client *c)
         timeout = timeout / 10 + (unsigned)hf_prng_below(&c->rng, timeout / 4 + 1);
     if (!c->conn) {
         c->conn = connect_to(&c->cluster->nodes[c->node], c->cluster->o->password, timeout);
-        /* Checked afterwards: a connection is either refused here or is there when the node is told to close all. */
-        if (c->cluster->nodes[c->node].is_avoided)
-            hj_disconnect(c);
         c->connections += c->conn != NULL;
     }
     return c->conn != NULL;

@@ -52,13 +52,6 @@ bool hj_target_choose(struct hj_target *t, const char *dir, struct hf_prng *rng)
     return t->used > 0;
 }
 
-bool hj_target_is_database(const struct hj_target *t)
-{
-    size_t len = strlen(t->name);
-
-    return len > 3 && strcmp(t->name + len - 3, ".db") == 0;
-}
-
 static size_t at_most(size_t a, size_t b)
 {
     return a < b ? a : b;

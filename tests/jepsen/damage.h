@@ -24,7 +24,6 @@ struct hj_target {
 
 /* Chooses a file of the data directory. *t is zeroed before, and freed whatever the result. False: all are empty. */
 bool hj_target_choose(struct hj_target *t, const char *dir, struct hf_prng *rng);
-bool hj_target_is_database(const struct hj_target *t);
 /* False if the file is gone or no byte would change. */
 bool hj_target_harm(const struct hj_target *t, enum hj_harm harm, struct hf_prng *rng, size_t *offset);
 void hj_target_free(struct hj_target *t);

@@ -1,9 +1,5 @@
 /* fault_damage.c: one node at a time has a file damaged, loses its disk or applies an entry wrongly. It must become
- * whole again without any command; the nodes scrub once a second for that.
- *
- * No checksum shows a lost write in the database, and the node may answer wrongly until a scrub or a comparison finds
- * it. The histories must be valid nevertheless, so that node is kept from clients and from leading meanwhile.
- * tests/cluster/test_sweep.py checks its answers against the range of indexes that it reports. */
+ * whole again without any command; the nodes scrub once a second for that. */
 #include "jepsen/damage.h"
 #include "jepsen/faults.h"
 
@@ -68,17 +64,6 @@ static bool stop(const struct damage *d, bool may_forget)
     return index >= 0 && hj_wait_caught_up(d->f, index, d->node, GIVE_UP_MS);
 }
 
-static bool avoid(const struct damage *d)
-{
-    d->node->is_avoided = true;
-    if (command(d, "HF.MEMBER DEMOTE", d->node->name) < 0)
-        return false;
-    while (number_of(d, "CLIENT KILL TYPE normal", "") < 0 || number_of(d, "CLIENT KILL TYPE pubsub", "") < 0)
-        if (!goes_on(d))
-            return false;
-    return true;
-}
-
 static void damage_file(struct damage *d)
 {
     enum hj_harm harm = (enum hj_harm)((d->f->damaged[HJ_DAMAGE_FILE] + d->f->o->seed) % HJ_HARMS);
@@ -91,7 +76,6 @@ static void damage_file(struct damage *d)
         if (is_ready && harm == HJ_HARM_LOSE) {
             hj_node_start(d->f->cluster, d->node);
             hj_wait_ms(d->f, WRITES_MS);
-            is_ready = !hj_target_is_database(&target) || avoid(d);
         }
         if (is_ready && stop(d, harm != HJ_HARM_FLIP) && hj_target_harm(&target, harm, &d->f->rng, &offset))
             snprintf(d->text, sizeof d->text, "%s at %zu of %s", hj_harm_names[harm], offset, target.name);
@@ -135,15 +119,7 @@ static void lose_disk(struct damage *d)
     hf_free(copy);
 }
 
-static bool has_role(const struct damage *d, const char *role)
-{
-    char field[48];
-
-    snprintf(field, sizeof field, "member_role:%s", role);
-    return number_of(d, "INFO members", field) >= 0;
-}
-
-/* Until the node has its role, a scrub that began after the damage has found nothing, and the others have confirmed
+/* Until the node is a voter, a scrub that began after the damage has found nothing, and the others have confirmed
  * the node's digest. Of the scrubs that end from now on, only the first can have begun earlier. */
 static bool wait_whole(const struct damage *d)
 {
@@ -157,7 +133,7 @@ static bool wait_whole(const struct damage *d)
         scrubbed = time >= 0 ? time : scrubbed;
         if (scrubs >= 2 && number_of(d, "INFO integrity", "integrity_status:ok") >= 0 &&
             number_of(d, "INFO integrity", "integrity_confirmed_index:") >= index &&
-            has_role(d, d->node->is_avoided ? "learner" : "voter"))
+            number_of(d, "INFO members", "member_role:voter") >= 0)
             return true;
     }
     return false;
@@ -195,9 +171,7 @@ void hj_damage_fault(struct hj_faults *f)
     causes[kind](&d);
     f->damaged[kind] += *d.text != 0;
     hj_node_start(f->cluster, node);
-    /* Other faults may hit the repair, unless they could make a node with a wrong state answer. */
-    if (!node->is_avoided)
-        hj_last_for(f, HJ_F_DAMAGE, (int64_t)hj_dice(f, 1000), 0);
+    hj_last_for(f, HJ_F_DAMAGE, (int64_t)hj_dice(f, 1000), 0); /* other faults may hit the repair */
     d.until = hj_now() + GIVE_UP_MS * HJ_MS;
     if (!wait_whole(&d)) {
         result = "it was not repaired";
@@ -206,9 +180,6 @@ void hj_damage_fault(struct hj_faults *f)
         result = "it repaired itself";
         f->repaired[kind] += *d.text != 0;
     }
-    if (node->is_avoided)
-        command(&d, "HF.MEMBER PROMOTE", node->name);
-    node->is_avoided = false;
     snprintf(text, sizeof text, "n%u: %s; %s", node->number, *d.text ? d.text : "nothing was changed", result);
     hj_load_note(f->load, HJ_NOTE_END, "damage", text);
 }

@@ -106,12 +106,11 @@ struct hj_node {
     _Atomic pid_t pid; /* 0: not running; relays look at it */
     int netns;
     bool is_paused, is_joined /* came with --join */, is_expected_dead, is_mounted /* its folder */;
-    bool is_leaving;        /* somebody was asked to remove it, perhaps in vain */
-    const char *crash_at;   /* name of a point in the server's code, for its next start; see base/crashpoint.h */
-    bool is_armed;          /* it was started with one */
-    bool is_hurt;           /* since its start its disk has failed it: it may stop, also a while later */
-    bool was_damaged;       /* only then may it report a fault of its data */
-    atomic_bool is_avoided; /* clients do not connect to it */
+    bool is_leaving;      /* somebody was asked to remove it, perhaps in vain */
+    const char *crash_at; /* name of a point in the server's code, for its next start; see base/crashpoint.h */
+    bool is_armed;        /* it was started with one */
+    bool is_hurt;         /* since its start its disk has failed it: it may stop, also a while later */
+    bool was_damaged;     /* only then may it report a fault of its data */
     unsigned generation, starts, ends /* by itself */;
 };
 

@@ -61,7 +61,6 @@ void hf_sim_choose_faults(struct sim *s)
     for (unsigned bit = FAULT_LOST; bit <= FAULT_UPKEEP; bit <<= 1)
         if (hf_prng_below(p, 5) == 0)
             s->faults |= bit;
-    s->faults &= ~(unsigned)(FAULTS_HEALED | FAULT_UPKEEP);
 }
 
 void hf_sim_choose_calm(struct sim *s)

@@ -185,8 +185,9 @@ static bool is_fair(const struct node *n, const struct files *f, const struct da
     const char *path = f->at[d->file].path;
     struct hf_slice bytes = f->at[d->file].bytes;
 
+    /* One lost write could hide another: that of a page, and that of its fingerprint. */
     if (is_state(path))
-        return has_checksums(f, path);
+        return has_checksums(f, path) && n->integrity.harm != HARM_LOST;
     /* A second damage could destroy the evidence of the first. */
     if (n->integrity.may_rejoin)
         return false;

@@ -1,6 +1,6 @@
 /* integrity.c: what is checked when data is harmed (faults_damage.c).
  *
- * Damaged bytes never reach a client, so the audit accepts no wrong answer for them. A lost write or a wrong apply
+ * Damaged or outdated bytes never reach a client, so the audit accepts no wrong answer for them. A wrong apply
  * leaves a state that looks intact and is found later. Until then the node is a suspect: a wrong answer is excused if
  * the suspect's state computed it, and must lie in the range of indexes that the node then reports. A node whose data
  * was not harmed reports nothing. */
@@ -37,7 +37,7 @@ static void mark(struct sim *s, struct node *n, enum harm harm)
 
 bool hf_sim_is_suspect(const struct node *n)
 {
-    return n->integrity.harm == HARM_LOST || n->integrity.harm == HARM_APPLY;
+    return n->integrity.harm == HARM_APPLY;
 }
 
 /* A wrong state can be consistent in itself, so its copy passes every check. */
@@ -242,6 +242,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         check_range(s, n, now);
     /* The next process may apply the entry correctly, and cannot know of these answers. */
     n->integrity.wrong_from = n->integrity.wrong_to = 0;
+    n->integrity.check = 0;
     before->kind = HF_FAULT_NONE;
 }
 
@@ -254,6 +255,20 @@ static struct hf_slice digest_of(const struct node *n)
     return hf_slice(meta->digest, sizeof meta->digest);
 }
 
+/* Damage in a place that nobody reads is found only by a scrub. */
+static bool is_scrubbed(struct node *n)
+{
+    struct hf_scrub *scrub = hf_node_scrub(n->node);
+    struct hf_scrub_status status = hf_scrub_status(scrub);
+    bool has_ended = status.ended >= n->integrity.check;
+
+    if (n->integrity.check != 0 && has_ended && status.result == HF_SCRUB_OK)
+        return true;
+    if (has_ended)
+        n->integrity.check = hf_scrub_request(scrub);
+    return false;
+}
+
 bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
 {
     const struct node *leader = hf_sim_leader_or(s, NULL);
@@ -264,7 +279,7 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
         return false;
     }
     for (unsigned i = 0; i < s->n_all && s->heals; i++) {
-        const struct node *n = &s->nodes[i];
+        struct node *n = &s->nodes[i];
 
         if (!n->node || n->id == 0)
             continue;
@@ -272,6 +287,9 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
             snprintf(why, why_size, "node %u is not repaired: %.700s", i + 1, fault);
         else if (!hf_slice_eq(digest_of(n), digest_of(leader)))
             snprintf(why, why_size, "the state of node %u differs from the leader's", i + 1);
+        else if (!is_scrubbed(n))
+            snprintf(why, why_size, "no scrub of node %u succeeds: %.700s", i + 1,
+                     hf_scrub_status(hf_node_scrub(n->node)).detail);
         else
             continue;
         return false;

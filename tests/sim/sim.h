@@ -86,7 +86,7 @@ enum hf_sim_tally {
     TALLY_CORRUPT_NOTICED, /* the reader closed the stream */
     TALLY_LOST_WRITE,      /* of the database */
     TALLY_WRONG_APPLY,
-    TALLY_WRONG_ANSWER, /* after one of these two */
+    TALLY_WRONG_ANSWER, /* after one */
     TALLY_HEALED,       /* a state was replaced without an operator */
     TALLY_REJOINED,     /* likewise a journal */
     TALLY_UNDECIDED,    /* an operator had to choose the right state */
@@ -168,8 +168,8 @@ enum standing {
 enum harm {
     HARM_NONE = 0,
     HARM_DAMAGE, /* checksums find it before it is used */
-    HARM_LOST,   /* lost writes: the node may answer wrongly until they are found */
-    HARM_APPLY,  /* a wrong apply, or a copy from such a node: likewise */
+    HARM_LOST,   /* a lost write in the state: fingerprints do */
+    HARM_APPLY,  /* a wrong apply, or a copy from such a node: it may answer wrongly until it is outvoted */
 };
 
 struct node {
@@ -222,6 +222,7 @@ struct node {
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
         bool will_misapply;            /* the next string that it stores */
         uint64_t wrong_from, wrong_to; /* indexes of wrong answers that no report has covered yet; 0 = none */
+        uint64_t check;                /* the number of the scrub that ends the run; 0 = none is requested */
         struct hf_fault fault;         /* when it was last looked at */
     } integrity;
 };

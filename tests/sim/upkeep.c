@@ -15,7 +15,12 @@ static void request(struct sim *s)
 
     if (!hf_sim_is_up(n))
         return;
-    if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to compact", n->number + 1)) {
+    if (hf_prng_below(&s->prng, 2) == 0) {
+        if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to scrub", n->number + 1)) {
+            s->tally[TALLY_SCRUB]++;
+            (void)hf_scrub_request(hf_node_scrub(n->node));
+        }
+    } else if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to compact", n->number + 1)) {
         s->tally[TALLY_COMPACTION]++;
         (void)hf_compaction_start(hf_node_compaction(n->node));
     }

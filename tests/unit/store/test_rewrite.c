@@ -282,6 +282,36 @@ START_TEST(test_r61_damage_of_the_old_file_gets_no_checksums)
 }
 END_TEST
 
+/* What changes after the verification of the new file is protected by fingerprints alone. */
+START_TEST(test_r78_a_lost_write_of_the_last_step_is_reported)
+{
+    struct hf_store_config config = config_of(PLACED);
+    uint8_t page[STORE_PAGE_BYTES];
+    uint64_t at;
+
+    set_level();
+    begin(s, 1);
+    put(s, "key", SECRET, 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    begin_rewrite(0, 0);
+    ck_assert_int_eq(run_steps(), HF_REWRITE_VERIFY);
+    at = (uint64_t)find_text(NEW, SECRET) / sizeof page * sizeof page;
+    ck_assert_uint_eq(hf_sim_disk_look(disk, NEW, at, page, sizeof page), sizeof page);
+    begin(s, 2);
+    put(s, "key", "newer", 0);
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    ck_assert_int_eq(run_steps(), HF_REWRITE_READY);
+    switch_files();
+    hf_store_close(s);
+    ck_assert(hf_sim_disk_overwrite(disk, PLACED, at, page, sizeof page));
+    ck_assert_msg(hf_store_open(&config, NULL, &s, why, sizeof why) == 0, "%s", why);
+    ck_assert(!has(s, "key"));
+    ck_assert_int_eq(hf_store_error(s, NULL), HF_E_CORRUPT);
+}
+END_TEST
+
 START_TEST(test_r63_deleted_collections_are_not_copied)
 {
     begin(s, 1);
@@ -366,6 +396,7 @@ Suite *suite_rewrite(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_r61_rows_that_change_during_a_rewrite_are_copied_again, 0, 24);
     tcase_add_test(tc, test_r61_damage_of_the_old_file_gets_no_checksums);
+    tcase_add_test(tc, test_r78_a_lost_write_of_the_last_step_is_reported);
     tcase_add_loop_test(tc, test_r63_deleted_collections_are_not_copied, 0, 2);
     tcase_add_test(tc, test_a_rewrite_leaves_disk_space_for_writes);
     tcase_add_loop_test(tc, test_a_failed_write_of_the_new_file_leaves_the_store_alone, 0, 2);

@@ -284,6 +284,59 @@ START_TEST(test_r58_a_short_file_is_reported)
 }
 END_TEST
 
+enum moment { RUNNING, AFTER_POWER_LOSS, MOMENTS };
+
+/* A copy has to find each one; a store reads only some of the pages. */
+START_TEST(test_r78_every_lost_write_is_reported)
+{
+    struct hf_buf earlier = look(DB), good;
+    struct hf_store *s = open_sim();
+    unsigned n_lost = 0;
+
+    commit_entry(s);
+    ck_assert_int_eq(checkpoint(s), SQLITE_OK);
+    if (_i == AFTER_POWER_LOSS) {
+        struct hf_fs *fs = hf_sim_disk_ops(disk);
+
+        hf_store_close(s);
+        ck_assert_int_eq(fs->sync_dir(fs, "/d"), 0); /* or the WAL returns, and has all of the pages */
+        use_disk(hf_sim_disk_crash(disk, NULL));
+    }
+    good = look(DB);
+    for (size_t at = 0; at < earlier.len; at += PAGE) {
+        struct hf_store_hold *hold;
+        uint8_t page[PAGE];
+        int err;
+
+        if (memcmp(earlier.data + at, good.data + at, PAGE) == 0)
+            continue;
+        overwrite(DB, at, earlier.data + at, PAGE);
+        err = _i == RUNNING ? 0 : open_and_read_all();
+        ck_assert_msg(err == 0 || (err == HF_E_CORRUPT && strstr(why, "lost a write")), "%s", why);
+        err = hf_store_hold_open(DB, VFS, &hold, why, sizeof why);
+        if (err == 0)
+            err = hf_store_hold_read(hold, at, page, sizeof page);
+        ck_assert_int_eq(err, HF_E_CORRUPT);
+        hf_store_hold_close(hold);
+        overwrite(DB, at, good.data + at, PAGE);
+        n_lost++;
+    }
+    ck_assert_uint_gt(n_lost, 10);
+    if (_i == RUNNING)
+        hf_store_close(s);
+    ck_assert_int_eq(open_and_read_all(), 0);
+    hf_buf_free(&good);
+    hf_buf_free(&earlier);
+}
+END_TEST
+
+START_TEST(test_r78_a_change_without_the_wal_is_no_lost_write)
+{
+    ck_assert_msg(hf_store_rebase(DB, VFS, hf_slice_str("members"), why, sizeof why) == 0, "%s", why);
+    ck_assert_msg(open_and_read_all() == 0, "%s", why);
+}
+END_TEST
+
 /* ---- the WAL of a running store ------------------------------------------------------------------ */
 
 static int check_with_new_connection(void)
@@ -442,12 +495,12 @@ START_TEST(test_r60_the_wal_counts_until_it_is_reset)
 }
 END_TEST
 
-START_TEST(test_a_damaged_record_of_checkpoints_is_ignored)
+START_TEST(test_damaged_records_of_checkpoints_and_fingerprints_are_ignored)
 {
     struct hf_buf note = look(NOTE);
 
-    ck_assert_uint_gt(note.len, 512);
-    for (size_t at = 512; at < note.len; at++) {
+    ck_assert_uint_gt(note.len, SYNCED_PRINTS_AT);
+    for (size_t at = 512; at < note.len; at = at == 540 ? SYNCED_PRINTS_AT : at + 1) {
         ck_assert(hf_sim_disk_flip(disk, NOTE, at, 0));
         ck_assert_int_eq(open_and_read_all(), 0);
         overwrite(NOTE, 0, note.data, note.len);
@@ -501,12 +554,14 @@ START_TEST(test_plain_sqlite_may_read_the_files_of_a_crashed_store)
     create(path_of("b.db"), NULL);
     ck_assert_int_eq(open_at(path_of("b.db"), NULL, &s), 0);
     commit_entry(s);
+    ck_assert_int_eq(checkpoint(s), SQLITE_OK);
     commit_entry(s);
     copy_file("b.db", "a.db");
     copy_file("b.db-wal", "a.db-wal");
     copy_file("b.db-synced", "a.db-synced");
     hf_store_close(s);
-    ck_assert_int_eq(synced_checkpoint(path_of("a.db"), NULL, &extent, false), SQLITE_OK);
+    if (_i == 1)
+        ck_assert_int_eq(synced_checkpoint(path_of("a.db"), NULL, &extent, false), SQLITE_OK);
     ck_assert_int_eq(vfs_connect(path_of("a.db"), &r.db, SQLITE_OPEN_READONLY, "unix-none"), SQLITE_OK);
     sqlite3_db_config(r.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     ck_assert_int_eq(sqlite3_exec(r.db, "PRAGMA locking_mode = EXCLUSIVE", NULL, NULL, NULL), SQLITE_OK);
@@ -645,13 +700,15 @@ Suite *suite_vfs(void)
     tcase_add_loop_test(tc, test_r58_every_damaged_page_is_reported, 0, DAMAGES);
     tcase_add_test(tc, test_r58_no_damage_of_the_first_page_turns_verification_off);
     tcase_add_loop_test(tc, test_r58_a_short_file_is_reported, 0, 2);
+    tcase_add_loop_test(tc, test_r78_every_lost_write_is_reported, 0, MOMENTS);
+    tcase_add_test(tc, test_r78_a_change_without_the_wal_is_no_lost_write);
     tcase_add_loop_test(tc, test_r59_damaged_frames_are_neither_read_nor_copied, 0, DAMAGES);
     tcase_add_test(tc, test_r59_the_index_of_the_wal_is_not_read_from_a_file);
     tcase_add_test(tc, test_r60_a_crash_is_no_damage);
     tcase_add_loop_test(tc, test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error, 0, LOSSES);
     tcase_add_test(tc, test_r60_the_wal_counts_until_it_is_reset);
-    tcase_add_test(tc, test_a_damaged_record_of_checkpoints_is_ignored);
-    tcase_add_test(tc, test_plain_sqlite_may_read_the_files_of_a_crashed_store);
+    tcase_add_test(tc, test_damaged_records_of_checkpoints_and_fingerprints_are_ignored);
+    tcase_add_loop_test(tc, test_plain_sqlite_may_read_the_files_of_a_crashed_store, 0, 2);
     tcase_add_test(tc, test_a_copy_keeps_its_checksums_through_a_restore);
     tcase_add_test(tc, test_a_file_written_without_a_journal_has_no_unverifiable_page);
     tcase_add_test(tc, test_a_database_without_checksums_gets_none);
