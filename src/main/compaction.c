@@ -285,7 +285,8 @@ static void go_on(struct hf_compaction *c)
             go_to(c, COPIES);
         break;
     case COPIES:
-        end(c, NULL);
+        if (!hf_snapshots_has_old_copies(c->parts.snapshots))
+            end(c, NULL);
         break;
     }
 }
@@ -391,7 +392,10 @@ static uint64_t spare_bytes(void *data)
 
 static void on_mismatch(void *data)
 {
-    (void)data;
+    const struct hf_compaction *c = data;
+
+    if (!c->is_stopped)
+        (void)hf_scrub_request(c->parts.scrub);
 }
 
 /* ---- life ------------------------------------------------------------------------------------------ */

@@ -5,7 +5,7 @@
 
 #include "apply/rewrite.h"
 #include "dispatch/dispatch.h"
-#include "integrity/integrity.h"
+#include "integrity/scrub.h"
 #include "main/space.h"
 #include "snapshot/snapshot.h"
 
@@ -19,6 +19,7 @@ struct hf_compaction_parts {
     struct hf_dispatcher *dispatcher;
     struct hf_snapshots *snapshots;
     struct hf_integrity *integrity;
+    struct hf_scrub *scrub;
     struct hf_space *space;
 };
 

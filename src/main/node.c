@@ -506,6 +506,7 @@ static void open_compaction(struct hf_node *node)
                                         .dispatcher = node->dispatcher,
                                         .snapshots = node->snapshots,
                                         .integrity = node->integrity,
+                                        .scrub = node->scrub,
                                         .space = node->space};
 
     hf_state_set_rewrite_policy(node->state, &node->config.rewrite);

@@ -232,12 +232,15 @@ def test_r63_no_file_has_deleted_data_after_compact():
             for name in ("damaged-1.db", "damaged-1.db-wal"):  # as a repair keeps them
                 with open(os.path.join(node.dir, name), "w", encoding="ascii") as f:
                     f.write(secret("aside", 0, 100))
+        backup = leader.call("HF.BACKUP", "START")
         pipeline(leader, deletes)
         for node in c.nodes:
             found = secrets_in(node.dir)
             assert {kind for _, kind in found} == KINDS | {"aside"}, found
             assert any(name.endswith(".seg") for name, _ in found) and any("state-" in name for name, _ in found)
         number = leader.call("HF.COMPACT", "START")
+        wait_for("the wait for the open backup", lambda: status(leader)["step"] == "copies")
+        leader.call("HF.BACKUP", "END", backup[1])
         assert wait_compaction(leader, number)["result"] == "ok"
         assert secrets_in(leader.dir) == set()
         for node in c.nodes:
