@@ -391,7 +391,9 @@ def test_damaged_files_are_named():
         database = next(f for f in os.listdir(n.dir) if f.endswith(".db"))
         with open(os.path.join(n.dir, database), "r+b") as f:
             f.write(b"not a database at all")
-        refused(n, database)
+        n.start()
+        wait_for("the report of the damage", lambda: database in n.http("/readyz")[1])
+        n.stop()
         shutil.rmtree(n.dir)
         os.rename(saved, n.dir)
         n.start()

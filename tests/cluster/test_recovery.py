@@ -172,7 +172,12 @@ def test_damaged_and_wiped_nodes_are_repaired_from_their_peers():
             load.wait(50)
             node.stop()
             load.wait(50)
-            if damage:
+            if damage is damage_state:  # the node runs without it, and forwards its clients
+                path = damage(node)
+                node.start()
+                wait_for("the report of the damage", lambda: os.path.basename(path) in node.http("/readyz")[1])
+                node.stop()
+            elif damage:
                 path = damage(node)
                 said = refuses_to_start(node, os.path.basename(path), f"holdfast repair --dir {node.dir} --from-peers")
                 assert "FATAL" not in said
