@@ -88,7 +88,7 @@ static void on_transferred(void *data, int rc)
  * then must wait, and not go to and fro between the nodes. */
 START_TEST(test_r44_what_was_taken_waits_for_a_leader_whose_handover_failed)
 {
-    struct sim *s = story_of(3, 4404);
+    struct sim *s = story_of(3, 4424);
     struct node *l, *f = s->nodes;
     struct story_answer waiting;
     unsigned n_steps = 0;
@@ -156,7 +156,7 @@ END_TEST
  * comes before the other one is back is not for it. */
 START_TEST(test_the_order_of_the_line_outlives_a_change_of_the_leader)
 {
-    struct sim *s = story_of(3, 4406);
+    struct sim *s = story_of(3, 4426); /* the link returns before the new leader opens the line */
     struct node *l = story_leader(s, NULL, 1000), *f = story_other(s, l, NULL), *next = story_other(s, l, f);
     struct story_answer first, second;
 

@@ -66,6 +66,8 @@ START_TEST(test_repaired_node_in_another_cluster_replaces_nobody)
     id.n_members = 1;
     ck_assert_int_eq(hf_identity_save(member_fs(&g.m[3]), "/n4", &id), 0);
     stop(&g, 3, false);
+    if (_i == 1) /* a member that is running is never replaced (R74) */
+        stop(&g, 1, false);
     start(&g, 3, "n1:1");
     ck_assert(wait_role(&g, 4, "voter", 20000));
     run(&g, 3000);

@@ -482,6 +482,7 @@ START_TEST(test_close_answers_everybody)
     for (int i = 0; i < 8; i++)
         fresh(&rq[i]);
     test_consensus_free(&consensus);
+    hf_integrity_close(integrity);
     hf_stats_free(stats);
     test_env_free(&te);
 }
