@@ -7,11 +7,12 @@
  * Member: InstallSnapshot reaches the core only when the copy that it names is here. Then the core forgets its log and
  * asks for the snapshot to be stored. The order, each step durable before the next:
  *
- *   1  incoming.db -> state-<g+1>.db, folder synced
- *   2  CURRENT: generation g+1, index, term, configuration, install pending      (before: the old state, after: the
- * new) 3  journal reset to index + 1, term and vote kept 4  CURRENT: no longer pending 5  the owner swaps the state;
- * delivery goes on at index + 1; the core hears that the snapshot is stored 6  state-<g>.db and what stands beside it
- * are deleted
+ *   1  the file `unconfirmed` (R69); incoming.db -> state-<g+1>.db, folder synced
+ *   2  CURRENT: generation g+1, index, term, configuration, install pending; from here on a start opens the new state
+ *   3  journal reset to index + 1, term and vote kept
+ *   4  CURRENT: no longer pending
+ *   5  the owner swaps the state; delivery goes on at index + 1; the core hears that the snapshot is stored
+ *   6  state-<g>.db and the files beside it are deleted
  *
  * A start that finds "install pending" does 3 and 4 again; a start deletes databases of other generations. From the
  * core's request until step 5 nothing is delivered and no entry is reported as stored (R12), and no marker snapshot is
@@ -196,7 +197,9 @@ static void place_files(struct hf_job *job)
     char *to = state_path(c, c->install.marker.generation, "");
 
     hf_crash_point("install-before-rename");
-    c->install.rc = fs->rename(fs, c->install.from, to);
+    c->install.rc = c->install.is_copy ? hf_marker_note_unconfirmed(fs, c->dir) : 0;
+    if (c->install.rc == 0)
+        c->install.rc = fs->rename(fs, c->install.from, to);
     hf_crash_point("install-after-rename");
     if (c->install.rc == 0)
         c->install.rc = fs->sync_dir(fs, c->dir);
@@ -378,6 +381,7 @@ void hf_consensus_begin_install(struct hf_consensus *c)
     HF_LOG_INFO("consensus", "installing a copy of the state",
                 "index=%" PRIu64 " term=%" PRIu64 " generation=%" PRIu64 " delivered=%" PRIu64,
                 (uint64_t)metadata->index, (uint64_t)metadata->term, c->install.marker.generation, c->delivered_index);
+    c->install.is_copy = true;
     submit(c, place_files, on_placed);
 }
 
@@ -473,6 +477,7 @@ int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t
     c->install.marker.generation++;
     c->install.marker.configuration = (struct hf_buf){0};
     hf_buf_put(&c->install.marker.configuration, c->marker.configuration.data, c->marker.configuration.len);
+    c->install.is_copy = c->suspension.is_active;
     submit(c, place_files, on_switched);
     return 0;
 }

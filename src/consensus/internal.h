@@ -128,6 +128,7 @@ struct hf_install {
     bool is_active;
     enum hf_install_phase phase;
     char *from, *path;                      /* the verified copy; the database it becomes */
+    bool is_copy;                           /* of another member's state, and not a rewrite of this node's */
     struct raft_snapshot_metadata metadata; /* goes back to the core */
     struct hf_marker marker;                /* what CURRENT will say */
     struct hf_job job, cleanup_job;

@@ -69,6 +69,9 @@ struct hf_marker {
 HF_MUST_CHECK int hf_marker_load(struct hf_fs *fs, const char *dir, struct hf_marker *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_marker_save(struct hf_fs *fs, const char *dir, const struct hf_marker *m);
 void hf_marker_free(struct hf_marker *m);
+/* Durably creates the empty file that marks the state as a copy which no comparison has confirmed (R69). */
+#define HF_UNCONFIRMED_NAME "unconfirmed"
+HF_MUST_CHECK int hf_marker_note_unconfirmed(struct hf_fs *fs, const char *dir);
 
 /* Parse "1=host:port,2=host:port,..." (ids 1.. unique, addresses unique, at most HF_MEMBERS_MAX), sorted by id. */
 HF_MUST_CHECK int hf_members_parse(const char *list, struct hf_member *out, uint32_t *n, char *why, size_t why_size);

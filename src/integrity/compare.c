@@ -453,11 +453,12 @@ void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t dige
     if (!c->is_outvoted && hf_trail_has(&c->trail, index, digest)) {
         if (index != c->trail.last)
             hf_trail_add(&c->trail, index, digest);
+        hf_unconfirmed_reset(&c->unconfirmed, c->unconfirmed.is_set);
         return;
     }
     hf_trail_clear(&c->trail);
     hf_trail_add(&c->trail, index, digest);
-    hf_unconfirmed_set(&c->unconfirmed, index != 0);
+    hf_unconfirmed_reset(&c->unconfirmed, index != 0);
     c->is_outvoted = false;
     c->settled_index = 0;
     set_confirmed(c, 0);

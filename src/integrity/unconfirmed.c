@@ -3,12 +3,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "datadir/identity.h"
 
 static void run_save(struct hf_job *job)
 {
     const struct hf_unconfirmed *u = job->data;
     struct hf_fs *fs = u->env->fs;
-    int rc = u->is_saved_set ? hf_fs_replace(fs, u->path, hf_slice("", 0)) : fs->unlink(fs, u->path);
+    int rc = u->is_saved_set ? hf_marker_note_unconfirmed(fs, u->dir) : fs->unlink(fs, u->path);
 
     if (rc != 0 && rc != HF_E_NOENT)
         HF_LOG_WARN("integrity", "cannot update a file", "file=\"%s\" reason=\"%s\"", u->path, hf_strerror(rc));
@@ -28,7 +29,8 @@ void hf_unconfirmed_open(struct hf_unconfirmed *u, struct hf_env *env, const cha
     struct hf_file *file;
 
     *u = (struct hf_unconfirmed){.env = env, .job = {.data = u, .run = run_save, .done = on_saved}};
-    u->path = hf_asprintf("%s/unconfirmed", dir);
+    u->dir = dir;
+    u->path = hf_asprintf("%s/" HF_UNCONFIRMED_NAME, dir);
     u->is_set = u->is_saved_set = env->fs->open(env->fs, u->path, HF_FS_READ, &file) == 0;
     if (u->is_set)
         env->fs->close(env->fs, file);
@@ -37,15 +39,22 @@ void hf_unconfirmed_open(struct hf_unconfirmed *u, struct hf_env *env, const cha
 void hf_unconfirmed_set(struct hf_unconfirmed *u, bool is_set)
 {
     u->is_set = is_set;
-    if (u->is_saving || u->is_saved_set == is_set)
+    if (u->is_saving || (u->is_saved_set == is_set && !u->is_unknown))
         return;
     if (!u->executor && u->env->executor_open(u->env, "hf-compare", &u->executor) != 0) {
         HF_LOG_WARN("integrity", "cannot update a file", "file=\"%s\" reason=\"cannot start a thread\"", u->path);
         return;
     }
     u->is_saving = true;
+    u->is_unknown = false;
     u->is_saved_set = is_set;
     u->env->executor_submit(u->env, u->executor, &u->job);
+}
+
+void hf_unconfirmed_reset(struct hf_unconfirmed *u, bool is_set)
+{
+    u->is_unknown = true;
+    hf_unconfirmed_set(u, is_set);
 }
 
 void hf_unconfirmed_close(struct hf_unconfirmed *u)

@@ -9,16 +9,19 @@ struct hf_unconfirmed {
     bool is_set;
     /* private */
     struct hf_env *env;
+    const char *dir;
     char *path;
     struct hf_executor *executor; /* opened by the first change */
     struct hf_job job;
-    bool is_saving, is_saved_set;
+    bool is_saving, is_saved_set, is_unknown;
 };
 
-/* Waits for the disk. */
+/* Waits for the disk. dir is borrowed. */
 void hf_unconfirmed_open(struct hf_unconfirmed *u, struct hf_env *env, const char *dir);
 /* The file follows in the background. */
 void hf_unconfirmed_set(struct hf_unconfirmed *u, bool is_set);
+/* The same after an install, which has created the file itself so that no crash loses it. */
+void hf_unconfirmed_reset(struct hf_unconfirmed *u, bool is_set);
 void hf_unconfirmed_close(struct hf_unconfirmed *u);
 
 #endif

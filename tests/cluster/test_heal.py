@@ -216,6 +216,7 @@ def test_a_crash_at_each_step_loses_nothing():
                           "install-current-pending"):
                 bad.start("--auto-repair", "yes", env={"HOLDFAST_CRASH_AT": point})
                 assert bad.wait_end() == -signal.SIGKILL, point
+            assert files(bad, "unconfirmed"), "CURRENT names the copy, which must not vote yet (R69)"
             bad.start().wait_ready()
             load.wait_acks(50)
         finally:

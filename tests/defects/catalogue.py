@@ -24,9 +24,6 @@ import defects_compact  # noqa: F401
 
 # R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went
 # unnoticed by the scripted cases and by twenty random clusters. They may do harm all the same; they need a schedule.
-RULES_WITH_DEFECTS = [f"R{n}" for n in range(1, 58) if n not in (28, 29)]
-RULES_WITH_DEFECTS += ["R61", "R62", "R63"]
-RULES_WITH_DEFECTS += ["R67", "R68", "R69"]
-RULES_WITH_DEFECTS += ["R74", "R75", "R76"]
+RULES_WITH_DEFECTS = [f"R{n}" for n in range(1, 79) if n not in (28, 29)]
 
 __all__ = ["DEFECTS", "RULES_WITH_DEFECTS"]

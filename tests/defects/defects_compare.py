@@ -38,6 +38,6 @@ defect("copy-outvotes", "R69", "comparison: a copy has a vote at once",
        case="unit_compare test_r69_a_copy_of_a_wrong_state_has_no_vote")
 
 defect("restarted-copy-outvotes", "R69", "comparison: a restart gives a copy its vote",
-       ("src/integrity/unconfirmed.c", "    if (u->is_saving || u->is_saved_set == is_set)",
-        "    if (u->is_saving || u->is_saved_set == is_set || $restarted-copy-outvotes)"),
+       ("src/integrity/unconfirmed.c", "    if (u->is_saving || ",
+        "    if ($restarted-copy-outvotes || u->is_saving || "),
        case="unit_compare test_r69_a_copy_of_a_wrong_state_has_no_vote")

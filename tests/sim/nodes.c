@@ -531,7 +531,7 @@ static void check_file(void *data, const char *name)
     /* The confirmation of a copy may need every voter. */
     is_kept |= strcmp(name, "unconfirmed") == 0 && hf_sim_has_dead_member(f->s, f->n);
     /* Left by a power loss, until the file is replaced again. */
-    is_kept |= strcmp(name, "CURRENT.tmp") == 0 || strcmp(name, "unconfirmed.tmp") == 0;
+    is_kept |= strcmp(name, "CURRENT.tmp") == 0;
     if (!is_state && !is_reserve && !is_kept)
         hf_sim_complain(f->s, "node %u left the file %s behind", f->n->number + 1, name);
 }
