@@ -499,6 +499,8 @@ int hf_healer_start(struct hf_healer *h, char *why, size_t why_size)
     begin(h);
     if (hf_verdict_load(h->env->fs, h->parts.dir, hf_consensus_generation(h->parts.consensus), &earlier))
         h->verdict.is_counted = earlier.is_counted;
+    if (h->verdict.is_counted)
+        hf_integrity_forget_last(h->parts.integrity);
     hf_consensus_status(h->parts.consensus, &status);
     if (status.n_members != 1)
         return 0;

@@ -97,6 +97,12 @@ void hf_integrity_use_repairs(struct hf_integrity *g, struct hf_repairs *repairs
     set_gauges(g);
 }
 
+void hf_integrity_forget_last(struct hf_integrity *g)
+{
+    g->last = (struct hf_fault){0};
+    set_gauges(g);
+}
+
 void hf_integrity_count_repair(struct hf_integrity *g)
 {
     const struct hf_fault *f = &g->state.fault;

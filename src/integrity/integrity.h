@@ -51,6 +51,9 @@ void hf_integrity_close(struct hf_integrity *g);
 /* Shows the counts of the node's record of repairs, and takes the last fault from it. The record is borrowed. */
 void hf_integrity_use_repairs(struct hf_integrity *g, struct hf_repairs *repairs);
 
+/* The last repair in that record has not ended: its fault is the present one. */
+void hf_integrity_forget_last(struct hf_integrity *g);
+
 /* Records and logs a fault. from_index is the first index at which an answer may have been wrong: 0 if none was (a
  * checksum stopped the read), 1 if it is not known. The range ends at the applied index. While a fault lasts, another
  * report widens the range, and replaces kind and reason if it is more severe. */

@@ -346,7 +346,10 @@ static void on_state_damaged(void *data, const char *why)
 {
     struct hf_node *node = data;
 
-    hf_integrity_report(node->integrity, HF_FAULT_STATE, 0, why);
+    if (hf_state_rewrite_status(node->state).has_checksums) /* they have stopped every earlier read, too */
+        hf_integrity_report(node->integrity, HF_FAULT_STATE, 0, why);
+    else
+        hf_scrub_report(node->scrub, why);
     hf_healer_on_fault(node->healer); /* the fault may have been known, or be a worse one */
 }
 
