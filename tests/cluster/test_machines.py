@@ -129,6 +129,22 @@ def test_the_manual_with_tls_and_names():
     follow_the_manual(f"holdfast setup --tls berlin={A} paris={B} rome={C}", ["berlin", "paris", "rome"])
 
 
+def test_check_compact_and_empty_disks_with_tls():
+    with machines(A, B, C) as shell:
+        you = Operator(shell)
+        you.setup(f"holdfast setup --tls {A} {B} {C}")
+        wait_for("a level at which nodes can join", lambda: "feature_level:5" in you.attempt(B, "holdfast cli INFO members"))
+        for machine, other in (A, B), (C, A):
+            former = you.members(other)
+            you.on(machine, "systemctl stop holdfast\nrm -r /var/lib/holdfast/*\nsystemctl start holdfast")
+            you.wait_for_member_to_change(other, machine, former)
+            you.wait_for_voters(A, B, C)
+        for command in "check", "compact":
+            assert [row["result"] for row in json.loads(you.on(B, f"holdfast {command} --json --quiet"))["nodes"]] == [
+                "ok"] * 3
+        assert you.on(C, "holdfast cli GET greeting") == "hello"
+
+
 def test_machines_of_the_last_release():
     """They have only the settings and certificates that its holdfast setup wrote."""
     setup = old_tool(4)

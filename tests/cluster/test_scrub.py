@@ -122,6 +122,7 @@ def test_check_finds_a_flipped_bit_and_a_lost_write():
         assert code == 0 and [row["result"] for row in rows.values()] == ["ok"] * 5, rows
         flipped, stale = c.followers()[:2]
         lose_write(c, stale)
+        os.remove(stale.state_file() + "-synced")  # without fingerprints, only the digest shows it
         flipped.stop()
         flip_bit(flipped, b"first-00700")
         code, rows = check(c.leader())
@@ -325,6 +326,16 @@ def test_backups_pass_between_releases(level):
         node.dir = f"{c.dir}/restored"
         node.is_alone = True
         assert node.start().wait_ready().call("DBSIZE") == 1000
+
+
+def test_tool_of_the_last_release_takes_a_backup():
+    with Cluster(1) as c:
+        fill(c.leader())
+        settle(c)
+        path = f"{c.dir}/backup.zst"
+        subprocess.run([old_tool(4), "backup", "--out", path, *at(c.leader())], check=True, capture_output=True)
+        assert tool("backup", "verify", path)[0] == 0
+        assert b"key:1500" in live_keys(unpack(path))
 
 
 def live_keys(path):
