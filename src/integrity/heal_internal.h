@@ -114,7 +114,6 @@ struct hf_healer {
     uint64_t save_not_before_ms;
     bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
     uint64_t copy_bytes;
-
 };
 
 static inline uint64_t hf_heal_now(const struct hf_healer *h)

@@ -133,7 +133,7 @@ def test_check_compact_and_empty_disks_with_tls():
     with machines(A, B, C) as shell:
         you = Operator(shell)
         you.setup(f"holdfast setup --tls {A} {B} {C}")
-        wait_for("a level at which nodes can join", lambda: "feature_level:5" in you.attempt(B, "holdfast cli INFO members"))
+        wait_for("the feature level", lambda: "feature_level:5" in you.attempt(B, "holdfast cli INFO members"))
         for machine, other in (A, B), (C, A):
             former = you.members(other)
             you.on(machine, "systemctl stop holdfast\nrm -r /var/lib/holdfast/*\nsystemctl start holdfast")

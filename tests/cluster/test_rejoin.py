@@ -88,6 +88,11 @@ def test_nodes_that_joined_and_the_first_node_are_repaired():
             node.stop()
             damage(node)
             comes_back(c, node.start(), before)
+        first.stop()
+        first.join, before = f"127.0.0.1:{c.nodes[1].peer_port}", ids(c)  # with its name, as the manual advises
+        first.start().wait_ready().stop()
+        wipe(first)
+        comes_back(c, first.start(), before)
         learner, before = c.nodes[3], ids(c)
         learner.stop()
         damage_vote(learner)

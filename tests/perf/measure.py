@@ -270,7 +270,7 @@ def once():
 @row
 def failover():
     """kill -9 of the leader until a survivor acknowledges a write."""
-    from harness import Conn, ReplyError, wait_for
+    from harness import ReplyError, wait_for
     times = []
     with leader_cluster() as c:
         for trial in range(OPTIONS.trials):
@@ -666,6 +666,31 @@ def steady():
         note("steady", peak_per_s=int(peak), asked_per_s=got["rate"], per_s=int(got["per_s"]), **latencies(got),
              copies=copies, errors=got["errors"], unsent=got["unsent"], most_mb=most_mb(c))
         highest_beside_a_fourth(c, leader, keys)
+
+
+@row
+def checksums():
+    """SET over 100 k and 3 M keys, in turns with the build in --baseline, which has neither checksums nor the
+    comparison of replicas. The processor time of a turn includes writing its changes to the databases."""
+    from harness import wait_checksums
+    with leader_cluster() as new, leader_cluster(binary=os.path.join(OPTIONS.baseline, "holdfastd")) as old:
+        wait_checksums(new.nodes)
+        for keys in 100000, keys_or(3000000):
+            turns = {new: [], old: []}
+            for c in turns:
+                fill(c.leader().port, keys)
+                wait_written(c)
+            for run in range(OPTIONS.runs):
+                for c in (new, old) if run % 2 else (old, new):
+                    before = spent(c)
+                    got = load([c.leader().port], *SET, clients=256, keys=keys)
+                    wait_written(c)
+                    us = sum((spent(c) - before)[name] for name in ("state_us", "writer_us", "rest_us"))
+                    turns[c].append((got["per_s"], us / got["ok"]))
+            for i, name in enumerate(("rate", "processor time")):
+                ratios = sorted(round(100 * a[i] / b[i], 1) for a, b in zip(turns[new], turns[old]))
+                note(f"{name}, {keys} keys", percent_of_baseline=statistics.median(ratios), turns=ratios,
+                     baseline=round(statistics.median(turn[i] for turn in turns[old]), 1))
 
 
 @row
@@ -1169,6 +1194,7 @@ def main():
     p.add_argument("rows", nargs="*", metavar="ROW", help="what to measure")
     p.add_argument("--list", action="store_true", help="print the rows")
     p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--baseline", default="build-0.2.0", help="release build that the row checksums compares with")
     p.add_argument("--bench", help="the program that makes the load (default: holdfast in the build folder)")
     p.add_argument("--runs", type=int, default=3)
     p.add_argument("--seconds", type=float, default=5)
