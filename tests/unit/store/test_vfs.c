@@ -260,6 +260,7 @@ START_TEST(test_r58_no_damage_of_the_first_page_turns_verification_off)
     for (size_t i = 0; i < sizeof zeroed / sizeof zeroed[0]; i++) {
         overwrite(DB, zeroed[i][0], zeros, zeroed[i][1]);
         ck_assert_int_eq(open_and_read_all(), HF_E_CORRUPT);
+        ck_assert_msg(zeroed[i][1] == PAGE || read_range(DB, VFS, 0, PAGE) == SQLITE_CORRUPT, "range %zu", i);
         overwrite(DB, 0, good.data, PAGE);
     }
     ck_assert_int_eq(open_and_read_all(), 0);
@@ -535,6 +536,7 @@ START_TEST(test_r59_the_index_of_the_wal_is_not_read_from_a_file)
     commit_entry(s);
     ck_assert_int_eq(checkpoint(s), SQLITE_OK);
     commit_entry(s);
+    ck_assert(!file_exists("a.db-shm"));
     fd = open(path_of("a.db-shm"), O_WRONLY | O_CREAT, 0600);
     ck_assert_int_eq(pwrite(fd, zeros, sizeof zeros, PAGE), sizeof zeros);
     close(fd);
