@@ -80,6 +80,13 @@ static bool is_state(const char *path)
     return !is_journal(path) && !is_record(path);
 }
 
+static bool is_database(const char *path)
+{
+    const char *end = strstr(path, ".db");
+
+    return end && strcmp(end, ".db") == 0;
+}
+
 /* A third for the journal, however many segments it has. */
 static unsigned choose_file(struct sim *s, const struct files *f)
 {
@@ -272,6 +279,8 @@ static void remember(struct sim *s, struct node *n, const struct files *f)
 {
     unsigned at = choose_file(s, f);
 
+    for (unsigned tries = 0; s->faults & FAULT_LOST && tries < 4 && !is_database(f->at[at].path); tries++)
+        at = (unsigned)hf_prng_below(&s->prng, f->n);
     /* A lost write to a new file leaves zeroes. */
     if (is_record(f->at[at].path))
         return;
@@ -298,6 +307,11 @@ static void lose_write(struct sim *s, struct node *n, const struct files *f)
         if (memcmp(old->data + at, f->at[d.file].bytes.ptr + at, at_most(BLOCK, len - at)) != 0 &&
             hf_prng_below(&s->prng, ++n_changed) == 0)
             d.offset = at;
+    if (n_changed == 0 && is_database(s->earlier.path)) { /* only a checkpoint writes it */
+        s->earlier.node = n;
+        s->earlier.until_ms += 200;
+        return;
+    }
     d.size = at_most(BLOCK, len - d.offset);
     memcpy(d.bytes, old->data + d.offset, d.size);
     inflict(s, n, f, &d);
@@ -338,9 +352,10 @@ void hf_sim_damage_turn(struct sim *s)
         n = hf_sim_leader_or(s, n);
     dice = (unsigned)hf_prng_below(&s->prng, n->node ? 1000 : 100);
     if (s->earlier.node && hf_sim_now_ms(s) >= s->earlier.until_ms) {
-        if (s->earlier.node->life == s->earlier.life)
-            with_files(s, s->earlier.node, lose_write);
+        n = s->earlier.node;
         s->earlier.node = NULL;
+        if (n->life == s->earlier.life)
+            with_files(s, n, lose_write);
     } else if (dice < 4 && s->faults & (s->heals ? FAULT_DAMAGE : FAULT_ROT)) {
         with_files(s, n, damage);
     } else if (dice >= 10 && dice < (s->faults & FAULT_LOST ? 30 : 12) && !s->earlier.node) {

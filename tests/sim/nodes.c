@@ -93,10 +93,10 @@ static void set_sizes(const struct sim *s, struct hf_node_config *c)
     c->state.commit_log_bytes_max = 16u << 10;
     c->state.write_step_rows = 5;
     c->state.reads_take_long = s->seed % 4 == 3;
-    if (s->faults & FAULT_UPKEEP) {
+    if (s->faults & FAULT_UPKEEP)
         c->rewrite = (struct hf_rewrite_policy){.is_automatic = true, .free_bytes_min = 8u << 10, .delay_ms = 500};
-        c->scrub.period_ms = 5000;
-    }
+    if (s->faults & (FAULT_UPKEEP | FAULT_LOST)) /* its checkpoints are the writes that get lost */
+        c->scrub.period_ms = 3000;
     c->proposer.entry_bytes_max = 64u << 10;
     c->proposer.entries_in_flight = 4;
     c->proposer.queue_bytes_max = 1u << 20;
