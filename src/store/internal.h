@@ -494,6 +494,7 @@ bool scan_show_touched(struct scan *scan, hf_store_visit_cb cb, void *data);
 
 #define WAL_HEADER_BYTES       32
 #define WAL_SALTS_AT           16
+#define WAL_FRAME_SALTS_AT     8
 #define WAL_SALTS_BYTES        8
 #define WAL_FRAME_HEADER_BYTES 24
 

@@ -455,7 +455,6 @@ int store_read_tables(const struct refusal *r, struct hf_store *s)
 }
 
 #define WAL_FRAME_PAGES_AT 4 /* the size of the database, in a frame that ends a commit */
-#define WAL_FRAME_SALTS_AT 8
 
 /* Where the frames of the last commit end in the present log, *end or behind it: what follows is of a transaction that
  * was never committed, or of an earlier log. */

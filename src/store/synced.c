@@ -177,12 +177,15 @@ static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent
             *n = 0;
     }
     while (*n >= 0 && *n < extent->n_frames) {
-        rc = wal->pMethods->xRead(wal, frame, sizeof frame, WAL_HEADER_BYTES + *n * WAL_FRAME_BYTES);
+        sqlite3_int64 at = WAL_HEADER_BYTES + *n * WAL_FRAME_BYTES;
+
+        rc = wal->pMethods->xRead(wal, frame, sizeof frame, at);
         if (rc != SQLITE_OK)
             break;
         wal_checksum(sum, frame, 8);
         wal_checksum(sum, frame + WAL_FRAME_HEADER_BYTES, STORE_PAGE_BYTES);
-        if (memcmp(frame + 8, salts, WAL_SALTS_BYTES) != 0 || !is_stored(sum, frame + WAL_FRAME_HEADER_BYTES - 8))
+        if (memcmp(frame + WAL_FRAME_SALTS_AT, salts, WAL_SALTS_BYTES) != 0 ||
+            !is_stored(sum, frame + WAL_FRAME_HEADER_BYTES - 8) || !frame_is_sealed(frame, at))
             break;
         ++*n;
     }

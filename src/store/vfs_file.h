@@ -26,8 +26,9 @@ struct vfs_file {
     bool is_system; /* a real file */
     int fd;         /* the system VFS's descriptor, or -1 */
 
+    enum vfs_checksums checksums; /* of a database; of a WAL, for its recovery */
+
     /* A database */
-    enum vfs_checksums checksums;
     uint32_t id;                        /* in the trailer of each of its pages */
     const volatile uint32_t *wal_index; /* SQLite's shared memory, while it is mapped */
     struct wal_extent announced;        /* by this connection, see synced_checkpoint */
@@ -55,6 +56,8 @@ int pages_write(struct vfs_file *db, const uint8_t *bytes, size_t n, sqlite3_int
 int pages_synced(struct vfs_file *db);
 int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at);
 int frames_write(struct vfs_file *wal, const uint8_t *bytes, size_t n, sqlite3_int64 at);
+/* Whether the trailer of a whole frame fits its content, its salts and its offset. */
+bool frame_is_sealed(const uint8_t *frame, sqlite3_int64 frame_at);
 /* Return the committed frames; none unless the database is in WAL mode with shared memory. */
 struct wal_extent frames_committed(const struct vfs_file *db);
 #define PAGE_TRAILER_BYTES 28

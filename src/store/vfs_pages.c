@@ -71,16 +71,19 @@ static const char *find_fault(const struct vfs_file *db, const uint8_t *page, ui
 
 /* Either sign is enough, so that no single fault turns verification off. SQLite itself refuses a first page that has
  * neither them nor its magic string. */
-static void learn_from_first_page(struct vfs_file *db, const uint8_t *page)
+static enum vfs_checksums read_signs(const uint8_t *page)
 {
     bool is_sqlite = memcmp(page, header_magic, sizeof header_magic) == 0;
 
-    if (hf_load_u32(page + MARKER_AT) == TRAILER_MARKER || (is_sqlite && page[HEADER_RESERVED_AT] != 0)) {
-        db->checksums = CHECKSUMS_ON;
-        db->id = hf_load_u32(page + ID_AT);
-    } else if (is_sqlite) {
-        db->checksums = CHECKSUMS_OFF;
-    }
+    if (hf_load_u32(page + MARKER_AT) == TRAILER_MARKER || (is_sqlite && page[HEADER_RESERVED_AT] != 0))
+        return CHECKSUMS_ON;
+    return is_sqlite ? CHECKSUMS_OFF : CHECKSUMS_UNKNOWN;
+}
+
+static void learn_from_first_page(struct vfs_file *db, const uint8_t *page)
+{
+    db->checksums = read_signs(page);
+    db->id = hf_load_u32(page + ID_AT);
 }
 
 /* Find out whether the database has checksums. first_page, if not NULL, takes precedence over the one in the file: a
@@ -284,17 +287,23 @@ struct wal_extent frames_committed(const struct vfs_file *db)
     return extent;
 }
 
+static uint32_t hash_place(const uint8_t *salts, const uint8_t *page, sqlite3_int64 frame_at)
+{
+    uint8_t place[WAL_SALTS_BYTES + 16];
+
+    memcpy(place, salts, WAL_SALTS_BYTES);
+    hf_store_u64(place + WAL_SALTS_BYTES, (uint64_t)frame_at);
+    memcpy(place + WAL_SALTS_BYTES + 8, page + CHECKSUM_AT, 8);
+    return (uint32_t)XXH3_64bits(place, sizeof place);
+}
+
 /* The salts come from shared memory, because the file's header may be as stale as the frame. Before the first commit
  * they are not there yet, but then only the connection that wrote the header uses frames. */
 static uint32_t compute_place(const struct vfs_file *wal, const uint8_t *page, sqlite3_int64 frame_at)
 {
     const struct wal_extent committed = frames_committed(wal->database);
-    uint8_t place[WAL_SALTS_BYTES + 16];
 
-    memcpy(place, committed.n_frames != 0 ? committed.salts : wal->salts, WAL_SALTS_BYTES);
-    hf_store_u64(place + WAL_SALTS_BYTES, (uint64_t)frame_at);
-    memcpy(place + WAL_SALTS_BYTES + 8, page + CHECKSUM_AT, 8);
-    return (uint32_t)XXH3_64bits(place, sizeof place);
+    return hash_place(committed.n_frames != 0 ? committed.salts : wal->salts, page, frame_at);
 }
 
 static uint32_t frame_page_number(const uint8_t *frame)
@@ -333,8 +342,35 @@ static int read_frame(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_in
     return SQLITE_OK;
 }
 
-/* SQLite reads whole frames only for its own checksums, and recovery must get the torn frames of an interrupted commit.
- * It reads a page that it is going to use without the frame's header. */
+bool frame_is_sealed(const uint8_t *frame, sqlite3_int64 frame_at)
+{
+    const uint8_t *page = frame + WAL_FRAME_HEADER_BYTES;
+
+    return hf_load_u64(page + CHECKSUM_AT) == compute_checksum(page, frame_page_number(frame)) &&
+           hf_load_u32(page + PLACE_AT) == hash_place(frame + WAL_FRAME_SALTS_AT, page, frame_at);
+}
+
+/* SQLite's checksum of a frame is the same with and without the trailer, so it accepts a frame of which a crash has
+ * lost only that. Other salts make recovery stop there, as at any torn frame. The database's id is not learned here,
+ * because its first page may be torn too. */
+static int end_recovery_if_torn(struct vfs_file *wal, uint8_t *frame, sqlite3_int64 frame_at)
+{
+    uint8_t page[STORE_PAGE_BYTES];
+
+    if (wal->checksums == CHECKSUMS_UNKNOWN) {
+        int rc = vfs_read(wal->database, page, sizeof page, 0);
+
+        if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ)
+            return rc;
+        wal->checksums = read_signs(page);
+    }
+    if (wal->checksums == CHECKSUMS_ON && !frame_is_sealed(frame, frame_at))
+        frame[WAL_FRAME_SALTS_AT] = (uint8_t)~wal->salts[0];
+    return SQLITE_OK;
+}
+
+/* SQLite reads a page that it is going to use without the frame's header. It reads whole frames for recovery, and to
+ * compute their checksums again, which ignores their salts. */
 int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at)
 {
     int rc;
@@ -345,6 +381,8 @@ int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at
     rc = vfs_read(wal, bytes, n, at);
     if (rc == SQLITE_OK && at == 0 && n == WAL_HEADER_BYTES)
         memcpy(wal->salts, bytes + WAL_SALTS_AT, WAL_SALTS_BYTES);
+    if (rc == SQLITE_OK && at >= WAL_HEADER_BYTES && offset_in_frame(at) == 0 && n == WAL_FRAME_BYTES)
+        rc = end_recovery_if_torn(wal, bytes, at);
     return rc;
 }
 

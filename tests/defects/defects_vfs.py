@@ -61,3 +61,8 @@ defect("rewrite-drops-fingerprints", "R78", "a write to the new file of a rewrit
        ("src/store/open.c", "        vfs_use_prints(w->c.db, prints);\n",
         "        if (!$rewrite-drops-fingerprints)\n            vfs_use_prints(w->c.db, prints);\n"),
        case="test_store test_r78_a_lost_write_of_the_last_step_is_reported")
+
+defect("torn-trailer-is-recovered", "R60", "recovery accepts a frame whose trailer a crash has lost",
+       (PAGES, "    if (wal->checksums == CHECKSUMS_ON && ",
+        "    if (!$torn-trailer-is-recovered && wal->checksums == CHECKSUMS_ON && "),
+       case="test_store test_r60_a_frame_without_its_trailer_is_torn")

@@ -477,6 +477,44 @@ START_TEST(test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error)
 }
 END_TEST
 
+/* Replace the trailer by one that has the same effect on SQLite's checksum, as that of an earlier log has. */
+static void unseal_frame(size_t frame_at)
+{
+    uint32_t tail[8], wanted[2] = {0, 0}, sum[2] = {0, 0};
+    size_t at = frame_at + FRAME - sizeof tail;
+
+    ck_assert_uint_eq(hf_sim_disk_look(disk, WAL, at, tail, sizeof tail), sizeof tail);
+    wal_checksum(wanted, (const uint8_t *)tail, sizeof tail);
+    tail[3] = ~tail[3];
+    wal_checksum(sum, (const uint8_t *)tail, sizeof tail - 8);
+    tail[6] = wanted[0] - sum[0] - sum[1];
+    tail[7] = wanted[1] - sum[1] - wanted[0];
+    overwrite(WAL, at, tail, sizeof tail);
+}
+
+/* A crash may lose the sector in which a frame ends, and only its trailer with it. */
+START_TEST(test_r60_a_frame_without_its_trailer_is_torn)
+{
+    struct hf_store *s = open_sim();
+    struct hf_sim_disk *after;
+    size_t end;
+
+    commit_entry(s);
+    end = WAL_HEADER_BYTES + (size_t)s->writer->wal_pages * FRAME;
+    commit_entry(s);
+    if (_i == 1)
+        ck_assert_int_eq(checkpoint(s), SQLITE_OK);
+    after = hf_sim_disk_crash(disk, NULL);
+    hf_store_abandon(s);
+    use_disk(after);
+    unseal_frame(end);
+    if (_i == 1)
+        ck_assert_int_eq(open_at(DB, VFS, &s), HF_E_CORRUPT);
+    else
+        ck_assert_uint_eq(check_whole_state(open_sim()), 3);
+}
+END_TEST
+
 /* The database is complete, but recovery would lay the first commit over the second. */
 START_TEST(test_r60_the_wal_counts_until_it_is_reset)
 {
@@ -708,6 +746,7 @@ Suite *suite_vfs(void)
     tcase_add_test(tc, test_r59_the_index_of_the_wal_is_not_read_from_a_file);
     tcase_add_test(tc, test_r60_a_crash_is_no_damage);
     tcase_add_loop_test(tc, test_r60_recovery_of_a_damaged_wal_gives_a_true_state_or_an_error, 0, LOSSES);
+    tcase_add_loop_test(tc, test_r60_a_frame_without_its_trailer_is_torn, 0, 2);
     tcase_add_test(tc, test_r60_the_wal_counts_until_it_is_reset);
     tcase_add_test(tc, test_damaged_records_of_checkpoints_and_fingerprints_are_ignored);
     tcase_add_loop_test(tc, test_plain_sqlite_may_read_the_files_of_a_crashed_store, 0, 2);
