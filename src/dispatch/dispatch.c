@@ -319,6 +319,8 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
     wait = start_waiting(d, lane);
     if (wait != WAIT_MEMORY)
         hf_dispatch_drop_memory(d, lane);
+    if (wait != WAIT_NOTHING && wait != WAIT_LANE)
+        remove_lane(lane); /* a command that ended as it started has made it ready again */
     switch (wait) {
     case WAIT_NOTHING:
     case WAIT_LANE:

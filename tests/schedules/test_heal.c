@@ -86,6 +86,26 @@ START_TEST(test_r70_a_read_in_flight_is_answered_by_the_leader)
 }
 END_TEST
 
+/* HF.WAIT ends as it starts, and the read after it has to wait for a leader. */
+START_TEST(test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state)
+{
+    struct sim *s = story_new(7002);
+    struct node *bad = begin_with_a_verdict(s, 3);
+    struct story_answer waited = {0}, read = {0};
+
+    story_isolate(s, bad);
+    story_run(s, 8000);
+    story_connect(s, 1, bad);
+    story_send(s, 1, "HF.WAIT 1 1000", &waited);
+    story_send(s, 1, "GET victim", &read);
+    story_await(s, &waited, 100);
+    story_heal_links(s);
+    story_await(s, &read, 6000);
+    ck_assert_str_eq(read.text, "right");
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
 static bool leads(struct sim *s, void *node)
 {
     return story_leader_now(s) == node;
@@ -216,6 +236,7 @@ TCase *heal_cases(void)
 
     tcase_set_timeout(tc, 20);
     tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);
+    tcase_add_test(tc, test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state);
     tcase_add_test(tc, test_r70_the_only_complete_log_is_passed_on);
     tcase_add_test(tc, test_r71_a_slow_copy_meets_the_journal);
     tcase_add_loop_test(tc, test_r71_power_loss_at_each_step_of_the_switch, 0, 8);
