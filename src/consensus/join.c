@@ -541,7 +541,8 @@ void hf_consensus_check_self(struct hf_consensus *c)
         next->is_formed = true;
         is_changed = true;
     }
-    if (next->wants_vote && self->role == RAFT_VOTER && !c->damage.is_found) {
+    /* Without a leader the role may be outdated: a demotion that the node asked for may have succeeded (damage.c). */
+    if (next->wants_vote && self->role == RAFT_VOTER && !c->damage.is_found && hf_consensus_leader(c) != 0) {
         next->wants_vote = false;
         next->replaces[0] = 0;
         is_changed = true;
