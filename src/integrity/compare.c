@@ -43,7 +43,7 @@ struct member {
     bool differs;                   /* in the last comparison with it that had no verdict */
     uint64_t heard_tick;            /* 0 = never */
     struct hf_digest_answer latest; /* to any question */
-    bool has_sum[ROUNDS];
+    bool has_sum[ROUNDS], is_witness[ROUNDS];
     uint64_t sum[ROUNDS];
 };
 
@@ -62,6 +62,7 @@ struct hf_compare {
     struct hf_unconfirmed unconfirmed;
     bool is_outvoted;
     uint64_t confirmed_index; /* 0 = none since the state was opened or installed */
+    uint64_t witness_index;   /* a copy was first confirmed there, and may have been wrong before */
     uint64_t settled_index;   /* ranges begin after it */
     struct round rounds[ROUNDS];
     struct dispute {
@@ -161,7 +162,7 @@ static uint32_t count_with_sum(const struct hf_compare *c, enum round_kind kind,
     for (uint32_t i = 0; i < c->n_others; i++) {
         const struct member *m = &c->others[i];
 
-        n += m->is_voter && has_answered(m, kind) && m->sum[kind] == sum && (m->latest.is_witness || !needs_witness);
+        n += m->is_voter && has_answered(m, kind) && m->sum[kind] == sum && (m->is_witness[kind] || !needs_witness);
     }
     return n;
 }
@@ -216,6 +217,8 @@ static void judge(struct hf_compare *c, enum round_kind kind)
                             first_suspect(c, c->dispute.range.to != 0 ? c->dispute.range : range), why);
     } else if (is_confirmed(c, kind)) {
         set_confirmed(c, higher(c->confirmed_index, range.to));
+        if (c->unconfirmed.is_set)
+            c->witness_index = range.from;
         hf_unconfirmed_set(&c->unconfirmed, false);
     }
 }
@@ -406,7 +409,7 @@ static void answer(struct hf_compare *c, uint64_t member, struct hf_range range)
     struct hf_digest_answer a = {.asked = range,
                                  .offer = hf_trail_offer(&c->trail),
                                  .suspect = {fault->from_index, fault->to_index},
-                                 .is_witness = !c->unconfirmed.is_set,
+                                 .is_witness = !c->unconfirmed.is_set && range.from >= c->witness_index,
                                  .fault = fault->kind};
 
     a.has_sum = hf_trail_sum(&c->trail, range, &a.sum);
@@ -423,6 +426,7 @@ static void take_answer(struct hf_compare *c, struct member *m, const struct hf_
         if (a->asked.to == 0 || !is_same(a->asked, c->rounds[kind].range))
             continue;
         m->has_sum[kind] = a->has_sum;
+        m->is_witness[kind] = a->is_witness;
         m->sum[kind] = a->sum;
         judge(c, kind);
     }
@@ -494,6 +498,11 @@ void hf_compare_close(struct hf_compare *c)
     hf_trail_clear(&c->trail);
     hf_buf_free(&c->message);
     hf_free(c);
+}
+
+bool hf_compare_is_deciding(const struct hf_compare *c)
+{
+    return c->dispute.range.to != 0 && c->tick - c->dispute.begun_tick < DISPUTE_TICKS;
 }
 
 enum hf_fault_kind hf_compare_fault_of(const struct hf_compare *c, uint64_t member)

@@ -35,6 +35,8 @@ void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t dige
 /* Ignores types other than its own. */
 void hf_compare_on_message(struct hf_compare *c, uint64_t member, uint8_t type, struct hf_slice payload);
 
+/* Whether this node differs from a member, and a verdict may still come within seconds. */
+bool hf_compare_is_deciding(const struct hf_compare *c);
 /* The fault that another member reported last; HF_FAULT_NONE also if it has reported nothing. */
 enum hf_fault_kind hf_compare_fault_of(const struct hf_compare *c, uint64_t member);
 /* Appends its lines of INFO. */

@@ -137,7 +137,8 @@ static void on_behind(void *data, uint64_t member, uint64_t at_least)
 {
     struct hf_node *node = data;
 
-    hf_snapshots_send(node->snapshots, member, at_least);
+    if (!hf_compare_is_deciding(node->compare)) /* the copy could replace a state that is right (R69) */
+        hf_snapshots_send(node->snapshots, member, at_least);
 }
 
 static void on_caught_up(void *data, uint64_t member)

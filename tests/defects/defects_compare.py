@@ -41,3 +41,7 @@ defect("restarted-copy-outvotes", "R69", "comparison: a restart gives a copy its
        ("src/integrity/unconfirmed.c", "    if (u->is_saving || ",
         "    if ($restarted-copy-outvotes || u->is_saving || "),
        case="unit_compare test_r69_a_copy_of_a_wrong_state_has_no_vote")
+
+defect("copy-votes-on-its-past", "R69", "comparison: a confirmed copy votes on indexes before its confirmation",
+       (COMPARE, "c->witness_index = range.from;", "c->witness_index = $copy-votes-on-its-past ? 0 : range.from;"),
+       case="unit_compare test_r69_a_copy_has_no_vote_on_indexes_before_its_confirmation")

@@ -370,8 +370,8 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     /* The workloads learn nothing from an answer that is wrong and excused. */
     if (is_write && !check_write(s, r, flat))
         return ANSWER_UNKNOWN;
-    if (index == 0)
-        return ANSWER_GIVEN;
+    if (index == 0) /* no model checks it */
+        return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
     c->batch[r->place].index = index;
     check_order(s, c, r);
     if (r->req.command->special == HF_SPECIAL_WAIT)

@@ -113,6 +113,7 @@ static void check_failures(struct sim *s, struct node *n)
         hf_sim_complain(s, "node %u goes on although a sync of %s failed", n->number + 1, last.path);
     if (failures > n->disk_trouble.seen)
         hf_sim_trace(s, "the disk of node %u failed: operation %d of %s", n->number + 1, last.op, last.path);
+    n->disk_trouble.has_failed |= failures > n->disk_trouble.seen;
     n->disk_trouble.seen = failures;
 }
 

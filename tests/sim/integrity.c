@@ -49,20 +49,27 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member)
 
         if (n->node)
             hf_consensus_status(hf_node_consensus(n->node), &st);
-        if (st.node_id == member)
-            mark(s, n, HARM_APPLY);
+        if (st.node_id != member)
+            continue;
+        mark(s, n, HARM_APPLY);
+        n->integrity.is_wrong |= from->integrity.is_wrong;
     }
 }
 
-void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
+static void note_copies(struct sim *s, const struct node *n)
 {
     struct hf_snapshot_progress copies[NODES_MAX];
     uint32_t n_copies = n->node ? hf_snapshots_progress(hf_node_snapshots(n->node), copies, NODES_MAX) : 0;
 
-    mark(s, n, harm);
     for (uint32_t i = 0; i < n_copies && i < NODES_MAX; i++)
         if (copies[i].is_sending)
             note_copy(s, n, copies[i].member);
+}
+
+void hf_sim_harm(struct sim *s, struct node *n, enum harm harm)
+{
+    mark(s, n, harm);
+    note_copies(s, n);
 }
 
 void __real_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, uint64_t at_least);
@@ -100,6 +107,8 @@ void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const stru
         hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
         watched->tally[TALLY_WRONG_APPLY]++;
         n->integrity.will_misapply = false;
+        n->integrity.is_wrong = true;
+        note_copies(watched, n);
         bytes = hf_memdup(row->value.ptr, row->value.len);
         bytes[row->value.len - 1] ^= 1;
         wrong.value.ptr = bytes;
@@ -155,6 +164,14 @@ void __wrap_hf_state_read(struct hf_state *st, struct hf_state_read *req)
 
 /* ---- reports ------------------------------------------------------------------------------------------ */
 
+bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r)
+{
+    for (unsigned i = 0; i < s->n_all; i++)
+        if (r->served_by >> i & 1 && hf_sim_is_suspect(&s->nodes[i]))
+            return true;
+    return false;
+}
+
 bool hf_sim_excuse(struct sim *s, const struct request *r)
 {
     for (unsigned i = 0; i < s->n_all; i++) {
@@ -190,12 +207,12 @@ static void check_range(struct sim *s, struct node *n, const struct hf_fault *f)
     n->integrity.wrong_from = n->integrity.wrong_to = 0;
 }
 
-static bool has_suspect(const struct sim *s)
+/* A failed sync may lose written bytes. A node that is cut off stays undecided after the wrong one is repaired. */
+static bool has_cause(const struct sim *s, const struct node *n, enum hf_fault_kind kind)
 {
-    for (unsigned i = 0; i < s->n_all; i++)
-        if (hf_sim_is_suspect(&s->nodes[i]))
-            return true;
-    return false;
+    if (kind == HF_FAULT_NONE || kind == HF_FAULT_UNDECIDED)
+        return kind == HF_FAULT_NONE || s->tally[TALLY_WRONG_APPLY] != 0;
+    return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && n->disk_trouble.has_failed);
 }
 
 static uint64_t confirmed_index(const struct node *n)
@@ -208,7 +225,7 @@ static void forget_harm(struct sim *s, struct node *n)
 {
     hf_sim_trace(s, "node %u is whole again", n->number + 1);
     n->integrity.harm = HARM_NONE;
-    n->integrity.is_replaced = false;
+    n->integrity.is_replaced = n->integrity.is_wrong = false;
     if (n->id < IDS_MAX)
         s->ids[n->id].is_lost = false;
 }
@@ -222,11 +239,13 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         return;
     if (now->kind != before->kind) {
         hf_sim_trace(s, "node %u reports %s %s", n->number + 1, hf_fault_name(now->kind), now->why);
-        if (s->knows_harm && (is_bad(now) ? n->integrity.harm == HARM_NONE : now->kind && !has_suspect(s)))
+        if (s->knows_harm && !has_cause(s, n, now->kind))
             hf_sim_complain(s, "node %u is healthy and reports %s: %s", n->number + 1, hf_fault_name(now->kind),
                             now->why);
-        if (!is_bad(before) && is_bad(now))
+        if (!is_bad(before) && is_bad(now)) {
             n->integrity.is_harmed_again = n->integrity.will_misapply;
+            n->integrity.is_wrong = false; /* that state is given up */
+        }
         if (is_bad(before) && !is_bad(now)) {
             s->tally[TALLY_HEALED]++;
             check_range(s, n, hf_integrity_last(hf_node_integrity(n->node)));

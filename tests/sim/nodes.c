@@ -310,7 +310,7 @@ static void begin_life(struct sim *s, struct node *n)
     n->generation = n->n_installs = 0;
     n->was_voter = false;
     n->disk_trouble.damaged[0] = 0;
-    n->disk_trouble.needs_repair = false;
+    n->disk_trouble.needs_repair = n->disk_trouble.has_failed = false;
     memset(&n->integrity, 0, sizeof n->integrity);
 }
 

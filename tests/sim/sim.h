@@ -211,8 +211,8 @@ struct node {
         uint64_t full_until_ms, seen; /* 0 = not full; failed operations */
         bool is_crammed;              /* so full that it may stop */
         uint64_t slow_until_ms, sync_ms;
-        bool needs_repair;
-        char damaged[64]; /* a path; "" = none, in this life */
+        bool needs_repair, has_failed; /* the latter: an operation, in this life */
+        char damaged[64];              /* a path; "" = none, in this life */
     } disk_trouble;
     /* integrity.c's */
     struct {
@@ -220,6 +220,7 @@ struct node {
         bool may_rejoin;               /* more than its state was damaged */
         bool is_harmed_again;          /* since the node reported its fault */
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
+        bool is_wrong;                 /* it has stored a wrong value, or has a copy from a node that has */
         bool will_misapply;            /* the next string that it stores */
         uint64_t wrong_from, wrong_to; /* indexes of wrong answers that no report has covered yet; 0 = none */
         uint64_t check;                /* the number of the scrub that ends the run; 0 = none is requested */
@@ -636,6 +637,7 @@ void hf_sim_misapply(struct sim *s, struct node *n);
 bool hf_sim_is_suspect(const struct node *n);
 /* This state is given an entry whose replies are wanted. */
 void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
+bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r);
 /* The answer is wrong. True: a suspect computed it, and has to report its index. */
 bool hf_sim_excuse(struct sim *s, const struct request *r);
 /* Check what a running node reports; is_last: its process is about to end. */

@@ -61,7 +61,7 @@ static void choose_trusted(struct sim *s, const struct view *view)
         struct node *n = &s->nodes[i];
         bool is_copy = false;
 
-        if (!n->node || !is_voter(view, n->id) || hf_sim_is_suspect(n))
+        if (!n->node || !is_voter(view, n->id) || n->integrity.is_wrong)
             continue;
         hf_sim_disk_each(hf_sim_disk_of(n), find_unconfirmed, &is_copy);
         witnesses += !is_copy;

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "integrity/compare.h"
+#include "integrity/compare_wire.h"
 #include "integrity/trail.h"
 #include "sim/world.h"
 
@@ -379,6 +380,43 @@ START_TEST(test_r69_a_copy_of_a_wrong_state_has_no_vote)
 }
 END_TEST
 
+static bool votes_on(const struct node *n, uint64_t index)
+{
+    struct hf_buf question = {0};
+    struct hf_digest_answer answer;
+    struct hf_reader in;
+
+    t.network.len = 0;
+    hf_digest_question_put(&question, (struct hf_range){index, index});
+    hf_compare_on_message(n->compare, 1, HF_MSG_DIGEST_QUESTION, hf_buf_slice(&question));
+    hf_buf_free(&question);
+    in = hf_reader(hf_slice(t.network.data + 3, t.network.len - 3));
+    ck_assert(hf_digest_answer_read(hf_read_slice(&in), &answer) && answer.has_sum);
+    return answer.is_witness;
+}
+
+/* The wrong value is overwritten, which confirms the copy. Its earlier digests are still those of its source. */
+START_TEST(test_r69_a_copy_has_no_vote_on_indexes_before_its_confirmation)
+{
+    uint64_t copied;
+
+    begin(3, 0, 1);
+    stop(b);
+    c->lag = 1000;
+    go_wrong(a, 1);
+    run(1000);
+    copy(a, c);
+    copied = c->index;
+    c->lag = 0;
+    start(b);
+    run(1000);
+    a->error = c->error = 0;
+    run(2 * PROMISED_MS);
+    ck_assert_int_eq(fault_of(b), HF_FAULT_NONE);
+    ck_assert(votes_on(c, c->index) && !votes_on(c, copied));
+}
+END_TEST
+
 START_TEST(test_r69_a_copy_of_a_right_state_gets_its_vote)
 {
     begin(3, 0, 1);
@@ -490,6 +528,7 @@ int main(void)
     tcase_add_test(cluster, test_r68_a_damaged_voter_has_no_vote);
     tcase_add_loop_test(cluster, test_r67_a_damaged_journal_hides_no_wrong_state, 0, 2);
     tcase_add_loop_test(cluster, test_r69_a_copy_of_a_wrong_state_has_no_vote, 0, 2);
+    tcase_add_test(cluster, test_r69_a_copy_has_no_vote_on_indexes_before_its_confirmation);
     tcase_add_test(cluster, test_r69_a_copy_of_a_right_state_gets_its_vote);
     tcase_add_loop_test(cluster, test_disturbances_raise_no_alarm_and_leave_the_comparison_working, 0, 24);
     tcase_add_test(trail, test_a_sum_does_not_depend_on_the_start_of_the_trail);
