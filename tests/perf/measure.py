@@ -689,7 +689,7 @@ def checksums():
                     turns[c].append((got["per_s"], us / got["ok"]))
             for i, name in enumerate(("rate", "processor time")):
                 ratios = sorted(round(100 * a[i] / b[i], 1) for a, b in zip(turns[new], turns[old]))
-                note(f"{name}, {keys} keys", percent_of_baseline=statistics.median(ratios), turns=ratios,
+                note(f"{name}, {keys} keys", percent_of_baseline=round(statistics.median(ratios), 1), turns=ratios,
                      baseline=round(statistics.median(turn[i] for turn in turns[old]), 1))
 
 
@@ -697,7 +697,7 @@ def checksums():
 def heal():
     """GET and SET at all nodes at half the highest rate, before and while a follower with --megabytes is repaired."""
     from harness import wait_checksums, wait_for
-    with leader_cluster(extra=["--auto-repair", "no"]) as c:
+    with leader_cluster(extra=["--auto-repair", "no", "--transfer-rate", OPTIONS.transfer_rate]) as c:
         leader, bad, keys, size = c.leader(), c.followers()[0], OPTIONS.megabytes * 1024, 1000
         ports = [node.port for node in c.nodes]
         wait_checksums(c.nodes)
@@ -1194,7 +1194,7 @@ def main():
     p.add_argument("rows", nargs="*", metavar="ROW", help="what to measure")
     p.add_argument("--list", action="store_true", help="print the rows")
     p.add_argument("--build", default="build", help="release build folder")
-    p.add_argument("--baseline", default="build-0.2.0", help="release build that the row checksums compares with")
+    p.add_argument("--baseline", default="build-before", help="release build that the row checksums compares with")
     p.add_argument("--bench", help="the program that makes the load (default: holdfast in the build folder)")
     p.add_argument("--runs", type=int, default=3)
     p.add_argument("--seconds", type=float, default=5)
@@ -1202,6 +1202,7 @@ def main():
     p.add_argument("--keys", type=int, help="another number than the row's own")
     p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys of the row sizes")
     p.add_argument("--megabytes", type=int, default=1024, help="state of catchup; each file of disk")
+    p.add_argument("--transfer-rate", default="0", help="that setting, in the row heal")
     p.add_argument("--minutes", type=float, default=10)
     p.add_argument("--json", metavar="FILE")
     p.add_argument("--plot", metavar="FILE.svg")
