@@ -1,5 +1,6 @@
 """Real nodes on loopback for the cluster suite: start, kill, pause, talk RESP, load with a ledger of what was
 acknowledged. Standard library only. Waiting is always for a condition with a deadline."""
+import glob
 import os
 import random
 import re
@@ -307,6 +308,14 @@ class Node(Remote):
         numbers = [int(name[6:-3]) for name in os.listdir(self.dir) if re.fullmatch(r"state-\d+\.db", name)]
         return os.path.join(self.dir, f"state-{max(numbers)}.db")
 
+    def is_past_first_rewrite(self):
+        """A new cluster replaces its databases about a second after it has formed, which no test should race with. This
+        sends no command, so that the node's statistics stay as they are."""
+        if not self.alive() or "cannot be rewritten" in self.log_text():
+            return True
+        with open(self.state_file(), "rb") as f:
+            return f.read(21)[20:] not in (b"", b"\0") and len(glob.glob(f"{self.dir}/state-*.db")) == 1
+
     def log_text(self):
         with open(self.log, encoding="utf-8", errors="replace") as f:
             return f.read()
@@ -351,6 +360,8 @@ class Cluster:
                 node.start()
             if self.nodes:
                 self.leader()
+            if all(node.binary == HOLDFASTD for node in self.nodes):
+                wait_for("the first rewrite", lambda: all(node.is_past_first_rewrite() for node in self.nodes))
         except BaseException:
             self.__exit__(*sys.exc_info())  # Python does not call it after a failure in here
             raise

@@ -711,8 +711,9 @@ def test_a_start_takes_many_changes_from_redo_files():
         for node in c.nodes:
             node.kill()
         whole, damaged, _ = c.nodes
-        with open(os.path.join(damaged.dir, redo_files(damaged)[0]), "r+b") as f:
-            f.write(bytes(100))
+        for name in redo_files(damaged):
+            with open(os.path.join(damaged.dir, name), "r+b") as f:
+                f.write(bytes(100))
         for node in c.nodes:
             node.start()
         for node in (whole, damaged):
