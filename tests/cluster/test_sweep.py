@@ -162,12 +162,12 @@ class Sweep:
             files, harm = files_of(node), self.rng.choice((flip, zero, misdirect, lose))
             kind = self.rng.choices(list(files), [WEIGHTS.get(kind, 1) for kind in files])[0]
             path = self.rng.choice(files[kind])
-            earlier = content(path)
+            life, earlier = record(node), content(path)
             if harm is lose:
                 self.change(node)
                 self.settle([node])
                 self.wait_whole(node)  # the check moves the changes from the write-ahead log to the database
-                if content(path) == earlier:
+                if content(path) == earlier or record(node) != life:  # after a repair it is another file
                     continue
             elif harm is misdirect and len(earlier) <= BLOCK:
                 continue
