@@ -15,7 +15,7 @@ if get_option('optimization') != '3'
 endif
 # Such a tree holds defects on purpose (tests/defects); no other tree has the file, and nothing of it is installed.
 seeded_defects = get_option('seeded_defects')
-if seeded_defects != import('fs').exists('src/base/defect.c')
+if seeded_defects != import('fs').exists('src/common/base/defect.c')
   error('seeded_defects is for trees made by tests/defects/weave.py, and only for those')
 endif
 if seeded_defects
@@ -41,44 +41,25 @@ microhttpd_dep = dependency('libmicrohttpd')
 threads_dep = dependency('threads')
 check_dep = dependency('check', required: get_option('tests'))
 
-# src/base ... src/main are static libraries in the order of the walk; each may link only what stands above it.
-inc = include_directories('src', 'include')
-foreach dir : [
-  'base',
-  'audit',
-  'rdb',
-  'entry',
-  'resp',
-  'uv',
-  'tls',
-  'journal',
-  'trace',
-  'peer',
-  'store',
-  'snapshot',
-  'command',
-  'acl',
-  'types',
-  'script',
-  'local',
-  'apply',
-  'datadir',
-  'consensus',
-  'integrity',
-  'propose',
-  'proxy',
-  'dispatch',
-  'operate',
-  'net',
-  'admin',
-  'ui',
-  'main',
-  'tools',
-]
-  subdir('src' / dir)
+# Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
+layers = {
+  'common': ['base', 'audit', 'entry', 'resp', 'uv', 'tls', 'trace'],
+  'raft': ['journal', 'peer', 'datadir', 'consensus'],
+  'storage': ['store'],
+  'machine': ['rdb', 'command', 'acl', 'types', 'script', 'apply'],
+  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate'],
+  'front': ['local', 'redis', 'http', 'ui'],
+  'programs': ['server', 'tool'],
+}
+inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
+  'src/programs')
+foreach layer, folders : layers
+  foreach folder : folders
+    subdir('src' / layer / folder)
+  endforeach
 endforeach
 # The programs are built at the top of the build folder.
-holdfastd_exe = executable('holdfastd', files('src/main/main.c', 'src/main/history.c', 'src/main/https.c', 'src/main/pages.c', 'src/main/secure.c', 'src/main/site.c'), include_directories: inc, install: true,
+holdfastd_exe = executable('holdfastd', files('src/programs/server/main.c', 'src/programs/server/history.c', 'src/programs/server/https.c', 'src/programs/server/pages.c', 'src/programs/server/secure.c', 'src/programs/server/site.c'), include_directories: inc, install: true,
   dependencies: [audit_dep, trace_dep, main_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tools_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, store_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep,

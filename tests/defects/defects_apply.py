@@ -1,18 +1,18 @@
 """The state: applying entries, log time, the database, cutting the journal behind it."""
 from defects import defect
 
-APPLY = "src/apply/apply.c"
-STATE = "src/apply/state.c"
-COMMIT = "src/apply/commit.c"
-STORE = "src/store/store.c"
-COMPACT = "src/consensus/compact.c"
-PROPOSE = "src/propose/propose.c"
-CLOCK = "src/consensus/clock.c"
+APPLY = "src/machine/apply/apply.c"
+STATE = "src/machine/apply/state.c"
+COMMIT = "src/machine/apply/commit.c"
+STORE = "src/storage/store/store.c"
+COMPACT = "src/raft/consensus/compact.c"
+PROPOSE = "src/shard/propose/propose.c"
+CLOCK = "src/raft/consensus/clock.c"
 
 # ---- a pure function of (state, entry) -----------------------------------------------------------------------
 
 defect("apply-twice-after-restart", "I3", "entries are applied again after a restart",
-       ("src/consensus/driver.c", "    if (e->index > c->applied_at_start)\n",
+       ("src/raft/consensus/driver.c", "    if (e->index > c->applied_at_start)\n",
         "    if (e->index > c->applied_at_start || $apply-twice-after-restart)\n"),
        (APPLY, "    if (err == 0 && e->index <= meta->applied_index)\n        return 0;\n"
         "    if (err == 0 && e->index != meta->applied_index + 1) {",
@@ -75,7 +75,7 @@ defect("set-wall-clock-is-not-logged", "R4", "that the wall clocks were set is i
        case="schedules test_clocks_are_set_in_an_idle_cluster")
 
 defect("due-key-is-dead-at-once", "R4", "a read takes a due key for dead without waiting for its tick",
-       ("src/dispatch/read.c",
+       ("src/shard/dispatch/read.c",
         "    if (lane->ticking || (read->needs_tick && (lane->kind == KIND_READ || lane->kind == KIND_INDEXED))) {",
         "    if ($due-key-is-dead-at-once && read->needs_tick) {\n        hf_reply_null(&read->reply);\n"
         "        read->needs_tick = false;\n    }\n"
@@ -103,21 +103,21 @@ defect("durable-before-commit", "R14 I4", "the state claims to be durable before
        case="schedules test_r15_a_commit_waits_for_room_on_the_disk")
 
 defect("commit-error-ignored", "R15 R14", "a commit that failed counts as durable",
-       ("src/store/db.c", "    if (rc == SQLITE_DONE)\n        sqlite3_reset(c->stmt[which]);\n",
+       ("src/storage/store/db.c", "    if (rc == SQLITE_DONE)\n        sqlite3_reset(c->stmt[which]);\n",
         "    if (rc == SQLITE_DONE || ($commit-error-ignored && which == STMT_COMMIT))\n"
         "        sqlite3_reset(c->stmt[which]);\n"),
        case="schedules test_r15_a_failed_commit_stops_the_node")
 
 defect("sqlite-does-not-sync", "R14", "SQLite's commits are not synced (synchronous = NORMAL)",
-       ("src/store/open.c", "\"PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = "
+       ("src/storage/store/open.c", "\"PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = "
         "-1;\"",
         "\"PRAGMA synchronous = %s; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = -1;\""),
-       ("src/store/open.c", "PRAGMA secure_delete = OFF\",\n",
+       ("src/storage/store/open.c", "PRAGMA secure_delete = OFF\",\n",
         "PRAGMA secure_delete = OFF\",\n             $sqlite-does-not-sync ? \"NORMAL\" : \"FULL\",\n"),
        case="schedules test_r14_the_journal_is_cut_behind_what_sqlite_has_for_good")
 
 defect("store-locks-others-out", "R27", "the state database is opened with locking_mode = EXCLUSIVE",
-       ("src/store/open.c", "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)",
+       ("src/storage/store/open.c", "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)",
         "    if ($store-locks-others-out)\n"
         "        sqlite3_exec(w->c.db, \"PRAGMA locking_mode = EXCLUSIVE\", NULL, NULL, NULL);\n"
         "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)"),
@@ -132,39 +132,39 @@ defect("failed-store-answers", "R15", "a read that a failed store answered becom
        case="test_apply test_a_failed_store_answers_no_read")
 
 defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expires",
-       ("src/store/cache.c", "    XXH128_hash_t h =\n        XXH3_128bits(r->canon, CANON_HEADER + "
+       ("src/storage/store/cache.c", "    XXH128_hash_t h =\n        XXH3_128bits(r->canon, CANON_HEADER + "
         "(size_t)row_key_len(r) + type_digest_len(row_type(r), r->value_len));\n",
         "    uint8_t expiry[8];\n    XXH128_hash_t h;\n\n    memcpy(expiry, r->canon + 8, sizeof expiry);\n"
         "    if ($digest-ignores-expiry)\n        memset(r->canon + 8, 0, sizeof expiry);\n"
         "    h = XXH3_128bits(r->canon, CANON_HEADER + (size_t)row_key_len(r) + "
         "type_digest_len(row_type(r), r->value_len));\n"
         "    memcpy(r->canon + 8, expiry, sizeof expiry);\n"),
-       ("src/store/closed_file.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
+       ("src/storage/store/closed_file.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
         "    if ($digest-ignores-expiry)\n        memset(p + 8, 0, 8);\n"
         "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n"),
        case="schedules test_i2_the_digest_covers_when_a_key_expires")
 
 defect("digest-has-shape", "I2", "the digest of a hash depends on how its fields are spread over nodes of the tree",
-       ("src/store/cache.h", "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ?",
+       ("src/storage/store/cache.h", "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ?",
         "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES && !$digest-has-shape ?"),
        case="schedules test_s09_no_answer_tells_the_shape_of_a_tree, "
             "test_store test_random_entries_match_sorted_arrays")
 
 defect("fields-expire-by-cache", "I2", "which of the keys and fields that are due goes first depends on what a node "
        "has in memory",
-       ("src/store/expiry.c", "    return changed && (!stored || row_compare_place(",
+       ("src/storage/store/expiry.c", "    return changed && (!stored || row_compare_place(",
         "    return changed && (!stored || $fields-expire-by-cache || row_compare_place("),
        case="schedules test_s07_what_is_due_goes_in_one_order_on_all_nodes, "
             "test_store test_random_entries_match_sorted_arrays")
 
 defect("chunks-before-their-level", "R26", "long strings are kept in chunks while an older node may be a member",
-       ("src/store/long.c", "hf_store_level(s) >= LEVEL_OF_CHUNKS;",
+       ("src/storage/store/long.c", "hf_store_level(s) >= LEVEL_OF_CHUNKS;",
         "(hf_store_level(s) >= LEVEL_OF_CHUNKS || $chunks-before-their-level);"),
        case="schedules test_s10_a_long_string_changes_its_form_after_the_upgrade, "
             "test_store test_a_stored_string_changes_its_form_when_it_is_written")
 
 defect("chunks-change-places", "I2", "verification does not see where the parts of a long string stand",
-       ("src/store/node.c", "    hf_store_u64(bytes + 8, position);\n",
+       ("src/storage/store/node.c", "    hf_store_u64(bytes + 8, position);\n",
         "    hf_store_u64(bytes + 8, $chunks-change-places ? 0 : position);\n"),
        case="test_store test_verify_finds_a_damaged_string")
 
@@ -191,6 +191,6 @@ defect("writes-never-slowed", "R17", "writes are not slowed when a copy on its w
        case="schedules test_r17_writes_slow_down_behind_a_copy")
 
 defect("marker-not-synced", "R16", "CURRENT and identity are replaced without a sync",
-       ("src/base/fs.c", "        rc = fs->write(fs, f, 0, bytes.ptr, bytes.len);\n    if (rc == 0)\n",
+       ("src/common/base/fs.c", "        rc = fs->write(fs, f, 0, bytes.ptr, bytes.len);\n    if (rc == 0)\n",
         "        rc = fs->write(fs, f, 0, bytes.ptr, bytes.len);\n    if (rc == 0 && !$marker-not-synced)\n"),
        case="schedules test_r16_power_loss_at_each_step_of_an_install")

@@ -1,8 +1,8 @@
 """Clients that keep what they read (CLIENT TRACKING)."""
 from defects import defect
 
-TRACKING = "src/net/tracking.c"
-TRACKED = "src/net/tracked.c"
+TRACKING = "src/front/redis/tracking.c"
+TRACKED = "src/front/redis/tracked.c"
 
 defect("outdated-before-the-answer", "R46", "a change that was told before the answer to a read is not told again",
        (TRACKING, "bool is_old = index < net->tracking.complete_after || ",

@@ -1,9 +1,9 @@
 """Commands: sessions, transactions, locks, leases of keys."""
 from defects import defect
 
-ONCE = "src/types/once.c"
-TXN = "src/types/txn.c"
-LOCK = "src/types/lock.c"
+ONCE = "src/machine/types/once.c"
+TXN = "src/machine/types/txn.c"
+LOCK = "src/machine/types/lock.c"
 
 # ---- HF.ONCE -------------------------------------------------------------------------------------------------
 
@@ -98,11 +98,11 @@ defect("token-rises-while-held", "R1", "the token of a lock rises when its holde
 # ---- leases of keys ------------------------------------------------------------------------------------------
 
 defect("keys-outlive-their-lease", "R4", "keys outlive their lease",
-       ("src/store/leases.c", "    return l && !l->g.is_ended;",
+       ("src/storage/store/leases.c", "    return l && !l->g.is_ended;",
         "    if (l && $lease-ends-by-node && hf_defect_is_odd(t) && l->g.expires_at_ms % 5 == 0)\n"
         "        return false;\n"
         "    return l && (!l->g.is_ended || $keys-outlive-their-lease);"),
-       ("src/store/internal.h", "    return lease && !lease->is_ended;",
+       ("src/storage/store/internal.h", "    return lease && !lease->is_ended;",
         "    return lease && (!lease->is_ended || $keys-outlive-their-lease);"),
        case="schedules test_r04_all_keys_of_a_lease_end_together")
 
@@ -110,7 +110,7 @@ defect("lease-ends-by-node", "R4 I2", "a node judges the end of a lease by its o
        case="schedules test_r04_keys_end_with_their_lease")
 
 defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",
-       ("src/types/lease.c", "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n"
+       ("src/machine/types/lease.c", "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n"
         "        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n        return;\n    }\n    lease.expires_at_ms",
         "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n        if (!$ended-lease-kept-alive) {\n"
         "            hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n            return;\n        }\n"
@@ -120,19 +120,19 @@ defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",
 # ---- commands that wait --------------------------------------------------------------------------------------
 
 defect("taken-is-not-kept", "R44", "the state does not keep what was taken for a client that waits",
-       ("src/types/take.c", "    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&\n",
+       ("src/machine/types/take.c", "    if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&\n",
         "    if (!$taken-is-not-kept && !in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)) &&\n"),
        case="schedules test_r44_what_was_taken_reaches_its_client_through_the_next_leader",
        jepsen="--workload wait --faults kill,partition")
 
 defect("nothing-is-given-back", "R45", "what was taken for a client that is gone stays taken",
-       ("src/dispatch/wait.c", "    if (d->is_stopped || d->is_closed) {\n        hf_free(t);\n"
+       ("src/shard/dispatch/wait.c", "    if (d->is_stopped || d->is_closed) {\n        hf_free(t);\n"
         "        return;\n    }\n    if (d->gifts == NULL)\n",
         "    if (d->is_stopped || d->is_closed || $nothing-is-given-back) {\n        hf_free(t);\n"
         "        return;\n    }\n    if (d->gifts == NULL)\n"),
        case="schedules test_r45_what_was_taken_for_a_client_that_is_gone_comes_back")
 
 defect("newcomers-are-served", "", "who comes while others are served takes what the next in line should have",
-       ("src/dispatch/wait.c", "    earlier = w->is_called ? NULL : find_earlier(w, key);\n",
+       ("src/shard/dispatch/wait.c", "    earlier = w->is_called ? NULL : find_earlier(w, key);\n",
         "    earlier = w->is_called || $newcomers-are-served ? NULL : find_earlier(w, key);\n"),
        case="schedules test_who_comes_while_others_are_served_stands_behind_those_who_wait")

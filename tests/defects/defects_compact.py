@@ -1,8 +1,8 @@
 """The rewrite of the database, and the erasure of deleted data."""
 from defects import defect
 
-REWRITE = "src/store/rewrite.c"
-SEGMENTS = "src/journal/segments.c"
+REWRITE = "src/storage/store/rewrite.c"
+SEGMENTS = "src/raft/journal/segments.c"
 
 CHANGES = "test_store test_r61_rows_that_change_during_a_rewrite_are_copied_again"
 ERASED = "test_journal test_r63_no_file_keeps_an_erased_entry"
@@ -24,7 +24,7 @@ defect("rewrite-launders-damage", "R61", "the rows of the new file are not compa
        case="test_store test_r61_damage_of_the_old_file_gets_no_checksums")
 
 defect("commit-during-switch", "R62", "a generation goes to the old file while the new one is put in place",
-       ("src/apply/rewrite.c", "    return (r->is_at_work && r->job_rw) || ",
+       ("src/machine/apply/rewrite.c", "    return (r->is_at_work && r->job_rw) || ",
         "    if ($commit-during-switch && r->phase == PLACING)\n        return false;\n"
         "    return (r->is_at_work && r->job_rw) || "),
        case="schedules test_r62_what_is_written_during_a_rewrite_is_in_the_new_file")

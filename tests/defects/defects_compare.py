@@ -1,7 +1,7 @@
 """The comparison of replicas."""
 from defects import defect
 
-COMPARE = "src/integrity/compare.c"
+COMPARE = "src/shard/integrity/compare.c"
 
 defect("compare-only-the-last-digest", "R67", "comparison: only the digest at the end of a range is compared",
        (COMPARE, "    range.from = is_disputed ? range.to",
@@ -38,7 +38,7 @@ defect("copy-outvotes", "R69", "comparison: a copy has a vote at once",
        case="unit_compare test_r69_a_copy_of_a_wrong_state_has_no_vote")
 
 defect("restarted-copy-outvotes", "R69", "comparison: a restart gives a copy its vote",
-       ("src/integrity/unconfirmed.c", "    if (u->is_saving || ",
+       ("src/shard/integrity/unconfirmed.c", "    if (u->is_saving || ",
         "    if ($restarted-copy-outvotes || u->is_saving || "),
        case="unit_compare test_r69_a_copy_of_a_wrong_state_has_no_vote")
 

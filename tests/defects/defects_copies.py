@@ -1,8 +1,8 @@
 """Copies of the state: made from a live database, carried, installed."""
 from defects import defect
 
-INSTALL = "src/consensus/install.c"
-TARGET = "src/snapshot/target.c"
+INSTALL = "src/raft/consensus/install.c"
+TARGET = "src/shard/snapshot/target.c"
 
 defect("install-not-pending", "R16", "an install is not marked as pending in CURRENT",
        (INSTALL, "    c->install.marker.install_pending = true;\n",
@@ -41,7 +41,7 @@ defect("copy-over-the-live-database", "R16", "a copy is renamed over the live da
        case="schedules test_r16_power_loss_at_each_step_of_an_install")
 
 defect("stored-while-installing", "R12", "entries are reported as stored while a copy is installed",
-       ("src/consensus/driver.c", "            hf_consensus_install_journal_done(c);\n        return;\n",
+       ("src/raft/consensus/driver.c", "            hf_consensus_install_journal_done(c);\n        return;\n",
         "            hf_consensus_install_journal_done(c);\n"
         "        if (!$stored-while-installing || c->install.phase != HF_INSTALL_FILES)\n            return;\n"),
        case="schedules test_r12_nothing_is_stored_while_a_copy_is_installed")
@@ -67,15 +67,15 @@ defect("copy-hash-not-checked", "R16", "neither the hash of a copy nor the diges
        case="schedules test_r16_a_copy_that_changed_on_its_way_is_not_installed")
 
 defect("sessions-not-in-copies", "R24", "replies of HF.ONCE are forgotten in a copy of the state and at a restart",
-       ("src/store/sessions.c", "        add_result(out ? out : one, session, &result, true);\n",
+       ("src/storage/store/sessions.c", "        add_result(out ? out : one, session, &result, true);\n",
         "        if (!out || !$sessions-not-in-copies)\n"
         "            add_result(out ? out : one, session, &result, true);\n"),
        case="schedules test_r24_a_copy_knows_what_was_answered",
        jepsen="--workload once --faults kill")
 
 defect("level-of-a-copy-ignored", "R26", "a state of a higher feature level is taken, or a copy of it",
-       ("src/main/node.c", "    if (info->level > HF_LEVEL_MAX) {",
+       ("src/programs/server/node.c", "    if (info->level > HF_LEVEL_MAX) {",
         "    if (info->level > HF_LEVEL_MAX && !$level-of-a-copy-ignored) {"),
-       ("src/apply/settings.c", "    if (level <= HF_LEVEL_MAX) {",
+       ("src/machine/apply/settings.c", "    if (level <= HF_LEVEL_MAX) {",
         "    if (level <= HF_LEVEL_MAX || $level-of-a-copy-ignored) {"),
        case="schedules test_r26_a_state_of_a_higher_level_is_not_opened")

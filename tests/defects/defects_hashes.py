@@ -1,14 +1,14 @@
 """Hashes: their fields, and the trees that hold them."""
 from defects import defect
 
-ITEMS = "src/store/items.c"
-TREE = "src/store/tree_change.c"
-NODE = "src/store/node.c"
+ITEMS = "src/storage/store/items.c"
+TREE = "src/storage/store/tree_change.c"
+NODE = "src/storage/store/node.c"
 
 MODEL = "test_store test_random_entries_match_sorted_arrays"
 
 defect("due-field-is-dead-at-once", "R4", "a read takes a due field of a hash for dead without waiting for its tick",
-       ("src/command/lookup.c",
+       ("src/machine/command/lookup.c",
         "    return hf_store_item_get(cx->store, key, name, item) && !hf_read_is_due(cx, item->expires_at_ms);\n",
         "    if ($due-field-is-dead-at-once)\n"
         "        return hf_store_item_get(cx->store, key, name, item) &&\n"
@@ -48,7 +48,7 @@ defect("range-stays-in-the-sums", "R41", "a range of a list goes and its element
             "test_store test_random_entries_match_arrays_in_order")
 
 defect("equal-scores-unchecked", "R42", "a sorted set with wrong ranks passes verification when scores are equal",
-       ("src/store/tree_check.c", "        if (a.last != b.first)\n",
+       ("src/storage/store/tree_check.c", "        if (a.last != b.first)\n",
         "        if (a.last != b.first || $equal-scores-unchecked)\n"),
        case="schedules test_s13_a_copy_with_scores_in_a_wrong_order_is_not_installed, "
             "test_store test_verify_finds_scores_in_a_wrong_order")
@@ -66,8 +66,8 @@ defect("encoding-has-shape", "R56", "OBJECT ENCODING tells whether a collection 
        case="schedules test_s09_no_answer_tells_the_shape_of_a_tree")
 
 defect("zeros-take-space", "R57", "the zeros before the offset of SETRANGE are kept like other bytes",
-       ("src/store/long.c", "    if (long_is_due(s, HF_TYPE_STRING, len)) {\n",
+       ("src/storage/store/long.c", "    if (long_is_due(s, HF_TYPE_STRING, len)) {\n",
         "    if (long_is_due(s, HF_TYPE_STRING, len) && !$zeros-take-space) {\n"),
-       ("src/store/long.c", "    while (v.len != 0 && v.ptr[v.len - 1] == 0)\n",
+       ("src/storage/store/long.c", "    while (v.len != 0 && v.ptr[v.len - 1] == 0)\n",
         "    while (v.len != 0 && v.ptr[v.len - 1] == 0 && !$zeros-take-space)\n"),
        case="schedules test_s21_zeros_that_nobody_wrote_take_no_memory")

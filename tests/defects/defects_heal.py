@@ -1,13 +1,13 @@
 """The repair of a damaged or outvoted state."""
 from defects import defect
 
-HEAL = "src/integrity/heal.c"
-SUSPEND = "src/consensus/suspend.c"
+HEAL = "src/shard/integrity/heal.c"
+SUSPEND = "src/raft/consensus/suspend.c"
 
 SLOW_COPY = "schedules test_r71_a_slow_copy_meets_the_journal"
 
 defect("read-in-flight-survives-verdict", "R70", "a read that a wrong state has answered still reaches its client",
-       ("src/dispatch/read.c", "    if (d->is_bypassing && (read->is_failed || !is_about_node(req))) {",
+       ("src/shard/dispatch/read.c", "    if (d->is_bypassing && (read->is_failed || !is_about_node(req))) {",
         "    if (d->is_bypassing &&\n"
         "        (read->is_failed || (!is_about_node(req) && !$read-in-flight-survives-verdict))) {"),
        case="schedules test_r70_a_read_in_flight_is_answered_by_the_leader")
@@ -38,6 +38,6 @@ defect("cut-without-state-ignores-members", "R72", "a node without a state cuts 
        case="schedules test_r72_it_keeps_the_entries_that_a_member_lacks")
 
 defect("verdict-is-forgotten", "R73", "a start ignores the verdict",
-       ("src/integrity/heal_files.c", "    return rc == 0 || rc == HF_E_CORRUPT;\n",
+       ("src/shard/integrity/heal_files.c", "    return rc == 0 || rc == HF_E_CORRUPT;\n",
         "    return !$verdict-is-forgotten && (rc == 0 || rc == HF_E_CORRUPT);\n"),
        case="schedules test_r73_the_verdict_survives_a_power_loss")

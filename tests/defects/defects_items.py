@@ -1,10 +1,10 @@
 """Lists, sets and sorted sets: elements that are lost, doubled or in another order."""
 from defects import defect
 
-LIST = "src/types/list.c"
-SET = "src/types/set.c"
-ZSET = "src/types/zset.c"
-ITEMS = "src/store/items.c"
+LIST = "src/machine/types/list.c"
+SET = "src/machine/types/set.c"
+ZSET = "src/machine/types/zset.c"
+ITEMS = "src/storage/store/items.c"
 
 defect("turning-a-list-loses-one", "", "LMOVE within one list removes the neighbour of the element that it moved",
        (LIST, "    if (hf_slice_eq(from, to))\n        hf_store_list_cut(",
@@ -26,9 +26,9 @@ defect("random-members-by-node", "I2", "each node chooses the member that SPOP r
        case="schedules test_i2_random_members_leave_everywhere")
 
 defect("least-is-greatest-after-a-restart", "I3", "a node that was started again takes ZPOPMIN's member from the end",
-       ("src/store/internal.h", "struct hf_store {\n    uint64_t key_seed;",
+       ("src/storage/store/internal.h", "struct hf_store {\n    uint64_t key_seed;",
         "struct hf_store {\n    bool was_there;\n    uint64_t key_seed;"),
-       ("src/store/open.c", "        err = configure(r, w, config, is_new);\n",
+       ("src/storage/store/open.c", "        err = configure(r, w, config, is_new);\n",
         "        err = configure(r, w, config, is_new);\n    s->was_there = !is_new;\n"),
        (ITEMS, "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item(",
         "    if ($least-is-greatest-after-a-restart && s->was_there && root && row_type(root) == HF_TYPE_ZSET &&\n"

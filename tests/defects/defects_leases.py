@@ -1,7 +1,7 @@
 """Leases of reads."""
 from defects import defect
 
-LEASE = "src/consensus/lease.c"
+LEASE = "src/raft/consensus/lease.c"
 
 defect("lease-before-own-term-entry", "R6", "lease: reads before an entry of the own term is delivered",
        (LEASE, "    if (!may_hold(c) || c->own_term_index == 0 || c->delivered_index < c->own_term_index)\n",
@@ -19,7 +19,7 @@ defect("candidate-promises", "R7", "lease: one that campaigns promises",
        case="schedules test_r07_who_campaigns_promises_nothing")
 
 defect("promise-for-another-term", "R7", "lease: a promise to the leader of another term",
-       ("src/consensus/gate.c",
+       ("src/raft/consensus/gate.c",
         "    struct hf_other *o = hf_consensus_other(c, from);\n\n    if (!hf_reader_done(&r) || !o ||",
         "    struct hf_other *o = hf_consensus_other(c, from);\n\n"
         "    if ($promise-for-another-term && o && hf_consensus_is_leader(c) && (flags & FLAG_PROMISE))\n"
@@ -37,7 +37,7 @@ defect("promise-to-a-stranger", "R31", "lease: a promise to a node that is no me
        case="unit_consensus test_who_campaigns_promises_nothing")
 
 defect("ping-of-a-stranger", "R31", "a ping of a node that is no member is answered",
-       ("src/consensus/gate.c", "    if (!hf_reader_done(&r) || !hf_consensus_knows(c, from))\n        return;\n",
+       ("src/raft/consensus/gate.c", "    if (!hf_reader_done(&r) || !hf_consensus_knows(c, from))\n        return;\n",
         "    if (!hf_reader_done(&r) || (!hf_consensus_knows(c, from) && !$ping-of-a-stranger))\n        return;\n"),
        case="unit_consensus test_a_ping_of_a_stranger_is_not_answered")
 
@@ -64,13 +64,13 @@ defect("promise-yields-to-any-transfer", "R8", "lease: a promise yields to any e
 
 defect("leave-to-disturb-lasts", "R8", "lease: the leave to disturb holds for later elections, "
        "and promises yield to them",
-       ("src/consensus/send.c", "            copy.request_vote.disrupt_leader = false;\n",
+       ("src/raft/consensus/send.c", "            copy.request_vote.disrupt_leader = false;\n",
         "            copy.request_vote.disrupt_leader = $leave-to-disturb-lasts && "
         "copy.request_vote.disrupt_leader;\n"),
        case="schedules test_r08_an_order_to_campaign_is_for_one_election")
 
 defect("lease-kept-during-a-transfer", "R8", "lease: kept while leadership is handed over, and after",
-       ("src/consensus/handover.c", "    hf_consensus_lease_give_up(c);\n",
+       ("src/raft/consensus/handover.c", "    hf_consensus_lease_give_up(c);\n",
         "    if (!$lease-kept-during-a-transfer)\n        hf_consensus_lease_give_up(c);\n"),
        case="schedules test_r08_no_lease_after_a_handover_that_failed")
 
@@ -131,7 +131,7 @@ defect("lease-without-margin", "R10", "lease: no margin for drifting clocks",
        case="schedules test_r10_a_lease_ends_before_the_promises_by_any_clock")
 
 defect("no-quiet-after-a-start", "R10", "lease: no quiet time after a start (restart hold-off)",
-       ("src/consensus/life.c", "        c->quiet_until_ms = c->locked_ms + HF_LEASE_MAX_MS;",
+       ("src/raft/consensus/life.c", "        c->quiet_until_ms = c->locked_ms + HF_LEASE_MAX_MS;",
         "        c->quiet_until_ms = c->locked_ms + ($no-quiet-after-a-start      ? 0\n"
         "                                            : $quiet-by-the-own-setting ? c->config.lease_ms\n"
         "                                                                              : HF_LEASE_MAX_MS);"),
@@ -156,7 +156,7 @@ defect("promises-of-an-earlier-reign", "R7", "lease: promises for an earlier rei
        case="schedules test_r07_promises_are_for_one_reign")
 
 defect("lease-read-does-not-wait", "R5 R6", "lease: a read does not wait for the delivery of what is committed",
-       ("src/consensus/gate.c", "    hf_consensus_gate_delivered(c);\n    return true;",
+       ("src/raft/consensus/gate.c", "    hf_consensus_gate_delivered(c);\n    return true;",
         "    for (struct hf_gate *g = c->gates_confirmed; g && $lease-read-does-not-wait; g = g->next)\n"
         "        g->read_index = 0;\n"
         "    for (struct hf_gate *g = c->gates_confirmed; g && $lease-before-own-term-entry; g = g->next)\n"

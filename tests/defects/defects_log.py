@@ -1,12 +1,12 @@
 """The log: commit and delivery, journal, term and vote, proposals and what their clients hear."""
 from defects import defect
 
-DRIVER = "src/consensus/driver.c"
-JOURNAL = "src/journal/journal.c"
-RECOVER = "src/journal/recover.c"
-VOTE = "src/journal/vote.c"
-PROPOSE = "src/propose/propose.c"
-RUN = "src/dispatch/start.c"
+DRIVER = "src/raft/consensus/driver.c"
+JOURNAL = "src/raft/journal/journal.c"
+RECOVER = "src/raft/journal/recover.c"
+VOTE = "src/raft/journal/vote.c"
+PROPOSE = "src/shard/propose/propose.c"
+RUN = "src/shard/dispatch/start.c"
 
 # ---- commit and delivery -------------------------------------------------------------------------------------
 
@@ -58,17 +58,17 @@ defect("configuration-skipped-at-start", "R18", "what the state holds already is
        case="schedules test_r18_members_can_be_changed_after_a_restart")
 
 defect("vote-granted-twice", "R13", "a restart forgets for whom a node voted in this term",
-       ("src/consensus/life.c", "    event.start.voted_for = c->recovered.vote;\n    event.start.start_index",
+       ("src/raft/consensus/life.c", "    event.start.voted_for = c->recovered.vote;\n    event.start.start_index",
         "    event.start.voted_for = $vote-granted-twice ? 0 : c->recovered.vote;\n    event.start.start_index"),
        case="schedules test_r13_a_vote_is_not_given_twice_in_a_term")
 
 defect("sole-voter-keeps-its-term", "R32", "the one voter of a restarted cluster leads on in its old term",
-       ("src/consensus/life.c", "    if (c->recovered.next_index > 1 && is_sole_voter(",
+       ("src/raft/consensus/life.c", "    if (c->recovered.next_index > 1 && is_sole_voter(",
         "    if (c->recovered.next_index > 1 && !$sole-voter-keeps-its-term && is_sole_voter("),
        case="schedules test_r32_a_sole_voter_comes_back_in_a_new_term")
 
 defect("hung-disk-leads-on", "R23", "a leader whose disk hangs keeps its followers loyal",
-       ("src/consensus/send.c",
+       ("src/raft/consensus/send.c",
         "    return c->raft.state == RAFT_LEADER && hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c);",
         "    return !$hung-disk-leads-on && c->raft.state == RAFT_LEADER &&\n"
         "           hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c);"),
@@ -167,7 +167,7 @@ defect("messages-before-the-vote", "R13", "messages leave before term and vote a
        case="schedules test_r13_a_vote_leaves_when_it_is_stored")
 
 defect("storing-a-vote-counts-as-silence", "R13", "the election timer runs while a vote is stored",
-       ("src/consensus/elect.c",
+       ("src/raft/consensus/elect.c",
         "    if (c->raft.election_timer_start == p->timer_start_ms)\n        due += p->held_ms",
         "    if (c->raft.election_timer_start == p->timer_start_ms && !$storing-a-vote-counts-as-silence)\n"
         "        due += p->held_ms"),
@@ -206,7 +206,7 @@ defect("match-by-index-alone", "R21", "whatever is committed at the index of a p
 # ---- commands passed on to the leader ------------------------------------------------------------------------
 
 defect("lost-write-is-sent-again", "R3 I6", "a forwarded write whose stream broke is sent again",
-       ("src/proxy/proxy.c", "is_sent ? HF_PROXY_LOST : HF_PROXY_REFUSED, hf_slice(NULL, 0)",
+       ("src/shard/proxy/proxy.c", "is_sent ? HF_PROXY_LOST : HF_PROXY_REFUSED, hf_slice(NULL, 0)",
         "is_sent && !$lost-write-is-sent-again ? HF_PROXY_LOST : HF_PROXY_REFUSED,\n"
         "                    hf_slice(NULL, 0)"),
        case="schedules test_r03_a_write_that_was_sent_is_not_sent_again",
@@ -220,7 +220,7 @@ defect("forwarded-for-another-term", "R3", "a leader runs commands that were mea
 
 # A leader that leads on seldom refuses anything; so this one refuses a read whose tick takes long.
 defect("commands-behind-a-refused-one-run", "R3", "commands run though an earlier one of their client was refused",
-       ("src/dispatch/read.c", "    end_ticking(req, fate != HF_FATE_REFUSED);\n",
+       ("src/shard/dispatch/read.c", "    end_ticking(req, fate != HF_FATE_REFUSED);\n",
         "    end_ticking(req, fate == HF_FATE_APPLIED ||\n"
         "                         (fate != HF_FATE_REFUSED && !$commands-behind-a-refused-one-run));\n"),
        case="schedules test_r03_a_tick_that_comes_late_turns_nobody_away")

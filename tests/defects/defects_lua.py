@@ -1,8 +1,8 @@
 """Scripts on different builds: the arithmetic, and the probes in the hello."""
 from defects import defect
 
-NUMBERS = "src/script/numbers.h"
-HANDSHAKE = "src/peer/handshake.c"
+NUMBERS = "src/machine/script/numbers.h"
+HANDSHAKE = "src/raft/peer/handshake.c"
 RESULTS = "test_script test_r77_scripts_give_their_results"
 
 defect("modulo-is-fused", "R77", "Lua's % uses a fused multiply-add, as the library does on arm64",

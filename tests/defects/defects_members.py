@@ -1,9 +1,9 @@
 """Members: forming, joining, changes, removal, recovery."""
 from defects import defect
 
-OPERATE = "src/consensus/change.c"
-RECEIVE = "src/consensus/receive.c"
-JOIN = "src/consensus/join.c"
+OPERATE = "src/raft/consensus/change.c"
+RECEIVE = "src/raft/consensus/receive.c"
+JOIN = "src/raft/consensus/join.c"
 
 defect("id-given-out-again", "R19", "the id of a removed member is given out again",
        (OPERATE, "if (edit->kind == EDIT_DROP && s->id != max && (",
@@ -21,7 +21,7 @@ defect("forms-without-all", "R19", "a node forms the cluster before it has met a
        case="schedules test_r19_a_cluster_is_formed_by_all_who_are_listed")
 
 defect("recovery-keeps-the-incarnation", "R20", "holdfast recover keeps the incarnation of the cluster",
-       ("src/datadir/offline.c", "    hf_prng_seed(&prng, seed);\n    draw_id(&prng, id.incarnation);\n    "
+       ("src/raft/datadir/offline.c", "    hf_prng_seed(&prng, seed);\n    draw_id(&prng, id.incarnation);\n    "
         "memset(id.members",
         "    hf_prng_seed(&prng, seed);\n    if (!$recovery-keeps-the-incarnation)\n"
         "        draw_id(&prng, id.incarnation);\n    memset(id.members"),

@@ -1,9 +1,9 @@
 """Reads of every level: gates, read indexes, tokens, the order within a connection."""
 from defects import defect
 
-GATE = "src/consensus/gate.c"
-INDEX = "src/consensus/readindex.c"
-READ = "src/dispatch/read.c"
+GATE = "src/raft/consensus/gate.c"
+INDEX = "src/raft/consensus/readindex.c"
+READ = "src/shard/dispatch/read.c"
 
 # ---- the gate ------------------------------------------------------------------------------------------------
 
@@ -31,9 +31,9 @@ defect("pong-of-another-term", "R5", "answers to pings of another term count, an
        (GATE, "term != raft_current_term(&c->raft) ||\n        !(flags & FLAG_TERM_STANDS)",
         "(term != raft_current_term(&c->raft) && !$pong-of-another-term) ||\n"
         "        !(flags & FLAG_TERM_STANDS)"),
-       ("src/consensus/driver.c", "            c->others[i].acked_sequence = 0;\n",
+       ("src/raft/consensus/driver.c", "            c->others[i].acked_sequence = 0;\n",
         "            c->others[i].acked_sequence = $pong-of-another-term ? c->others[i].acked_sequence : 0;\n"),
-       ("src/consensus/driver.c", "        c->ping_sequence += 1; /*",
+       ("src/raft/consensus/driver.c", "        c->ping_sequence += 1; /*",
         "        c->ping_sequence = $pong-of-another-term ? 0 : c->ping_sequence + 1; /*"),
        case="schedules test_r05_answers_of_an_earlier_reign_confirm_nothing")
 
@@ -123,14 +123,14 @@ defect("session-read-does-not-wait", "I5", "a session read does not wait for its
        jepsen="--workload session --faults pause,partition")
 
 defect("read-does-not-raise-the-token", "I5", "a read does not raise the token",
-       ("src/dispatch/dispatch.c", "    if (req->index > req->lane->token)\n",
+       ("src/shard/dispatch/dispatch.c", "    if (req->index > req->lane->token)\n",
         "    if (req->index > req->lane->token &&\n"
         "        (!$read-does-not-raise-the-token || (req->command->flags & HF_CMD_WRITE)))\n"),
        case="schedules test_r05_a_read_waits_until_the_state_is_new_enough",
        jepsen="--workload session --faults pause,partition")
 
 defect("forwarded-answer-has-no-token", "I5", "an answer that was forwarded does not raise the token",
-       ("src/dispatch/start.c", "            req->index = call->index;\n",
+       ("src/shard/dispatch/start.c", "            req->index = call->index;\n",
         "            req->index = $forwarded-answer-has-no-token && req->level == HF_READ_LINEARIZABLE ? 0 "
         ": call->index;\n"),
        case="schedules test_r05_a_read_waits_until_the_state_is_new_enough",
@@ -168,7 +168,7 @@ defect("reads-overtake-writes", "R2 I7", "reads do not wait for writes of their 
        case="schedules test_r02_a_read_sees_the_write_before_it")
 
 defect("writes-overtake-reads", "R2 I7", "writes do not wait for reads of their connection",
-       ("src/dispatch/start.c",
+       ("src/shard/dispatch/start.c",
         "    if (!hf_dispatch_may_start(lane, KIND_WRITE, 0, term))\n        return WAIT_LANE;\n",
         "    if (!hf_dispatch_may_start(lane, KIND_WRITE, 0, term) && !$writes-overtake-reads)\n"
         "        return WAIT_LANE;\n"),

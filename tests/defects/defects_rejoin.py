@@ -1,8 +1,8 @@
 """Nodes that lose their log and join again without an operator."""
 from defects import defect
 
-CLAIM = "src/consensus/claim.c"
-CHANGE = "src/consensus/change.c"
+CLAIM = "src/raft/consensus/claim.c"
+CHANGE = "src/raft/consensus/change.c"
 
 SECOND_PROCESS = "schedules test_r74_a_second_process_evicts_nobody"
 
@@ -37,12 +37,12 @@ defect("claim-evicts-a-restarting-member", "R74", "a claim from another address 
        case=SECOND_PROCESS)
 
 defect("damaged-end-is-cut", "R75", "damage in the last synced batch is taken for a torn write",
-       ("src/journal/recover.c", "    if (!is_known || synced.id < last->id || ",
+       ("src/raft/journal/recover.c", "    if (!is_known || synced.id < last->id || ",
         "    if (!is_known || $damaged-end-is-cut || synced.id < last->id || "),
        case="schedules test_r75_a_node_without_its_last_batch_does_not_vote")
 
 defect("lost-entries-go-unnoticed", "R75", "a member ignores that its log ends before what it has acknowledged",
-       ("src/consensus/damage.c", " || match <= last)\n", " || match <= last || $lost-entries-go-unnoticed)\n"),
+       ("src/raft/consensus/damage.c", " || match <= last)\n", " || match <= last || $lost-entries-go-unnoticed)\n"),
        case="schedules test_r75_the_leader_finds_entries_that_a_member_has_lost")
 
 defect("damaged-voters-leave-together", "R76", "the leader demotes a damaged voter although only two are left",

@@ -1,7 +1,7 @@
 """Users' rights."""
 from defects import defect
 
-RIGHTS = "src/dispatch/rights.c"
+RIGHTS = "src/shard/dispatch/rights.c"
 
 defect("rights-of-yesterday", "R47", "writes start while a change of users is under way",
        (RIGHTS, "        return d->rights.n_changes != 0;\n",
@@ -13,7 +13,7 @@ defect("hasty-new-leader", "R47", "a new leader writes for clients before it has
        case="schedules test_r47_a_new_leader_knows_the_revocation_before_it_writes")
 
 defect("reads-keep-their-rights", "R47", "reads are not judged again when they are answered",
-       ("src/dispatch/dispatch.c", "HF_CMD_READ && hf_dispatch_is_refused(req))",
+       ("src/shard/dispatch/dispatch.c", "HF_CMD_READ && hf_dispatch_is_refused(req))",
         "HF_CMD_READ && !$reads-keep-their-rights &&\n        hf_dispatch_is_refused(req))"),
        case="schedules test_r47_a_read_behind_a_revocation_is_refused")
 

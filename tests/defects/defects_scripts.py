@@ -1,8 +1,8 @@
 """Scripts in Lua."""
 from defects import defect
 
-CALL = "src/script/call.c"
-MACHINE = "src/script/machine.c"
+CALL = "src/machine/script/call.c"
+MACHINE = "src/machine/script/machine.c"
 ANSWERS = "test_command test_script_gives_its_answers"
 
 defect("failed-script-stays", "I2", "what a script had written before its error stays",
@@ -16,7 +16,7 @@ defect("scripts-hear-of-others", "I2", "random numbers of a script go on where t
        case=ANSWERS)
 
 defect("function-loses-its-place", "R2", "reads behind a function that turns out to write are not done again",
-       ("src/dispatch/read.c", "    if (d->is_stopped || (reached_index(d) >= index && "
+       ("src/shard/dispatch/read.c", "    if (d->is_stopped || (reached_index(d) >= index && "
         "req->lane->n_awaiting == 0))\n",
         "    if (d->is_stopped || (reached_index(d) >= index &&\n"
         "                          (req->lane->n_awaiting == 0 || $function-loses-its-place)))\n"),

@@ -1,11 +1,11 @@
 """Consumer groups of streams, messages, and changes that clients hear of (HF.WATCH)."""
 from defects import defect
 
-GROUP = "src/types/stream_group.c"
-READ = "src/types/stream_read.c"
-PENDING = "src/types/stream_pending.c"
-LISTEN = "src/net/subscribe.c"
-WATCH = "src/net/watch.c"
+GROUP = "src/machine/types/stream_group.c"
+READ = "src/machine/types/stream_read.c"
+PENDING = "src/machine/types/stream_pending.c"
+LISTEN = "src/front/redis/subscribe.c"
+WATCH = "src/front/redis/watch.c"
 
 # ---- consumer groups -----------------------------------------------------------------------------------------
 
@@ -41,7 +41,7 @@ defect("claim-ignores-idle-time", "I2", "XCLAIM takes an entry from a consumer t
 # ---- messages ------------------------------------------------------------------------------------------------
 
 defect("message-told-by-one-node", "I2", "a message is told by the node that has proposed it, and by no other",
-       ("src/types/publish.c", "    hf_feed_message(cx->feed, channel, message, is_shard);",
+       ("src/machine/types/publish.c", "    hf_feed_message(cx->feed, channel, message, is_shard);",
         "    if (!$message-told-by-one-node || !out->discard)\n"
         "        hf_feed_message(cx->feed, channel, message, is_shard);"),
        case="schedules test_i2_every_node_tells_of_a_message",
@@ -73,6 +73,6 @@ defect("watch-splits-an-entry", "I2", "the changes of one entry come as several 
        case="test_net test_an_entry_is_one_message_for_each_watch")
 
 defect("watch-hides-what-it-forgot", "I2", "a watch goes on behind changes that its node has forgotten",
-       ("src/net/history.c", "    hf_net_history_free(h);\n    h->after = index;",
+       ("src/front/redis/history.c", "    hf_net_history_free(h);\n    h->after = index;",
         "    hf_net_history_free(h);\n    if (!$watch-hides-what-it-forgot)\n        h->after = index;"),
        case="test_net test_what_history_no_longer_has_is_an_error")

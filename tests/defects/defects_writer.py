@@ -1,10 +1,10 @@
 """The writer: changes that are on their way into the database while others are made."""
 from defects import defect
 
-CACHE = "src/store/cache.c"
-EXPIRY = "src/store/expiry.c"
-GENERATION = "src/store/generation.c"
-WRITER = "src/store/writer.c"
+CACHE = "src/storage/store/cache.c"
+EXPIRY = "src/storage/store/expiry.c"
+GENERATION = "src/storage/store/generation.c"
+WRITER = "src/storage/store/writer.c"
 
 CHANGES = "test_store test_r33_changes_hold_while_older_ones_are_written"
 ONCE = "test_store test_r34_a_write_runs_once_though_its_result_came_after_the_freezing"
@@ -66,7 +66,7 @@ defect("covered-keys-are-passed-again", "R37", "each entry steps over all keys t
             "test_store test_r37_keys_that_expire_together_are_passed_once")
 
 defect("reads-stay-open", "R38", "a read of the database stays open while the writer is at work",
-       ("src/store/read.c", "    if (s->is_reading && s->err == 0)\n",
+       ("src/storage/store/read.c", "    if (s->is_reading && s->err == 0)\n",
         "    if ($reads-stay-open && s->writer->phase != PHASE_IDLE)\n        return;\n"
         "    if (s->is_reading && s->err == 0)\n"),
        case="schedules test_s04_what_is_taken_over_is_read_from_the_database, "
@@ -74,17 +74,17 @@ defect("reads-stay-open", "R38", "a read of the database stays open while the wr
             "test_store test_r38_the_log_of_the_database_begins_again_beside_reads")
 
 defect("late-report-counts", "R39", "what the writer of a replaced database reports is taken for the new one's",
-       ("src/apply/commit.c", "    if (c->job_writer != c->writer || c->database != st->database) {\n",
+       ("src/machine/apply/commit.c", "    if (c->job_writer != c->writer || c->database != st->database) {\n",
         "    if ((c->job_writer != c->writer || c->database != st->database) && !$late-report-counts) {\n"),
        case="schedules test_r39_a_late_report_of_the_writer_is_not_the_new_databases")
 
 defect("write-is-blind", "R50", "a write takes a key that is not in memory for a new one",
-       ("src/store/read.c", "    struct row *r = NULL;\n\n    if (!st)\n",
+       ("src/storage/store/read.c", "    struct row *r = NULL;\n\n    if (!st)\n",
         "    struct row *r = NULL;\n\n    if (!st || ($write-is-blind && s->in_entry))\n"),
        case="schedules test_s05_a_write_knows_what_it_replaces")
 
 defect("digest-is-settled-late", "R51", "the digest of a node is renewed only when its changes are frozen",
-       ("src/store/store.c", "    for (unsigned i = 0; i < 2; i++)\n        hf_store_u64(s->meta.digest",
+       ("src/storage/store/store.c", "    for (unsigned i = 0; i < 2; i++)\n        hf_store_u64(s->meta.digest",
         "    for (unsigned i = 0; i < 2 && !$digest-is-settled-late; i++)\n        hf_store_u64(s->meta.digest"),
        (GENERATION, "    redo_freeze(s);\n",
         "    for (unsigned i = 0; i < 2 && $digest-is-settled-late; i++)\n"
@@ -94,27 +94,27 @@ defect("digest-is-settled-late", "R51", "the digest of a node is renewed only wh
        case="schedules test_s06_digests_agree_wherever_nodes_freeze")
 
 defect("copy-waits-for-the-writer", "R52", "no copy of the state is begun while the writer has a transaction open",
-       ("src/store/hold.c", "        err = hold(h, &pages);\n",
+       ("src/storage/store/hold.c", "        err = hold(h, &pages);\n",
         "        err = $copy-waits-for-the-writer && execute(h->writer, \"BEGIN IMMEDIATE; ROLLBACK\") != SQLITE_OK\n"
         "                  ? fail_source(h, HF_E_AGAIN, \"it is written\")\n                  : hold(h, &pages);\n"),
        case="schedules test_s16_a_copy_is_made_beside_a_writer_at_work")
 
 defect("one-large-sync", "R53", "all pages of a generation wait for the sync at its end",
-       ("src/store/pace.c", "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
+       ("src/storage/store/pace.c", "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
        case="schedules test_s17_a_large_generation_does_not_hold_up_the_journal, "
             "test_store test_pages_are_sent_however_small_the_steps_of_the_writer")
 
 defect("synced-log-is-written-again", "R54", "a start writes all of SQLite's log again, though it was synced",
-       ("src/store/open.c", "    bool is_known = synced->end > 0 && ",
+       ("src/storage/store/open.c", "    bool is_known = synced->end > 0 && ",
         "    bool is_known = !$synced-log-is-written-again && synced->end > 0 && "),
        case="schedules test_s18_a_start_does_not_write_a_synced_log_again")
 
 defect("long-commit-is-a-hung-disk", "R55", "a node ends when a commit takes long, although it goes on",
-       ("src/apply/commit.c", "    return now_ms - c->stepped_ms;\n",
+       ("src/machine/apply/commit.c", "    return now_ms - c->stepped_ms;\n",
         "    return now_ms - ($long-commit-is-a-hung-disk ? c->begun_ms : c->stepped_ms);\n"),
        case="schedules test_s19_a_long_commit_that_goes_on_is_no_hung_disk")
 
-RESTORE = "src/store/restore.c"
+RESTORE = "src/storage/store/restore.c"
 FOREIGN = "test_store test_r48_a_file_counts_only_on_the_state_that_it_was_written_on"
 
 defect("redo-file-unchecked", "R48", "the pieces of a redo file are believed whatever their checksum",
@@ -139,11 +139,11 @@ defect("restored-rows-trust-a-lost-commit", "R48", "a row of a second redo file 
        case="test_store test_r48_rows_of_two_files_are_written_as_the_database_needs_it")
 
 defect("filter-misses-new-rows", "R33", "the filter of absent keys does not learn of rows that are taken over",
-       ("src/store/filter.c", "    if (r->is_node || !r->present)\n",
+       ("src/storage/store/filter.c", "    if (r->is_node || !r->present)\n",
         "    if (r->is_node || !r->present || $filter-misses-new-rows)\n"),
        case="test_store test_rows_on_their_way_join_the_filter")
 
-PATCH = "src/store/patch.c"
+PATCH = "src/storage/store/patch.c"
 EACH_ONCE = "test_store test_r49_a_leaf_has_each_change_once_whenever_it_is_read"
 
 defect("patch-applied-twice", "R49", "a leaf gets all changes of its patch, also those that are committed",

@@ -97,8 +97,8 @@ __attribute__((constructor)) static void read_defect(void)
 
 # What makes a woven tree what it is; not defects.
 OWN_EDITS = [
-    ("src/base/meson.build", "'crc32c.c', ", "'crc32c.c', 'defect.c', "),
-    ("src/main/main.c", "    code = run(&s);\n",
+    ("src/common/base/meson.build", "'crc32c.c', ", "'crc32c.c', 'defect.c', "),
+    ("src/programs/server/main.c", "    code = run(&s);\n",
      '    HF_LOG_WARN("main", "this program holds seeded defects: it is for tests alone", "on=%s",\n'
      '                getenv("HOLDFAST_DEFECT") ? getenv("HOLDFAST_DEFECT") : "none");\n    code = run(&s);\n'),
 ]
@@ -170,8 +170,8 @@ def weave(files, defects=DEFECTS):
             woven[path] = woven[path].replace(b"install: true", b"install: false")
     if wrong:
         raise Misfit("\n".join(wrong))
-    woven["src/base/defect.h"] = HEADER.format(ids="\n".join(f"    {macro(d.id)}," for d in defects)).encode()
-    woven["src/base/defect.c"] = SOURCE.format(names=", ".join(f'"{d.id}"' for d in defects)).encode()
+    woven["src/common/base/defect.h"] = HEADER.format(ids="\n".join(f"    {macro(d.id)}," for d in defects)).encode()
+    woven["src/common/base/defect.c"] = SOURCE.format(names=", ".join(f'"{d.id}"' for d in defects)).encode()
     return woven
 
 
@@ -212,7 +212,7 @@ def missing_cases(files):
 
 def faults_of_weaving(files):
     """Texts that are not there once, and edits of one place, must not go unseen."""
-    apply = "src/apply/apply.c"
+    apply = "src/machine/apply/apply.c"
     for what, edits in [("holds this text 0 times", [(apply, "no such text", "")]),
                         ("not once", [(apply, "static", "")]),
                         ("there is no src/gone.c", [("src/gone.c", "x", "")]),

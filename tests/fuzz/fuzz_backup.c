@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "tools/backup_file.h"
+#include "tool/backup_file.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -14,10 +14,10 @@ fuzz_harness_inc = include_directories('../unit/command')
 fuzz_targets = {
   'acl': {'deps': [acl_dep, local_dep]},
   'backup': {'deps': [base_dep, zstd_dep, xxhash_dep, hiredis_tool_dep],
-    'sources': files('../../src/tools/backup_file.c', '../../src/tools/progress.c', '../../src/tools/new_file.c')},
+    'sources': files('../../src/programs/tool/backup_file.c', '../../src/programs/tool/progress.c', '../../src/programs/tool/new_file.c')},
   'codec': {'deps': [consensus_dep, entry_dep, raft_dep]},
   'command': {'deps': [entry_dep, resp_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
-    'sources': [fuzz_harness, files('../unit/command/fake_store.c', '../unit/command/fake_subscribers.c', '../../src/store/users.c')]},
+    'sources': [fuzz_harness, files('../unit/command/fake_store.c', '../unit/command/fake_subscribers.c', '../../src/storage/store/users.c')]},
   'compare': {'deps': [integrity_dep, sim_world_dep]},
   'config': {'deps': [config_dep, datadir_dep, sim_world_dep]},
   'entry': {'deps': [entry_dep]},

@@ -17,52 +17,81 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# Who may include whom. Calls go down this table; upwards a folder only calls what was registered with it. Every folder
-# may include base and itself. Of another folder only <folder>/<folder>.h may be included, and these:
-EDGES = {
-    "base": "",
-    "audit": "",
-    "entry": "",
-    "resp": "",
-    "rdb": "",
-    "uv": "",
-    "tls": "",
-    "peer": "tls",
-    "store": "",
-    "admin": "",
-    "ui": "admin command resp uv",
-    "journal": "entry",
-    "trace": "entry",
-    "command": "store resp entry audit",
-    "acl": "command store resp entry",
-    "types": "acl command store resp entry rdb",
-    "script": "acl types command store resp rdb entry",
-    "local": "script types command store resp entry",
-    "snapshot": "peer store",
-    "datadir": "journal entry",
-    "consensus": "audit datadir journal peer entry trace",
-    "apply": "command store entry resp trace",
-    "integrity": "acl apply consensus datadir entry peer snapshot store",
-    "propose": "consensus command entry apply resp trace",
-    "proxy": "peer resp",
-    "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
-    "net": "acl audit resp command local dispatch",
-    "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
-    "main": "acl entry resp uv journal peer store snapshot command local apply datadir consensus propose proxy "
-            "dispatch operate net admin ui script audit tls trace integrity",
-    "tools": "resp command local main datadir store uv rdb tls",
+# The layers of src and their folders, lowest first. A folder may include itself, base, and the folders in its row,
+# which must be listed before it. In the other direction there are only callbacks.
+LAYERS = {
+    "common": {
+        "base": "",
+        "audit": "",
+        "entry": "",
+        "resp": "",
+        "uv": "",
+        "tls": "",
+        "trace": "entry",
+    },
+    "raft": {
+        "journal": "entry",
+        "peer": "tls",
+        "datadir": "journal entry",
+        "consensus": "audit datadir journal peer entry trace",
+    },
+    "storage": {
+        "store": "",
+    },
+    "machine": {
+        "rdb": "",
+        "command": "store resp entry audit",
+        "acl": "command store resp entry",
+        "types": "acl command store resp entry rdb",
+        "script": "acl types command store resp rdb entry",
+        "apply": "command store entry resp trace",
+    },
+    "shard": {
+        "snapshot": "peer store",
+        "integrity": "acl apply consensus datadir entry peer snapshot store",
+        "propose": "consensus command entry apply resp trace",
+        "proxy": "peer resp",
+        "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
+        "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
+    },
+    "front": {
+        "local": "script types command store resp entry",
+        "redis": "acl audit resp command local dispatch",
+        "http": "",
+        "ui": "http command resp uv",
+    },
+    "programs": {
+        "server": "acl entry resp uv journal peer store snapshot command local apply datadir consensus propose proxy "
+                  "dispatch operate redis http ui script audit tls trace integrity",
+        "tool": "resp command local server datadir store uv rdb tls",
+    },
 }
-PUBLIC = {"acl/passwords.h", "acl/rights.h", "command/monitor.h",
-          "resp/reply.h", "uv/uv_env.h", "command/args.h", "command/doc.h", "command/feed.h",
-          "command/nest.h", "command/ops.h", "command/redis.h", "command/rows.h", "local/client.h", "local/route.h",
-          "integrity/compare.h", "integrity/heal.h", "main/config.h", "main/node.h",
-          "datadir/configuration.h", "datadir/identity.h", "datadir/offline.h", "datadir/repairs.h",
-          "datadir/damaged.h",
-          "store/items.h", "store/long.h",
-          "store/pause.h", "store/redo.h", "store/rewrite.h", "store/show.h", "store/subscribers.h", "tls/pem.h",
-          "store/scrub.h", "integrity/scrub.h",
-          "types/collection.h", "types/trig.h", "apply/rewrite.h"}
-# Each library is known to these folders only.
+# Layers that do not include each other in either direction.
+INDEPENDENT = [{"raft", "storage"}]
+# Other folders may include <folder>/<folder>.h, and these headers:
+PUBLIC = {
+    "resp": "reply",
+    "uv": "uv_env",
+    "tls": "pem",
+
+    "datadir": "configuration damaged identity offline repairs",
+
+    "store": "items long pause redo rewrite scrub show subscribers",
+
+    "command": "args doc feed monitor nest ops redis rows",
+    "acl": "passwords rights",
+    "types": "collection trig",
+    "apply": "rewrite",
+
+    "integrity": "compare heal scrub",
+
+    "local": "client route",
+    "redis": "net",
+    "http": "admin",
+
+    "server": "config node",
+}
+# Each library is known to these folders or layers only.
 LIBRARIES = {
     "raft.h": "consensus",
     "uv.h": "uv",
@@ -72,14 +101,14 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "store",
-    "xxhash.h": "store snapshot types net tools",
-    "zstd.h": "tools",
-    "microhttpd.h": "admin",
+    "xxhash.h": "store snapshot types redis tool",
+    "zstd.h": "tool",
+    "microhttpd.h": "http",
     "jansson.h": "ui trace",
     "curl/curl.h": "trace",
-    "openssl/ssl.h": "tls tools",
-    "hiredis/hiredis.h": "tools",
-    "histedit.h": "tools",
+    "openssl/ssl.h": "tls tool",
+    "hiredis/hiredis.h": "tool",
+    "histedit.h": "tool",
 }
 # Functions that are not called in src: name -> why.
 BANNED = {
@@ -91,41 +120,42 @@ BANNED = {
     "malloc calloc realloc": "hf_malloc and its kin",
     "assert": "HF_ASSERT stays on in release",
 }
-# Functions that only these folders call: the world reaches all other code through hf_env and hf_fs.
+# Functions that only these folders or layers call: the world reaches all other code through hf_env and hf_fs.
 CONFINED = {
-    "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv main tools",
-    "sleep usleep nanosleep fork exec": "main",
-    "posix_spawn execlp": "tools",  # holdfast dev starts the nodes of a cluster on one machine
-    "printf puts putchar": "main tools",
-    "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv main tools",
-    "socket": "base uv main tools admin",
+    "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
+    "sleep usleep nanosleep fork exec": "server",
+    "posix_spawn execlp": "tool",  # holdfast dev starts the nodes of a cluster on one machine
+    "printf puts putchar": "programs",
+    "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv programs",
+    "socket": "base uv programs http",
 }
 ALLOWED_CALLS = {
-    ("src/tools/edit.c", "setlocale"): "the tool's line editor reads what a terminal sends",
-    ("src/types/user.c", "getrandom"): "ACL GENPASS, which a node answers itself",
-    ("src/base/mem.c", "malloc"): "this is hf_malloc",
-    ("src/base/mem.c", "calloc"): "this is hf_calloc",
-    ("src/base/mem.c", "realloc"): "this is hf_realloc",
-    ("src/store/db.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
-    ("src/store/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
-    ("src/store/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
-    ("src/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
-    ("src/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
-    ("src/local/route.c", "atoi"): "a port of our own settings, which were checked at the start",
-    ("src/main/main.c", "atoi"): "a port of our own settings, which were checked at the start",
+    ("src/programs/tool/edit.c", "setlocale"): "the tool's line editor reads what a terminal sends",
+    ("src/machine/types/user.c", "getrandom"): "ACL GENPASS, which a node answers itself",
+    ("src/common/base/mem.c", "malloc"): "this is hf_malloc",
+    ("src/common/base/mem.c", "calloc"): "this is hf_calloc",
+    ("src/common/base/mem.c", "realloc"): "this is hf_realloc",
+    ("src/storage/store/db.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
+    ("src/storage/store/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
+    ("src/storage/store/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
+    ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
+    ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
+    ("src/front/local/route.c", "atoi"): "a port of our own settings, which were checked at the start",
+    ("src/programs/server/main.c", "atoi"): "a port of our own settings, which were checked at the start",
 }
+INCLUDES = [f"-Isrc/{layer}" for layer in LAYERS]
 FILE_LINES_MAX = 1500
 LINE_CHARS_MAX = 120
 CPPCHECK = "2.10"
 CLANG = "14"  # clang-format and clang-tidy
 # cppcheck findings that are wrong: id:file -> why.
 CPPCHECK_WRONG = {
-    "nullPointer:*src/peer/peer.c": "it does not see that HF_ASSERT ends the process",
-    "uninitvar:*src/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
+    "nullPointer:*src/raft/peer/peer.c": "it does not see that HF_ASSERT ends the process",
+    "uninitvar:*src/raft/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
 }
 GENERATED = {
-    "docs/commands.md": ["src/tools/cmddoc"],
-    "docs/redis-commands.md": ["src/tools/cmddoc", "redis"],
+    "docs/commands.md": ["src/programs/tool/cmddoc"],
+    "docs/redis-commands.md": ["src/programs/tool/cmddoc", "redis"],
     "docs/configuration.md": ["holdfastd", "--print-docs"],
     "deploy/holdfast.conf": ["holdfastd", "--print-config"],
 }
@@ -215,33 +245,47 @@ C_FILES = (".c", ".h")
 # ---- checks --------------------------------------------------------------------------------------------------
 
 
+def faults_of_layers(layers):
+    """Rows of the table that point upwards, or across to an independent layer."""
+    below = {}
+    for layer, folders in layers.items():
+        for folder, targets in folders.items():
+            for target in targets.split():
+                if target not in below:
+                    yield f"tests/lint/lint.py:1: {folder} includes {target}, which is not listed before it"
+                elif {layer, below[target]} in INDEPENDENT:
+                    yield f"tests/lint/lint.py:1: {folder} includes {target}, but {layer} may not use {below[target]}"
+            below[folder] = layer
+
+
 def check_includes(root):
-    """Includes point one way, at public headers, and each library is known to one folder."""
+    """Includes point down the layers and at public headers, and each library is known to few folders."""
+    yield from faults_of_layers(LAYERS)
+    layer_of = {folder: layer for layer, folders in LAYERS.items() for folder in folders}
     for path in files(root, ["src"], C_FILES):
         text = text_of(root, path)
-        folder = path.parts[1]
-        if folder not in EDGES:
-            yield f"{path}:1: the folder {folder} has no row in the table of edges"
+        layer, folder = path.parts[1], path.parent.name
+        if len(path.parts) != 4 or layer_of.get(folder) != layer:
+            yield f"{path}:1: the folder {path.parent} has no row in the table of layers"
             continue
-        allowed = {folder, "base", *EDGES[folder].split()}
+        allowed = {folder, "base", *LAYERS[layer][folder].split()}
         for m in re.finditer(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', text, flags=re.M):
             place, name = f"{path}:{line_at(text, m.start())}", m.group(2)
-            is_ours = m.group(1) == '"' and (root / "src" / name).exists()
+            target, _, header = name.removesuffix(".h").partition("/")
+            is_ours = m.group(1) == '"' and (root / "src" / layer_of.get(target, "") / name).is_file()
             library = next((n for n in LIBRARIES if name == n or name.startswith(n.removesuffix(".h") + "/")), None)
-            library = None if is_ours else library
-            if library:
-                if folder not in LIBRARIES[library].split():
-                    yield f"{place}: {name} is included in src/{LIBRARIES[library]} only"
+            if library and not is_ours:
+                if not {layer, folder} & set(LIBRARIES[library].split()):
+                    yield f"{place}: {name} is included in {LIBRARIES[library]} only"
             elif m.group(1) == '"':
-                target = name.split("/")[0]
-                if "/" not in name or ".." in name:
+                if not header or ".." in name:
                     yield f'{place}: write "folder/file.h" instead of "{name}"'
                 elif target not in allowed:
                     yield f"{place}: {folder} may not include {target}"
-                elif target not in (folder, "base") and name != f"{target}/{target}.h" and name not in PUBLIC:
+                elif target not in (folder, "base", header) and header not in PUBLIC.get(target, "").split():
                     yield f"{place}: {name} is not a public header of {target}"
-                elif not (root / "src" / name).exists():
-                    yield f"{place}: there is no src/{name}"
+                elif not is_ours:
+                    yield f"{place}: there is no {name}"
 
 
 def check_calls(root):
@@ -257,7 +301,7 @@ def check_calls(root):
         for m in pattern.finditer(code):
             name = m.group(1)
             why, where = table[name]
-            if path.parts[1] in where:
+            if path.parts[1] in where or path.parent.name in where:
                 continue
             if (str(path), name) in ALLOWED_CALLS:
                 used.add((str(path), name))
@@ -298,7 +342,7 @@ def check_shape(root):
         if text.count("\n") > FILE_LINES_MAX:
             yield f"{path}:1: {text.count(chr(10))} lines; split it by topic"
         if path.suffix == ".h":
-            guard = "HF_" + "_".join(path.parts[1:]).replace(".", "_").upper()
+            guard = "HF_" + "_".join(path.parts[2:]).replace(".", "_").upper()
             if path.parts[0] == "src" and f"#ifndef {guard}\n" not in text and "#pragma once" not in text:
                 yield f"{path}:1: the include guard should be {guard}"
         code = code_of(text)
@@ -382,7 +426,7 @@ def check_cppcheck(root):
     if not version.endswith(f" {CPPCHECK}"):
         raise Skip(f"its opinions differ between versions: wants {CPPCHECK}, found {version}")
     command = ["cppcheck", "--enable=warning,performance,portability", "--error-exitcode=1", "--quiet", "--std=c11"]
-    command += ["-j2", "-I", "src", "-D_GNU_SOURCE", '-DHF_VERSION=""', "--template={file}:{line}: {message} [{id}]"]
+    command += ["-j2", *INCLUDES, "-D_GNU_SOURCE", '-DHF_VERSION=""', "--template={file}:{line}: {message} [{id}]"]
     command += [f"--suppress={rule}" for rule in CPPCHECK_WRONG] + ["--suppress=missingIncludeSystem", "src"]
     command += ["-I", "tests", "-DSTART_TEST(name)=void name(int _i)", "-DEND_TEST=", *new_tests(root)]
     run = subprocess.run(command, cwd=root, capture_output=True, text=True)
@@ -400,7 +444,7 @@ def check_tidy(root):
         raise Skip(f"its opinions differ between versions: wants {CLANG}")
     lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout
     lua = lua.replace("-I", "-isystem").split()  # its own headers are nobody's business here
-    flags = ["--", "-std=c11", "-Isrc", "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
+    flags = ["--", "-std=c11", *INCLUDES, "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
 
     def look(path):
         return subprocess.run([tool, "--quiet", str(path), *flags], cwd=root, capture_output=True, text=True)
@@ -465,57 +509,63 @@ def check_scripts(root):
 
 # A file that breaks a rule, and what its check must say of it.
 BAD_FILES = [
-    ("includes", "src/store/bad.c", '/* Job. */\n#include "command/command.h"\n', "store may not include command"),
-    ("includes", "src/apply/bad.c", '#include "store/internal.h"\n', "not a public header of store"),
-    ("includes", "src/apply/bad.c", '#include "apply.h"\n', 'write "folder/file.h"'),
-    ("includes", "src/apply/bad.c", '#include "apply/gone.h"\n', "there is no src/apply/gone.h"),
-    ("includes", "src/journal/bad.c", "  #  include <raft.h>\n", "in src/consensus only"),
-    ("includes", "src/net/bad.c", '#include "raft/uv.h"\n', "in src/consensus only"),
-    ("includes", "src/apply/bad.c", "#include <sqlite3.h>\n", "in src/store only"),
+    ("includes", "src/storage/store/bad.c", '/* Job. */\n#include "command/command.h"\n', "store may not include"),
+    ("includes", "src/machine/apply/bad.c", '#include "store/internal.h"\n', "not a public header of store"),
+    ("includes", "src/machine/apply/bad.c", '#include "apply.h"\n', 'write "folder/file.h"'),
+    ("includes", "src/machine/apply/bad.c", '#include "apply/gone.h"\n', "there is no apply/gone.h"),
+    ("includes", "src/raft/journal/bad.c", "  #  include <raft.h>\n", "in consensus only"),
+    ("includes", "src/front/redis/bad.c", '#include "raft/uv.h"\n', "in consensus only"),
+    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in store only"),
     ("includes", "src/utils/bad.c", "\n", "no row in the table"),
-    ("calls", "src/net/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
-    ("calls", "src/apply/bad.c", "t = time(NULL);\n", "time: is called in"),
-    ("calls", "src/store/bad.c", "x = y ? malloc(9) : 0;\n", "malloc: hf_malloc"),
+    ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
+    ("calls", "src/front/redis/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
+    ("calls", "src/machine/apply/bad.c", "t = time(NULL);\n", "time: is called in"),
+    ("calls", "src/storage/store/bad.c", "x = y ? malloc(9) : 0;\n", "malloc: hf_malloc"),
     ("text", "docs/bad.md", "one\nTO" + "DO two\n", "docs/bad.md:2: unfinished"),
     ("text", "deploy/bad", "cd /home/me/holdfast\n", "a path of one machine"),
-    ("text", "src/net/bad.c", "int x; \n", "blanks at the end"),
-    ("text", "src/net/bad.c", "int" + " " * 130 + "x;\n", "135 characters"),
-    ("shape", "src/net/bad.c", "int x;\n", "opens without"),
-    ("shape", "src/net/bad.c", "/* Job. */\ntypedef struct x y;\n", "a typedef hides a struct"),
-    ("shape", "src/net/bad.h", "/* Job. */\n#ifndef BAD\n", "should be HF_NET_BAD_H"),
-    ("shape", "src/net/bad.c", "/* Job. */\n" + "\n" * 1500, "1501 lines"),
+    ("text", "src/front/redis/bad.c", "int x; \n", "blanks at the end"),
+    ("text", "src/front/redis/bad.c", "int" + " " * 130 + "x;\n", "135 characters"),
+    ("shape", "src/front/redis/bad.c", "int x;\n", "opens without"),
+    ("shape", "src/front/redis/bad.c", "/* Job. */\ntypedef struct x y;\n", "a typedef hides a struct"),
+    ("shape", "src/front/redis/bad.h", "/* Job. */\n#ifndef BAD\n", "should be HF_REDIS_BAD_H"),
+    ("shape", "src/front/redis/bad.c", "/* Job. */\n" + "\n" * 1500, "1501 lines"),
     ("docs", "README.md", "[x](docs/gone.md)\n", "leads nowhere"),
-    ("docs", "README.md", "`src/net/gone.c`\n", "there is no src/net/gone.c"),
+    ("docs", "README.md", "`src/front/redis/gone.c`\n", "there is no src/front/redis/gone.c"),
     ("docs", "README.md", "`hf_gone()`\n", "there is no hf_gone"),
     ("docs", "docs/consensus.md", "`carry_gone`\n", "there is no carry_gone"),
-    ("docs", "src/net/bad.c", "/* see docs/gone.md */\n", "there is no docs/gone.md"),
-    ("docs", "src/net/bad.c", "/* docs/decisions/0099 */\n", "there is no docs/decisions/0099"),
-    ("rules", "src/net/bad.c", "/* Keeps R" + "99. */\n", "has no R" + "99"),
+    ("docs", "src/front/redis/bad.c", "/* see docs/gone.md */\n", "there is no docs/gone.md"),
+    ("docs", "src/front/redis/bad.c", "/* docs/decisions/0099 */\n", "there is no docs/decisions/0099"),
+    ("rules", "src/front/redis/bad.c", "/* Keeps R" + "99. */\n", "has no R" + "99"),
     ("scripts", "deploy/bad.py", "def f(:\n", "bad.py:1"),
     ("scripts", "deploy/bad", "#!/usr/bin/env bash\nif true\n", "deploy/bad:1"),
-    ("format", "src/net/bad.c", "int  x;\n", "clang-formatted"),
-    ("cppcheck", "src/net/bad.c", "int f(void);\nint f(void) { int a[2]; a[2] = 1; return a[2]; }\n", "out of bounds"),
-    ("tidy", "src/net/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
+    ("format", "src/front/redis/bad.c", "int  x;\n", "clang-formatted"),
+    ("cppcheck", "src/bad.c", "int f(void);\nint f(void) { int a[2]; a[2] = 1; return a[2]; }\n", "out of bounds"),
+    ("tidy", "src/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
     ("tidy", "tests/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
     ("flake8", "tests/bad.py", "import os\n", "F401"),
     ("mypy", "deploy/bad.py", "def f(x):\n    return x\n", "missing a type annotation"),
     ("eslint", "tests/bad.js", "missing();\n", "no-undef"),
-    ("tsc", "src/ui/page/bad.js", "export const n = Math.round('x');\n", "not assignable"),
+    ("tsc", "src/front/ui/page/bad.js", "export const n = Math.round('x');\n", "not assignable"),
     ("generated", "docs/commands.md", "old\n", "docs/commands.md:1: differs"),
 ]
 # Files with which the checks must be content.
 GOOD_FILES = [
-    ("includes", "src/apply/apply.h", '#include "base/mem.h"\n#include "command/command.h"\n#include <stdio.h>\n'),
-    ("includes", "src/main/main.c", '#include "main/node.h"\n#include "uv/uv_env.h"\n'),
-    ("calls", "src/net/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
+    ("includes", "src/machine/apply/a.h", '#include "base/mem.h"\n#include "command/command.h"\n#include <stdio.h>\n'),
+    ("includes", "src/programs/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
+    ("calls", "src/front/redis/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
     ("text", "docs/good.md", "/var/lib/holdfast, $HOME/x\n"),
-    ("docs", "README.md", "[x](https://example.org/) [y](docs/y.md#z) `src/apply/apply.h`\n"),
+    ("docs", "README.md", "[x](https://example.org/) [y](docs/y.md#z) `src/machine/apply/apply.h`\n"),
 ]
 
 
 def check_selftest(_):
     """Each check finds what it is there for."""
-    seams = {"base/mem.h", "command/command.h", "main/node.h", "uv/uv_env.h", "store/internal.h", "apply/apply.h"}
+    for layers, want in (({"common": {"a": "b", "b": ""}}, "not listed before it"),
+                         ({"raft": {"a": ""}, "storage": {"b": "a"}}, "storage may not use raft")):
+        if not any(want in fault for fault in faults_of_layers(layers)):
+            yield f"includes: {layers} must be reported with '{want}'"
+    seams = {"common/base/mem.h", "common/uv/uv_env.h", "storage/store/internal.h", "machine/command/command.h",
+             "machine/apply/apply.h"}
     for check, path, text, want in BAD_FILES + [(c, p, t, None) for c, p, t in GOOD_FILES]:
         with tempfile.TemporaryDirectory() as folder:
             root = Path(folder)

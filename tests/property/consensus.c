@@ -1,5 +1,5 @@
-/* consensus.c: laws of src/consensus over random schedules, one 64-bit seed a round. Members alone, without SQLite and
- * clients, so that a seed takes a few ms and orders of events come up that whole nodes meet in days: the state is a
+/* consensus.c: laws of src/raft/consensus over random schedules, one 64-bit seed a round. Members alone, without SQLite
+ * and clients, so that a seed takes a few ms and orders of events come up that whole nodes meet in days: the state is a
  * running hash in a small file, and a copy of it reaches whom it is for at once or never.
  *
  *  - nobody delivers another entry than the others at an index, and what was delivered anywhere is never lost;

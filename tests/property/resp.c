@@ -1,4 +1,4 @@
-/* resp.c: laws of src/resp over random input, one 64-bit seed a round.
+/* resp.c: laws of src/common/resp over random input, one 64-bit seed a round.
  *
  *  - a pipeline of requests (arrays and inline lines mixed, empty ones between) gives the same words however its bytes
  *    are cut, and those words are the ones that were encoded;

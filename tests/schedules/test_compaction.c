@@ -2,7 +2,7 @@
 #include "story.h"
 #include "suites.h"
 
-#include "main/compaction.h"
+#include "server/compaction.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* test_core.c: what libraft 0.22.1 does wrong by itself, and what would come of it if the border (src/consensus) did
- * not make it good. */
+/* test_core.c: what libraft 0.22.1 does wrong by itself, and what would come of it if the border (src/raft/consensus)
+ * did not make it good. */
 #include "story.h"
 #include "suites.h"
 

@@ -2,7 +2,7 @@
 #include "story.h"
 #include "suites.h"
 
-#include "main/node.h"
+#include "server/node.h"
 
 #include <string.h>
 

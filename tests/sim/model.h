@@ -1,7 +1,7 @@
 /* model.h: what the committed entries mean, once more and as simply as possible: a model of the replicated state that
- * was written from the documents (ops.h, docs/) and shares no code with src/command and src/store. It knows the
- * commands that the simulator's clients use. All states that ever were are kept, so that a read that was answered from
- * the state at some index can be compared with what stood there. */
+ * was written from the documents (ops.h, docs/) and shares no code with src/machine/command and src/storage/store. It
+ * knows the commands that the simulator's clients use. All states that ever were are kept, so that a read that was
+ * answered from the state at some index can be compared with what stood there. */
 #ifndef HF_SIM_MODEL_H
 #define HF_SIM_MODEL_H
 

@@ -1,6 +1,6 @@
 /* model_ops.c: what each command of the log does to the model and answers, but for those on keys of any type
- * (model_key.c), on hashes (model_hash.c) and on other collections (model_items.c). Payloads: src/command/ops.h. See
- * model.h. */
+ * (model_key.c), on hashes (model_hash.c) and on other collections (model_items.c). Payloads:
+ * src/machine/command/ops.h. See model.h. */
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"

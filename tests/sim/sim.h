@@ -8,7 +8,7 @@
 #include "entry/entry.h"
 #include "integrity/integrity.h"
 #include "local/local.h"
-#include "main/node.h"
+#include "server/node.h"
 #include "sim/hash.h"
 #include "sim/history.h"
 #include "sim/model.h"

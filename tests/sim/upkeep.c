@@ -1,6 +1,6 @@
 /* upkeep.c: what an operator does for the integrity of a cluster: requests for scrubs and compactions, and the decision
  * between replicas that differ when no majority is left to decide. */
-#include "main/compaction.h"
+#include "server/compaction.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* fake_table.h: a tiny command table in place of src/command, and helpers to build log entries of it. */
+/* fake_table.h: a tiny command table in place of src/machine/command, and helpers to build log entries of it. */
 #ifndef HF_TESTS_APPLY_FAKE_TABLE_H
 #define HF_TESTS_APPLY_FAKE_TABLE_H
 

@@ -1,4 +1,4 @@
-# unit tests of src/apply: a command table of its own, the real store, the real loop
+# unit tests of src/machine/apply: a command table of its own, the real store, the real loop
 test_apply = executable('test_apply', files('fake_table.c', 'test_apply.c', 'test_main.c', 'test_redo_files.c',
   'test_pressure.c', 'test_room.c', 'test_state.c'),
   dependencies: [apply_dep, entry_dep, store_dep, uv_dep, check_dep])

@@ -1,4 +1,4 @@
-/* test_main.c: runs the suites of src/apply. */
+/* test_main.c: runs the suites of src/machine/apply. */
 #include "fake_table.h"
 
 int main(void)

@@ -1,4 +1,4 @@
-/* test_base.c: runs the unit tests of src/base. */
+/* test_base.c: runs the unit tests of src/common/base. */
 #include "test_base.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* test_base.h: one case for each file of src/base. */
+/* test_base.h: one case for each file of src/common/base. */
 #ifndef HF_TEST_BASE_H
 #define HF_TEST_BASE_H
 

@@ -1,4 +1,4 @@
-# unit tests of src/consensus; member.c starts a member, also for the laws in tests/property
+# unit tests of src/raft/consensus; member.c starts a member, also for the laws in tests/property
 consensus_member = files('member.c')
 consensus_member_inc = include_directories('.')
 unit_consensus = executable('unit_consensus', files('main.c', 'group.c', 'test_codec.c',

@@ -1,4 +1,4 @@
-# unit tests of src/dispatch
+# unit tests of src/shard/dispatch
 unit_dispatch = executable('unit_dispatch', files('fixture.c', 'main.c', 'test_large.c', 'test_load.c', 'test_operate.c',
   'test_read.c', 'test_script.c', 'test_wait.c'), propose_doubles,
   c_args: ['-DHF_GOLDEN_DIR="' + meson.project_source_root() / 'tests/golden/dispatch' + '"'],

@@ -1,4 +1,4 @@
-# unit tests of src/journal
+# unit tests of src/raft/journal
 unit_journal = executable('test_journal', files('fixture.c', 'main.c', 'test_damage.c', 'test_erase.c', 'test_format.c', 'test_journal.c', 'test_property.c', 'test_space.c',
     'test_threads.c'),
   dependencies: [journal_dep, uv_dep, entry_dep, base_dep, sim_world_dep, check_dep])

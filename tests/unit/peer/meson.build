@@ -1,4 +1,4 @@
-# unit tests of src/peer
+# unit tests of src/raft/peer
 unit_peer = executable('unit_peer', files('harness.c', 'main.c', 'test_channels.c', 'test_encrypted.c', '../tls/certs.c', 'test_frame.c', 'test_log.c', 'test_loopback.c',
   'test_peer.c', 'test_proof.c', 'test_stranger.c'),
   dependencies: [peer_dep, uv_dep, base_dep, sim_world_dep, check_dep])

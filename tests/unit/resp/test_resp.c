@@ -1,4 +1,4 @@
-/* test_resp.c: runs the suites of src/resp. */
+/* test_resp.c: runs the suites of src/common/resp. */
 #include "suites.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-# unit tests of src/snapshot, with a store of their own
+# unit tests of src/shard/snapshot, with a store of their own
 unit_snapshot = executable('unit_snapshot', files('fake_store.c', 'harness.c', 'main.c', 'test_copy.c',
   'test_transfer.c', 'test_trouble.c'),
   dependencies: [snapshot_dep, peer_dep, base_dep, sim_world_dep, check_dep])

@@ -1,4 +1,4 @@
-/* main.c: the unit tests of src/store. */
+/* main.c: the unit tests of src/storage/store. */
 #include "fixture.h"
 
 int main(void)

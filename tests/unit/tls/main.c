@@ -1,4 +1,4 @@
-/* main.c: the tests of src/tls, and the certificates that they use. */
+/* main.c: the tests of src/common/tls, and the certificates that they use. */
 #include "test_tls.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-# unit tests of src/tls
+# unit tests of src/common/tls
 unit_tls = executable('unit_tls', files('certs.c', 'main.c', 'test_context.c', 'test_loopback.c', 'test_stream.c'),
   dependencies: [tls_dep, uv_dep, base_dep, sim_world_dep, check_dep])
 test('tls', unit_tls, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)

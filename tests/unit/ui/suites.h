@@ -1,4 +1,4 @@
-/* suites.h: the parts of the tests of src/ui. */
+/* suites.h: the parts of the tests of src/front/ui. */
 #ifndef TESTS_UI_SUITES_H
 #define TESTS_UI_SUITES_H
 

@@ -1,4 +1,4 @@
-/* test_ui.c: the parts of src/ui that need neither sockets nor threads. */
+/* test_ui.c: the parts of src/front/ui that need neither sockets nor threads. */
 #include "suites.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* test_uv.c: runs the unit tests of src/uv. */
+/* test_uv.c: runs the unit tests of src/common/uv. */
 #include "test_uv.h"
 
 #include "base/log.h"

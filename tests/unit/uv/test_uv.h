@@ -1,4 +1,4 @@
-/* test_uv.h: one case for each topic of src/uv. */
+/* test_uv.h: one case for each topic of src/common/uv. */
 #ifndef HF_TEST_UV_H
 #define HF_TEST_UV_H
 

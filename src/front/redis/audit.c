@@ -1,0 +1,165 @@
+/* audit.c: what the audit log tells of a client: commands whose rows say so, when they are answered, logins, and that
+ * it came or went. */
+#include "redis/internal.h"
+
+#include "base/util.h"
+
+/* First word of an error, else empty. A client that went before the answer came does not get any; LOCAL commands may
+ * have none. */
+static struct hf_slice error_of(const struct hf_command *command, struct hf_slice flat)
+{
+    struct hf_reader in = hf_reader(flat);
+    struct hf_slice text;
+    size_t n = 0;
+
+    if (flat.len == 0)
+        return hf_slice_str(command->flags & HF_CMD_LOCAL ? "" : "UNKNOWN");
+    if (hf_reply_first_tag(flat) != HF_REPLY_ERROR)
+        return hf_slice(NULL, 0);
+    (void)hf_read_u8(&in);
+    text = hf_read_slice(&in);
+    while (n < text.len && text.ptr[n] != ' ')
+        n++;
+    return n != 0 ? hf_slice(text.ptr, n) : hf_slice_str("ERR");
+}
+
+struct hf_audit_client hf_net_audit_client(const struct hf_net_conn *c)
+{
+    return (struct hf_audit_client){.id = c->client.id,
+                                    .address = c->client.addr,
+                                    .certificate = c->client.certificate_name,
+                                    .user = c->client.authenticated ? c->client.user : hf_slice(NULL, 0)};
+}
+
+void hf_net_audit_connection(const struct hf_net_conn *c, enum hf_audit_kind kind)
+{
+    if (hf_audit_wants(kind))
+        hf_audit_write(&(struct hf_audit_event){.kind = kind, .client = hf_net_audit_client(c)});
+}
+
+/* Who mistypes the command may send a password in place of the name: only names of users are told. */
+void hf_net_audit_login(const struct hf_net_conn *c, struct hf_slice user, bool is_user, bool is_in)
+{
+    struct hf_audit_event e = {.kind = HF_AUDIT_LOGIN,
+                               .client = hf_net_audit_client(c),
+                               .command = c->client.last_command,
+                               .reason = is_user ? NULL : "unknown user",
+                               .error = hf_slice_str(is_in ? "" : "WRONGPASS")};
+
+    e.client.user = is_user ? user : hf_slice(NULL, 0);
+    hf_audit_write(&e);
+}
+
+/* ---- commands -------------------------------------------------------------------------------------- */
+
+static bool skip_key(void *data, struct hf_slice key, bool is_prefix, unsigned access)
+{
+    (void)data;
+    (void)key;
+    (void)is_prefix;
+    (void)access;
+    return true;
+}
+
+static void name_objects(struct hf_audit_event *e, const struct hf_command *command, const struct hf_args *args)
+{
+    uint32_t first = command->audit.first, step = command->audit.step != 0 ? command->audit.step : 1;
+
+    e->kind = command->audit.kind;
+    e->command = command->name;
+    if (first == 0 || first >= args->n)
+        return;
+    e->objects = args->at + first;
+    e->step = step;
+    e->n_objects = (args->n - first + step - 1) / step;
+    if (command->audit.n != 0 && e->n_objects > command->audit.n)
+        e->n_objects = command->audit.n;
+}
+
+struct search {
+    struct hf_slice name;
+    bool is_found;
+};
+
+static void compare(void *arg, const char *name, const char *value)
+{
+    struct search *s = arg;
+
+    (void)value;
+    s->is_found |= hf_slice_is(s->name, name);
+}
+
+/* Of a CONFIG SET that failed: whoever leaves out a word may have a value, a password even, in the place of a name. */
+static void leave_out_values(struct hf_audit_event *e, const struct hf_local_ops *ops)
+{
+    for (uint32_t i = 0; i < e->n_objects; i++) {
+        struct search s = {.name = e->objects[(size_t)i * e->step]};
+
+        ops->config_get(ops->data, s.name, compare, &s);
+        if (!s.is_found)
+            e->n_objects = i;
+    }
+}
+
+/* A command inside another one: whether it ran, the answer does not tell in a form that all of them share. */
+static bool audit_inside(void *data, const struct hf_args *words)
+{
+    struct hf_inside inside = {.data = data, .on_command = audit_inside, .on_key = skip_key};
+    struct hf_audit_event e = *(const struct hf_audit_event *)data;
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *command = hf_command_resolve(words, &none);
+
+    if (command == NULL)
+        return true;
+    name_objects(&e, command, words);
+    hf_audit_write(&e);
+    if (command->flags & HF_CMD_WRAPS && command->visit != NULL)
+        command->visit(words, &inside);
+    return true;
+}
+
+void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                  struct hf_slice answer, uint64_t index, uint64_t term)
+{
+    struct hf_audit_event e = {
+        .client = hf_net_audit_client(c), .error = error_of(command, answer), .index = index, .term = term};
+    struct hf_reader in = hf_reader(answer);
+    struct hf_slice name;
+
+    /* What was refused for lack of rights is told as just that. */
+    if (hf_slice_eq(e.error, hf_slice_str("NOPERM")))
+        return;
+    if (command->flags & HF_CMD_WRAPS && command->visit != NULL) {
+        struct hf_inside inside = {.data = &e, .on_command = audit_inside, .on_key = skip_key};
+
+        e.reason = command->name;
+        if (e.error.len == 0)
+            e.error = hf_slice_str("UNKNOWN");
+        command->visit(args, &inside);
+        return;
+    }
+    name_objects(&e, command, args);
+    if (e.kind == HF_AUDIT_SETTINGS && e.error.len != 0)
+        leave_out_values(&e, &c->net->ops);
+    if (command->audit.is_named_by_answer && hf_reply_first_tag(answer) == HF_REPLY_BULK) {
+        (void)hf_read_u8(&in);
+        name = hf_read_slice(&in);
+        e.objects = &name;
+        e.n_objects = 1;
+    }
+    hf_audit_write(&e);
+}
+
+void hf_net_audit_slot(const struct hf_net_slot *slot, struct hf_slice answer)
+{
+    const struct hf_dispatch_req *req = &slot->req;
+    const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
+    struct hf_args words;
+
+    if (slot->txn != NULL) {
+        hf_net_multi_audit(slot, answer);
+    } else if (hf_net_is_audited(command)) {
+        words = hf_net_slot_words(slot);
+        hf_net_audit(slot->conn, command, &words, answer, req->entry, req->term);
+    }
+}

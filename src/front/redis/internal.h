@@ -1,0 +1,577 @@
+/* internal.h: the structures shared by the files of this folder.
+ *
+ * net.c   the listener, limits on the number of clients, the once-a-second look round, what LOCAL commands may ask
+ * conn.c  one connection: input to commands, back-pressure, output, the end
+ * slot.c  one command in flight: its memory, and the order of the answers
+ * slowlog.c the commands that took long
+ * hot.c     the keys that clients use most
+ * refused.c what was refused to users
+ * audit.c   what the audit log tells of a client
+ * subscribe.c who listens to which channel, and messages to them
+ * report.c  this node's subscriber counts on their way into the state (report.h)
+ * census.c  how many listen at other nodes, for when the state cannot say
+ * events.c  keyspace events
+ * taken.c   what was taken away for a client that may not get it
+ * tracking.c, tracking_own.c, tracked.c, broadcast.c  clients that keep answers (tracking.h)
+ * watch.c   who watches which keys, and messages about their changes
+ * history.c the changes of late
+ * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
+ * leaderless.c closes the connections that need a leader when this node has none
+ * oversize.c logs refusals for size
+ * login.c who a client is, and what it may do
+ * multi.c MULTI, EXEC, DISCARD, WATCH, UNWATCH: what a connection has gathered for a transaction
+ *
+ * What one loop turn does: on_data parses and submits; answers come (from the lane) and are encoded into the output
+ * of their connection as far as the order allows; then one task goes over the connections that have something to do
+ * and writes, takes up stopped reading again, or closes. Connections are closed only there, by the stream itself and
+ * by hf_net_close (which a command may cause: then is_closing says so); the memory of one lives until its stream's
+ * on_close, so no code above has to expect its connection to vanish. */
+#ifndef HF_REDIS_INTERNAL_H
+#define HF_REDIS_INTERNAL_H
+
+#include "command/feed.h"
+#include "redis/net.h"
+#include "redis/report.h"
+#include "redis/tracking.h"
+
+/* Commands of one connection that are in flight hold copies of their arguments: at most this many bytes (one command
+ * may always be in flight, however large). */
+#define HF_NET_IN_FLIGHT_BYTES (16u << 20)
+/* Commands that a connection may have under way before its first answers tell how large they are;
+ * HF_NET_ANSWER_DECAY: how slowly the expectation follows smaller ones. */
+#define HF_NET_FIRST_COMMANDS 16u
+#define HF_NET_ANSWER_DECAY   8u
+
+/* A client that has yet to say AUTH: as in Redis, words of one command and bytes of one word, enough for HELLO with all
+ * it takes; answers that it has not read, above which nothing more is read from it; and how long it has. */
+#define HF_NET_STRANGER_WORDS        10u
+#define HF_NET_STRANGER_WORD_BYTES   (16u << 10)
+#define HF_NET_STRANGER_OUTPUT_BYTES (16u << 10)
+#define HF_NET_STRANGER_MS           60000u
+/* A client that sends nothing more gets the answers to what it sent; closed when it took none of them for so long. */
+#define HF_NET_LAST_ANSWERS_MS 60000u
+/* So long a client's machine has to confirm an answer that took something away for it. */
+#define HF_NET_CONFIRMED_MS 10000u
+/* A client is closed if it pauses for so long inside a command that was refused for its size, or if a refused line goes
+ * on for so long: it is not sending a command. */
+#define HF_NET_SKIP_MS 5000u
+/* The default of proto-max-bulk-len up to release 0.2.0. */
+#define HF_NET_OLD_BULK_BYTES (64u << 20)
+/* Clients that speak another protocol: one log line for all of so long. */
+#define HF_NET_FOREIGN_LOG_MS 60000u
+
+/* A transaction between MULTI and EXEC: at most HF_TXN_COMMANDS_MAX commands, and bytes of their words (one command may
+ * always be queued, however large). Its words in all, with those of WATCH, stay within limits.args_max and
+ * query_bytes_max like those of any command. */
+#define HF_NET_MULTI_BYTES_MAX (64u << 20)
+/* Keys that a connection may watch. */
+#define HF_NET_WATCH_KEYS_MAX  4096u
+#define HF_NET_WATCH_BYTES_MAX (4u << 20)
+
+/* Freed slots kept for reuse, all of one size: room for the words of most commands. One that needs more gets a block
+ * of its own. */
+#define HF_NET_SLOT_BYTES (sizeof(struct hf_net_slot) + 256)
+#ifdef __SANITIZE_ADDRESS__
+#define HF_NET_FREE_SLOTS_MAX 0u /* let the sanitizer see each life of a slot */
+#else
+#define HF_NET_FREE_SLOTS_MAX 4096u
+#endif
+
+/* Input and output buffers kept for reuse. */
+#define HF_NET_SPARE_BUFS      256u
+#define HF_NET_SPARE_BUF_BYTES (16u << 10)
+/* Answers are encoded so many bytes at a time, and no more before the kernel has taken them: a long one neither holds
+ * up the loop nor stands in memory twice. */
+#define HF_NET_PART_BYTES   (256u << 10)
+#define HF_NET_PARTS_A_TURN 4u /* of the loop: the next one may be a millisecond away */
+
+/* Ids of clients have the id of their node in front of so many digits. */
+#define HF_NET_CLIENTS_OF_NODE UINT64_C(1000000000000)
+
+/* The other nodes whose listeners are known: more than a cluster has members. */
+#define HF_NET_NODES_MAX 20u
+
+#define HF_NET_OVERSIZE_KINDS 16u
+
+struct hf_net_topic;
+
+/* One client's interest in one topic. */
+struct hf_net_subscription {
+    struct hf_net_conn *conn;
+    struct hf_net_topic *topic;
+    struct hf_net_subscription *before, *behind; /* of the topic */
+    struct hf_net_subscription *next, *previous; /* of the client */
+    uint64_t after;                              /* HF.WATCH: told up to this index */
+};
+
+/* HF.WATCH: what one entry of the log has changed of a topic, while it is gathered. */
+struct hf_net_message {
+    struct hf_reply push;
+    size_t mark;
+    uint32_t n;
+};
+
+/* Something that clients listen to, here or at other nodes. */
+struct hf_net_topic {
+    struct hf_net_topic *next; /* in its bucket */
+    struct hf_net_topic *next_pattern, *previous_pattern;
+    struct hf_net_topic *next_untold;
+    struct hf_net_topic *next_changed;
+    struct hf_net_message *message; /* NULL: nothing of it has changed */
+    struct hf_net_subscription *first, *last;
+    struct hf_net_reported reported;
+    enum hf_subscription kind;
+    uint32_t hash;
+    uint32_t n;         /* clients of this node */
+    uint32_t n_counted; /* the same without those of the Sentinel port, which get Sentinel events only */
+    uint32_t elsewhere[HF_NET_NODES_MAX]; /* by place in hf_net.nodes */
+    bool is_untold;                       /* the other nodes do not know n yet */
+    uint32_t len;
+    uint8_t name[];
+};
+
+static inline struct hf_slice hf_net_topic_name(const struct hf_net_topic *t)
+{
+    return hf_slice(t->name, t->len);
+}
+
+struct hf_net_node {
+    uint64_t id; /* 0 = free */
+    bool lacks_all;
+};
+
+/* history.c */
+struct hf_net_block;
+struct hf_net_history {
+    struct hf_net_block *first, *last;
+    size_t bytes, bytes_max;
+    uint64_t after;   /* index behind which it has everything */
+    bool has_dropped; /* since the last look */
+};
+
+/* What a connection has gathered for a transaction: multi.c's. */
+struct hf_net_txn;
+
+/* One command whose answer has not been written yet, in the order of the requests. Followed in the same block by the
+ * words of the command and, unless they are kept elsewhere, their bytes. */
+struct hf_net_slot {
+    struct hf_dispatch_req req; /* first: the lane takes the block over when the client goes */
+    struct hf_net_conn *conn;
+    struct hf_net_slot *next;
+    struct hf_net_txn *txn;         /* EXEC: owns the bytes of the words. NULL for all others */
+    uint8_t *input;                 /* a large command: the input that has its words, owned. NULL for all others */
+    size_t bytes, input_bytes;      /* of the block, and of that input */
+    size_t in_flight_bytes;         /* the block, and what it owns */
+    int protocol;                   /* in force when the command was read */
+    uint32_t watch_era;             /* WATCH: the connection's when it was read, else 0 */
+    struct hf_net_reading *reading; /* the keys that the answer is about; NULL: the client does not track them */
+    struct hf_resp_place place;     /* how much of the answer is encoded */
+    uint64_t awaited_change;        /* it is not sent before hf_net_reports.confirmed reaches this */
+    bool is_done;                   /* req.reply is the answer, waiting for those before it */
+    bool is_muted;
+    bool wants_index;
+    bool has_reads; /* the reply comes with the keys that scripts have read (hf_carrier.wants_reads) */
+    bool is_own;    /* the node asks, not the client */
+};
+
+struct hf_net_conn {
+    struct hf_client client;
+    struct hf_net *net;
+    struct hf_stream *stream;
+    struct hf_lane *lane; /* NULL until the first command that needs it: an idle client has none */
+    struct hf_resp_parser parser;
+    struct hf_buf in;    /* received, not consumed; empty (and no memory) most of the time */
+    struct hf_buf out;   /* to be written in this turn */
+    bool is_input_given; /* the command that was just run has made the memory of `in` its own */
+    struct hf_net_slot *head, *tail;
+    uint32_t in_flight;             /* slots given to the lane and not answered */
+    size_t in_flight_bytes;         /* their blocks */
+    uint64_t answer_bytes;          /* expected size of an answer, from the recent ones */
+    size_t held_bytes;              /* answers that are not encoded, and their blocks */
+    struct hf_net_txn *txn;         /* NULL: not in MULTI, and nothing watched */
+    struct hf_net_taken *taken;     /* the newest first */
+    struct hf_net_tracker *tracker; /* NULL: it never tracked, nor is told things for others that do */
+    struct hf_net_subscription *subscriptions;
+    struct hf_net_awaited awaited;
+    uint32_t n_subscriptions;
+    size_t subscription_bytes;     /* of names */
+    uint32_t watch_era;            /* a new one begins when watched keys are forgotten; never 0 */
+    uint64_t active_ms;            /* last time bytes came or went */
+    struct hf_rights_user *user;   /* held; NULL: nobody keeps rights */
+    uint64_t rights_seen;          /* hf_rights_user.changed when its subscriptions were last looked at */
+    const struct hf_args *allowed; /* the command that was just found to be; only compared */
+    bool has_asked;                /* whether there is news of users, for the command that comes next */
+    uint64_t news_index;           /* of the first answer to that question, 0 = none */
+    uint64_t news_deadline_ms;     /* for users of that index, on a node without a state */
+    bool is_certificate_open;      /* it names no user that this node knows of, but the leader may know one */
+    bool must_have_password;       /* as in struct hf_net_arrival */
+    bool needs_leader;             /* for its latest command about the data */
+    bool is_of_page;               /* of /ui */
+    bool is_stopped;               /* reading is stopped: back-pressure */
+    bool waits_for_empty;          /* a FRAMING command stands first in `in` and waits for all earlier answers */
+    bool waits_for_exec;           /* an EXEC in flight has LOCAL commands, which must run before any later one */
+    bool is_over_limit;            /* does not read its answers: to be closed */
+    bool has_ended;                /* the client sends nothing more; it still reads, for all we know */
+    bool is_closing;
+    bool is_dirty;
+    uint64_t refused_ms;       /* when the command that is being skipped was refused */
+    uint64_t stranger_ms;      /* since when it is one, 0 = it was none at the last tick */
+    uint64_t lasting_since_ms; /* its unread output has been above output_lasting_bytes since then, 0 = it is not */
+    uint64_t progress;         /* of a client that sends nothing more, when it was last seen to grow, */
+    uint64_t progress_ms;      /* and when that was */
+    struct hf_net_conn *dirty_prev, *dirty_next;
+    struct hf_net_conn *prev, *next;
+};
+
+struct hf_net_local_data {
+    const struct hf_local_ops *node;
+    struct hf_net *net;
+};
+
+struct hf_net_slowlog {
+    int64_t slower_than_us; /* < 0: none is kept */
+    uint32_t n_max, n;
+    uint64_t next_id;
+    struct hf_net_slow *newest;
+};
+
+struct hf_net {
+    struct hf_env *env;
+    struct hf_net_config config;
+    struct hf_dispatcher *dispatcher;
+    struct hf_local_ops ops; /* forwards to the node's, with the `clients` of ours */
+    struct hf_net_local_data ops_data;
+    struct hf_resp_limits lowered_limits;
+    struct hf_stats *stats;
+    struct hf_listener *listener, *cluster_listener, *sentinel_listener;
+    struct hf_task task;
+    struct hf_timer tick, next_turn;
+    struct hf_net_conn *first, *last; /* all that are not closing */
+    struct hf_net_conn *dirty_first, *dirty_last;
+    uint32_t n_dirty, n_parts;
+    size_t held_bytes;  /* of all clients */
+    uint32_t n_clients; /* on the list above */
+    uint32_t n_streams; /* connections whose stream still lives */
+    uint64_t next_id;
+    bool has_node_id; /* next_id begins with it */
+    uint64_t commands_at_tick;
+    struct hf_net_slot *free_slots;
+    uint32_t n_free_slots;
+    struct hf_buf spare[HF_NET_SPARE_BUFS];
+    uint32_t n_spare;
+    struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
+    const struct hf_command *exec, *versions; /* the rows that EXEC and WATCH become */
+    const struct hf_command *in, *in_read;    /* and those that carry others into another database than 0 */
+    bool is_closing;
+    void (*done)(void *data);
+    void *done_data;
+    struct hf_counter *connections, *rejected, *input_bytes, *output_bytes, *commands, *errors, *output_limit,
+        *protocol_errors, *foreign, *strangers_closed;
+    uint64_t tls_logged_ms; /* the last line about TLS on a port without it, 0 = none */
+    struct hf_net_oversize {
+        uint64_t logged_ms, n_unlogged;
+    } oversize[HF_NET_OVERSIZE_KINDS];
+    uint64_t foreign_logged_ms, foreign_logged; /* the last line about them, and their counter then */
+    struct hf_error_stats error_words;
+    bool have_rights_changed;
+    struct hf_net_refused *refused; /* the newest first */
+    uint64_t next_refused_id;
+    struct hf_net_slowlog slowlog;
+    struct hf_net_hot *hot;
+    uint32_t hot_skip; /* commands until the next one whose keys are counted */
+    struct {
+        struct hf_net_topic **buckets, *patterns, *untold;
+        uint32_t mask, n;
+        uint64_t n_here; /* subscriptions of this node's clients */
+        /* Topics that these have, by kind; NULL where they are not counted. */
+        struct hf_gauge *heard[HF_SUBSCRIPTION_KINDS];
+    } topics;
+    struct hf_net_history history;
+    struct {
+        struct hf_net_length {
+            uint32_t len, n_topics;
+        } * lengths; /* of the prefixes that are watched: names of topics, with the database */
+        uint32_t n_lengths;
+        uint32_t n_topics;
+        struct hf_net_topic *changed; /* by the entry of `index` */
+        struct hf_buf changes;        /* of it, as in history.c */
+        size_t last_change;           /* where the last one begins */
+        uint64_t index;
+    } watch;
+    struct hf_net_tracking tracking;
+    struct hf_net_reports reports;
+    uint64_t news_index;       /* the log index that the latest answer to a question for news reflects */
+    uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
+    struct hf_net_node nodes[HF_NET_NODES_MAX];
+    struct hf_timer census_timer;
+    bool is_ready; /* the node has applied what was in the log when it started */
+    struct {
+        bool is_stale;     /* the next two are to be looked at again */
+        bool is_here;      /* clients of the cluster port are right at this node */
+        char address[256]; /* else they are to go there; "" = to some other node */
+        uint64_t looked_ms;
+        char told[256];    /* address of the leader that clients of Sentinel know; "" = none yet */
+        uint64_t lost_ms;  /* since when this node has no leader, 0 = it has one */
+        uint32_t n_closed; /* for that reason, and not logged yet */
+        bool may_be_old;   /* a member runs a release below feature level 5 */
+        struct hf_timer timer;
+    } leader;
+    struct hf_gauge *connected, *commands_per_second;
+};
+
+/* net.c */
+struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct hf_command *command);
+void hf_net_stream_gone(struct hf_net *net);
+/* An empty buffer, with memory when one is spare; and back. */
+struct hf_buf hf_net_take_buf(struct hf_net *net);
+void hf_net_give_buf(struct hf_net *net, struct hf_buf *b);
+
+/* conn.c */
+void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival);
+void hf_net_conn_close(struct hf_net_conn *c, bool flush);
+/* The connection has something to do at the end of this turn. */
+void hf_net_conn_mark(struct hf_net_conn *c);
+/* Once a second: closes who waits for nothing, or had its time. */
+void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms);
+/* Write, take up reading again or close, whatever is due. */
+void hf_net_conn_attend(struct hf_net_conn *c);
+/* How many those may be. */
+uint64_t hf_net_conn_output_max(const struct hf_net_conn *c);
+/* Bytes that the client has not read yet, wherever they stand. */
+size_t hf_net_conn_unread(const struct hf_net_conn *c);
+
+/* Run a LOCAL command now; `reply` may stay empty. */
+void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                           struct hf_reply *reply);
+/* The connection's lane, opened at the first use. */
+struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c);
+
+/* hot.c */
+void hf_net_hot_open(struct hf_net *net, uint64_t seed);
+/* Once a second, with the number of commands since then. */
+void hf_net_hot_tick(struct hf_net *net, uint64_t n_commands, uint64_t now_ms);
+void hf_net_hot_tell(struct hf_net *net, uint32_t n_max, struct hf_reply *out);
+void hf_net_hot_count(struct hf_net *net, unsigned database, const struct hf_command *command,
+                      const struct hf_args *args);
+/* A client may run this, and does: one in so many is looked at. */
+static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const struct hf_command *command,
+                                   const struct hf_args *args)
+{
+    if (--net->hot_skip == 0)
+        hf_net_hot_count(net, database, command, args);
+}
+
+/* net.c: as hf_feed_listener.on_asked. */
+void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                  struct hf_reply *out);
+
+/* subscribe.c */
+void hf_net_topics_open(struct hf_net *net);
+void hf_net_topics_free(struct hf_net *net);
+struct hf_net_topic *hf_net_topic_open(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
+struct hf_net_topic *hf_net_topic_find(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
+/* Frees it when nobody is left. */
+void hf_net_topic_release(struct hf_net *net, struct hf_net_topic *t);
+/* Appends u8 kind, u32 number of this node's subscribers, bytes name. */
+void hf_net_topic_put(struct hf_buf *to, const struct hf_net_topic *t);
+/* cb may release the topic. */
+void hf_net_topics_visit(struct hf_net *net, void (*cb)(void *data, struct hf_net_topic *t), void *data);
+/* What hf_local_ops promises. */
+/* NULL: the client has too many. */
+struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum hf_subscription kind,
+                                                     struct hf_slice name);
+bool hf_net_subscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
+void hf_net_unsubscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
+void hf_net_subscriptions_visit(struct hf_client *client, enum hf_subscription kind,
+                                void (*cb)(void *arg, struct hf_slice name), void *arg);
+uint64_t hf_net_subscribers(struct hf_net *net, bool is_own, enum hf_subscription kind, struct hf_slice name);
+void hf_net_channels_visit(struct hf_net *net, bool is_own, enum hf_subscription kind,
+                           void (*cb)(void *arg, struct hf_slice name), void *arg);
+void hf_net_unsubscribe_all(struct hf_net_conn *c);
+/* Clients of the cluster that a message in this channel reaches, patterns included. */
+uint64_t hf_net_receivers(struct hf_net *net, struct hf_slice channel, bool is_shard);
+/* To the clients of this node. */
+void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice message, bool is_shard);
+/* After a change of what is listened to, or of the events. Returns the index behind which nothing of that is missing.
+ */
+uint64_t hf_net_want_feed(struct hf_net *net);
+
+/* census.c */
+void hf_net_census_open(struct hf_net *net);
+void hf_net_census_note(struct hf_net *net, struct hf_net_topic *t);
+void hf_net_census_told(void *net, uint64_t node, struct hf_slice bytes);
+void hf_net_census_tick(struct hf_net *net);
+
+/* leader.c */
+void hf_net_leader_open(struct hf_net *net);
+/* Tells clients of Sentinel if there is another leader. */
+void hf_net_leader_look(struct hf_net *net);
+/* Whether this command of a client of the cluster port is for another node, in its present state. */
+bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
+/* Then this is the error that says to which. */
+void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                      struct hf_reply *out);
+
+/* leaderless.c */
+/* A command of the client has been submitted. */
+void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req *req);
+/* The client gets an error with this text. */
+void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text);
+void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
+
+/* oversize.c */
+/* The client gets an error with this text: logs it if it is a refusal for size. */
+void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
+
+/* events.c */
+void hf_net_tell_events(struct hf_net *net, const struct hf_feed_record *r);
+
+/* taken.c */
+/* The answer of a slot with req.taken is written. */
+void hf_net_taken_note(struct hf_net_slot *slot);
+/* Whether the client has it by now. */
+void hf_net_taken_look(struct hf_net_conn *c);
+/* Nothing more will be known. */
+void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived);
+
+/* watch.c */
+/* An answer to HF.WATCH has come, and is not on its way yet. NULL: it is an error, or becomes one. */
+struct hf_net_subscription *hf_net_watch_open(struct hf_net_slot *slot);
+/* Behind the answer: what happened since the index that it names. */
+void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s);
+/* From the feed; flush when there is nothing more of it. */
+void hf_net_watch_note(struct hf_net *net, const struct hf_feed_record *r);
+void hf_net_watch_flush(struct hf_net *net);
+void hf_net_watch_topic_opened(struct hf_net *net, const struct hf_net_topic *t);
+void hf_net_watch_topic_freed(struct hf_net *net, const struct hf_net_topic *t);
+/* Once a second: clients whose keys have not changed for long learn that they can go on from a later index. */
+void hf_net_watch_tick(struct hf_net *net);
+
+/* history.c */
+/* Begin anew: it has everything behind this index. */
+void hf_net_history_restart(struct hf_net_history *h, uint64_t index);
+void hf_net_history_free(struct hf_net_history *h);
+void hf_net_history_add(struct hf_net_history *h, uint64_t index, struct hf_slice changes);
+void hf_net_history_visit(const struct hf_net_history *h, uint64_t after,
+                          void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
+/* An index with about half of it behind. */
+uint64_t hf_net_history_middle(const struct hf_net_history *h);
+
+/* slowlog.c */
+/* Its settings may have changed. */
+void hf_net_slowlog_look(struct hf_net *net);
+/* A command is answered: keeps it if it was slow. */
+void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us);
+void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
+void hf_net_slowlog_clear(struct hf_net *net);
+
+/* refused.c */
+void hf_net_refused_login(struct hf_net_conn *c, struct hf_slice user);
+void hf_net_refused_note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, bool is_in_script);
+/* An answer that came from elsewhere may say the same. */
+void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *command, struct hf_slice flat);
+void hf_net_refused_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
+void hf_net_refused_clear(struct hf_net *net);
+
+/* audit.c */
+struct hf_audit_client hf_net_audit_client(const struct hf_net_conn *c);
+void hf_net_audit_connection(const struct hf_net_conn *c, enum hf_audit_kind kind);
+/* is_user: there is one of this name. */
+void hf_net_audit_login(const struct hf_net_conn *c, struct hf_slice user, bool is_user, bool is_in);
+/* Its row says so, or it may hold such commands. */
+static inline bool hf_net_is_audited(const struct hf_command *command)
+{
+    return hf_audit_wants(command->audit.kind) || (command->flags & HF_CMD_WRAPS) != 0;
+}
+/* The command has this answer, a flat value, and made this entry of the log (0 = none known): told if its row says so.
+ */
+void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                  struct hf_slice answer, uint64_t index, uint64_t term);
+/* The same for what a slot holds, a transaction too. An empty answer: the client went before there was one. */
+void hf_net_audit_slot(const struct hf_net_slot *slot, struct hf_slice answer);
+
+/* slot.c */
+/* A slot for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
+struct hf_net_slot *hf_net_slot_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
+                                    size_t n_bytes);
+/* A slot with a copy of these words, for the database that the client has selected: behind its number, if it has one
+ * (hf_net_slot_words). Large words that lie in c->in stay there, and the slot owns that memory (c->is_input_given). */
+struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_command *command,
+                                     const struct hf_args *args);
+struct hf_args hf_net_slot_words(const struct hf_net_slot *slot);
+/* The number of a database as a word. */
+struct hf_slice hf_net_database_word(unsigned database);
+/* With whose rights this command is to run, if that must stand in the log: of scripts, and what may hold some. */
+struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command);
+/* Give the command to the lane; its answer will come in turn. */
+void hf_net_slot_submit(struct hf_net_conn *c, struct hf_net_slot *slot, bool is_muted);
+/* An answer that is there already: written now if nothing is before it, else kept for its turn. Moves `reply`. */
+void hf_net_slot_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted);
+/* A message that answers nothing, at once or behind the answers that are there. Copied. */
+void hf_net_slot_push(struct hf_net_conn *c, struct hf_slice flat);
+/* Reports whether the first answer can be sent. */
+static inline bool hf_net_has_answer(const struct hf_net_conn *c)
+{
+    return c->head != NULL && c->head->is_done && c->head->awaited_change <= c->net->reports.confirmed;
+}
+/* Encode what is the client's turn to get, as far as it takes it; is_all: as far as it is there. */
+void hf_net_slots_encode(struct hf_net_conn *c, bool is_all);
+/* Drop all slots; what is in flight stays with the lane, which is closed. */
+void hf_net_slots_drop(struct hf_net_conn *c);
+void hf_net_slots_free_spare(struct hf_net *net);
+
+/* Under which number this client writes, 0 = nobody asks whose changes they are. */
+static inline uint64_t hf_net_origin(const struct hf_net_conn *c)
+{
+    return c->tracker != NULL ? c->tracker->origin : 0;
+}
+
+/* login.c */
+void hf_net_login_open(struct hf_net *net);
+/* A new connection, or one that begins anew; and its end. */
+void hf_net_login_begin(struct hf_net_conn *c);
+void hf_net_login_end(struct hf_net_conn *c);
+/* What hf_local_ops promises. */
+bool hf_net_needs_login(const struct hf_net *net);
+/* The error for a command that this node does not know enough to admit; NULL = none. */
+const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
+/* The reply to a request of the connection's own (is_own). */
+void hf_net_login_answered(const struct hf_net_slot *slot);
+/* hf_net_admit: the connection of `default` begins anew. */
+void hf_net_login_again(struct hf_net_conn *c);
+bool hf_net_login(struct hf_net *net, struct hf_client *client, struct hf_slice name, struct hf_slice password);
+/* This command, or its password, would be refused by what is known here, and the leader is asked for news: it is to be
+ * run when all earlier answers have come. */
+bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
+/* Its user may run this; else `reply` says why not. */
+bool hf_net_may_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                    struct hf_reply *reply);
+/* The rights have changed: close who may not stay. */
+void hf_net_login_look(struct hf_net *net);
+
+/* multi.c */
+/* Whether this command has to wait until a WATCH before it is answered. */
+bool hf_net_multi_must_wait(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
+/* A command was refused before it could run or be queued: a transaction that it belongs to will not be executed. `row`
+ * may be NULL (unknown command). For EXEC the error becomes EXEC's. */
+void hf_net_multi_refused(struct hf_net_conn *c, const struct hf_command *row, struct hf_reply *error);
+/* True: MULTI has been sent, and this command is not one that runs at once within it; `reply` holds QUEUED or an error.
+ */
+bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                        struct hf_reply *reply);
+/* Carry out MULTI, EXEC, DISCARD, WATCH or UNWATCH. False: the answer is in `reply`; true: it comes from the lane. */
+bool hf_net_multi_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                      bool is_muted, struct hf_reply *reply);
+/* The level of a read that was asked for at this level: what is read after WATCH must be no older than what WATCH saw.
+ */
+enum hf_read_level hf_net_multi_level(const struct hf_net_conn *c, enum hf_read_level level);
+/* The answer to a slot of WATCH or EXEC came: make the client's answer of it. EXEC runs the LOCAL commands of the
+ * transaction, one of which may close the connection, and with that the slot: then false. */
+bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_slot *slot);
+/* For the audit log: the commands of EXEC's slot, each with its part of the answer. */
+void hf_net_multi_audit(const struct hf_net_slot *slot, struct hf_slice answer);
+/* Forget the transaction and the watched keys. */
+void hf_net_multi_forget(struct hf_net_conn *c);
+void hf_net_txn_free(struct hf_net_txn *txn);
+
+#endif

@@ -1,0 +1,158 @@
+/* leader.c: what follows for clients from who leads. Those of the cluster port are sent to the leader (MOVED) with each
+ * command that has a key, as in Redis Cluster. Those that listen as clients of Sentinel do are told of a new leader.
+ *
+ * MOVED is only an offer to be faster: a command that stays is passed on. So what this node knows of the others is
+ * looked at when an event or a second has passed, and more often while commands are sent away, in case the leader that
+ * they are sent to is gone. */
+#include "redis/internal.h"
+
+#include "local/client.h"
+#include "local/route.h"
+
+#include <stdio.h>
+
+#define AWAY_LOOK_MS 10u
+
+static void look(struct hf_net *net)
+{
+    const struct hf_node_status *status = net->ops.status(net->ops.data);
+    uint64_t master = hf_cluster_master(status);
+
+    net->leader.is_stale = false;
+    net->leader.looked_ms = net->env->boot_ms(net->env);
+    net->leader.is_here = master == status->node_id && master != 0;
+    net->leader.address[0] = '\0';
+    if (master != 0 && !net->leader.is_here)
+        snprintf(net->leader.address, sizeof net->leader.address, "%s", hf_member_address(status, master, true));
+}
+
+/* ---- the cluster port ---------------------------------------------------------------------------- */
+
+/* What belongs to the connection stays: transactions and what is watched for them, news, fieldsets. So does a read that
+ * need not be the latest. */
+static bool may_go(const struct hf_net_conn *c, const struct hf_command *command)
+{
+    if (!c->client.is_cluster || c->txn != NULL || !hf_command_has_keys(command))
+        return false;
+    if (command->special != HF_SPECIAL_NONE)
+        return command->special == HF_SPECIAL_WATCH;
+    if ((command->flags & HF_CMD_READ) != 0)
+        return (command->flags & HF_CMD_NOGATE) == 0 && c->client.read_level == HF_READ_LINEARIZABLE;
+    return (command->flags & HF_CMD_WRITE) != 0;
+}
+
+bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
+{
+    struct hf_net *net = c->net;
+    uint32_t at = 0;
+
+    if (!may_go(c, command))
+        return false;
+    if (net->leader.is_stale ||
+        (!net->leader.is_here && net->env->boot_ms(net->env) - net->leader.looked_ms >= AWAY_LOOK_MS))
+        look(net);
+    return !net->leader.is_here && hf_command_next_key(command, args, &at); /* EVAL may have none */
+}
+
+void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
+                      struct hf_reply *out)
+{
+    struct hf_host_port leader;
+    uint32_t at = 0;
+
+    if (!hf_host_port_split(c->net->leader.address, &leader))
+        hf_reply_error(out, HF_ERR_CLUSTER_DOWN);
+    else if (hf_command_next_key(command, args, &at)) /* IPv6 without brackets: clients split at the last colon */
+        hf_reply_errorf(out, "MOVED %u %.*s:%d", hf_key_slot(args->at[at]), (int)leader.host.len,
+                        (const char *)leader.host.ptr, leader.port);
+}
+
+/* ---- Sentinel ------------------------------------------------------------------------------------ */
+
+static void deliver(struct hf_net *net, const char *channel, struct hf_buf *text)
+{
+    hf_net_deliver(net, hf_slice_str(channel), hf_buf_slice(text), false);
+    text->len = 0;
+}
+
+static void put_address(struct hf_buf *text, const char *address)
+{
+    struct hf_host_port at;
+
+    (void)hf_host_port_split(address, &at);
+    hf_buf_printf(text, " %.*s %d", (int)at.host.len, (const char *)at.host.ptr, at.port);
+}
+
+/* As a Sentinel does after a failover: the new master, and each of its replicas. Some clients listen to the one, some
+ * to the others. */
+static void tell(struct hf_net *net, const struct hf_node_status *status, uint64_t leader, const char *address)
+{
+    struct hf_buf text = {0};
+
+    hf_buf_printf(&text, "%s", status->sentinel_name);
+    put_address(&text, net->leader.told);
+    put_address(&text, address);
+    deliver(net, "+switch-master", &text);
+    for (uint32_t i = 0; i <= status->n_peers; i++) {
+        bool is_self = i == status->n_peers;
+        const char *replica = is_self ? status->client_address : status->peers[i].client_address;
+
+        if ((is_self ? status->node_id : status->peers[i].id) == leader || replica[0] == '\0' ||
+            (!is_self && !hf_member_answers(&status->peers[i])))
+            continue;
+        hf_buf_printf(&text, "slave %s", replica);
+        put_address(&text, replica);
+        hf_buf_printf(&text, " @ %s", status->sentinel_name);
+        put_address(&text, address);
+        deliver(net, "+slave", &text);
+    }
+    hf_buf_free(&text);
+}
+
+/* A new cluster is at level 1 until its members have met; their own levels show then whether one is old. */
+static bool has_old_member(const struct hf_node_status *status)
+{
+    bool is_old = status->level > 1 && status->level < HF_LEVEL_LARGE_WORDS;
+
+    for (uint32_t i = 0; i < status->n_peers; i++)
+        is_old |= status->peers[i].level != 0 && status->peers[i].level < HF_LEVEL_LARGE_WORDS;
+    return is_old;
+}
+
+void hf_net_leader_look(struct hf_net *net)
+{
+    const struct hf_node_status *status = net->ops.status(net->ops.data);
+    uint64_t leader = hf_near_leader(status);
+    const char *address = leader != 0 ? hf_member_address(status, leader, false) : "";
+
+    net->leader.is_stale = true;
+    net->leader.may_be_old = has_old_member(status);
+    if (leader != 0)
+        net->leader.lost_ms = 0;
+    else if (net->leader.lost_ms == 0)
+        net->leader.lost_ms = net->env->boot_ms(net->env);
+    if (address[0] == '\0' || strcmp(address, net->leader.told) == 0)
+        return;
+    if (net->leader.told[0] != '\0')
+        tell(net, status, leader, address);
+    snprintf(net->leader.told, sizeof net->leader.told, "%s", address);
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    hf_net_leader_look(timer->data);
+}
+
+void hf_net_leader_open(struct hf_net *net)
+{
+    net->leader.is_stale = true;
+    net->leader.timer = (struct hf_timer){.data = net, .cb = on_timer};
+}
+
+/* It comes from inside of what decides who leads: what follows has to wait. */
+void hf_net_leader_changed(struct hf_net *net)
+{
+    net->leader.is_stale = true;
+    if (!net->is_closing)
+        net->env->timer_start(net->env, &net->leader.timer, 0);
+}

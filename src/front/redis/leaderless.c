@@ -1,0 +1,95 @@
+/* leaderless.c: a node that has had no leader for no-leader-disconnect closes the connections that need one.
+ *
+ * The other nodes may have a leader that this one cannot reach. Clients of Sentinel and load balancers look for another
+ * node only when a connection ends; NOLEADER means nothing to them.
+ *
+ * A connection with commands in flight is closed after the first of them has failed, and after all replies that it is
+ * owed. An idle or blocked one is closed at once. */
+#include "redis/internal.h"
+
+#include "base/log.h"
+#include "base/util.h"
+
+#include <inttypes.h>
+
+static bool is_overdue(const struct hf_net *net, uint64_t since_ms, uint64_t now_ms)
+{
+    uint64_t limit_ms = net->config.no_leader_disconnect_ms;
+
+    return limit_ms != 0 && net->leader.lost_ms != 0 && now_ms - since_ms >= limit_ms;
+}
+
+static bool is_for_operators(const struct hf_command *command)
+{
+    return (command->flags & (HF_CMD_OPERATE | HF_CMD_ADMIN)) != 0;
+}
+
+void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req *req)
+{
+    const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
+
+    if (is_for_operators(command) || c->is_of_page)
+        c->needs_leader = false;
+    else if ((req->command->flags & HF_CMD_NOGATE) == 0)
+        c->needs_leader = (req->command->flags & HF_CMD_WRITE) != 0 || req->level == HF_READ_LINEARIZABLE;
+}
+
+static void dismiss(struct hf_net_conn *c)
+{
+    c->client.close_after_reply = true;
+    hf_net_conn_mark(c);
+    c->net->leader.n_closed++;
+}
+
+void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text)
+{
+    struct hf_net *net = c->net;
+
+    if (!c->needs_leader || c->client.close_after_reply ||
+        !is_overdue(net, net->leader.lost_ms, net->env->boot_ms(net->env)))
+        return;
+    if (hf_glob_match(hf_slice_str("NOLEADER *"), text, false) || hf_glob_match(hf_slice_str("UNKNOWN *"), text, false))
+        dismiss(c);
+}
+
+/* Messages come through the log, except those of a Sentinel. */
+static bool misses_messages(const struct hf_net_conn *c)
+{
+    static const char *const channels[] = {"+switch-master", "+slave"};
+
+    for (const struct hf_net_subscription *s = c->subscriptions; s != NULL; s = s->next) {
+        struct hf_slice name = hf_net_topic_name(s->topic);
+
+        for (size_t i = 0; i < sizeof channels / sizeof channels[0]; i++)
+            if (s->topic->kind == HF_SUBSCRIPTION_PATTERN ? hf_glob_match(name, hf_slice_str(channels[i]), false)
+                                                          : hf_slice_eq(name, hf_slice_str(channels[i])))
+                return false;
+    }
+    return c->subscriptions != NULL && !c->client.is_sentinel;
+}
+
+static void look_at(struct hf_net_conn *c, uint64_t now_ms)
+{
+    /* A client that has just connected again gets the whole time, so that it does not reconnect every second. */
+    if (c->client.close_after_reply || !is_overdue(c->net, c->client.connected_ms, now_ms))
+        return;
+    if (c->in_flight == 0) {
+        if (c->needs_leader || misses_messages(c))
+            dismiss(c);
+    } else if (c->needs_leader && hf_lane_is_blocked(c->lane)) {
+        dismiss(c);
+        (void)hf_lane_unblock(c->lane, HF_UNBLOCK_TIMEOUT);
+    }
+}
+
+void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms)
+{
+    if (is_overdue(net, net->leader.lost_ms, now_ms))
+        for (struct hf_net_conn *c = net->first; c != NULL; c = c->next)
+            look_at(c, now_ms);
+    if (net->leader.n_closed == 0)
+        return;
+    HF_LOG_WARN("net", "clients closed: this node has no leader (no-leader-disconnect)", "clients=%" PRIu32,
+                net->leader.n_closed);
+    net->leader.n_closed = 0;
+}

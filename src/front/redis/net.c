@@ -1,0 +1,500 @@
+/* net.c: the client listener: opening and closing, the limit on clients, idle clients, and what LOCAL commands may
+ * ask (the node's answers, plus the list of clients, which is net's own). First on a command's walk. */
+#include "redis/internal.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+#define TICK_MS 1000
+
+/* ---- what LOCAL commands may ask ----------------------------------------------------------------- */
+
+/* The node's functions are called with the node's data; ours stand in front only to add
+ * `clients` and the slow log. */
+static const struct hf_local_ops *node_ops(void *data)
+{
+    return ((struct hf_net_local_data *)data)->node;
+}
+
+static void local_clients(void *data, bool (*cb)(void *arg, struct hf_client *client), void *arg)
+{
+    struct hf_net *net = ((struct hf_net_local_data *)data)->net;
+
+    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
+        bool more;
+
+        c->client.query_bytes = c->in.len;
+        c->client.output_bytes = hf_net_conn_unread(c);
+        c->client.is_blocked = c->lane != NULL && hf_lane_is_blocked(c->lane);
+        more = cb(arg, &c->client);
+        if (c->client.killed || c->client.close_after_reply)
+            hf_net_conn_mark(c);
+        if (!more)
+            break;
+    }
+}
+
+static const struct hf_node_status *local_status(void *data)
+{
+    return node_ops(data)->status(node_ops(data)->data);
+}
+
+static void local_config_get(void *data, struct hf_slice pattern,
+                             void (*cb)(void *arg, const char *name, const char *value), void *arg)
+{
+    node_ops(data)->config_get(node_ops(data)->data, pattern, cb, arg);
+}
+
+static void local_config_resetstat(void *data)
+{
+    node_ops(data)->config_resetstat(node_ops(data)->data);
+}
+
+static bool local_auth(void *data, struct hf_slice user, struct hf_slice password)
+{
+    return node_ops(data)->auth(node_ops(data)->data, user, password);
+}
+
+static bool local_auth_required(void *data)
+{
+    return hf_net_needs_login(((struct hf_net_local_data *)data)->net);
+}
+
+static bool local_login(void *data, struct hf_client *client, struct hf_slice user, struct hf_slice password)
+{
+    return hf_net_login(((struct hf_net_local_data *)data)->net, client, user, password);
+}
+
+static bool local_has_user(void *data, struct hf_slice name)
+{
+    const struct hf_net *net = ((struct hf_net_local_data *)data)->net;
+
+    return net->config.rights ? hf_rights_find(net->config.rights, name) != NULL
+                              : hf_slice_eq(name, hf_slice_str("default"));
+}
+
+static void local_shutdown(void *data)
+{
+    node_ops(data)->shutdown(node_ops(data)->data);
+}
+
+static uint32_t local_replicas_in_sync(void *data)
+{
+    return node_ops(data)->replicas_in_sync(node_ops(data)->data);
+}
+
+static int64_t local_wall_ms(void *data)
+{
+    return node_ops(data)->wall_ms(node_ops(data)->data);
+}
+
+static uint64_t local_wall_us(void *data)
+{
+    return node_ops(data)->wall_us(node_ops(data)->data);
+}
+
+static bool local_debug_allowed(void *data)
+{
+    return node_ops(data)->debug_allowed(node_ops(data)->data);
+}
+
+static void local_slow_commands(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg)
+{
+    hf_net_slowlog_visit(((struct hf_net_local_data *)data)->net, cb, arg);
+}
+
+static void local_forget_slow(void *data)
+{
+    hf_net_slowlog_clear(((struct hf_net_local_data *)data)->net);
+}
+
+static void local_history(void *data, uint32_t seconds, struct hf_reply *out)
+{
+    if (node_ops(data)->history != NULL)
+        node_ops(data)->history(node_ops(data)->data, seconds, out);
+    else
+        hf_reply_error(out, "ERR this node keeps no history");
+}
+
+static struct hf_net *net_of(void *data)
+{
+    return ((struct hf_net_local_data *)data)->net;
+}
+
+static void local_refused(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg)
+{
+    hf_net_refused_visit(net_of(data), cb, arg);
+}
+
+static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
+{
+    hf_net_hot_tell(net_of(data), n_max, out);
+}
+
+static void local_forget_refused(void *data)
+{
+    hf_net_refused_clear(net_of(data));
+}
+
+static bool local_subscribe(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
+{
+    return hf_net_subscribe(net_of(data), client, kind, name);
+}
+
+static void local_unsubscribe(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
+{
+    hf_net_unsubscribe(net_of(data), client, kind, name);
+}
+
+static void local_subscriptions(void *data, struct hf_client *client, enum hf_subscription kind,
+                                void (*cb)(void *arg, struct hf_slice name), void *arg)
+{
+    (void)data;
+    hf_net_subscriptions_visit(client, kind, cb, arg);
+}
+
+static uint64_t local_subscribers(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name)
+{
+    return hf_net_subscribers(net_of(data), is_own, kind, name);
+}
+
+static void local_channels(void *data, bool is_own, enum hf_subscription kind,
+                           void (*cb)(void *arg, struct hf_slice name), void *arg)
+{
+    hf_net_channels_visit(net_of(data), is_own, kind, cb, arg);
+}
+
+static bool local_unblock(void *data, uint64_t client_id, bool is_error)
+{
+    struct hf_net_conn *c = net_of(data)->first;
+
+    while (c != NULL && c->client.id != client_id)
+        c = c->next;
+    return c != NULL && c->lane != NULL && hf_lane_unblock(c->lane, is_error ? HF_UNBLOCK_ERROR : HF_UNBLOCK_TIMEOUT);
+}
+
+static void local_track(void *data, struct hf_client *client, const struct hf_tracking *how,
+                        const struct hf_args *prefixes)
+{
+    hf_net_track(net_of(data), client, how, prefixes);
+}
+
+static void local_tracked_prefixes(void *data, struct hf_client *client, void (*cb)(void *arg, struct hf_slice prefix),
+                                   void *arg)
+{
+    (void)data;
+    hf_net_tracking_prefixes(client, cb, arg);
+}
+
+static const struct hf_local_ops forwarding_ops = {
+    .subscribe = local_subscribe,
+    .unsubscribe = local_unsubscribe,
+    .subscriptions = local_subscriptions,
+    .subscribers = local_subscribers,
+    .channels = local_channels,
+    .unblock = local_unblock,
+    .track = local_track,
+    .tracked_prefixes = local_tracked_prefixes,
+    .slow_commands = local_slow_commands,
+    .forget_slow = local_forget_slow,
+    .history = local_history,
+    .hot_keys = local_hot_keys,
+    .refused = local_refused,
+    .forget_refused = local_forget_refused,
+    .clients = local_clients,
+    .status = local_status,
+    .config_get = local_config_get,
+    .config_resetstat = local_config_resetstat,
+    .auth = local_auth,
+    .auth_required = local_auth_required,
+    .login = local_login,
+    .has_user = local_has_user,
+    .shutdown = local_shutdown,
+    .replicas_in_sync = local_replicas_in_sync,
+    .wall_ms = local_wall_ms,
+    .wall_us = local_wall_us,
+    .debug_allowed = local_debug_allowed,
+};
+
+/* By somebody whose connection another node has. */
+void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                  struct hf_reply *out)
+{
+    struct hf_net *net = data;
+    struct hf_client client = {.protocol = 3, .user = user, .authenticated = true, .fd = -1};
+    struct hf_local_ctx cx = {&client, &net->ops};
+
+    command->local(&cx, args, out);
+}
+
+/* ---- shared by the connections ------------------------------------------------------------------- */
+
+struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct hf_command *command)
+{
+    struct hf_command_stats *stats = &net->command_stats[command->id];
+
+    HF_ASSERT(command->id < hf_command_count());
+    if (stats->calls == NULL)
+        *stats = hf_command_stats(net->stats, command->id);
+    return stats;
+}
+
+struct hf_buf hf_net_take_buf(struct hf_net *net)
+{
+    struct hf_buf none = {NULL, 0, 0};
+
+    return net->n_spare != 0 ? net->spare[--net->n_spare] : none;
+}
+
+void hf_net_give_buf(struct hf_net *net, struct hf_buf *b)
+{
+    if (b->data == NULL)
+        return;
+    if (net->n_spare < HF_NET_SPARE_BUFS && b->cap <= HF_NET_SPARE_BUF_BYTES && !net->is_closing) {
+        b->len = 0;
+        net->spare[net->n_spare++] = *b;
+        memset(b, 0, sizeof *b);
+    } else {
+        hf_buf_free(b);
+    }
+}
+
+/* ---- life ---------------------------------------------------------------------------------------- */
+
+static void finish_close(struct hf_net *net)
+{
+    void (*done)(void *data) = net->done;
+    void *data = net->done_data;
+
+    HF_ASSERT(net->n_streams == 0);
+    HF_ASSERT(net->n_clients == 0);
+    net->env->unpost(net->env, &net->task);
+    net->env->timer_stop(net->env, &net->tick);
+    net->env->timer_stop(net->env, &net->next_turn);
+    net->env->timer_stop(net->env, &net->census_timer);
+    net->env->timer_stop(net->env, &net->leader.timer);
+    hf_net_reports_free(net);
+    hf_net_topics_free(net);
+    hf_net_tracking_free(net);
+    hf_net_slots_free_spare(net);
+    hf_net_slowlog_clear(net);
+    hf_net_refused_clear(net);
+    hf_free(net->hot);
+    while (net->n_spare != 0)
+        hf_buf_free(&net->spare[--net->n_spare]);
+    hf_free(net->command_stats);
+    hf_free((char *)net->config.address);
+    hf_free((char *)net->config.cluster_address);
+    hf_free(net);
+    if (done != NULL)
+        done(data);
+}
+
+void hf_net_stream_gone(struct hf_net *net)
+{
+    HF_ASSERT(net->n_streams > 0);
+    net->n_streams--;
+    if (net->is_closing && net->n_streams == 0)
+        net->env->post(net->env, &net->task);
+}
+
+static void on_task(struct hf_task *task)
+{
+    struct hf_net *net = task->data;
+
+    /* Who has more to do afterwards is on the list again, for the next turn. */
+    for (uint32_t n = net->n_dirty; n != 0 && net->dirty_first != NULL; n--)
+        hf_net_conn_attend(net->dirty_first);
+    if (net->tracking.news.len != 0)
+        hf_net_tracking_tell(net);
+    if (net->have_rights_changed)
+        hf_net_login_look(net);
+    if (net->is_closing && net->n_streams == 0)
+        finish_close(net);
+}
+
+static void on_next_turn(struct hf_timer *timer)
+{
+    struct hf_net *net = timer->data;
+
+    net->env->post(net->env, &net->task);
+}
+
+static void on_tick(struct hf_timer *timer)
+{
+    struct hf_net *net = timer->data;
+    uint64_t now_ms = net->env->boot_ms(net->env);
+    uint64_t commands = hf_counter_get(net->commands);
+
+    hf_gauge_set(net->commands_per_second, (int64_t)(commands - net->commands_at_tick));
+    hf_net_census_tick(net);
+    hf_net_reports_tick(net);
+    hf_net_watch_tick(net);
+    hf_net_tracking_tick(net);
+    hf_net_leader_look(net);
+    hf_net_leaderless_tick(net, now_ms);
+    hf_net_hot_tick(net, commands - net->commands_at_tick, now_ms);
+    net->commands_at_tick = commands;
+    hf_net_slowlog_look(net); /* a setting may have come from another node */
+    for (struct hf_net_conn *c = net->first, *next; c != NULL; c = next) {
+        next = c->next;
+        hf_net_conn_tick(c, now_ms);
+    }
+    net->env->timer_start(net->env, &net->tick, TICK_MS);
+}
+
+static void on_accept(void *data, struct hf_stream *s)
+{
+    hf_net_conn_accept(data, s, &(struct hf_net_arrival){0});
+}
+
+static void on_accept_cluster(void *data, struct hf_stream *s)
+{
+    hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_cluster = true});
+}
+
+static void on_accept_sentinel(void *data, struct hf_stream *s)
+{
+    hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_sentinel = true});
+}
+
+static const struct hf_listener_events listener_events = {on_accept}, cluster_listener_events = {on_accept_cluster},
+                                       sentinel_listener_events = {on_accept_sentinel};
+
+static void register_metrics(struct hf_net *net)
+{
+    struct hf_stats *st = net->stats;
+
+    net->connections = hf_stats_counter(st, HF_METRIC_CONNECTIONS, NULL, "Client connections accepted");
+    net->rejected = hf_stats_counter(st, HF_METRIC_REJECTED, NULL, "Client connections refused over the limit");
+    net->input_bytes = hf_stats_counter(st, HF_METRIC_INPUT_BYTES, NULL, "Bytes received from clients");
+    net->output_bytes = hf_stats_counter(st, HF_METRIC_OUTPUT_BYTES, NULL, "Bytes sent to clients");
+    net->commands_per_second = hf_stats_gauge(st, HF_METRIC_OPS, NULL, "Commands read in the last second");
+    net->connected = hf_stats_gauge(st, "connected_clients", NULL, "Client connections open now");
+    net->commands = hf_stats_counter(st, HF_METRIC_COMMANDS, NULL, "Commands read from clients");
+    net->errors = hf_stats_counter(st, HF_METRIC_ERRORS, NULL, "Replies to clients that were errors");
+    net->error_words = hf_error_stats(st);
+    net->output_limit = hf_stats_counter(st, "client_output_limit_disconnections_total", NULL,
+                                         "Clients closed because they did not read their replies");
+    net->protocol_errors =
+        hf_stats_counter(st, "protocol_errors_total", NULL, "Clients closed because they did not speak RESP");
+    net->foreign = hf_stats_counter(st, "foreign_protocol_disconnections_total", NULL,
+                                    "Clients closed because they spoke HTTP (POST, Host:)");
+    net->strangers_closed = hf_stats_counter(st, "unauthenticated_disconnections_total", NULL,
+                                             "Clients closed because they did not authenticate in time");
+}
+
+int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct hf_dispatcher *dispatcher,
+                struct hf_local_ops *ops, struct hf_stats *stats, struct hf_net **out)
+{
+    struct hf_net *net = hf_calloc(1, sizeof *net);
+    int rc = 0;
+
+    HF_ASSERT(config->pipeline_max > 0);
+    net->env = env;
+    net->config = *config;
+    net->config.address = hf_strdup(config->address);
+    net->config.cluster_address = hf_strdup(config->cluster_address ? config->cluster_address : "");
+    net->config.sentinel_address = NULL; /* not needed after this call */
+    net->dispatcher = dispatcher;
+    net->ops = forwarding_ops;
+    net->ops_data.node = ops;
+    net->ops_data.net = net;
+    net->ops.data = &net->ops_data;
+    hf_net_slowlog_look(net);
+    hf_net_hot_open(net, config->seed);
+    net->stats = stats;
+    net->task.data = net;
+    net->task.cb = on_task;
+    net->tick.data = net;
+    net->tick.cb = on_tick;
+    net->next_turn.data = net;
+    net->next_turn.cb = on_next_turn;
+    net->command_stats = hf_calloc((size_t)hf_command_count() + 1, sizeof *net->command_stats);
+    net->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
+    net->versions = hf_command_internal(hf_slice_str(HF_COMMAND_VERSIONS));
+    net->in = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
+    net->in_read = hf_command_internal(hf_slice_str(HF_COMMAND_IN_READ));
+    register_metrics(net);
+    if (net->config.address[0] != '\0')
+        rc = env->listen(env, net->config.address, &listener_events, net, &net->listener);
+    if (rc != 0)
+        goto free_net;
+    if (net->config.cluster_address[0] != '\0')
+        rc = env->listen(env, net->config.cluster_address, &cluster_listener_events, net, &net->cluster_listener);
+    if (rc == 0 && config->sentinel_address != NULL && config->sentinel_address[0] != '\0')
+        rc = env->listen(env, config->sentinel_address, &sentinel_listener_events, net, &net->sentinel_listener);
+    if (rc != 0)
+        goto close_listener;
+    hf_net_leader_open(net);
+    hf_net_census_open(net);
+    hf_net_reports_open(net);
+    hf_net_topics_open(net);
+    hf_net_tracking_open(net);
+    hf_net_login_open(net);
+    env->timer_start(env, &net->tick, TICK_MS);
+    *out = net;
+    return 0;
+
+close_listener:
+    hf_net_stop_accepting(net);
+free_net:
+    hf_free(net->hot);
+    hf_free(net->command_stats);
+    hf_free((char *)net->config.address);
+    hf_free((char *)net->config.cluster_address);
+    hf_free(net);
+    return rc;
+}
+
+void hf_net_take(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival)
+{
+    hf_net_conn_accept(net, s, arrival);
+}
+
+struct hf_net_config *hf_net_config_live(struct hf_net *net)
+{
+    return &net->config;
+}
+
+void hf_net_admit(struct hf_net *net)
+{
+    net->config.is_held = false;
+    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
+        /* Clients may have been admitted before, without a leader: who has logged in since then stays who it is. */
+        if (c->user == NULL || hf_rights_is_default(c->user))
+            hf_net_login_again(c);
+        hf_net_conn_mark(c);
+    }
+}
+
+void hf_net_stop_accepting(struct hf_net *net)
+{
+    if (net->listener != NULL)
+        net->env->listener_close(net->env, net->listener);
+    if (net->cluster_listener != NULL)
+        net->env->listener_close(net->env, net->cluster_listener);
+    if (net->sentinel_listener != NULL)
+        net->env->listener_close(net->env, net->sentinel_listener);
+    net->listener = net->cluster_listener = net->sentinel_listener = NULL;
+}
+
+void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
+{
+    HF_ASSERT(!net->is_closing);
+    hf_net_stop_accepting(net);
+    net->is_closing = true;
+    net->done = done;
+    net->done_data = data;
+    while (net->first != NULL)
+        hf_net_conn_close(net->first, true);
+    net->env->post(net->env, &net->task); /* done never comes from inside this call */
+}
+
+uint32_t hf_net_clients(const struct hf_net *net)
+{
+    return net->n_clients;
+}

@@ -1,0 +1,137 @@
+/* slowlog.c: the commands that took longest lately (SLOWLOG), as Redis keeps them, at the node that the client is
+ * connected to. The time is that from request to reply, so it has the waiting for other nodes in it. */
+#include "redis/internal.h"
+
+#include "base/mem.h"
+#include "base/util.h"
+
+#include <strings.h>
+
+/* As in Redis: what is left out is told in its place. */
+#define WORDS_MAX      32u
+#define WORD_BYTES_MAX 128u
+/* The setting may say more: each takes up to 4 KiB. */
+#define COMMANDS_MAX 100000u
+
+struct hf_net_slow {
+    struct hf_slow_command shown; /* its words and texts follow in this block */
+    struct hf_net_slow *older;
+};
+
+static void take_setting(void *data, const char *name, const char *value)
+{
+    struct hf_net_slowlog *log = data;
+    int64_t n;
+
+    if (!hf_parse_int64(hf_slice_str(value), &n))
+        return;
+    if (strcmp(name, "slowlog-log-slower-than") == 0)
+        log->slower_than_us = n;
+    else if (strcmp(name, "slowlog-max-len") == 0)
+        log->n_max = (uint32_t)(n < (int64_t)COMMANDS_MAX ? n : (int64_t)COMMANDS_MAX);
+}
+
+static void cut(struct hf_net_slowlog *log, uint32_t n_max)
+{
+    struct hf_net_slow **at = &log->newest;
+
+    for (uint32_t i = 0; i < n_max && *at; i++)
+        at = &(*at)->older;
+    while (*at) {
+        struct hf_net_slow *gone = *at;
+
+        *at = gone->older;
+        hf_free(gone);
+        log->n--;
+    }
+}
+
+void hf_net_slowlog_look(struct hf_net *net)
+{
+    net->ops.config_get(net->ops.data, hf_slice_str("slowlog-*"), take_setting, &net->slowlog);
+    cut(&net->slowlog, net->slowlog.n_max);
+}
+
+void hf_net_slowlog_clear(struct hf_net *net)
+{
+    cut(&net->slowlog, 0);
+}
+
+static bool has_word(struct hf_slice text, const char *word)
+{
+    size_t n = strlen(word);
+
+    for (size_t i = 0; i + n <= text.len; i++)
+        if (strncasecmp((const char *)text.ptr + i, word, n) == 0)
+            return true;
+    return false;
+}
+
+/* CONFIG SET of any password: the value stays out of it. And what ACL commands say of users, as in Redis. */
+static bool is_secret(const struct hf_args *words, uint32_t i)
+{
+    if (i >= 2 && hf_slice_is(words->at[0], "acl"))
+        return true;
+    return i >= 3 && i % 2 == 1 && words->at[0].len == 6 && has_word(words->at[0], "config") &&
+           (has_word(words->at[i - 1], "pass") || has_word(words->at[i - 1], "auth"));
+}
+
+static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i)
+{
+    struct hf_slice word = words->at[i];
+
+    if (i + 1 == WORDS_MAX && words->n > WORDS_MAX) {
+        hf_buf_printf(out, "... (%u more arguments)", words->n - WORDS_MAX + 1);
+    } else if (is_secret(words, i)) {
+        hf_buf_printf(out, "(redacted)");
+    } else if (word.len > WORD_BYTES_MAX) {
+        hf_buf_put(out, word.ptr, WORD_BYTES_MAX);
+        hf_buf_printf(out, "... (%zu more bytes)", word.len - WORD_BYTES_MAX);
+    } else {
+        hf_buf_put(out, word.ptr, word.len);
+    }
+}
+
+void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us)
+{
+    struct hf_net_slowlog *log = &c->net->slowlog;
+    uint32_t n = words->n < WORDS_MAX ? words->n : WORDS_MAX;
+    size_t end[WORDS_MAX + 2];
+    struct hf_buf text = {0};
+    struct hf_net_slow *slow;
+    const uint8_t *p;
+
+    if (log->slower_than_us < 0 || duration_us < (uint64_t)log->slower_than_us || log->n_max == 0)
+        return;
+    for (uint32_t i = 0; i < n; i++) {
+        put_word(&text, words, i);
+        end[i] = text.len;
+    }
+    hf_buf_printf(&text, "%s", c->client.addr);
+    end[n] = text.len;
+    hf_buf_printf(&text, "%s", c->client.name ? c->client.name : "");
+    end[n + 1] = text.len;
+    slow = hf_malloc(sizeof *slow + n * sizeof(struct hf_slice) + text.len);
+    slow->shown = (struct hf_slow_command){.id = log->next_id++,
+                                           .at_s = c->net->ops.wall_ms(c->net->ops.data) / 1000,
+                                           .duration_us = duration_us,
+                                           .words = {(struct hf_slice *)(void *)(slow + 1), n}};
+    p = (const uint8_t *)(slow->shown.words.at + n);
+    if (text.len != 0)
+        memcpy((void *)(uintptr_t)p, text.data, text.len);
+    for (uint32_t i = 0; i < n; i++)
+        slow->shown.words.at[i] = hf_slice(p + (i ? end[i - 1] : 0), end[i] - (i ? end[i - 1] : 0));
+    slow->shown.address = hf_slice(p + (n ? end[n - 1] : 0), end[n] - (n ? end[n - 1] : 0));
+    slow->shown.client_name = hf_slice(p + end[n], end[n + 1] - end[n]);
+    hf_buf_free(&text);
+    slow->older = log->newest;
+    log->newest = slow;
+    log->n++;
+    cut(log, log->n_max);
+}
+
+void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg)
+{
+    for (const struct hf_net_slow *s = net->slowlog.newest; s && cb(arg, &s->shown); s = s->older)
+        ;
+}

@@ -1,0 +1,348 @@
+/* watch.c: HF.WATCH: messages about changed keys. One message has all that an entry of the log has changed of what is
+ * watched, so a client that has read it can go on behind its index, at any node, and nothing is missing or told twice.
+ *
+ * Who watches is kept like who listens to a channel (subscribe.c); the name of the topic begins with the number of the
+ * database. */
+#include "redis/internal.h"
+
+#include "command/args.h"
+
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+#define CHANGES_KEPT_BYTES (256u << 10) /* of memory, between entries */
+
+/* ---- topics -------------------------------------------------------------------------------------- */
+
+static struct hf_net_length *find_length(struct hf_net *net, uint32_t len)
+{
+    for (uint32_t i = 0; i < net->watch.n_lengths; i++)
+        if (net->watch.lengths[i].len == len)
+            return &net->watch.lengths[i];
+    return NULL;
+}
+
+void hf_net_watch_topic_opened(struct hf_net *net, const struct hf_net_topic *t)
+{
+    struct hf_net_length *length;
+
+    net->watch.n_topics += !hf_subscription_is_told(t->kind);
+    if (t->kind != HF_SUBSCRIPTION_PREFIX)
+        return;
+    length = find_length(net, t->len);
+    if (length == NULL) {
+        net->watch.lengths = hf_realloc(net->watch.lengths, (net->watch.n_lengths + 1) * sizeof *length);
+        length = &net->watch.lengths[net->watch.n_lengths++];
+        *length = (struct hf_net_length){t->len, 0};
+    }
+    length->n_topics++;
+}
+
+void hf_net_watch_topic_freed(struct hf_net *net, const struct hf_net_topic *t)
+{
+    struct hf_net_length *length;
+
+    net->watch.n_topics -= !hf_subscription_is_told(t->kind);
+    if (t->kind != HF_SUBSCRIPTION_PREFIX)
+        return;
+    length = find_length(net, t->len);
+    if (--length->n_topics == 0)
+        *length = net->watch.lengths[--net->watch.n_lengths];
+}
+
+/* ---- messages ------------------------------------------------------------------------------------ */
+
+static void begin(struct hf_net_message *m, const struct hf_net_topic *t, uint64_t index)
+{
+    struct hf_slice name = hf_net_topic_name(t);
+
+    hf_reply_push(&m->push, 4);
+    hf_reply_bulk_str(&m->push, "hf.watch");
+    hf_reply_bulk(&m->push, hf_slice(name.ptr + 1, name.len - 1));
+    hf_reply_int(&m->push, (int64_t)index);
+    m->mark = hf_reply_begin(&m->push, HF_REPLY_ARRAY);
+    m->n = 0;
+}
+
+struct changed {
+    uint8_t database, type;
+    bool is_all;
+    struct hf_slice key;
+};
+
+static struct changed read_changed(struct hf_reader *in)
+{
+    struct changed c;
+
+    c.database = hf_read_u8(in);
+    c.type = hf_read_u8(in);
+    c.is_all = hf_read_u8(in) != 0;
+    c.key = hf_read_slice(in);
+    return c;
+}
+
+static void put(struct hf_net_message *m, const struct changed *c)
+{
+    hf_reply_array(&m->push, 2);
+    if (c->is_all) { /* whatever the client knows of the database is worth nothing */
+        hf_reply_null(&m->push);
+        hf_reply_null(&m->push);
+    } else {
+        hf_reply_bulk(&m->push, c->key);
+        hf_reply_bulk_str(&m->push, hf_type_name((enum hf_type)c->type));
+    }
+    m->n++;
+}
+
+static void send(const struct hf_net_message *m, struct hf_net_subscription *s, uint64_t index)
+{
+    hf_net_slot_push(s->conn, hf_buf_slice(&m->push.buf));
+    s->after = index;
+}
+
+static struct hf_slice name_topic(struct hf_buf *to, unsigned database, struct hf_slice key)
+{
+    to->len = 0;
+    hf_buf_put_u8(to, (uint8_t)database);
+    hf_buf_put(to, key.ptr, key.len);
+    return hf_buf_slice(to);
+}
+
+static bool is_about(const struct hf_net_topic *t, const struct changed *c)
+{
+    size_t len = t->len - 1;
+
+    if (t->name[0] != c->database)
+        return false;
+    return c->is_all || ((t->kind == HF_SUBSCRIPTION_PREFIX ? c->key.len >= len : c->key.len == len) &&
+                         memcmp(c->key.ptr, t->name + 1, len) == 0);
+}
+
+/* ---- what has happened before ---------------------------------------------------------------------- */
+
+struct catching_up {
+    struct hf_net_subscription *to;
+    struct hf_net_message message;
+};
+
+static void tell_past(void *data, uint64_t index, struct hf_slice changes)
+{
+    struct catching_up *u = data;
+    struct hf_reader in = hf_reader(changes);
+
+    u->message.n = 0;
+    u->message.push.buf.len = 0;
+    while (hf_reader_left(&in) != 0) {
+        struct changed c = read_changed(&in);
+
+        if (!is_about(u->to->topic, &c))
+            continue;
+        if (u->message.n == 0)
+            begin(&u->message, u->to->topic, index);
+        put(&u->message, &c);
+    }
+    if (u->message.n == 0)
+        return;
+    hf_reply_end(&u->message.push, u->message.mark, u->message.n);
+    send(&u->message, u->to, index);
+}
+
+void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s)
+{
+    struct catching_up u = {.to = s};
+
+    hf_net_history_visit(&net->history, s->after, tell_past, &u);
+    hf_reply_free(&u.message.push);
+}
+
+/* ---- what happens now ------------------------------------------------------------------------------ */
+
+struct telling {
+    struct hf_net *net;
+    const struct changed *change;
+};
+
+static void add_to(struct hf_net *net, struct hf_net_topic *t, const struct changed *c)
+{
+    if (t->message == NULL) {
+        t->message = hf_calloc(1, sizeof *t->message);
+        t->next_changed = net->watch.changed;
+        net->watch.changed = t;
+        begin(t->message, t, net->watch.index);
+    }
+    put(t->message, c);
+}
+
+static void add_to_any(void *data, struct hf_net_topic *t)
+{
+    const struct telling *telling = data;
+
+    if (!hf_subscription_is_told(t->kind) && is_about(t, telling->change))
+        add_to(telling->net, t, telling->change);
+}
+
+/* `name`: the number of the database, and the key behind it. */
+static void find_topics(struct hf_net *net, struct hf_slice name, const struct changed *c)
+{
+    struct hf_net_topic *t = hf_net_topic_find(net, HF_SUBSCRIPTION_KEY, name);
+
+    if (t != NULL)
+        add_to(net, t, c);
+    for (uint32_t i = 0; i < net->watch.n_lengths; i++) {
+        uint32_t len = net->watch.lengths[i].len;
+
+        t = len <= name.len ? hf_net_topic_find(net, HF_SUBSCRIPTION_PREFIX, hf_slice(name.ptr, len)) : NULL;
+        if (t != NULL)
+            add_to(net, t, c);
+    }
+}
+
+static void tell_all(struct hf_net *net)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&net->watch.changes));
+    struct hf_buf name = {0};
+    struct hf_net_topic *t;
+
+    while (hf_reader_left(&in) != 0) {
+        struct changed c = read_changed(&in);
+
+        if (c.is_all)
+            hf_net_topics_visit(net, add_to_any, &(struct telling){net, &c});
+        else
+            find_topics(net, name_topic(&name, c.database, c.key), &c);
+    }
+    hf_buf_free(&name);
+    while ((t = net->watch.changed) != NULL) {
+        net->watch.changed = t->next_changed;
+        hf_reply_end(&t->message->push, t->message->mark, t->message->n);
+        for (struct hf_net_subscription *s = t->first; s != NULL; s = s->behind)
+            if (s->after < net->watch.index) /* it has not seen this at another node */
+                send(t->message, s, net->watch.index);
+        hf_reply_free(&t->message->push);
+        hf_free(t->message);
+        t->message = NULL;
+    }
+}
+
+void hf_net_watch_flush(struct hf_net *net)
+{
+    if (net->watch.changes.len == 0)
+        return;
+    hf_net_history_add(&net->history, net->watch.index, hf_buf_slice(&net->watch.changes));
+    if (net->watch.n_topics != 0)
+        tell_all(net);
+    if (net->watch.changes.cap > CHANGES_KEPT_BYTES)
+        hf_buf_free(&net->watch.changes);
+    net->watch.changes.len = 0;
+    net->watch.last_change = 0;
+}
+
+void hf_net_watch_note(struct hf_net *net, const struct hf_feed_record *r)
+{
+    struct hf_buf *to = &net->watch.changes;
+    size_t at, before;
+
+    if (r->index != net->watch.index)
+        hf_net_watch_flush(net);
+    net->watch.index = r->index;
+    before = net->watch.last_change;
+    at = to->len;
+    hf_buf_put_u8(to, (uint8_t)r->change.database);
+    hf_buf_put_u8(to, (uint8_t)r->change.after);
+    hf_buf_put_u8(to, r->change.is_all);
+    hf_buf_put_slice(to, r->change.key);
+    /* A counter that clients raise at a time has changed, once. */
+    if (at != 0 && hf_slice_eq(hf_slice(to->data + before, at - before), hf_slice(to->data + at, to->len - at)))
+        to->len = at;
+    else
+        net->watch.last_change = at;
+}
+
+/* ---- those that hear nothing for long ---------------------------------------------------------------- */
+
+struct reminding {
+    struct hf_net *net;
+    uint64_t middle;
+};
+
+static void remind(void *data, struct hf_net_topic *t)
+{
+    const struct reminding *r = data;
+    struct hf_net_message message = {0};
+
+    if (hf_subscription_is_told(t->kind))
+        return;
+    begin(&message, t, r->net->watch.index);
+    for (struct hf_net_subscription *s = t->first; s != NULL; s = s->behind)
+        if (s->after < r->middle)
+            send(&message, s, r->net->watch.index);
+    hf_reply_free(&message.push);
+}
+
+void hf_net_watch_tick(struct hf_net *net)
+{
+    struct reminding r = {net, hf_net_history_middle(&net->history)};
+
+    if (net->history.has_dropped && net->watch.n_topics != 0)
+        hf_net_topics_visit(net, remind, &r);
+    net->history.has_dropped = false;
+}
+
+/* ---- the command --------------------------------------------------------------------------------- */
+
+/* The index that the answer names, as types/watch.c writes it; false: it is an error. */
+static bool read_index(struct hf_slice answer, uint64_t *index)
+{
+    struct hf_reader in = hf_reader(answer);
+    uint8_t tag = hf_read_u8(&in);
+
+    if (tag == HF_REPLY_ARRAY) {
+        (void)hf_read_u32(&in);
+        tag = hf_read_u8(&in);
+    }
+    *index = hf_read_u64(&in);
+    return tag == HF_REPLY_INT && !in.failed;
+}
+
+static struct hf_net_subscription *open_watch(struct hf_net_conn *c, const struct hf_args *words)
+{
+    enum hf_subscription kind = hf_arg_is(words, 2, "PREFIX") ? HF_SUBSCRIPTION_PREFIX : HF_SUBSCRIPTION_KEY;
+    struct hf_net_subscription *s;
+    struct hf_buf name = {0};
+
+    name_topic(&name, c->client.database, words->at[1]);
+    hf_net_unsubscribe(c->net, &c->client, kind, hf_buf_slice(&name));
+    s = hf_net_subscription_open(c, kind, hf_buf_slice(&name));
+    hf_buf_free(&name);
+    return s;
+}
+
+struct hf_net_subscription *hf_net_watch_open(struct hf_net_slot *slot)
+{
+    struct hf_net *net = slot->conn->net;
+    struct hf_reply *answer = &slot->req.reply;
+    struct hf_net_subscription *s = NULL;
+    struct hf_args words = hf_net_slot_words(slot);
+    uint64_t from;
+
+    if (!read_index(hf_buf_slice(&answer->buf), &from))
+        return NULL;
+    if (net->history.bytes_max != 0 && from >= net->history.after)
+        s = open_watch(slot->conn, &words);
+    if (s != NULL) {
+        s->after = from;
+        return s;
+    }
+    answer->buf.len = 0;
+    if (net->history.bytes_max == 0)
+        hf_reply_error(answer, "ERR this node does not watch keys: its setting watch-history is 0");
+    else if (from < net->history.after)
+        hf_reply_errorf(answer,
+                        "NOHISTORY this node has no changes from before index %" PRIu64
+                        " any more: ask another, or read the keys again (HF.WATCH with LIST)",
+                        net->history.after);
+    else
+        hf_reply_errorf(answer, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
+    return NULL;
+}

@@ -1,0 +1,149 @@
+/* Talks to the node that this page came from: login, commands and /status. src/front/ui/ui.h has the requests. */
+import { error_of } from './reply.js';
+
+const STORED = 'holdfast-login';
+/* Longer than a command waits for a new leader. */
+const PATIENCE_MS = 20000;
+/* The page shows nothing while it waits for a logout. */
+const LOGOUT_MS = 3000;
+
+/* why: "away": the node does not answer; "login": it does not know who asks (any more); "later": the cluster cannot
+ * answer just now; "refused": anything else. */
+export class Failure extends Error {
+    constructor(why, message) {
+        super(message);
+        this.why = why;
+    }
+}
+
+/* How long the connection of the console may be unused; the node ends it after 15 minutes. */
+const IDLE_MS = 300e3;
+
+/* {tokens, user, is_open: it took no password}, or null. Lives as long as the tab, also when that is loaded again. Each
+ * token has a connection of its own: "console", with a selected database and a transaction that last, and "page" for
+ * all else. */
+let login = JSON.parse(sessionStorage.getItem(STORED));
+
+/* Nobody has logged in or out in this tab yet. */
+export const is_new = () => sessionStorage.getItem(STORED) === null;
+
+function remember(fresh) {
+    login = fresh;
+    sessionStorage.setItem(STORED, JSON.stringify(fresh));
+    dispatchEvent(new Event('holdfast-login')); /* the frame of the page shows the form or hides it */
+}
+
+export const who = () => login?.user ?? null;
+
+async function ask(path, options, patience_ms = PATIENCE_MS) {
+    let response, text;
+
+    try {
+        response = await fetch(new URL(path, import.meta.url), {
+            ...options,
+            cache: 'no-store',
+            credentials: 'omit',
+            signal: patience_ms ? AbortSignal.timeout(patience_ms) : null,
+        });
+        text = await response.text();
+    } catch {
+        throw new Failure('away', 'The node does not answer.');
+    }
+    try {
+        return { status: response.status, body: text ? JSON.parse(text) : null };
+    } catch {
+        throw new Failure(
+            'refused',
+            `The node answered ${response.status} ${response.statusText}: ${text.slice(0, 200)}`,
+        );
+    }
+}
+
+function post(path, body, token, patience_ms) {
+    const headers = { 'Content-Type': 'application/json' };
+
+    if (token) headers.Authorization = `Bearer ${token}`;
+    return ask(path, { method: 'POST', headers, body: JSON.stringify(body) }, patience_ms);
+}
+
+/* What everybody may know; needs no login. */
+export async function status() {
+    const { status: code, body } = await ask('../status', {}, 5000);
+
+    if (code !== 200 || !body) throw new Failure('away', 'The node does not answer in time.');
+    return body;
+}
+
+/* Without arguments: as the user `default`, where that needs no password. */
+export async function log_in(user = 'default', password = '') {
+    const is_open = user === 'default' && password === '';
+    const tokens = {};
+    let name;
+
+    for (const connection of ['page', 'console']) {
+        const { status: code, body } = await post('login', is_open ? {} : { user, password });
+
+        if (code !== 200) {
+            remember(null);
+            throw new Failure('refused', body?.error ?? `The node answered ${code}.`);
+        }
+        tokens[connection] = body.token;
+        name = body.user;
+    }
+    remember({ tokens, user: name, is_open });
+}
+
+export async function log_out() {
+    const { tokens } = login;
+
+    remember(null);
+    await Promise.all(Object.values(tokens).map((token) => post('logout', {}, token, LOGOUT_MS)));
+}
+
+let used_ms = Date.now(); /* the connection of the console */
+
+/* Who looks at other views all day still finds the console as it was. */
+function keep_console() {
+    if (Date.now() - used_ms > IDLE_MS) {
+        used_ms = Date.now();
+        post('run', { commands: [['PING']] }, login.tokens.console).catch(() => {}); /* then it ends */
+    }
+}
+
+/* Runs commands, each an array of texts and numbers, in order; their replies are as src/front/ui/reply.h says. connection:
+ * "page" or "console". patience_ms 0: as long as it takes. */
+export async function run(commands, { connection = 'page', patience_ms } = {}) {
+    const told = { commands: commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))) };
+    const ask_node = () => post('run', told, login.tokens[connection], patience_ms);
+    let { status: code, body } = login ? await ask_node() : { status: 401 };
+
+    if (code === 401 && login?.is_open) {
+        /* the node has started anew */
+        await log_in();
+        if (connection === 'console')
+            throw new Failure('login', 'The connection had ended. There is a new one, in database 0.');
+        ({ status: code, body } = await ask_node());
+    }
+    if (code === 401) {
+        remember(null);
+        throw new Failure('login', 'Log in to go on.');
+    }
+    if (code === 503) throw new Failure('away', body?.error ?? 'The node is stopping.');
+    if (code !== 200) throw new Failure('refused', body?.error ?? `The node answered ${code}.`);
+    if (connection === 'console') used_ms = Date.now();
+    else keep_console();
+    return body.replies;
+}
+
+/* Errors of a read that go away by themselves, such as those while a leader is elected (docs/errors.md). */
+const LATER = /^(NOLEADER|UNKNOWN|OVERLOADED|LOADING|TIMEOUT)\b/;
+
+/* The same for commands that only read, in a database: fails when one of them should be tried again. */
+export async function read(database, commands) {
+    const [selected, ...replies] = await run([['SELECT', database], ...commands]);
+    const error = replies.map(error_of).find((e) => e && LATER.test(e));
+
+    if (error) throw new Failure('later', `${error} Trying again…`);
+    /* Who may not select one is always in the first. */
+    return error_of(selected) && Number(database) !== 0 ? commands.map(() => selected) : replies;
+}

@@ -1,0 +1,24 @@
+/* descriptors.c: see descriptors.h. */
+#include "server/descriptors.h"
+
+#include <sys/resource.h>
+
+uint64_t hf_descriptors_make_room(uint64_t clients)
+{
+    rlim_t want = clients + HF_DESCRIPTORS_RESERVED;
+    struct rlimit limit, higher;
+    uint64_t reserved, room;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want)
+        return clients;
+    /* Above the hard limit only with privileges. */
+    higher = (struct rlimit){want, limit.rlim_max > want ? limit.rlim_max : want};
+    if (setrlimit(RLIMIT_NOFILE, &higher) == 0)
+        return clients;
+    higher = (struct rlimit){limit.rlim_max, limit.rlim_max};
+    if (setrlimit(RLIMIT_NOFILE, &higher) == 0)
+        limit = higher;
+    reserved = limit.rlim_cur / 2 < HF_DESCRIPTORS_RESERVED ? limit.rlim_cur / 2 : HF_DESCRIPTORS_RESERVED;
+    room = limit.rlim_cur - reserved;
+    return room == 0 ? 1 : room < clients ? room : clients;
+}

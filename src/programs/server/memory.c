@@ -1,0 +1,82 @@
+/* memory.c: see memory.h. */
+#include "server/memory.h"
+
+#include <inttypes.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define MIB (UINT64_C(1) << 20)
+/* Rows get nothing of what the setting has beyond the first, up to the second. A value of 64 MiB is in memory two or
+ * three times on its way, and its chunks do not fit into the gaps of small rows. Evicting those gives no pages back. */
+#define WITHOUT_RESERVE_BYTES (1024 * MIB)
+#define RESERVE_BYTES         (256 * MIB)
+#define MAPPED_BYTES_MIN      (4 << 20)  /* above the usual entries, messages and pieces of redo files */
+#define UNTRIMMED_BYTES_MAX   (32 << 20) /* free at the end of a heap */
+
+/* Left to itself, glibc puts blocks of up to 32 MiB among the rows. Each leaves a gap that a few rows make too small
+ * for the next one: the pieces of redo files on a node that lags cost 240 MB that way. To set one threshold stops the
+ * other from adapting too. */
+void hf_memory_setup(void)
+{
+#ifdef M_MMAP_THRESHOLD
+    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
+    mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BYTES_MAX);
+#endif
+}
+
+uint64_t hf_memory_there(void)
+{
+    static const char *const limits[] = {"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"};
+    long pages = sysconf(_SC_PHYS_PAGES), page_bytes = sysconf(_SC_PAGESIZE);
+    uint64_t there = pages > 0 && page_bytes > 0 ? (uint64_t)pages * (uint64_t)page_bytes : 512 * MIB;
+
+    for (unsigned i = 0; i < 2; i++) {
+        FILE *f = fopen(limits[i], "re");
+        uint64_t limit;
+
+        if (f && fscanf(f, "%" SCNu64, &limit) == 1 && limit != 0 && limit < there) /* "max": there is none */
+            there = limit;
+        if (f)
+            fclose(f);
+    }
+    return there;
+}
+
+uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there)
+{
+    uint64_t share = there / 8, most = WITHOUT_RESERVE_BYTES + RESERVE_BYTES;
+
+    if (state_memory != 0)
+        return state_memory < MIB ? MIB : state_memory;
+    if (cache_bytes != 0 || dirty_bytes != 0)
+        return (cache_bytes ? cache_bytes : 32 * MIB) + (dirty_bytes ? dirty_bytes : 16 * MIB);
+    return share < 64 * MIB ? 64 * MIB : share > most ? most : share;
+}
+
+uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
+{
+    uint64_t beyond = state_memory > WITHOUT_RESERVE_BYTES ? state_memory - WITHOUT_RESERVE_BYTES : 0;
+    uint64_t bytes = state_memory - (beyond < RESERVE_BYTES ? beyond : RESERVE_BYTES);
+    uint64_t other = bytes / 10 * 3 + 2 * page_cache_bytes;
+
+    return other < bytes / 2 ? bytes - other : bytes / 2;
+}
+
+void hf_memory_resident(uint64_t *rss, uint64_t *peak)
+{
+    FILE *f = fopen("/proc/self/status", "re");
+    char line[256];
+    unsigned long long v;
+
+    *rss = *peak = 0;
+    if (!f)
+        return;
+    while (fgets(line, sizeof line, f)) {
+        if (sscanf(line, "VmRSS: %llu kB", &v) == 1)
+            *rss = v * 1024;
+        else if (sscanf(line, "VmHWM: %llu kB", &v) == 1)
+            *peak = v * 1024;
+    }
+    fclose(f);
+}

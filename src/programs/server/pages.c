@@ -1,0 +1,292 @@
+/* pages.c: see pages.h. */
+#include "server/pages.h"
+
+#include "audit/audit.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "local/route.h"
+#include "server/memory.h"
+#include "uv/uv_env.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <string.h>
+#include <time.h>
+
+/* How long a page waits for the loop. */
+#define PATIENCE_MS 2000u
+
+struct hf_pages {
+    struct hf_env *env;
+    struct hf_stats *stats;
+    struct hf_node_status *(*status)(void *data);
+    void *data;
+    struct hf_admin_ops ops;
+    bool is_stopping;    /* the loop thread's */
+    atomic_bool is_gone; /* the loop runs no more */
+};
+
+/* ---- HTTP: from its thread to the loop and back ------------------------------------------------------- */
+
+struct http_call {
+    struct hf_pages *pages;
+    bool (*fill)(struct hf_pages *p, struct hf_buf *out);
+    pthread_mutex_t lock;
+    pthread_cond_t done_cond;
+    bool is_done, is_abandoned, result;
+    struct hf_buf out;
+};
+
+static void free_call(struct http_call *call)
+{
+    pthread_mutex_destroy(&call->lock);
+    pthread_cond_destroy(&call->done_cond);
+    hf_buf_free(&call->out);
+    hf_free(call);
+}
+
+static void on_http_call(void *arg)
+{
+    struct http_call *call = arg;
+    bool is_abandoned;
+
+    pthread_mutex_lock(&call->lock);
+    is_abandoned = call->is_abandoned;
+    if (!is_abandoned) {
+        call->result = call->fill(call->pages, &call->out);
+        call->is_done = true;
+        pthread_cond_signal(&call->done_cond);
+    }
+    pthread_mutex_unlock(&call->lock);
+    if (is_abandoned)
+        free_call(call);
+}
+
+static bool ask_loop(struct hf_pages *p, bool (*fill)(struct hf_pages *p, struct hf_buf *out), struct hf_buf *out)
+{
+    struct http_call *call;
+    struct timespec until;
+    pthread_condattr_t attr;
+    bool result = false, is_done;
+    int rc = 0;
+
+    if (atomic_load(&p->is_gone))
+        return false;
+    call = hf_calloc(1, sizeof *call);
+    call->pages = p;
+    call->fill = fill;
+    pthread_mutex_init(&call->lock, NULL);
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&call->done_cond, &attr);
+    pthread_condattr_destroy(&attr);
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += PATIENCE_MS / 1000;
+    hf_uv_call(p->env, on_http_call, call);
+    pthread_mutex_lock(&call->lock);
+    while (!call->is_done && rc == 0)
+        rc = pthread_cond_timedwait(&call->done_cond, &call->lock, &until);
+    is_done = call->is_done;
+    if (is_done) {
+        result = call->result;
+        hf_buf_put(out, call->out.data, call->out.len);
+    } else {
+        call->is_abandoned = true; /* the loop frees it if it ever comes to it */
+    }
+    pthread_mutex_unlock(&call->lock);
+    if (is_done)
+        free_call(call);
+    return result;
+}
+
+static bool is_voter(const char *role)
+{
+    return strcmp(role, "voter") == 0;
+}
+
+static void count_members(struct hf_stats *stats, const struct hf_node_status *st)
+{
+    int64_t voters = is_voter(st->self_role);
+
+    hf_gauge_set(hf_stats_gauge(stats, "raft_is_voter", NULL, "1 if this node is a voter, else 0"), voters);
+    for (uint32_t i = 0; i < st->n_peers; i++)
+        voters += is_voter(st->peers[i].role);
+    hf_gauge_set(hf_stats_gauge(stats, "raft_voters", NULL, "Voters of the cluster, as this node knows it"), voters);
+    hf_gauge_set(
+        hf_stats_gauge(stats, "raft_members", NULL, "Voters and learners of the cluster, as this node knows it"),
+        (int64_t)st->n_peers + (*st->self_role != 0));
+}
+
+static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_counter *lost =
+        hf_stats_counter(p->stats, "log_lines_lost_total", NULL, "Log lines that could not be written in time");
+    struct hf_node_status *st = p->status(p->data); /* also brings gauges up to date */
+    uint64_t rss, peak;
+
+    hf_counter_add(lost, hf_log_lost() - hf_counter_get(lost));
+    hf_audit_count();
+    hf_memory_resident(&rss, &peak);
+    hf_gauge_set(hf_stats_gauge(p->stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
+                 (int64_t)rss);
+    count_members(p->stats, st);
+    hf_free(st);
+    hf_stats_prometheus(p->stats, out);
+    return true;
+}
+
+static void put_json_text(struct hf_buf *out, const char *text)
+{
+    hf_buf_put_u8(out, '"');
+    for (; *text; text++) {
+        if (*text == '"' || *text == '\\')
+            hf_buf_printf(out, "\\%c", *text);
+        else if ((unsigned char)*text < 0x20)
+            hf_buf_printf(out, "\\u%04x", (unsigned)*text);
+        else
+            hf_buf_put_u8(out, (uint8_t)*text);
+    }
+    hf_buf_put_u8(out, '"');
+}
+
+static bool fill_status(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_node_status *st = p->status(p->data);
+
+    hf_buf_printf(out, "{\"version\":\"" HF_VERSION "\",\"id\":%" PRIu64 ",\"cluster_id\":", st->node_id);
+    put_json_text(out, st->cluster_id);
+    hf_buf_printf(out,
+                  ",\"role\":\"%s\",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"first_index\":%" PRIu64
+                  ",\"last_index\":%" PRIu64 ",\"commit_index\":%" PRIu64 ",\"applied_index\":%" PRIu64
+                  ",\"durable_index\":%" PRIu64 ",\"snapshot_index\":%" PRIu64 ",\"clients\":%" PRIu64
+                  ",\"rss_bytes\":%" PRIu64 ",\"uptime_ms\":%" PRIu64 ",\"ready\":%s,\"problem\":",
+                  st->role, st->term, st->leader_id, st->first_index, st->last_index, st->commit_index,
+                  st->applied_index, st->durable_index, st->snapshot_index, st->connected_clients, st->rss_bytes,
+                  st->uptime_ms, st->is_ready ? "true" : "false");
+    put_json_text(out, st->problem);
+    hf_buf_printf(out, ",\"peers\":[");
+    for (uint32_t i = 0; i < st->n_peers; i++) {
+        const struct hf_node_peer_status *peer = &st->peers[i];
+
+        hf_buf_printf(out, "%s{\"id\":%" PRIu64 ",\"address\":", i ? "," : "", peer->id);
+        put_json_text(out, peer->address);
+        hf_buf_printf(out, ",\"client_address\":");
+        put_json_text(out, peer->client_address);
+        hf_buf_printf(out, ",\"role\":\"%s\",\"connected\":%s,\"match_index\":%" PRIu64 "}", peer->role,
+                      peer->is_connected ? "true" : "false", peer->match_index);
+    }
+    hf_buf_printf(out, "]}\n");
+    hf_free(st);
+    return true;
+}
+
+static void put_condition(const struct hf_pages *p, const struct hf_node_status *st, struct hf_buf *out)
+{
+    if (p->is_stopping)
+        hf_buf_printf(out, "the node is stopping");
+    else
+        hf_buf_printf(out, "%s%s%s", st->problem, *st->problem && *st->warning ? "; " : "", st->warning);
+}
+
+static bool fill_ready(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_node_status *st = p->status(p->data);
+    bool is_ready = st->is_ready && !p->is_stopping;
+
+    put_condition(p, st, out);
+    hf_free(st);
+    return is_ready;
+}
+
+/* For orchestrators, which stop the next node when this one is ready: a learner cannot take a voter's place in the
+ * majority. Low disk space does not count, because it affects all nodes together and deletes are the remedy. */
+static bool fill_ready_voter(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_node_status *st = p->status(p->data);
+    bool is_serving = st->is_serving && !p->is_stopping, has_vote = is_voter(st->self_role);
+
+    if (is_serving && !has_vote)
+        hf_buf_printf(out, "the node is not a voter");
+    else
+        put_condition(p, st, out);
+    hf_free(st);
+    return is_serving && has_vote;
+}
+
+static bool fill_leader(struct hf_pages *p, struct hf_buf *out)
+{
+    struct hf_node_status *st = p->status(p->data);
+    uint64_t leader = hf_near_leader(st);
+    bool leads = leader != 0 && leader == st->node_id && !p->is_stopping;
+
+    hf_buf_printf(out, "%s", leader != 0 ? hf_member_address(st, leader, false) : "no leader is known");
+    hf_free(st);
+    return leads;
+}
+
+static bool http_metrics(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_metrics, out);
+}
+
+static bool http_status(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_status, out);
+}
+
+static bool http_ready(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_ready, out);
+}
+
+static bool http_ready_voter(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_ready_voter, out);
+}
+
+static bool http_leads(void *data, struct hf_buf *out)
+{
+    return ask_loop(data, fill_leader, out);
+}
+
+/* ---- life --------------------------------------------------------------------------------------------- */
+
+struct hf_pages *hf_pages_open(struct hf_env *env, struct hf_stats *stats, struct hf_node_status *(*status)(void *data),
+                               void *data)
+{
+    struct hf_pages *p = hf_calloc(1, sizeof *p);
+
+    p->env = env;
+    p->stats = stats;
+    p->status = status;
+    p->data = data;
+    p->ops = (struct hf_admin_ops){.data = p,
+                                   .metrics = http_metrics,
+                                   .status_json = http_status,
+                                   .is_ready = http_ready,
+                                   .is_ready_voter = http_ready_voter,
+                                   .leads = http_leads};
+    return p;
+}
+
+const struct hf_admin_ops *hf_pages_ops(const struct hf_pages *p)
+{
+    return &p->ops;
+}
+
+void hf_pages_say_stopping(struct hf_pages *p)
+{
+    if (p != NULL)
+        p->is_stopping = true;
+}
+
+void hf_pages_stop(struct hf_pages *p)
+{
+    if (p != NULL)
+        atomic_store(&p->is_gone, true);
+}
+
+void hf_pages_close(struct hf_pages *p)
+{
+    hf_free(p);
+}

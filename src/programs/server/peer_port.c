@@ -1,0 +1,42 @@
+/* peer_port.c: see peer_port.h. */
+#include "server/peer_port.h"
+
+#include "base/address.h"
+#include "datadir/identity.h"
+
+#include <stdio.h>
+#include <string.h>
+
+const char *hf_peer_port_warning(const struct hf_config *c)
+{
+    if (hf_address_is_loopback(c->peer_listen))
+        return "";
+    if (strcmp(c->tls_replication, "yes") == 0)
+        return "";
+    if (!*c->peer_secret || strcmp(c->peer_auth, "none") == 0)
+        return "any host can join as a node: set peer-secret (docs/security.md)";
+    if (strcmp(c->peer_auth, "optional") == 0)
+        return "nodes without the secret are let in: end peer-auth optional";
+    return "";
+}
+
+int hf_peer_port_check(const struct hf_config *c, struct hf_fs *fs, char *why, size_t why_size)
+{
+    struct hf_identity id;
+    int rc;
+
+    if (strcmp(c->peer_auth, "required") != 0 || *c->join || !*hf_peer_port_warning(c))
+        return 0;
+    /* What is damaged or unfinished, the start itself tells. */
+    rc = hf_identity_load(fs, c->dir, &id, why, why_size);
+    if (rc != HF_E_NOENT && (rc != 0 || id.is_formed || id.is_joining))
+        return 0;
+    snprintf(why, why_size,
+             "other machines can reach %s (--peer-listen), and whoever does could join this new cluster as a node, "
+             "read its data and change it. Give all its nodes the same secret: --peer-secret-file FILE, where FILE is "
+             "made by openssl rand -hex 32; or certificates: --tls-replication yes. Or, if only its nodes can reach "
+             "that port, start them with --peer-auth "
+             "none",
+             c->peer_listen);
+    return HF_E_INVALID;
+}

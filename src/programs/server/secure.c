@@ -1,0 +1,555 @@
+/* secure.c: see secure.h.
+ *
+ * Certificates are read by a thread, as a trial: of the settings as they are, when the files may have changed, or as
+ * CONFIG SET wants them. A trial that was begun before other settings took effect means nothing any more. */
+#include "server/secure.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "redis/net.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LOOK_MS 60000u
+/* So long before its end a certificate is worth a warning, or a quarter of its life if that is shorter. */
+#define WARN_S (14 * 86400)
+
+enum {
+    CERT,
+    KEY,
+    KEY_PASS,
+    CLIENT_CERT,
+    CLIENT_KEY,
+    CLIENT_PASS,
+    CA_FILE,
+    CA_DIR,
+    AUTH,
+    PROTOCOLS,
+    CIPHERS,
+    SUITES,
+    PREFERS,
+    SESSIONS,
+    SIZE,
+    SECONDS_,
+    N_NAMES
+};
+static const char *const names_of[N_NAMES] = {
+    [CERT] = "tls-cert-file",
+    [KEY] = "tls-key-file",
+    [KEY_PASS] = "tls-key-file-pass",
+    [CLIENT_CERT] = "tls-client-cert-file",
+    [CLIENT_KEY] = "tls-client-key-file",
+    [CLIENT_PASS] = "tls-client-key-file-pass",
+    [CA_FILE] = "tls-ca-cert-file",
+    [CA_DIR] = "tls-ca-cert-dir",
+    [AUTH] = "tls-auth-clients",
+    [PROTOCOLS] = "tls-protocols",
+    [CIPHERS] = "tls-ciphers",
+    [SUITES] = "tls-ciphersuites",
+    [PREFERS] = "tls-prefer-server-ciphers",
+    [SESSIONS] = "tls-session-caching",
+    [SIZE] = "tls-session-cache-size",
+    [SECONDS_] = "tls-session-cache-timeout",
+};
+
+/* Clients may be asked for certificates of their own, HTTP is not, and other nodes must have one. */
+enum { CLIENTS, HTTP, NODES, N_CONTEXTS };
+
+enum { ORDINARY_PORT, CLUSTER_PORT, SENTINEL_PORT, N_PORTS };
+
+struct port {
+    struct hf_secure *secure;
+    struct hf_listener *listener;
+    struct hf_tls_door door;
+    bool is_cluster, is_sentinel;
+};
+
+struct hf_secure {
+    struct hf_env *env;
+    const struct hf_config *config;
+    struct hf_tls *tls; /* NULL: no port speaks TLS */
+    struct hf_tls_context *contexts[N_CONTEXTS];
+    struct port ports[N_PORTS];
+    struct hf_net *net;
+    struct hf_executor *executor;
+    struct hf_job job;
+    struct trial *trial; /* that the job is for */
+    bool looks_again;
+    uint64_t era; /* of the settings */
+    struct hf_timer timer;
+    char last_refusal[512]; /* that was logged */
+    char warning[80];
+    void (*on_http)(void *data, struct hf_tls_context *cx);
+    void *on_http_data;
+    void (*on_nodes)(void *data, struct hf_tls_context *cx);
+    void *on_nodes_data;
+    struct hf_counter *reloads, *refused;
+    struct hf_stats *stats;
+    struct hf_gauge *left_s[HF_TLS_N_DATED]; /* NULL until there is such a certificate */
+};
+
+/* ---- trials ------------------------------------------------------------------------------------------- */
+
+struct trial {
+    struct hf_secure *secure;
+    uint64_t era;
+    char *texts[N_NAMES];
+    int64_t now_s;
+    bool is_needed; /* without a certificate ports cannot work */
+    bool is_for_nodes;
+    struct hf_tls_context *contexts[N_CONTEXTS];
+    struct hf_tls_context *in_use; /* for clients, when it began; NULL = none */
+    char why[512];
+};
+
+static void take_text(void *arg, const char *name, const char *value)
+{
+    char **text = arg;
+
+    (void)name;
+    hf_free(*text);
+    *text = hf_strdup(value);
+}
+
+/* The settings, with these pairs over them. */
+static struct trial *trial_new(const struct hf_config *config, const struct hf_slice *names,
+                               const struct hf_slice *values, uint32_t n)
+{
+    struct trial *t = hf_calloc(1, sizeof *t);
+
+    for (int i = 0; i < N_NAMES; i++) {
+        hf_config_get(config, hf_slice_str(names_of[i]), take_text, &t->texts[i]);
+        for (uint32_t k = 0; k < n; k++) {
+            if (hf_slice_is(names[k], names_of[i])) {
+                hf_free(t->texts[i]);
+                t->texts[i] = hf_asprintf("%.*s", (int)values[k].len, (const char *)values[k].ptr);
+            }
+        }
+    }
+    t->is_needed = hf_config_wants_tls(config);
+    t->is_for_nodes = strcmp(config->tls_replication, "no") != 0;
+    return t;
+}
+
+static void trial_free(struct trial *t)
+{
+    for (int i = 0; i < N_NAMES; i++)
+        hf_free(t->texts[i]);
+    for (int i = 0; i < N_CONTEXTS; i++)
+        hf_tls_context_drop(t->contexts[i]);
+    hf_tls_context_drop(t->in_use);
+    hf_free(t);
+}
+
+static bool is_yes(const char *text)
+{
+    return strcasecmp(text, "yes") == 0;
+}
+
+static bool make_contexts(struct trial *t)
+{
+    char *const *texts = t->texts;
+    bool has_authorities = *texts[CA_FILE] || *texts[CA_DIR];
+    struct hf_tls_settings s = {.cert_file = texts[CERT],
+                                .key_file = texts[KEY],
+                                .key_pass = texts[KEY_PASS],
+                                .client_cert_file = texts[CLIENT_CERT],
+                                .client_key_file = texts[CLIENT_KEY],
+                                .client_key_pass = texts[CLIENT_PASS],
+                                .ca_file = texts[CA_FILE],
+                                .ca_dir = texts[CA_DIR],
+                                .asking = strcasecmp(texts[AUTH], "optional") == 0 ? HF_TLS_ASKS
+                                          : strcasecmp(texts[AUTH], "no") == 0     ? HF_TLS_ASKS_NOT
+                                                                                   : HF_TLS_REQUIRES,
+                                .protocols = texts[PROTOCOLS],
+                                .ciphers = texts[CIPHERS],
+                                .ciphersuites = texts[SUITES],
+                                .prefers_own_ciphers = is_yes(texts[PREFERS]),
+                                .keeps_no_sessions = !is_yes(texts[SESSIONS]),
+                                .sessions_max = strtoull(texts[SIZE], NULL, 10),
+                                .session_s = strtoull(texts[SECONDS_], NULL, 10),
+                                .now_s = t->now_s,
+                                .replaces = t->in_use};
+
+    for (int i = 0; i < N_CONTEXTS; i++) {
+        hf_tls_context_drop(t->contexts[i]);
+        t->contexts[i] = NULL;
+    }
+    if (!t->is_needed && (!*texts[CERT] || !*texts[KEY])) /* one comes after the other */
+        return true;
+    if (!*texts[CERT] || !*texts[KEY]) {
+        snprintf(t->why, sizeof t->why, "TLS needs the node's certificate and its key: tls-cert-file and tls-key-file");
+        return false;
+    }
+    if (s.asking != HF_TLS_ASKS_NOT && !has_authorities) {
+        snprintf(t->why, sizeof t->why,
+                 "tls-auth-clients %s needs the authorities that sign the certificates of clients: tls-ca-cert-file or "
+                 "tls-ca-cert-dir",
+                 texts[AUTH]);
+        return false;
+    }
+    if (hf_tls_context_new(&s, &t->contexts[CLIENTS], t->why, sizeof t->why) < 0)
+        return false;
+    s.asking = HF_TLS_ASKS_NOT;
+    if (hf_tls_context_new(&s, &t->contexts[HTTP], t->why, sizeof t->why) < 0)
+        return false;
+    s.asking = HF_TLS_REQUIRES;
+    s.keeps_no_sessions = true;
+    if (t->is_for_nodes && !has_authorities) {
+        snprintf(t->why, sizeof t->why,
+                 "tls-replication needs the authorities that sign the certificates of nodes: tls-ca-cert-file or "
+                 "tls-ca-cert-dir");
+        return false;
+    }
+    return !t->is_for_nodes || hf_tls_context_new(&s, &t->contexts[NODES], t->why, sizeof t->why) == 0;
+}
+
+bool hf_secure_check(const struct hf_config *config, int64_t now_s, char *why, size_t why_size)
+{
+    struct trial *t = trial_new(config, NULL, NULL, 0);
+    bool ok;
+
+    t->now_s = now_s;
+    ok = make_contexts(t);
+    if (!ok)
+        snprintf(why, why_size, "%s", t->why);
+    trial_free(t);
+    return ok;
+}
+
+/* ---- the certificate in use --------------------------------------------------------------------------- */
+
+static int64_t left_s(const struct hf_secure *s, enum hf_tls_dated which)
+{
+    return hf_tls_context_validity(s->contexts[CLIENTS], which).ends_s - s->env->wall_ms(s->env) / 1000;
+}
+
+static void count_left(struct hf_secure *s)
+{
+    static const char *const labels[] = {
+        [HF_TLS_OWN] = "certificate=\"node\"", [HF_TLS_AUTHORITY] = "certificate=\"authority\""};
+
+    for (enum hf_tls_dated i = 0; i < HF_TLS_N_DATED; i++) {
+        if (s->left_s[i] == NULL && hf_tls_context_validity(s->contexts[CLIENTS], i).ends_s != INT64_MAX)
+            s->left_s[i] = hf_stats_gauge(s->stats, "tls_certificate_left_seconds", labels[i],
+                                          "Time until the certificate expires, to the minute");
+        if (s->left_s[i] != NULL)
+            hf_gauge_set(s->left_s[i], left_s(s, i));
+    }
+}
+
+/* Of the certificates that are near their end, names the one that expires first. */
+const char *hf_secure_warning(struct hf_secure *s)
+{
+    int64_t least = WARN_S;
+
+    s->warning[0] = 0;
+    for (enum hf_tls_dated i = 0; s->contexts[CLIENTS] != NULL && i < HF_TLS_N_DATED; i++) {
+        struct hf_tls_validity v = hf_tls_context_validity(s->contexts[CLIENTS], i);
+        const char *what = i == HF_TLS_OWN ? "the TLS certificate" : "a TLS certificate authority";
+        int64_t left = left_s(s, i);
+
+        if (left > least || (left > 0 && left >= (v.ends_s - v.begins_s) / 4))
+            continue;
+        least = left;
+        if (left <= 0)
+            snprintf(s->warning, sizeof s->warning, "%s has expired", what);
+        else
+            snprintf(s->warning, sizeof s->warning, "%s expires in %" PRId64 " %s", what,
+                     left >= 2 * 86400 ? left / 86400 : left / 3600, left >= 2 * 86400 ? "days" : "hours");
+    }
+    return s->warning;
+}
+
+/* The files are as they were. */
+static bool is_old(const struct trial *t)
+{
+    return hf_slice_eq(hf_tls_context_digest(t->contexts[CLIENTS]), hf_tls_context_digest(t->in_use));
+}
+
+/* From now on for everybody who connects. */
+static void use(struct hf_secure *s, struct trial *t)
+{
+    for (int i = 0; i < N_CONTEXTS; i++) {
+        hf_tls_context_drop(s->contexts[i]);
+        s->contexts[i] = t->contexts[i];
+        t->contexts[i] = NULL;
+    }
+    for (int i = 0; i < N_PORTS; i++)
+        s->ports[i].door.context = s->contexts[CLIENTS];
+    s->last_refusal[0] = 0;
+    count_left(s);
+    if (*hf_tls_context_warning(s->contexts[CLIENTS]))
+        HF_LOG_WARN("tls", "a certificate file is irregular, but can be used", "warning=\"%s\"",
+                    hf_tls_context_warning(s->contexts[CLIENTS]));
+    if (*hf_secure_warning(s))
+        HF_LOG_WARN("tls", "the certificate needs to be renewed", "warning=\"%s\"", s->warning);
+    if (s->on_http != NULL)
+        s->on_http(s->on_http_data, s->contexts[HTTP]);
+    if (s->on_nodes != NULL && s->contexts[NODES] != NULL)
+        s->on_nodes(s->on_nodes_data, s->contexts[NODES]);
+}
+
+/* ---- files that change -------------------------------------------------------------------------------- */
+
+/* A certificate that has expired is told when it comes anew, not when it has become so. */
+static void run_look(struct hf_job *job)
+{
+    struct trial *t = ((struct hf_secure *)job->data)->trial;
+    int64_t now_s = t->now_s;
+
+    t->now_s = 0;
+    if (make_contexts(t) && !is_old(t)) {
+        t->now_s = now_s;
+        (void)make_contexts(t);
+    }
+}
+
+static void on_looked(struct hf_job *job)
+{
+    struct hf_secure *s = job->data;
+    struct trial *t = s->trial;
+
+    s->trial = NULL;
+    if (t->era != s->era) {
+        s->looks_again = true;
+    } else if (t->why[0] != 0) {
+        hf_counter_add(s->refused, 1);
+        if (strcmp(t->why, s->last_refusal) != 0)
+            HF_LOG_WARN("tls", "the certificate was not renewed: the one in use stays", "reason=\"%s\"", t->why);
+        snprintf(s->last_refusal, sizeof s->last_refusal, "%s", t->why);
+    } else if (!is_old(t)) {
+        use(s, t);
+        hf_counter_add(s->reloads, 1);
+        HF_LOG_INFO("tls", "a new certificate is in use", "left_s=%" PRId64, left_s(s, HF_TLS_OWN));
+    }
+    trial_free(t);
+    if (s->looks_again)
+        hf_secure_look(s);
+}
+
+void hf_secure_look(struct hf_secure *s)
+{
+    if (s == NULL || s->tls == NULL)
+        return;
+    s->looks_again = s->trial != NULL;
+    if (s->looks_again)
+        return;
+    s->trial = trial_new(s->config, NULL, NULL, 0);
+    s->trial->era = s->era;
+    s->trial->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
+    s->trial->now_s = s->env->wall_ms(s->env) / 1000;
+    s->env->executor_submit(s->env, s->executor, &s->job);
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    struct hf_secure *s = timer->data;
+
+    count_left(s);
+    hf_secure_look(s);
+    s->env->timer_start(s->env, timer, LOOK_MS);
+}
+
+/* ---- CONFIG SET --------------------------------------------------------------------------------------- */
+
+static void *begin_trial(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n)
+{
+    struct hf_secure *s = data;
+    struct trial *t;
+    bool is_ours = false;
+
+    for (uint32_t i = 0; i < n; i++)
+        for (int k = 0; k < N_NAMES; k++)
+            is_ours = is_ours || hf_slice_is(names[i], names_of[k]);
+    if (!is_ours)
+        return NULL;
+    t = trial_new(s->config, names, values, n);
+    t->secure = s;
+    if (s->contexts[CLIENTS] != NULL)
+        t->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
+    t->now_s = s->env->wall_ms(s->env) / 1000;
+    return t;
+}
+
+static bool run_trial(void *trial, char *err, size_t err_size)
+{
+    struct trial *t = trial;
+
+    if (make_contexts(t))
+        return true;
+    snprintf(err, err_size, "CONFIG SET failed - %s", t->why);
+    return false;
+}
+
+static void end_trial(void *trial, bool is_taken)
+{
+    struct trial *t = trial;
+
+    if (is_taken) {
+        t->secure->era++;
+        if (t->secure->tls != NULL)
+            use(t->secure, t);
+    }
+    trial_free(t);
+}
+
+struct hf_keeper_trial hf_secure_trial(struct hf_secure *s)
+{
+    return (struct hf_keeper_trial){.data = s, .begin = begin_trial, .run = run_trial, .end = end_trial};
+}
+
+/* ---- ports -------------------------------------------------------------------------------------------- */
+
+static void on_connected(void *data, struct hf_stream *stream)
+{
+    struct port *p = data;
+
+    hf_tls_door_take(&p->door, stream, hf_slice(NULL, 0));
+}
+
+static void on_secured(void *data, struct hf_stream *stream)
+{
+    struct port *p = data;
+    const struct hf_tls_certificate *certificate = hf_tls_stream_certificate(stream);
+    struct hf_net_arrival arrival = {.is_cluster = p->is_cluster, .is_sentinel = p->is_sentinel};
+
+    if (certificate != NULL) {
+        arrival.certificate_name = certificate->common_name;
+        arrival.is_certificate_login = strcmp(p->secure->config->tls_auth_user, "CN") == 0;
+    }
+    hf_net_take(p->secure->net, stream, &arrival);
+}
+
+static const struct hf_listener_events connected_events = {on_connected}, secured_events = {on_secured};
+
+static int listen_at(struct hf_secure *s, struct port *p, const char *address, char *why, size_t why_size)
+{
+    int rc;
+
+    p->secure = s;
+    p->door = (struct hf_tls_door){.tls = s->tls,
+                                   .context = s->contexts[CLIENTS],
+                                   .events = &secured_events,
+                                   .data = p,
+                                   .plain_reply = "-ERR this port requires TLS: connect with --tls or rediss://\r\n"};
+    rc = s->env->listen(s->env, address, &connected_events, p, &p->listener);
+    if (rc < 0)
+        snprintf(why, why_size, "cannot listen for clients with TLS on %s: %s", address, hf_strerror(rc));
+    return rc;
+}
+
+int hf_secure_listen(struct hf_secure *s, struct hf_net *net, char *why, size_t why_size)
+{
+    char address[HF_CONFIG_LISTEN_BYTES];
+    int rc = 0;
+
+    s->net = net;
+    hf_config_tls_address(s->config, address, sizeof address);
+    if (*address)
+        rc = listen_at(s, &s->ports[ORDINARY_PORT], address, why, why_size);
+    s->ports[CLUSTER_PORT].is_cluster = true;
+    if (rc == 0 && s->config->cluster_tls && *s->config->cluster_listen)
+        rc = listen_at(s, &s->ports[CLUSTER_PORT], s->config->cluster_listen, why, why_size);
+    s->ports[SENTINEL_PORT].is_sentinel = true;
+    if (rc == 0 && hf_config_advertises_tls(s->config) && *s->config->sentinel_listen)
+        rc = listen_at(s, &s->ports[SENTINEL_PORT], s->config->sentinel_listen, why, why_size);
+    return rc;
+}
+
+void hf_secure_stop_accepting(struct hf_secure *s)
+{
+    for (int i = 0; s != NULL && i < N_PORTS; i++) {
+        if (s->ports[i].listener == NULL)
+            continue;
+        s->env->listener_close(s->env, s->ports[i].listener);
+        s->ports[i].listener = NULL;
+        hf_tls_door_close(&s->ports[i].door);
+    }
+}
+
+struct hf_tls_context *hf_secure_http_context(struct hf_secure *s)
+{
+    return s->config->http_tls ? s->contexts[HTTP] : NULL;
+}
+
+void hf_secure_on_http_context(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx), void *data)
+{
+    if (s == NULL)
+        return;
+    s->on_http = cb;
+    s->on_http_data = data;
+}
+
+struct hf_peers_encryption hf_secure_nodes(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx),
+                                           void *data)
+{
+    s->on_nodes = cb;
+    s->on_nodes_data = data;
+    return (struct hf_peers_encryption){.tls = s->contexts[NODES] != NULL ? s->tls : NULL,
+                                        .context = s->contexts[NODES],
+                                        .domain = s->config->tls_peer_domain,
+                                        .is_optional = strcmp(s->config->tls_replication, "optional") == 0};
+}
+
+/* ---- life --------------------------------------------------------------------------------------------- */
+
+static int start_tls(struct hf_secure *s, struct hf_stats *stats, char *why, size_t why_size)
+{
+    struct trial *t = trial_new(s->config, NULL, NULL, 0);
+    int rc = make_contexts(t) ? 0 : HF_E_INVALID;
+
+    if (rc == 0)
+        use(s, t);
+    else
+        snprintf(why, why_size, "%s", t->why);
+    trial_free(t);
+    if (rc == 0) {
+        rc = hf_tls_open(s->env, stats, &s->tls);
+        if (rc == 0)
+            rc = s->env->executor_open(s->env, "hf-certs", &s->executor);
+        if (rc < 0)
+            snprintf(why, why_size, "cannot start TLS: %s", hf_strerror(rc));
+    }
+    return rc;
+}
+
+int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf_stats *stats, struct hf_secure **out,
+                   char *why, size_t why_size)
+{
+    struct hf_secure *s = hf_calloc(1, sizeof *s);
+    int rc;
+
+    s->env = env;
+    s->config = config;
+    s->stats = stats;
+    s->job = (struct hf_job){.data = s, .run = run_look, .done = on_looked};
+    s->timer = (struct hf_timer){.data = s, .cb = on_timer};
+    *out = s;
+    if (!hf_config_wants_tls(config))
+        return 0;
+    s->reloads = hf_stats_counter(stats, "tls_certificate_renewals_total", NULL, "New certificates that came into use");
+    s->refused = hf_stats_counter(stats, "tls_certificate_refusals_total", NULL,
+                                  "Looks at the files that found a certificate or key that is not right");
+    rc = start_tls(s, stats, why, why_size);
+    if (rc == 0)
+        env->timer_start(env, &s->timer, LOOK_MS);
+    return rc;
+}
+
+void hf_secure_close(struct hf_secure *s)
+{
+    if (s == NULL)
+        return;
+    hf_secure_stop_accepting(s);
+    s->env->timer_stop(s->env, &s->timer);
+    if (s->executor != NULL)
+        s->env->executor_close(s->env, s->executor);
+    hf_tls_close(s->tls);
+    for (int i = 0; i < N_CONTEXTS; i++)
+        hf_tls_context_drop(s->contexts[i]);
+    hf_free(s);
+}

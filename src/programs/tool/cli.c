@@ -1,0 +1,421 @@
+/* cli.c: `holdfast cli`: a command from the arguments, or one from each line of standard input; the shell is in
+ * shell.c. Its options are redis-cli's. A command is never sent twice: when the connection breaks before its answer,
+ * the user is told that it may have happened. */
+#include "tool/cli.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/util.h"
+#include "command/command.h"
+#include "local/local.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#define PAUSE_MAX_S 86400u
+#define PIPE_WAIT_S 30u
+#define REPEATS_MAX INT64_MAX
+#define STDIN_CHUNK (1u << 16)
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast cli [options] [COMMAND [argument ...]]\n\n"
+        "Without a command: a shell (Tab completes, history in ~/.holdfast_history or $HOLDFAST_HISTORY), or, when\n"
+        "standard input is no terminal, a command from each of its lines. In both, words may be quoted: \"a\\n\\x00\"\n"
+        "or 'as it is'.\n\n"
+        "  -x, -X TAG                  read the last argument, or the one that is TAG, from standard input\n"
+        "  -r N, -i SECONDS            run the command N times (-1: for ever), with a pause between\n"
+        "      --raw                   print strings as they are (default when output is no terminal)\n"
+        "      --no-raw                print strings quoted, with types (default on a terminal)\n"
+        "      --csv                   print quoted strings in one row\n"
+        "  -d TEXT, -D TEXT            raw: what stands between the elements of an answer, and behind it (line ends)\n"
+        "  -e                          print errors of the server on standard error\n"
+        "      --quoted-input          take quotes around arguments as in the shell\n"
+        "      --scan                  print the names of all keys: --pattern GLOB, --count N (a request), -i\n"
+        "      --pipe                  send the commands of standard input (protocol or lines) without waiting for "
+        "each\n"
+        "                              answer; errors are printed and counted. --pipe-timeout SECONDS (30, 0: no "
+        "limit)\n"
+        "%s",
+        hf_tool_options_help);
+}
+
+/* ---- one command -------------------------------------------------------------------------------------- */
+
+/* Answers that are a text of many lines, made for reading. */
+static bool is_report(const struct hf_cli_words *w)
+{
+    return hf_cli_word_is(w, 0, "info") ||
+           (hf_cli_word_is(w, 0, "client") && (hf_cli_word_is(w, 1, "list") || hf_cli_word_is(w, 1, "info")));
+}
+
+static enum hf_tool_style style_of(const struct hf_tool *tool, const struct hf_cli_words *w, const redisReply *reply)
+{
+    if (tool->style == HF_TOOL_JSON || tool->style == HF_TOOL_CSV || tool->style == HF_TOOL_RAW)
+        return tool->style;
+    if (reply->type == REDIS_REPLY_STRING && is_report(w))
+        return HF_TOOL_RAW;
+    if (tool->style == HF_TOOL_AUTO)
+        return isatty(STDOUT_FILENO) ? HF_TOOL_READABLE : HF_TOOL_RAW;
+    return tool->style;
+}
+
+/* Does this command act on the node that gets it, rather than on the cluster? */
+static bool is_for_one_node(const struct hf_cli_words *w)
+{
+    static const char *const names[] = {"shutdown", "config", "debug", "slowlog", "latency", "client"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (hf_cli_word_is(w, 0, names[i]))
+            return true;
+    return false;
+}
+
+static void print_reply(const struct hf_cli *cli, const struct hf_cli_words *w, const redisReply *reply)
+{
+    enum hf_tool_style style = style_of(cli->tool, w, reply);
+    struct hf_buf out = {0};
+
+    if (style == HF_TOOL_RAW)
+        hf_tool_print_raw(&out, reply, cli->between, cli->behind);
+    else
+        hf_tool_print_reply(&out, reply, style);
+    fwrite(out.data, 1, out.len, cli->is_error_apart && reply->type == REDIS_REPLY_ERROR ? stderr : stdout);
+    hf_buf_free(&out);
+}
+
+/* What the connection holds of a transaction goes with it. */
+static void follow_transaction(struct hf_cli *cli, const struct hf_cli_words *w, const redisReply *reply)
+{
+    if (hf_cli_word_is(w, 0, "exec") || hf_cli_word_is(w, 0, "discard") || hf_cli_word_is(w, 0, "reset"))
+        cli->is_in_transaction = cli->is_watching = false;
+    else if (hf_cli_word_is(w, 0, "unwatch") && !cli->is_in_transaction)
+        cli->is_watching = false;
+    else if (hf_cli_word_is(w, 0, "multi") && reply->type == REDIS_REPLY_STATUS)
+        cli->is_in_transaction = true;
+    else if (hf_cli_word_is(w, 0, "watch") && reply->type == REDIS_REPLY_STATUS)
+        cli->is_watching = true;
+}
+
+/* The connection broke before the answer. */
+static int give_up(struct hf_cli *cli, const struct hf_cli_words *w)
+{
+    struct hf_tool *tool = cli->tool;
+    bool was_queued = cli->is_in_transaction && !hf_cli_word_is(w, 0, "exec");
+    int code = was_queued ? HF_TOOL_NO_SERVER : HF_TOOL_NO_ANSWER;
+
+    if (hf_cli_word_is(w, 0, "shutdown"))
+        code = HF_TOOL_OK;
+    else
+        fprintf(stderr, "holdfast: no answer from %s (%s): %s\n", tool->link_server, hf_tool_trouble(tool->link),
+                was_queued ? "nothing of the transaction has run" : "the command may or may not have run");
+    cli->is_broken_off = cli->is_in_transaction || cli->is_watching;
+    cli->is_in_transaction = cli->is_watching = false;
+    hf_tool_disconnect(tool);
+    return code;
+}
+
+static int run_command(struct hf_cli *cli, const struct hf_cli_words *w)
+{
+    struct hf_tool *tool = cli->tool;
+    redisReply *reply;
+    int code;
+
+    if (hf_cli_word_is(w, 0, "hello") && hf_cli_word_is(w, 1, "3")) {
+        fprintf(stderr, "holdfast: this tool speaks RESP2\n");
+        return HF_TOOL_USAGE;
+    }
+    if (!tool->link && !hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    if (tool->link_server == tool->neighbour && is_for_one_node(w)) {
+        fprintf(stderr, "holdfast: %s concerns one node: say which with --server\n", w->at[0]);
+        return HF_TOOL_USAGE;
+    }
+    reply = redisCommandArgv(tool->link, (int)w->n, (const char **)w->at, w->len);
+    if (!reply)
+        return give_up(cli, w);
+    code = reply->type == REDIS_REPLY_ERROR ? HF_TOOL_FAILED : HF_TOOL_OK;
+    print_reply(cli, w, reply);
+    if (code != HF_TOOL_OK && strstr(w->at[0], "\xc2\xa0"))
+        fprintf(stderr,
+                "holdfast: the line has no-break spaces, as web pages and word processors make them, for blanks\n");
+    follow_transaction(cli, w, reply);
+    freeReplyObject(reply);
+    if (hf_cli_word_is(w, 0, "quit"))
+        hf_tool_disconnect(tool);
+    return code;
+}
+
+/* Repeats < 0: for ever. Ends with the first command that got no answer. */
+static int run_repeatedly(struct hf_cli *cli, const struct hf_cli_words *w, int64_t repeats)
+{
+    int code = HF_TOOL_OK;
+
+    while (repeats != 0 && code <= HF_TOOL_FAILED) {
+        int now = run_command(cli, w);
+
+        code = now > code ? now : code;
+        if (fflush(stdout) != 0)
+            return code > HF_TOOL_FAILED ? code : HF_TOOL_FAILED;
+        repeats -= repeats > 0;
+        if (cli->pause_ms && repeats != 0)
+            poll(NULL, 0, cli->pause_ms);
+    }
+    return code;
+}
+
+int hf_cli_run_line(struct hf_cli *cli, struct hf_slice line)
+{
+    struct hf_cli_words w = {0}, rest;
+    int64_t repeats = 1;
+    int code = HF_TOOL_OK;
+
+    if (!hf_cli_words_split(&w, line)) {
+        fprintf(stderr, "holdfast: ");
+        if (cli->line > 0)
+            fprintf(stderr, "line %" PRIu64 ": ", cli->line);
+        fprintf(stderr, "a quote is not closed, or text follows it without a blank\n");
+        code = HF_TOOL_USAGE;
+    } else if (w.n > 0) {
+        /* "3 INCR n" runs it three times. No command's name is a number. */
+        uint32_t skipped = w.n > 1 && hf_parse_int64(hf_slice(w.at[0], w.len[0]), &repeats) && repeats > 0;
+
+        rest = (struct hf_cli_words){.at = w.at + skipped, .len = w.len + skipped, .n = w.n - skipped};
+        code = run_repeatedly(cli, &rest, skipped ? repeats : 1);
+    }
+    hf_cli_words_free(&w);
+    return code;
+}
+
+static int run_lines(struct hf_cli *cli)
+{
+    struct hf_text_stream *in = hf_calloc(1, sizeof *in);
+    struct hf_buf line = {0};
+    char why[256] = "";
+    int worst = HF_TOOL_OK, taken;
+
+    in->fd = STDIN_FILENO;
+    in->has_quotes = true;
+    while ((taken = hf_text_stream_next(in, &line, why, sizeof why)) > 0) {
+        int code;
+
+        cli->line = in->number;
+        code = hf_cli_run_line(cli, hf_slice(line.data, line.len));
+        worst = code > worst ? code : worst;
+        if (cli->is_broken_off)
+            fprintf(stderr, "holdfast: stopped at line %" PRIu64 ": the rest belongs to a transaction that is gone\n",
+                    in->number);
+        if (code == HF_TOOL_NO_SERVER || cli->is_broken_off)
+            break;
+    }
+    if (taken < 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        worst = worst > HF_TOOL_USAGE ? worst : HF_TOOL_USAGE;
+    }
+    hf_buf_free(&line);
+    hf_free(in);
+    return worst;
+}
+
+/* ---- the command line --------------------------------------------------------------------------------- */
+
+struct options {
+    const char *pattern, *tag, *repeats, *pause, *database;
+    uint64_t count, pipe_wait_s;
+    int64_t n_repeats;
+    bool is_scan, is_pipe, is_last_from_stdin, is_quoted;
+};
+
+/* Options of redis-cli that have no place here, and why. */
+static const struct {
+    const char *name, *why;
+} refused[] = {
+    {"-3", "this tool speaks RESP2"},
+    {"-s", "there are no sockets of files: use --server HOST:PORT"},
+    {"--tls", "there is no TLS: use it on a network you trust"},
+    {"--stat", "see holdfast status"},
+    {"--cluster", "see holdfast member"},
+    {"--rdb", "see holdfast backup"},
+    {"--functions-rdb", "see holdfast backup"},
+    {"--replica", "see holdfast backup, or holdfastd --join"},
+    {"--eval", "there are no scripts; HF.TXN compares and writes in one step"},
+    {"--ldb", "there are no scripts"},
+    {"--latency", "redis-cli has it, and works here"},
+    {"--bigkeys", "redis-cli has it, and works here"},
+};
+
+/* Options without a value that set a mark: where, or NULL. */
+static bool *mark_of(struct hf_cli *cli, struct options *o, const char *arg)
+{
+    const struct {
+        const char *name;
+        bool *mark;
+    } marks[] = {
+        {"--scan", &o->is_scan},           {"--pipe", &o->is_pipe},      {"-x", &o->is_last_from_stdin},
+        {"--quoted-input", &o->is_quoted}, {"-e", &cli->is_error_apart},
+    };
+
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
+        if (strcmp(arg, marks[i].name) == 0)
+            return marks[i].mark;
+    return NULL;
+}
+
+static int take_value_option(struct hf_cli *cli, struct options *o, int argc, char **argv, int *i)
+{
+    const struct {
+        const char *name, **value;
+    } texts[] = {
+        {"--pattern", &o->pattern}, {"-X", &o->tag},       {"-r", &o->repeats},  {"-i", &o->pause},
+        {"-n", &o->database},       {"-d", &cli->between}, {"-D", &cli->behind},
+    };
+    int taken = 0;
+
+    for (size_t k = 0; taken == 0 && k < sizeof texts / sizeof texts[0]; k++)
+        taken = hf_tool_value(argc, argv, i, texts[k].name, texts[k].value);
+    if (taken == 0)
+        taken = hf_tool_number(argc, argv, i, "--count", 1, INT32_MAX, &o->count);
+    if (taken == 0)
+        taken = hf_tool_number(argc, argv, i, "--pipe-timeout", 0, PAUSE_MAX_S, &o->pipe_wait_s);
+    return taken;
+}
+
+/* -1 = wrong, 0 = not an option of this tool. */
+static int take_option(struct hf_cli *cli, struct options *o, int argc, char **argv, int *i)
+{
+    const char *arg = argv[*i];
+    int taken = hf_tool_option(cli->tool, argc, argv, i);
+    bool *mark = mark_of(cli, o, arg);
+
+    if (taken == 0)
+        taken = take_value_option(cli, o, argc, argv, i);
+    if (taken != 0)
+        return taken;
+    if (mark)
+        *mark = true;
+    else if (strcmp(arg, "--raw") == 0)
+        cli->tool->style = HF_TOOL_RAW;
+    else if (strcmp(arg, "--no-raw") == 0)
+        cli->tool->style = HF_TOOL_READABLE;
+    else if (strcmp(arg, "--csv") == 0)
+        cli->tool->style = HF_TOOL_CSV;
+    else if (strcmp(arg, "-2") != 0 && strcmp(arg, "-c") != 0) /* so it is: RESP2, and any node takes any command */
+        return 0;
+    return 1;
+}
+
+static int misuse(const char *text)
+{
+    fprintf(stderr, "holdfast: %s (try holdfast cli --help)\n", text);
+    return HF_TOOL_USAGE;
+}
+
+/* Numbers that are not whole, and what does not go together. */
+static int check_options(struct hf_cli *cli, struct options *o, bool has_command)
+{
+    o->n_repeats = 1;
+    if (o->repeats && (!hf_parse_int64(hf_slice_str(o->repeats), &o->n_repeats) || o->n_repeats < -1))
+        return misuse("-r must be a number, or -1 for ever");
+    if (o->pause) {
+        char *end;
+        double seconds = strtod(o->pause, &end);
+
+        if (end == o->pause || *end || !(seconds >= 0 && seconds <= PAUSE_MAX_S))
+            return misuse("-i must be seconds, such as 0.5");
+        cli->pause_ms = (int)(seconds * 1000);
+    }
+    if (o->database && strcmp(o->database, "0") != 0)
+        return misuse("-n: there is one database, 0");
+    if ((o->is_scan || o->is_pipe) && (has_command || o->is_last_from_stdin || o->tag || (o->is_scan && o->is_pipe)))
+        return misuse("--scan and --pipe stand alone");
+    if ((o->pattern || o->count) && !o->is_scan)
+        return misuse("--pattern and --count belong to --scan");
+    if ((o->is_last_from_stdin || o->tag || o->repeats) && !has_command)
+        return misuse("-x, -X and -r need a command");
+    return HF_TOOL_OK;
+}
+
+static void read_stdin(struct hf_buf *out)
+{
+    size_t n;
+
+    do {
+        hf_buf_grow(out, STDIN_CHUNK);
+        n = fread(out->data + out->len, 1, STDIN_CHUNK, stdin);
+        out->len += n;
+    } while (n > 0);
+}
+
+/* The words of the command, as the options want them. False: said on stderr what is wrong. */
+static bool take_words(const struct options *o, int argc, char **argv, struct hf_cli_words *w)
+{
+    struct hf_buf input = {0};
+    bool has_tag = !o->tag, is_whole = true;
+
+    if (o->is_last_from_stdin || o->tag)
+        read_stdin(&input);
+    for (int i = 0; i < argc && is_whole; i++) {
+        uint32_t n = w->n;
+
+        if (!has_tag && strcmp(argv[i], o->tag) == 0) {
+            hf_cli_words_add(w, input.data, input.len);
+            has_tag = true;
+        } else if (!o->is_quoted || (argv[i][0] != '"' && argv[i][0] != '\'')) {
+            hf_cli_words_add(w, argv[i], strlen(argv[i]));
+        } else {
+            is_whole = hf_cli_words_split(w, hf_slice_str(argv[i])) && w->n == n + 1;
+        }
+    }
+    if (o->is_last_from_stdin)
+        hf_cli_words_add(w, input.data, input.len);
+    hf_buf_free(&input);
+    if (!is_whole)
+        misuse("an argument has a quote that is not closed, or text behind it");
+    else if (!has_tag)
+        misuse("no argument is the TAG of -X");
+    return is_whole && has_tag;
+}
+
+int hf_tool_cli(struct hf_tool *tool, int argc, char **argv)
+{
+    struct hf_cli cli = {.tool = tool, .between = "\n", .behind = "\n"};
+    struct options o = {.pipe_wait_s = PIPE_WAIT_S};
+    struct hf_cli_words w = {0};
+    int i = 1, code;
+
+    for (; i < argc && argv[i][0] == '-'; i++) {
+        int taken = take_option(&cli, &o, argc, argv, &i);
+
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        for (size_t k = 0; taken == 0 && k < sizeof refused / sizeof refused[0]; k++) {
+            if (strcmp(argv[i], refused[k].name) == 0) {
+                fprintf(stderr, "holdfast: cli takes no %s: %s\n", argv[i], refused[k].why);
+                return HF_TOOL_USAGE;
+            }
+        }
+        if (taken == 0)
+            return hf_tool_unknown(argc, argv, i, "cli", print_help);
+    }
+    code = check_options(&cli, &o, i < argc);
+    if (code != HF_TOOL_OK)
+        return code;
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    hf_commands_init();
+    if (o.is_pipe)
+        return hf_cli_pipe(tool, o.pipe_wait_s * 1000);
+    if (o.is_scan)
+        return hf_cli_scan(tool, o.pattern, o.count, cli.pause_ms,
+                           tool->style == HF_TOOL_READABLE || (tool->style == HF_TOOL_AUTO && isatty(STDOUT_FILENO)));
+    if (i == argc)
+        return isatty(STDIN_FILENO) ? hf_cli_shell(&cli) : run_lines(&cli);
+    code = take_words(&o, argc - i, argv + i, &w) ? run_repeatedly(&cli, &w, o.n_repeats) : HF_TOOL_USAGE;
+    hf_cli_words_free(&w);
+    return code;
+}

@@ -1,0 +1,285 @@
+/* connect.c: connections by the options that were given, and commands on them. See tools.h. */
+#include "base/mem.h"
+#include "tool/secure.h"
+#include "tool/tools.h"
+
+#include <linux/tcp.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <sched.h>
+#include <stdio.h>
+#include <string.h>
+
+/* A server on the way to being dead must not hold up the search for a live one. */
+#define CONNECT_TIMEOUT_MS 2000u
+/* Enough for the second name server when the first is dead. */
+#define NAME_TIMEOUT_S 6
+/* Any node answers PING at once, but for one that is paused or hangs. */
+#define ALIVE_TIMEOUT_MS 3000u
+
+/* The most that a TLS port sends to a client without TLS before it closes the connection: an alert, and FIN. */
+#define ALERT_BYTES 8u
+#define NEEDS_TLS   "this port requires TLS: connect with --tls"
+
+static struct timeval timeval_of(uint64_t ms)
+{
+    return (struct timeval){.tv_sec = (time_t)(ms / 1000), .tv_usec = (suseconds_t)(ms % 1000 * 1000)};
+}
+
+/* The C library waits half a minute for a name that gets no answer, as that of a dead node may be: other nodes must not
+ * wait for it. 0 or an error for gai_strerror. */
+static int look_up(const char *host, struct addrinfo **found)
+{
+    static const struct addrinfo number = {.ai_family = AF_UNSPEC,
+                                           .ai_socktype = SOCK_STREAM,
+                                           .ai_flags = AI_NUMERICHOST},
+                                 any = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    const struct timespec limit = {.tv_sec = NAME_TIMEOUT_S};
+    struct gaicb *ask;
+    int rc;
+
+    if (getaddrinfo(host, NULL, &number, found) == 0)
+        return 0;
+    ask = hf_calloc(1, sizeof *ask);
+    ask->ar_name = hf_strdup(host);
+    ask->ar_request = &any;
+    rc = getaddrinfo_a(GAI_NOWAIT, &ask, 1, NULL);
+    while (rc == 0 && gai_suspend((const struct gaicb *const *)&ask, 1, &limit) == EAI_INTR)
+        continue;
+    while (rc == 0 && gai_cancel(ask) == EAI_NOTCANCELED) {
+        if (gai_error(ask) == EAI_INPROGRESS)
+            return EAI_AGAIN; /* the question stays with the C library, which still looks at it */
+        sched_yield();        /* the answer is there, a moment before the C library lets go of the question */
+    }
+    if (rc == 0)
+        rc = gai_error(ask);
+    *found = ask->ar_result;
+    hf_free((void *)(uintptr_t)ask->ar_name);
+    hf_free(ask);
+    return rc;
+}
+
+/* Tries every address of the name, each with the whole time limit. (hiredis looks at one kind of address only, and
+ * gives up at the first that refuses.) NULL: why it did not connect. */
+static redisContext *connect_to_any(const char *host, int port, struct timeval limit, char *why, size_t why_size)
+{
+    struct addrinfo *found = NULL;
+    redisContext *link = NULL;
+    int rc = look_up(host, &found);
+
+    snprintf(why, why_size, "%s", rc != 0 ? gai_strerror(rc) : "out of memory");
+    for (const struct addrinfo *ai = found; rc == 0 && ai != NULL && link == NULL; ai = ai->ai_next) {
+        char number[NI_MAXHOST];
+
+        if (getnameinfo(ai->ai_addr, ai->ai_addrlen, number, sizeof number, NULL, 0, NI_NUMERICHOST) != 0)
+            continue;
+        link = redisConnectWithTimeout(number, port, limit);
+        if (link != NULL && link->err != 0) {
+            snprintf(why, why_size, "%s", link->errstr);
+            redisFree(link);
+            link = NULL;
+        }
+    }
+    if (found != NULL)
+        freeaddrinfo(found);
+    return link;
+}
+
+/* Printed once where one command connects several times. */
+static void warn_of_password(const char *server, const char *text)
+{
+    static char last[HF_TOOL_SERVER_SIZE];
+
+    if (strcmp(last, server) == 0)
+        return;
+    snprintf(last, sizeof last, "%s", server);
+    fprintf(stderr, "holdfast: %s %s; going on without one\n", server, text);
+}
+
+static bool has_error(const redisReply *reply, const char *text)
+{
+    return reply && reply->type == REDIS_REPLY_ERROR && strstr(reply->str, text);
+}
+
+static bool log_in(const struct hf_tool *tool, redisContext *link, const char *server, char *why, size_t why_size)
+{
+    redisReply *reply = tool->user ? redisCommand(link, "AUTH %s %s", tool->user, tool->password)
+                                   : redisCommand(link, "AUTH %s", tool->password);
+    bool ok = false;
+
+    if (!reply) {
+        snprintf(why, why_size, "no answer from %s: %s", server, hf_tool_trouble(link));
+        return false;
+    }
+    if (reply->type != REDIS_REPLY_ERROR) {
+        ok = true;
+    } else if (has_error(reply, "without any password configured")) {
+        /* A password is introduced node by node: one that has none yet is used all the same, as redis-cli does. */
+        warn_of_password(server, "has no password yet");
+        ok = true;
+    } else if (tool->local.has_password && has_error(reply, "WRONGPASS")) {
+        /* The user did not ask to log in, and may do so in the shell. */
+        warn_of_password(server, "refuses the password of " HF_SERVICE_SETTINGS);
+        ok = true;
+    } else if (has_error(reply, HF_TOOL_NEEDS_TLS)) {
+        snprintf(why, why_size, "%s: " NEEDS_TLS, server);
+    } else {
+        snprintf(why, why_size, "%s refuses the password: %s", server, reply->str);
+    }
+    freeReplyObject(reply);
+    return ok;
+}
+
+redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
+                              size_t why_size)
+{
+    char host[HF_TOOL_SERVER_SIZE], reason[512];
+    int port;
+    redisContext *link;
+
+    if (!hf_tool_split_server(server, host, sizeof host, &port)) {
+        snprintf(why, why_size, "%s is not HOST:PORT", server);
+        return NULL;
+    }
+    link = connect_to_any(host, port, timeval_of(timeout_ms < CONNECT_TIMEOUT_MS ? timeout_ms : CONNECT_TIMEOUT_MS),
+                          reason, sizeof reason);
+    if (!link) {
+        snprintf(why, why_size, "cannot connect to %s: %s", server, reason);
+        return NULL;
+    }
+    if (tool->is_secure) {
+        link = hf_secure_link(tool, link, host, timeval_of(timeout_ms), reason, sizeof reason);
+        if (!link) {
+            snprintf(why, why_size, "no TLS with %s: %s", server, reason);
+            return NULL;
+        }
+    }
+    redisSetTimeout(link, timeval_of(timeout_ms));
+    if (tool->password && *tool->password && !log_in(tool, link, server, why, why_size)) {
+        redisFree(link);
+        return NULL;
+    }
+    return link;
+}
+
+/* Whether a connection without TLS has ended before its first reply. This is all that Redis and release 0.2.0 show of
+ * a TLS port. */
+static bool has_ended_at_once(const redisContext *link)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+
+    return link->err != 0 && getsockopt(link->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+           info.tcpi_bytes_received <= (link->err == REDIS_ERR_PROTOCOL ? ALERT_BYTES : 1);
+}
+
+const char *hf_tool_trouble(const redisContext *link)
+{
+    /* hiredis gives the text of EAGAIN when the time is up. */
+    if (strstr(link->errstr, "temporarily unavailable"))
+        return "no answer in time";
+    return has_ended_at_once(link) ? "it closed the connection; if the port requires TLS, connect with --tls"
+                                   : link->errstr;
+}
+
+/* How long to wait for one of several nodes. */
+static uint64_t alive_timeout_ms(const struct hf_tool *tool)
+{
+    return tool->timeout_ms < ALIVE_TIMEOUT_MS ? tool->timeout_ms : ALIVE_TIMEOUT_MS;
+}
+
+bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link)
+{
+    redisReply *reply;
+    bool needs_tls;
+
+    redisSetTimeout(link, timeval_of(alive_timeout_ms(tool)));
+    reply = redisCommand(link, "PING");
+    if (!reply)
+        return false;
+    needs_tls = has_error(reply, HF_TOOL_NEEDS_TLS); /* any other error is a sign of life */
+    freeReplyObject(reply);
+    if (needs_tls)
+        snprintf(link->errstr, sizeof link->errstr, NEEDS_TLS);
+    redisSetTimeout(link, timeval_of(tool->timeout_ms));
+    return !needs_tls;
+}
+
+bool hf_tool_connect_any(struct hf_tool *tool)
+{
+    /* Where there is a choice, a node that is paused or hangs must not get the command. */
+    bool has_choice = tool->n_servers > 1 || tool->is_default;
+    uint64_t timeout_ms = has_choice ? alive_timeout_ms(tool) : tool->timeout_ms;
+
+    for (uint32_t i = 0; i < tool->n_servers; i++) {
+        char why[512];
+
+        tool->link = hf_tool_connect(tool, tool->servers[i], timeout_ms, why, sizeof why);
+        if (tool->link && has_choice && !hf_tool_is_alive(tool, tool->link)) {
+            snprintf(why, sizeof why, "no answer from %s: %s", tool->servers[i], hf_tool_trouble(tool->link));
+            hf_tool_disconnect(tool);
+        }
+        if (tool->link) {
+            tool->link_server = tool->servers[i];
+            return true;
+        }
+        fprintf(stderr, "holdfast: %s\n", why);
+    }
+    tool->link = tool->is_default ? hf_tool_find_neighbour(tool) : NULL;
+    tool->link_server = tool->neighbour;
+    return tool->link != NULL;
+}
+
+void hf_tool_disconnect(struct hf_tool *tool)
+{
+    if (tool->link)
+        redisFree(tool->link);
+    tool->link = NULL;
+}
+
+/* ---- commands ------------------------------------------------------------------------------------------ */
+
+int hf_tool_run(struct hf_tool *tool, int n, const char **words)
+{
+    struct hf_buf out = {0};
+    redisReply *reply;
+    int code;
+
+    if (!tool->link && !hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    reply = redisCommandArgv(tool->link, n, words, NULL);
+    if (!reply) {
+        fprintf(stderr, "holdfast: no answer from %s (%s): it may or may not have been done\n", tool->link_server,
+                hf_tool_trouble(tool->link));
+        hf_tool_disconnect(tool);
+        return HF_TOOL_NO_ANSWER;
+    }
+    code = reply->type == REDIS_REPLY_ERROR ? HF_TOOL_FAILED : HF_TOOL_OK;
+    hf_tool_print_reply(&out, reply, tool->style == HF_TOOL_JSON ? HF_TOOL_JSON : HF_TOOL_RAW);
+    fwrite(out.data, 1, out.len, code == HF_TOOL_OK || tool->style == HF_TOOL_JSON ? stdout : stderr);
+    hf_buf_free(&out);
+    freeReplyObject(reply);
+    return code;
+}
+
+const redisReply *hf_tool_field(const redisReply *map, const char *name)
+{
+    for (size_t i = 0; map->type == REDIS_REPLY_ARRAY && i + 1 < map->elements; i += 2)
+        if (map->element[i]->type == REDIS_REPLY_STRING && strcmp(map->element[i]->str, name) == 0)
+            return map->element[i + 1];
+    return NULL;
+}
+
+const char *hf_tool_text(const redisReply *map, const char *name)
+{
+    const redisReply *r = hf_tool_field(map, name);
+
+    return r && (r->type == REDIS_REPLY_STRING || r->type == REDIS_REPLY_STATUS) ? r->str : "";
+}
+
+uint64_t hf_tool_uint(const redisReply *map, const char *name)
+{
+    const redisReply *r = hf_tool_field(map, name);
+
+    return r && r->type == REDIS_REPLY_INTEGER && r->integer > 0 ? (uint64_t)r->integer : 0;
+}

@@ -1,0 +1,149 @@
+/* local.c: finds the node that the service runs on this machine, and the credentials for it, in the node's own
+ * settings. See tools.h. */
+#include "base/address.h"
+#include "base/log.h"
+#include "server/config.h"
+#include "tool/tools.h"
+#include "uv/uv_env.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define WHY_BYTES 1024
+
+/* Reads the settings as the service does: without the caller's variables, and with the changes of CONFIG SET. */
+static bool load_settings(struct hf_config *c, char *why, size_t why_size)
+{
+    static char program[] = "holdfastd", file[] = "--config=" HF_SERVICE_SETTINGS, dir[] = "--dir=" HF_SERVICE_DATA;
+    char *words[] = {program, file, dir}, *no_variables[] = {NULL}, **variables = environ;
+    enum hf_config_want want;
+    struct hf_fs fs;
+    bool ok;
+
+    hf_log_silence(true);
+    environ = no_variables;
+    ok = hf_config_load(c, 3, words, &want, why, why_size) == 0;
+    environ = variables;
+    hf_uv_fs_init(&fs);
+    if (ok && access(HF_SERVICE_DATA "/settings", R_OK) == 0 && hf_config_load_settings(c, &fs, why, why_size) != 0) {
+        hf_config_free(c);
+        ok = false;
+    }
+    hf_log_silence(false);
+    return ok;
+}
+
+/* 0: the address is empty. */
+static uint16_t port_of(const char *address)
+{
+    char host[HF_HOST_MAX];
+    uint16_t port;
+
+    return hf_address_split(address, host, &port) ? port : 0;
+}
+
+/* Whether a node that listens on this address is reached at the default one. */
+static bool includes_default(const char *listen)
+{
+    return strcmp(listen, HF_TOOL_SERVER_DEFAULT) == 0 || strcmp(listen, "localhost:" HF_TOOL_PORT_DEFAULT) == 0 ||
+           (hf_address_is_any(listen) && port_of(listen) == port_of(HF_TOOL_SERVER_DEFAULT));
+}
+
+static void choose_server(struct hf_tool *tool, const struct hf_config *c, const char *listen)
+{
+    const char *server = listen;
+
+    if (includes_default(listen))
+        server = HF_TOOL_SERVER_DEFAULT;
+    else if (hf_address_is_any(listen))
+        server = NULL;
+    /* A certificate of another authority has the node's public name, but no loopback address. */
+    if (tool->local.has_tls && hf_address_is_any(listen) && port_of(c->advertise) == port_of(listen))
+        server = c->advertise;
+    if (server)
+        snprintf(tool->servers[0], sizeof tool->servers[0], "%.270s", server);
+    else
+        snprintf(tool->servers[0], sizeof tool->servers[0], HF_TOOL_HOST_DEFAULT ":%u", port_of(listen));
+}
+
+/* Fills in what neither an option nor a variable has given. */
+static void adopt_credentials(struct hf_tool *tool, const struct hf_config *c)
+{
+    bool has_client_file = *c->tls_client_cert_file != 0;
+    const char *key = has_client_file ? c->tls_client_key_file : c->tls_key_file;
+
+    if (!tool->password && !tool->user && *c->requirepass) {
+        tool->password = c->requirepass;
+        tool->local.has_password = true;
+    }
+    if (!tool->is_secure)
+        return;
+    if (!tool->ca_file && access(c->tls_ca_file, R_OK) == 0) {
+        tool->ca_file = c->tls_ca_file;
+        tool->local.has_authority = true;
+    }
+    if (!tool->cert_file && strcmp(c->tls_auth_clients, "yes") == 0 && access(key, R_OK) == 0) {
+        tool->cert_file = has_client_file ? c->tls_client_cert_file : c->tls_cert_file;
+        tool->key_file = key;
+        tool->local.key_password = has_client_file ? c->tls_client_key_pass : c->tls_key_pass;
+        tool->local.has_certificate = true;
+    }
+}
+
+void hf_tool_use_local_node(struct hf_tool *tool)
+{
+    static struct hf_config config; /* the tool points into it */
+    char plain[HF_CONFIG_LISTEN_BYTES], secure[HF_CONFIG_LISTEN_BYTES], why[WHY_BYTES];
+    bool is_denied = access(HF_SERVICE_SETTINGS, R_OK) != 0, is_secure = tool->is_secure;
+    const char *listen;
+
+    if (is_denied && errno != EACCES)
+        return;
+    if (is_denied || !load_settings(&config, why, sizeof why)) {
+        if (!hf_tool_is_default_in_use(tool))
+            fprintf(stderr, "holdfast: cannot look up the node of this machine: %s\n",
+                    is_denied ? "no permission to read " HF_SERVICE_SETTINGS "; use sudo, or --server" : why);
+        return;
+    }
+    hf_config_plain_address(&config, plain, sizeof plain);
+    hf_config_tls_address(&config, secure, sizeof secure);
+    /* The other members are reached at their advertised addresses, and all connections are of one kind. */
+    if (!tool->is_tls_given)
+        is_secure = *secure && (!*plain || (port_of(config.advertise) == port_of(secure) && !includes_default(plain)));
+    listen = (is_secure && *secure) || !*plain ? secure : plain;
+    if (port_of(listen) == 0)
+        return;
+    /* A command for a cluster of `holdfast dev` must never reach the service instead. */
+    if (!includes_default(plain) && !includes_default(secure) && hf_tool_is_default_in_use(tool)) {
+        fprintf(stderr, "holdfast: using the cluster at %s, not the node of %s at %s\n", HF_TOOL_SERVER_DEFAULT,
+                HF_SERVICE_SETTINGS, listen);
+        return;
+    }
+    tool->local.has_tls = is_secure && !tool->is_secure;
+    tool->is_secure = is_secure;
+    choose_server(tool, &config, listen);
+    adopt_credentials(tool, &config);
+}
+
+bool hf_tool_has_local_credentials(const struct hf_tool *tool)
+{
+    return tool->local.has_password || tool->local.has_authority || tool->local.has_certificate;
+}
+
+void hf_tool_change_server(struct hf_tool *tool, const char *server)
+{
+    snprintf(tool->servers[0], sizeof tool->servers[0], "%s", server);
+    tool->n_servers = 1;
+    tool->is_default = false;
+    if (tool->local.has_password)
+        tool->password = NULL;
+    if (tool->local.has_tls)
+        tool->is_secure = false;
+    if (tool->local.has_authority)
+        tool->ca_file = NULL;
+    if (tool->local.has_certificate)
+        tool->cert_file = tool->key_file = NULL;
+    tool->local = (struct hf_tool_local){0};
+}

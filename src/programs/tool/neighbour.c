@@ -1,0 +1,86 @@
+/* neighbour.c: the cluster that `holdfast dev` makes on one machine is asked at its first node when nobody named a
+ * server. When that one is down, another takes its place: a node on one of the next ports, and only if it says itself
+ * that the first is a member of its cluster. So no command ever goes to a cluster that was not meant. */
+#include "tool/tools.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* holdfast dev gives its nodes, up to five and those added, ports behind each other. */
+#define NEIGHBOURS      8
+#define PORT_DEFAULT    7379
+#define LOOK_TIMEOUT_MS 2000u
+
+static bool is_default_node(const char *address)
+{
+    char host[HF_TOOL_SERVER_SIZE];
+    int port;
+
+    return hf_tool_split_server(address, host, sizeof host, &port) && port == PORT_DEFAULT &&
+           (strncmp(host, "127.", 4) == 0 || strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0);
+}
+
+static bool has_default_member(const redisReply *list)
+{
+    for (size_t i = 0; list && list->type == REDIS_REPLY_ARRAY && i < list->elements; i++)
+        if (is_default_node(hf_tool_text(list->element[i], "client-address")))
+            return true;
+    return false;
+}
+
+static redisContext *search(const struct hf_tool *tool, char server[HF_TOOL_SERVER_SIZE], bool is_quiet)
+{
+    for (int port = PORT_DEFAULT + 1; port <= PORT_DEFAULT + NEIGHBOURS; port++) {
+        char why[512];
+        redisContext *link;
+        redisReply *list;
+        bool is_meant;
+
+        snprintf(server, HF_TOOL_SERVER_SIZE, "%s:%d", HF_TOOL_HOST_DEFAULT, port);
+        link = hf_tool_connect(tool, server, LOOK_TIMEOUT_MS, why, sizeof why);
+        if (!link)
+            continue;
+        list = redisCommand(link, "HF.MEMBER LIST");
+        is_meant = has_default_member(list);
+        if (list && !is_quiet && !is_meant && list->type == REDIS_REPLY_ARRAY)
+            fprintf(stderr,
+                    "holdfast: %s answers but knows no member %s: name it with --server if it is the one you mean\n",
+                    server, HF_TOOL_SERVER_DEFAULT);
+        else if (list && !is_quiet && list->type == REDIS_REPLY_ERROR && strncmp(list->str, "NOAUTH", 6) == 0)
+            fprintf(stderr, "holdfast: %s answers, but tells its members only to those who give the password\n",
+                    server);
+        if (list)
+            freeReplyObject(list);
+        if (is_meant && hf_tool_is_alive(tool, link))
+            return link;
+        redisFree(link);
+    }
+    *server = 0;
+    return NULL;
+}
+
+redisContext *hf_tool_find_neighbour(struct hf_tool *tool)
+{
+    redisContext *link;
+
+    if (hf_tool_has_local_credentials(tool) || strcmp(tool->servers[0], HF_TOOL_SERVER_DEFAULT) != 0)
+        return NULL;
+    link = search(tool, tool->neighbour, false);
+    if (link)
+        fprintf(stderr, "holdfast: asking %s, a node of the same cluster\n", tool->neighbour);
+    return link;
+}
+
+bool hf_tool_is_default_in_use(const struct hf_tool *tool)
+{
+    static const struct hf_tool anonymous;
+    char server[HF_TOOL_SERVER_SIZE], why[512];
+    redisContext *link = hf_tool_connect(&anonymous, HF_TOOL_SERVER_DEFAULT, LOOK_TIMEOUT_MS, why, sizeof why);
+
+    if (!link)
+        link = search(tool, server, true);
+    if (!link)
+        return false;
+    redisFree(link);
+    return true;
+}

@@ -1,0 +1,701 @@
+/* status.c: `holdfast status`: asks every node it hears of for INFO and prints a table. The servers given are asked
+ * first; the members that they know of are asked next, whether there is a leader or not. */
+#include "base/util.h"
+#include "tool/tools.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define NODES_MAX HF_TOOL_SERVERS_MAX
+/* A paused node accepts connections and never answers. */
+#define ANSWER_TIMEOUT_MS 3000u
+#define COPIES_MAX        8
+/* Wall clocks that differ by more are warned of. */
+#define CLOCK_FAR_MS   1000
+#define INFO_TIMEOUT_S 30
+
+/* A state on its way, as one of its ends tells. */
+struct copy {
+    uint64_t member, index, done_bytes, total_bytes, bytes_per_second;
+    char direction[8], phase[32];
+};
+
+/* Damage or divergence. */
+struct fault {
+    char status[24]; /* "ok", or its kind; "" when unknown */
+    char reason[512];
+    uint64_t from_index, to_index, detected_time, resolved_time;
+};
+
+struct node {
+    char address[280];      /* for clients; "" of a member that nobody has heard it from */
+    char peer_address[280]; /* "" when unknown */
+    char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
+    char cluster_id[128], version[32], name[80], member_role[16], problem[2400], warning[80];
+    char digest[40], last_summary[768];
+    struct fault fault, last_fault;
+    uint64_t n_repairs;
+    bool is_answering, is_duplicate;
+    uint64_t id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
+    uint64_t journal_bytes, journal_bytes_max, level, level_max;
+    uint32_t n_copies;
+    struct copy copies[COPIES_MAX];
+    uint64_t lag;           /* entries behind the leader's commit index */
+    int64_t clock_ahead_ms; /* its wall clock less that of the others */
+};
+
+struct survey {
+    struct node nodes[NODES_MAX];
+    uint32_t n;
+    const struct node *leader; /* of the highest term, or NULL */
+};
+
+/* ---- INFO --------------------------------------------------------------------------------------------- */
+
+/* The value of a line `name:value`; empty when there is none. Names ending in a digit run are looked up as they are. */
+static struct hf_slice field(const redisReply *info, const char *name)
+{
+    size_t n = strlen(name);
+
+    for (const char *line = info->str, *next; line; line = next ? next + 1 : NULL) {
+        next = strchr(line, '\n');
+        if (strncmp(line, name, n) == 0 && line[n] == ':')
+            return hf_slice(line + n + 1, strcspn(line + n + 1, "\r\n"));
+    }
+    return hf_slice("", 0);
+}
+
+static uint64_t number(const redisReply *info, const char *name)
+{
+    int64_t v = 0;
+
+    return hf_parse_int64(field(info, name), &v) && v > 0 ? (uint64_t)v : 0;
+}
+
+static void text(const redisReply *info, const char *name, char *out, size_t cap)
+{
+    struct hf_slice s = field(info, name);
+
+    snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
+}
+
+/* The value of `key=` in a line of the form a=1,b=2. */
+static bool part(struct hf_slice line, const char *key, char *out, size_t cap)
+{
+    size_t n = strlen(key);
+
+    for (size_t at = 0; at < line.len;) {
+        const char *p = (const char *)line.ptr + at;
+        const char *comma = memchr(p, ',', line.len - at);
+        size_t len = comma ? (size_t)(comma - p) : line.len - at;
+
+        if (len > n && strncmp(p, key, n) == 0 && p[n] == '=') {
+            snprintf(out, cap, "%.*s", (int)(len - n - 1), p + n + 1);
+            return true;
+        }
+        at += len + 1;
+    }
+    return false;
+}
+
+static uint64_t part_number(struct hf_slice line, const char *key)
+{
+    char digits[24];
+    int64_t n;
+
+    return part(line, key, digits, sizeof digits) && hf_parse_int64(hf_slice_str(digits), &n) && n > 0 ? (uint64_t)n
+                                                                                                       : 0;
+}
+
+/* ---- the survey --------------------------------------------------------------------------------------- */
+
+static void add_address(struct survey *s, const char *address)
+{
+    for (uint32_t i = 0; i < s->n; i++)
+        if (strcmp(s->nodes[i].address, address) == 0)
+            return;
+    if (s->n < NODES_MAX)
+        snprintf(s->nodes[s->n++].address, sizeof s->nodes[0].address, "%s", address);
+}
+
+/* Hear of other nodes: a follower names its leader, a leader its followers. */
+static void follow(struct survey *s, const redisReply *info)
+{
+    char host[256], port[16], address[280];
+
+    text(info, "master_host", host, sizeof host);
+    text(info, "master_port", port, sizeof port);
+    if (*host && strcmp(port, "0") != 0) {
+        snprintf(address, sizeof address, "%s:%s", host, port);
+        add_address(s, address);
+    }
+    for (unsigned i = 0; i < NODES_MAX; i++) {
+        char name[24];
+        struct hf_slice line;
+
+        snprintf(name, sizeof name, "slave%u", i);
+        line = field(info, name);
+        if (line.len == 0)
+            break;
+        if (part(line, "ip", host, sizeof host) && part(line, "port", port, sizeof port) && strcmp(port, "0") != 0) {
+            snprintf(address, sizeof address, "%s:%s", host, port);
+            add_address(s, address);
+        }
+    }
+}
+
+static struct node *find_id(struct survey *s, uint64_t id)
+{
+    for (uint32_t i = 0; i < s->n; i++)
+        if (s->nodes[i].id == id)
+            return &s->nodes[i];
+    return NULL;
+}
+
+/* The i-th member that a node knows besides itself, as far as it was told of it. False: there are no more. */
+static bool read_peer(const redisReply *info, unsigned i, struct node *out, bool *is_member)
+{
+    char name[40];
+    struct hf_slice line;
+
+    memset(out, 0, sizeof *out);
+    snprintf(name, sizeof name, "raft_peer%u", i);
+    line = field(info, name);
+    if (line.len == 0)
+        return false;
+    out->id = part_number(line, "id");
+    part(line, "address", out->peer_address, sizeof out->peer_address);
+    part(line, "role", out->member_role, sizeof out->member_role);
+    snprintf(name, sizeof name, "member%" PRIu64, out->id);
+    line = field(info, name); /* not told by the first release */
+    part(line, "name", out->name, sizeof out->name);
+    part(line, "client_address", out->address, sizeof out->address);
+    /* A place that is kept for a node to come is nothing that could answer. */
+    *is_member = out->id != 0 && strcmp(out->member_role, "spare") != 0;
+    return true;
+}
+
+/* Members are asked where they serve clients; one whose address nobody knows is there as well, as not reached. */
+static void add_members(struct survey *s, const redisReply *info, bool has_address)
+{
+    struct node peer;
+    bool is_member;
+
+    for (unsigned i = 0; i < NODES_MAX && read_peer(info, i, &peer, &is_member); i++) {
+        struct node *known = find_id(s, peer.id);
+
+        for (uint32_t k = 0; !known && *peer.address && k < s->n; k++)
+            if (strcmp(s->nodes[k].address, peer.address) == 0)
+                known = &s->nodes[k];
+        if (!is_member || (*peer.address != 0) != has_address)
+            continue;
+        if (!known && s->n < NODES_MAX) {
+            known = &s->nodes[s->n++];
+            snprintf(peer.state, sizeof peer.state, "not reached");
+            *known = peer;
+        } else if (known && !known->is_answering) {
+            known->id = peer.id;
+            memcpy(known->name, peer.name, sizeof known->name);
+            memcpy(known->peer_address, peer.peer_address, sizeof known->peer_address);
+        }
+    }
+}
+
+static redisReply *ask(const struct hf_tool *tool, struct node *node)
+{
+    char why[512];
+    redisContext *link = hf_tool_connect(tool, node->address, ANSWER_TIMEOUT_MS, why, sizeof why);
+    redisReply *info = NULL;
+
+    if (!link) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        snprintf(node->state, sizeof node->state, "not reached");
+        return NULL;
+    }
+    /* A node that is running a script answers PING at once, and INFO afterwards. */
+    if (hf_tool_is_alive(tool, link)) {
+        redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
+        info = redisCommand(link, "INFO default raft"); /* only a named section has the digest */
+    }
+    if (!info) {
+        fprintf(stderr, "holdfast: no answer from %s: %s\n", node->address, hf_tool_trouble(link));
+        snprintf(node->state, sizeof node->state, "no answer");
+    } else if (info->type != REDIS_REPLY_STRING || field(info, "raft_state").len == 0) {
+        fprintf(stderr, "holdfast: %s: %s\n", node->address,
+                info->type == REDIS_REPLY_ERROR ? info->str : "this is no holdfastd");
+        snprintf(node->state, sizeof node->state, "error");
+        freeReplyObject(info);
+        info = NULL;
+    }
+    redisFree(link);
+    return info;
+}
+
+static void read_copies(struct node *node, const redisReply *info)
+{
+    for (unsigned i = 0; i < COPIES_MAX; i++) {
+        struct copy *copy = &node->copies[i];
+        char name[24];
+        struct hf_slice line;
+
+        snprintf(name, sizeof name, "copy%u", i);
+        line = field(info, name);
+        if (line.len == 0)
+            break;
+        copy->member = part_number(line, "member");
+        copy->index = part_number(line, "index");
+        copy->done_bytes = part_number(line, "done_bytes");
+        copy->total_bytes = part_number(line, "total_bytes");
+        copy->bytes_per_second = part_number(line, "bytes_per_second");
+        part(line, "direction", copy->direction, sizeof copy->direction);
+        part(line, "phase", copy->phase, sizeof copy->phase);
+        node->n_copies++;
+    }
+}
+
+static void read_fault(const redisReply *info, const char *prefix, struct fault *f)
+{
+    char name[64];
+
+    snprintf(name, sizeof name, "%s_status", prefix);
+    text(info, name, f->status, sizeof f->status);
+    snprintf(name, sizeof name, "%s_reason", prefix);
+    text(info, name, f->reason, sizeof f->reason);
+    snprintf(name, sizeof name, "%s_suspect_from_index", prefix);
+    f->from_index = number(info, name);
+    snprintf(name, sizeof name, "%s_suspect_to_index", prefix);
+    f->to_index = number(info, name);
+    snprintf(name, sizeof name, "%s_detected_time", prefix);
+    f->detected_time = number(info, name);
+    snprintf(name, sizeof name, "%s_resolved_time", prefix);
+    f->resolved_time = number(info, name);
+}
+
+static bool is_fault(const char *status)
+{
+    return *status && strcmp(status, "ok") != 0 && strcmp(status, "unknown") != 0;
+}
+
+/* A node that does not answer here may have reported a fault to another member. */
+static void read_reported_faults(struct survey *s, const redisReply *info)
+{
+    for (struct node *node = s->nodes; node < s->nodes + s->n; node++) {
+        struct fault f = {0};
+        struct hf_slice line;
+        char name[48];
+        int n;
+
+        snprintf(name, sizeof name, "integrity_member%" PRIu64, node->id);
+        line = field(info, name);
+        if (node->is_answering || !part(line, "status", f.status, sizeof f.status) || !is_fault(f.status))
+            continue;
+        f.from_index = part_number(line, "suspect_from_index");
+        f.to_index = part_number(line, "suspect_to_index");
+        node->fault = f;
+        n = snprintf(node->problem, sizeof node->problem, "last reported as %s", f.status);
+        if (f.from_index != 0)
+            snprintf(node->problem + n, sizeof node->problem - (size_t)n,
+                     "; answers from index %" PRIu64 " to %" PRIu64 " may have been wrong", f.from_index, f.to_index);
+    }
+}
+
+/* Older releases do not compare their states. A difference is visible here if two nodes are at the same index. */
+static void compare_old_nodes(struct survey *s)
+{
+    for (struct node *old = s->nodes; old < s->nodes + s->n; old++) {
+        if (*old->fault.status || !*old->digest || *old->problem)
+            continue;
+        for (const struct node *other = s->nodes; other < s->nodes + s->n; other++)
+            if (*other->digest && !is_fault(other->fault.status) && other->applied_index == old->applied_index &&
+                strcmp(other->cluster_id, old->cluster_id) == 0 && strcmp(other->digest, old->digest) != 0)
+                snprintf(old->problem, sizeof old->problem,
+                         "replicas differ: the state differs from that of node %" PRIu64 " at or before index %" PRIu64
+                         "; this release does not compare states: upgrade the node",
+                         other->id, other->applied_index);
+    }
+}
+
+static void read_info(struct node *node, const redisReply *info)
+{
+    node->is_answering = true;
+    text(info, "raft_state", node->state, sizeof node->state);
+    text(info, "raft_cluster_id", node->cluster_id, sizeof node->cluster_id);
+    text(info, "holdfast_version", node->version, sizeof node->version);
+    node->id = number(info, "raft_node_id");
+    node->term = number(info, "raft_term");
+    node->leader_id = number(info, "raft_leader_id");
+    node->commit_index = number(info, "raft_commit_index");
+    node->applied_index = number(info, "raft_applied_index");
+    node->clients = number(info, "connected_clients");
+    node->rss_bytes = number(info, "used_memory_rss");
+    node->uptime_s = number(info, "uptime_in_seconds");
+    text(info, "member_address", node->peer_address, sizeof node->peer_address);
+    text(info, "member_name", node->name, sizeof node->name);
+    text(info, "member_role", node->member_role, sizeof node->member_role);
+    text(info, "raft_problem", node->problem, sizeof node->problem);
+    text(info, "raft_warning", node->warning, sizeof node->warning);
+    text(info, "raft_digest", node->digest, sizeof node->digest);
+    text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
+    read_fault(info, "integrity", &node->fault);
+    read_fault(info, "integrity_last", &node->last_fault);
+    node->n_repairs = number(info, "integrity_state_repairs") + number(info, "integrity_rejoins");
+    node->journal_bytes = number(info, "journal_bytes");
+    node->journal_bytes_max = number(info, "journal_bytes_max");
+    node->level = number(info, "feature_level");
+    node->level_max = number(info, "feature_level_max");
+    if (!hf_parse_int64(field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
+        node->clock_ahead_ms = 0;
+    read_copies(node, info);
+}
+
+/* The default node is down: its cluster is found through another node. */
+static void add_neighbour(struct hf_tool *tool, struct survey *s)
+{
+    redisContext *link = hf_tool_find_neighbour(tool);
+
+    if (!link)
+        return;
+    redisFree(link);
+    add_address(s, tool->neighbour);
+}
+
+static void survey_nodes(struct hf_tool *tool, struct survey *s)
+{
+    redisReply *infos[NODES_MAX] = {0};
+
+    for (uint32_t i = 0; i < tool->n_servers; i++)
+        add_address(s, tool->servers[i]);
+    for (uint32_t i = 0; i < s->n; i++) {
+        struct node *node = &s->nodes[i];
+
+        infos[i] = ask(tool, node);
+        if (i == 0 && !infos[i] && tool->is_default)
+            add_neighbour(tool, s);
+        if (!infos[i])
+            continue;
+        read_info(node, infos[i]);
+        follow(s, infos[i]);
+        add_members(s, infos[i], true);
+        /* The same node under another name. */
+        for (uint32_t k = 0; k < i; k++)
+            if (s->nodes[k].is_answering && s->nodes[k].id == node->id &&
+                strcmp(s->nodes[k].cluster_id, node->cluster_id) == 0)
+                node->is_duplicate = true;
+        if (!node->is_duplicate && strcmp(node->state, "leader") == 0 && (!s->leader || s->leader->term < node->term))
+            s->leader = node;
+    }
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        if (infos[i]) {
+            add_members(s, infos[i], false);
+            read_reported_faults(s, infos[i]);
+            freeReplyObject(infos[i]);
+        }
+    }
+    compare_old_nodes(s);
+    for (uint32_t i = 0; i < s->n && s->leader; i++)
+        if (s->nodes[i].is_answering && s->nodes[i].applied_index < s->leader->commit_index)
+            s->nodes[i].lag = s->leader->commit_index - s->nodes[i].applied_index;
+    /* In order of ids; addresses that gave no id come last. */
+    for (uint32_t i = 1; i < s->n; i++) {
+        for (uint32_t k = i; k > 0 && s->nodes[k].id - 1 < s->nodes[k - 1].id - 1; k--) {
+            struct node swap = s->nodes[k];
+            bool was_leader = s->leader == &s->nodes[k], was_previous = s->leader == &s->nodes[k - 1];
+
+            s->nodes[k] = s->nodes[k - 1];
+            s->nodes[k - 1] = swap;
+            if (was_leader)
+                s->leader = &s->nodes[k - 1];
+            else if (was_previous)
+                s->leader = &s->nodes[k];
+        }
+    }
+}
+
+/* ---- printing ----------------------------------------------------------------------------------------- */
+
+static void format_duration(char *out, size_t cap, uint64_t s)
+{
+    if (s < 120)
+        snprintf(out, cap, "%" PRIu64 " s", s);
+    else if (s < 7200)
+        snprintf(out, cap, "%" PRIu64 " min", s / 60);
+    else if (s < 172800)
+        snprintf(out, cap, "%" PRIu64 " h", s / 3600);
+    else
+        snprintf(out, cap, "%" PRIu64 " d", s / 86400);
+}
+
+/* A learner follows as well, but does not count; that is what matters of it. */
+static const char *role_of(const struct node *node)
+{
+    bool is_plain = strcmp(node->state, "follower") == 0 && *node->member_role;
+
+    return is_plain && strcmp(node->member_role, "voter") != 0 ? node->member_role : node->state;
+}
+
+/* What to call it by: a member that nobody knows a client address of has one for its peers. */
+static const char *address_of(const struct node *node, char *out, size_t cap)
+{
+    snprintf(out, cap, "%s%s", *node->address ? "" : "(peer port) ",
+             *node->address ? node->address : node->peer_address);
+    return out;
+}
+
+static void print_node(const struct node *node, int name_width, int width)
+{
+    char address[300], id[24] = "?", memory[32], up[32], journal[32], limit[32], both[72];
+    const char *name = *node->name ? node->name : "-";
+
+    if (node->id)
+        snprintf(id, sizeof id, "%" PRIu64, node->id);
+    if (!node->is_answering) {
+        printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s\n", id, name_width, name, width,
+               address_of(node, address, sizeof address), node->state, "-", "-", "-", "-", "-", "-", "-", "-");
+        return;
+    }
+    snprintf(memory, sizeof memory, "%" PRIu64 " MB", (node->rss_bytes + (1u << 19)) >> 20);
+    hf_tool_format_bytes(journal, sizeof journal, node->journal_bytes);
+    hf_tool_format_bytes(limit, sizeof limit, node->journal_bytes_max);
+    snprintf(both, sizeof both, "%s of %s", journal, node->journal_bytes_max ? limit : "?");
+    format_duration(up, sizeof up, node->uptime_s);
+    printf("%4s  %-*s  %-*s  %-11s %6" PRIu64 " %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8s  %-19s %8s\n",
+           id, name_width, name, width, node->address, role_of(node), node->term, node->commit_index,
+           node->applied_index, node->lag, node->clients, memory, both, up);
+}
+
+static unsigned percent_of(const struct copy *copy)
+{
+    return copy->total_bytes ? (unsigned)(copy->done_bytes * 100 / copy->total_bytes) : 0;
+}
+
+/* A copy between two nodes that both answer is told by its receiver: it knows what has arrived. */
+static bool is_told_by_receiver(const struct survey *s, const struct node *sender, const struct copy *copy)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct node *node = &s->nodes[i];
+
+        if (!node->is_answering || node->is_duplicate || node->id != copy->member)
+            continue;
+        for (uint32_t k = 0; k < node->n_copies; k++)
+            if (strcmp(node->copies[k].direction, "in") == 0 && node->copies[k].member == sender->id)
+                return true;
+    }
+    return false;
+}
+
+static void print_copies(const struct survey *s)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct node *node = &s->nodes[i];
+
+        for (uint32_t k = 0; k < node->n_copies && !node->is_duplicate; k++) {
+            const struct copy *copy = &node->copies[k];
+            bool is_out = strcmp(copy->direction, "out") == 0;
+            char done[32], total[32];
+
+            if (is_out && is_told_by_receiver(s, node, copy))
+                continue;
+            hf_tool_format_bytes(done, sizeof done, copy->done_bytes);
+            hf_tool_format_bytes(total, sizeof total, copy->total_bytes);
+            printf("copy of the state from node %" PRIu64 " to node %" PRIu64 ": %s, %u %%, %s of %s, %.1f MB/s\n",
+                   is_out ? node->id : copy->member, is_out ? copy->member : node->id, copy->phase, percent_of(copy),
+                   done, total, (double)copy->bytes_per_second / 1e6);
+        }
+    }
+}
+
+static void print_last_fault(const struct node *node)
+{
+    time_t when = (time_t)node->last_fault.resolved_time;
+    char date[32] = "";
+    struct tm tm;
+
+    if (node->is_duplicate || !*node->last_summary)
+        return;
+    if (gmtime_r(&when, &tm))
+        strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    printf("note: node %" PRIu64 ", resolved at %s: %s; automatic repairs of this node: %" PRIu64 "\n", node->id, date,
+           node->last_summary, node->n_repairs);
+}
+
+static void print_table(const struct survey *s)
+{
+    uint32_t n_answering = 0, n_nodes = 0;
+    int width = 7, name_width = 4, n;
+    char address[300];
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct node *node = &s->nodes[i];
+
+        if (node->is_duplicate)
+            continue;
+        n = (int)strlen(address_of(node, address, sizeof address));
+        width = n > width ? n : width;
+        name_width = (int)strlen(node->name) > name_width ? (int)strlen(node->name) : name_width;
+    }
+    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s\n", "NODE", name_width, "NAME", width,
+           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP");
+    for (uint32_t i = 0; i < s->n; i++) {
+        if (s->nodes[i].is_duplicate)
+            continue;
+        n_nodes++;
+        n_answering += s->nodes[i].is_answering;
+        print_node(&s->nodes[i], name_width, width);
+    }
+    printf("\n");
+    print_copies(s);
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->nodes[i].is_duplicate && *s->nodes[i].problem)
+            printf("node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].problem);
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
+            printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    for (uint32_t i = 0; i < s->n; i++)
+        print_last_fault(&s->nodes[i]);
+    for (uint32_t i = 0; i < s->n; i++) {
+        int64_t ms = s->nodes[i].clock_ahead_ms;
+
+        if (!s->nodes[i].is_duplicate && (ms > CLOCK_FAR_MS || ms < -CLOCK_FAR_MS))
+            printf("warning: the wall clock of node %" PRIu64 " is %.1f s %s the others': check its time service\n",
+                   s->nodes[i].id, (double)(ms < 0 ? -ms : ms) / 1000, ms < 0 ? "behind" : "ahead of");
+    }
+    printf("%" PRIu32 " of %" PRIu32 " nodes answer; ", n_answering, n_nodes);
+    if (s->leader)
+        printf("node %" PRIu64 " leads; feature level %" PRIu64 ".\n", s->leader->id, s->leader->level);
+    else
+        printf("none of them leads.\n");
+}
+
+static void print_json_copies(struct hf_buf *out, const struct node *node)
+{
+    hf_buf_printf(out, ",\"copies\":[");
+    for (uint32_t i = 0; i < node->n_copies; i++) {
+        const struct copy *copy = &node->copies[i];
+
+        hf_buf_printf(out, "%s{\"member\":%" PRIu64 ",\"direction\":", i ? "," : "", copy->member);
+        hf_tool_print_json_text(out, copy->direction, strlen(copy->direction));
+        hf_buf_printf(out, ",\"phase\":");
+        hf_tool_print_json_text(out, copy->phase, strlen(copy->phase));
+        hf_buf_printf(out,
+                      ",\"index\":%" PRIu64 ",\"done_bytes\":%" PRIu64 ",\"total_bytes\":%" PRIu64
+                      ",\"percent\":%u,\"bytes_per_second\":%" PRIu64 "}",
+                      copy->index, copy->done_bytes, copy->total_bytes, percent_of(copy), copy->bytes_per_second);
+    }
+    hf_buf_put_u8(out, ']');
+}
+
+static void print_json_fault(struct hf_buf *out, const char *name, const struct fault *f)
+{
+    hf_buf_printf(out, ",\"%s\":", name);
+    if (!is_fault(f->status)) {
+        hf_buf_printf(out, "null");
+        return;
+    }
+    hf_buf_printf(out, "{\"kind\":");
+    hf_tool_print_json_text(out, f->status, strlen(f->status));
+    hf_buf_printf(out, ",\"reason\":");
+    hf_tool_print_json_text(out, f->reason, strlen(f->reason));
+    hf_buf_printf(out,
+                  ",\"suspect_from_index\":%" PRIu64 ",\"suspect_to_index\":%" PRIu64 ",\"detected_time\":%" PRIu64
+                  ",\"resolved_time\":%" PRIu64 "}",
+                  f->from_index, f->to_index, f->detected_time, f->resolved_time);
+}
+
+static void print_json(const struct survey *s)
+{
+    struct hf_buf out = {0};
+    bool is_first = true;
+
+    hf_buf_printf(&out, "{\"leader_id\":%" PRIu64 ",\"nodes\":[", s->leader ? s->leader->id : 0);
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct node *node = &s->nodes[i];
+
+        if (node->is_duplicate)
+            continue;
+        hf_buf_printf(&out, "%s{\"id\":%" PRIu64 ",\"address\":", is_first ? "" : ",", node->id);
+        is_first = false;
+        hf_tool_print_json_text(&out, node->address, strlen(node->address));
+        hf_buf_printf(&out, ",\"peer_address\":");
+        hf_tool_print_json_text(&out, node->peer_address, strlen(node->peer_address));
+        hf_buf_printf(&out, ",\"name\":");
+        hf_tool_print_json_text(&out, node->name, strlen(node->name));
+        hf_buf_printf(&out, ",\"answers\":%s,\"role\":", node->is_answering ? "true" : "false");
+        hf_tool_print_json_text(&out, node->state, strlen(node->state));
+        if (node->is_answering) {
+            hf_buf_printf(&out, ",\"version\":");
+            hf_tool_print_json_text(&out, node->version, strlen(node->version));
+            hf_buf_printf(&out, ",\"cluster_id\":");
+            hf_tool_print_json_text(&out, node->cluster_id, strlen(node->cluster_id));
+            hf_buf_printf(&out,
+                          ",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"commit_index\":%" PRIu64
+                          ",\"applied_index\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"clients\":%" PRIu64
+                          ",\"rss_bytes\":%" PRIu64 ",\"uptime_s\":%" PRIu64,
+                          node->term, node->leader_id, node->commit_index, node->applied_index, node->lag,
+                          node->clients, node->rss_bytes, node->uptime_s);
+            hf_buf_printf(&out, ",\"member_role\":");
+            hf_tool_print_json_text(&out, node->member_role, strlen(node->member_role));
+            hf_buf_printf(&out,
+                          ",\"journal_bytes\":%" PRIu64 ",\"journal_bytes_max\":%" PRIu64 ",\"level\":%" PRIu64
+                          ",\"level_max\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64 ",\"problem\":",
+                          node->journal_bytes, node->journal_bytes_max, node->level, node->level_max,
+                          node->clock_ahead_ms);
+            hf_tool_print_json_text(&out, node->problem, strlen(node->problem));
+            hf_buf_printf(&out, ",\"warning\":");
+            hf_tool_print_json_text(&out, node->warning, strlen(node->warning));
+            print_json_copies(&out, node);
+            hf_buf_printf(&out, ",\"repairs\":%" PRIu64, node->n_repairs);
+            print_json_fault(&out, "last_fault", &node->last_fault);
+        }
+        print_json_fault(&out, "fault", &node->fault);
+        hf_buf_put_u8(&out, '}');
+    }
+    hf_buf_printf(&out, "]}\n");
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+}
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast status [options]\n\n"
+        "Asks the nodes given and all members that they know of. LAG is how many log entries a node\n"
+        "has not applied of those the leader has committed; JOURNAL is its size of its limit. Below the table: states\n"
+        "on their way to members that lag, what keeps a node from serving, and damage or divergence with the log\n"
+        "indexes at which the node may have answered wrongly. The exit status is 0 when there is a leader, every\n"
+        "member answers and none has a problem, else 1 (3: nobody answered). A resolved fault is only a note.\n\n%s",
+        hf_tool_options_help);
+}
+
+int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
+{
+    struct survey s = {0};
+    uint32_t n_answering = 0, n_nodes = 0;
+    bool has_problem = false;
+
+    for (int i = 1; i < argc; i++) {
+        int taken = hf_tool_option(tool, argc, argv, &i);
+
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        if (taken > 0)
+            continue;
+        return hf_tool_unknown(argc, argv, i, "status", print_help);
+    }
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    survey_nodes(tool, &s);
+    for (uint32_t i = 0; i < s.n; i++) {
+        n_nodes += !s.nodes[i].is_duplicate;
+        n_answering += !s.nodes[i].is_duplicate && s.nodes[i].is_answering;
+        has_problem = has_problem || (!s.nodes[i].is_duplicate && *s.nodes[i].problem);
+    }
+    if (tool->style == HF_TOOL_JSON)
+        print_json(&s);
+    else if (n_answering > 0)
+        print_table(&s);
+    if (n_answering == 0)
+        return HF_TOOL_NO_SERVER;
+    return s.leader && n_answering == n_nodes && !has_problem ? HF_TOOL_OK : HF_TOOL_FAILED;
+}

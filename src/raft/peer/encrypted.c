@@ -1,0 +1,120 @@
+/* encrypted.c: links through src/common/tls, and whether a certificate names a node of this cluster: one that an
+ * authority has signed may be a client's, or belong to another cluster.
+ *
+ * A node whose encryption is optional dials as it did before. Whoever is asked like that and can do better answers that
+ * the link has to be encrypted; the dialer then comes back at once, and remembers it. So one node after the other can
+ * be given certificates, and no node has to know which others have them. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "peer/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+/* One of these alternative names is the DNS name NODE.domain. node NULL: of any node. */
+static bool is_named(const struct hf_tls_certificate *c, const char *node, const char *domain)
+{
+    static const char kind[] = "DNS:";
+    size_t n_domain = strlen(domain);
+
+    for (uint32_t i = 0; c != NULL && i < c->n_names; i++) {
+        struct hf_slice s = c->names[i];
+        const char *text = (const char *)s.ptr + sizeof(kind) - 1;
+        size_t n;
+
+        if (s.len <= sizeof(kind) + n_domain || memcmp(s.ptr, kind, sizeof(kind) - 1) != 0)
+            continue;
+        n = s.len - (sizeof(kind) - 1) - n_domain - 1; /* what stands before ".domain" */
+        if (text[n] != '.' || strncasecmp(text + n + 1, domain, n_domain) != 0)
+            continue;
+        if (node == NULL ? memchr(text, '*', n) == NULL : strlen(node) == n && strncasecmp(text, node, n) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool hf_link_is_encrypted(const struct hf_link *link)
+{
+    return link->stream != NULL && hf_tls_is_stream(link->stream);
+}
+
+bool hf_link_certifies(const struct hf_link *link, const char *name)
+{
+    return !hf_link_is_encrypted(link) ||
+           (*name != '\0' && is_named(hf_tls_stream_certificate(link->stream), name, link->p->encryption.domain));
+}
+
+bool hf_link_is_certified(const struct hf_link *link, uint64_t node_id, char *why, size_t why_size)
+{
+    const struct hf_peers *p = link->p;
+    const struct hf_tls_certificate *c = hf_tls_stream_certificate(link->stream);
+    const char *domain = p->encryption.domain, *name = NULL;
+    char digits[24];
+
+    if (node_id != 0 && link->channel != HF_CHANNEL_JOIN && p->encryption.name_of != NULL)
+        name = p->encryption.name_of(p->encryption.data, node_id);
+    if (name == NULL) { /* we do not know what it is called: that it belongs here has to do */
+        snprintf(why, why_size, HF_NOT_CERTIFIED "for no node of this cluster: it has no name NODE.%.100s", domain);
+        return is_named(c, NULL, domain);
+    }
+    snprintf(digits, sizeof(digits), "%" PRIu64, node_id);
+    snprintf(why, why_size, HF_NOT_CERTIFIED "not for node %" PRIu64 " of this cluster, %.64s.%.100s", node_id,
+             *name != '\0' ? name : digits, domain);
+    return is_named(c, digits, domain) || (*name != '\0' && is_named(c, name, domain));
+}
+
+/* ---- streams --------------------------------------------------------------------------------------- */
+
+int hf_link_connect(struct hf_link *link, const char *address, bool is_encrypted)
+{
+    struct hf_peers *p = link->p;
+    struct hf_peers_encryption *e = &p->encryption;
+
+    if (!is_encrypted)
+        return p->env->connect(p->env, address, p->config.connect_timeout_ms, &hf_link_stream_events, link,
+                               &link->stream);
+    return hf_tls_connect(e->tls, e->context, address, p->config.connect_timeout_ms, NULL, NULL, &hf_link_stream_events,
+                          link, &link->stream);
+}
+
+bool hf_link_becomes_encrypted(struct hf_link *link, struct hf_slice first)
+{
+    struct hf_peers *p = link->p;
+    struct hf_stream *s = link->stream;
+
+    if (link->is_dialed || link->state != LINK_HELLO || link->has_input || p->encryption.tls == NULL ||
+        hf_tls_is_stream(s) || first.ptr[0] != HF_TLS_FIRST_BYTE)
+        return false;
+    link->stream = NULL;
+    hf_peers_forget_link(link);
+    hf_tls_door_take(&p->door, s, first); /* and it is accepted again */
+    return true;
+}
+
+void hf_peers_encrypt(struct hf_peers *p, const struct hf_peers_encryption *e, const struct hf_listener_events *events)
+{
+    p->encryption = *e;
+    if (e->tls == NULL)
+        return;
+    p->encryption.domain = hf_strdup(e->domain);
+    p->encryption.context = hf_tls_context_share(e->context);
+    p->door = (struct hf_tls_door){.tls = e->tls, .context = p->encryption.context, .events = events, .data = p};
+}
+
+void hf_peers_set_context(struct hf_peers *p, struct hf_tls_context *context)
+{
+    if (p->encryption.tls == NULL)
+        return;
+    hf_tls_context_drop(p->encryption.context);
+    p->encryption.context = p->door.context = hf_tls_context_share(context);
+}
+
+void hf_peers_end_encryption(struct hf_peers *p)
+{
+    if (p->encryption.tls == NULL)
+        return;
+    hf_tls_door_close(&p->door);
+    hf_tls_context_drop(p->encryption.context);
+    hf_free((void *)(uintptr_t)p->encryption.domain);
+}

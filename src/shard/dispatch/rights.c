@@ -1,0 +1,140 @@
+/* rights.c: users' rights where a command takes effect. The node of a client looks first (src/front/redis), with the
+ * users as it knows them; here the same is looked at again if they have changed since then.
+ *
+ * Writes (R47). The leader decides with the rights as they are at the command's place in the log. For that it must know
+ * every change before that place: while a change is under way, and after an election until everything from before it is
+ * applied, no client's write starts (hf_dispatch_is_barred). Both take about as long as one write. So nothing of this
+ * stands in the log, and a right that was revoked stays revoked, whoever leads.
+ *
+ * Reads. They are judged when they are answered, by the node that has run them: the loop hears of a change before it
+ * hears of anything that was read behind it.
+ *
+ * A command for the leader takes the name of its user along, and the index that its node has applied: a leader that is
+ * behind waits until it knows as much. */
+#include "dispatch/internal.h"
+
+#include "base/util.h"
+
+#include <string.h>
+
+static void on_change(void *data)
+{
+    struct hf_dispatcher *d = data;
+
+    d->rights.have_changed = d->wakes_rights = true;
+    hf_dispatch_ask_run(d);
+}
+
+void hf_dispatch_rights_init(struct hf_dispatcher *d)
+{
+    if (d->config.rights)
+        hf_rights_on_change(d->config.rights, on_change, d);
+}
+
+bool hf_dispatch_find_user(struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = req->lane->d;
+    struct hf_rights_user *user;
+
+    if (req->user_name.len == 0 || d->config.rights == NULL)
+        return true;
+    if (hf_state_applied_index(d->state) < req->user_index)
+        return false;
+    user = hf_rights_find(d->config.rights, req->user_name);
+    req->user_name.len = 0;
+    if (user)
+        req->user = hf_rights_hold(user);
+    else
+        req->is_userless = true;
+    return true;
+}
+
+bool hf_dispatch_is_refused(struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = req->lane->d;
+    struct hf_acl_refusal refusal = {HF_ACL_COMMAND, req->command, hf_slice_str(req->command->name)};
+    uint64_t era;
+
+    if (d->config.rights == NULL || (req->user == NULL && !req->is_userless))
+        return false;
+    era = hf_rights_era(d->config.rights);
+    if (req->rights_era == era)
+        return false;
+    if (req->user && hf_rights_allow(req->user, req->command, &req->args, &refusal)) {
+        req->rights_era = era;
+        return false;
+    }
+    hf_reply_free(&req->reply);
+    hf_acl_refuse(req->user ? hf_rights_name(req->user) : hf_slice_str("(deleted)"), &refusal, &req->reply);
+    return true;
+}
+
+/* ---- changes that are not applied here ------------------------------------------------------------ */
+
+static void on_tick(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
+{
+    struct hf_dispatcher *d = op->data;
+
+    (void)reply;
+    d->rights.is_ticking = false;
+    if (fate == HF_FATE_APPLIED) {
+        d->rights.term = d->rights.tick_term;
+        d->rights.unsure_term = 0;
+    }
+    d->wakes_rights = true;
+    hf_dispatch_ask_run(d);
+}
+
+bool hf_dispatch_is_barred(struct hf_dispatcher *d)
+{
+    uint64_t term = hf_consensus_term(d->consensus), own;
+
+    if (d->config.rights == NULL)
+        return false;
+    own = hf_consensus_own_term_index(d->consensus);
+    if (d->rights.unsure_term != term && own != 0 && hf_state_applied_index(d->state) >= own)
+        d->rights.term = term;
+    if (d->rights.term == term)
+        return d->rights.n_changes != 0;
+    /* Tells when everything up to now is applied. */
+    if (!d->rights.is_ticking && !d->is_stopped) {
+        memset(&d->rights.tick, 0, sizeof d->rights.tick);
+        d->rights.tick.data = d;
+        d->rights.tick.cb = on_tick;
+        d->rights.tick_term = term;
+        d->rights.is_ticking = hf_propose_tick(d->proposer, &d->rights.tick) == 0;
+    }
+    return true;
+}
+
+void hf_dispatch_begin_change(struct hf_dispatcher *d)
+{
+    d->rights.n_changes++;
+}
+
+void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate)
+{
+    d->rights.n_changes--;
+    if (fate == HF_FATE_UNKNOWN) { /* it may be applied yet */
+        d->rights.term = 0;
+        d->rights.unsure_term = hf_consensus_term(d->consensus);
+    }
+    d->wakes_rights = true;
+    hf_dispatch_ask_run(d);
+}
+
+/* ---- on the way to the leader ---------------------------------------------------------------------- */
+
+struct hf_args hf_dispatch_as_words(struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = req->lane->d;
+    size_t n;
+
+    if (req->user == NULL || !hf_rights_has_users(d->config.rights))
+        return (struct hf_args){NULL, 0};
+    n = hf_format_int64(d->rights.index, (int64_t)hf_state_applied_index(d->state));
+    d->rights.words[0] = hf_slice_str(HF_COMMAND_AS);
+    d->rights.words[1] = hf_rights_name(req->user);
+    d->rights.words[2] = hf_slice(d->rights.index, n);
+    return (struct hf_args){d->rights.words, 3};
+}

@@ -1,0 +1,316 @@
+/* cache.h: the rows in memory: those in use, and every change that the database does not have yet. Only
+ * src/storage/store and its unit tests include it. */
+#ifndef HF_STORE_CACHE_H
+#define HF_STORE_CACHE_H
+
+#include "base/buf.h"
+#include "base/util.h"
+#include "store/node.h"
+#include "store/store.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct leases;
+
+/* ---- rows ---------------------------------------------------------------------------------------- */
+
+/* One cached row. What follows the fixed part is the row's canonical encoding, in one piece, so that its hash
+ * (the summand of the digest, algorithm version 1) is one pass over memory:
+ *
+ *   u64 version, i64 expires_at_ms, u32 key length, u8 type (little-endian), key bytes, value bytes
+ *
+ * The upper four bits of the type's byte are the number of the key's database. Of a collection only the first
+ * SUM_DIGEST_BYTES of the value are hashed, which do not depend on the tree's shape.
+ *
+ * The nodes of collections are rows as well: they have no type, their id is their slot and (8 bytes) their key, and
+ * their value is the node. The patch of a leaf (patch.c) is a node with the same id and one more byte in its key.
+ *
+ * A row that is frozen belongs to the writer: its bytes do not change any more, and what the database has of it (slot,
+ * is_indexed, due_at) is not known to the state's thread until it is taken over. */
+struct row {
+    uint64_t hash; /* of the key; see store_hash */
+    int64_t slot;  /* primary key in table `keys`; 0 = the database does not have it, or SLOT_UNKNOWN */
+    uint32_t size; /* bytes allocated, fixed part included */
+    uint32_t value_len;
+    uint32_t list_pos;  /* where it is in the list of changed rows */
+    uint32_t heap_pos;  /* 1-based place in the heap of its expiry or lease, 0 = not in one */
+    uint32_t due_pos;   /* 1-based place in the heap of collections with items that expire, 0 = not in it */
+    uint32_t undo_mark; /* the command that has saved it as it was */
+    int64_t due_at;     /* what table `due` has of it, 0 = nothing */
+    uint8_t generation; /* 0 = clean: the same as in the database; that of the cache = changed; else frozen */
+    bool present;       /* false: deleted, and the database does not know it yet */
+    bool referenced;    /* the clock hand spares it once */
+    bool is_indexed;    /* the database has it with an expiry or a lease, and so in an index */
+    bool is_node;
+    uint8_t canon[];
+};
+
+#define CANON_HEADER    21u
+#define TYPE_MASK       15u /* of the type's byte */
+#define SLOT_UNKNOWN    1   /* the database may have it */
+#define NODE_KEY_BYTES  8u
+#define PATCH_KEY_BYTES 9u
+
+static inline uint64_t row_version(const struct row *r)
+{
+    return hf_load_u64(r->canon);
+}
+/* < 0: the row has a lease, whose id this is with the sign changed */
+static inline int64_t row_expires(const struct row *r)
+{
+    return (int64_t)hf_load_u64(r->canon + 8);
+}
+static inline uint32_t row_key_len(const struct row *r)
+{
+    return hf_load_u32(r->canon + 16);
+}
+static inline enum hf_type row_type(const struct row *r)
+{
+    return (enum hf_type)(r->canon[20] & TYPE_MASK);
+}
+static inline struct hf_slice row_key(const struct row *r)
+{
+    return hf_slice(r->canon + CANON_HEADER, row_key_len(r));
+}
+static inline struct hf_slice row_value(const struct row *r)
+{
+    return hf_slice(r->canon + CANON_HEADER + row_key_len(r), r->value_len);
+}
+static inline bool row_is_patch(const struct row *r)
+{
+    return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
+}
+static inline bool type_has_items(enum hf_type type)
+{
+    return type >= HF_TYPE_HASH;
+}
+/* What commands see. */
+static inline enum hf_type type_shown(enum hf_type type)
+{
+    return type == HF_TYPE_LONG ? HF_TYPE_STRING : type;
+}
+/* What the digest has of a value. */
+static inline size_t type_digest_len(enum hf_type type, size_t value_len)
+{
+    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ? SUM_DIGEST_BYTES : value_len;
+}
+/* Earliest expiry of its items, 0 = none expires. */
+static inline int64_t row_due(const struct row *r)
+{
+    struct item_sum sum;
+
+    if (!r->present || !type_has_items(row_type(r)) || r->value_len < SUM_BYTES)
+        return 0;
+    sum_read(row_value(r).ptr, &sum);
+    return sum.due;
+}
+
+/* ---- places in the database ---------------------------------------------------------------------- */
+
+/* Rows are in the order of their keys' hashes. Database 0 has the positive slots: 43 upper bits of the hash, then 20
+ * bits that tell the keys of one position apart. The others share the negative ones: 4 bits for the database, 39 bits
+ * of the hash, and the same 20. The lowest four bits of a hash are replaced by the number of the database, so that
+ * equal keys of two databases have two hashes. */
+#define DATABASE_BITS       4u
+#define STORE_CLEAN_ROW_MAX (64u << 10)
+#define STORE_GROUP_BITS    43u
+#define STORE_ORDINAL_BITS  20u
+#define OTHER_GROUP_BITS    (STORE_GROUP_BITS - DATABASE_BITS)
+
+/* Number of bits of a scan position in this database, when those of database 0 have so many. */
+static inline unsigned group_bits_in(unsigned bits, unsigned database)
+{
+    return database != 0 && bits > OTHER_GROUP_BITS ? OTHER_GROUP_BITS : bits;
+}
+static inline unsigned hash_database(uint64_t hash)
+{
+    return (unsigned)(hash & (HF_DATABASES_MAX - 1));
+}
+static inline unsigned slot_database(int64_t slot)
+{
+    return slot >= 0 ? 0 : 1 + (unsigned)(((uint64_t)slot & INT64_MAX) >> (OTHER_GROUP_BITS + STORE_ORDINAL_BITS));
+}
+/* Scan position: 1 .. 2^bits - 1; 0 becomes 1. */
+static inline uint64_t hash_group(uint64_t hash, unsigned bits)
+{
+    uint64_t group = hash >> (64u - bits);
+
+    return group ? group : 1;
+}
+static inline int64_t slot_at(unsigned database, uint64_t group, uint32_t ordinal)
+{
+    uint64_t place = group << STORE_ORDINAL_BITS | ordinal;
+
+    if (database != 0)
+        place |= 1ull << 63 | (uint64_t)(database - 1) << (OTHER_GROUP_BITS + STORE_ORDINAL_BITS);
+    return (int64_t)place;
+}
+#define STORE_ORDINAL_MAX ((1u << STORE_ORDINAL_BITS) - 1)
+
+/* ---- the cache ----------------------------------------------------------------------------------- */
+
+struct cell { /* row NULL = empty */
+    uint64_t hash;
+    struct row *row;
+};
+
+/* Open addressing with linear probing, at most 3/4 full. The upper bits of a key's hash name its cell, so that the
+ * cells are about in scan order. */
+struct table {
+    struct cell *cells;
+    unsigned bits;
+    uint64_t n;
+};
+
+struct row_ref {
+    uint64_t hash;
+    union {
+        struct row *row;
+        size_t at; /* ahead.c: which of the expected keys */
+    };
+};
+
+struct row_vec {
+    struct row_ref *at;
+    uint32_t n, cap;
+};
+
+/* For a walk that is at row i: rows lie anywhere in memory. */
+static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
+{
+    const uint32_t ahead = 12;
+
+    if (i + ahead >= v->n)
+        return;
+    __builtin_prefetch(v->at[i + ahead].row);
+    __builtin_prefetch(v->at[i + ahead].row->canon + CANON_HEADER);
+}
+
+struct row_heap { /* present rows that are not clean, least (expiry, key) first; at[0] unused */
+    struct row **at;
+    uint32_t n, cap;
+    bool is_of_items; /* the expiry is the earliest of the row's items */
+};
+
+/* Rows as they were before a command that may be undone, in the order in which they changed first; see undo.c. */
+struct undo {
+    bool is_open;
+    uint32_t mark; /* counts commands */
+    struct row **rows;
+    uint32_t n, cap;
+};
+
+/* Of a clock that evicts rows. */
+struct hand {
+    uint64_t at;     /* counts cells, those of the nodes behind those of the keys */
+    unsigned stripe; /* of the memory, whose rows it looks at in this round */
+};
+
+struct row_cache {
+    struct table keys, nodes;
+    /* The second goes round the keys alone. If the first did that too, it would lose its place among the nodes. */
+    struct hand hand, keys_hand;
+    uint64_t bytes;         /* memory of the tables and of all rows, those included that only the writer still has */
+    uint64_t changed_bytes; /* of rows that changed since the last freezing */
+    uint64_t frozen_bytes;
+    struct row_vec changed;
+    uint32_t n_saved; /* so many at the front of `changed` are in a redo file as they are now */
+    uint64_t saved_bytes;
+    bool is_saving;        /* a redo file has some of this generation ... */
+    struct hf_buf removed; /* ... and has yet to hear of these changed rows that left; see redo_format.h */
+    uint8_t generation;
+    struct row_heap due;   /* those with an expiry of their own */
+    struct row_heap items; /* collections with items that expire */
+    struct leases *leases; /* each has a heap of those that have it */
+    struct undo undo;
+    struct row_cache *next; /* of those that FLUSHALL has left */
+};
+
+static inline bool row_is_clean(const struct row *r)
+{
+    return r->generation == 0;
+}
+static inline bool row_is_frozen(const struct row_cache *c, const struct row *r)
+{
+    return r->generation != 0 && r->generation != c->generation;
+}
+
+void cache_init(struct row_cache *c, struct leases *leases);
+/* Not the rows that are frozen: they are the writer's. */
+void cache_free(struct row_cache *c);
+/* The same, at most n_max rows a call; true when it is done. c->hand.at must be 0 before the first one. */
+bool cache_free_some(struct row_cache *c, uint64_t n_max);
+/* Cell of a key, NULL when it is not cached. Valid until the next insert or remove. */
+struct cell *cache_find(struct row_cache *c, uint64_t hash, struct hf_slice key);
+struct cell *cache_find_node(struct row_cache *c, uint64_t id);
+struct cell *cache_find_patch(struct row_cache *c, uint64_t id);
+/* Cell of the row that has the same key as this detached one, or is the same node. */
+struct cell *cache_find_like(struct row_cache *c, const struct row *r);
+/* Makes that quicker, if it comes a little later. */
+void cache_prefetch(struct row_cache *c, const struct row *r);
+/* Of a row that is in its table. */
+struct cell *cache_cell_of(struct row_cache *c, const struct row *r);
+/* A detached node, present, clean. */
+struct row *node_new(uint64_t id, uint32_t value_len);
+/* The same for the patch of that node, without a value. */
+struct row *patch_new(uint64_t id);
+/* A detached row: not present, slot 0, room for value_len bytes of value. */
+struct row *row_new(uint64_t hash, struct hf_slice key, uint32_t value_len);
+void row_free(struct row *r);
+/* With room for so many bytes of value, and the old ones as far as they fit, or not at all. In no list or heap, but it
+ * knows the places of the one that it was made of. */
+struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t value_len, bool keeps_value);
+/* Puts a row into its table; the key must not be there. */
+struct cell *cache_insert(struct row_cache *c, struct row *r);
+/* Off its table, lists and heaps; the row is freed. It may not be frozen. */
+void cache_remove(struct row_cache *c, struct cell *cell);
+/* Replace version, expiry, type and value of a row in its table (its memory may move): it becomes present and
+ * changed. value NULL keeps the value. */
+struct row *cache_set(struct row_cache *c, struct cell *cell, uint64_t version, int64_t expires_at_ms,
+                      enum hf_type type, const struct hf_slice *value);
+/* Another length of the value, whose bytes stay as far as they fit; the row gets changed and may move. Bytes of a row
+ * may be written only after this, or cache_set, has returned it. Of a key the caller calls cache_set afterwards, which
+ * sees to the rest. */
+struct row *cache_resize(struct row_cache *c, struct row *r, uint64_t value_len);
+/* The same for a clean node that stays clean: the caller keeps the change in its patch. */
+struct row *cache_resize_clean(struct row_cache *c, struct row *r, uint64_t value_len);
+/* The key is gone: the row stays as a sign of that, or leaves the cache when the database never had it. */
+void cache_erase(struct row_cache *c, struct cell *cell);
+/* Makes a detached row a changed one, in place of the changed one in this cell (NULL: the key is not cached). It is in
+ * no heap afterwards. */
+void cache_replace(struct row_cache *c, struct cell *cell, struct row *r);
+/* The same, with the heaps: undo. */
+void cache_put_back(struct row_cache *c, struct row *r);
+/* Report whether the table of keys is about to double, and old and new table together would not fit into bytes_max. */
+bool cache_is_crowded(const struct row_cache *c, uint64_t bytes_max);
+/* Drops one clean row, not `keep`. False when the hand met none in a few steps. */
+bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes);
+/* Calls cb for each row of a key that is not clean and has its hash in this range, in no order. cb may not change the
+ * cache. */
+void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_t last_hash,
+                         void (*cb)(void *data, const struct row *r), void *data);
+/* Returns a changed row that no redo file has as it is now, and takes it for saved. NULL: there is none. */
+const struct row *cache_save_next(struct row_cache *c);
+/* Takes all changed rows for saved. */
+void cache_save_all(struct row_cache *c);
+/* Gives away the changed rows: they are frozen from now on. Nothing may be frozen already. */
+void cache_freeze(struct row_cache *c, struct row_vec *out);
+/* The database has this frozen row as it is. */
+void cache_settle(struct row_cache *c, struct row *r);
+/* Walks everything and asserts the invariants. Slow. */
+void cache_check(const struct row_cache *c);
+/* Of the canonical encoding. */
+void row_digest(const struct row *r, uint64_t digest[2]);
+
+/* heap.c */
+/* The order in which keys and items expire. */
+int row_compare_place(int64_t at_a, struct hf_slice key_a, unsigned database_a, int64_t at_b, struct hf_slice key_b,
+                      unsigned database_b);
+void heaps_insert(struct row_cache *c, struct row *r); /* with its expiry, its lease, its items */
+void heaps_remove(struct row_cache *c, struct row *r);
+void heaps_move(struct row_cache *c, struct row *r); /* its memory has moved, or a copy takes its place */
+void heaps_refill_leases(struct row_cache *c);       /* those of all leases, which are empty */
+void heaps_check(const struct row_cache *c, const struct row *r);
+
+#endif

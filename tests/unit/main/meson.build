@@ -1,9 +1,0 @@
-# unit tests of src/main
-foreach name : ['config', 'config_file', 'keep']
-  test(name, executable('test_' + name, files('test_' + name + '.c'),
-    dependencies: [config_dep, sim_world_dep, base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
-endforeach
-foreach name : ['descriptors', 'memory']
-  test(name, executable('test_' + name, files('test_' + name + '.c', '../../../src/main' / name + '.c'),
-    dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])
-endforeach

@@ -1,0 +1,62 @@
+/* test_memory.c: how much memory the state gets, from the settings and from what the machine has. */
+#include "server/memory.h"
+
+#include <check.h>
+#include <stdlib.h>
+
+#define MIB (UINT64_C(1) << 20)
+#define GIB (UINT64_C(1) << 30)
+
+START_TEST(test_state_memory_is_set)
+{
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB), 200 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 5 * MIB, 7 * MIB, 64 * GIB), 200 * MIB); /* wins over the older */
+    ck_assert_uint_eq(hf_memory_for_state(1, 0, 0, 64 * GIB), MIB);
+}
+END_TEST
+
+START_TEST(test_settings_of_version_0_1)
+{
+    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 50 * MIB, 64 * GIB), 150 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 0, 64 * GIB), 116 * MIB); /* with the default of the other */
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 50 * MIB, 64 * GIB), 82 * MIB);
+}
+END_TEST
+
+START_TEST(test_share_of_the_machine)
+{
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 4 * GIB), 512 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB), 64 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB), 1280 * MIB);
+    ck_assert_uint_gt(hf_memory_there(), 0);
+}
+END_TEST
+
+START_TEST(test_rows_have_most_of_it)
+{
+    ck_assert_uint_eq(hf_memory_for_rows(1000 * MIB, 16 * MIB), 668 * MIB);
+    ck_assert_uint_eq(hf_memory_for_rows(1200 * MIB, 16 * MIB), hf_memory_for_rows(GIB, 16 * MIB));
+    ck_assert_uint_eq(hf_memory_for_rows(2256 * MIB, 16 * MIB), 1368 * MIB);
+    ck_assert_uint_eq(hf_memory_for_rows(64 * MIB, 16 * MIB), 32 * MIB);
+    ck_assert_uint_eq(hf_memory_for_rows(MIB, GIB), MIB / 2);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("memory");
+    TCase *tc = tcase_create("memory");
+    SRunner *runner;
+    int failed;
+
+    tcase_add_test(tc, test_state_memory_is_set);
+    tcase_add_test(tc, test_settings_of_version_0_1);
+    tcase_add_test(tc, test_share_of_the_machine);
+    tcase_add_test(tc, test_rows_have_most_of_it);
+    suite_add_tcase(suite, tc);
+    runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
