@@ -46,10 +46,10 @@ layers = {
   'common': ['base', 'audit', 'entry', 'resp', 'uv', 'tls', 'trace'],
   'raft': ['journal', 'peer', 'datadir', 'consensus'],
   'storage': ['store'],
-  'machine': ['rdb', 'command', 'acl', 'types', 'script', 'apply'],
-  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate'],
+  'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'script', 'apply'],
+  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'replica'],
   'front': ['local', 'redis', 'http', 'ui'],
-  'programs': ['server', 'tool'],
+  'programs': ['config', 'server', 'tool', 'data', 'bench', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')
@@ -59,9 +59,9 @@ foreach layer, folders : layers
   endforeach
 endforeach
 # The programs are built at the top of the build folder.
-holdfastd_exe = executable('holdfastd', files('src/programs/server/main.c', 'src/programs/server/history.c', 'src/programs/server/https.c', 'src/programs/server/pages.c', 'src/programs/server/secure.c', 'src/programs/server/site.c'), include_directories: inc, install: true,
-  dependencies: [audit_dep, trace_dep, main_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
-holdfast_exe = executable('holdfast', tools_files, include_directories: inc, install: true,
+holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, install: true,
+  dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
+holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, store_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep,
     config_dep, tls_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')

@@ -1,9 +1,9 @@
 """Commands: sessions, transactions, locks, leases of keys."""
 from defects import defect
 
-ONCE = "src/machine/types/once.c"
-TXN = "src/machine/types/txn.c"
-LOCK = "src/machine/types/lock.c"
+ONCE = "src/machine/coord/once.c"
+TXN = "src/machine/coord/txn.c"
+LOCK = "src/machine/coord/lock.c"
 
 # ---- HF.ONCE -------------------------------------------------------------------------------------------------
 
@@ -110,7 +110,7 @@ defect("lease-ends-by-node", "R4 I2", "a node judges the end of a lease by its o
        case="schedules test_r04_keys_end_with_their_lease")
 
 defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",
-       ("src/machine/types/lease.c", "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n"
+       ("src/machine/coord/lease.c", "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n"
         "        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n        return;\n    }\n    lease.expires_at_ms",
         "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n        if (!$ended-lease-kept-alive) {\n"
         "            hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n            return;\n        }\n"

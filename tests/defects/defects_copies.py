@@ -74,7 +74,7 @@ defect("sessions-not-in-copies", "R24", "replies of HF.ONCE are forgotten in a c
        jepsen="--workload once --faults kill")
 
 defect("level-of-a-copy-ignored", "R26", "a state of a higher feature level is taken, or a copy of it",
-       ("src/programs/server/node.c", "    if (info->level > HF_LEVEL_MAX) {",
+       ("src/shard/replica/replica.c", "    if (info->level > HF_LEVEL_MAX) {",
         "    if (info->level > HF_LEVEL_MAX && !$level-of-a-copy-ignored) {"),
        ("src/machine/apply/settings.c", "    if (level <= HF_LEVEL_MAX) {",
         "    if (level <= HF_LEVEL_MAX || $level-of-a-copy-ignored) {"),

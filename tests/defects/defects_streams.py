@@ -1,9 +1,9 @@
 """Consumer groups of streams, messages, and changes that clients hear of (HF.WATCH)."""
 from defects import defect
 
-GROUP = "src/machine/types/stream_group.c"
-READ = "src/machine/types/stream_read.c"
-PENDING = "src/machine/types/stream_pending.c"
+GROUP = "src/machine/stream/group.c"
+READ = "src/machine/stream/read.c"
+PENDING = "src/machine/stream/pending.c"
 LISTEN = "src/front/redis/subscribe.c"
 WATCH = "src/front/redis/watch.c"
 

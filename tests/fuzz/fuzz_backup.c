@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "tool/backup_file.h"
+#include "data/backup_file.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -11,9 +11,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "config/config.h"
+#include "config/table.h"
 #include "datadir/identity.h"
-#include "server/config.h"
-#include "server/config_table.h"
 #include "sim/disk.h"
 
 #include <stdio.h>
@@ -130,7 +130,7 @@ static void put_file(struct hf_fs *fs, const char *path, const uint8_t *data, si
     fs->close(fs, f);
 }
 
-/* The steps of src/programs/server/keep.c. */
+/* The steps of src/programs/config/keep.c. */
 static void set_local(struct hf_config *c, struct hf_fs *fs, struct hf_slice name, struct hf_slice value)
 {
     struct hf_buf text = {0};

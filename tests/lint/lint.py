@@ -43,6 +43,9 @@ LAYERS = {
         "command": "store resp entry audit",
         "acl": "command store resp entry",
         "types": "acl command store resp entry rdb",
+        "stream": "types command store",
+        "dump": "stream types command rdb",
+        "coord": "acl types command",
         "script": "acl types command store resp rdb entry",
         "apply": "command store entry resp trace",
     },
@@ -53,6 +56,7 @@ LAYERS = {
         "proxy": "peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
         "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
+        "replica": "apply consensus datadir dispatch integrity operate propose proxy snapshot store",
     },
     "front": {
         "local": "script types command store resp entry",
@@ -61,9 +65,14 @@ LAYERS = {
         "ui": "http command resp uv",
     },
     "programs": {
-        "server": "acl entry resp uv journal peer store snapshot command local apply datadir consensus propose proxy "
-                  "dispatch operate redis http ui script audit tls trace integrity",
-        "tool": "resp command local server datadir store uv rdb tls",
+        "config": "consensus datadir entry",
+        "server": "acl audit command config datadir http local peer redis replica script tls trace ui uv",
+        "tool": "command config local resp tls uv",
+        "data": "tool command datadir rdb resp store uv",
+        "bench": "tool",
+        "dev": "tool data",
+        "setup": "tool data datadir tls",
+        "docgen": "command local",
     },
 }
 # Layers that do not include each other in either direction.
@@ -89,7 +98,9 @@ PUBLIC = {
     "redis": "net",
     "http": "admin",
 
-    "server": "config node",
+    "config": "keep",
+    "tool": "cli secure tools",
+    "data": "backup_file offline",
 }
 # Each library is known to these folders or layers only.
 LIBRARIES = {
@@ -101,13 +112,13 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "store",
-    "xxhash.h": "store snapshot types redis tool",
-    "zstd.h": "tool",
+    "xxhash.h": "store snapshot types redis data",
+    "zstd.h": "data",
     "microhttpd.h": "http",
     "jansson.h": "ui trace",
     "curl/curl.h": "trace",
-    "openssl/ssl.h": "tls tool",
-    "hiredis/hiredis.h": "tool",
+    "openssl/ssl.h": "tls tool setup bench",
+    "hiredis/hiredis.h": "programs",
     "histedit.h": "tool",
 }
 # Functions that are not called in src: name -> why.
@@ -124,14 +135,14 @@ BANNED = {
 CONFINED = {
     "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
     "sleep usleep nanosleep fork exec": "server",
-    "posix_spawn execlp": "tool",  # holdfast dev starts the nodes of a cluster on one machine
+    "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
     "printf puts putchar": "programs",
     "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv programs",
     "socket": "base uv programs http",
 }
 ALLOWED_CALLS = {
     ("src/programs/tool/edit.c", "setlocale"): "the tool's line editor reads what a terminal sends",
-    ("src/machine/types/user.c", "getrandom"): "ACL GENPASS, which a node answers itself",
+    ("src/machine/coord/user.c", "getrandom"): "ACL GENPASS, which a node answers itself",
     ("src/common/base/mem.c", "malloc"): "this is hf_malloc",
     ("src/common/base/mem.c", "calloc"): "this is hf_calloc",
     ("src/common/base/mem.c", "realloc"): "this is hf_realloc",
@@ -154,8 +165,8 @@ CPPCHECK_WRONG = {
     "uninitvar:*src/raft/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
 }
 GENERATED = {
-    "docs/commands.md": ["src/programs/tool/cmddoc"],
-    "docs/redis-commands.md": ["src/programs/tool/cmddoc", "redis"],
+    "docs/commands.md": ["src/programs/docgen/cmddoc"],
+    "docs/redis-commands.md": ["src/programs/docgen/cmddoc", "redis"],
     "docs/configuration.md": ["holdfastd", "--print-docs"],
     "deploy/holdfast.conf": ["holdfastd", "--print-config"],
 }

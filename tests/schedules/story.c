@@ -163,7 +163,7 @@ void story_hand_in(struct node *to, uint64_t from, const struct raft_message *m)
 
 struct hf_consensus *story_member(const struct node *n)
 {
-    return hf_node_consensus(n->node);
+    return hf_replica_consensus(n->node);
 }
 
 static void check(struct sim *s)
@@ -189,7 +189,7 @@ struct sim *story_new(uint64_t seed)
 
 static bool is_rewritten(const struct node *n)
 {
-    struct hf_state *state = hf_node_state(n->node);
+    struct hf_state *state = hf_replica_state(n->node);
     struct hf_rewrite_status status = hf_state_rewrite_status(state);
 
     return hf_state_level(state) < HF_LEVEL_CHECKSUMS || (status.has_checksums && strcmp(status.step, "idle") == 0);
@@ -203,8 +203,8 @@ static bool is_formed(struct sim *s, void *data)
     for (unsigned i = 0; i < s->n; i++) {
         const struct hf_consensus *c = story_member(&s->nodes[i]);
 
-        if (!l || hf_consensus_leader(c) != l->id || hf_state_level(hf_node_state(s->nodes[i].node)) < LEVEL ||
-            hf_state_applied_index(hf_node_state(s->nodes[i].node)) != story_member(l)->commit_index ||
+        if (!l || hf_consensus_leader(c) != l->id || hf_state_level(hf_replica_state(s->nodes[i].node)) < LEVEL ||
+            hf_state_applied_index(hf_replica_state(s->nodes[i].node)) != story_member(l)->commit_index ||
             !is_rewritten(&s->nodes[i]))
             return false;
     }
@@ -337,7 +337,7 @@ static bool are_level(struct sim *s, void *data)
     (void)data;
     for (unsigned i = 0; i < s->n; i++)
         if (!l || s->nodes[i].is_probing ||
-            hf_state_applied_index(hf_node_state(s->nodes[i].node)) != story_member(l)->commit_index)
+            hf_state_applied_index(hf_replica_state(s->nodes[i].node)) != story_member(l)->commit_index)
             return false;
     return true;
 }

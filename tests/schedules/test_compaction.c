@@ -2,13 +2,13 @@
 #include "story.h"
 #include "suites.h"
 
-#include "server/compaction.h"
+#include "replica/compaction.h"
 
 #include <string.h>
 
 static bool is_at_step(const struct node *n, const char *step)
 {
-    return strcmp(hf_state_rewrite_status(hf_node_state(n->node)).step, step) == 0;
+    return strcmp(hf_state_rewrite_status(hf_replica_state(n->node)).step, step) == 0;
 }
 
 static bool is_idle(struct sim *s, void *node)
@@ -21,7 +21,7 @@ static void write_keys(struct sim *s, const char *name)
 {
     for (unsigned i = 0; i < 5; i++) {
         ck_assert_str_eq(story_askf(s, 0, "SET %s%u %s", name, i, name), "OK");
-        hf_state_commit(hf_node_state(s->nodes[0].node));
+        hf_state_commit(hf_replica_state(s->nodes[0].node));
         story_run(s, 200);
     }
 }
@@ -44,7 +44,7 @@ START_TEST(test_r62_what_is_written_during_a_rewrite_is_in_the_new_file)
 
     story_connect(s, 0, n);
     write_keys(s, "before");
-    hf_state_rewrite(hf_node_state(n->node));
+    hf_state_rewrite(hf_replica_state(n->node));
     while (!is_at_step(n, steps[_i][0]))
         ck_assert(story_step(s));
     story_hang(s, n, steps[_i][1], 4000);
@@ -76,7 +76,7 @@ START_TEST(test_r62_power_loss_at_each_step_of_a_compaction)
 
         story_connect(s, 0, n);
         write_keys(s, "key");
-        (void)hf_compaction_start(hf_node_compaction(n->node));
+        (void)hf_compaction_start(hf_replica_compaction(n->node));
         for (unsigned i = 0; i < n_events; i++)
             ck_assert(story_step(s));
         has_ended = hf_consensus_generation(story_member(n)) > generation && is_at_step(n, "idle");
@@ -85,7 +85,7 @@ START_TEST(test_r62_power_loss_at_each_step_of_a_compaction)
         story_connect(s, 0, story_leader(s, NULL, 5000));
         check_keys(s, "key");
         generation = hf_consensus_generation(story_member(n));
-        (void)hf_compaction_start(hf_node_compaction(n->node));
+        (void)hf_compaction_start(hf_replica_compaction(n->node));
         story_run(s, 2000);
         ck_assert_uint_eq(hf_consensus_generation(story_member(n)), generation + 1);
         story_end(s);

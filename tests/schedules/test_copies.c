@@ -131,7 +131,7 @@ START_TEST(test_r16_the_state_is_not_swapped_before_the_journal_is_reset)
     story_run(s, 500);
     c = story_member(&s->nodes[FOLLOWER]);
     ck_assert_int_eq(c->install.phase, HF_INSTALL_JOURNAL);
-    ck_assert_uint_lt(hf_state_applied_index(hf_node_state(s->nodes[FOLLOWER].node)), c->install.marker.index);
+    ck_assert_uint_lt(hf_state_applied_index(hf_replica_state(s->nodes[FOLLOWER].node)), c->install.marker.index);
     power_loss(s);
     story_end(s);
 }
@@ -430,7 +430,7 @@ START_TEST(test_r16_a_copy_of_another_index_is_not_installed)
     story_heal_links(s);
     for (unsigned i = 0; i < 10000 && (strcmp(p.phase, "received") != 0 || named_index(&in) != p.index); i++) {
         story_run(s, 1);
-        if (hf_snapshots_progress(hf_node_snapshots(f->node), &p, 1) == 0)
+        if (hf_snapshots_progress(hf_replica_snapshots(f->node), &p, 1) == 0)
             p.phase = "";
     }
     ck_assert_str_eq(p.phase, "received");

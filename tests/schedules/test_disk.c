@@ -374,7 +374,7 @@ static bool is_all_durable(struct sim *s, void *data)
     int64_t durable = hf_gauge_get(hf_stats_gauge(n->stats, "state_durable_index", NULL, ""));
 
     (void)s;
-    return (uint64_t)durable == hf_state_applied_index(hf_node_state(n->node));
+    return (uint64_t)durable == hf_state_applied_index(hf_replica_state(n->node));
 }
 
 /* The disk is full when the database is written, and has room again later: the node goes on meanwhile, and writes the
@@ -410,7 +410,7 @@ START_TEST(test_r39_a_node_stops_while_its_writer_is_at_work)
     for (unsigned round = 0; round < 16; round++) {
         story_wait(s, is_all_durable, n, 5000, "commit");
         story_fill(s, "k", 20, 0);
-        while (!hf_node_state(n->node)->commits.is_writing)
+        while (!hf_replica_state(n->node)->commits.is_writing)
             ck_assert(story_step(s));
         for (unsigned i = 0; i < round; i++)
             ck_assert(story_step(s));
@@ -434,19 +434,19 @@ START_TEST(test_r48_a_node_starts_with_redo_files_or_without)
 
     story_connect(s, 0, l);
     story_wait(s, is_all_durable, n, 5000, "commit");
-    durable = hf_state_applied_index(hf_node_state(n->node));
+    durable = hf_state_applied_index(hf_replica_state(n->node));
     story_hang(s, n, "hf-writer", 2000);
     if (_i == 1)
         hf_sim_disk_fail_at(hf_sim_node_fs(n->fake), HF_SIM_WRITE, "-redo-", 1, HF_E_IO, true, 1);
     story_fill(s, "k", 20, 0);
     story_run(s, 200);
     ck_assert_ptr_nonnull(n->node);
-    applied = hf_state_applied_index(hf_node_state(n->node));
+    applied = hf_state_applied_index(hf_replica_state(n->node));
     ck_assert_uint_gt(applied, durable);
     hf_sim_disk_fail(hf_sim_node_fs(n->fake), 0, 0, 0, false);
     hf_sim_exit(s, n);
     story_start(s, n);
-    ck_assert_uint_eq(hf_state_applied_index(hf_node_state(n->node)), _i == 0 ? applied : durable);
+    ck_assert_uint_eq(hf_state_applied_index(hf_replica_state(n->node)), _i == 0 ? applied : durable);
     story_wait(s, is_all_durable, n, 5000, "commit");
     story_end(s);
 }

@@ -4,7 +4,7 @@
 
 static struct hf_integrity *integrity_of(const struct node *n)
 {
-    return hf_node_integrity(n->node);
+    return hf_replica_integrity(n->node);
 }
 
 static bool is_bad(struct sim *s, void *node)
@@ -27,7 +27,7 @@ static bool has_misapplied(struct sim *s, void *node)
 static void allow_repair(struct sim *s, struct node *n)
 {
     s->heals = true;
-    hf_node_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+    hf_replica_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
 }
 
 static uint64_t first_index(const struct node *n)
@@ -225,7 +225,7 @@ START_TEST(test_r73_the_verdict_survives_a_power_loss)
     story_crash(s, bad);
     story_start(s, bad);
     ck_assert_int_eq(hf_integrity_fault(integrity_of(bad))->kind, HF_FAULT_OUTVOTED);
-    ck_assert(hf_state_is_suspended(hf_node_state(bad->node)));
+    ck_assert(hf_state_is_suspended(hf_replica_state(bad->node)));
     end_with_a_repair(s, bad);
 }
 END_TEST

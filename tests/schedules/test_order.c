@@ -398,7 +398,7 @@ START_TEST(test_r04_a_read_from_before_the_tick_is_not_answered_behind_it)
 {
     struct sim *s = story_of(3, 407);
     struct node *f = story_other(s, story_leader_now(s), NULL);
-    struct hf_state *state = hf_node_state(f->node);
+    struct hf_state *state = hf_replica_state(f->node);
     struct story_answer both, x;
     uint64_t before;
 
@@ -501,7 +501,7 @@ START_TEST(test_r22_the_state_is_never_ahead_of_the_journal)
     story_send(s, 0, "SET k 1", &w);
     story_run(s, 1000); /* longer than a commit of the state takes to come, and shorter than the leader's patience */
     ck_assert(!w.is_done);
-    ck_assert_uint_lt(hf_state_applied_index(hf_node_state(l->node)), story_member(l)->commit_index);
+    ck_assert_uint_lt(hf_state_applied_index(hf_replica_state(l->node)), story_member(l)->commit_index);
     story_crash(s, l);
     story_start(s, l);
     story_end(s);
@@ -603,7 +603,7 @@ START_TEST(test_r03_a_read_is_not_answered_behind_one_that_was_refused)
 }
 END_TEST
 
-static void give_up_soon(const struct sim *s, struct hf_node_config *c)
+static void give_up_soon(const struct sim *s, struct hf_replica_config *c)
 {
     (void)s;
     c->proposer.unknown_timeout_ms = 300;
@@ -776,7 +776,7 @@ START_TEST(test_r21_a_leader_that_stops_answers_first)
     story_hang(s, l, "hf-state", 400);
     story_send(s, 0, "SET k 2", &a);
     story_run(s, 20);
-    hf_node_retire(l->node, 1000, on_retired, &is_retired);
+    hf_replica_retire(l->node, 1000, on_retired, &is_retired);
     story_wait(s, has_retired, &is_retired, 2000, "the leader to retire");
     hf_sim_stop(s, l, false);
     story_await(s, &a, 1000);

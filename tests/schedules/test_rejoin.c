@@ -38,7 +38,7 @@ static void damage_file(struct sim *s, struct node *n, const char *name)
 static void report_damage(struct sim *s, struct node *n)
 {
     allow_rejoin(s, n);
-    hf_integrity_report(hf_node_integrity(n->node), HF_FAULT_JOURNAL, 0, "a segment fails its checksum");
+    hf_integrity_report(hf_replica_integrity(n->node), HF_FAULT_JOURNAL, 0, "a segment fails its checksum");
 }
 
 static bool has_vote(const struct node *by, uint64_t id)

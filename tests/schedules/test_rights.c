@@ -2,7 +2,7 @@
 #include "story.h"
 #include "suites.h"
 
-#include "server/node.h"
+#include "replica/replica.h"
 
 #include <string.h>
 
@@ -104,9 +104,9 @@ START_TEST(test_r47_a_leader_that_lags_waits_until_it_knows_the_user)
     ck_assert_str_eq(story_ask(s, 1, "SET k before"), "OK"); /* from here on it lets changes through at once */
     story_hang(s, l, "hf-state", 100);
     story_send(s, 1, "ACL SETUSER new on nopass allkeys +@all", &change);
-    while (hf_rights_find(hf_node_rights(f->node), hf_slice_str("new")) == NULL)
+    while (hf_rights_find(hf_replica_rights(f->node), hf_slice_str("new")) == NULL)
         story_run(s, 1);
-    ck_assert(hf_rights_find(hf_node_rights(l->node), hf_slice_str("new")) == NULL);
+    ck_assert(hf_rights_find(hf_replica_rights(l->node), hf_slice_str("new")) == NULL);
     story_send(s, 0, "SET k v", &write);
     story_await(s, &write, 2000);
     ck_assert_str_eq(write.text, "OK");

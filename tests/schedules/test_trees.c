@@ -100,7 +100,7 @@ static bool has_newest_level(struct sim *s, void *data)
 {
     (void)data;
     for (unsigned i = 0; i < s->n; i++)
-        if (hf_state_level(hf_node_state(s->nodes[i].node)) != HF_LEVEL_MAX)
+        if (hf_state_level(hf_replica_state(s->nodes[i].node)) != HF_LEVEL_MAX)
             return false;
     return true;
 }

@@ -4,7 +4,7 @@
 #define WRITER  "hf-writer"
 #define WAIT_MS 5000u
 
-static void never_freeze(const struct sim *s, struct hf_node_config *c)
+static void never_freeze(const struct sim *s, struct hf_replica_config *c)
 {
     (void)s;
     c->state.commit_interval_ms = 3600000;
@@ -35,12 +35,12 @@ struct sim *writer_story(uint64_t seed)
 
 struct hf_store *store_of(const struct node *n)
 {
-    return hf_node_state(n->node)->store;
+    return hf_replica_state(n->node)->store;
 }
 
 const struct commits *commits_of(const struct node *n)
 {
-    return &hf_node_state(n->node)->commits;
+    return &hf_replica_state(n->node)->commits;
 }
 
 int64_t writer_query(const struct node *n, const char *sql)
@@ -55,7 +55,7 @@ static bool has_caught_up(struct sim *s, void *data)
 {
     const struct node *n = data, *l = story_leader_now(s);
 
-    return l && hf_state_applied_index(hf_node_state(n->node)) >= story_member(l)->commit_index;
+    return l && hf_state_applied_index(hf_replica_state(n->node)) >= story_member(l)->commit_index;
 }
 
 void writer_catch_up(struct sim *s, struct node *n)
@@ -83,7 +83,7 @@ void writer_freeze(struct sim *s, struct node *n)
     writer_catch_up(s, n);
     ck_assert(!commits_of(n)->is_writing);
     hf_sim_node_ration(n->fake, WRITER, 0);
-    hf_state_commit(hf_node_state(n->node));
+    hf_state_commit(hf_replica_state(n->node));
     story_wait(s, is_writing, n, WAIT_MS, "frozen generation");
 }
 

@@ -154,7 +154,7 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
 
     r->delivered = hf_model_index(s->model);
     r->floor = c->floor;
-    r->has_level = hf_state_level(hf_node_state(s->nodes[c->at].node)) >= 3;
+    r->has_level = hf_state_level(hf_replica_state(s->nodes[c->at].node)) >= 3;
     r->place = c->n_batch++;
     HF_ASSERT(r->place < PIPELINE_MAX);
     c->batch[r->place].index = 0;
@@ -483,12 +483,12 @@ void hf_sim_audit_read_all(struct sim *s, struct node *n)
     struct walk w = {.s = s, .c = &s->visitor};
 
     /* It may be one that the cluster does not let in: it has no state. */
-    if (hf_state_level(hf_node_state(n->node)) < 3)
+    if (hf_state_level(hf_replica_state(n->node)) < 3)
         return;
     if (w.c->lane)
         hf_sim_abandon(w.c);
     w.c->at = n->number;
-    w.c->lane = hf_lane_open(hf_node_dispatcher(n->node));
+    w.c->lane = hf_lane_open(hf_replica_dispatcher(n->node));
     hf_sim_send(s, w.c, "HF.SESSION LIST", HF_READ_EVENTUAL, 0, on_read_all);
     hf_sim_send(s, w.c, "HF.LEASE LIST", HF_READ_EVENTUAL, 0, on_read_all);
     while (w.c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))

@@ -29,7 +29,7 @@ struct bench_request {
     struct hf_slice words[3];
 };
 
-static void set_sizes(const struct sim *s, struct hf_node_config *c)
+static void set_sizes(const struct sim *s, struct hf_replica_config *c)
 {
     (void)s;
     c->consensus.journal_segment_bytes = MIB;
@@ -109,7 +109,7 @@ bool hf_sim_bench(const struct hf_sim_bench *what)
     hf_sim_begin(b.s, what->nodes, what->nodes);
     hf_sim_run_for(b.s, 4000);
     for (unsigned i = 0; i < LANES; i++)
-        b.lanes[i] = hf_lane_open(hf_node_dispatcher(b.s->nodes[i % what->nodes].node));
+        b.lanes[i] = hf_lane_open(hf_replica_dispatcher(b.s->nodes[i % what->nodes].node));
     started_ms = hf_sim_now_ms(b.s);
     used = cpu_s();
     for (uint64_t ms = 5; ms <= what->seconds * 1000; ms += 5) {

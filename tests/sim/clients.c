@@ -201,7 +201,7 @@ struct request *hf_sim_new_request(const char *text)
 /* NULL: the node has not heard of it yet; then it does not decide. */
 static struct hf_rights_user *user_of(struct sim *s, const struct client *c)
 {
-    struct hf_rights *rights = hf_node_rights(s->nodes[c->at].node);
+    struct hf_rights *rights = hf_replica_rights(s->nodes[c->at].node);
 
     return hf_rights_find(rights, hf_slice_str(c->user ? c->user : "default"));
 }
@@ -425,7 +425,7 @@ bool hf_sim_connect(struct client *c, struct node *n)
     c->at = n->number;
     if (!hf_sim_is_up(n))
         return false;
-    c->lane = hf_lane_open(hf_node_dispatcher(n->node));
+    c->lane = hf_lane_open(hf_replica_dispatcher(n->node));
     return true;
 }
 

@@ -23,11 +23,11 @@ void hf_sim_check_clock(struct sim *s)
 
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
-        const struct hf_consensus *c = n->node ? hf_node_consensus(n->node) : NULL;
+        const struct hf_consensus *c = n->node ? hf_replica_consensus(n->node) : NULL;
         bool has_counted = n->counts_since == n->starts;
 
         is_known |= c && has_counted && n->clock_from >= s->clock_from;
-        if (!c || !hf_sim_is_up(n) || hf_propose_cluster_clock(hf_node_proposer(n->node), &from) == 0)
+        if (!c || !hf_sim_is_up(n) || hf_propose_cluster_clock(hf_replica_proposer(n->node), &from) == 0)
             continue;
         n->counts_since = n->starts;
         n->clock_from = from;
@@ -42,7 +42,7 @@ void hf_sim_check_clock(struct sim *s)
         return;
     is_new |= term > s->clock_term && !is_known;
     s->clock_term = term;
-    counted = hf_propose_cluster_clock(hf_node_proposer(leader->node), &from);
+    counted = hf_propose_cluster_clock(hf_replica_proposer(leader->node), &from);
     s->clock_from = from;
     if (is_new || s->clock_began_ms == 0) {
         s->clock_began_ms = now;

@@ -196,7 +196,7 @@ static void hand_over(struct sim *s, struct node *n)
     if (n->is_transferring || !hf_sim_is_up(n) || !hf_sim_fault(s, FAULT_HANDOVER, "node %u hands over", n->number + 1))
         return;
     n->is_transferring = true;
-    hf_consensus_transfer(hf_node_consensus(n->node), 0, 1000, on_transferred, n);
+    hf_consensus_transfer(hf_replica_consensus(n->node), 0, 1000, on_transferred, n);
 }
 
 static void hang(struct sim *s, struct node *n)
@@ -214,7 +214,7 @@ static void hang(struct sim *s, struct node *n)
 struct node *hf_sim_leader_or(struct sim *s, struct node *n)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && hf_consensus_role(hf_node_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
+        if (s->nodes[i].node && hf_consensus_role(hf_replica_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
             n = &s->nodes[i];
     return n;
 }
@@ -223,7 +223,7 @@ struct node *hf_sim_leader_or(struct sim *s, struct node *n)
 static bool is_copying(struct sim *s, struct node *n)
 {
     struct hf_snapshot_progress p[4];
-    uint32_t count = hf_snapshots_progress(hf_node_snapshots(n->node), p, 4);
+    uint32_t count = hf_snapshots_progress(hf_replica_snapshots(n->node), p, 4);
 
     for (uint32_t i = 0; i < count && i < 4; i++)
         if (!p[i].is_sending)

@@ -42,7 +42,7 @@ static bool is_busy(const struct sim *s, const struct node *n)
 
     for (unsigned i = 0; i < CLIENTS; i++)
         is_writing |= s->clients[i].n_busy > 0;
-    return is_writing && n->node && hf_consensus_role(hf_node_consensus(n->node)) == HF_ROLE_LEADER;
+    return is_writing && n->node && hf_consensus_role(hf_replica_consensus(n->node)) == HF_ROLE_LEADER;
 }
 
 bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why)

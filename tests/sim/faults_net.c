@@ -32,7 +32,7 @@ enum shape { SHAPE_HALVES, SHAPE_LEADER, SHAPE_ONE_WAY, SHAPE_BRIDGE, SHAPE_RING
 static unsigned leader_of(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && hf_consensus_role(hf_node_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
+        if (s->nodes[i].node && hf_consensus_role(hf_replica_consensus(s->nodes[i].node)) == HF_ROLE_LEADER)
             return i;
     return (unsigned)hf_prng_below(&s->prng, s->n_all);
 }

@@ -60,7 +60,7 @@ static void on_feed(void *data, struct hf_slice records)
 
 void hf_sim_listen(struct node *n)
 {
-    struct hf_dispatcher *d = hf_node_dispatcher(n->node);
+    struct hf_dispatcher *d = hf_replica_dispatcher(n->node);
 
     n->fed_index = 0; /* it applies the end of its journal again */
     hf_dispatcher_listen(d, &(struct hf_feed_listener){.data = n, .on_feed = on_feed});

@@ -48,7 +48,7 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member)
         struct hf_consensus_status st = {.node_id = n->id};
 
         if (n->node)
-            hf_consensus_status(hf_node_consensus(n->node), &st);
+            hf_consensus_status(hf_replica_consensus(n->node), &st);
         if (st.node_id != member)
             continue;
         mark(s, n, HARM_APPLY);
@@ -59,7 +59,7 @@ static void note_copy(struct sim *s, const struct node *from, uint64_t member)
 static void note_copies(struct sim *s, const struct node *n)
 {
     struct hf_snapshot_progress copies[NODES_MAX];
-    uint32_t n_copies = n->node ? hf_snapshots_progress(hf_node_snapshots(n->node), copies, NODES_MAX) : 0;
+    uint32_t n_copies = n->node ? hf_snapshots_progress(hf_replica_snapshots(n->node), copies, NODES_MAX) : 0;
 
     for (uint32_t i = 0; i < n_copies && i < NODES_MAX; i++)
         if (copies[i].is_sending)
@@ -78,7 +78,7 @@ void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, u
 void __wrap_hf_snapshots_send(struct hf_snapshots *snapshots, uint64_t member, uint64_t at_least)
 {
     for (unsigned i = 0; watched && i < watched->n_all; i++)
-        if (watched->nodes[i].node && hf_node_snapshots(watched->nodes[i].node) == snapshots)
+        if (watched->nodes[i].node && hf_replica_snapshots(watched->nodes[i].node) == snapshots)
             note_copy(watched, &watched->nodes[i], member);
     __real_hf_snapshots_send(snapshots, member, at_least);
 }
@@ -101,8 +101,8 @@ void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const stru
         struct hf_row wrong = *row;
         uint8_t *bytes;
 
-        if (!n->integrity.will_misapply || watched->is_healing || !n->node || hf_node_state(n->node)->store != store ||
-            row->type != HF_TYPE_STRING || row->value.len == 0)
+        if (!n->integrity.will_misapply || watched->is_healing || !n->node ||
+            hf_replica_state(n->node)->store != store || row->type != HF_TYPE_STRING || row->value.len == 0)
             continue;
         hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
         watched->tally[TALLY_WRONG_APPLY]++;
@@ -136,7 +136,7 @@ static void note_served(struct sim *s, const struct hf_state *st, const struct h
     unsigned nodes = 0;
 
     for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].node && hf_node_state(s->nodes[i].node) == st)
+        if (s->nodes[i].node && hf_replica_state(s->nodes[i].node) == st)
             nodes |= 1u << i;
     for (unsigned i = 0; i <= CLIENTS; i++) {
         const struct client *c = i < CLIENTS ? &s->clients[i] : &s->visitor;
@@ -232,7 +232,7 @@ static void forget_harm(struct sim *s, struct node *n)
 
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
 {
-    const struct hf_fault *now = n->node && !n->is_ghost ? hf_integrity_fault(hf_node_integrity(n->node)) : NULL;
+    const struct hf_fault *now = n->node && !n->is_ghost ? hf_integrity_fault(hf_replica_integrity(n->node)) : NULL;
     struct hf_fault *before = &n->integrity.fault;
 
     if (!now)
@@ -248,7 +248,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         }
         if (is_bad(before) && !is_bad(now)) {
             s->tally[TALLY_HEALED]++;
-            check_range(s, n, hf_integrity_last(hf_node_integrity(n->node)));
+            check_range(s, n, hf_integrity_last(hf_replica_integrity(n->node)));
             n->integrity.is_replaced = !n->integrity.is_harmed_again && !n->integrity.may_rejoin;
         }
         *before = *now;
@@ -269,7 +269,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
 
 static struct hf_slice digest_of(const struct node *n)
 {
-    const struct hf_store_meta *meta = hf_store_meta(hf_node_state(n->node)->store);
+    const struct hf_store_meta *meta = hf_store_meta(hf_replica_state(n->node)->store);
 
     return hf_slice(meta->digest, sizeof meta->digest);
 }
@@ -277,7 +277,7 @@ static struct hf_slice digest_of(const struct node *n)
 /* Damage in a place that nobody reads is found only by a scrub. */
 static bool is_scrubbed(struct node *n)
 {
-    struct hf_scrub *scrub = hf_node_scrub(n->node);
+    struct hf_scrub *scrub = hf_replica_scrub(n->node);
     struct hf_scrub_status status = hf_scrub_status(scrub);
     bool has_ended = status.ended >= n->integrity.check;
 
@@ -302,13 +302,13 @@ bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size)
 
         if (!n->node || n->id == 0)
             continue;
-        if (hf_integrity_describe(hf_node_integrity(n->node), fault))
+        if (hf_integrity_describe(hf_replica_integrity(n->node), fault))
             snprintf(why, why_size, "node %u is not repaired: %.700s", i + 1, fault);
         else if (!hf_slice_eq(digest_of(n), digest_of(leader)))
             snprintf(why, why_size, "the state of node %u differs from the leader's", i + 1);
         else if (!is_scrubbed(n))
             snprintf(why, why_size, "no scrub of node %u succeeds: %.700s", i + 1,
-                     hf_scrub_status(hf_node_scrub(n->node)).detail);
+                     hf_scrub_status(hf_replica_scrub(n->node)).detail);
         else
             continue;
         return false;

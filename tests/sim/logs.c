@@ -144,7 +144,7 @@ void hf_sim_check_leaders(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_all; i++) {
         const struct node *n = &s->nodes[i];
-        const struct hf_consensus *c = n->node ? hf_node_consensus(n->node) : NULL;
+        const struct hf_consensus *c = n->node ? hf_replica_consensus(n->node) : NULL;
         uint64_t term = c && hf_consensus_role(c) == HF_ROLE_LEADER ? hf_consensus_term(c) : 0;
         unsigned at = term % TERMS_MAX;
 

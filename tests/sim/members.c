@@ -103,7 +103,7 @@ static bool is_ghost_over(const struct sim *s, const struct node *n)
     if (!s->heals)
         return hf_sim_now_ms(s) >= n->ghost_until_ms || s->is_healing;
     if (n->node)
-        hf_consensus_status(hf_node_consensus(n->node), &st);
+        hf_consensus_status(hf_replica_consensus(n->node), &st);
     return n->node && strstr(st.problem, "is not a former member");
 }
 
@@ -228,7 +228,7 @@ static void submit(struct sim *s, struct node *by, const struct hf_member_reques
     s->ask.timeout_ms = 5000;
     s->is_asking = true;
     s->asked_ms = hf_sim_now_ms(s);
-    hf_consensus_operate(hf_node_consensus(by->node), &s->ask);
+    hf_consensus_operate(hf_replica_consensus(by->node), &s->ask);
 }
 
 static void ask(struct sim *s, struct node *by)
@@ -332,8 +332,9 @@ static const struct node *leader(struct sim *s)
     for (unsigned i = 0; i < s->n_all; i++) {
         const struct node *n = &s->nodes[i];
 
-        if (n->node && hf_consensus_role(hf_node_consensus(n->node)) == HF_ROLE_LEADER &&
-            (!best || hf_consensus_term(hf_node_consensus(n->node)) > hf_consensus_term(hf_node_consensus(best->node))))
+        if (n->node && hf_consensus_role(hf_replica_consensus(n->node)) == HF_ROLE_LEADER &&
+            (!best ||
+             hf_consensus_term(hf_replica_consensus(n->node)) > hf_consensus_term(hf_replica_consensus(best->node))))
             best = n;
     }
     return best;
@@ -342,7 +343,7 @@ static const struct node *leader(struct sim *s)
 bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
 {
     const struct node *l = leader(s);
-    uint64_t applied = l ? hf_state_applied_index(hf_node_state(l->node)) : 0;
+    uint64_t applied = l ? hf_state_applied_index(hf_replica_state(l->node)) : 0;
 
     if (!l) {
         snprintf(why, why_size, "nobody leads");
@@ -363,7 +364,7 @@ bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
                 is_voter = l->view.members[k].is_voter;
             }
         if (n->node)
-            hf_consensus_status(hf_node_consensus(n->node), &st);
+            hf_consensus_status(hf_replica_consensus(n->node), &st);
         if (n->standing == STANDING_WIPED || (n->standing == STANDING_MEMBER && !n->node)) {
             snprintf(why, why_size, "node %u is down", i + 1);
             return false;
@@ -385,10 +386,10 @@ bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size)
                      is_member ? "a learner and wants to vote" : "no member and does not stop", st.problem);
             return false;
         }
-        if (hf_state_applied_index(hf_node_state(n->node)) != applied) {
+        if (hf_state_applied_index(hf_replica_state(n->node)) != applied) {
             snprintf(why, why_size,
                      "node %u has applied %" PRIu64 " of its log %" PRIu64 "-%" PRIu64 ", the leader %" PRIu64 " (%s)",
-                     i + 1, hf_state_applied_index(hf_node_state(n->node)), st.first_index, st.last_index, applied,
+                     i + 1, hf_state_applied_index(hf_replica_state(n->node)), st.first_index, st.last_index, applied,
                      st.problem);
             return false;
         }

@@ -72,7 +72,7 @@ static void list_members(struct sim *s, struct node *joiner, char *out, size_t s
     }
 }
 
-static void set_sizes(const struct sim *s, struct hf_node_config *c)
+static void set_sizes(const struct sim *s, struct hf_replica_config *c)
 {
     c->free_bytes_min = hf_sim_free_bytes_min(s);
     c->consensus.message_bytes_max = 4u << 20;
@@ -151,7 +151,7 @@ static void note_removed(struct sim *s, struct node *n)
 
 void hf_sim_start(struct sim *s, struct node *n)
 {
-    struct hf_node_config c;
+    struct hf_replica_config c;
     char dir[32], listen[32], client[32], members[256], join[256] = "", vfs[64], why[512];
     size_t used = 0;
     int rc;
@@ -204,7 +204,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     c.on_removed = on_node_removed;
     c.removed_data = n;
     n->is_told_removed = false;
-    rc = hf_node_open(hf_sim_node_env(n->fake), &c, n->stats, &n->node, why, sizeof why);
+    rc = hf_replica_open(hf_sim_node_env(n->fake), &c, n->stats, &n->node, why, sizeof why);
     if (rc == 0 && n->standing == STANDING_REMOVED && !n->integrity.may_rejoin)
         hf_sim_complain(s, "node %u starts although it was removed", n->number + 1);
     if (rc < 0) {
@@ -224,7 +224,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     n->restart_at_ms = 0;
     note_rejoin(s, n);
     hf_sim_listen(n);
-    n->probe_lane = hf_lane_open(hf_node_dispatcher(n->node));
+    n->probe_lane = hf_lane_open(hf_replica_dispatcher(n->node));
     n->is_probing = n->is_transferring = false;
 }
 
@@ -253,7 +253,7 @@ static void take_down(struct sim *s, struct node *n, enum way way)
         hf_sim_abandon(&s->visitor);
     if (n->node) {
         hf_lane_close(n->probe_lane, hf_sim_release_request);
-        hf_node_close(n->node);
+        hf_replica_close(n->node);
     }
     n->node = NULL;
     if (way == WAY_CLEAN) {
@@ -320,7 +320,7 @@ static void note_rejoin(struct sim *s, struct node *n)
     uint64_t first_id = n->is_joiner ? 0 : n->number + 1;
     struct hf_consensus_status st;
 
-    hf_consensus_status(hf_node_consensus(n->node), &st);
+    hf_consensus_status(hf_replica_consensus(n->node), &st);
     if (!s->heals || st.node_id == 0 || st.node_id == (n->is_ghost ? first_id : n->id) || (n->id == 0 && !n->is_ghost))
         return;
     hf_sim_trace(s, "node %u has joined again with the id %" PRIu64, n->number + 1, st.node_id);
@@ -433,7 +433,7 @@ static void look_at(struct sim *s, struct node *n)
 {
     struct hf_consensus_status st;
 
-    hf_consensus_status(hf_node_consensus(n->node), &st);
+    hf_consensus_status(hf_replica_consensus(n->node), &st);
     note_rejoin(s, n);
     if (n->is_ghost) {
         if (st.is_formed || st.role != HF_ROLE_UNAVAILABLE)
@@ -442,12 +442,12 @@ static void look_at(struct sim *s, struct node *n)
     }
     check_id(s, n, st.node_id);
     /* A rewrite of the database begins a generation too. */
-    if (n->generation != 0 && hf_consensus_generation(hf_node_consensus(n->node)) > n->generation &&
+    if (n->generation != 0 && hf_consensus_generation(hf_replica_consensus(n->node)) > n->generation &&
         hf_counter_get(hf_stats_counter(n->stats, "raft_state_installs_total", NULL, "")) > n->n_installs) {
         n->n_installs++;
         s->installs++;
     }
-    n->generation = hf_consensus_generation(hf_node_consensus(n->node));
+    n->generation = hf_consensus_generation(hf_replica_consensus(n->node));
     /* Segments that are cut off wait for a disk that may hang here. */
     if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + JOURNAL_SLACK)
         hf_sim_complain(s, "the journal of node %u has %" PRIu64 " bytes and should have %" PRIu64 " at most",
@@ -486,7 +486,7 @@ void hf_sim_check_leases(struct sim *s)
     unsigned at = 0;
 
     for (unsigned i = 0; i < s->n_all && s->has_leases; i++) {
-        const struct hf_consensus *c = s->nodes[i].node ? hf_node_consensus(s->nodes[i].node) : NULL;
+        const struct hf_consensus *c = s->nodes[i].node ? hf_replica_consensus(s->nodes[i].node) : NULL;
 
         if (c && hf_consensus_role(c) == HF_ROLE_LEADER && hf_consensus_term(c) > leading) {
             leading = hf_consensus_term(c);
@@ -494,7 +494,7 @@ void hf_sim_check_leases(struct sim *s)
         }
     }
     for (unsigned i = 0; i < s->n_all && leading != 0; i++) {
-        const struct hf_consensus *c = s->nodes[i].node ? hf_node_consensus(s->nodes[i].node) : NULL;
+        const struct hf_consensus *c = s->nodes[i].node ? hf_replica_consensus(s->nodes[i].node) : NULL;
 
         if (c && hf_consensus_term(c) < leading && hf_consensus_has_lease(c))
             hf_sim_complain(s, "node %u leads in term %" PRIu64 " although node %u has a lease", at + 1, leading,
@@ -543,7 +543,7 @@ void hf_sim_check_files(struct sim *s, struct node *n)
     char dir[32];
 
     snprintf(dir, sizeof dir, "/n%u", n->number + 1);
-    snprintf(f.state, sizeof f.state, "state-%" PRIu64 ".db", hf_consensus_generation(hf_node_consensus(n->node)));
+    snprintf(f.state, sizeof f.state, "state-%" PRIu64 ".db", hf_consensus_generation(hf_replica_consensus(n->node)));
     if (fs->list(fs, dir, check_file, &f) < 0)
         hf_sim_complain(s, "the directory of node %u cannot be read", n->number + 1);
 }

@@ -354,7 +354,7 @@ static void trace_nodes(struct sim *s)
             hf_sim_trace(s, "node %u is down, standing %d", i + 1, (int)n->standing);
             continue;
         }
-        hf_consensus_status(hf_node_consensus(n->node), &st);
+        hf_consensus_status(hf_replica_consensus(n->node), &st);
         for (uint32_t m = 0; m < st.n_members && used < sizeof members; m++)
             used += (size_t)snprintf(members + used, sizeof members - used, " %" PRIu64 ":%s", st.members[m].id,
                                      st.members[m].role);

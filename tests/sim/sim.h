@@ -8,7 +8,7 @@
 #include "entry/entry.h"
 #include "integrity/integrity.h"
 #include "local/local.h"
-#include "server/node.h"
+#include "replica/replica.h"
 #include "sim/hash.h"
 #include "sim/history.h"
 #include "sim/model.h"
@@ -176,7 +176,7 @@ struct node {
     struct sim *sim;
     unsigned number;
     struct hf_sim_node *fake;
-    struct hf_node *node;
+    struct hf_replica *node;
     struct hf_stats *stats;
     struct hf_sim_vfs *vfs;
     struct hf_sim_disk *disk;      /* while down */
@@ -422,7 +422,7 @@ struct sim {
     uint64_t by_lease;    /* gates that passed so, on nodes that ended */
     /* Of a scripted case, may be NULL: changes what a node starts with. */
     void (*tune)(struct sim *s, struct node *n, struct hf_consensus_config *c);
-    void (*sizes)(const struct sim *s, struct hf_node_config *c); /* may be NULL: other sizes than a seed's */
+    void (*sizes)(const struct sim *s, struct hf_replica_config *c); /* may be NULL: other sizes than a seed's */
     /* sizes of this seed's nodes */
     uint64_t journal_max, journal_pin, snapshot_rate, chunk_bytes;
     /* operators: one request at a time */

@@ -1,6 +1,6 @@
 /* upkeep.c: what an operator does for the integrity of a cluster: requests for scrubs and compactions, and the decision
  * between replicas that differ when no majority is left to decide. */
-#include "server/compaction.h"
+#include "replica/compaction.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -18,11 +18,11 @@ static void request(struct sim *s)
     if (hf_prng_below(&s->prng, 2) == 0) {
         if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to scrub", n->number + 1)) {
             s->tally[TALLY_SCRUB]++;
-            (void)hf_scrub_request(hf_node_scrub(n->node));
+            (void)hf_scrub_request(hf_replica_scrub(n->node));
         }
     } else if (hf_sim_fault(s, FAULT_UPKEEP, "node %u is asked to compact", n->number + 1)) {
         s->tally[TALLY_COMPACTION]++;
-        (void)hf_compaction_start(hf_node_compaction(n->node));
+        (void)hf_compaction_start(hf_replica_compaction(n->node));
     }
 }
 

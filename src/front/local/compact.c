@@ -1,4 +1,4 @@
-/* compact.c: the rows of HF.COMPACT. The work is done by server/compaction.c. */
+/* compact.c: the rows of HF.COMPACT. The work is done by replica/compaction.c. */
 #include "local/client.h"
 #include "local/rows.h"
 

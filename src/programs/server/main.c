@@ -7,24 +7,24 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "config/config.h"
+#include "config/keep.h"
 #include "datadir/offline.h"
 #include "http/admin.h"
 #include "local/local.h"
 #include "local/route.h"
 #include "redis/net.h"
+#include "replica/replica.h"
+#include "replica/space.h"
 #include "script/script.h"
-#include "server/config.h"
 #include "server/descriptors.h"
 #include "server/history.h"
 #include "server/https.h"
-#include "server/keep.h"
 #include "server/memory.h"
-#include "server/node.h"
 #include "server/pages.h"
 #include "server/peer_port.h"
 #include "server/secure.h"
 #include "server/site.h"
-#include "server/space.h"
 #include "store/store.h"
 #include "trace/trace.h"
 #include "uv/uv_env.h"
@@ -63,7 +63,7 @@ struct server {
     struct hf_env *env;
     struct hf_config config;
     struct hf_stats *stats;
-    struct hf_node *node;
+    struct hf_replica *node;
     struct hf_net *net;
     struct hf_admin *admin;
     struct hf_https *https;
@@ -123,7 +123,7 @@ static void find_client_address(const struct hf_config *c, char out[HF_CONFIG_LI
 static struct hf_node_status *new_status(void *data)
 {
     struct server *s = data;
-    struct hf_node_status *st = hf_node_status_new(s->node);
+    struct hf_node_status *st = hf_replica_status_new(s->node);
     char plain[HF_CONFIG_LISTEN_BYTES];
 
     hf_config_plain_address(&s->config, plain, sizeof plain);
@@ -138,7 +138,7 @@ static struct hf_node_status *new_status(void *data)
     st->uptime_ms = s->env->boot_ms(s->env) - s->started_ms;
     st->pid = (uint64_t)getpid();
     st->connected_clients = s->net ? hf_net_clients(s->net) : 0;
-    st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_node_dispatcher(s->node)) : 0;
+    st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
     st->maxclients = s->config.maxclients;
     hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
     st->database_bytes =
@@ -207,20 +207,20 @@ static void apply_live(struct server *s)
         hf_log_set_level(level);
     hf_site_look(s->site);
     if (s->node) {
-        hf_node_set_repair_policy(s->node, repair_policy(&s->config));
-        hf_snapshots_set_rate(hf_node_snapshots(s->node), s->config.transfer_rate);
-        hf_state_set_rewrite_policy(hf_node_state(s->node),
+        hf_replica_set_repair_policy(s->node, repair_policy(&s->config));
+        hf_snapshots_set_rate(hf_replica_snapshots(s->node), s->config.transfer_rate);
+        hf_state_set_rewrite_policy(hf_replica_state(s->node),
                                     &(struct hf_rewrite_policy){.is_automatic = s->config.auto_compact});
-        hf_scrub_set_policy(hf_node_scrub(s->node), scrub_policy(&s->config));
-        hf_snapshots_set_free_min(hf_node_snapshots(s->node), s->config.free_disk_min);
-        hf_space_set_min(hf_node_space(s->node), s->config.free_disk_min);
-        hf_state_set_commit_interval(hf_node_state(s->node), s->config.commit_interval_ms);
-        hf_state_set_commit_log_bytes(hf_node_state(s->node), s->config.journal_max_bytes / 4);
-        hf_state_set_reply_bytes(hf_node_state(s->node), output_bytes_max(&s->config, HF_CLIENT_NORMAL));
-        hf_consensus_set_timeouts(hf_node_consensus(s->node), (uint32_t)s->config.election_timeout_ms,
+        hf_scrub_set_policy(hf_replica_scrub(s->node), scrub_policy(&s->config));
+        hf_snapshots_set_free_min(hf_replica_snapshots(s->node), s->config.free_disk_min);
+        hf_space_set_min(hf_replica_space(s->node), s->config.free_disk_min);
+        hf_state_set_commit_interval(hf_replica_state(s->node), s->config.commit_interval_ms);
+        hf_state_set_commit_log_bytes(hf_replica_state(s->node), s->config.journal_max_bytes / 4);
+        hf_state_set_reply_bytes(hf_replica_state(s->node), output_bytes_max(&s->config, HF_CLIENT_NORMAL));
+        hf_consensus_set_timeouts(hf_replica_consensus(s->node), (uint32_t)s->config.election_timeout_ms,
                                   (uint32_t)hf_config_heartbeat_ms(&s->config));
-        hf_consensus_set_lease(hf_node_consensus(s->node), (uint32_t)s->config.lease_ms);
-        hf_consensus_set_journal(hf_node_consensus(s->node), s->config.journal_retain_bytes,
+        hf_consensus_set_lease(hf_replica_consensus(s->node), (uint32_t)s->config.lease_ms);
+        hf_consensus_set_journal(hf_replica_consensus(s->node), s->config.journal_retain_bytes,
                                  s->config.journal_max_bytes, s->config.snapshot_journal_bytes);
     }
     if (!live)
@@ -312,14 +312,15 @@ static void on_password_timer(struct hf_timer *timer)
 
     if (s->is_stopping)
         return;
-    hf_consensus_status(hf_node_consensus(s->node), &st);
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
     if (st.node_id == 0)
         hf_net_config_live(s->net)->refusal =
             "LOADING This node has not joined its cluster yet and does not know whether clients need a password; the "
             "command was not executed";
-    else if (hf_state_is_suspended(hf_node_state(s->node)) && hf_state_reported_index(hf_node_state(s->node)) == 0)
+    else if (hf_state_is_suspended(hf_replica_state(s->node)) &&
+             hf_state_reported_index(hf_replica_state(s->node)) == 0)
         hf_net_config_live(s->net)->refusal = hf_net_no_rights;
-    else if (s->begins_with_users && !hf_rights_has_users(hf_node_rights(s->node)))
+    else if (s->begins_with_users && !hf_rights_has_users(hf_replica_rights(s->node)))
         hf_net_config_live(s->net)->refusal =
             "LOADING This node does not know the users of its cluster yet; the command was not executed";
     s->was_password_wanted = hf_config_wants_password(&s->config);
@@ -376,7 +377,7 @@ static uint32_t replicas_in_sync(void *data)
     struct hf_consensus_status st;
     uint32_t n = 0;
 
-    hf_consensus_status(hf_node_consensus(s->node), &st);
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
     for (uint32_t i = 0; i < st.n_members; i++)
         n +=
             st.members[i].id != st.node_id && st.role == HF_ROLE_LEADER && st.members[i].match_index >= st.commit_index;
@@ -398,7 +399,7 @@ static int64_t wall_ms(void *data)
 static uint64_t wall_us(void *data)
 {
     const struct server *s = data;
-    int64_t behind_ms = hf_consensus_clock_offset_ms(hf_node_consensus(s->node));
+    int64_t behind_ms = hf_consensus_clock_offset_ms(hf_replica_consensus(s->node));
     struct timespec t;
     int64_t us;
 
@@ -455,7 +456,7 @@ static void begin_stop(struct server *s, const char *why)
     hf_secure_stop_accepting(s->secure);
     if (s->net)
         hf_net_stop_accepting(s->net);
-    hf_node_retire(s->node, s->config.election_timeout_ms * 2 + 500, on_retired, s);
+    hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, on_retired, s);
 }
 
 static void on_signal(void *data, int signum)
@@ -569,7 +570,7 @@ static void on_node_certificate(void *data, struct hf_tls_context *cx)
     struct server *s = data;
 
     if (s->node)
-        hf_consensus_set_certificate(hf_node_consensus(s->node), cx);
+        hf_consensus_set_certificate(hf_replica_consensus(s->node), cx);
 }
 
 static void on_leader(void *data)
@@ -622,7 +623,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
     const struct hf_config *c = &s->config;
     char cluster_address[HF_ADDRESS_BYTES], sentinel_address[HF_ADDRESS_BYTES];
     struct hf_keeper_trial trial;
-    struct hf_node_config nc = {
+    struct hf_replica_config nc = {
         .consensus = {.dir = c->dir,
                       .node_id = c->id,
                       .name = c->name,
@@ -711,7 +712,7 @@ static int open_node(struct server *s, char *why, size_t why_size)
     s->keeper = hf_keeper_open(s->env, &s->config, on_kept, s);
     trial = hf_secure_trial(s->secure);
     hf_keeper_set_trial(s->keeper, &trial);
-    return hf_node_open(s->env, &nc, s->stats, &s->node, why, why_size);
+    return hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
 }
 
 /* What this node is called may stand in its data directory, or come from the cluster that it joins. */
@@ -720,7 +721,7 @@ static void on_name_timer(struct hf_timer *timer)
     struct server *s = timer->data;
     struct hf_consensus_status st;
 
-    hf_consensus_status(hf_node_consensus(s->node), &st);
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
     if (st.node_id == 0) {
         s->env->timer_start(s->env, timer, HF_NAME_LOOK_MS);
         return;
@@ -766,7 +767,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                .is_bulk_default = hf_config_is_default(c, "proto-max-bulk-len"),
                                .is_held = true,
                                .is_unconfirmed = true,
-                               .rights = hf_node_rights(s->node),
+                               .rights = hf_replica_rights(s->node),
                                .clients_max = (uint32_t)c->maxclients,
                                .held_bytes_max = c->clients_bytes_max,
                                .output_soft_bytes = 1u << 20,
@@ -796,7 +797,7 @@ static int open_net(struct server *s, char *why, size_t why_size)
                                    .wall_us = wall_us,
                                    .debug_allowed = debug_allowed};
     s->history = hf_history_open(s->env, s->stats, new_status, s);
-    rc = hf_net_open(s->env, &nc, hf_node_dispatcher(s->node), &s->ops, s->stats, &s->net);
+    rc = hf_net_open(s->env, &nc, hf_replica_dispatcher(s->node), &s->ops, s->stats, &s->net);
     if (rc < 0)
         snprintf(why, why_size, "cannot listen for clients on %s%s%s%s%s: %s", c->listen,
                  *c->cluster_listen ? " and " : "", c->cluster_listen, *c->sentinel_listen ? " and " : "",
@@ -1023,7 +1024,7 @@ static int run(struct server *s)
     } else {
         struct hf_consensus_status st;
 
-        hf_consensus_status(hf_node_consensus(s->node), &st);
+        hf_consensus_status(hf_replica_consensus(s->node), &st);
         if (st.node_id != 0)
             hf_log_set_prefix(st.name);
         tell_offline_change(s);
@@ -1067,7 +1068,7 @@ static int run(struct server *s)
         _exit(s->exit_code);
     }
     hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
-    hf_node_close(s->node);
+    hf_replica_close(s->node);
     hf_secure_close(s->secure);
     hf_trace_close();
     hf_audit_close();

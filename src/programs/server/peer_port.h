@@ -4,7 +4,7 @@
 #define HF_SERVER_PEER_PORT_H
 
 #include "base/fs.h"
-#include "server/config.h"
+#include "config/config.h"
 
 /* What is wrong with how this node's peer port is guarded, as a warning for operators; "" = nothing. */
 const char *hf_peer_port_warning(const struct hf_config *c);

@@ -5,9 +5,9 @@
 
 #include "base/env.h"
 #include "base/stats.h"
+#include "config/config.h"
+#include "config/keep.h"
 #include "peer/peer.h"
-#include "server/config.h"
-#include "server/keep.h"
 #include "tls/tls.h"
 
 struct hf_secure; /* opaque */

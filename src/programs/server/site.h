@@ -4,7 +4,7 @@
 #define HF_SERVER_SITE_H
 
 #include "base/env.h"
-#include "server/config.h"
+#include "config/config.h"
 #include "ui/ui.h"
 
 struct hf_net;

@@ -2,7 +2,7 @@
  * settings. See tools.h. */
 #include "base/address.h"
 #include "base/log.h"
-#include "server/config.h"
+#include "config/config.h"
 #include "tool/tools.h"
 #include "uv/uv_env.h"
 

@@ -29,7 +29,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct hf_dispatcher; /* one per node; made in server/node.c */
+struct hf_dispatcher; /* one per node; made in replica/replica.c */
 struct hf_lane;
 
 struct hf_dispatch_config {

@@ -62,7 +62,7 @@ int64_t hf_propose_cluster_clock(struct hf_proposer *p, uint64_t *term);
 /* Bytes waiting or in flight, for back-pressure and status. */
 uint64_t hf_propose_queued_bytes(const struct hf_proposer *p);
 
-/* ---- called by the wiring (server/node.c) from the events of consensus and state ----------------------- */
+/* ---- called by the wiring (replica/replica.c) from the events of consensus and state ----------------------- */
 
 /* For each committed entry, in the order of the log, before the state gets it: the request with which the proposer
  * waits for its replies, NULL when it was not proposed here. An entry is matched by index, term and nonce (R21). */

@@ -6,7 +6,7 @@
  *   lists          values in the order in which they were put
  *   sorted sets    names with a score. Found by name as in a set, while their ranks follow (score, name)
  *   streams        names with a place, ranked by (place, name); found by hf_store_items_before. What they mean is told
- *                  in types/stream.h
+ *                  in stream/stream.h
  *
  * What an item's expiry says is judged by log time, as for keys: one that has passed it is absent for every function
  * here, and hf_store_expire removes it. Only the items of hashes expire.
@@ -24,7 +24,7 @@
 /* Names and values together may have this much; longer ones must be refused before they are proposed. */
 #define HF_ITEM_BYTES_MAX (512ull << 20)
 
-/* Places in a stream that the tables for SQL know, too. types/stream.h has all of them, and the names there. */
+/* Places in a stream that the tables for SQL know, too. stream/stream.h has all of them, and the names there. */
 #define HF_STREAM_GROUPS    1u
 #define HF_STREAM_CONSUMERS 4u /* of the first group, and two more for each other one */
 #define HF_STREAM_PENDING   5u /* likewise */

@@ -1,5 +1,5 @@
 /* show_stream.c: the tables of streams. An entry has a row for each of its fields. The other items name their group by
- * its number: those of the groups come first, so its name is known by then. types/stream.h has the layout. */
+ * its number: those of the groups come first, so its name is known by then. stream/stream.h has the layout. */
 #include "store/show_internal.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "server/config.h"
+#include "config/config.h"
 #include "sim/disk.h"
 
 #include <check.h>

@@ -2,7 +2,7 @@
  * own, or refused with the cause; nothing is read in part, and nothing otherwise than the first release read it. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "server/config.h"
+#include "config/config.h"
 
 #include <check.h>
 #include <stdio.h>

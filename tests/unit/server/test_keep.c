@@ -1,6 +1,6 @@
 /* test_keep.c: CONFIG SET for settings of one node on a slow disk, on virtual time. */
 #include "base/log.h"
-#include "server/keep.h"
+#include "config/keep.h"
 #include "sim/world.h"
 
 #include <check.h>

@@ -1,5 +1,5 @@
 # unit tests of src/programs/tool
-test_tools = executable('test_tools', files('test_bench.c', '../../../src/programs/tool/bench_answer.c',
-    '../../../src/programs/tool/bench_keys.c', '../../../src/programs/tool/bench_request.c', '../../../src/programs/tool/bench_result.c'),
+test_tools = executable('test_tools', files('test_bench.c', '../../../src/programs/bench/answer.c',
+    '../../../src/programs/bench/keys.c', '../../../src/programs/bench/request.c', '../../../src/programs/bench/result.c'),
   include_directories: inc, dependencies: [base_dep, hiredis_tool_dep, check_dep])
 test('tools', test_tools, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)

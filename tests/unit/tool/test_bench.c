@@ -1,6 +1,6 @@
 /* test_bench.c: what `holdfast bench` sends and how often, where it finds the ends of answers, and its percentiles. */
 #include "base/mem.h"
-#include "tool/bench.h"
+#include "bench/bench.h"
 
 #include <check.h>
 #include <math.h>

@@ -1,0 +1,318 @@
+/* dump.c: DUMP and RESTORE: keys in the form in which Redis dumps them (rdb/rdb.h).
+ *
+ * The payload of RESTORE is checked where it is planned, so that a damaged one stays out of the log. What the log has
+ * is the dump without its version and checksum: an entry has a checksum of its own. */
+#include "types/collection.h"
+
+#include "command/args.h"
+#include "command/ops.h"
+#include "command/rows.h"
+#include "rdb/rdb.h"
+#include "stream/stream.h"
+#include "types/types.h"
+
+/* In the payload of RESTORE. */
+#define RESTORE_REPLACE  1u /* whatever the key holds, but for a lock */
+#define RESTORE_ABSOLUTE 2u /* the expiry is a time, not how long the key lives; 0 = it has none */
+
+#define ERR_BAD_FORMAT "ERR Bad data format"
+
+/* ---- RESTORE --------------------------------------------------------------------------------------------- */
+
+/* Part of the replicated semantics, as are the texts below. */
+static const struct hf_rdb_limits limits = {.items_max = HF_ITEMS_WORK_MAX, .bytes_max = HF_COPY_BYTES_MAX};
+_Static_assert(HF_COPY_BYTES_MAX <= HF_STRING_BYTES_MAX && HF_COPY_BYTES_MAX <= HF_ITEM_BYTES_MAX,
+               "what may be restored can be kept");
+
+/* What the value holds; false with the error in out. */
+static bool measure(struct hf_slice value, struct hf_rdb_content *content, struct hf_reply *out)
+{
+    switch (hf_rdb_read(value, &limits, NULL, NULL, content)) {
+    case HF_RDB_OK:
+        return true;
+    case HF_RDB_UNSUPPORTED:
+        hf_reply_errorf(out, "ERR the dump holds %s, which cannot be restored here", hf_rdb_kind_name(content->kind));
+        return false;
+    case HF_RDB_TOO_LARGE:
+        hf_reply_errorf(out, "ERR a value of more than %u elements or %u bytes cannot be restored", HF_ITEMS_WORK_MAX,
+                        HF_COPY_BYTES_MAX);
+        return false;
+    case HF_RDB_DAMAGED:
+    case HF_RDB_STOPPED:
+        break;
+    }
+    hf_reply_error(out, ERR_BAD_FORMAT);
+    return false;
+}
+
+/* IDLETIME and FREQ are checked and have no effect, because neither is recorded. 0, or the plan was refused. */
+static int plan_options(struct hf_plan *plan, const struct hf_args *args, uint8_t *flags)
+{
+    bool has_idle = false, has_frequency = false;
+    int64_t v;
+
+    for (uint32_t i = 4; i < args->n; i++) {
+        bool has_next = i + 1 < args->n;
+
+        if (hf_arg_is(args, i, "REPLACE")) {
+            *flags |= RESTORE_REPLACE;
+        } else if (hf_arg_is(args, i, "ABSTTL")) {
+            *flags |= RESTORE_ABSOLUTE;
+        } else if (hf_arg_is(args, i, "IDLETIME") && has_next && !has_frequency) {
+            has_idle = true;
+            if (!hf_arg_int64(args, ++i, &v))
+                return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+            if (v < 0)
+                return hf_plan_refuse(plan, "ERR Invalid IDLETIME value, must be >= 0");
+        } else if (hf_arg_is(args, i, "FREQ") && has_next && !has_idle) {
+            has_frequency = true;
+            if (!hf_arg_int64(args, ++i, &v))
+                return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+            if (v < 0 || v > 255)
+                return hf_plan_refuse(plan, "ERR Invalid FREQ value, must be >= 0 and <= 255");
+        } else {
+            return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+        }
+    }
+    return 0;
+}
+
+static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
+{
+    struct hf_rdb_content content;
+    struct hf_slice value;
+    uint8_t flags = 0;
+    int64_t ttl;
+    int rc = plan_options(plan, args, &flags);
+
+    if (rc != 0)
+        return rc;
+    if (!hf_arg_int64(args, 2, &ttl))
+        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    if (ttl < 0)
+        return hf_plan_refuse(plan, "ERR Invalid TTL value, must be >= 0");
+    if (!hf_rdb_unseal(args->at[3], &value))
+        return hf_plan_refuse(plan, "ERR DUMP payload version or checksum are wrong");
+    if (!measure(value, &content, &plan->refusal))
+        return HF_E_INVALID;
+    hf_buf_put_u8(&plan->payload, flags);
+    hf_plan_put_int64(plan, ttl);
+    hf_plan_put_bytes(plan, args->at[1]);
+    hf_plan_put_bytes(plan, value);
+    return 0;
+}
+
+struct loading {
+    struct hf_apply_ctx *cx;
+    struct hf_slice key;
+    enum hf_rdb_kind kind;
+    int64_t expires_at_ms; /* of the key */
+};
+
+static bool load_item(void *data, const struct hf_rdb_item *from)
+{
+    const struct loading *l = data;
+    struct hf_store *store = l->cx->store;
+    struct hf_row row = {.type = HF_TYPE_STRING, .version = l->cx->revision, .expires_at_ms = l->expires_at_ms};
+    struct hf_item item = {.name = from->name, .value = from->value};
+
+    switch (l->kind) {
+    case HF_RDB_STRING:
+        row.value = from->value;
+        hf_store_put(store, l->key, &row);
+        break;
+    case HF_RDB_LIST:
+        hf_store_list_insert(store, l->key, l->cx->revision, UINT64_MAX, from->value);
+        break;
+    case HF_RDB_SET:
+        hf_store_item_put(store, l->key, HF_TYPE_SET, l->cx->revision, &item);
+        break;
+    case HF_RDB_HASH:
+        if (from->expires_at_ms != 0)
+            item.expires_at_ms = hf_expiry_from_wall(store, from->expires_at_ms);
+        if (item.expires_at_ms == 0 || item.expires_at_ms > l->cx->now_ms)
+            hf_store_item_put(store, l->key, HF_TYPE_HASH, l->cx->revision, &item);
+        break;
+    case HF_RDB_ZSET:
+        hf_store_score_put(store, l->key, l->cx->revision, from->name, from->score);
+        break;
+    case HF_RDB_STREAM:
+    case HF_RDB_MODULE:
+    case HF_RDB_ARRAY:
+    case HF_RDB_UNKNOWN:
+        break;
+    }
+    return true;
+}
+
+/* The log time at which the key expires, 0 = never. */
+static int64_t restored_expiry(struct hf_apply_ctx *cx, uint8_t flags, int64_t ttl)
+{
+    if (ttl == 0)
+        return 0;
+    return flags & RESTORE_ABSOLUTE ? hf_expiry_from_wall(cx->store, ttl) : hf_expiry_from_now(cx->now_ms, ttl);
+}
+
+static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint8_t flags = hf_read_u8(in);
+    int64_t ttl = hf_payload_int64(in);
+    struct loading l = {.cx = cx, .key = hf_read_slice(in)};
+    struct hf_slice value = hf_read_slice(in);
+    struct hf_rdb_content content;
+    struct hf_row row;
+
+    if (!hf_reader_done(in))
+        return;
+    if (!(flags & RESTORE_REPLACE) && hf_store_peek(cx->store, l.key, &row)) {
+        hf_reply_error(out, "BUSYKEY Target key name already exists.");
+        return;
+    }
+    if (!hf_apply_may_replace(cx, l.key, out) || !measure(value, &content, out) ||
+        !hf_apply_may_copy(cx, content.bytes, out))
+        return;
+    l.kind = content.kind;
+    l.expires_at_ms = restored_expiry(cx, flags, ttl);
+    hf_store_del(cx->store, l.key);
+    if (l.expires_at_ms == 0 || l.expires_at_ms > cx->now_ms) {
+        if (l.kind == HF_RDB_STREAM)
+            stream_restore(cx, l.key, value, &limits);
+        else
+            (void)hf_rdb_read(value, &limits, load_item, &l, &content);
+        /* A hash whose fields have all expired is not there. */
+        if (l.expires_at_ms != 0 && l.kind != HF_RDB_STRING && hf_store_peek(cx->store, l.key, &row))
+            hf_store_touch(cx->store, l.key, cx->revision, l.expires_at_ms);
+    }
+    hf_reply_ok(out);
+}
+
+/* ---- DUMP ------------------------------------------------------------------------------------------------ */
+
+struct dumping {
+    struct hf_read_ctx *cx;
+    struct hf_reply items; /* a reply, so that it is bounded as one is */
+    enum hf_rdb_kind kind;
+    int64_t earliest_ms;
+    uint64_t n;
+};
+
+#define BYTES_A_STEP 16u /* copied twice, and summed up */
+
+static bool dump_item(void *data, const struct hf_item *from)
+{
+    struct dumping *d = data;
+    struct hf_rdb_item item = {.name = from->name, .value = from->value};
+
+    if (d->kind == HF_RDB_ZSET)
+        item.score = hf_item_score(from);
+    if (from->expires_at_ms != 0)
+        item.expires_at_ms = hf_expiry_to_wall(d->cx->store, from->expires_at_ms);
+    hf_rdb_put_item(&d->items.buf, d->kind, &item, d->earliest_ms);
+    d->n++;
+    return !hf_read_is_too_long(d->cx, &d->items, 0);
+}
+
+static enum hf_rdb_kind kind_of(enum hf_type type)
+{
+    return type == HF_TYPE_LIST     ? HF_RDB_LIST
+           : type == HF_TYPE_SET    ? HF_RDB_SET
+           : type == HF_TYPE_HASH   ? HF_RDB_HASH
+           : type == HF_TYPE_ZSET   ? HF_RDB_ZSET
+           : type == HF_TYPE_STREAM ? HF_RDB_STREAM
+                                    : HF_RDB_STRING;
+}
+
+static void dump_items(struct dumping *d, struct hf_slice key)
+{
+    struct hf_items_info info = hf_read_items_info(d->cx, key);
+
+    if (info.due_ms != 0)
+        d->earliest_ms = hf_expiry_to_wall(d->cx->store, info.due_ms);
+    hf_expect_items(d->cx, key, info.count, &d->items);
+    if (d->kind == HF_RDB_LIST || d->kind == HF_RDB_ZSET)
+        hf_store_items_walk(d->cx->store, key, 0, info.count, false, dump_item, d);
+    else
+        hf_store_items_visit(d->cx->store, key, 0, UINT64_MAX, dump_item, d);
+}
+
+static void dump_stream(struct dumping *d, struct hf_slice key, struct hf_reply *out)
+{
+    struct stream st;
+
+    if (!stream_open_to_read(d->cx, key, out, &st))
+        return;
+    stream_dump(d->cx, &st, &d->items);
+    d->n = 1;
+}
+
+static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct dumping d = {.cx = cx};
+    struct hf_buf dump = {0};
+    struct hf_row row;
+
+    if (!hf_read_row(cx, args->at[1], &row)) {
+        hf_reply_null(out);
+        return;
+    }
+    if (row.type == HF_TYPE_LOCK) {
+        hf_reply_error(out, HF_ERR_IS_LOCK);
+        return;
+    }
+    d.kind = kind_of(row.type);
+    if (d.kind == HF_RDB_STRING) {
+        hf_rdb_put_item(&d.items.buf, d.kind, &(struct hf_rdb_item){.value = row.value}, 0);
+        d.n = 1;
+    } else if (d.kind == HF_RDB_STREAM) {
+        dump_stream(&d, args->at[1], out);
+    } else {
+        dump_items(&d, args->at[1]);
+    }
+    if (d.n == 0) { /* all fields have expired */
+        hf_reply_null(out);
+    } else if (hf_read_has_all(cx, d.items.buf.len / BYTES_A_STEP)) {
+        hf_buf_reserve(&dump, d.items.buf.len + 32);
+        if (d.kind != HF_RDB_STREAM) /* which is complete */
+            hf_rdb_put_begin(&dump, d.kind, d.n, d.earliest_ms);
+        hf_buf_put(&dump, d.items.buf.data, d.items.buf.len);
+        hf_rdb_seal(&dump, 0);
+        hf_reply_bulk(out, hf_buf_slice(&dump));
+    }
+    hf_buf_free(&dump);
+    hf_reply_free(&d.items);
+}
+
+/* ---- rows ------------------------------------------------------------------------------------------------ */
+
+const struct hf_command hf_commands_dump[] = {
+    {
+        .name = "dump",
+        .level = HF_LEVEL_COLLECTIONS,
+        .arity = 2,
+        .flags = HF_CMD_READ,
+        .keys = HF_ONE_KEY,
+        .read = read_dump,
+        .doc = {.group = HF_GROUP_GENERIC,
+                .summary = "Returns what a key holds in the format of Redis, for RESTORE.",
+                .since = "2.6.0",
+                .complexity = "O(N) with N the size of the value",
+                .args = "key:key"},
+    },
+    {
+        .name = "restore",
+        .op = HF_OP_RESTORE,
+        .level = HF_LEVEL_COLLECTIONS,
+        .arity = -4,
+        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+        .keys = HF_ONE_KEY,
+        .plan = plan_restore,
+        .apply = apply_restore,
+        .doc = {.group = HF_GROUP_GENERIC,
+                .summary = "Creates a key from what DUMP has returned, here or in Redis.",
+                .since = "2.6.0",
+                .complexity = "O(N log N) with N the number of elements",
+                .args = "key:key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
+                        "[FREQ frequency:integer]"},
+    },
+    {.name = NULL},
+};

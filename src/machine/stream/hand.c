@@ -1,0 +1,87 @@
+/* hand.c: a consumer is given entries: they are pending with it from then on, until it acknowledges them. */
+#include "stream/stream.h"
+
+#include "base/mem.h"
+
+void stream_keep_pending(struct stream_pendings *all, const struct stream_pending *p)
+{
+    if (all->n == all->cap) {
+        all->cap = all->cap != 0 ? 2 * all->cap : 16;
+        all->at = hf_realloc(all->at, all->cap * sizeof all->at[0]);
+    }
+    all->at[all->n++] = *p;
+}
+
+struct search {
+    struct hf_slice who;
+    uint64_t n; /* that are wanted */
+    struct stream_pendings *out;
+};
+
+static bool keep_owned(void *data, const struct stream_pending *pending, struct hf_slice owner)
+{
+    const struct search *s = data;
+
+    if (!pending->is_released && hf_slice_eq(owner, s->who))
+        stream_keep_pending(s->out, pending);
+    return s->out->n < s->n;
+}
+
+void stream_find_owned(const struct stream *st, const struct stream_group *group, struct hf_slice who, uint64_t n_owned,
+                       struct stream_id after, uint64_t n, struct stream_pendings *out)
+{
+    struct search s = {.who = who, .n = n < n_owned ? n : n_owned, .out = out};
+
+    if (stream_id_next(&after) && s.n != 0)
+        (void)stream_walk_pending(st, group, stream_rank_pending(st, group, after), UINT64_MAX, keep_owned, &s);
+}
+
+bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf_slice name, struct hf_slice who)
+{
+    h->st = st;
+    h->name = name;
+    h->who = who;
+    if (!st->is_there || !stream_find_group(st, name, &h->group))
+        return false;
+    if (!stream_find_consumer(st, &h->group, who, &h->consumer))
+        h->consumer = (struct stream_consumer){.active_ms = -1};
+    h->consumer.seen_ms = st->now_ms;
+    return true;
+}
+
+void stream_end_handing(struct stream_handing *h)
+{
+    stream_save_consumer(h->st, &h->group, h->who, &h->consumer);
+    stream_save_group(h->st, h->name, &h->group);
+}
+
+void stream_hand_over(struct stream_handing *h, const struct stream_pending *pending)
+{
+    struct hf_buf owner = {0};
+    struct stream_pending old;
+    struct stream_consumer other;
+
+    h->consumer.active_ms = h->st->now_ms;
+    if (!stream_find_pending(h->st, &h->group, pending->id, &old, &owner)) {
+        h->consumer.n_pending++;
+    } else if (old.is_released) {
+        h->group.n_released--;
+        h->consumer.n_pending++;
+    } else if (!hf_slice_eq(hf_buf_slice(&owner), h->who)) {
+        if (stream_find_consumer(h->st, &h->group, hf_buf_slice(&owner), &other)) {
+            other.n_pending--;
+            stream_save_consumer(h->st, &h->group, hf_buf_slice(&owner), &other);
+        }
+        h->consumer.n_pending++;
+    }
+    stream_save_pending(h->st, &h->group, pending, h->who);
+    hf_buf_free(&owner);
+}
+
+void stream_forget(struct stream_handing *h, struct stream_id id)
+{
+    /* Both are kept in the store meanwhile, where they are changed. */
+    stream_end_handing(h);
+    (void)stream_acknowledge(h->st, h->name, &h->group, id);
+    (void)stream_find_consumer(h->st, &h->group, h->who, &h->consumer);
+}

@@ -1,0 +1,220 @@
+/* trim.c: deleting entries of a stream, one by one or from its start, and what becomes of groups in which they
+ * are pending. */
+#include "stream/stream.h"
+
+#include "command/args.h"
+#include "types/collection.h"
+
+#include <string.h>
+
+/* ---- one entry ----------------------------------------------------------------------------------- */
+
+/* Whether all groups have had it and none has it pending. */
+static bool is_acknowledged(const struct stream *st, const struct stream_names *groups, struct stream_id id)
+{
+    struct stream_pending pending;
+    struct stream_group group;
+    struct hf_buf owner = {0};
+    bool is_done = true;
+
+    for (uint32_t i = 0; i < groups->n && is_done; i++)
+        is_done = stream_find_group(st, groups->at[i], &group) && stream_id_cmp(group.last, id) >= 0 &&
+                  !stream_find_pending(st, &group, id, &pending, &owner);
+    hf_buf_free(&owner);
+    return is_done;
+}
+
+static void forget_pending(struct stream *st, const struct stream_names *groups, struct stream_id id)
+{
+    struct stream_group group;
+
+    for (uint32_t i = 0; i < groups->n; i++)
+        if (stream_find_group(st, groups->at[i], &group))
+            (void)stream_acknowledge(st, groups->at[i], &group, id);
+}
+
+static enum stream_deleted delete_entry(struct stream *st, const struct stream_names *groups, struct stream_id id,
+                                        enum stream_refs refs)
+{
+    if (refs == STREAM_ACKED_ONLY && !is_acknowledged(st, groups, id))
+        return STREAM_STILL_PENDING;
+    if (refs == STREAM_DELETE_REFS)
+        forget_pending(st, groups, id);
+    stream_cut(st, stream_rank(st, id), 1);
+    return STREAM_DELETED;
+}
+
+enum stream_deleted stream_delete(struct stream *st, struct stream_id id, enum stream_refs refs)
+{
+    struct stream_names groups = {0};
+    enum stream_deleted is = STREAM_ABSENT;
+
+    if (refs != STREAM_KEEP_REFS && st->is_there)
+        stream_list_groups(st, &groups);
+    if (stream_has(st, id))
+        is = delete_entry(st, &groups, id, refs);
+    else if (refs == STREAM_DELETE_REFS) /* one that was deleted before may still be pending */
+        forget_pending(st, &groups, id);
+    if (is == STREAM_DELETED && stream_id_cmp(id, st->facts.deleted) > 0)
+        st->facts.deleted = id;
+    stream_free_names(&groups);
+    return is;
+}
+
+/* ---- arguments ----------------------------------------------------------------------------------- */
+
+bool stream_arg_refs(const struct hf_args *args, uint32_t i, enum stream_refs *out)
+{
+    if (hf_arg_is(args, i, "KEEPREF"))
+        *out = STREAM_KEEP_REFS;
+    else if (hf_arg_is(args, i, "DELREF"))
+        *out = STREAM_DELETE_REFS;
+    else if (hf_arg_is(args, i, "ACKED"))
+        *out = STREAM_ACKED_ONLY;
+    else
+        return false;
+    return true;
+}
+
+#define ERR_BOTH      "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+#define ERR_LIMIT     "ERR The LIMIT argument must be >= 0."
+#define ERR_NO_APPROX "ERR syntax error, LIMIT cannot be used without the special ~ option"
+#define ERR_NO_TRIM   "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+
+/* MAXLEN or MINID at *i, up to the threshold. */
+static int plan_threshold(struct hf_plan *plan, const struct hf_args *args, uint32_t *i, struct stream_trim *out,
+                          bool *is_rough)
+{
+    bool is_length = hf_arg_is(args, *i, "MAXLEN");
+    int64_t length;
+
+    if (out->kind != STREAM_TRIM_NOT)
+        return hf_plan_refuse(plan, out->kind == (is_length ? STREAM_TRIM_LENGTH : STREAM_TRIM_ID) ? HF_ERR_SYNTAX
+                                                                                                   : ERR_BOTH);
+    ++*i;
+    *is_rough = hf_arg_is(args, *i, "~");
+    *i += *is_rough || (hf_arg_is(args, *i, "=") && *i + 1 < args->n);
+    if (*i >= args->n)
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    if (is_length) {
+        if (!hf_arg_int64(args, *i, &length))
+            return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+        if (length < 0)
+            return hf_plan_refuse(plan, "ERR The MAXLEN argument must be >= 0.");
+        out->length = (uint64_t)length;
+    } else if (!stream_parse_id(args->at[*i], 0, &out->id)) {
+        return hf_plan_refuse(plan, STREAM_ERR_ID);
+    }
+    out->kind = is_length ? STREAM_TRIM_LENGTH : STREAM_TRIM_ID;
+    ++*i;
+    return 0;
+}
+
+int stream_plan_trim(struct hf_plan *plan, const struct hf_args *args, uint32_t *i, struct stream_trim *out)
+{
+    bool is_rough = false, has_limit = false, has_refs = false;
+    int64_t limit;
+    int rc;
+
+    *out = (struct stream_trim){0};
+    for (;;) {
+        if (hf_arg_is(args, *i, "MAXLEN") || hf_arg_is(args, *i, "MINID")) {
+            rc = plan_threshold(plan, args, i, out, &is_rough);
+            if (rc != 0)
+                return rc;
+        } else if (hf_arg_is(args, *i, "LIMIT") && *i + 1 < args->n) {
+            if (!hf_arg_int64(args, *i + 1, &limit))
+                return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+            if (limit < 0)
+                return hf_plan_refuse(plan, ERR_LIMIT);
+            out->limit = (uint64_t)limit;
+            has_limit = true;
+            *i += 2;
+        } else if (!has_refs && stream_arg_refs(args, *i, &out->refs)) {
+            has_refs = true;
+            ++*i;
+        } else {
+            break;
+        }
+    }
+    if (has_limit && !is_rough)
+        return hf_plan_refuse(plan, out->kind == STREAM_TRIM_NOT ? ERR_NO_TRIM : ERR_NO_APPROX);
+    return 0;
+}
+
+/* ---- the payload --------------------------------------------------------------------------------- */
+
+void stream_put_trim(struct hf_buf *to, const struct stream_trim *trim)
+{
+    hf_buf_put_u8(to, (uint8_t)trim->kind);
+    hf_buf_put_u8(to, (uint8_t)trim->refs);
+    if (trim->kind == STREAM_TRIM_NOT)
+        return;
+    hf_buf_put_u64(to, trim->length);
+    stream_put_id(to, trim->id);
+    hf_buf_put_u64(to, trim->limit);
+}
+
+struct stream_trim stream_read_trim(struct hf_reader *in)
+{
+    struct stream_trim trim = {.kind = hf_read_u8(in)};
+    struct hf_slice id;
+
+    trim.refs = (enum stream_refs)hf_read_u8(in);
+    if (trim.kind > STREAM_TRIM_ID || trim.refs > STREAM_ACKED_ONLY)
+        in->failed = true;
+    if (trim.kind == STREAM_TRIM_NOT)
+        return trim;
+    trim.length = hf_read_u64(in);
+    id = hf_read_bytes(in, STREAM_ID_BYTES);
+    if (id.len != 0)
+        trim.id = stream_load_id(id.ptr);
+    trim.limit = hf_read_u64(in);
+    return trim;
+}
+
+/* ---- trimming ------------------------------------------------------------------------------------ */
+
+static bool note_id(void *data, const struct stream_entry *entry)
+{
+    stream_put_id(data, entry->id);
+    return true;
+}
+
+/* Entry by entry, because of the groups; those that are still pending stay. */
+static uint64_t trim_each(struct stream *st, uint64_t n, uint64_t n_looked_at, enum stream_refs refs)
+{
+    struct stream_names groups;
+    struct hf_buf ids = {0};
+    uint64_t n_deleted = 0;
+
+    stream_list_groups(st, &groups);
+    stream_walk(st, 0, n_looked_at, false, note_id, &ids);
+    for (size_t at = 0; at < ids.len && n_deleted < n; at += STREAM_ID_BYTES)
+        n_deleted += delete_entry(st, &groups, stream_load_id(ids.data + at), refs) == STREAM_DELETED;
+    hf_buf_free(&ids);
+    stream_free_names(&groups);
+    return n_deleted;
+}
+
+/* As many entries go as the threshold says: with "~" Redis may keep some more, but need not. */
+uint64_t stream_apply_trim(struct stream *st, const struct stream_trim *trim)
+{
+    uint64_t length = stream_length(st), n = 0;
+
+    if (trim->kind == STREAM_TRIM_LENGTH && length > trim->length)
+        n = length - trim->length;
+    else if (trim->kind == STREAM_TRIM_ID)
+        n = stream_rank(st, trim->id);
+    if (trim->limit != 0 && n > trim->limit)
+        n = trim->limit;
+    if (n == 0)
+        return 0;
+    if (trim->refs != STREAM_KEEP_REFS) {
+        uint64_t n_looked_at = trim->kind == STREAM_TRIM_ID || trim->refs == STREAM_DELETE_REFS ? n : length;
+
+        return trim_each(st, n, n_looked_at < HF_ITEMS_WORK_MAX ? n_looked_at : HF_ITEMS_WORK_MAX, trim->refs);
+    }
+    stream_cut(st, 0, n);
+    return n;
+}

@@ -1,0 +1,475 @@
+/* bench.c: `holdfast bench`, which measures how many requests a cluster answers and how quickly. The options and the
+ * tests; see bench.h. */
+#include "bench/bench.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define CLIENTS_MAX  20000u
+#define PIPELINE_MAX 10000u
+#define RATE_MAX     10000000u
+#define REQUESTS_MAX 1000000000000u
+#define SECONDS_MIN  0.1
+#define SECONDS_MAX  (30 * 86400.0)
+#define DATA_MAX     (512u << 20) /* the longest value that a server takes */
+/* Of requests under way: more would measure this program's memory. */
+#define UNDER_WAY_MAX (2ull << 30)
+/* Descriptors beside those of the clients. */
+#define FILES_SPARE 32
+
+/* The servers of one measurement. */
+struct side {
+    struct hf_tool tool;
+    struct hf_bench_servers servers;
+    struct hf_bench_plan plan;
+};
+
+struct options {
+    struct hf_bench_plan plan;
+    const char *versus; /* NULL = nobody to compare with */
+    struct side *sides;
+    uint32_t n_sides;
+    uint64_t clients, pipeline;
+    struct hf_bench_tests tests;
+    const char *list, *mix; /* as typed; NULL = not given */
+    char **words;           /* of a command in place of the tests */
+    uint32_t n_words;
+    const char *level;
+    bool is_spread, is_all, is_filling, is_listing;
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast bench [options] [COMMAND ...]\n\n"
+           "Sends requests and prints how many were answered a second, and how quickly. Without a command it runs the\n"
+           "tests set and get. It works with Redis servers as well. It writes to the server: keys that begin with "
+           "\"bench:\",\n"
+           "or what your command says.\n\n"
+           "What to send:\n"
+           "  -t TEST,...                 these tests, or all of a type, one after the other: see below\n"
+           "      --mix TEST:WEIGHT,...   these tests at the same time, each as often as its weight says\n"
+           "      --define NAME=COMMAND   another test, for -t and --mix\n"
+           "      --list                  only print the commands of all tests\n"
+           "  -r KEYS                     numbers for keys go from 0 to KEYS - 1 (100000)\n"
+           "      --distribution HOW      which of them are used: uniform (the default), zipf[:EXPONENT], "
+           "latest[:EXPONENT],\n"
+           "                              hot[:KEYS%%[:REQUESTS%%]], sequential\n"
+           "  -d BYTES                    size of values, which are random letters (100)\n"
+           "      --seed NUMBER           the same numbers and values each time\n"
+           "      --no-prepare            do not write the keys that tests read, if they are missing\n\n"
+           "How fast, and how long:\n"
+           "  -c CLIENTS                  connections (50)\n"
+           "  -P REQUESTS                 that a client sends without waiting for answers (1)\n"
+           "  -n REQUESTS, --time SECONDS when to stop, whichever comes first (--time 5)\n"
+           "      --warmup SECONDS        before that, with requests that do not count\n"
+           "      --rate REQUESTS         a second, at fixed times, however slow the answers are. Latency counts from\n"
+           "                              when a request was due. Without it, each client waits for its answers\n\n"
+           "Where:\n"
+           "      --spread                clients use all servers that were named, not only the first that answers\n"
+           "      --all                   clients use all nodes of the cluster\n"
+           "      --versus HOST:PORT      run each test there as well, and print both: another cluster, or a Redis "
+           "server\n"
+           "      --level LEVEL           of reads, as for HF.CONSISTENCY: \"session\", \"bounded 500\"\n\n"
+           "Output:\n"
+           "      --interval              also print a line every second\n"
+           "      --json                  an object a line\n"
+           "      --csv                   the columns of redis-benchmark, and errors\n\n"
+           "In a command these are replaced for each request:\n"
+           "  __rand_int__, {key}         a number below KEYS as --distribution says, with 12 digits\n"
+           "  {key/10}                    the same, divided by 10\n"
+           "  {below:100}                 a random number below 100\n"
+           "  {n}                         0, 1, 2, ... below KEYS, then from the beginning\n"
+           "  {scattered}                 the same numbers in a mixed order, each once\n"
+           "  __data__                    a value\n\nTests by type, for -t (\"-t all\" runs them all):\n");
+    hf_bench_tests_print();
+    printf("\n%s\n"
+           "Examples:\n"
+           "  holdfast bench -c 256 --rate 10000 --time 60 SET user:__rand_int__ __data__ EX 600\n"
+           "  holdfast bench --mix get:80,set:15,incr:5 --distribution zipf --all\n\n"
+           "Ctrl-C ends a test and prints its result. Exit status 1: there were errors.\n",
+           hf_tool_options_help);
+}
+
+/* ---- options ---------------------------------------------------------------------------------------------------- */
+
+static int take_seconds(int argc, char **argv, int *i, const char *name, uint64_t *ns)
+{
+    const char *text;
+    char *end;
+    int taken = hf_tool_value(argc, argv, i, name, &text);
+    double seconds;
+
+    if (taken <= 0)
+        return taken;
+    seconds = strtod(text, &end);
+    if (end == text || *end || !isfinite(seconds) || seconds < SECONDS_MIN || seconds > SECONDS_MAX) {
+        fprintf(stderr, "holdfast: %s must be seconds from %g to %.0f, not '%s'\n", name, SECONDS_MIN, SECONDS_MAX,
+                text);
+        return -1;
+    }
+    *ns = (uint64_t)(seconds * 1e9);
+    return 1;
+}
+
+static int take_distribution(struct options *o, int argc, char **argv, int *i)
+{
+    const char *text;
+    int taken = hf_tool_value(argc, argv, i, "--distribution", &text);
+
+    if (taken <= 0 || hf_bench_distribution_read(&o->plan.distribution, text))
+        return taken;
+    fprintf(stderr,
+            "holdfast: --distribution is uniform, zipf[:EXPONENT], latest[:EXPONENT], hot[:KEYS%%[:REQUESTS%%]] or "
+            "sequential, not '%s'\n",
+            text);
+    return -1;
+}
+
+static int take_definition(struct options *o, int argc, char **argv, int *i)
+{
+    const char *text;
+    int taken = hf_tool_value(argc, argv, i, "--define", &text);
+
+    return taken > 0 && !hf_bench_tests_define(&o->tests, text) ? -1 : taken;
+}
+
+/* Those without a value. */
+static int take_flag(struct options *o, const char *word)
+{
+    if (strcmp(word, "--spread") == 0)
+        o->is_spread = true;
+    else if (strcmp(word, "--all") == 0)
+        o->is_all = true;
+    else if (strcmp(word, "--list") == 0)
+        o->is_listing = true;
+    else if (strcmp(word, "--no-prepare") == 0)
+        o->is_filling = false;
+    else if (strcmp(word, "--interval") == 0)
+        o->plan.is_showing_seconds = true;
+    else if (strcmp(word, "--csv") == 0)
+        o->plan.style = HF_TOOL_CSV;
+    else
+        return 0;
+    return 1;
+}
+
+/* As hf_tool_option. */
+static int take_option(struct options *o, int argc, char **argv, int *i)
+{
+    struct {
+        const char *name;
+        uint64_t low, high, *to;
+    } numbers[] = {{"-c", 1, CLIENTS_MAX, &o->clients},         {"-P", 1, PIPELINE_MAX, &o->pipeline},
+                   {"-n", 1, REQUESTS_MAX, &o->plan.requests},  {"--rate", 1, RATE_MAX, &o->plan.rate},
+                   {"-r", 1, HF_BENCH_KEYS_MAX, &o->plan.keys}, {"-d", 0, DATA_MAX, &o->plan.data_size},
+                   {"--seed", 1, REQUESTS_MAX, &o->plan.seed}};
+    struct {
+        const char *name, **to;
+    } texts[] = {{"--level", &o->level}, {"-t", &o->list}, {"--mix", &o->mix}, {"--versus", &o->versus}};
+    int taken = 0;
+
+    for (size_t k = 0; k < sizeof numbers / sizeof numbers[0] && taken == 0; k++)
+        taken = hf_tool_number(argc, argv, i, numbers[k].name, numbers[k].low, numbers[k].high, numbers[k].to);
+    for (size_t k = 0; k < sizeof texts / sizeof texts[0] && taken == 0; k++)
+        taken = hf_tool_value(argc, argv, i, texts[k].name, texts[k].to);
+    if (taken == 0)
+        taken = take_seconds(argc, argv, i, "--time", &o->plan.ns);
+    if (taken == 0)
+        taken = take_seconds(argc, argv, i, "--warmup", &o->plan.warmup_ns);
+    if (taken == 0)
+        taken = take_distribution(o, argc, argv, i);
+    if (taken == 0)
+        taken = take_definition(o, argc, argv, i);
+    return taken != 0 ? taken : take_flag(o, argv[*i]);
+}
+
+/* What makes no sense together, said on stderr. */
+static bool is_possible(const struct options *o)
+{
+    const char *why = NULL;
+    char host[HF_TOOL_SERVER_SIZE];
+    int port;
+    struct rlimit files;
+
+    if ((o->n_words > 0) + (o->list != NULL) + (o->mix != NULL) > 1)
+        why = "-t, --mix and a command exclude each other";
+    else if (o->versus && !hf_tool_split_server(o->versus, host, sizeof host, &port))
+        why = "--versus must be HOST:PORT";
+    else if (o->plan.is_showing_seconds && o->plan.style == HF_TOOL_CSV)
+        why = "--interval prints no CSV: use --json";
+    else if (o->clients * o->pipeline * (o->plan.data_size + 64) > UNDER_WAY_MAX)
+        why = "-c, -P and -d together put more than 2 GiB under way";
+    if (!why && getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < o->clients + FILES_SPARE) {
+        files.rlim_cur = files.rlim_max;
+        if (files.rlim_max < o->clients + FILES_SPARE || setrlimit(RLIMIT_NOFILE, &files) != 0)
+            why = "-c is above the limit of open files (ulimit -n)";
+    }
+    if (why)
+        fprintf(stderr, "holdfast: %s\n", why);
+    return !why;
+}
+
+/* ---- tests ------------------------------------------------------------------------------------------------------ */
+
+/* The command as it was typed, as one text. */
+static char *join(char **words, uint32_t n)
+{
+    struct hf_buf out = {0};
+
+    for (uint32_t i = 0; i < n; i++)
+        hf_buf_printf(&out, "%s%s", i > 0 ? " " : "", words[i]);
+    hf_buf_put_u8(&out, 0);
+    return (char *)out.data;
+}
+
+static int run_load(struct side *side, struct hf_bench_load *load, bool is_first)
+{
+    const struct hf_bench_servers *servers = &side->servers;
+    struct hf_bench_result *result = hf_bench_result_new(load->n, servers->is_spread ? servers->n : 1);
+    int code = hf_bench_run(&side->tool, &side->plan, servers, load, result);
+
+    if (result->ns > 0)
+        hf_bench_print_result(&side->plan, result, load, servers, is_first);
+    if (code == HF_TOOL_OK && result->all.n_errors > 0)
+        code = HF_TOOL_FAILED;
+    hf_bench_result_free(result);
+    return code;
+}
+
+static void init_load(struct hf_bench_load *load, const struct hf_bench_plan *plan)
+{
+    hf_bench_load_init(load, plan->keys, &plan->distribution, plan->data_size, plan->seed);
+}
+
+/* The command of the options. */
+static int run_command(struct options *o, struct side *side)
+{
+    struct hf_bench_load load;
+    struct hf_bench_request *request;
+    int code;
+
+    init_load(&load, &side->plan);
+    request = hf_bench_load_add(&load, side->plan.name, 1);
+    if (o->n_words == 1) { /* one word may hold a whole command */
+        hf_bench_add_lines(request, side->plan.name);
+    } else {
+        size_t *len = hf_calloc(o->n_words, sizeof *len);
+
+        for (uint32_t i = 0; i < o->n_words; i++)
+            len[i] = strlen(o->words[i]);
+        hf_bench_request_add(request, o->n_words, o->words, len);
+        hf_free(len);
+    }
+    code = run_load(side, &load, side == o->sides);
+    hf_bench_load_free(&load);
+    return code;
+}
+
+/* So many tests from the first on, at the same time. */
+static int run_tests(struct options *o, struct side *side, uint32_t first, uint32_t n)
+{
+    struct hf_bench_load load;
+    int code = HF_TOOL_OK;
+
+    for (uint32_t i = first; i < first + n && o->is_filling && code == HF_TOOL_OK; i++)
+        code = hf_bench_fill(&side->tool, &side->plan, &side->servers, o->tests.at[i].test);
+    if (code != HF_TOOL_OK || hf_tool_is_stopped())
+        return code;
+    side->plan.name = o->mix ? o->mix : o->tests.at[first].test->name;
+    init_load(&load, &side->plan);
+    for (uint32_t i = first; i < first + n; i++) {
+        const struct hf_bench_test *test = o->tests.at[i].test;
+
+        hf_bench_add_lines(hf_bench_load_add(&load, test->name, o->tests.at[i].weight), test->commands);
+    }
+    code = run_load(side, &load, first == 0 && side == o->sides);
+    hf_bench_load_free(&load);
+    return code;
+}
+
+/* One after the other, each on both sides before the next. */
+static int run_all(struct options *o)
+{
+    uint32_t at_once = o->mix ? o->tests.n : 1, n = o->n_words > 0 ? 1 : o->tests.n;
+    int code = HF_TOOL_OK;
+
+    for (uint32_t i = 0; i < n; i += at_once) {
+        for (uint32_t k = 0; k < o->n_sides; k++) {
+            struct side *side = &o->sides[k];
+            int result = o->n_words > 0 ? run_command(o, side) : run_tests(o, side, i, at_once);
+
+            code = result != HF_TOOL_OK ? result : code;
+            if ((code != HF_TOOL_OK && code != HF_TOOL_FAILED) || hf_tool_is_stopped())
+                return code;
+        }
+    }
+    return code;
+}
+
+/* ---- before the first -------------------------------------------------------------------------------------------- */
+
+/* Leaves out the tests whose commands this server does not have. False: one of them was asked for by name. */
+static bool leave_out_unknown(struct options *o, struct side *side)
+{
+    struct hf_bench_tests *tests = &o->tests;
+    uint32_t n = 0;
+    bool is_whole = true;
+
+    for (uint32_t i = 0; i < tests->n; i++) {
+        const char *line = hf_bench_unknown_command(tests->at[i].test, side->tool.link);
+
+        if (line) {
+            fprintf(stderr, "holdfast: without the test %s: %s has no command %.*s\n", tests->at[i].test->name,
+                    side->plan.server, (int)strcspn(line, " \n"), line);
+            is_whole &= !tests->at[i].is_named;
+        } else {
+            tests->at[n++] = tests->at[i];
+        }
+    }
+    tests->n = n;
+    return is_whole;
+}
+
+/* Finds out what the servers of this side can do. *is_whole: they have all that was asked for by name. */
+static int open_side(struct options *o, struct side *side, bool *is_whole)
+{
+    int code = hf_bench_find_servers(&side->tool, &side->servers, o->is_all && side == o->sides);
+
+    side->servers.is_spread = (o->is_spread || o->is_all) && side == o->sides;
+    if (code == HF_TOOL_OK && !hf_bench_ask_version(&side->tool, &side->plan))
+        code = HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK && side == o->sides)
+        code = hf_bench_choose_level(&side->tool, &side->plan, o->level);
+    if (code == HF_TOOL_OK)
+        *is_whole &= leave_out_unknown(o, side);
+    hf_tool_disconnect(&side->tool);
+    return code;
+}
+
+static void widen(size_t *width, size_t needed)
+{
+    if (needed > *width)
+        *width = needed < HF_BENCH_NAME_WIDTH_MAX ? needed : HF_BENCH_NAME_WIDTH_MAX;
+}
+
+/* Room in the table for the names of all tests, and of what is listed below them. */
+static size_t width_of_names(const struct options *o)
+{
+    size_t width = strlen("TEST"), indent = 2 * (size_t)o->n_sides;
+    const struct hf_bench_servers *servers = &o->sides[0].servers;
+
+    widen(&width, o->n_words > 0 ? HF_BENCH_NAME_WIDTH_MAX : 0);
+    widen(&width, o->mix ? strlen(o->mix) : 0);
+    for (uint32_t i = 0; i < o->tests.n; i++)
+        widen(&width, strlen(o->tests.at[i].test->name) + (o->mix ? indent : 0));
+    for (uint32_t i = 0; i < servers->n && servers->is_spread; i++)
+        widen(&width, strlen(servers->at[i].name) + indent);
+    for (uint32_t i = 0; i < o->n_sides && o->n_sides > 1; i++)
+        widen(&width, strlen(o->sides[i].plan.server) + 2);
+    return width;
+}
+
+/* Two of the same release are told apart by their addresses. */
+static void name_sides(struct side *sides)
+{
+    if (strcmp(sides[0].plan.server, sides[1].plan.server) == 0)
+        for (int i = 0; i < 2; i++)
+            snprintf(sides[i].plan.server, sizeof sides[i].plan.server, "%s", sides[i].servers.at[0].name);
+}
+
+static int run_sides(struct options *o)
+{
+    char *typed = o->n_words > 0 ? join(o->words, o->n_words) : NULL;
+    bool is_whole = true;
+    int code = HF_TOOL_OK;
+
+    for (uint32_t i = 0; i < o->n_sides && code == HF_TOOL_OK; i++)
+        code = open_side(o, &o->sides[i], &is_whole);
+    hf_tool_catch_signals();
+    if (code == HF_TOOL_OK && o->n_sides > 1)
+        name_sides(o->sides);
+    for (uint32_t i = 0; i < o->n_sides; i++) {
+        o->sides[i].plan.name = typed;
+        o->sides[i].plan.name_width = width_of_names(o);
+        o->sides[i].plan.side = o->n_sides > 1 ? i + 1 : 0;
+    }
+    if (code == HF_TOOL_OK && !is_whole && o->mix)
+        code = HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK) {
+        hf_bench_print_plan(&o->sides[0].plan);
+        code = run_all(o);
+        if (code == HF_TOOL_OK && !is_whole)
+            code = HF_TOOL_FAILED;
+    }
+    for (uint32_t i = 0; i < o->n_sides; i++)
+        hf_buf_free(&o->sides[i].plan.level);
+    hf_free(typed);
+    return code;
+}
+
+/* What was not given. */
+static bool complete(struct options *o)
+{
+    o->plan.clients = (uint32_t)o->clients;
+    o->plan.pipeline = (uint32_t)o->pipeline;
+    if (o->plan.ns == 0 && o->plan.requests == 0)
+        o->plan.ns = 5000000000u;
+    if (o->plan.seed == 0)
+        o->plan.seed = hf_bench_now() % REQUESTS_MAX + 1;
+    o->plan.is_live = !o->plan.is_showing_seconds && isatty(STDERR_FILENO) == 1;
+    if (o->mix)
+        return hf_bench_tests_mix(&o->tests, o->mix);
+    return o->n_words > 0 || hf_bench_tests_choose(&o->tests, o->list ? o->list : "set,get");
+}
+
+/* The same options, but for the server. */
+static void add_versus(struct options *o, const struct hf_tool *tool)
+{
+    struct side *side = &o->sides[o->n_sides++];
+
+    *side = (struct side){.tool = *tool, .plan = o->plan};
+    hf_tool_change_server(&side->tool, o->versus);
+}
+
+int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
+{
+    struct options o = {.plan = {.keys = 100000, .data_size = 100, .name_width = strlen("TEST")},
+                        .clients = 50,
+                        .pipeline = 1,
+                        .is_filling = true};
+    int i = 1, code;
+
+    for (; i < argc && (argv[i][0] == '-' || !argv[i][0]); i++) {
+        int taken = take_option(&o, argc, argv, &i);
+
+        if (taken == 0)
+            taken = hf_tool_option(tool, argc, argv, &i);
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        if (taken == 0)
+            return hf_tool_unknown(argc, argv, i, "bench", print_help);
+    }
+    if (o.is_listing) {
+        hf_bench_tests_list();
+        return HF_TOOL_OK;
+    }
+    o.words = argv + i;
+    o.n_words = (uint32_t)(argc - i);
+    if (tool->style == HF_TOOL_JSON)
+        o.plan.style = HF_TOOL_JSON;
+    if (!is_possible(&o) || !complete(&o) || !hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    o.sides = hf_calloc(2, sizeof *o.sides);
+    o.sides[o.n_sides++] = (struct side){.tool = *tool, .plan = o.plan};
+    if (o.versus)
+        add_versus(&o, tool);
+    code = run_sides(&o);
+    hf_free(o.sides);
+    return code;
+}

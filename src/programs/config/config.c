@@ -1,0 +1,215 @@
+/* config.c: where the values of settings come from when a node starts. See config.h. */
+#include "base/mem.h"
+#include "base/util.h"
+#include "config/table.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- sources ------------------------------------------------------------------------------------------ */
+
+static bool load_environment(struct hf_config *c, char *err, size_t err_size)
+{
+    for (size_t i = 0; i < hf_n_settings; i++) {
+        char name[80], why[256];
+        size_t n = (size_t)snprintf(name, sizeof name, "HOLDFAST_%s", hf_settings_table[i].name);
+        const char *value;
+
+        for (size_t k = 0; k < n; k++)
+            name[k] = name[k] == '-' ? '_' : (char)toupper((unsigned char)name[k]);
+        value = getenv(name);
+        if (!value)
+            continue;
+        if (!hf_setting_give(c, &hf_settings_table[i], value, name, why, sizeof why)) {
+            snprintf(err, err_size, "environment variable %s: %s", name, why);
+            return false;
+        }
+    }
+    return true;
+}
+
+struct flag {
+    const char *name, *value;
+    size_t n;
+};
+
+/* Take argv apart: settings into flags, the rest into want and path. */
+static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, const char **path,
+                       enum hf_config_want *want, char *err, size_t err_size)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *arg = argv[i], *equals = strchr(arg, '='), *value = NULL;
+        size_t len = equals ? (size_t)(equals - arg) : strlen(arg);
+
+        if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0) {
+            *want = HF_CONFIG_HELP;
+            continue;
+        }
+        if (strcmp(arg, "--check") == 0 || strncmp(arg, "--check=", 8) == 0) {
+            *want = HF_CONFIG_CHECK;
+            if (equals)
+                *path = equals + 1;
+            else if (i + 1 < argc && argv[i + 1][0] != '-')
+                *path = argv[++i];
+            continue;
+        }
+        if (strcmp(arg, "--version") == 0) {
+            *want = HF_CONFIG_VERSION;
+            continue;
+        }
+        if (strcmp(arg, "--print-config") == 0) {
+            *want = HF_CONFIG_PRINT_CONFIG;
+            continue;
+        }
+        if (strcmp(arg, "--print-docs") == 0) {
+            *want = HF_CONFIG_PRINT_DOCS;
+            continue;
+        }
+        bool is_file = len == 8 && strncmp(arg, "--config", 8) == 0;
+
+        if (strncmp(arg, "--", 2) != 0 || (!is_file && !hf_setting_find(arg + 2, len - 2))) {
+            snprintf(err, err_size, "unknown option '%.80s' (try --help)", arg);
+            return false;
+        }
+        value = equals ? equals + 1 : i + 1 < argc ? argv[++i] : NULL;
+        if (!value) {
+            snprintf(err, err_size, "%.80s needs a value", arg);
+            return false;
+        }
+        if (is_file) {
+            *path = value;
+            continue;
+        }
+        flags[*n].name = arg + 2;
+        flags[*n].n = len - 2;
+        flags[(*n)++].value = value;
+    }
+    return true;
+}
+
+bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_ms, char *err, size_t err_size)
+{
+    if (heartbeat_ms * 4 <= election_timeout_ms)
+        return true;
+    snprintf(err, err_size, "heartbeat (%" PRIu64 " ms) must be at most a quarter of election-timeout (%" PRIu64 " ms)",
+             heartbeat_ms, election_timeout_ms);
+    return false;
+}
+
+static void put_address(char *out, size_t cap, const char *listen, const char *port)
+{
+    const char *colon = strrchr(listen, ':');
+
+    snprintf(out, cap, "%.*s:%s", colon ? (int)(colon - listen) : (int)strlen(listen), listen, port);
+}
+
+void hf_config_tls_address(const struct hf_config *c, char *out, size_t cap)
+{
+    char port[24];
+
+    snprintf(port, sizeof port, "%" PRIu64, c->tls_port);
+    if (*c->tls_listen || c->tls_port == 0)
+        snprintf(out, cap, "%s", c->tls_listen);
+    else
+        put_address(out, cap, c->listen, port);
+}
+
+void hf_config_plain_address(const struct hf_config *c, char *out, size_t cap)
+{
+    const char *colon = strrchr(c->listen, ':');
+    bool has_tls = *c->tls_listen || c->tls_port != 0;
+
+    snprintf(out, cap, "%s", has_tls && colon && strcmp(colon, ":0") == 0 ? "" : c->listen);
+}
+
+bool hf_config_wants_tls(const struct hf_config *c)
+{
+    return c->tls_port != 0 || *c->tls_listen || c->cluster_tls || c->http_tls || strcmp(c->tls_replication, "no") != 0;
+}
+
+bool hf_config_advertises_tls(const struct hf_config *c)
+{
+    char plain[HF_CONFIG_LISTEN_BYTES], tls[HF_CONFIG_LISTEN_BYTES];
+    const char *port = strrchr(c->advertise, ':'), *tls_port;
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    hf_config_tls_address(c, tls, sizeof tls);
+    tls_port = strrchr(tls, ':');
+    return tls_port && (!*plain || (port && strcmp(port, tls_port) == 0));
+}
+
+bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size)
+{
+    if (!hf_config_check_timeouts(c->heartbeat_ms, c->election_timeout_ms, err, err_size))
+        return false;
+    if (*c->join && *c->peers) {
+        snprintf(err, err_size,
+                 "--join and --peers do not go together: --peers forms a new cluster, --join enters one that runs");
+        return false;
+    }
+    if (!*c->join && (*c->replaces || c->join_as_learner)) {
+        snprintf(err, err_size, "--%s says how to join and needs --join",
+                 *c->replaces ? "replaces" : "join-as-learner");
+        return false;
+    }
+    if (c->tls_port != 0 && *c->tls_listen) {
+        snprintf(err, err_size, "tls-port and tls-listen say the same, one of them is enough");
+        return false;
+    }
+    return true;
+}
+
+int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_want *want, char *err, size_t err_size)
+{
+    struct flag *flags = hf_calloc((size_t)argc + 1, sizeof *flags);
+    const char *path = NULL;
+    size_t n = 0;
+    bool ok = true;
+
+    memset(out, 0, sizeof *out);
+    *want = HF_CONFIG_RUN;
+    out->config_file = hf_strdup("");
+    out->run = hf_config_run_new();
+    for (size_t i = 0; i < hf_n_settings && ok; i++)
+        ok = hf_setting_assign(out, &hf_settings_table[i], hf_settings_table[i].value, err, err_size);
+    ok = ok && read_flags(argc, argv, flags, &n, &path, want, err, err_size);
+    if (ok && (*want == HF_CONFIG_RUN || *want == HF_CONFIG_CHECK)) {
+        ok = load_environment(out, err, err_size);
+        if (!path)
+            path = getenv("HOLDFAST_CONFIG");
+        if (ok && path)
+            ok = hf_config_load_file(out, path, err, err_size);
+        for (size_t i = 0; i < n && ok; i++) {
+            const struct hf_setting *s = hf_setting_find(flags[i].name, flags[i].n);
+            char why[256], flag[80];
+
+            snprintf(flag, sizeof flag, "--%s", s->name);
+            ok = hf_setting_give(out, s, flags[i].value, flag, why, sizeof why);
+            if (!ok)
+                snprintf(err, err_size, "--%s", why);
+        }
+        out->is_id_given = hf_config_origin(out, &hf_settings_table[0]) != NULL;
+        if (!out->is_id_given && *out->join)
+            out->id = 0;
+        ok = ok && hf_config_check_together(out, err, err_size) && hf_config_read_secrets(out, err, err_size);
+    }
+    hf_free(flags);
+    if (!ok)
+        hf_config_free(out);
+    return ok ? 0 : HF_E_INVALID;
+}
+
+void hf_config_free(struct hf_config *c)
+{
+    for (size_t i = 0; i < hf_n_settings; i++)
+        hf_setting_clear(c, &hf_settings_table[i]);
+    hf_config_run_free(c->run);
+    hf_free(c->config_file);
+    hf_buf_free(&c->users);
+    memset(c, 0, sizeof *c);
+}

@@ -1,0 +1,316 @@
+/* file.c: the file of --config. A line is `SETTING VALUE`, split into words as Redis splits the lines of its own
+ * file: blanks separate words, # begins a comment where a line begins, double quotes hold blanks and the escapes
+ * \n \r \t \b \a \xHH (a backslash before anything else stands for that), single quotes hold everything but \'.
+ *
+ * Releases up to 0.1 took the rest of a line for the value, blanks, quotes and backslashes included, and knew double
+ * quotes without escapes. A line to which they gave another value is refused, with both readings: nobody's password
+ * changes with an upgrade. The line `quoting redis` says that all lines below it are written by Redis' rules alone;
+ * those releases do not know it, so they cannot misread such a file either. */
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/table.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FILE_BYTES_MAX  (4u << 20)
+#define LAST_LINE_BYTES 40u /* of a report: how many lines it leaves out */
+#define BLANKS          " \t\r\n"
+
+/* ---- words -------------------------------------------------------------------------------------------- */
+
+enum word { WORD_GOOD, WORD_NONE, WORD_UNCLOSED, WORD_GLUED };
+
+static int hex_digit(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c = (char)(c | 0x20);
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* *p is at the backslash inside double quotes; goes to the last character of the escape. */
+static uint8_t unescape(const char **p)
+{
+    static const char letters[] = "nrtba", meant[] = "\n\r\t\b\a";
+    const char *at = *p, *letter;
+
+    if (at[1] == 'x' && hex_digit(at[2]) >= 0 && hex_digit(at[3]) >= 0) {
+        *p += 3;
+        return (uint8_t)(hex_digit(at[2]) * 16 + hex_digit(at[3]));
+    }
+    (*p)++;
+    letter = strchr(letters, at[1]);
+    return (uint8_t)(letter ? meant[letter - letters] : at[1]);
+}
+
+/* The next word of a line, its quotes and escapes resolved, put behind what `out` has. As sdssplitargs in Redis. */
+static enum word next_word(const char **line, struct hf_buf *out)
+{
+    const char *p = *line;
+    char quote = 0;
+
+    while (isspace((unsigned char)*p))
+        p++;
+    *line = p;
+    if (*p == 0)
+        return WORD_NONE;
+    for (;; p++) {
+        if (*p == 0 && quote)
+            return WORD_UNCLOSED;
+        if (!quote && (*p == 0 || strchr(BLANKS, *p)))
+            break;
+        if (quote && *p == quote) {
+            if (p[1] && !isspace((unsigned char)p[1]))
+                return WORD_GLUED;
+            p++;
+            break;
+        }
+        if (!quote && (*p == '"' || *p == '\''))
+            quote = *p;
+        else if (quote == '"' && *p == '\\' && p[1])
+            hf_buf_put_u8(out, unescape(&p));
+        else {
+            if (quote == '\'' && p[0] == '\\' && p[1] == '\'')
+                p++;
+            hf_buf_put_u8(out, (uint8_t)p[0]);
+        }
+    }
+    *line = p;
+    return WORD_GOOD;
+}
+
+/* What releases up to 0.1 took for the value, given all that stands behind the name, in new memory; NULL = they refused
+ * the line. */
+static char *earlier_value(const struct hf_setting *s, const char *text)
+{
+    size_t n = strlen(text);
+    const char *end;
+    char *value, why[256];
+    uint64_t number;
+
+    if (*text == '"') {
+        end = strchr(++text, '"');
+        if (!end || end[1 + strspn(end + 1, " \t")])
+            return NULL;
+        n = (size_t)(end - text);
+    }
+    value = hf_asprintf("%.*s", (int)n, text);
+    if (hf_setting_check(s, value, &number, why, sizeof why))
+        return value;
+    hf_free(value);
+    return NULL;
+}
+
+/* ---- lines -------------------------------------------------------------------------------------------- */
+
+struct reading {
+    struct hf_config *config;
+    const char *path;
+    unsigned line;
+    unsigned n_user_lines; /* of config->users */
+    bool is_redis_quoting;
+};
+
+/* A reading of a value for a message. Of a secret only how long it is. */
+static void describe(const struct hf_setting *s, const char *value, char *out, size_t cap)
+{
+    struct hf_buf text = {0};
+
+    if (s->type == SECRET) {
+        snprintf(out, cap, "%zu characters", strlen(value));
+        return;
+    }
+    hf_setting_quote(value, &text);
+    snprintf(out, cap, "%.*s", (int)(text.len < 80 ? text.len : 80), (const char *)text.data);
+    hf_buf_free(&text);
+}
+
+/* All words behind the name, as the value: one, or several with blanks between for a setting that takes a list. */
+static bool read_value(const struct hf_setting *s, const char *text, struct hf_buf *value, char *err, size_t err_size)
+{
+    const char *at = text;
+    enum word word = next_word(&at, value);
+
+    while (word == WORD_GOOD && s->type == LIMITS && at[strspn(at, BLANKS)]) {
+        hf_buf_put_u8(value, ' ');
+        word = next_word(&at, value);
+    }
+    if (word == WORD_NONE)
+        snprintf(err, err_size, "%s has no value: write %s \"\" for an empty one", s->name, s->name);
+    else if (word == WORD_UNCLOSED)
+        snprintf(err, err_size, "%s: a closing quote is missing", s->name);
+    else if (word == WORD_GLUED)
+        snprintf(err, err_size, "%s: a blank is missing behind the closing quote", s->name);
+    else if (at[strspn(at, BLANKS)])
+        snprintf(err, err_size,
+                 "%s: text follows the %s: a comment needs a line of its own, and a value with blanks needs double "
+                 "quotes",
+                 s->name, *text == '"' || *text == '\'' ? "closing quote" : "value");
+    else if (value->len > 0 && memchr(value->data, 0, value->len))
+        snprintf(err, err_size, "%s: the value has a zero byte", s->name);
+    else {
+        hf_buf_put_u8(value, 0);
+        return true;
+    }
+    return false;
+}
+
+static bool load_value(struct reading *r, const struct hf_setting *s, const char *text, char *err, size_t err_size)
+{
+    struct hf_buf value = {0};
+    bool ok = read_value(s, text, &value, err, err_size);
+    char *earlier = r->is_redis_quoting ? NULL : earlier_value(s, text);
+    char origin[PATH_MAX + 16], was[96], is[96];
+
+    if (!ok && earlier && *earlier) {
+        size_t n = strlen(err);
+
+        describe(s, earlier, was, sizeof was);
+        snprintf(err + n, err_size - n, " (releases up to 0.1 took all of it for the value, %s)", was);
+    } else if (ok && earlier && strcmp(earlier, (const char *)value.data) != 0) {
+        describe(s, earlier, was, sizeof was);
+        describe(s, (const char *)value.data, is, sizeof is);
+        snprintf(err, err_size,
+                 "%s: quotes and backslashes have two readings: releases up to 0.1 left them in the value (%s), Redis "
+                 "resolves them (%s). Put the line `quoting redis` above this one and write the value by Redis' rules",
+                 s->name, was, is);
+        ok = false;
+    }
+    if (ok) {
+        snprintf(origin, sizeof origin, "%s:%u", r->path, r->line);
+        ok = hf_setting_give(r->config, s, (const char *)value.data, origin, err, err_size);
+    }
+    hf_free(earlier);
+    hf_buf_free(&value);
+    return ok;
+}
+
+/* As the lines of an ACL file, which has no quotes: a password with a blank would become another one. */
+static bool load_user(struct reading *r, const char *text, char *err, size_t err_size)
+{
+    struct hf_buf *out = &r->config->users;
+    enum word word;
+
+    for (; r->n_user_lines + 1 < r->line; r->n_user_lines++)
+        hf_buf_put_u8(out, '\n');
+    hf_buf_printf(out, "user");
+    do {
+        size_t from = out->len + 1;
+
+        hf_buf_put_u8(out, ' ');
+        word = next_word(&text, out);
+        for (size_t i = from; word == WORD_GOOD && i < out->len && out->data[from] != '('; i++) {
+            if (isspace(out->data[i]) || out->data[i] == 0) {
+                snprintf(err, err_size,
+                         "user: a name or a rule cannot have blanks: give such a password as # and its "
+                         "SHA-256");
+                return false;
+            }
+        }
+    } while (word == WORD_GOOD);
+    hf_buf_put_u8(out, '\n');
+    r->n_user_lines++;
+    if (word != WORD_NONE)
+        snprintf(err, err_size, "user: a closing quote is missing, or a blank behind it");
+    return word == WORD_NONE;
+}
+
+static bool load_quoting(struct reading *r, const char *text, char *err, size_t err_size)
+{
+    if (strcmp(text, "redis") != 0) {
+        snprintf(err, err_size, "quoting must be redis");
+        return false;
+    }
+    r->is_redis_quoting = true;
+    return true;
+}
+
+/* Without its line end. */
+static bool load_line(struct reading *r, const char *line, char *err, size_t err_size)
+{
+    struct hf_buf name = {0};
+    const struct hf_setting *s;
+    const char *rest = line, *word;
+    size_t n;
+    bool ok = false;
+
+    if (*line == '#')
+        return true;
+    if (next_word(&rest, &name) != WORD_GOOD)
+        name.len = 0;
+    hf_buf_put_u8(&name, 0);
+    word = (const char *)name.data;
+    rest += strspn(rest, BLANKS);
+    s = hf_setting_find(word, strlen(word));
+    n = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-");
+    if (s)
+        ok = load_value(r, s, rest, err, err_size);
+    else if (strcasecmp(word, "user") == 0)
+        ok = load_user(r, rest, err, err_size);
+    else if (strcasecmp(word, "quoting") == 0)
+        ok = load_quoting(r, rest, err, err_size);
+    else if (word[n] && hf_setting_find(word, n)) /* what follows may be a password */
+        snprintf(err, err_size, "%.*s must be followed by a blank and its value, not by '=' or the like", (int)n, word);
+    else if (word[n] & 0x80)
+        snprintf(err, err_size, "unknown setting '%.*s...', with a character beyond ASCII", (int)(n < 60 ? n : 60),
+                 word);
+    else if (hf_redis_advice(word) != NULL)
+        snprintf(err, err_size, "unknown setting '%.60s': %s", word, hf_redis_advice(word));
+    else
+        snprintf(err, err_size, "unknown setting '%.60s'", word);
+    hf_buf_free(&name);
+    return ok;
+}
+
+/* ---- the file ----------------------------------------------------------------------------------------- */
+
+/* All wrong lines are reported at once: a redis.conf has dozens. The first is always there, if need be cut off. */
+static bool load_lines(struct reading *r, struct hf_text_cursor lines, char *err, size_t err_size)
+{
+    struct hf_buf report = {0};
+    unsigned n_left_out = 0;
+    const char *line;
+    char why[768];
+    bool ok = true;
+
+    while ((line = hf_text_next_line(&lines)) != NULL) {
+        size_t before = report.len;
+
+        r->line = lines.number;
+        if (load_line(r, line, why, sizeof why))
+            continue;
+        hf_buf_printf(&report, "%s%s:%u: %s", ok ? "" : "\n", r->path, r->line, why);
+        if (!ok && (n_left_out != 0 || report.len + LAST_LINE_BYTES > err_size)) {
+            report.len = before;
+            n_left_out++;
+        }
+        ok = false;
+    }
+    if (n_left_out != 0)
+        hf_buf_printf(&report, "\nfurther wrong lines: %u", n_left_out);
+    if (!ok)
+        snprintf(err, err_size, "%.*s", (int)report.len, (const char *)report.data);
+    hf_buf_free(&report);
+    return ok;
+}
+
+bool hf_config_load_file(struct hf_config *c, const char *path, char *err, size_t err_size)
+{
+    struct reading r = {.config = c, .path = path};
+    char why[128], full[PATH_MAX];
+    struct hf_buf text = {0};
+    bool ok = hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0;
+
+    if (ok)
+        ok = load_lines(&r, (struct hf_text_cursor){.rest = (char *)text.data}, err, err_size);
+    else
+        snprintf(err, err_size, "cannot read the configuration file %s: %s", path, why);
+    hf_buf_free(&text);
+    hf_free(c->config_file);
+    c->config_file = hf_strdup(realpath(path, full) ? full : path);
+    return ok;
+}

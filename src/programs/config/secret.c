@@ -1,0 +1,83 @@
+/* secret.c: the secret that the nodes of a cluster share (peer-secret), from the settings or from a file of its
+ * own. Both end up in struct hf_config in the same place. */
+#include "base/mem.h"
+#include "base/open.h"
+#include "base/text.h"
+#include "config/table.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Whoever sees two nodes meet can try secrets at home: it has to be one that nobody finds that way. */
+#define SECRET_MIN     16u
+#define LINE_BYTES     1024u
+#define FILE_BYTES_MAX (16u << 10)
+
+/* Releases up to 0.2 kept a byte order mark and blanks as part of the secret. Their reading becomes the former secret,
+ * so that nodes of both releases accept each other during an upgrade. */
+static void keep_earlier_reading(struct hf_config *c)
+{
+    int fd = hf_open(c->peer_secret_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
+    char line[LINE_BYTES] = "";
+
+    if (fd < 0)
+        return;
+    if (pread(fd, line, sizeof line - 1, 0) > 0) {
+        line[strcspn(line, "\r\n")] = 0;
+        if (strstr(line, c->peer_secret) != NULL && strcmp(line, c->peer_secret) != 0) {
+            hf_free(c->peer_secret_former);
+            c->peer_secret_former = hf_strdup(line);
+        }
+    }
+    close(fd);
+}
+
+/* The present secret, and on a second line perhaps a former one. */
+static bool read_file(struct hf_config *c, char *err, size_t err_size)
+{
+    struct hf_buf text = {0};
+    char why[128] = "";
+    bool is_read = hf_text_read(c->peer_secret_file, FILE_BYTES_MAX, &text, why, sizeof why) == 0;
+    struct hf_text_cursor lines = {.rest = (char *)text.data};
+    const char *secret = hf_text_next_line(&lines), *former = hf_text_next_line(&lines);
+
+    if (is_read && (secret == NULL || hf_text_next_line(&lines) != NULL)) {
+        snprintf(why, sizeof why, "it must have one line, or two: the secret and a former one");
+    } else if (is_read) {
+        hf_free(c->peer_secret);
+        hf_free(c->peer_secret_former);
+        c->peer_secret = hf_strdup(secret);
+        c->peer_secret_former = hf_strdup(former != NULL ? former : "");
+        if (former == NULL)
+            keep_earlier_reading(c);
+    }
+    if (*why)
+        snprintf(err, err_size, "cannot read peer-secret-file %s: %s", c->peer_secret_file, why);
+    hf_buf_free(&text);
+    return *why == 0;
+}
+
+bool hf_config_read_secrets(struct hf_config *c, char *err, size_t err_size)
+{
+    if (*c->peer_secret_file && (*c->peer_secret || *c->peer_secret_former)) {
+        snprintf(err, err_size,
+                 "peer-secret-file takes the place of peer-secret and peer-secret-former: give only one");
+        return false;
+    }
+    if (*c->peer_secret_file && !read_file(c, err, err_size))
+        return false;
+    if (!*c->peer_secret && *c->peer_secret_former) {
+        snprintf(err, err_size, "peer-secret-former needs a present secret, peer-secret");
+        return false;
+    }
+    if ((*c->peer_secret && strlen(c->peer_secret) < SECRET_MIN) ||
+        (*c->peer_secret_former && strlen(c->peer_secret_former) < SECRET_MIN)) {
+        snprintf(err, err_size,
+                 "a peer-secret must have at least %u characters that nobody can guess: openssl rand -hex 32 makes one",
+                 SECRET_MIN);
+        return false;
+    }
+    return true;
+}

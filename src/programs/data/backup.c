@@ -1,0 +1,368 @@
+/* backup.c: `holdfast backup`: chooses a node, reads a copy of its state (backup_fetch.h) into a file (backup_file.h);
+ * and `holdfast backup verify`. */
+#include "data/backup_save.h"
+
+#include "base/mem.h"
+#include "store/store.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LEVEL_DEFAULT  3
+#define LEVEL_MAX      19
+#define CANDIDATES_MAX 33u
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast backup --out FILE [options]\n"
+        "       holdfast backup verify FILE [--tmp DIR] [--quiet] [--json]\n\n"
+        "Writes the state of the cluster, as it is at one index, into FILE while the nodes serve. Every write that\n"
+        "was answered OK before is in it, and no deleted data. The data is verified first; if a member's is damaged,\n"
+        "the next member is asked. The file is a zstd file with the SQLite database in it:\n"
+        "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
+        "      --out FILE              the file; it appears under this name when it is complete (until then\n"
+        "                              FILE.part)\n"
+        "      --force                 replace FILE when it exists\n"
+        "      --node HOST:PORT        take it from this node; else from a follower, or, when there is none to be\n"
+        "                              had, from the leader\n"
+        "      --stale                 needs no leader: takes what the node has that is furthest, or the one of\n"
+        "                              --node; writes that it has not heard of are missing\n"
+        "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the node\n"
+        "                              cannot (an older release, or a nearly full disk); default: beside FILE\n"
+        "      --raw                   save such a copy as it is, which needs no space but keeps deleted data\n"
+        "      --level N               of compression, 1 to 19 (3)\n"
+        "      --quiet                 no progress\n%s"
+        "\nverify reads FILE, checks every sum in it, unpacks the database beside it (or into DIR) for a moment, has\n"
+        "SQLite check it and compares the digest of all rows.\n\n"
+        "Exit status: 0 done; 1 failed, or FILE is damaged; 2 wrong usage; 3 no server reached.\n",
+        hf_tool_options_help);
+}
+
+/* ---- whom to ask ---------------------------------------------------------------------------------------- */
+
+struct candidate {
+    char address[280];
+    bool is_leader;
+};
+
+static void add_candidate(struct candidate *list, uint32_t *n, const char *address, bool is_leader)
+{
+    for (uint32_t i = 0; i < *n; i++)
+        if (strcmp(list[i].address, address) == 0)
+            return;
+    if (*address && *n < CANDIDATES_MAX) {
+        snprintf(list[*n].address, sizeof list[*n].address, "%s", address);
+        list[(*n)++].is_leader = is_leader;
+    }
+}
+
+/* Followers first: voters, then learners; the leader last. */
+static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, int *code)
+{
+    redisReply *members;
+    uint32_t n = 0;
+
+    *code = HF_TOOL_NO_SERVER;
+    if (!tool->link && !hf_tool_connect_any(tool))
+        return 0;
+    members = redisCommand(tool->link, "HF.MEMBER LIST");
+    if (!members || members->type != REDIS_REPLY_ARRAY) {
+        fprintf(stderr, "holdfast: %s does not tell the members: %s\n", tool->link_server,
+                members && members->type == REDIS_REPLY_ERROR ? members->str : hf_tool_trouble(tool->link));
+        *code = HF_TOOL_FAILED;
+        if (members)
+            freeReplyObject(members);
+        return 0;
+    }
+    for (int pass = 0; pass < 3; pass++) {
+        for (size_t i = 0; i < members->elements; i++) {
+            const redisReply *m = members->element[i];
+            bool is_leader = hf_tool_uint(m, "leader") != 0;
+            bool is_voter = strcmp(hf_tool_text(m, "role"), "voter") == 0;
+            int turn = is_leader ? 2 : is_voter ? 0 : 1;
+
+            if (turn == pass && hf_tool_uint(m, "connected"))
+                add_candidate(list, &n, hf_tool_uint(m, "self") ? tool->link_server : hf_tool_text(m, "client-address"),
+                              is_leader);
+        }
+    }
+    freeReplyObject(members);
+    add_candidate(list, &n, tool->link_server,
+                  false); /* not a member yet, or none any more: it has a state all the same */
+    hf_tool_disconnect(tool);
+    *code = HF_TOOL_OK;
+    return n;
+}
+
+/* ---- a backup --------------------------------------------------------------------------------------------- */
+
+static void print_result(const struct hf_tool *tool, const char *node, const char *path,
+                         const struct hf_backup_info *info, uint64_t file_bytes)
+{
+    struct hf_buf out = {0};
+    char database[32], file[32];
+
+    if (tool->style == HF_TOOL_JSON) {
+        hf_buf_printf(&out, "{\"file\":");
+        hf_tool_print_json_text(&out, path, strlen(path));
+        hf_buf_printf(&out, ",\"node\":");
+        hf_tool_print_json_text(&out, node, strlen(node));
+        hf_buf_printf(&out,
+                      ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"digest\":\"%s\",\"bytes\":%" PRIu64
+                      ",\"file_bytes\":%" PRIu64 "}\n",
+                      info->index, info->term, info->digest, info->bytes, file_bytes);
+    } else {
+        hf_tool_format_bytes(database, sizeof database, info->bytes);
+        hf_tool_format_bytes(file, sizeof file, file_bytes);
+        hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s)\n", path, info->index, node,
+                      file, database);
+    }
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+}
+
+struct plan {
+    const char *node; /* NULL = whoever can */
+    bool is_stale;
+    struct hf_backup_target save;
+};
+
+/* Without a leader to ask, the node that is furthest has the most of what was acknowledged. */
+static void put_furthest_first(const struct hf_tool *tool, struct candidate *list, uint32_t n)
+{
+    uint64_t furthest = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        uint64_t index = hf_backup_applied_index(tool, list[i].address);
+        struct candidate first = list[i];
+
+        if (index <= furthest)
+            continue;
+        furthest = index;
+        memmove(list + 1, list, i * sizeof *list);
+        list[0] = first;
+    }
+}
+
+/* With HF_BACKUP_SOURCE_FAILED another member is tried. */
+static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan *plan, const struct candidate *from)
+{
+    struct hf_backup_source source = {.tool = tool, .node = from->address, .is_stale = plan->is_stale};
+    struct hf_backup_info info = {0};
+    enum hf_backup_outcome outcome = HF_BACKUP_SOURCE_FAILED;
+    char why[1024] = "";
+    uint64_t file_bytes = 0;
+
+    if (!plan->node && !plan->is_stale && !plan->save.is_quiet && from->is_leader)
+        fprintf(stderr, "holdfast: no follower can be asked: the leader %s gives the backup\n", source.node);
+    if (hf_backup_start(&source, &info, why, sizeof why)) {
+        if (plan->is_stale)
+            fprintf(stderr,
+                    "holdfast: --stale: this is what %s has, up to index %" PRIu64
+                    "; writes behind it that were answered OK, if any, are missing\n",
+                    source.node, info.index);
+        hf_tool_catch_signals();
+        outcome = hf_backup_save(&source, &plan->save, &info, &file_bytes, why, sizeof why);
+        hf_backup_end(&source);
+    }
+    if (outcome == HF_BACKUP_SAVED)
+        print_result(tool, source.node, plan->save.path, &info, file_bytes);
+    else
+        fprintf(stderr, "holdfast: %s\n", why);
+    return outcome;
+}
+
+static int run_backup(struct hf_tool *tool, const struct plan *plan)
+{
+    struct candidate list[CANDIDATES_MAX];
+    enum hf_backup_outcome outcome = HF_BACKUP_SOURCE_FAILED;
+    uint32_t n = 0;
+    int code;
+
+    if (!hf_tool_may_write(plan->save.path, plan->save.replace))
+        return HF_TOOL_FAILED;
+    if (plan->node) {
+        add_candidate(list, &n, plan->node, false);
+    } else {
+        n = find_candidates(tool, list, &code);
+        if (n == 0)
+            return code;
+        if (plan->is_stale)
+            put_furthest_first(tool, list, n);
+    }
+    for (uint32_t i = 0; i < n && outcome == HF_BACKUP_SOURCE_FAILED && !hf_tool_is_stopped(); i++) {
+        if (i > 0) { /* nothing needs cleaning up while a node prepares its copy */
+            signal(SIGINT, SIG_DFL);
+            signal(SIGTERM, SIG_DFL);
+            signal(SIGHUP, SIG_DFL);
+        }
+        outcome = take_from(tool, plan, &list[i]);
+    }
+    return outcome == HF_BACKUP_SAVED ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+/* ---- verify ------------------------------------------------------------------------------------------------ */
+
+static bool show_rows(void *data, uint64_t done, uint64_t total)
+{
+    struct hf_tool_progress *p = data;
+
+    p->total = total;
+    hf_tool_progress_step(p, done);
+    return !hf_tool_is_stopped();
+}
+
+static void hex(const uint8_t *bytes, size_t n, char *out)
+{
+    for (size_t i = 0; i < n; i++)
+        snprintf(out + 2 * i, 3, "%02x", bytes[i]);
+}
+
+int hf_backup_check(const char *path, const char *database, const struct hf_backup_info *info, bool is_quiet, char *why,
+                    size_t why_size)
+{
+    struct hf_store_info found = {0};
+    struct hf_tool_progress progress;
+    char digest[33], history[33], reason[512] = "";
+    int rc;
+
+    hf_tool_progress_begin(&progress, "checking", 0, false, is_quiet);
+    rc = hf_store_verify(database, NULL, &found, show_rows, &progress, reason, sizeof reason);
+    hf_tool_progress_end(&progress);
+    if (rc != 0) {
+        if (hf_tool_is_stopped())
+            snprintf(why, why_size, "stopped before all of %s was checked", path);
+        else if (rc == HF_E_CORRUPT)
+            snprintf(why, why_size, "the database in %s is not sound: %s", path, reason);
+        else
+            snprintf(why, why_size, "the database in %s cannot be checked: %s", path, reason);
+        return rc;
+    }
+    hex(found.meta.digest, sizeof found.meta.digest, digest);
+    hex(found.meta.history, sizeof found.meta.history, history);
+    if (found.meta.applied_index != info->index || found.meta.applied_term != info->term ||
+        strcmp(digest, info->digest) != 0 || (*info->history && strcmp(history, info->history) != 0)) {
+        snprintf(why, why_size,
+                 "the database in %s is another than it says: index %" PRIu64 ", digest %s instead of index %" PRIu64
+                 ", digest %s",
+                 path, found.meta.applied_index, digest, info->index, info->digest);
+        rc = HF_E_CORRUPT;
+    }
+    hf_store_info_free(&found);
+    return rc;
+}
+
+static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, bool is_quiet)
+{
+    const char *slash = strrchr(path, '/');
+    struct hf_backup_info info;
+    struct hf_buf out = {0};
+    char database[4096], why[1024] = "", bytes[32];
+    size_t n;
+    int rc;
+
+    if (tmp)
+        snprintf(database, sizeof database, "%s/%s.%ld.verify", tmp, slash ? slash + 1 : path, (long)getpid());
+    else
+        snprintf(database, sizeof database, "%s.%ld.verify", path, (long)getpid());
+    hf_tool_catch_signals();
+    rc = hf_backup_unpack(path, database, &info, is_quiet, why, sizeof why);
+    if (rc == 0) {
+        rc = hf_backup_check(path, database, &info, is_quiet, why, sizeof why);
+        hf_tool_remove_database(database);
+    }
+    if (rc != 0) {
+        n = strlen(why);
+        if (!tmp && strstr(why, database)) /* it is not the backup that is wrong */
+            snprintf(why + n, sizeof why - n, "; --tmp DIR unpacks it elsewhere");
+        fprintf(stderr, "holdfast: %s\n", why);
+        if (tool->style == HF_TOOL_JSON) {
+            hf_buf_printf(&out, "{\"file\":");
+            hf_tool_print_json_text(&out, path, strlen(path));
+            hf_buf_printf(&out, ",\"sound\":false,\"error\":");
+            hf_tool_print_json_text(&out, why, strlen(why));
+            hf_buf_printf(&out, "}\n");
+            fwrite(out.data, 1, out.len, stdout);
+            hf_buf_free(&out);
+        }
+        return HF_TOOL_FAILED;
+    }
+    if (tool->style == HF_TOOL_JSON) {
+        hf_buf_printf(&out, "{\"file\":");
+        hf_tool_print_json_text(&out, path, strlen(path));
+        hf_buf_printf(&out,
+                      ",\"sound\":true,\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"level\":%" PRIu64
+                      ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\",\"cluster_id\":\"%s\",\"node_id\":%" PRIu64
+                      ",\"created_at\":\"%s\",\"holdfast_version\":\"%s\"}\n",
+                      info.index, info.term, info.level, info.bytes, info.digest, info.cluster_id, info.node_id,
+                      info.created_at, info.version);
+    } else {
+        hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
+        hf_buf_printf(&out,
+                      "%s is sound.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
+                      "  state       index %" PRIu64 ", term %" PRIu64 ", feature level %" PRIu64 "\n"
+                      "  digest      %s\n  database    %s\n",
+                      path, info.created_at, info.version, info.node_id, info.cluster_id, info.index, info.term,
+                      info.level, info.digest, bytes);
+    }
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+    return HF_TOOL_OK;
+}
+
+/* ---- the command line -------------------------------------------------------------------------------------- */
+
+int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
+{
+    struct plan plan = {0};
+    const char *words[2] = {0};
+    bool is_verify;
+    uint64_t level = LEVEL_DEFAULT;
+    uint32_t n = 0;
+
+    for (int i = 1; i < argc; i++) {
+        int taken = hf_tool_option(tool, argc, argv, &i);
+
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--out", &plan.save.path);
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--node", &plan.node);
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--tmp", &plan.save.tmp);
+        if (taken == 0)
+            taken = hf_tool_number(argc, argv, &i, "--level", 1, LEVEL_MAX, &level);
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        if (taken > 0)
+            continue;
+        if (strcmp(argv[i], "--force") == 0)
+            plan.save.replace = true;
+        else if (strcmp(argv[i], "--raw") == 0)
+            plan.save.is_raw_allowed = true;
+        else if (strcmp(argv[i], "--stale") == 0)
+            plan.is_stale = true;
+        else if (strcmp(argv[i], "--quiet") == 0)
+            plan.save.is_quiet = true;
+        else if (argv[i][0] == '-' || n == 2)
+            return hf_tool_unknown(argc, argv, i, "backup", print_help);
+        else
+            words[n++] = argv[i];
+    }
+    is_verify = n > 0 && strcmp(words[0], "verify") == 0;
+    if (is_verify && n == 2 && !plan.save.path && !plan.node)
+        return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
+    if (n > 0 || !plan.save.path) {
+        fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
+        return HF_TOOL_USAGE;
+    }
+    if (plan.node)
+        hf_tool_change_server(tool, plan.node);
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    plan.save.level = (int)level;
+    return run_backup(tool, &plan);
+}

@@ -1,0 +1,205 @@
+/* backup_save.c: see backup_save.h. */
+#include "data/backup_save.h"
+
+#include "base/mem.h"
+#include "store/scrub.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define PIECE_BYTES (1u << 20)
+
+struct saving {
+    struct hf_backup_source *source;
+    const struct hf_backup_target *target;
+    struct hf_backup_info *info;
+    struct hf_backup_writer *writer;
+    FILE *raw;
+    char *raw_path, *clean_path;
+    bool has_write_failed;
+    char *why;
+    size_t why_size;
+};
+
+static enum hf_backup_outcome fail_errno(const struct saving *s, const char *what, const char *path)
+{
+    char reason[128];
+
+    snprintf(s->why, s->why_size, "%s %s: %s", what, path, strerror_r(errno, reason, sizeof reason));
+    return HF_BACKUP_FAILED;
+}
+
+/* ---- from the node ---------------------------------------------------------------------------------------- */
+
+static int write_chunk(void *data, const void *bytes, size_t n, char *why, size_t why_size)
+{
+    struct saving *s = data;
+
+    if (s->writer) {
+        s->has_write_failed = hf_backup_write(s->writer, bytes, n, why, why_size) != 0;
+    } else if (fwrite(bytes, 1, n, s->raw) != n) {
+        fail_errno(s, "cannot write", s->raw_path);
+        s->has_write_failed = true;
+    }
+    return s->has_write_failed ? -1 : 0;
+}
+
+static enum hf_backup_outcome fetch(struct saving *s)
+{
+    struct hf_backup_sink sink = {s, write_chunk};
+    struct hf_tool_progress progress;
+    bool is_read;
+
+    hf_tool_progress_begin(&progress, "backing up", s->info->bytes, true, s->target->is_quiet);
+    is_read = hf_backup_fetch(s->source, &sink, &progress, s->why, s->why_size);
+    hf_tool_progress_end(&progress);
+    if (is_read)
+        return HF_BACKUP_SAVED;
+    return s->has_write_failed ? HF_BACKUP_FAILED : HF_BACKUP_SOURCE_FAILED;
+}
+
+/* ---- by way of a rewrite ---------------------------------------------------------------------------------- */
+
+static enum hf_backup_outcome fetch_raw(struct saving *s)
+{
+    int fd = open(s->raw_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    enum hf_backup_outcome outcome;
+    struct statvfs disk;
+    char needed[32];
+
+    if (fd < 0)
+        return fail_errno(s, "cannot create", s->raw_path);
+    if (fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize / 2 < s->info->bytes) {
+        hf_tool_format_bytes(needed, sizeof needed, 2 * s->info->bytes);
+        snprintf(s->why, s->why_size,
+                 "%s cannot leave deleted data out of its copy, and doing so here needs %s of free disk space: name "
+                 "another directory with --tmp, or keep the deleted data with --raw",
+                 s->source->node, needed);
+        close(fd);
+        return HF_BACKUP_SOURCE_FAILED;
+    }
+    s->raw = fdopen(fd, "w");
+    if (!s->raw) {
+        close(fd);
+        return fail_errno(s, "cannot write", s->raw_path);
+    }
+    outcome = fetch(s);
+    if (fclose(s->raw) != 0 && outcome == HF_BACKUP_SAVED)
+        return fail_errno(s, "cannot write", s->raw_path);
+    return outcome;
+}
+
+static bool show_progress(void *data, uint64_t done, uint64_t total)
+{
+    struct hf_tool_progress *p = data;
+
+    p->total = total;
+    hf_tool_progress_step(p, done);
+    return !hf_tool_is_stopped();
+}
+
+static enum hf_backup_outcome rewrite(struct saving *s)
+{
+    struct hf_tool_progress progress;
+    char reason[600] = "";
+    mode_t mask = umask(077);
+    struct stat st;
+    int rc;
+
+    hf_tool_progress_begin(&progress, "verifying", 0, true, s->target->is_quiet);
+    rc = hf_store_clean(s->raw_path, s->clean_path, show_progress, &progress, reason, sizeof reason);
+    hf_tool_progress_end(&progress);
+    umask(mask);
+    hf_tool_remove_database(s->raw_path);
+    if (rc == HF_E_CORRUPT) {
+        snprintf(s->why, s->why_size, "the data of %s is damaged: %s", s->source->node, reason);
+        return HF_BACKUP_SOURCE_FAILED;
+    }
+    if (rc != 0) {
+        snprintf(s->why, s->why_size, "%s; nothing was written", rc == HF_E_CANCELED ? "stopped" : reason);
+        return HF_BACKUP_FAILED;
+    }
+    if (stat(s->clean_path, &st) != 0)
+        return fail_errno(s, "cannot read", s->clean_path);
+    s->info->bytes = (uint64_t)st.st_size;
+    return HF_BACKUP_SAVED;
+}
+
+static enum hf_backup_outcome compress_clean(struct saving *s)
+{
+    int fd = open(s->clean_path, O_RDONLY | O_CLOEXEC);
+    enum hf_backup_outcome outcome = HF_BACKUP_SAVED;
+    uint8_t *piece;
+    ssize_t n;
+
+    if (fd < 0)
+        return fail_errno(s, "cannot read", s->clean_path);
+    piece = hf_malloc(PIECE_BYTES);
+    while (outcome == HF_BACKUP_SAVED && (n = read(fd, piece, PIECE_BYTES)) != 0) {
+        if (hf_tool_is_stopped()) {
+            snprintf(s->why, s->why_size, "stopped; nothing was written");
+            outcome = HF_BACKUP_FAILED;
+        } else if (n < 0) {
+            outcome = fail_errno(s, "cannot read", s->clean_path);
+        } else if (hf_backup_write(s->writer, piece, (size_t)n, s->why, s->why_size) != 0) {
+            outcome = HF_BACKUP_FAILED;
+        }
+    }
+    hf_free(piece);
+    close(fd);
+    return outcome;
+}
+
+static char *temporary_path(const struct hf_backup_target *target, const char *suffix)
+{
+    const char *slash = strrchr(target->path, '/');
+
+    if (target->tmp)
+        return hf_asprintf("%s/%s.%ld.%s", target->tmp, slash ? slash + 1 : target->path, (long)getpid(), suffix);
+    return hf_asprintf("%s.%ld.%s", target->path, (long)getpid(), suffix);
+}
+
+/* ---- into the file ---------------------------------------------------------------------------------------- */
+
+static enum hf_backup_outcome write_file(struct saving *s, enum hf_backup_outcome (*fill)(struct saving *s),
+                                         uint64_t *file_bytes)
+{
+    enum hf_backup_outcome outcome;
+
+    if (hf_backup_create(s->target->path, s->info, s->target->level, &s->writer, s->why, s->why_size) != 0)
+        return HF_BACKUP_FAILED;
+    outcome = fill(s);
+    if (outcome != HF_BACKUP_SAVED)
+        hf_backup_abandon(s->writer);
+    else if (hf_backup_finish(s->writer, s->target->replace, file_bytes, s->why, s->why_size) != 0)
+        outcome = HF_BACKUP_FAILED;
+    return outcome;
+}
+
+enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const struct hf_backup_target *target,
+                                      struct hf_backup_info *info, uint64_t *file_bytes, char *why, size_t why_size)
+{
+    struct saving s = {.source = source, .target = target, .info = info, .why = why, .why_size = why_size};
+    enum hf_backup_outcome outcome;
+
+    if (source->is_clean || target->is_raw_allowed)
+        return write_file(&s, fetch, file_bytes);
+    s.raw_path = temporary_path(target, "raw");
+    s.clean_path = temporary_path(target, "live");
+    outcome = fetch_raw(&s);
+    hf_backup_end(source);
+    if (outcome == HF_BACKUP_SAVED)
+        outcome = rewrite(&s);
+    if (outcome == HF_BACKUP_SAVED)
+        outcome = write_file(&s, compress_clean, file_bytes);
+    hf_tool_remove_database(s.raw_path);
+    hf_tool_remove_database(s.clean_path);
+    hf_free(s.raw_path);
+    hf_free(s.clean_path);
+    return outcome;
+}

@@ -1,0 +1,298 @@
+/* restore.c: `holdfast restore`: a backup becomes the data directory of a new cluster of one node.
+ *
+ * The database is unpacked to DIR/restore.db, checked, given the new cluster's configuration, and moved into place by
+ * hf_offline_create, which writes the identity last. A crash before leaves a directory that the same command takes up
+ * again (it begins anew): one with nothing but restore.db, or one that says itself that it is unfinished. */
+#include "data/backup_file.h"
+#include "data/offline.h"
+
+#include "base/crashpoint.h"
+#include "base/mem.h"
+#include "datadir/identity.h"
+#include "store/scrub.h"
+#include "uv/uv_env.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define STATE_NAME "restore.db"
+#define ID_MAX     1000000u
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast restore FILE --dir DIR [options]\n\n"
+        "Makes DIR, which must be missing or empty, the data directory of a new cluster of one node with the state\n"
+        "of the backup FILE, and prints how to start it and how others join. FILE is checked as `backup verify`\n"
+        "does. The new cluster has an id of its own: nodes of the old one and of the new one refuse each other.\n"
+        "Restore on one machine only: the node does not start with --peers that name others before they have "
+        "joined.\n\n"
+        "      --dir DIR               the new data directory\n"
+        "      --id N                  of the node (1)\n"
+        "      --name NAME             of the node, if its settings have one\n"
+        "      --peer-address H:P      where its peers will reach it (127.0.0.1:17379)\n"
+        "      --cluster-id WORD       a word from which the cluster's id is made (else it is random)\n"
+        "      --quiet                 no progress\n\n"
+        "Run as root, it gives the files to the owner of DIR; one that it has to make belongs to root.\n\n"
+        "When it fails or is interrupted, run it again with the same DIR. Exit status: 0 done; 1 failed, nothing in\n"
+        "DIR starts as a node; 2 wrong usage.\n");
+}
+
+/* ---- the directory ---------------------------------------------------------------------------------------- */
+
+struct foreign {
+    char name[256];
+};
+
+/* Not what an attempt that did not get far leaves behind, nor what a new file system has in it. */
+static void note_foreign(void *data, const char *name)
+{
+    struct foreign *f = data;
+
+    if (strncmp(name, STATE_NAME, strlen(STATE_NAME)) != 0 && strcmp(name, "lock") != 0 &&
+        !hf_offline_is_ignored(name) && *f->name == 0)
+        snprintf(f->name, sizeof f->name, "%s", name);
+}
+
+static bool is_vacant(struct hf_tool_world *world, const char *dir)
+{
+    struct hf_fs *fs = world->env->fs;
+    struct hf_offline_summary s;
+    struct foreign foreign = {{0}};
+    char why[HF_WHY_BYTES];
+    int rc = fs->list(fs, dir, note_foreign, &foreign);
+
+    if (rc == HF_E_NOENT)
+        return true;
+    if (rc != 0) {
+        fprintf(stderr, "holdfast: cannot list %s: %s\n", dir, hf_strerror(rc));
+        return false;
+    }
+    if (*foreign.name == 0)
+        return true;
+    /* A restore that did not finish says so itself; hf_offline_create knows which one it was. */
+    rc = hf_offline_look(world->env, dir, &s, why, sizeof why);
+    if (rc == HF_E_AGAIN)
+        return true;
+    if (rc == HF_E_LOCKED)
+        fprintf(stderr, "holdfast: %s\n", why);
+    else
+        fprintf(stderr, "holdfast: %s is not empty (there is %s): a new cluster needs a new directory\n", dir,
+                foreign.name);
+    return false;
+}
+
+/* Held while this runs, so that two of them do not meet: the directory itself, before there is anything in it. */
+static int claim(const char *dir, bool *is_made)
+{
+    char reason[128];
+    int fd;
+
+    *is_made = mkdir(dir, 0750) == 0;
+    if (!*is_made && errno != EEXIST) {
+        fprintf(stderr, "holdfast: cannot make %s: %s\n", dir, strerror_r(errno, reason, sizeof reason));
+        return -1;
+    }
+    fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        fprintf(stderr, "holdfast: cannot open %s: %s\n", dir, strerror_r(errno, reason, sizeof reason));
+    } else if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        fprintf(stderr, "holdfast: another holdfast restore works on %s\n", dir);
+        close(fd);
+        fd = -1;
+    }
+    return fd;
+}
+
+/* ---- the work --------------------------------------------------------------------------------------------- */
+
+struct plan {
+    const char *file, *dir, *name, *address, *cluster_word;
+    uint64_t id;
+    bool is_quiet;
+};
+
+static bool is_going_on(void *data, uint64_t done, uint64_t total)
+{
+    (void)data;
+    (void)done;
+    (void)total;
+    return !hf_tool_is_stopped();
+}
+
+/* A backup of an earlier release, or one made with --raw, has the free pages of its node. If the disk lacks the space
+ * for a rewrite, they stay. */
+static int shrink(const char *state, char *why, size_t why_size)
+{
+    char *live = hf_asprintf("%s.live", state), reason[128];
+    int rc = 0;
+
+    hf_tool_remove_database(live);
+    if (hf_store_is_mostly_free(state)) {
+        rc = hf_store_clean(state, live, is_going_on, NULL, why, why_size);
+        if (rc == 0 && (chmod(live, 0600) != 0 || rename(live, state) != 0)) {
+            snprintf(why, why_size, "cannot rename %s: %s", live, strerror_r(errno, reason, sizeof reason));
+            rc = HF_E_IO;
+        }
+        hf_tool_remove_database(live);
+    }
+    hf_free(live);
+    return rc == HF_E_NOSPC ? 0 : rc;
+}
+
+static int unpack(const struct plan *plan, const char *state, struct hf_backup_info *info, char *why, size_t why_size)
+{
+    int rc;
+
+    hf_tool_remove_database(state);
+    rc = hf_backup_unpack(plan->file, state, info, plan->is_quiet, why, why_size);
+    hf_crash_point("restore-unpacked");
+    if (rc == 0)
+        rc = hf_backup_check(plan->file, state, info, plan->is_quiet, why, why_size);
+    return rc != 0 ? rc : shrink(state, why, why_size);
+}
+
+static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state,
+                    const struct hf_backup_info *info, char *why, size_t why_size)
+{
+    struct hf_buf configuration = {0};
+    int rc;
+
+    hf_offline_configuration(plan->id, plan->name, plan->address, world->seed, &configuration);
+    rc = hf_store_rebase(state, NULL, hf_buf_slice(&configuration), why, why_size);
+    hf_buf_free(&configuration);
+    hf_crash_point("restore-rebased");
+    if (rc != 0)
+        return rc;
+    return hf_offline_create(world->env, &world->loop, plan->dir, plan->id, plan->name, plan->address,
+                             plan->cluster_word, info->index, info->term, state, world->seed, why, why_size);
+}
+
+static void print_next(const struct plan *plan, const struct hf_backup_info *info, bool is_of_root)
+{
+    struct hf_buf out = {0};
+
+    hf_buf_printf(&out, "restored the state at index %" PRIu64 " into ", info->index);
+    hf_tool_print_word(&out, plan->dir);
+    if (is_of_root) {
+        hf_buf_printf(&out,
+                      "\n\nThe directory is new and belongs to root. When the node runs as another user, give it to "
+                      "that one\n(systemd does so for a unit with DynamicUser):\n  chown -R USER: ");
+        hf_tool_print_word(&out, plan->dir);
+    }
+    hf_buf_printf(
+        &out,
+        "\n\nStart the node, without --peers, with its --listen and other settings:\n  holdfastd --id %" PRIu64
+        " --dir ",
+        plan->id);
+    hf_tool_print_word(&out, plan->dir);
+    hf_buf_printf(&out, " --peer-listen %s", plan->address);
+    if (*plan->cluster_word) {
+        hf_buf_printf(&out, " --cluster-id ");
+        hf_tool_print_word(&out, plan->cluster_word);
+    }
+    hf_buf_printf(&out,
+                  "\nLet others join it, each with a name, an empty directory and addresses of its own:\n"
+                  "  holdfastd --join %s --name NAME --dir NEW-DIR --listen HOST:PORT --peer-listen HOST:PORT\n",
+                  plan->address);
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+}
+
+static int restore(const struct plan *plan)
+{
+    struct hf_tool_world world;
+    struct hf_backup_info info = {0};
+    char why[HF_WHY_BYTES] = "", *state;
+    size_t n = strlen(plan->dir) + sizeof "/" STATE_NAME;
+    bool is_made = false;
+    int fd = -1, code = HF_TOOL_FAILED;
+
+    /* First what costs nothing: a file that is no backup leaves no directory behind. */
+    if (hf_backup_look(plan->file, &info, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return HF_TOOL_FAILED;
+    }
+    if (!hf_tool_world_open(&world))
+        return HF_TOOL_FAILED;
+    state = hf_malloc(n);
+    snprintf(state, n, "%s/" STATE_NAME, plan->dir);
+    if (is_vacant(&world, plan->dir))
+        fd = claim(plan->dir, &is_made);
+    if (fd >= 0 && is_vacant(&world, plan->dir)) {
+        hf_tool_catch_signals();
+        if (unpack(plan, state, &info, why, sizeof why) == 0 &&
+            lay_down(&world, plan, state, &info, why, sizeof why) == 0) {
+            code = HF_TOOL_OK;
+        } else {
+            hf_tool_remove_database(state);
+            if (is_made)
+                (void)rmdir(plan->dir); /* only when there is nothing in it */
+            fprintf(stderr, "holdfast: %s\n", why);
+        }
+    }
+    hf_tool_world_close(&world);
+    if (fd >= 0) {
+        hf_tool_keep_owner(plan->dir);
+        close(fd);
+    }
+    hf_free(state);
+    if (code == HF_TOOL_OK)
+        print_next(plan, &info, is_made && geteuid() == 0);
+    return code;
+}
+
+int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
+{
+    struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
+    char dir[4096], digits[24];
+    size_t n;
+
+    (void)tool;
+    for (int i = 1; i < argc; i++) {
+        int taken = hf_tool_value(argc, argv, &i, "--dir", &plan.dir);
+
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--name", &plan.name);
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--peer-address", &plan.address);
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--cluster-id", &plan.cluster_word);
+        if (taken == 0)
+            taken = hf_tool_number(argc, argv, &i, "--id", 1, ID_MAX, &plan.id);
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        if (taken > 0)
+            continue;
+        if (strcmp(argv[i], "--quiet") == 0)
+            plan.is_quiet = true;
+        else if (argv[i][0] == '-' || plan.file)
+            return hf_tool_unknown(argc, argv, i, "restore", print_help);
+        else
+            plan.file = argv[i];
+    }
+    if (!plan.file || !plan.dir) {
+        fprintf(stderr, "usage: holdfast restore FILE --dir DIR (see --help)\n");
+        return HF_TOOL_USAGE;
+    }
+    if (*plan.name && !hf_member_name_is_good(hf_slice_str(plan.name))) {
+        fprintf(stderr, "holdfast: --name takes 1 to %u letters, digits, '.', '_' and '-'\n", HF_MEMBER_NAME_BYTES);
+        return HF_TOOL_USAGE;
+    }
+    snprintf(digits, sizeof digits, "%" PRIu64, plan.id);
+    if (strcmp(plan.name, digits) == 0) /* its name anyway */
+        plan.name = "";
+    /* "DIR/" is DIR: names within are compared as texts. */
+    n = strlen(plan.dir);
+    while (n > 1 && plan.dir[n - 1] == '/')
+        n--;
+    snprintf(dir, sizeof dir, "%.*s", (int)n, plan.dir);
+    plan.dir = dir;
+    return restore(&plan);
+}

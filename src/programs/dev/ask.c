@@ -1,0 +1,204 @@
+/* ask.c: asks the nodes of a cluster of `holdfast dev` how they are, and waits until they are as they should be. */
+#include "base/util.h"
+#include "dev/dev.h"
+#include "tool/tools.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ANSWER_MS           3000
+#define LOOK_MS             10 /* between two looks */
+#define NODE_PATIENCE_MS    30000u
+#define LEADER_PATIENCE_MS  60000u
+#define RESTART_PATIENCE_S  120
+#define RESTART_PATIENCE_IN "HOLDFAST_RESTART_PATIENCE" /* seconds */
+
+void hf_dev_wait_a_moment(void)
+{
+    poll(NULL, 0, LOOK_MS);
+}
+
+/* The reply of node n; NULL = none. The password that the nodes get from the environment is given first, or that of the
+ * tool. One that is not needed does no harm. */
+static redisReply *ask(const struct hf_dev *d, uint32_t n, const char *command)
+{
+    const char *password = getenv("HOLDFAST_REQUIREPASS");
+    struct timeval patience = {.tv_sec = ANSWER_MS / 1000, .tv_usec = 0};
+    redisContext *link = redisConnectWithTimeout("127.0.0.1", (int)hf_dev_port(d, n, HF_DEV_CLIENT), patience);
+    redisReply *reply = NULL;
+
+    if (!password || !*password)
+        password = getenv("HOLDFAST_PASSWORD");
+    if (link && !link->err && redisSetTimeout(link, patience) == REDIS_OK) {
+        if (password && *password)
+            freeReplyObject(redisCommand(link, "AUTH %s", password));
+        reply = redisCommand(link, command);
+    }
+    if (link)
+        redisFree(link);
+    return reply;
+}
+
+/* The value of a field in INFO's text, "" when it is not there. */
+static void take_field(const char *info, const char *name, char *out, size_t size)
+{
+    size_t n = strlen(name);
+
+    *out = 0;
+    for (const char *p = info; p; p = strchr(p, '\n')) {
+        p += *p == '\n';
+        if (strncmp(p, name, n) == 0 && p[n] == ':') {
+            snprintf(out, size, "%.*s", (int)strcspn(p + n + 1, "\r\n"), p + n + 1);
+            return;
+        }
+    }
+}
+
+bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
+{
+    static bool is_said;
+    redisReply *reply = ask(d, n, "INFO raft");
+    bool ok = reply && reply->type == REDIS_REPLY_STRING;
+    char ready[8];
+
+    *out = (struct hf_dev_info){0};
+    if (ok) {
+        take_field(reply->str, "raft_state", out->role, sizeof out->role);
+        take_field(reply->str, "raft_term", out->term, sizeof out->term);
+        take_field(reply->str, "raft_commit_index", out->commit, sizeof out->commit);
+        take_field(reply->str, "raft_applied_index", out->applied, sizeof out->applied);
+        take_field(reply->str, "raft_problem", out->problem, sizeof out->problem);
+        take_field(reply->str, "raft_ready", ready, sizeof ready);
+        out->is_ready = strcmp(ready, "1") == 0;
+    } else if (reply && reply->type == REDIS_REPLY_ERROR && !is_said) {
+        is_said = true;
+        hf_dev_fail(d, "node %u says %s%s", n, reply->str,
+                    strncmp(reply->str, "NOAUTH", 6) == 0 ? "; give it in HOLDFAST_PASSWORD" : "");
+    }
+    freeReplyObject(reply);
+    return ok;
+}
+
+bool hf_dev_wait_for_node(const struct hf_dev *d, uint32_t n)
+{
+    uint64_t end = hf_tool_now_ms() + NODE_PATIENCE_MS;
+
+    for (;;) {
+        redisReply *reply = ask(d, n, "PING");
+        pid_t pid;
+
+        if (reply) { /* an error is a sign of life as well */
+            freeReplyObject(reply);
+            return true;
+        }
+        pid = hf_dev_pid(d, n);
+        if (pid == 0 || !hf_dev_is_alive(pid)) {
+            hf_dev_print_last_words(d, n);
+            return hf_dev_fail(d, "node %u has ended", n);
+        }
+        if (hf_tool_now_ms() > end)
+            return hf_dev_fail(d, "node %u does not answer; see %s/node%u/log", n, d->dir, n);
+        hf_dev_wait_a_moment();
+    }
+}
+
+static bool answers_reads(const struct hf_dev *d, uint32_t n)
+{
+    redisReply *reply = ask(d, n, "GET holdfast:no-such-key");
+    bool ok = reply && reply->type == REDIS_REPLY_NIL;
+
+    freeReplyObject(reply);
+    return ok;
+}
+
+uint32_t hf_dev_wait_for_leader(const struct hf_dev *d)
+{
+    uint64_t end = hf_tool_now_ms() + LEADER_PATIENCE_MS;
+
+    do {
+        for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+            struct hf_dev_info info;
+            pid_t pid = hf_dev_pid(d, n);
+
+            if (pid == 0 || hf_dev_is_paused(pid))
+                continue;
+            if (hf_dev_ask(d, n, &info) && strcmp(info.role, "leader") == 0 && answers_reads(d, n))
+                return n;
+        }
+        hf_dev_wait_a_moment();
+    } while (hf_tool_now_ms() < end);
+    return 0;
+}
+
+/* ---- a node that comes back -------------------------------------------------------------------------------- */
+
+static uint64_t restart_patience_ms(void)
+{
+    const char *text = getenv(RESTART_PATIENCE_IN);
+    int64_t seconds;
+
+    if (!text || !hf_parse_int64(hf_slice_str(text), &seconds) || seconds < 0 || seconds > 86400)
+        seconds = RESTART_PATIENCE_S;
+    return (uint64_t)seconds * 1000;
+}
+
+/* What the leader has committed; -1 = nobody says. */
+static int64_t find_goal(const struct hf_dev *d)
+{
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        struct hf_dev_info info;
+        int64_t index;
+
+        if (hf_dev_pid(d, n) != 0 && hf_dev_ask(d, n, &info) && strcmp(info.role, "leader") == 0 &&
+            hf_parse_int64(hf_slice_str(info.commit), &index))
+            return index;
+    }
+    return -1;
+}
+
+bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, size_t why_size)
+{
+    uint64_t end = hf_tool_now_ms() + restart_patience_ms();
+    struct hf_dev_info info = {0};
+    int64_t goal = -1;
+
+    do {
+        pid_t pid = hf_dev_pid(d, n);
+        int64_t applied;
+
+        if (pid == 0 || !hf_dev_is_alive(pid)) {
+            hf_dev_print_last_words(d, n);
+            snprintf(why, why_size, "it has ended");
+            return false;
+        }
+        if (goal < 0)
+            goal = find_goal(d);
+        if (hf_dev_ask(d, n, &info) && goal >= 0 && info.is_ready &&
+            hf_parse_int64(hf_slice_str(info.applied), &applied) && applied >= goal)
+            return true;
+        hf_dev_wait_a_moment();
+    } while (hf_tool_now_ms() < end);
+    snprintf(why, why_size, "it does not catch up: %s", *info.problem ? info.problem : "the others are ahead");
+    return false;
+}
+
+bool hf_dev_wait_until_voter(const struct hf_dev *d, uint32_t n)
+{
+    uint64_t end = hf_tool_now_ms() + restart_patience_ms();
+    char role[32] = "";
+
+    do {
+        redisReply *reply = ask(d, n, "INFO members");
+
+        if (reply && reply->type == REDIS_REPLY_STRING)
+            take_field(reply->str, "member_role", role, sizeof role);
+        freeReplyObject(reply);
+        if (strcmp(role, "voter") == 0)
+            return true;
+        hf_dev_wait_a_moment();
+    } while (hf_tool_now_ms() < end);
+    return false;
+}

@@ -1,0 +1,157 @@
+/* change.c: what `holdfast dev` does to a cluster as a whole: another node, a backup's state, a restart of all. */
+#include "dev/dev.h"
+#include "tool/tools.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define STOP_PATIENCE_S 60
+
+/* ---- add, restore ------------------------------------------------------------------------------------------ */
+
+int hf_dev_add(struct hf_dev *d)
+{
+    uint32_t n = hf_dev_nodes(d) + 1;
+    char why[400];
+
+    if (n > HF_DEV_NODES_MAX) {
+        hf_dev_fail(d, "at most %u nodes, also counting those that were removed", HF_DEV_NODES_MAX);
+        return HF_TOOL_FAILED;
+    }
+    if (hf_dev_wait_for_leader(d) == 0) {
+        hf_dev_fail(d, "the cluster has no leader: a node can only join one that serves");
+        return HF_TOOL_FAILED;
+    }
+    d->added++;
+    /* One that cannot start is not counted; the next add takes its place and directory. */
+    if (!hf_dev_check_ports(d) || !hf_dev_launch(d, n) || !hf_dev_wait_for_node(d, n) || !hf_dev_save(d))
+        return HF_TOOL_FAILED;
+    if (!hf_dev_wait_until_caught_up(d, n, why, sizeof why)) {
+        hf_dev_fail(d, "node %u did not catch up (%s); see %s/node%u/log", n, why, d->dir, n);
+        return HF_TOOL_FAILED;
+    }
+    if (!hf_dev_wait_until_voter(d, n)) {
+        hf_dev_fail(d, "node %u joined and did not become a voter; see %s/node%u/log", n, d->dir, n);
+        return HF_TOOL_FAILED;
+    }
+    printf("node %u (name node%u) joined: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, n,
+           hf_dev_port(d, n, HF_DEV_CLIENT), hf_dev_port(d, n, HF_DEV_HTTP));
+    fflush(stdout);
+    return HF_TOOL_OK;
+}
+
+/* The state is restored once, as a cluster of one node, which the others join. */
+int hf_dev_restore(struct hf_dev *d, const char *file)
+{
+    char home[HF_DEV_PATH_BYTES], address[32];
+    const char *words[] = {"restore", file, "--dir", home, "--peer-address", address, NULL};
+    int code;
+
+    d->formed = 1;
+    if (!hf_dev_check_ports(d) || !hf_dev_check_free(d, 1))
+        return HF_TOOL_FAILED;
+    snprintf(home, sizeof home, "%.4000s/node1", d->dir);
+    snprintf(address, sizeof address, "127.0.0.1:%u", hf_dev_port(d, 1, HF_DEV_PEER));
+    if (!hf_dev_run_tool(d, words)) {
+        hf_dev_fail(d, "%s was not restored", file);
+        return HF_TOOL_FAILED;
+    }
+    if (!hf_dev_save(d) || !hf_dev_launch(d, 1) || !hf_dev_wait_for_node(d, 1))
+        return HF_TOOL_FAILED;
+    printf("node 1 started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", hf_dev_port(d, 1, HF_DEV_CLIENT),
+           hf_dev_port(d, 1, HF_DEV_HTTP));
+    fflush(stdout);
+    code = hf_dev_add(d);
+    return code == HF_TOOL_OK ? hf_dev_add(d) : code;
+}
+
+/* ---- rolling-restart ----------------------------------------------------------------------------------------- */
+
+/* Marks the members in `left`. False: one of them cannot be spared, or is away already. */
+static bool need_all_ready(const struct hf_dev *d, bool *left)
+{
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        struct hf_dev_info info;
+        pid_t pid = hf_dev_pid(d, n);
+
+        if (pid == 0 && hf_dev_is_removed(d, n))
+            continue;
+        if (pid == 0)
+            return hf_dev_fail(d, "node %u is not running; start it first (%s start %u)", n, d->called, n);
+        if (hf_dev_is_paused(pid))
+            return hf_dev_fail(d, "node %u is paused; resume it first", n);
+        if (!hf_dev_ask(d, n, &info))
+            return hf_dev_fail(d, "node %u does not answer; nothing was restarted", n);
+        if (!info.is_ready)
+            return hf_dev_fail(d, "node %u is not ready (%s); nothing was restarted", n, info.problem);
+        left[n] = true;
+    }
+    return true;
+}
+
+static const char *list_left(const struct hf_dev *d, const bool *left, char *out, size_t size)
+{
+    size_t at = 0;
+
+    *out = 0;
+    for (uint32_t n = 1; n <= hf_dev_nodes(d) && at < size; n++)
+        if (left[n])
+            at += (size_t)snprintf(out + at, size - at, "%s%u", at > 0 ? " " : "", n);
+    return out;
+}
+
+static bool restart_one(const struct hf_dev *d, uint32_t n, const bool *left)
+{
+    char rest[HF_DEV_NODES_MAX * 4 + 1], why[400];
+    pid_t pid = hf_dev_pid(d, n);
+
+    list_left(d, left, rest, sizeof rest);
+    if (pid == 0)
+        return hf_dev_fail(d, "node %u is not running", n);
+    hf_dev_stop(pid);
+    if (!hf_dev_wait_until_gone(pid, STOP_PATIENCE_S))
+        return hf_dev_fail(d, "node %u does not stop; it and the nodes %s still run the old process", n, rest);
+    hf_dev_forget_pid(d, n);
+    if (!hf_dev_launch(d, n) || !hf_dev_wait_for_node(d, n))
+        return false;
+    return hf_dev_wait_until_caught_up(d, n, why, sizeof why) ||
+           hf_dev_fail(d,
+                       "node %u was restarted and did not come back (%s); stopped here: not restarted: %s. "
+                       "See %s/node%u/log; when it is well, run rolling-restart again",
+                       n, why, rest, d->dir, n);
+}
+
+int hf_dev_rolling_restart(const struct hf_dev *d)
+{
+    bool left[HF_DEV_NODES_MAX + 1] = {false};
+    char rest[HF_DEV_NODES_MAX * 4 + 1];
+    uint32_t leader;
+
+    if (!need_all_ready(d, left))
+        return HF_TOOL_FAILED;
+    while (*list_left(d, left, rest, sizeof rest)) {
+        uint32_t next = 1;
+
+        leader = hf_dev_wait_for_leader(d);
+        if (leader == 0) {
+            hf_dev_fail(d, "the cluster has no leader; the nodes %s were not restarted", rest);
+            return HF_TOOL_FAILED;
+        }
+        while (next <= hf_dev_nodes(d) && (!left[next] || next == leader))
+            next++;
+        if (next > hf_dev_nodes(d))
+            next = leader;
+        left[next] = false;
+        if (!restart_one(d, next, left))
+            return HF_TOOL_FAILED;
+        printf("node %u restarted%s\n", next, next == leader ? ", it led until then" : "");
+        fflush(stdout);
+    }
+    leader = hf_dev_wait_for_leader(d);
+    if (leader == 0) {
+        hf_dev_fail(d, "no node became leader; see the logs in %s/node*/log", d->dir);
+        return HF_TOOL_FAILED;
+    }
+    printf("all nodes restarted; node %u leads\n", leader);
+    return HF_TOOL_OK;
+}

@@ -1,0 +1,328 @@
+/* dev.c: `holdfast dev`: a cluster on this machine's loopback, for trying things out and for tests. Takes the command
+ * line apart and hands over; see dev.h. */
+#include "dev/dev.h"
+
+#include "base/util.h"
+#include "tool/tools.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define NAME          "holdfast dev"
+#define DIR_DEFAULT   "./holdfast-cluster"
+#define NODES_DEFAULT 3u
+
+static void print_help(FILE *to, const char *called)
+{
+    fprintf(
+        to,
+        "usage: %s [--base-port P] [--dir DIR] COMMAND\n\n"
+        "  up [3|5]     start all nodes (3 unless told) and wait until a leader answers; --tls gives a new cluster\n"
+        "               certificates, which are in DIR/tls\n"
+        "  down         stop all nodes cleanly\n"
+        "  status       a table of the nodes (outdated: the server was built anew since the node was started;\n"
+        "               removed: it is no member any more)\n"
+        "  add          start a further node that joins the cluster and becomes a voter\n"
+        "  restore FILE start a new cluster of three with the state of a backup (holdfast backup)\n"
+        "  rolling-restart\n"
+        "               restart all nodes one by one, the leader last, while the cluster serves (after an upgrade,\n"
+        "               say); stops at the first that does not come back\n"
+        "  kill N       kill node N at once (SIGKILL)\n"
+        "  pause N      freeze node N (SIGSTOP); resume N lets it go on\n"
+        "  start N      start node N;  restart N  stop it cleanly and start it\n"
+        "  logs N       the last lines of node N's log; logs N -f follows it\n"
+        "  wipe         stop all nodes and delete their data\n\n",
+        called);
+    fprintf(
+        to,
+        "Node N serves clients on P+N-1, clients of Redis Cluster on P+500+N-1, HTTP on P+1000+N-1, peers on\n"
+        "P+10000+N-1, all on 127.0.0.1. With --tls it also serves clients with TLS on P+250+N-1: those that show\n"
+        "DIR/tls/client-local. Where the kernel may give these peer ports to outgoing connections (32768 to 60999\n"
+        "as a rule), a new cluster gets others.\n\n"
+        "P is %u, or the next that is free, and DIR is " DIR_DEFAULT " unless given; several clusters with\n"
+        "ports and directories of their own can run side by side. The server is $HOLDFASTD, or holdfastd beside\n"
+        "this program. Settings can be given to all nodes through the environment (HOLDFAST_LOG_LEVEL=debug and so\n"
+        "on, see holdfastd --help) or as flags in HOLDFASTD_FLAGS.\n",
+        HF_DEV_PORT_DEFAULT);
+}
+
+bool hf_dev_fail(const struct hf_dev *d, const char *fmt, ...)
+{
+    va_list args;
+
+    fflush(stdout);
+    fprintf(stderr, "%s: ", d->called);
+    va_start(args, fmt);
+    vfprintf(stderr, fmt, args);
+    va_end(args);
+    fputc('\n', stderr);
+    return false;
+}
+
+/* ---- the command line ---------------------------------------------------------------------------------------- */
+
+enum command {
+    UP,
+    RESTORE, /* these two make a cluster */
+    DOWN,
+    WIPE, /* these two have nothing to do without one */
+    STATUS,
+    ADD,
+    ROLLING_RESTART,
+    KILL,
+    PAUSE,
+    RESUME,
+    START,
+    RESTART,
+    LOGS,
+    N_COMMANDS
+};
+
+static const struct {
+    const char *name;
+    bool takes_node, needs_server;
+} commands[N_COMMANDS] = {
+    [UP] = {"up", false, true},
+    [RESTORE] = {"restore", false, true},
+    [DOWN] = {"down", false, false},
+    [WIPE] = {"wipe", false, false},
+    [STATUS] = {"status", false, false},
+    [ADD] = {"add", false, true},
+    [ROLLING_RESTART] = {"rolling-restart", false, true},
+    [KILL] = {"kill", true, false},
+    [PAUSE] = {"pause", true, false},
+    [RESUME] = {"resume", true, false},
+    [START] = {"start", true, true},
+    [RESTART] = {"restart", true, true},
+    [LOGS] = {"logs", true, false},
+};
+
+/* What the user wrote. */
+struct call {
+    const char *dir, *words[3]; /* the command first */
+    size_t n_words;
+    enum command command;
+    bool wants_tls, wants_help, is_following; /* -f */
+    uint32_t number;                          /* that of a node, or how many; 0 = not given */
+};
+
+static int misuse(const struct hf_dev *d)
+{
+    fprintf(stderr, "Try %s --help\n", d->called);
+    return HF_TOOL_USAGE;
+}
+
+static bool take_port(struct hf_dev *d, const char *text)
+{
+    size_t n = strspn(text, "0123456789");
+
+    if (n == 0 || n > 9 || text[n])
+        return hf_dev_fail(d, "--base-port must be a number, not '%s'", text);
+    for (; text[0] == '0' && text[1]; text++)
+        ;
+    return hf_parse_int64(hf_slice_str(text), &d->base_port);
+}
+
+/* Options may stand anywhere. False: said on stderr what is wrong. */
+static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *port = NULL, *arg = argv[i];
+        int taken = hf_tool_value(argc, argv, &i, "--dir", &c->dir);
+
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--base-port", &port);
+        if (taken == 0) /* by what name this program was called: for scripts that call it in their turn */
+            taken = hf_tool_value(argc, argv, &i, "--as", &d->called);
+        if (taken < 0 || (port && !take_port(d, port)))
+            return false;
+        if (taken > 0)
+            continue;
+        if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0)
+            c->wants_help = true;
+        else if (strcmp(arg, "--tls") == 0)
+            c->wants_tls = true;
+        else if (strcmp(arg, "-f") == 0)
+            c->is_following = true;
+        else if (arg[0] == '-')
+            return hf_dev_fail(d, "unknown option '%s'", arg);
+        else if (c->n_words == sizeof c->words / sizeof c->words[0])
+            return hf_dev_fail(d, "'%s' is one word too many", arg);
+        else
+            c->words[c->n_words++] = arg;
+    }
+    if (c->dir && !*c->dir)
+        return hf_dev_fail(d, "--dir needs a directory");
+    return true;
+}
+
+static bool take_number(const char *text, uint32_t *out)
+{
+    int64_t n;
+
+    while (text && text[0] == '0' && text[1])
+        text++;
+    if (!text || !hf_parse_int64(hf_slice_str(text), &n) || n < 1 || n > HF_DEV_NODES_MAX)
+        return false;
+    *out = (uint32_t)n;
+    return true;
+}
+
+/* What can be said before the cluster is known. */
+static bool check_words(const struct hf_dev *d, struct call *c)
+{
+    for (c->command = UP; c->command < N_COMMANDS; c->command++)
+        if (strcmp(c->words[0], commands[c->command].name) == 0)
+            break;
+    if (c->command == N_COMMANDS)
+        return hf_dev_fail(d, "no command '%s'", c->words[0]);
+    if (c->wants_tls && c->command != UP)
+        return hf_dev_fail(d, "--tls goes with up");
+    if (c->is_following && c->command != LOGS)
+        return hf_dev_fail(d, "-f goes with logs");
+    if (c->command == UP)
+        return c->n_words == 1 || (c->n_words == 2 && take_number(c->words[1], &c->number)) ||
+               hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
+    if (c->command == RESTORE)
+        return c->n_words == 2 || hf_dev_fail(d, "restore takes the file of a backup");
+    if (commands[c->command].takes_node)
+        return c->n_words <= 2 || hf_dev_fail(d, "%s takes one node", c->words[0]);
+    return c->n_words == 1 || hf_dev_fail(d, "%s takes nothing more", c->words[0]);
+}
+
+/* ---- with the cluster ------------------------------------------------------------------------------------------ */
+
+/* Loads the cluster, and locks it when the command changes something. */
+static bool open_cluster(struct hf_dev *d, const struct call *c)
+{
+    struct hf_dev as_given = *d;
+    bool is_new = c->command == UP || c->command == RESTORE;
+
+    if (!hf_dev_load(d))
+        return false;
+    if ((!is_new && d->formed == 0) || c->command == STATUS || c->command == LOGS)
+        return true;
+    if ((is_new && !hf_dev_make_dir(d, d->dir)) || !hf_dev_lock(d))
+        return false;
+    *d = as_given; /* another may have changed it until now */
+    return hf_dev_load(d);
+}
+
+/* A new cluster, or that of before. */
+static int up(struct hf_dev *d, const struct call *c)
+{
+    char tls[HF_DEV_PATH_BYTES];
+    uint32_t n = c->number ? c->number : d->formed ? d->formed : NODES_DEFAULT;
+    struct stat st;
+
+    if (n != 3 && n != 5 && n != d->formed) {
+        hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
+        return misuse(d);
+    }
+    if (d->formed != 0 && n != d->formed) {
+        hf_dev_fail(d, "the cluster in %s began with %u nodes; wipe it first to get %u", d->dir, d->formed, n);
+        return HF_TOOL_FAILED;
+    }
+    snprintf(tls, sizeof tls, "%.4000s/tls", d->dir);
+    if (c->wants_tls && d->formed != 0 && stat(tls, &st) != 0) {
+        hf_dev_fail(d, "the cluster in %s began without certificates; docs/security.md tells how one moves to them",
+                    d->dir);
+        return HF_TOOL_FAILED;
+    }
+    d->formed = n;
+    if (!hf_dev_check_ports(d))
+        return misuse(d);
+    return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d) : HF_TOOL_FAILED;
+}
+
+static int run(struct hf_dev *d, const struct call *c)
+{
+    char other[HF_DEV_PATH_BYTES];
+
+    if (d->formed == 0 && (c->command == DOWN || c->command == WIPE)) {
+        printf("there is no cluster in %s\n", d->dir);
+        return HF_TOOL_OK;
+    }
+    if (d->formed == 0 && c->command != UP && c->command != RESTORE) {
+        if (hf_dev_find_other(0, other, sizeof other))
+            hf_dev_fail(d, "there is no cluster in %s (%s up makes one). One runs in %s: --dir names it", d->dir,
+                        d->called, other);
+        else
+            hf_dev_fail(d, "there is no cluster in %s (%s up makes one)", d->dir, d->called);
+        return HF_TOOL_FAILED;
+    }
+    if (d->formed != 0 && c->command == RESTORE) {
+        hf_dev_fail(d, "there is a cluster in %s: wipe it first, or give another --dir", d->dir);
+        return HF_TOOL_FAILED;
+    }
+    if (commands[c->command].takes_node && (c->number == 0 || c->number > hf_dev_nodes(d))) {
+        hf_dev_fail(d, "%s takes the number of a node, 1 to %u", c->words[0], hf_dev_nodes(d));
+        return misuse(d);
+    }
+    /* Scripts that know this program by another name also know the ports. */
+    if (d->base_port < 0 && strcmp(d->called, NAME) == 0)
+        hf_dev_choose_base_port(d, c->number ? c->number : NODES_DEFAULT);
+    else if (d->base_port < 0)
+        d->base_port = HF_DEV_PORT_DEFAULT;
+    switch (c->command) {
+    case UP:
+        return up(d, c);
+    case RESTORE:
+        return hf_dev_restore(d, c->words[1]);
+    case DOWN:
+        return hf_dev_down(d);
+    case WIPE:
+        return hf_dev_wipe(d);
+    case STATUS:
+        return hf_dev_status(d);
+    case ADD:
+        return hf_dev_add(d);
+    case ROLLING_RESTART:
+        return hf_dev_rolling_restart(d);
+    case KILL:
+        return hf_dev_kill(d, c->number);
+    case PAUSE:
+        return hf_dev_pause(d, c->number);
+    case RESUME:
+        return hf_dev_resume(d, c->number);
+    case START:
+        return hf_dev_start(d, c->number);
+    case RESTART:
+        return hf_dev_restart(d, c->number);
+    case LOGS:
+        return hf_dev_logs(d, c->number, c->is_following);
+    case N_COMMANDS:
+        break;
+    }
+    return HF_TOOL_USAGE;
+}
+
+int hf_tool_dev(struct hf_tool *tool, int argc, char **argv)
+{
+    static struct hf_dev dev;
+    struct call call = {.dir = DIR_DEFAULT};
+    int code;
+
+    (void)tool;
+    dev = (struct hf_dev){.called = NAME, .base_port = -1, .peer_port = -1};
+    if (!read_words(&dev, &call, argc, argv))
+        return misuse(&dev);
+    if (call.wants_help || call.n_words == 0) {
+        print_help(call.wants_help ? stdout : stderr, dev.called);
+        return call.wants_help ? HF_TOOL_OK : HF_TOOL_USAGE;
+    }
+    if (!check_words(&dev, &call))
+        return misuse(&dev);
+    if (commands[call.command].takes_node)
+        (void)take_number(call.words[1], &call.number); /* what is wrong with it is said when the nodes are known */
+    hf_dev_find_server(&dev);
+    if ((commands[call.command].needs_server && !hf_dev_need_server(&dev)) || !hf_dev_find_dir(&dev, call.dir) ||
+        !open_cluster(&dev, &call))
+        return HF_TOOL_FAILED;
+    code = run(&dev, &call);
+    if (call.command == UP || call.command == RESTORE)
+        hf_dev_leave(&dev);
+    return code;
+}

@@ -1,0 +1,9 @@
+tool_files += files(
+  'ask.c',
+  'change.c',
+  'dev.c',
+  'port.c',
+  'process.c',
+  'run.c',
+  'saved.c',
+)

@@ -1,0 +1,269 @@
+/* run.c: the everyday commands of `holdfast dev`: start, stop, look at and break a cluster on this machine. */
+#include "base/err.h"
+#include "base/mem.h"
+#include "dev/dev.h"
+#include "tool/tools.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define STOP_PATIENCE_S 20
+#define LOG_LINES       "200"
+
+/* ---- up, start, restart ---------------------------------------------------------------------------------- */
+
+static void print_started(const struct hf_dev *d, uint32_t n)
+{
+    printf("node %u started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, hf_dev_port(d, n, HF_DEV_CLIENT),
+           hf_dev_port(d, n, HF_DEV_HTTP));
+    fflush(stdout);
+}
+
+/* The nodes that another build of the server runs on, " 1 2"; "" = none. */
+static void list_outdated(const struct hf_dev *d, char *out, size_t size)
+{
+    size_t at = 0;
+
+    *out = 0;
+    for (uint32_t n = 1; n <= hf_dev_nodes(d) && at < size; n++) {
+        pid_t pid = hf_dev_pid(d, n);
+
+        if (pid != 0 && hf_dev_is_outdated(d, pid))
+            at += (size_t)snprintf(out + at, size - at, " %u", n);
+    }
+}
+
+static bool start_missing(const struct hf_dev *d)
+{
+    bool is_wanted[HF_DEV_NODES_MAX + 1] = {false};
+
+    /* All ports before the first start: a cluster that cannot be whole is not started. */
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        if (hf_dev_pid(d, n) != 0)
+            printf("node %u runs already\n", n);
+        else if (hf_dev_is_removed(d, n))
+            printf("node %u was removed from the cluster\n", n);
+        else
+            is_wanted[n] = true;
+        if (is_wanted[n] && !hf_dev_check_free(d, n))
+            return false;
+    }
+    if (!hf_dev_save(d))
+        return false;
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        if (!is_wanted[n])
+            continue;
+        if (!hf_dev_launch(d, n))
+            return false;
+        print_started(d, n);
+    }
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        pid_t pid = hf_dev_pid(d, n);
+
+        if ((is_wanted[n] || pid != 0) && !(pid != 0 && hf_dev_is_paused(pid)) && !hf_dev_wait_for_node(d, n))
+            return false;
+    }
+    return true;
+}
+
+int hf_dev_up(struct hf_dev *d)
+{
+    char outdated[HF_DEV_NODES_MAX * 4 + 1];
+    uint32_t leader;
+
+    if (!start_missing(d))
+        return HF_TOOL_FAILED;
+    leader = hf_dev_wait_for_leader(d);
+    if (leader == 0) {
+        hf_dev_fail(d, "no node became leader within a minute; see the logs in %s/node*/log", d->dir);
+        return HF_TOOL_FAILED;
+    }
+    printf("ready: node %u leads\n", leader);
+    if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
+        printf("for holdfast: export HOLDFAST_SERVER=");
+        for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)
+            printf("%s127.0.0.1:%u", n > 1 ? "," : "", hf_dev_port(d, n, HF_DEV_CLIENT));
+        printf("\n");
+    }
+    list_outdated(d, outdated, sizeof outdated);
+    if (*outdated)
+        printf("another build than %s runs on node%s; %s rolling-restart changes that\n", d->server, outdated,
+               d->called);
+    return HF_TOOL_OK;
+}
+
+int hf_dev_start(const struct hf_dev *d, uint32_t n)
+{
+    if (hf_dev_pid(d, n) != 0) {
+        hf_dev_fail(d, "node %u runs already", n);
+        return HF_TOOL_FAILED;
+    }
+    if (!hf_dev_launch(d, n) || !hf_dev_wait_for_node(d, n))
+        return HF_TOOL_FAILED;
+    printf("node %u started\n", n);
+    return HF_TOOL_OK;
+}
+
+int hf_dev_restart(const struct hf_dev *d, uint32_t n)
+{
+    pid_t pid = hf_dev_pid(d, n);
+
+    if (pid != 0) {
+        hf_dev_stop(pid);
+        if (!hf_dev_wait_until_gone(pid, STOP_PATIENCE_S)) {
+            hf_dev_fail(d, "node %u does not stop; %s kill %u ends it", n, d->called, n);
+            return HF_TOOL_FAILED;
+        }
+        hf_dev_forget_pid(d, n);
+    }
+    return hf_dev_start(d, n);
+}
+
+/* ---- down, wipe -------------------------------------------------------------------------------------------- */
+
+int hf_dev_down(const struct hf_dev *d)
+{
+    pid_t pids[HF_DEV_NODES_MAX + 1] = {0};
+    int code = HF_TOOL_OK;
+    bool was_running = false;
+
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        pids[n] = hf_dev_pid(d, n);
+        if (pids[n] != 0)
+            hf_dev_stop(pids[n]);
+    }
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        if (pids[n] == 0)
+            continue;
+        was_running = true;
+        if (hf_dev_wait_until_gone(pids[n], STOP_PATIENCE_S)) {
+            printf("node %u stopped\n", n);
+        } else {
+            (void)kill(pids[n], SIGKILL);
+            (void)hf_dev_wait_until_gone(pids[n], STOP_PATIENCE_S);
+            fprintf(stderr, "node %u did not stop in %d s and was killed\n", n, STOP_PATIENCE_S);
+            code = HF_TOOL_FAILED;
+        }
+        hf_dev_forget_pid(d, n);
+    }
+    if (!was_running)
+        printf("nothing was running in %s\n", d->dir);
+    return code;
+}
+
+int hf_dev_wipe(const struct hf_dev *d)
+{
+    char path[HF_DEV_PATH_BYTES];
+
+    (void)hf_dev_down(d);
+    for (uint32_t n = 1; n <= hf_dev_nodes(d) + 1; n++) { /* and what an add that failed left */
+        snprintf(path, sizeof path, "%.4000s/node%u", d->dir, n);
+        if (!hf_dev_delete_dir(d, path))
+            return HF_TOOL_FAILED;
+    }
+    snprintf(path, sizeof path, "%.4000s/tls", d->dir);
+    if (!hf_dev_delete_dir(d, path))
+        return HF_TOOL_FAILED;
+    snprintf(path, sizeof path, "%.4000s/cluster.conf", d->dir);
+    (void)unlink(path);
+    hf_dev_leave(d);
+    printf("the cluster in %s is deleted\n", d->dir);
+    return HF_TOOL_OK;
+}
+
+/* ---- status -------------------------------------------------------------------------------------------------- */
+
+static const char *or_dash(const char *text)
+{
+    return *text ? text : "-";
+}
+
+int hf_dev_status(const struct hf_dev *d)
+{
+    printf("%-5s %-8s %-8s %-16s %-16s %-12s %6s %10s %10s\n", "NODE", "PID", "PROCESS", "CLIENTS", "HTTP", "ROLE",
+           "TERM", "COMMIT", "APPLIED");
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        struct hf_dev_info info = {0};
+        pid_t pid = hf_dev_pid(d, n);
+        const char *process = "stopped";
+        char number[16] = "-", client[32], http[32];
+
+        if (pid != 0) {
+            snprintf(number, sizeof number, "%d", (int)pid);
+            process = hf_dev_is_paused(pid) ? "paused" : hf_dev_is_outdated(d, pid) ? "outdated" : "running";
+            if (!hf_dev_is_paused(pid))
+                (void)hf_dev_ask(d, n, &info);
+        } else if (hf_dev_is_removed(d, n)) {
+            process = "removed";
+        }
+        snprintf(client, sizeof client, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_CLIENT));
+        snprintf(http, sizeof http, "127.0.0.1:%u", hf_dev_port(d, n, HF_DEV_HTTP));
+        printf("%-5u %-8s %-8s %-16s %-16s %-12s %6s %10s %10s\n", n, number, process, client, http, or_dash(info.role),
+               or_dash(info.term), or_dash(info.commit), or_dash(info.applied));
+    }
+    return HF_TOOL_OK;
+}
+
+/* ---- kill, pause, resume, logs --------------------------------------------------------------------------------- */
+
+/* Sends a signal to node n, which must run. */
+static pid_t send_signal(const struct hf_dev *d, uint32_t n, int number)
+{
+    pid_t pid = hf_dev_pid(d, n);
+
+    if (pid == 0) {
+        hf_dev_fail(d, "node %u is not running", n);
+    } else if (kill(pid, number) != 0) {
+        hf_dev_fail(d, "cannot signal process %d: %s", (int)pid, hf_strerror(hf_err_from_errno(errno)));
+        pid = 0;
+    }
+    return pid;
+}
+
+int hf_dev_kill(const struct hf_dev *d, uint32_t n)
+{
+    pid_t pid = send_signal(d, n, SIGKILL);
+
+    if (pid == 0)
+        return HF_TOOL_FAILED;
+    if (!hf_dev_wait_until_gone(pid, STOP_PATIENCE_S)) {
+        hf_dev_fail(d, "process %d does not go away", (int)pid);
+        return HF_TOOL_FAILED;
+    }
+    hf_dev_forget_pid(d, n);
+    printf("node %u killed\n", n);
+    return HF_TOOL_OK;
+}
+
+int hf_dev_pause(const struct hf_dev *d, uint32_t n)
+{
+    if (send_signal(d, n, SIGSTOP) == 0)
+        return HF_TOOL_FAILED;
+    printf("node %u paused\n", n);
+    return HF_TOOL_OK;
+}
+
+int hf_dev_resume(const struct hf_dev *d, uint32_t n)
+{
+    if (send_signal(d, n, SIGCONT) == 0)
+        return HF_TOOL_FAILED;
+    printf("node %u resumed\n", n);
+    return HF_TOOL_OK;
+}
+
+int hf_dev_logs(const struct hf_dev *d, uint32_t n, bool follow)
+{
+    char path[HF_DEV_PATH_BYTES];
+
+    snprintf(path, sizeof path, "%.4000s/node%u/log", d->dir, n);
+    if (access(path, F_OK) != 0) {
+        hf_dev_fail(d, "node %u has no log yet", n);
+        return HF_TOOL_FAILED;
+    }
+    execlp("tail", "tail", "-n", LOG_LINES, follow ? "-f" : "--", path, (char *)NULL);
+    hf_dev_fail(d, "cannot run tail: %s", hf_strerror(hf_err_from_errno(errno)));
+    return HF_TOOL_FAILED;
+}

@@ -1,0 +1,9 @@
+/* redisdoc.h: docs/redis-commands.md. */
+#ifndef HF_DOCGEN_REDISDOC_H
+#define HF_DOCGEN_REDISDOC_H
+
+#include "base/buf.h"
+
+void redisdoc_markdown(struct hf_buf *out);
+
+#endif

@@ -1,0 +1,174 @@
+/* certificates.c: `holdfast certificates`: the authority of a cluster, and what it certifies. See issuer.h. */
+#include "base/mem.h"
+#include "datadir/identity.h"
+#include "setup/issuer.h"
+#include "tool/tools.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define DAYS_MAX     36500u
+#define SUBJECTS_MAX 64u
+
+struct subject {
+    const char *word; /* as given: NODE=HOST,HOST or the name of a client */
+    bool is_node;
+    char name[HF_MEMBER_NAME_BYTES + 1];
+    char dir[HF_ISSUER_PATH_BYTES];
+};
+
+struct plan {
+    const char *dir, *domain;
+    uint64_t days;
+    struct subject subjects[SUBJECTS_MAX];
+    size_t n;
+};
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast certificates DIR [NODE=HOST[,HOST...] ...] [--client NAME ...]\n\n"
+        "Makes an authority in DIR, and a folder with a certificate and its key for each node and client. NODE is the\n"
+        "id of a node that forms the cluster, or the name of one that joins it; HOST are its names and addresses. Run\n"
+        "it again with further nodes and clients; it never writes over a file. Delete a folder to renew what is in "
+        "it.\n\n"
+        "      --domain NAME           a node's certificate is for NODE.NAME (holdfast): set tls-peer-domain to it. "
+        "One\n"
+        "                              authority can serve several clusters if each has a domain of its own\n"
+        "      --days N                how long certificates are valid (825), at most as long as the authority. A new\n"
+        "                              authority is valid for 10 years, or for N days if that is longer\n");
+}
+
+static int fail(const char *why)
+{
+    fprintf(stderr, "holdfast: %s\n", why);
+    return HF_TOOL_FAILED;
+}
+
+/* ---- nodes and clients ----------------------------------------------------------------------------- */
+
+/* Takes NODE=HOST,... or the name of a client apart. */
+static bool add_subject(struct plan *p, const char *word, bool is_node)
+{
+    struct subject *s = &p->subjects[p->n];
+    size_t n = is_node ? strcspn(word, "=") : strlen(word), hosts = 0;
+    bool ok = hf_member_name_is_good(hf_slice(word, n)) && (!is_node || word[n] == '=');
+
+    for (const char *at = word + n; ok && is_node && *at; hosts++) {
+        size_t len = strcspn(++at, ",");
+
+        ok = hf_is_host(hf_slice(at, len)) && hosts < HF_CERTIFICATE_HOSTS_MAX;
+        at += len;
+    }
+    if (!ok || p->n == SUBJECTS_MAX) {
+        fprintf(stderr, "holdfast: %s, not '%s'\n",
+                p->n == SUBJECTS_MAX ? "at most 64 certificates at a time"
+                : is_node ? "a node is named NODE=HOST[,HOST...], with letters, digits, '.', '_' and '-' in NODE"
+                          : "a client's name has letters, digits, '.', '_' and '-'",
+                word);
+        return false;
+    }
+    s->word = word;
+    s->is_node = is_node;
+    snprintf(s->name, sizeof s->name, "%.*s", (int)n, word);
+    p->n++;
+    return true;
+}
+
+static void tell_next(const struct plan *p, const struct hf_issuer *issuer)
+{
+    bool has_node = false;
+
+    if (issuer->is_new)
+        printf("%s/ca.key: signs further certificates, and so decides who may be a node: keep it off the servers\n",
+               p->dir);
+    for (size_t i = 0; i < p->n; i++) {
+        printf("%s: for %s %s\n", p->subjects[i].dir, p->subjects[i].is_node ? "node" : "client", p->subjects[i].name);
+        has_node = has_node || p->subjects[i].is_node;
+    }
+    if (!has_node)
+        return;
+    printf(
+        "\nCopy each node's folder to its machine, as /etc/holdfast for example, and give all nodes these settings:\n"
+        "  tls-ca-cert-file /etc/holdfast/ca.crt\n"
+        "  tls-cert-file /etc/holdfast/node.crt\n"
+        "  tls-key-file /etc/holdfast/node.key\n"
+        "  tls-replication yes\n");
+    if (strcmp(issuer->domain, HF_DOMAIN_DEFAULT) != 0)
+        printf("  tls-peer-domain %s\n", issuer->domain);
+    printf("A cluster that runs already takes two steps: see docs/security.md.\n");
+}
+
+static int run(struct plan *p)
+{
+    struct hf_issuer issuer;
+    char why[HF_ISSUER_PATH_BYTES + 256];
+    bool ok = true;
+
+    if (strlen(p->dir) + 80 >= HF_ISSUER_PATH_BYTES)
+        return fail("the name of the directory is too long");
+    for (size_t i = 0; i < p->n; i++) { /* before anything is written */
+        struct subject *s = &p->subjects[i];
+        char folder[sizeof s->dir];
+
+        snprintf(folder, sizeof folder, "%.900s/%s-%s", p->dir, s->is_node ? "node" : "client", s->name);
+        memcpy(s->dir, folder, sizeof folder);
+        if (hf_file_exists(s->dir)) {
+            fprintf(stderr, "holdfast: %s exists: delete it to get a new certificate; nothing was made\n", s->dir);
+            return HF_TOOL_FAILED;
+        }
+    }
+    if (!hf_issuer_open(&issuer, p->dir, p->domain, (uint32_t)p->days, why, sizeof why))
+        return fail(why);
+    for (size_t i = 0; i < p->n && ok; i++) {
+        const struct subject *s = &p->subjects[i];
+
+        ok = hf_issuer_certify(&issuer, s->dir, s->name, s->is_node ? strchr(s->word, '=') + 1 : NULL, why, sizeof why);
+    }
+    hf_issuer_close(&issuer);
+    if (!ok)
+        return fail(why);
+    tell_next(p, &issuer);
+    return HF_TOOL_OK;
+}
+
+int hf_tool_certificates(struct hf_tool *tool, int argc, char **argv)
+{
+    struct plan *p = hf_calloc(1, sizeof *p);
+    int code = HF_TOOL_OK;
+
+    (void)tool;
+    p->days = HF_CERTIFICATE_DAYS_DEFAULT;
+    for (int i = 1; i < argc && code == HF_TOOL_OK; i++) {
+        const char *client = NULL;
+        int taken = hf_tool_value(argc, argv, &i, "--client", &client);
+
+        if (taken == 0)
+            taken = hf_tool_value(argc, argv, &i, "--domain", &p->domain);
+        if (taken == 0)
+            taken = hf_tool_number(argc, argv, &i, "--days", 1, DAYS_MAX, &p->days);
+        if (taken < 0 || (client != NULL && !add_subject(p, client, false))) {
+            code = HF_TOOL_USAGE;
+        } else if (taken == 0 && argv[i][0] == '-') {
+            code = hf_tool_unknown(argc, argv, i, "certificates", print_help);
+            hf_free(p);
+            return code;
+        } else if (taken == 0 && p->dir == NULL) {
+            p->dir = argv[i];
+        } else if (taken == 0 && !add_subject(p, argv[i], true)) {
+            code = HF_TOOL_USAGE;
+        }
+    }
+    if (code == HF_TOOL_OK && (p->dir == NULL || p->n == 0)) {
+        fprintf(stderr, "usage: holdfast certificates DIR NODE=HOST ... [--client NAME ...] (see --help)\n");
+        code = HF_TOOL_USAGE;
+    }
+    if (code == HF_TOOL_OK && p->domain != NULL && !hf_is_host(hf_slice_str(p->domain))) {
+        fprintf(stderr, "holdfast: --domain must be a domain name, not '%s'\n", p->domain);
+        code = HF_TOOL_USAGE;
+    }
+    if (code == HF_TOOL_OK)
+        code = run(p);
+    hf_free(p);
+    return code;
+}

@@ -1,0 +1,138 @@
+/* next.c: prints the commands that carry out what `holdfast setup` has prepared. See setup.h. The commands, and
+ * only they, are indented. */
+#include "data/offline.h"
+#include "setup/setup.h"
+
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Whether this program runs on that machine: then nothing has to be copied. */
+static bool is_here(const char *host)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *found = NULL;
+    bool is_ours = false;
+
+    if (getaddrinfo(host, NULL, &hints, &found) != 0)
+        return false;
+    for (const struct addrinfo *a = found; a && !is_ours; a = a->ai_next) {
+        int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+        is_ours = fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) == 0; /* the kernel allows it for own addresses only */
+        if (fd >= 0)
+            close(fd);
+    }
+    freeaddrinfo(found);
+    return is_ours;
+}
+
+static void put_path(struct hf_buf *out, const struct hf_setup *s, const char *name)
+{
+    char path[HF_SETUP_PATH_BYTES];
+
+    snprintf(path, sizeof path, "%s/%s", s->dir, name);
+    hf_tool_print_word(out, path);
+}
+
+static void put_install(struct hf_buf *out, const struct hf_setup *s, const struct hf_setup_machine *m)
+{
+    char install[HF_MEMBER_NAME_BYTES + 16];
+
+    hf_buf_printf(out, "  ");
+    snprintf(install, sizeof install, "%s/install", m->name);
+    if (is_here(m->host)) {
+        hf_buf_printf(out, "sh ");
+        put_path(out, s, install);
+    } else {
+        hf_buf_printf(out, "scp -qr ");
+        put_path(out, s, m->name);
+        hf_buf_printf(out, strchr(m->host, ':') ? " '[%s]:'" : " %s:", m->host);
+        hf_buf_printf(out, " && ssh -t %s sh %s", m->host, install);
+    }
+    hf_buf_put_u8(out, '\n');
+}
+
+static void put_stop(struct hf_buf *out, const struct hf_setup_machine *m)
+{
+    if (is_here(m->host))
+        hf_buf_printf(out, "  sudo systemctl disable --quiet --now holdfast\n");
+    else
+        hf_buf_printf(out, "  ssh -t %s sudo systemctl disable --quiet --now holdfast\n", m->host);
+}
+
+static void put_variables(struct hf_buf *out, const struct hf_setup *s)
+{
+    char address[HF_SETUP_ADDRESS_BYTES], path[HF_SETUP_PATH_BYTES], absolute[PATH_MAX];
+
+    hf_buf_printf(out, "  export HOLDFAST_SERVER=");
+    for (uint32_t i = 0; i < s->n; i++) {
+        hf_setup_print_address(address, sizeof address, s->machines[i].host, s->port);
+        hf_buf_printf(out, "%s%s", i > 0 ? "," : "", address);
+    }
+    hf_buf_put_u8(out, '\n');
+    if (*s->password) {
+        hf_buf_printf(out, "  export HOLDFAST_PASSWORD=$(cat ");
+        put_path(out, s, "password");
+        hf_buf_printf(out, ")\n");
+    }
+    if (s->has_tls) {
+        snprintf(path, sizeof path, "%s/ca.crt", s->dir);
+        hf_buf_printf(out, "  export HOLDFAST_TLS=yes HOLDFAST_CACERT=");
+        hf_tool_print_word(out, realpath(path, absolute) ? absolute : path); /* it is used from any directory */
+        hf_buf_put_u8(out, '\n');
+    }
+}
+
+static void put_removal(struct hf_buf *out, const struct hf_setup *s, const struct hf_setup_machine *m)
+{
+    hf_buf_printf(out, "Remove the node from the cluster:\n");
+    put_variables(out, s);
+    if (m->is_joining)
+        hf_buf_printf(out, "  holdfast member remove %s\n", m->name);
+    else
+        hf_buf_printf(out, "  holdfast member remove %u\n", m->id);
+    hf_buf_printf(out, "\nThen disable its service, if the machine still exists:\n");
+    put_stop(out, m);
+}
+
+static void put_installation(struct hf_buf *out, const struct hf_setup *s)
+{
+    if (s->task == HF_SETUP_RESTORE && s->n_former > 0) {
+        hf_buf_printf(out, "Stop the former nodes, on the machines that still exist:\n");
+        for (uint32_t i = 0; i < s->n_former; i++)
+            put_stop(out, &s->former[i]);
+        hf_buf_put_u8(out, '\n');
+    }
+    hf_buf_printf(out, "%s:\n",
+                  s->task == HF_SETUP_RESTORE   ? "Restore the backup on the first machine, and start the nodes"
+                  : s->task == HF_SETUP_REPLACE ? "Install and start the new node"
+                  : s->task == HF_SETUP_ADD     ? "Install and start the new nodes"
+                                                : "Install and start the nodes");
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->machines[i].is_written)
+            put_install(out, s, &s->machines[i]);
+    hf_buf_printf(out, s->task == HF_SETUP_FORM ? "\nThen write:\n" : "\nThen check the cluster:\n");
+    put_variables(out, s);
+    hf_buf_printf(out, s->task == HF_SETUP_FORM ? "  holdfast cli SET greeting hello\n" : "  holdfast status\n");
+}
+
+void hf_setup_print_next(const struct hf_setup *s, bool is_authority_new)
+{
+    struct hf_buf out = {0};
+
+    if (is_authority_new) {
+        put_path(&out, s, "ca.key");
+        hf_buf_printf(&out, " decides who may be a node: keep it, and keep it off the machines.\n\n");
+    }
+    if (s->task == HF_SETUP_REMOVE)
+        put_removal(&out, s, &s->former[0]);
+    else
+        put_installation(&out, s);
+    fwrite(out.data, 1, out.len, stdout);
+    fflush(stdout); /* before a warning */
+    hf_buf_free(&out);
+}

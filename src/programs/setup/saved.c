@@ -1,0 +1,149 @@
+/* saved.c: the record of the cluster in DIR/setup.conf. See setup.h. A machine is a line "formed NAME HOST [ID]"
+ * or "joined NAME HOST [ID]". Without ID, a formed machine has the number of its place in the list. */
+#include "base/text.h"
+#include "base/util.h"
+#include "setup/issuer.h"
+#include "setup/setup.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (1u << 20)
+#define BLANKS         " \t"
+
+bool hf_setup_is_there(const struct hf_setup *s)
+{
+    char path[HF_SETUP_PATH_BYTES];
+
+    snprintf(path, sizeof path, "%s/" HF_SETUP_SAVED, s->dir);
+    return hf_file_exists(path);
+}
+
+bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size)
+{
+    char path[HF_SETUP_PATH_BYTES], part[HF_SETUP_PATH_BYTES];
+    struct hf_buf text = {0};
+    bool ok;
+
+    hf_buf_printf(&text, "# The cluster as holdfast setup wrote it. Later calls read this file.\n");
+    hf_buf_printf(&text, "port %" PRIu64 "\npeer-port %" PRIu64 "\nhttp-port %" PRIu64 "\ntls %s\n", s->port,
+                  s->peer_port, s->http_port, s->has_tls ? "yes" : "no");
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct hf_setup_machine *m = &s->machines[i];
+
+        hf_buf_printf(&text, "%s %s %s", m->is_joining ? "joined" : "formed", m->name, m->host);
+        if (m->id != (m->is_joining ? 0 : i + 1))
+            hf_buf_printf(&text, " %u", m->id);
+        hf_buf_put_u8(&text, '\n');
+    }
+    snprintf(path, sizeof path, "%s/" HF_SETUP_SAVED, s->dir);
+    snprintf(part, sizeof part, "%s/" HF_SETUP_SAVED ".new", s->dir);
+    (void)unlink(part);
+    ok = hf_write_new_file(part, 0644, &text, why, why_size);
+    if (ok && rename(part, path) != 0) {
+        snprintf(why, why_size, "cannot write %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
+        ok = false;
+    }
+    hf_buf_free(&text);
+    return ok;
+}
+
+static bool take_number(const char *text, int64_t max, uint64_t *out)
+{
+    int64_t n;
+
+    if (!hf_parse_int64(hf_slice_str(text), &n) || n < 1 || n > max)
+        return false;
+    *out = (uint64_t)n;
+    return true;
+}
+
+static bool take_machine(struct hf_setup *s, bool is_joining, const char *name, char *rest)
+{
+    const char *host = strtok_r(NULL, BLANKS, &rest), *number = strtok_r(NULL, BLANKS, &rest);
+    struct hf_setup_machine *m = &s->machines[s->n];
+    uint64_t id = is_joining ? 0 : s->n + 1;
+
+    if (s->n == HF_SETUP_MACHINES_MAX || !host || !hf_setup_is_host(host) ||
+        !hf_member_name_is_good(hf_slice_str(name)) || (number && !take_number(number, HF_SETUP_MACHINES_MAX, &id)))
+        return false;
+    *m = (struct hf_setup_machine){.is_joining = is_joining, .id = (uint32_t)id, .is_written = true};
+    snprintf(m->name, sizeof m->name, "%s", name);
+    snprintf(m->host, sizeof m->host, "%s", host);
+    s->n++;
+    return true;
+}
+
+static bool take_line(struct hf_setup *s, char *line)
+{
+    char *rest = line, *word = strtok_r(line, BLANKS, &rest), *value = strtok_r(NULL, BLANKS, &rest);
+
+    if (*word == '#')
+        return true;
+    if (!value)
+        return false;
+    if (strcmp(word, "port") == 0)
+        return take_number(value, UINT16_MAX, &s->port);
+    if (strcmp(word, "peer-port") == 0)
+        return take_number(value, UINT16_MAX, &s->peer_port);
+    if (strcmp(word, "http-port") == 0)
+        return take_number(value, UINT16_MAX, &s->http_port);
+    if (strcmp(word, "tls") == 0) {
+        s->has_tls = strcmp(value, "yes") == 0;
+        return s->has_tls || strcmp(value, "no") == 0;
+    }
+    return (strcmp(word, "formed") == 0 || strcmp(word, "joined") == 0) && take_machine(s, *word == 'j', value, rest);
+}
+
+/* Only a missing file means that there is no password: any other failure would produce an open node. */
+static bool load_password(struct hf_setup *s)
+{
+    char path[HF_SETUP_PATH_BYTES], why[256] = "";
+    struct hf_buf text = {0};
+    size_t n;
+    int rc;
+
+    snprintf(path, sizeof path, "%s/password", s->dir);
+    rc = hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why);
+    if (rc == HF_E_NOENT) {
+        hf_buf_free(&text);
+        return true;
+    }
+    n = rc == 0 ? strcspn((const char *)text.data, "\n") : 0;
+    if (n > 0 && n <= HF_SETUP_PASSWORD_BYTES)
+        snprintf(s->password, sizeof s->password, "%.*s", (int)n, (const char *)text.data);
+    else if (rc == 0)
+        fprintf(stderr, "holdfast: the first line of %s must be the password, of at most %d characters\n", path,
+                HF_SETUP_PASSWORD_BYTES);
+    else
+        fprintf(stderr, "holdfast: cannot read %s: %s\n", path, why);
+    hf_buf_free(&text);
+    return *s->password != 0;
+}
+
+bool hf_setup_load(struct hf_setup *s)
+{
+    char path[HF_SETUP_PATH_BYTES], why[256], *line;
+    struct hf_text_cursor lines = {0};
+    struct hf_buf text = {0};
+    bool ok = true;
+
+    snprintf(path, sizeof path, "%s/" HF_SETUP_SAVED, s->dir);
+    if (hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s has no cluster of holdfast setup: cannot read %s: %s\n", s->dir, path, why);
+        hf_buf_free(&text);
+        return false;
+    }
+    lines.rest = (char *)text.data;
+    while (ok && (line = hf_text_next_line(&lines)) != NULL)
+        ok = take_line(s, line);
+    hf_buf_free(&text);
+    if (!ok || s->n == 0 || s->port == 0 || s->peer_port == 0 || s->http_port == 0) {
+        fprintf(stderr, "holdfast: %s is damaged, at line %u\n", path, lines.number);
+        return false;
+    }
+    return load_password(s);
+}

@@ -1,0 +1,429 @@
+/* setup.c: `holdfast setup`: from the addresses of some machines to a cluster. Parses the command line and changes the
+ * list of machines. See setup.h. */
+#include "setup/setup.h"
+
+#include "base/buf.h"
+#include "data/backup_file.h"
+#include "data/offline.h"
+#include "tool/tools.h"
+
+#include <arpa/inet.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define DIR_DEFAULT    "holdfast-setup"
+#define PORT           7379
+#define PEER_PORT      17379
+#define HTTP_PORT      8379
+#define PASSWORD_BYTES 16 /* random ones, of a password that is made here */
+#define SEPARATORS     ", \t\r\n"
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
+        "       holdfast setup --add [NAME=]ADDRESS ... | --replace MACHINE [ADDRESS] | --remove MACHINE\n"
+        "       holdfast setup --restore BACKUP [[NAME=]ADDRESS ...]\n\n"
+        "Writes settings, certificates and the commands for a new cluster on these machines, three or five as a rule,\n"
+        "and prints what to type next. An address is that of IPv4 or IPv6, or the name of a host, by which the other\n"
+        "machines and the clients reach it. Without any it asks. It changes no machine itself, and never writes\n"
+        "over a machine's folder: that of a former machine is renamed to NAME~N.\n\n"
+        "      --out DIR               where it writes (" DIR_DEFAULT ")\n"
+        "      --add                   the machines join the cluster that DIR has\n"
+        "      --replace MACHINE       a new node takes the place and the name of this machine (its name or address "
+        "in\n"
+        "                              DIR), at ADDRESS or else at the same address\n"
+        "      --remove MACHINE        this machine leaves the cluster\n"
+        "      --restore BACKUP        a new cluster with the data of the backup, on the machines of DIR unless "
+        "others\n"
+        "                              are given. It keeps the authority, password and ports of DIR, if DIR has them\n"
+        "      --package FILE          a .deb that the commands install as well\n"
+        "      --password TEXT         for clients; without it one is made, which is in DIR/password\n"
+        "      --no-password           clients need none: whoever reaches the machines reaches the data\n"
+        "      --tls                   clients connect with TLS (nodes always do)\n"
+        "      --port N                for clients (%d)\n"
+        "      --peer-port N           for the other nodes (%d)\n"
+        "      --http-port N           for metrics and health checks (%d)\n",
+        PORT, PEER_PORT, HTTP_PORT);
+}
+
+/* What the user wrote beside what is in struct hf_setup. */
+struct call {
+    const char *dir, *password;
+    const char *machine; /* of --replace and --remove */
+    char **words;        /* the arguments that are no options */
+    int n_words;
+    bool is_open;
+    bool is_new; /* DIR has no cluster yet */
+};
+
+/* ---- machines ------------------------------------------------------------------------------------------- */
+
+static bool refuse(const char *word, size_t n, const char *why)
+{
+    fprintf(stderr, "holdfast: '%.*s': %s\n", (int)n, word, why);
+    return false;
+}
+
+/* Others cannot reach a machine there. */
+static bool is_of_one_machine(const char *host)
+{
+    struct in_addr four;
+    struct in6_addr six;
+
+    if (inet_pton(AF_INET, host, &four) == 1)
+        return ntohl(four.s_addr) >> 24 == 127 || four.s_addr == 0;
+    if (inet_pton(AF_INET6, host, &six) == 1)
+        return IN6_IS_ADDR_LOOPBACK(&six) || IN6_IS_ADDR_UNSPECIFIED(&six);
+    return strcasecmp(host, "localhost") == 0;
+}
+
+/* Without the brackets that it may have. False: it is too long. */
+static bool copy_host(char out[HF_SETUP_HOST_BYTES + 1], const char *host, size_t len)
+{
+    if (len > 2 && host[0] == '[' && host[len - 1] == ']') {
+        host++;
+        len -= 2;
+    }
+    snprintf(out, HF_SETUP_HOST_BYTES + 1, "%.*s", (int)len, host);
+    return len <= HF_SETUP_HOST_BYTES;
+}
+
+/* By its name or its host. */
+static struct hf_setup_machine *find_machine(struct hf_setup *s, const char *word)
+{
+    char host[HF_SETUP_HOST_BYTES + 1];
+
+    for (uint32_t i = 0; i < s->n; i++)
+        if (strcmp(s->machines[i].name, word) == 0)
+            return &s->machines[i];
+    for (uint32_t i = 0; i < s->n && copy_host(host, word, strlen(word)); i++)
+        if (strcasecmp(s->machines[i].host, host) == 0)
+            return &s->machines[i];
+    return NULL;
+}
+
+/* Gives m its host, which no other machine may have. */
+static bool set_host(const struct hf_setup *s, struct hf_setup_machine *m, const char *host, size_t len)
+{
+    if (!copy_host(m->host, host, len) || !hf_setup_is_host(m->host))
+        return refuse(host, len, "a machine is named by its address or the name of its host; --port sets the port");
+    if (is_of_one_machine(m->host))
+        return refuse(host, len, "other machines cannot connect there; `holdfast dev` runs a cluster on one machine");
+    for (uint32_t i = 0; i < s->n; i++)
+        if (&s->machines[i] != m && strcasecmp(s->machines[i].host, m->host) == 0)
+            return refuse(host, len, "this machine is there twice");
+    return true;
+}
+
+/* [NAME=]HOST */
+static bool add_machine(struct hf_setup *s, const char *word, size_t n)
+{
+    struct hf_setup_machine *m = &s->machines[s->n];
+    const char *equals = memchr(word, '=', n), *host = equals ? equals + 1 : word;
+    uint32_t number = s->n + 1;
+
+    if (s->n == HF_SETUP_MACHINES_MAX)
+        return refuse(word, n, "a cluster has at most 16 machines");
+    *m = (struct hf_setup_machine){.is_joining = s->task != HF_SETUP_FORM, .id = s->task == HF_SETUP_FORM ? number : 0};
+    if (equals && !hf_member_name_is_good(hf_slice(word, (size_t)(equals - word))))
+        return refuse(word, n, "the name of a node has letters, digits, '.', '_' and '-'");
+    if (equals) {
+        snprintf(m->name, sizeof m->name, "%.*s", (int)(equals - word), word);
+    } else {
+        do /* after a removal, the number of its place may be in use */
+            snprintf(m->name, sizeof m->name, "node%u", number++);
+        while (m->is_joining && find_machine(s, m->name));
+    }
+    if (!set_host(s, m, host, n - (size_t)(host - word)))
+        return false;
+    for (uint32_t i = 0; i < s->n; i++)
+        if (strcmp(s->machines[i].name, m->name) == 0)
+            return refuse(word, n, "another machine has this name");
+    s->n++;
+    return true;
+}
+
+static bool add_machines(struct hf_setup *s, const char *list)
+{
+    for (const char *p = list + strspn(list, SEPARATORS); *p; p += strspn(p, SEPARATORS)) {
+        size_t n = strcspn(p, SEPARATORS);
+
+        if (!add_machine(s, p, n))
+            return false;
+        p += n;
+    }
+    return true;
+}
+
+static bool ask_for_machines(struct hf_setup *s)
+{
+    struct hf_buf line = {0};
+    bool ok;
+
+    if (!isatty(STDIN_FILENO)) {
+        fprintf(stderr, "usage: holdfast setup ADDRESS ADDRESS ADDRESS [--out DIR] (see --help)\n");
+        return false;
+    }
+    printf("Addresses of the machines, with blanks between them: ");
+    fflush(stdout);
+    ok = hf_tool_read_answer(&line) && add_machines(s, (const char *)line.data);
+    hf_buf_free(&line);
+    return ok;
+}
+
+/* ---- tasks ---------------------------------------------------------------------------------------------- */
+
+static bool add_all(struct hf_setup *s, const struct call *c)
+{
+    uint32_t n_before = s->n;
+
+    for (int i = 0; i < c->n_words; i++)
+        if (!add_machines(s, c->words[i]))
+            return false;
+    return s->n > n_before || (ask_for_machines(s) && s->n > n_before);
+}
+
+/* The machine that --replace or --remove names, which becomes a former one. */
+static struct hf_setup_machine *retire(struct hf_setup *s, const char *word)
+{
+    struct hf_setup_machine *m = find_machine(s, word);
+
+    if (!m) {
+        fprintf(stderr, "holdfast: %s has no machine '%s'. Its machines are:\n", s->dir, word);
+        for (uint32_t i = 0; i < s->n; i++)
+            fprintf(stderr, "  %s at %s\n", s->machines[i].name, s->machines[i].host);
+        return NULL;
+    }
+    if (s->n == 1) {
+        fprintf(stderr, "holdfast: %s is the only machine: --add another one first, or --restore a backup\n", word);
+        return NULL;
+    }
+    s->former[s->n_former++] = *m;
+    return m;
+}
+
+static bool replace_machine(struct hf_setup *s, const struct call *c)
+{
+    struct hf_setup_machine *m;
+
+    if (c->n_words > 1 || (c->n_words == 1 && strchr(c->words[0], '='))) {
+        fprintf(stderr, "holdfast: --replace takes one machine and at most one new address; the name is kept\n");
+        return false;
+    }
+    m = retire(s, c->machine);
+    if (!m)
+        return false;
+    m->is_joining = true;
+    m->is_written = false;
+    return c->n_words == 0 || set_host(s, m, c->words[0], strlen(c->words[0]));
+}
+
+static bool remove_machine(struct hf_setup *s, const struct call *c)
+{
+    struct hf_setup_machine *m;
+
+    if (c->n_words > 0) {
+        fprintf(stderr, "holdfast: --remove takes one machine\n");
+        return false;
+    }
+    m = retire(s, c->machine);
+    if (m)
+        memmove(m, m + 1, (size_t)(&s->machines[--s->n] - m) * sizeof *m);
+    return m != NULL;
+}
+
+/* Every machine gets a new node, and the cluster new ids. */
+static bool restore_machines(struct hf_setup *s, const struct call *c)
+{
+    memcpy(s->former, s->machines, sizeof s->former);
+    s->n_former = s->n;
+    if (c->n_words > 0 || s->n == 0) {
+        s->n = 0;
+        return add_all(s, c);
+    }
+    for (uint32_t i = 0; i < s->n; i++) {
+        s->machines[i].is_joining = true;
+        s->machines[i].is_written = false;
+        s->machines[i].id = 0;
+    }
+    return true;
+}
+
+static bool change_machines(struct hf_setup *s, const struct call *c)
+{
+    if (s->task == HF_SETUP_REPLACE)
+        return replace_machine(s, c);
+    if (s->task == HF_SETUP_REMOVE)
+        return remove_machine(s, c);
+    return s->task == HF_SETUP_RESTORE ? restore_machines(s, c) : add_all(s, c);
+}
+
+/* ---- the password ------------------------------------------------------------------------------------------ */
+
+static bool choose_password(struct hf_setup *s, const struct call *c)
+{
+    uint8_t bytes[PASSWORD_BYTES];
+
+    if (c->is_open)
+        return true;
+    if (c->password) {
+        bool ok = *c->password && strlen(c->password) <= HF_SETUP_PASSWORD_BYTES;
+
+        for (const char *p = c->password; *p && ok; p++)
+            ok = (uint8_t)*p >= ' ' && *p != 0x7f;
+        if (!ok) {
+            fprintf(stderr, "holdfast: --password takes up to %d characters in one line; --no-password is for none\n",
+                    HF_SETUP_PASSWORD_BYTES);
+            return false;
+        }
+        snprintf(s->password, sizeof s->password, "%s", c->password);
+        return true;
+    }
+    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes) {
+        fprintf(stderr, "holdfast: the kernel gives no random bytes\n");
+        return false;
+    }
+    for (size_t i = 0; i < sizeof bytes; i++)
+        snprintf(s->password + 2 * i, 3, "%02x", bytes[i]);
+    return true;
+}
+
+/* ---- the command line ------------------------------------------------------------------------------------------ */
+
+static int take_task(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
+{
+    enum hf_setup_task task = HF_SETUP_ADD;
+    int taken = strcmp(argv[*i], "--add") == 0;
+
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--replace", &c->machine)) != 0)
+        task = HF_SETUP_REPLACE;
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--remove", &c->machine)) != 0)
+        task = HF_SETUP_REMOVE;
+    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--restore", &s->backup)) != 0)
+        task = HF_SETUP_RESTORE;
+    if (taken <= 0)
+        return taken;
+    if (s->task != HF_SETUP_FORM && (s->task != HF_SETUP_ADD || task != HF_SETUP_ADD)) {
+        fprintf(stderr, "holdfast: give only one of --add, --replace, --remove and --restore\n");
+        return -1;
+    }
+    s->task = task;
+    return 1;
+}
+
+static int take_option(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
+{
+    static const char *const names[] = {"--port", "--peer-port", "--http-port"};
+    uint64_t *const ports[] = {&s->port, &s->peer_port, &s->http_port};
+    int taken = hf_tool_value(argc, argv, i, "--out", &c->dir);
+
+    if (taken == 0)
+        taken = hf_tool_value(argc, argv, i, "--package", &s->package);
+    if (taken == 0)
+        taken = hf_tool_value(argc, argv, i, "--password", &c->password);
+    for (size_t k = 0; k < sizeof names / sizeof names[0] && taken == 0; k++)
+        taken = hf_tool_number(argc, argv, i, names[k], 1, UINT16_MAX, ports[k]);
+    if (taken != 0)
+        return taken;
+    if (strcmp(argv[*i], "--no-password") == 0)
+        c->is_open = true;
+    else if (strcmp(argv[*i], "--tls") == 0)
+        s->has_tls = true;
+    else
+        return 0;
+    return 1;
+}
+
+/* What can be wrong before anything is asked or written. */
+static int check(struct hf_setup *s, struct call *c)
+{
+    struct hf_backup_info backup = {0};
+    char why[HF_WHY_BYTES];
+    size_t n = strlen(c->dir);
+
+    while (n > 1 && c->dir[n - 1] == '/')
+        n--;
+    if (n == 0 || n > HF_SETUP_DIR_BYTES) {
+        fprintf(stderr, "holdfast: --out needs a directory\n");
+        return HF_TOOL_USAGE;
+    }
+    snprintf(s->dir, sizeof s->dir, "%.*s", (int)n, c->dir);
+    c->is_new = s->task == HF_SETUP_FORM || (s->task == HF_SETUP_RESTORE && !hf_setup_is_there(s));
+    if (!c->is_new && (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port)) {
+        fprintf(stderr, "holdfast: ports, password and TLS are those of the cluster in %s\n", s->dir);
+        return HF_TOOL_USAGE;
+    }
+    if (c->is_open && c->password) {
+        fprintf(stderr, "holdfast: --password and --no-password exclude each other\n");
+        return HF_TOOL_USAGE;
+    }
+    if (s->package && access(s->package, R_OK) != 0) {
+        fprintf(stderr, "holdfast: cannot read the package %s\n", s->package);
+        return HF_TOOL_FAILED;
+    }
+    if (s->backup && hf_backup_look(s->backup, &backup, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return HF_TOOL_FAILED;
+    }
+    if (c->is_new && hf_setup_is_there(s)) {
+        fprintf(stderr, "holdfast: %s has a cluster: --add adds machines to it, and --out names another directory\n",
+                s->dir);
+        return HF_TOOL_FAILED;
+    }
+    return HF_TOOL_OK;
+}
+
+static int run(struct hf_setup *s, struct call *c)
+{
+    int code = check(s, c);
+
+    if (code != HF_TOOL_OK)
+        return code;
+    if (!c->is_new && !hf_setup_load(s))
+        return HF_TOOL_FAILED;
+    s->port = s->port ? s->port : PORT;
+    s->peer_port = s->peer_port ? s->peer_port : PEER_PORT;
+    s->http_port = s->http_port ? s->http_port : HTTP_PORT;
+    if (s->port == s->peer_port || s->port == s->http_port || s->peer_port == s->http_port) {
+        fprintf(stderr, "holdfast: clients, nodes and HTTP need ports of their own\n");
+        return HF_TOOL_USAGE;
+    }
+    if (!change_machines(s, c))
+        return HF_TOOL_USAGE;
+    if ((c->is_new && !choose_password(s, c)) || !hf_setup_write(s))
+        return HF_TOOL_FAILED;
+    hf_setup_print_next(s, c->is_new);
+    if (s->n % 2 == 0)
+        fprintf(stderr, "\nholdfast: %u machines survive the loss of as many as %u do: an odd number is better\n", s->n,
+                s->n - 1);
+    return HF_TOOL_OK;
+}
+
+int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
+{
+    static struct hf_setup setup;
+    struct call call = {.dir = DIR_DEFAULT, .words = argv + 1};
+    int code;
+
+    (void)tool;
+    setup = (struct hf_setup){0};
+    for (int i = 1; i < argc; i++) {
+        int taken = take_task(&setup, &call, argc, argv, &i);
+
+        if (taken == 0)
+            taken = take_option(&setup, &call, argc, argv, &i);
+        if (taken < 0)
+            return HF_TOOL_USAGE;
+        if (taken == 0 && argv[i][0] == '-')
+            return hf_tool_unknown(argc, argv, i, "setup", print_help);
+        if (taken == 0)
+            call.words[call.n_words++] = argv[i];
+    }
+    code = run(&setup, &call);
+    explicit_bzero(setup.password, sizeof setup.password);
+    return code;
+}

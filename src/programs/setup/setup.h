@@ -1,0 +1,78 @@
+/* setup.h: what the files of `holdfast setup` share: a cluster on separate machines, as it is recorded in a directory.
+ * DIR has the authority (ca.crt, ca.key), the clients' password, a folder for each machine, and setup.conf, from which
+ * a later call knows the cluster. One thread.
+ *
+ *   setup.c          the command line, and the changes to the list of machines
+ *   saved.c    setup.conf and the password
+ *   files.c    the folders of the machines
+ *   install.c  the script in each folder
+ *   next.c     the commands that the user runs next */
+#ifndef HF_SETUP_SETUP_H
+#define HF_SETUP_SETUP_H
+
+#include "base/buf.h"
+#include "datadir/identity.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define HF_SETUP_SAVED          "setup.conf"
+#define HF_SETUP_BACKUP         "backup.zst" /* in the folder of the machine that restores it */
+#define HF_SETUP_MACHINES_MAX   16u          /* members of a cluster */
+#define HF_SETUP_HOST_BYTES     253
+#define HF_SETUP_ADDRESS_BYTES  (HF_SETUP_HOST_BYTES + 16)
+#define HF_SETUP_PASSWORD_BYTES 128
+#define HF_SETUP_DIR_BYTES      900
+#define HF_SETUP_PATH_BYTES     (HF_SETUP_DIR_BYTES + HF_MEMBER_NAME_BYTES + 64)
+
+enum hf_setup_task { HF_SETUP_FORM, HF_SETUP_ADD, HF_SETUP_REPLACE, HF_SETUP_REMOVE, HF_SETUP_RESTORE };
+
+struct hf_setup_machine {
+    char name[HF_MEMBER_NAME_BYTES + 1], host[HF_SETUP_HOST_BYTES + 1]; /* the host without brackets */
+    /* Nodes that form a cluster are members by their id, and those that join by their name. */
+    bool is_joining;
+    uint32_t id;     /* its own, or that of the forming machine in whose place it has joined; 0 = neither */
+    bool is_written; /* by an earlier call */
+};
+
+struct hf_setup {
+    enum hf_setup_task task;
+    char dir[HF_SETUP_DIR_BYTES + 1];
+    struct hf_setup_machine machines[HF_SETUP_MACHINES_MAX];
+    uint32_t n;
+    struct hf_setup_machine former[HF_SETUP_MACHINES_MAX]; /* those that this call takes out of the cluster */
+    uint32_t n_former;
+    uint64_t port, peer_port, http_port;        /* the same on all machines; 0 = not given */
+    bool has_tls;                               /* clients connect with TLS */
+    char password[HF_SETUP_PASSWORD_BYTES + 1]; /* of clients; "" = none */
+    const char *package;                        /* a .deb for every machine; NULL = none */
+    const char *backup;                         /* HF_SETUP_RESTORE: restored on the first machine */
+};
+
+/* Whether DIR has a cluster already. */
+bool hf_setup_is_there(const struct hf_setup *s);
+/* Reads what an earlier call wrote. False: reported on stderr. */
+bool hf_setup_load(struct hf_setup *s);
+/* Records the cluster for the next call. */
+bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size);
+/* Renames the folders of former machines and writes the missing ones: all or nothing. False: reported on stderr. */
+bool hf_setup_write(struct hf_setup *s);
+/* Appends the script that makes this machine a node. */
+void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_machine *m, struct hf_buf *out);
+/* Prints the commands that carry out the task. */
+void hf_setup_print_next(const struct hf_setup *s, bool is_authority_new);
+
+/* Whether the backup is restored on this machine. */
+static inline bool hf_setup_restores_on(const struct hf_setup *s, const struct hf_setup_machine *m)
+{
+    return s->task == HF_SETUP_RESTORE && m == s->machines;
+}
+/* Whether this is an IP address or a host name, in which no character is special to a shell. */
+bool hf_setup_is_host(const char *host);
+/* Whether a host is an IP address; else it is a name. */
+bool hf_setup_is_address(const char *host);
+/* "HOST:PORT", with brackets around an IPv6 address. */
+void hf_setup_print_address(char *out, size_t size, const char *host, uint64_t port);
+
+#endif

@@ -1,9 +1,0 @@
-/* redisdoc.h: docs/redis-commands.md. */
-#ifndef HF_TOOL_REDISDOC_H
-#define HF_TOOL_REDISDOC_H
-
-#include "base/buf.h"
-
-void redisdoc_markdown(struct hf_buf *out);
-
-#endif
