@@ -1,5 +1,5 @@
 # Three nodes, each with a name and a disk that stay. It needs the secret `holdfast` with peer-secret and password:
-# docs/kubernetes.md.
+# docs/operate/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:

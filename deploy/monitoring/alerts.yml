@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. critical: clients are or will soon be refused; warning: look at it during the day.
-# docs/operations.md has what to do. Check a change with: promtool check rules deploy/monitoring/alerts.yml
+# docs/operate/operations.md has what to do. Check a change with: promtool check rules deploy/monitoring/alerts.yml
 groups:
   - name: holdfast-service
     rules:
@@ -174,7 +174,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: More than 1 % of the requests fail
-          description: The dashboard shows the errors by their first word; docs/errors.md explains them.
+          description: The dashboard shows the errors by their first word; docs/use/errors.md explains them.
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_net_connections_rejected_total[5m]) > 0
         labels: {severity: warning}
@@ -232,7 +232,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Any host that reaches the peer port of {{ $labels.instance }} can join the cluster
-          description: Set up certificates or a secret between the nodes, see docs/security.md.
+          description: Set up certificates or a secret between the nodes, see docs/operate/security.md.
       - alert: HoldfastBackupsStopped
         # Of a cluster that once had some: a node forgets it when it starts. For daily backups take 2 days.
         expr: |

@@ -1,4 +1,4 @@
-// A client that finds the leader by itself, as docs/clients.md shows: it writes on while the leader is killed, goes to
+// A client that finds the leader by itself, as docs/use/clients.md shows: it writes on while the leader is killed, goes to
 // the next one, and finds everything that was acknowledged. Usage: node leader_test.js KIND PORT... ; the runner kills
 // the leader when this prints "READY", and writes the port of each later one to standard input.
 'use strict';

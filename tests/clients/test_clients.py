@@ -57,7 +57,7 @@ def debian_python(module, package):
 
 
 def follow_the_leader(c, ways, port_of, fault):
-    """Runs the clients of docs/clients.md at once, each with the leader as the first node that it knows. After
+    """Runs the clients of docs/use/clients.md at once, each with the leader as the first node that it knows. After
     fault(leader) all of them must find the next leader. port_of(way, node) is the port at which they look for it."""
     programs = []
     old = c.leader()
@@ -141,7 +141,7 @@ def test_rq():
 
 
 def test_the_order_pipeline():
-    """The example of docs/order-pipeline.md checks itself."""
+    """The example of docs/use/order-pipeline.md checks itself."""
     example = os.path.join(HERE, "..", "..", "examples", "orders", "run")
     out = subprocess.run([debian_python("redis", "python3-redis"), example], capture_output=True, text=True,
                          timeout=PATIENCE * 20, env={**CLEAN, "HOLDFASTD": os.path.abspath(HOLDFASTD)})

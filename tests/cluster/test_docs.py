@@ -164,8 +164,8 @@ def check(name, before="", is_exact=False, rewrite=False):
 
 def test_examples_for_clients():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [3-9]'; do sleep 0.05; done"
-    for name in ("clients.md", "consistency.md", "sessions.md", "locks.md", "transactions.md", "scripts.md",
-                 "cli.md"):
+    for name in ("use/clients.md", "use/consistency.md", "use/sessions.md", "use/locks.md", "use/transactions.md",
+                 "use/scripts.md", "operate/cli.md"):
         check(name, before=up, is_exact=True)
 
 
@@ -173,16 +173,16 @@ def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
-    check("moving-from-redis.md", before=up, is_exact=True, rewrite="--rewrite" in sys.argv)
+    check("use/moving-from-redis.md", before=up, is_exact=True, rewrite="--rewrite" in sys.argv)
 
 
 def test_examples_for_operators():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
-    for name in "install.md", "operations.md", "disasters.md":
+    for name in "operate/install.md", "operate/operations.md", "operate/disasters.md":
         check(name, rewrite="--rewrite" in sys.argv)
     check("../README.md", before=up, rewrite="--rewrite" in sys.argv)
-    check("security.md", before=up, is_exact=True)
-    check("store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
+    check("operate/security.md", before=up, is_exact=True)
+    check("internals/store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ A, B, C, D, E, F = (f"10.0.0.{i}" for i in range(1, 7))
 
 
 def section(page, title):
-    with open(os.path.join(TOP, "docs", page), encoding="utf-8") as f:
+    with open(os.path.join(TOP, "docs/operate", page), encoding="utf-8") as f:
         return re.search(rf"^#+ {title}\n(.*?)(^#|\Z)", f.read(), re.M | re.S)[1]
 
 

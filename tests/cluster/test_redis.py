@@ -192,8 +192,8 @@ def test_slow_log():
 
 
 def test_missing_commands_are_listed():
-    """In docs/redis-commands.md, by what the server itself tells (the page follows from the command table)."""
-    page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/redis-commands.md")
+    """In docs/reference/redis-commands.md, as the server reports them (the page is generated from the table)."""
+    page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/reference/redis-commands.md")
     with open(page, encoding="utf-8") as f:
         listed = set(re.findall(r"`([A-Z_-]+(?: [A-Z-]+)?)`", f.read()))
     with redis_server() as redis:

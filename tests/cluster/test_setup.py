@@ -45,7 +45,7 @@ class machines:
 def test_three_machines_step_by_step():
     """The page, which needs five."""
     with machines(*(f"10.0.0.{i}" for i in range(1, 6))) as shell:
-        Page("three-machines.md", shell, is_exact=False).run("--rewrite" in sys.argv)
+        Page("operate/three-machines.md", shell, is_exact=False).run("--rewrite" in sys.argv)
         assert shell.run("ssh 10.0.0.5 'holdfastd --check /etc/holdfast.conf >/dev/null && echo good'") == "good"
 
 

@@ -109,7 +109,8 @@ defect("commit-error-ignored", "R15 R14", "a commit that failed counts as durabl
        case="schedules test_r15_a_failed_commit_stops_the_node")
 
 defect("sqlite-does-not-sync", "R14", "SQLite's commits are not synced (synchronous = NORMAL)",
-       ("src/storage/store/open.c", "\"PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = "
+       ("src/storage/store/open.c",
+        "\"PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = "
         "-1;\"",
         "\"PRAGMA synchronous = %s; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = -1;\""),
        ("src/storage/store/open.c", "PRAGMA secure_delete = OFF\",\n",

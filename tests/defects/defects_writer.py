@@ -100,7 +100,8 @@ defect("copy-waits-for-the-writer", "R52", "no copy of the state is begun while 
        case="schedules test_s16_a_copy_is_made_beside_a_writer_at_work")
 
 defect("one-large-sync", "R53", "all pages of a generation wait for the sync at its end",
-       ("src/storage/store/pace.c", "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
+       ("src/storage/store/pace.c",
+        "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
        case="schedules test_s17_a_large_generation_does_not_hold_up_the_journal, "
             "test_store test_pages_are_sent_however_small_the_steps_of_the_writer")
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Which instrument notices which seeded defect? Runs them all and writes the table of docs/defects.md.
+"""Which instrument notices which seeded defect? Runs them all and writes the table of tests/defects/results.md.
 
     tests/defects/table.py [--only WORD] [--seeds N] [--jobs K] [--jepsen] [--part P] [--commit C]
 
@@ -32,7 +32,7 @@ import time
 import weave
 from catalogue import DEFECTS
 
-PAGE = weave.ROOT / "docs" / "defects.md"
+PAGE = weave.HERE / "results.md"
 TEST_SECONDS = 20      # one test
 PROGRAM_SECONDS = 300  # one program
 SEED_SECONDS = 20      # of processor time
@@ -280,7 +280,7 @@ def main():
     ap.add_argument("--dir", type=pathlib.Path, default=weave.ROOT / "build-defects")
     ap.add_argument("--target", action="append", default=[], help="what to build; everything if not said")
     ap.add_argument("--write", action="store_true", help="only write the table from what is known")
-    ap.add_argument("--keep-page", action="store_true", help="do not write docs/defects.md")
+    ap.add_argument("--keep-page", action="store_true", help="do not write tests/defects/results.md")
     args = ap.parse_args()
     files = weave.sources(args.commit)
     try:

@@ -1,7 +1,7 @@
 /* history.h: what clients asked of a cluster and what they were told, in memory and as text. Pure: no clock, no
  * sockets, no locks; the runner fills one under its own lock, the checkers only read it.
  *
- * The text form is documented in docs/jepsen.md. One line per event:
+ * The text form is documented in docs/internals/jepsen.md. One line per event:
  *
  *     invoke TIME PROCESS NODE FUNCTION KEY IN...
  *     ok     TIME PROCESS NODE FUNCTION KEY IN... => OUT...

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* The promise: docs/messages.md, "Caches in clients". */
+/* The promise: docs/use/messages.md, "Caches in clients". */
 #define BOUND_MS 5000
 
 static const char channel[] = "__redis__:invalidate";

@@ -45,7 +45,7 @@ LAYERS = {
         "types": "acl command store resp entry rdb",
         "stream": "types command store",
         "dump": "stream types command rdb",
-        "coord": "acl types command",
+        "coord": "acl types command store",
         "script": "acl types command store resp rdb entry",
         "apply": "command store entry resp trace",
     },
@@ -66,7 +66,7 @@ LAYERS = {
     },
     "programs": {
         "config": "consensus datadir entry",
-        "server": "acl audit command config datadir http local peer redis replica script tls trace ui uv",
+        "server": "acl audit command config datadir http local peer redis replica script store tls trace ui uv",
         "tool": "command config local resp tls uv",
         "data": "tool command datadir rdb resp store uv",
         "bench": "tool",
@@ -93,6 +93,7 @@ PUBLIC = {
     "apply": "rewrite",
 
     "integrity": "compare heal scrub",
+    "replica": "space",
 
     "local": "client route",
     "redis": "net",
@@ -112,7 +113,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "store",
-    "xxhash.h": "store snapshot types redis data",
+    "xxhash.h": "storage snapshot types stream coord redis data",
     "zstd.h": "data",
     "microhttpd.h": "http",
     "jansson.h": "ui trace",
@@ -165,9 +166,9 @@ CPPCHECK_WRONG = {
     "uninitvar:*src/raft/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
 }
 GENERATED = {
-    "docs/commands.md": ["src/programs/docgen/cmddoc"],
-    "docs/redis-commands.md": ["src/programs/docgen/cmddoc", "redis"],
-    "docs/configuration.md": ["holdfastd", "--print-docs"],
+    "docs/reference/commands.md": ["src/programs/docgen/cmddoc"],
+    "docs/reference/redis-commands.md": ["src/programs/docgen/cmddoc", "redis"],
+    "docs/reference/configuration.md": ["holdfastd", "--print-docs"],
     "deploy/holdfast.conf": ["holdfastd", "--print-config"],
 }
 # Pages that name functions of all kinds, by which a reader finds his way.
@@ -403,14 +404,14 @@ def check_docs(root):
 
 
 def check_rules(root):
-    """Every rule that a comment names is in docs/rules.md."""
-    page = root / "docs/rules.md"
+    """Every rule that a comment names is in docs/internals/rules.md."""
+    page = root / "docs/internals/rules.md"
     rules = set(re.findall(r"\*\*(R\d+)\*\*", page.read_text())) if page.exists() else set()
     for path in files(root, ["src", "include", "tests"], (".c", ".h", ".py")):
         for number, line in enumerate(text_of(root, path).split("\n"), 1):
             for rule in re.findall(r"\bR[1-9]\d?\b", line):
                 if rule not in rules:
-                    yield f"{path}:{number}: docs/rules.md has no {rule}"
+                    yield f"{path}:{number}: docs/internals/rules.md has no {rule}"
 
 
 def check_format(root):
@@ -543,9 +544,9 @@ BAD_FILES = [
     ("docs", "README.md", "[x](docs/gone.md)\n", "leads nowhere"),
     ("docs", "README.md", "`src/front/redis/gone.c`\n", "there is no src/front/redis/gone.c"),
     ("docs", "README.md", "`hf_gone()`\n", "there is no hf_gone"),
-    ("docs", "docs/consensus.md", "`carry_gone`\n", "there is no carry_gone"),
+    ("docs", "docs/internals/consensus.md", "`carry_gone`\n", "there is no carry_gone"),
     ("docs", "src/front/redis/bad.c", "/* see docs/gone.md */\n", "there is no docs/gone.md"),
-    ("docs", "src/front/redis/bad.c", "/* docs/decisions/0099 */\n", "there is no docs/decisions/0099"),
+    ("docs", "src/front/redis/bad.c", "/* docs/internals/decisions/0099 */\n", "no docs/internals/decisions/0099"),
     ("rules", "src/front/redis/bad.c", "/* Keeps R" + "99. */\n", "has no R" + "99"),
     ("scripts", "deploy/bad.py", "def f(:\n", "bad.py:1"),
     ("scripts", "deploy/bad", "#!/usr/bin/env bash\nif true\n", "deploy/bad:1"),
@@ -557,7 +558,7 @@ BAD_FILES = [
     ("mypy", "deploy/bad.py", "def f(x):\n    return x\n", "missing a type annotation"),
     ("eslint", "tests/bad.js", "missing();\n", "no-undef"),
     ("tsc", "src/front/ui/page/bad.js", "export const n = Math.round('x');\n", "not assignable"),
-    ("generated", "docs/commands.md", "old\n", "docs/commands.md:1: differs"),
+    ("generated", "docs/reference/commands.md", "old\n", "docs/reference/commands.md:1: differs"),
 ]
 # Files with which the checks must be content.
 GOOD_FILES = [

@@ -24,7 +24,7 @@ PARTS = {
     "man": ["share/man/man1/holdfast.1", "share/man/man5/holdfast.conf.5", "share/man/man8/holdfastd.8"],
     "completions": ["share/bash-completion/completions/holdfast", "share/bash-completion/completions/holdfastd",
                     "share/zsh/site-functions/_holdfast"],
-    "docs": ["share/doc/holdfast/README.md", "share/doc/holdfast/LICENSE", "share/doc/holdfast/docs/install.md",
+    "docs": ["share/doc/holdfast/README.md", "share/doc/holdfast/LICENSE", "share/doc/holdfast/docs/operate/install.md",
              "share/doc/holdfast/CHANGELOG.md", "share/doc/holdfast/examples/holdfast.conf",
              *(f"share/doc/holdfast/examples/monitoring/{name}"
                for name in ("alerts.yml", "dashboard.json", "prometheus.yml"))],

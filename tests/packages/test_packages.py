@@ -31,8 +31,8 @@ peer-secret {secret}
 
 
 def page(title):
-    """The commands below a title of docs/install.md, a block each."""
-    with open(os.path.join(TOP, "docs/install.md"), encoding="utf-8") as f:
+    """The commands below a title of docs/operate/install.md, a block each."""
+    with open(os.path.join(TOP, "docs/operate/install.md"), encoding="utf-8") as f:
         text = re.search(rf"^## {title}\n(.*?)(^## |\Z)", f.read(), re.M | re.S)[1]
     return [re.sub("^    ", "", block, flags=re.M) for block in re.findall(r"(?:^    .*\n)+", text, re.M)]
 

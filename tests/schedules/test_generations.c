@@ -1,5 +1,5 @@
-/* test_generations.c: entries that are applied while the writer is at work. docs/testing.md lists the schedules by
- * their numbers. */
+/* test_generations.c: entries that are applied while the writer is at work. docs/internals/testing.md lists the
+ * schedules by their numbers. */
 #include "suites.h"
 #include "writer.h"
 

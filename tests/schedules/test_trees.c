@@ -1,5 +1,5 @@
-/* test_trees.c: collections and long strings on whole nodes, whose trees have another shape on each. docs/testing.md
- * lists the schedules by their numbers. */
+/* test_trees.c: collections and long strings on whole nodes, whose trees have another shape on each.
+ * docs/internals/testing.md lists the schedules by their numbers. */
 #include "suites.h"
 #include "writer.h"
 

@@ -1,11 +1,11 @@
-/* Takes the pictures of docs/ui.md, with data as a shop has them: node run.js --pictures (see test_ui.py). */
+/* Takes the pictures of docs/operate/ui.md, with data as a shop has them: node run.js --pictures (see test_ui.py). */
 import { fileURLToPath } from 'node:url';
 import { browser, cluster, until, url_of } from './browser.js';
 
 const SECONDS = 240; /* of load, so that the charts have something to tell */
 
 const take = (page, name) =>
-    page.screenshot({ path: fileURLToPath(new URL(`../../docs/ui-${name}.png`, import.meta.url)) });
+    page.screenshot({ path: fileURLToPath(new URL(`../../docs/operate/ui-${name}.png`, import.meta.url)) });
 
 const ITEMS = ['lamp', 'desk', 'chair', 'shelf', 'mirror', 'carpet'];
 

@@ -2,7 +2,7 @@
 """The page at /ui, driven by a real browser on a real cluster, also while its leader is killed.
 Needs chromium on PATH (or in $CHROMIUM), node, and once `npm ci` in this folder.
 Run: HOLDFASTD=build/holdfastd tests/ui/test_ui.py [part of a test's name ...]
-     HOLDFASTD=build/holdfastd tests/ui/test_ui.py --pictures   takes those of docs/ui.md anew
+     HOLDFASTD=build/holdfastd tests/ui/test_ui.py --pictures   takes those of docs/operate/ui.md anew
 
 The tests are in JavaScript (run.js). What they need of the cluster they ask for here, in lines that begin with `> `."""
 import base64

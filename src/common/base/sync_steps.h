@@ -1,6 +1,6 @@
 /* sync_steps.h: when to sync a large file that is being written beside a journal. Each sync of the journal waits for
  * all that the disk was given before it, so the file goes in small steps. Where a sync takes long anyway they grow, or
- * the file would take for ever. docs/decisions/0013 has the measurements. */
+ * the file would take for ever. docs/internals/decisions/0013 has the measurements. */
 #ifndef HF_BASE_SYNC_STEPS_H
 #define HF_BASE_SYNC_STEPS_H
 

@@ -1,4 +1,4 @@
-/* rows.c: all rows of the command table, in the order in which COMMAND and docs/commands.md show them. */
+/* rows.c: all rows of the command table, in the order in which COMMAND and docs/reference/commands.md show them. */
 #include "local/rows.h"
 
 #include "local/local.h"

@@ -1,6 +1,6 @@
 /* command.h: the command table. Each command is one row: what it is called, what it may do, where its keys
- * are, how it is documented, and its handlers. Dispatch, arity errors, COMMAND, GETKEYS and docs/commands.md all
- * read these rows; no other code compares command names.
+ * are, how it is documented, and its handlers. Dispatch, arity errors, COMMAND, GETKEYS and docs/reference/commands.md
+ * all read these rows; no other code compares command names.
  *
  * WRITE  plan (leader, loop thread: checks and encodes arguments, sees no state) then apply (every node, state
  *        thread: deterministic). READ read (state thread, after the read gate). LOCAL local (loop thread of the
@@ -103,7 +103,7 @@ bool hf_read_item(struct hf_read_ctx *cx, struct hf_slice key, struct hf_slice n
 
 /* ---- local --------------------------------------------------------------------------------------- */
 
-/* What a read promises (docs/consistency.md). LINEARIZABLE: everything acknowledged to anyone before it was asked.
+/* What a read promises (docs/use/consistency.md). LINEARIZABLE: everything acknowledged to anyone before it was asked.
  * SESSION: everything that this connection has seen or written, and whatever a token that it was given stands for.
  * BOUNDED: everything acknowledged until so many milliseconds before it was asked. EVENTUAL: some state that was. */
 enum hf_read_level { HF_READ_LINEARIZABLE = 0, HF_READ_SESSION, HF_READ_BOUNDED, HF_READ_EVENTUAL };
@@ -758,7 +758,7 @@ int hf_command_plan(const struct hf_command *cmd, struct hf_plan *plan, const st
  * the registry): callers keep the result. */
 struct hf_command_stats hf_command_stats(struct hf_stats *st, uint16_t id);
 
-/* Markdown of docs/commands.md, and the names for completion in the shell. */
+/* Markdown of docs/reference/commands.md, and the names for completion in the shell. */
 void hf_command_docs_markdown(struct hf_buf *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* doc.c: the argument notation (doc.h), HELP of the containers, and docs/commands.md. */
+/* doc.c: the argument notation (doc.h), HELP of the containers, and docs/reference/commands.md. */
 #include "command/doc.h"
 
 #include "base/assert.h"
@@ -211,7 +211,7 @@ void hf_local_help(struct hf_local_ctx *cx, const struct hf_args *args, struct h
     hf_buf_free(&line);
 }
 
-/* ---- docs/commands.md ---------------------------------------------------------------------------- */
+/* ---- docs/reference/commands.md ---------------------------------------------------------------------------- */
 
 static const struct {
     enum hf_command_group group;
@@ -282,11 +282,11 @@ void hf_command_docs_markdown(struct hf_buf *out)
     hf_buf_printf(
         out, "# Commands\n\n"
              "This page is generated from the command table of the server (`src/machine/command`); do not edit it.\n"
-             "[redis-compatibility.md](redis-compatibility.md) lists the differences from Redis.\n\n"
+             "[redis-compatibility.md](../use/redis-compatibility.md) lists the differences from Redis.\n\n"
              "| Kind | Meaning |\n| --- | --- |\n"
              "| write | goes through the log; the answer means that a majority has stored it |\n"
              "| read | is linearizable, unless the connection or `HF.READ` asks for a lower "
-             "[level](consistency.md) |\n"
+             "[level](../use/consistency.md) |\n"
              "| node | is answered by the node that the client is connected to, and is about that node |\n"
              "| cluster | is for operators; any node takes it and answers when it is done |\n\n"
              "\"Since\" is the version of Redis that introduced the command, or of Holdfast for its own commands.\n");

@@ -1,7 +1,7 @@
 /* config.h: every setting of the server, declared once. One table (table.c) gives --help, the sample file,
- * docs/configuration.md, CONFIG GET/SET and this struct's values. A setting comes from, strongest first: the replicated
- * state (settings of the cluster), DIR/settings (changed while the node ran), the command line (--SETTING VALUE), the
- * file (--config FILE, see file.c), the environment (HOLDFAST_SETTING), the default.
+ * docs/reference/configuration.md, CONFIG GET/SET and this struct's values. A setting comes from, strongest first: the
+ * replicated state (settings of the cluster), DIR/settings (changed while the node ran), the command line (--SETTING
+ * VALUE), the file (--config FILE, see file.c), the environment (HOLDFAST_SETTING), the default.
  *
  * DIR/settings is text with a checksum behind it (hf_fs_write_small): first "holdfast-settings 1", then a line `name
  * value` for each setting that CONFIG SET changed, in the order of the table; in the value a line break is written \n
@@ -86,7 +86,7 @@ enum hf_config_want {
     HF_CONFIG_HELP,         /* --help */
     HF_CONFIG_VERSION,      /* --version */
     HF_CONFIG_PRINT_CONFIG, /* --print-config: the sample file */
-    HF_CONFIG_PRINT_DOCS,   /* --print-docs: docs/configuration.md */
+    HF_CONFIG_PRINT_DOCS,   /* --print-docs: docs/reference/configuration.md */
 };
 
 /* Fill *out from everything. On error a message for the operator in err names the place (flag, file:line, variable).

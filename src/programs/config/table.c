@@ -54,7 +54,7 @@ const struct hf_setting hf_settings_table[] = {
      "data directory of this node; created if missing"},
     {"peer-secret", SECRET, AT(peer_secret), "", 0, 0, FIXED, NULL, NULL, "Authentication between nodes",
      "text that all nodes of the cluster know and nobody else, 16 characters or more: only nodes that prove to know "
-     "it are let in; see docs/security.md"},
+     "it are let in; see docs/operate/security.md"},
     {"peer-secret-former", SECRET, AT(peer_secret_former), "", 0, 0, FIXED, NULL, NULL, NULL,
      "the secret before this one, which is good as well while one node after the other gets the new one"},
     {"peer-secret-file", TEXT, AT(peer_secret_file), "", 0, 0, FIXED, NULL, NULL, NULL,
@@ -73,12 +73,12 @@ const struct hf_setting hf_settings_table[] = {
     {"log-file", TEXT, AT(log_file), "", 0, 0, FIXED, "logfile", NULL, NULL,
      "file to append to, opened again at SIGHUP; empty = stderr"},
     {"audit-log", TEXT, AT(audit_log), "", 0, 0, FIXED, NULL, NULL, NULL,
-     "file for the audit log, opened again at SIGHUP, or stderr; see docs/security.md. Empty = none"},
+     "file for the audit log, opened again at SIGHUP, or stderr; see docs/operate/security.md. Empty = none"},
     {"audit-connections", FLAG, AT(audit_connections), "no", 0, 0, FIXED, NULL, NULL, NULL,
      "the audit log also has each client that connects or disconnects"},
     {"otlp-endpoint", TEXT, AT(otlp_endpoint), "", 0, 0, FIXED, NULL, NULL, "Traces",
      "address of an OpenTelemetry collector that takes traces of commands by HTTP, http://host:4318; see "
-     "docs/operations.md. Empty = none"},
+     "docs/operate/operations.md. Empty = none"},
     {"otlp-headers", SECRET, AT(otlp_headers), "", 0, 0, FIXED, NULL, NULL, NULL,
      "headers for it, \"NAME=VALUE,NAME=VALUE\", percent-encoded"},
     {"trace-one-in", NUMBER, AT(trace_one_in), "1000", 1, 1000000000, FIXED, NULL, NULL, NULL,
@@ -182,7 +182,7 @@ const struct hf_setting hf_settings_table[] = {
     {"heartbeat", MILLIS, AT(heartbeat_ms), "100", 10, 10000, CLUSTER, NULL, NULL, NULL,
      "interval between messages of an idle leader; at most a quarter of election-timeout"},
     {"lease-ms", MILLIS, AT(lease_ms), "0", 0, HF_LEASE_MAX_MS, LIVE, NULL, NULL, NULL,
-     "length of read leases, which save a round trip for each read; see docs/consistency.md. 0 = no leases"},
+     "length of read leases, which save a round trip for each read; see docs/use/consistency.md. 0 = no leases"},
     {"journal-segment-bytes", BYTES, AT(journal_segment_bytes), "16mb", 64 * KB, GB, FIXED, NULL, NULL, NULL,
      "size of a journal file"},
     {"journal-tail-bytes", BYTES, AT(journal_tail_bytes), "8mb", 64 * KB, GB, FIXED, NULL, NULL, NULL,
@@ -198,7 +198,8 @@ const struct hf_setting hf_settings_table[] = {
     {"snapshot-journal-bytes", BYTES, AT(snapshot_journal_bytes), "16mb", 64 * KB, 64 * GB, CLUSTER, NULL, NULL, NULL,
      "how much the journal grows before it is cut"},
     {"state-memory", BYTES, AT(state_memory), "0", 0, 1024 * GB, FIXED, NULL, NULL, "State",
-     "memory for keys: those in use, and changes that are not in the database yet; see docs/operations.md. 0 = an "
+     "memory for keys: those in use, and changes that are not in the database yet; see docs/operate/operations.md. 0 = "
+     "an "
      "eighth of the memory of the machine or container, from 64mb to 1280mb"},
     {"commit-interval", MILLIS, AT(commit_interval_ms), "1000", 10, 60000, CLUSTER, NULL, NULL, NULL,
      "time between commits of the database; longer when they are slow, shorter when much changes. Nothing is lost "
@@ -224,7 +225,8 @@ const struct hf_setting hf_settings_table[] = {
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
     {"auto-repair", FLAG, AT(auto_repair), "yes", 0, 0, LIVE, NULL, NULL, "Integrity",
-     "whether this node replaces damaged or lost data with a copy from the other members; see docs/integrity.md"},
+     "whether this node replaces damaged or lost data with a copy from the other members; see "
+     "docs/operate/integrity.md"},
     {"auto-repair-limit", NUMBER, AT(auto_repair_limit), "3", 0, HF_REPAIRS_LIMIT_MAX, LIVE, NULL, NULL, NULL,
      "maximum number of automatic repairs of this node in 24 hours; further damage is only reported. 0 = no limit"},
     {"scrub-period", SECONDS, AT(scrub_period_s), "86400", 0, 31536000, CLUSTER, NULL, NULL, NULL,

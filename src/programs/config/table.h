@@ -8,7 +8,7 @@
  *   password.c  which passwords are taken
  *   secret.c    the secret between nodes
  *   change.c    while the node runs: CONFIG GET and SET, DIR/settings, the settings of the cluster
- *   text.c   --help, the sample file, docs/configuration.md */
+ *   text.c   --help, the sample file, docs/reference/configuration.md */
 #ifndef HF_CONFIG_TABLE_H
 #define HF_CONFIG_TABLE_H
 

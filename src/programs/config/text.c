@@ -1,4 +1,4 @@
-/* text.c: the texts made from the table of settings: --help, the sample file, docs/configuration.md. */
+/* text.c: the texts made from the table of settings: --help, the sample file, docs/reference/configuration.md. */
 #include "config/table.h"
 
 #include <stdio.h>
@@ -155,13 +155,13 @@ void hf_config_markdown(struct hf_buf *out)
         hf_buf_printf(out, "| `%s` | %s%s%s | %s | %s | %s |\n", s->name, *s->value ? "`" : "", s->value,
                       *s->value ? "`" : "", range, live_words[s->scope], s->help);
     }
-    hf_buf_printf(out,
-                  "\n## Redis parameters\n\n"
-                  "`slowlog-log-slower-than` (microseconds; -1 = none) and `slowlog-max-len` decide what `SLOWLOG`\n"
-                  "keeps. `tracking-table-max-keys` says for how many keys a node remembers which clients\n"
-                  "[keep their values](messages.md#caches-in-clients); 0 = no limit. `CONFIG GET` and `CONFIG SET`\n"
-                  "know the other ones for the sake of tools, without effect.\n"
-                  "`CONFIG GET` also shows `bind` and `port`, the two halves of `listen`. All of them:\n");
+    hf_buf_printf(
+        out, "\n## Redis parameters\n\n"
+             "`slowlog-log-slower-than` (microseconds; -1 = none) and `slowlog-max-len` decide what `SLOWLOG`\n"
+             "keeps. `tracking-table-max-keys` says for how many keys a node remembers which clients\n"
+             "[keep their values](../use/messages.md#caches-in-clients); 0 = no limit. `CONFIG GET` and `CONFIG SET`\n"
+             "know the other ones for the sake of tools, without effect.\n"
+             "`CONFIG GET` also shows `bind` and `port`, the two halves of `listen`. All of them:\n");
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         hf_buf_printf(out, "%s `%s`", i ? "," : "", hf_redis_parameters[i].name);
     hf_buf_printf(out, ".\n");

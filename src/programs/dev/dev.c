@@ -227,8 +227,9 @@ static int up(struct hf_dev *d, const struct call *c)
     }
     snprintf(tls, sizeof tls, "%.4000s/tls", d->dir);
     if (c->wants_tls && d->formed != 0 && stat(tls, &st) != 0) {
-        hf_dev_fail(d, "the cluster in %s began without certificates; docs/security.md tells how one moves to them",
-                    d->dir);
+        hf_dev_fail(
+            d, "the cluster in %s began without certificates; docs/operate/security.md tells how one moves to them",
+            d->dir);
         return HF_TOOL_FAILED;
     }
     d->formed = n;

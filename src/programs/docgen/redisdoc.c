@@ -1,6 +1,6 @@
-/* redisdoc.c: prints docs/redis-commands.md: every command of Redis 8, and whether Holdfast has it. What is in the
- * command table is there; what differs, and why something is missing, stands here; the names are in command/redis.h. A
- * name without an answer ends the program. */
+/* redisdoc.c: prints docs/reference/redis-commands.md: every command of Redis 8, and whether Holdfast has it. What is
+ * in the command table is there; what differs, and why something is missing, stands here; the names are in
+ * command/redis.h. A name without an answer ends the program. */
 #include "docgen/redisdoc.h"
 #include "base/util.h"
 #include "command/command.h"
@@ -24,12 +24,13 @@ static const struct {
      "would have to go through the log"},
     {"object|refcount", "always 1"},
     {"memory|usage", "an estimate"},
-    {"latency|history latency|latest latency|reset", "always empty; see `SLOWLOG` and the [metrics](operations.md)"},
+    {"latency|history latency|latest latency|reset",
+     "always empty; see `SLOWLOG` and the [metrics](../operate/operations.md)"},
     {"slowlog|get", "has the time from request to reply"},
     {"wait", "returns at once: a majority has every acknowledged write"},
     {"unlink", "the same as `DEL`"},
     {"lastsave", "the last commit of the state database"},
-    {"readonly readwrite", "set the [read level](consistency.md) to `session` and back"},
+    {"readonly readwrite", "set the [read level](../use/consistency.md) to `session` and back"},
     {"config|rewrite", "nothing to do: every change is saved"},
     {"debug", "only `SLEEP`, `SET-ACTIVE-EXPIRE` and `DIGEST`"},
     {"module|list", "always empty"},
@@ -37,19 +38,20 @@ static const struct {
     {"xtrim", "`~` trims exactly, too"},
     {"script|debug", "no: it stops the server at each line"},
     {"eval* fcall* function* script*", NOT_YET},
-    {"client|tracking", "on every node, through any failure: see [caches in clients](messages.md#caches-in-clients)"},
-    {"client|pause client|unpause", "no: a planned [change of the leader](operations.md) needs no pause"},
-    {"asking", "accepted, without effect, on the port of [`cluster-listen`](clients.md)"},
+    {"client|tracking",
+     "on every node, through any failure: see [caches in clients](../use/messages.md#caches-in-clients)"},
+    {"client|pause client|unpause", "no: a planned [change of the leader](../operate/operations.md) needs no pause"},
+    {"asking", "accepted, without effect, on the port of [`cluster-listen`](../use/clients.md)"},
     {"cluster cluster|countkeysinslot cluster|help cluster|info cluster|keyslot cluster|myid cluster|nodes "
      "cluster|shards cluster|slots",
-     "on the port of [`cluster-listen`](clients.md): one range of slots, which the leader has"},
+     "on the port of [`cluster-listen`](../use/clients.md): one range of slots, which the leader has"},
     {"cluster|* trimslots restore-asking", "no: all nodes have all keys, so no slots move"},
     {"migrate", "no: `DUMP` and `RESTORE` move single keys, and `holdfast import` reads whole files"},
     {"monitor",
      "no: it shows the keys and values of all clients to one, and slows all of them down; see `SLOWLOG`, `INFO "
-     "commandstats` and the [metrics](operations.md)"},
-    {"hotkeys*", "no: see `INFO commandstats` and the [metrics](operations.md)"},
-    {"latency|* memory|*", "no: see the [metrics](operations.md)"},
+     "commandstats` and the [metrics](../operate/operations.md)"},
+    {"hotkeys*", "no: see `INFO commandstats` and the [metrics](../operate/operations.md)"},
+    {"latency|* memory|*", "no: see the [metrics](../operate/operations.md)"},
     {"bgrewriteaof bgsave save waitaof",
      "no: a majority has every acknowledged write on disk; for copies there is `holdfast backup`"},
     {"failover replicaof slaveof psync replconf sync",
@@ -151,7 +153,7 @@ void redisdoc_markdown(struct hf_buf *out)
         "# Commands of Redis 8\n\n"
         "This page is generated from the command table of the server (`src/programs/docgen/redisdoc.c`); do not edit "
         "it. \"Yes\" means that replies and errors are those of Redis. "
-        "[redis-compatibility.md](redis-compatibility.md) describes differences that concern many "
+        "[redis-compatibility.md](../use/redis-compatibility.md) describes differences that concern many "
         "commands, and [commands.md](commands.md) has the commands of Holdfast's own.\n");
     for (const struct hf_redis_group *group = hf_redis_groups; group->title != NULL; group++)
         put_group(out, group->title, group->names);

@@ -96,7 +96,7 @@ static void tell_next(const struct plan *p, const struct hf_issuer *issuer)
         "  tls-replication yes\n");
     if (strcmp(issuer->domain, HF_DOMAIN_DEFAULT) != 0)
         printf("  tls-peer-domain %s\n", issuer->domain);
-    printf("A cluster that runs already takes two steps: see docs/security.md.\n");
+    printf("A cluster that runs already takes two steps: see docs/operate/security.md.\n");
 }
 
 static int run(struct plan *p)

@@ -24,7 +24,7 @@
 /* A node that finds no log on any member waits so long before it stops, so that the others find the same. */
 #define HOPELESS_MS 10000u
 
-#define RESTORE "restore a backup with holdfast restore FILE --dir NEW-DIR (docs/disasters.md)"
+#define RESTORE "restore a backup with holdfast restore FILE --dir NEW-DIR (docs/operate/disasters.md)"
 
 static bool starts_with(const char *text, const char *prefix)
 {
@@ -152,8 +152,10 @@ bool hf_consensus_put_claim(struct hf_consensus *c, struct hf_buf *out)
 static void show_waiting(struct hf_consensus *c)
 {
     c->claim.has_answer = true;
-    show(c, "this node has lost its log and joins again as soon as the other voters have a leader; nothing is deleted "
-            "before that. If they are gone for good, use holdfast recover or restore a backup (docs/disasters.md)");
+    show(
+        c,
+        "this node has lost its log and joins again as soon as the other voters have a leader; nothing is deleted "
+        "before that. If they are gone for good, use holdfast recover or restore a backup (docs/operate/disasters.md)");
 }
 
 void hf_consensus_claim_start(struct hf_consensus *c)

@@ -211,7 +211,7 @@ static void on_look(struct hf_timer *timer)
         c, !may_repair ? why
                        : "this node keeps working, and joins again as soon as at least two other voters are a healthy "
                          "majority. It cannot restart without them: if there are none, take a backup now (holdfast "
-                         "backup) and restore it (docs/disasters.md)");
+                         "backup) and restore it (docs/operate/disasters.md)");
     if (!c->is_raft_open || !hf_consensus_is_repair_enabled(c))
         return;
     if (hf_consensus_is_leader(c))

@@ -3,7 +3,7 @@
  * A ping of the leader of term P names a length. A voter that answers it may promise (bit 1 of the pong): for that long
  * on its own clock it helps nobody to be elected and does not campaign. The leader holds a lease while a majority of
  * the voters is bound like that: then no later leader can exist, and what it has committed is all there is. Each of the
- * following closes a stale read (docs/consensus.md):
+ * following closes a stale read (docs/internals/consensus.md):
  *
  *   - clocks are CLOCK_BOOTTIME, read afresh; the leader reads it after it noted the commit index of the read;
  *   - a promise counts from when its ping was sent, and ends a margin for drifting clocks earlier than the voter's;

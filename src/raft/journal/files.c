@@ -40,7 +40,7 @@ static int sync_part(struct hf_jprepare *p, struct hf_file *f, uint64_t *took_ms
 }
 
 /* Write real zeroes: blocks that were only reserved (fallocate) turn into written ones at the first write, and the
- * sync of that write then also has to commit the file system's own journal (docs/decisions/0003). */
+ * sync of that write then also has to commit the file system's own journal (docs/internals/decisions/0003). */
 static int write_zeroes(struct hf_jprepare *p, struct hf_file *f, uint64_t from)
 {
     struct hf_fs *fs = p->fs;

@@ -299,7 +299,7 @@ static void explain_stop(const struct hf_healer *h, bool is_alone, char *why, si
 {
     snprintf(why, why_size,
              "%.*s; %s, so it cannot be repaired: restore the latest backup with holdfast restore FILE --dir NEW-DIR "
-             "(see docs/disasters.md)",
+             "(see docs/operate/disasters.md)",
              (int)sizeof h->verdict.fault.why, h->verdict.fault.why,
              is_alone ? "this node is the only member of its cluster" : "no member of the cluster has a usable state");
 }

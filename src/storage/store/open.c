@@ -1,10 +1,10 @@
 /* open.c: opening and closing the state database: the schema, what is checked, and the texts of the refusals.
  *
- * The schema is a public interface (docs/store.md). `slot` orders the rows by the scan position of their key: in
- * database 0 the upper 43 bits of its hash, then 20 bits that tell the keys of one position apart (0 for the first one,
- * nearly always the only one); cache.h has the others. It is the rowid, so rows sit in a B+tree by an integer: measured
- * against a WITHOUT ROWID table by (slot, key), large values are read and replaced three to five times faster
- * (docs/decisions/0002).
+ * The schema is a public interface (docs/internals/store.md). `slot` orders the rows by the scan position of their key:
+ * in database 0 the upper 43 bits of its hash, then 20 bits that tell the keys of one position apart (0 for the first
+ * one, nearly always the only one); cache.h has the others. It is the rowid, so rows sit in a B+tree by an integer:
+ * measured against a WITHOUT ROWID table by (slot, key), large values are read and replaced three to five times faster
+ * (docs/internals/decisions/0002).
  *
  * Nothing here reads a table from end to end: a start takes as long for 4 GiB as for none. */
 #include "store/internal.h"

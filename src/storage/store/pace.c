@@ -1,5 +1,5 @@
-/* pace.c: see pace.h; docs/decisions/0013 has the measurements. This only spreads the work: what makes a commit durable
- * is SQLite's own sync at its end. */
+/* pace.c: see pace.h; docs/internals/decisions/0013 has the measurements. This only spreads the work: what makes a
+ * commit durable is SQLite's own sync at its end. */
 #include "store/pace.h"
 #include "store/writer.h"
 

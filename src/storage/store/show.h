@@ -1,10 +1,10 @@
 /* show.h: looking inside a database file that nobody has open, with SQL. The file is never changed, nor is anything
  * made beside it. One thread.
  *
- * Queries see tables made for users of the Redis protocol (docs/store.md, "Query a copy"): `keys`, and one table for
- * each type with the elements of its keys. What log time has passed is not in them, and times are milliseconds since
- * 1970. The tables of the file itself are there as well, under main.NAME. Bytes that are valid UTF-8 without a zero are
- * texts, all others BLOBs. */
+ * Queries see tables made for users of the Redis protocol (docs/internals/store.md, "Query a copy"): `keys`, and one
+ * table for each type with the elements of its keys. What log time has passed is not in them, and times are
+ * milliseconds since 1970. The tables of the file itself are there as well, under main.NAME. Bytes that are valid UTF-8
+ * without a zero are texts, all others BLOBs. */
 #ifndef HF_STORE_SHOW_H
 #define HF_STORE_SHOW_H
 

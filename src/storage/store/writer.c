@@ -446,7 +446,7 @@ static bool is_disk_short(const struct hf_writer *w)
 }
 
 /* The WAL's file keeps its size from one large generation to the next: to cut it off and let it grow again holds up all
- * who sync on the same disk (docs/decisions/0013). When there is less to write or little space, it is cut. */
+ * who sync on the same disk (docs/internals/decisions/0013). When there is less to write or little space, it is cut. */
 static bool is_wal_too_large(const struct hf_writer *w, uint64_t n_pages)
 {
     if (w->is_disk_short)

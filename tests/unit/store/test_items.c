@@ -144,7 +144,7 @@ static unsigned expire(struct world *w)
     return n;
 }
 
-/* The digest as docs/store.md describes it. */
+/* The digest as docs/internals/store.md describes it. */
 static void check_digest(const struct world *w, const struct hf_store *s)
 {
     struct hf_buf canon = {0}, name = {0}, value = {0};

@@ -80,7 +80,7 @@ static void set_level(struct hf_store *s, unsigned level)
     hf_store_setting_put(s, hf_slice_str("level"), hf_slice_str(digits));
 }
 
-/* ---- the digest as docs/store.md describes it ------------------------------------------------------ */
+/* ---- the digest as docs/internals/store.md describes it ------------------------------------------------------ */
 
 static void add_hash(uint64_t sum[2], const struct hf_buf *canon)
 {

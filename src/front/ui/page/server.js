@@ -135,7 +135,7 @@ export async function run(commands, { connection = 'page', patience_ms } = {}) {
     return body.replies;
 }
 
-/* Errors of a read that go away by themselves, such as those while a leader is elected (docs/errors.md). */
+/* Errors of a read that go away by themselves, such as those while a leader is elected (docs/use/errors.md). */
 const LATER = /^(NOLEADER|UNKNOWN|OVERLOADED|LOADING|TIMEOUT)\b/;
 
 /* The same for commands that only read, in a database: fails when one of them should be tried again. */
