@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "proxy/proxy.h"
+#include "resp/resp.h"
 
 enum step {
     CALL,     /* the caller sends a command of client argument % 8: u8 length and so many bytes as its word */

@@ -17,13 +17,14 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# The layers of src and their folders, lowest first. A folder may include itself, base, and the folders in its row,
-# which must be listed before it. In the other direction there are only callbacks.
+# The layers of src and their folders, lowest first. A folder may include itself, base, value, and the folders in its
+# row, which must be listed before it. In the other direction there are only callbacks.
 LAYERS = {
     "common": {
         "base": "",
         "audit": "",
         "entry": "",
+        "value": "",
         "resp": "",
         "uv": "",
         "tls": "",
@@ -40,14 +41,14 @@ LAYERS = {
     },
     "machine": {
         "rdb": "",
-        "command": "store resp entry audit",
-        "acl": "command store resp entry",
-        "types": "acl command store resp entry rdb",
+        "command": "store entry audit",
+        "acl": "command store entry",
+        "types": "acl command store entry rdb",
         "stream": "types command store",
         "dump": "stream types command rdb",
         "coord": "acl types command store",
         "script": "acl types command store resp rdb entry",
-        "apply": "command store entry resp trace",
+        "apply": "command store entry trace",
     },
     "shard": {
         "snapshot": "peer store",
@@ -56,7 +57,7 @@ LAYERS = {
         "proxy": "peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
         "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
-        "replica": "apply consensus datadir dispatch integrity operate propose proxy snapshot store",
+        "replica": "apply command consensus datadir dispatch integrity operate propose proxy resp snapshot store",
     },
     "front": {
         "local": "script types command store resp entry",
@@ -66,7 +67,7 @@ LAYERS = {
     },
     "programs": {
         "config": "consensus datadir entry",
-        "server": "acl audit command config datadir http local peer redis replica script store tls trace ui uv",
+        "server": "acl audit command config datadir http local peer redis replica resp script store tls trace ui uv",
         "tool": "command config local resp tls uv",
         "data": "tool command datadir rdb resp store uv",
         "bench": "tool",
@@ -79,7 +80,7 @@ LAYERS = {
 INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
-    "resp": "reply",
+    "value": "reply",
     "uv": "uv_env",
     "tls": "pem",
 
@@ -87,7 +88,8 @@ PUBLIC = {
 
     "store": "items long pause redo rewrite scrub show subscribers",
 
-    "command": "args doc feed monitor nest ops redis rows",
+    "command": "args carrier client doc feed hidden local_ops metrics monitor nest operation ops redis rows status "
+               "subscription",
     "acl": "passwords rights",
     "types": "collection trig",
     "apply": "rewrite",
@@ -280,7 +282,7 @@ def check_includes(root):
         if len(path.parts) != 4 or layer_of.get(folder) != layer:
             yield f"{path}:1: the folder {path.parent} has no row in the table of layers"
             continue
-        allowed = {folder, "base", *LAYERS[layer][folder].split()}
+        allowed = {folder, "base", "value", *LAYERS[layer][folder].split()}
         for m in re.finditer(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', text, flags=re.M):
             place, name = f"{path}:{line_at(text, m.start())}", m.group(2)
             target, _, header = name.removesuffix(".h").partition("/")

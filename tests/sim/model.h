@@ -6,8 +6,8 @@
 #define HF_SIM_MODEL_H
 
 #include "entry/entry.h"
-#include "resp/reply.h"
 #include "resp/resp.h"
+#include "value/reply.h"
 
 #include <stdbool.h>
 #include <stdint.h>

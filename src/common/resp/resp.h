@@ -4,16 +4,10 @@
 #define HF_RESP_RESP_H
 
 #include "base/buf.h"
-#include "resp/reply.h"
+#include "value/value.h"
 
 #include <stdbool.h>
 #include <stdint.h>
-
-/* The words of one command. Slices are borrowed from the input given to the parser. */
-struct hf_args {
-    struct hf_slice *at;
-    uint32_t n;
-};
 
 struct hf_resp_limits {
     uint64_t bulk_bytes_max;   /* one argument; never above HF_RESP_BULK_BYTES_LIMIT */

@@ -1,4 +1,5 @@
 /* check.c: the rows of HF.CHECK. The work is done by operate/check.c. */
+#include "command/operation.h"
 #include "local/client.h"
 #include "local/rows.h"
 

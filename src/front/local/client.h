@@ -3,6 +3,8 @@
 #define HF_LOCAL_CLIENT_H
 
 #include "command/command.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 
 struct hf_args;
 

@@ -1,6 +1,8 @@
 /* cluster.c: what clients of Redis Cluster ask: CLUSTER, ASKING. Answered on the port for them only (cluster-listen).
  * To them the nodes are one shard with all slots: the leader is its master, and the others are replicas. */
 #include "command/args.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"

@@ -1,4 +1,5 @@
 /* compact.c: the rows of HF.COMPACT. The work is done by replica/compaction.c. */
+#include "command/operation.h"
 #include "local/client.h"
 #include "local/rows.h"
 

@@ -5,6 +5,9 @@
 #include "local/rows.h"
 
 #include "base/mem.h"
+#include "command/carrier.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 
 static void local_ping(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {

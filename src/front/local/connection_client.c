@@ -4,6 +4,7 @@
 #include "local/rows.h"
 
 #include "base/util.h"
+#include "command/local_ops.h"
 
 #include <inttypes.h>
 

@@ -2,6 +2,7 @@
  * and HF.TOKEN are LOCAL: they change struct hf_client, and net hands its read level on with each read. HF.READ is
  * unwrapped by net, HF.WAIT is held back by dispatch until the node has reached the index. */
 #include "command/args.h"
+#include "command/local_ops.h"
 #include "local/rows.h"
 
 #include <inttypes.h>

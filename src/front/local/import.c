@@ -5,6 +5,7 @@
 #include "local/rows.h"
 
 #include "base/mem.h"
+#include "command/local_ops.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,9 @@
  * of one moment. */
 #include "base/util.h"
 #include "command/args.h"
+#include "command/metrics.h"
 #include "command/monitor.h"
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/util.h"
+#include "command/local_ops.h"
 
 #include <stdio.h>
 

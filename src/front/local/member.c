@@ -6,6 +6,9 @@
 #include "local/rows.h"
 
 #include "base/util.h"
+#include "command/local_ops.h"
+#include "command/operation.h"
+#include "command/status.h"
 
 #define NAME_BYTES_MAX    64
 #define ADDRESS_BYTES_MAX 255

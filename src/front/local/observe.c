@@ -1,6 +1,7 @@
 /* observe.c: how a node has fared of late, what it is busy with, and the same of any other node: HF.HISTORY,
  * HF.HOTKEYS, HF.NODE. The figures are main's and net's; dispatch asks the other nodes. */
 #include "command/args.h"
+#include "command/local_ops.h"
 #include "local/rows.h"
 
 #define HISTORY_SECONDS_MAX 3600

@@ -6,6 +6,7 @@
 #include "types/types.h"
 
 #include "base/util.h"
+#include "command/local_ops.h"
 
 static const char *const words[][2] = {
     [HF_SUBSCRIPTION_CHANNEL] = {"subscribe", "unsubscribe"},

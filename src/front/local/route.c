@@ -1,6 +1,7 @@
 /* route.c: see route.h. */
 #include "local/route.h"
 
+#include "command/status.h"
 #include "local/client.h"
 
 #include <inttypes.h>

@@ -4,6 +4,8 @@
 #define HF_LOCAL_ROUTE_H
 
 #include "command/command.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 
 #define HF_KEY_SLOTS 16384u
 

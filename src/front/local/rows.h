@@ -2,6 +2,7 @@
 #ifndef HF_LOCAL_ROWS_H
 #define HF_LOCAL_ROWS_H
 
+#include "command/local_ops.h"
 #include "command/rows.h"
 
 extern const struct hf_command hf_commands_connection[];

@@ -4,6 +4,8 @@
  * The ordinary port answers SENTINEL besides all other commands. The port of sentinel-listen is only a Sentinel, and
  * names the Sentinel ports of the other nodes. */
 #include "command/args.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"

@@ -1,5 +1,7 @@
 /* sentinel_port.c: the port of sentinel-listen. It has only the commands of a Redis Sentinel, and INFO and ROLE
  * describe a Sentinel: StackExchange.Redis accepts no other server as one. */
+#include "command/local_ops.h"
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 

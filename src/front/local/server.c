@@ -9,6 +9,9 @@
 #include "types/types.h"
 
 #include "base/mem.h"
+#include "command/local_ops.h"
+#include "command/operation.h"
+#include "command/status.h"
 
 #include <inttypes.h>
 #include <stdio.h>

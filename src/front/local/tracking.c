@@ -4,6 +4,7 @@
 #include "local/client.h"
 
 #include "base/mem.h"
+#include "command/local_ops.h"
 
 #define MODES (HF_TRACKING_OPTIN | HF_TRACKING_OPTOUT)
 

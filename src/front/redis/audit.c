@@ -3,6 +3,7 @@
 #include "redis/internal.h"
 
 #include "base/util.h"
+#include "command/local_ops.h"
 
 /* First word of an error, else empty. A client that went before the answer came does not get any; LOCAL commands may
  * have none. */

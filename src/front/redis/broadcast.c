@@ -6,7 +6,7 @@
 #include "redis/internal.h"
 
 #include "base/mem.h"
-#include "resp/reply.h"
+#include "value/reply.h"
 
 struct hf_net_prefix {
     struct hf_net_prefix *outer; /* NULL: it begins with no other one */

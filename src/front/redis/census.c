@@ -4,6 +4,7 @@
 #include "redis/internal.h"
 
 #include "base/mem.h"
+#include "command/subscription.h"
 
 #define GATHER_MS 5u
 

@@ -15,6 +15,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/local_ops.h"
+#include "command/metrics.h"
+#include "resp/resp.h"
 
 #include <inttypes.h>
 #include <stdio.h>

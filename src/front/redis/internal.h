@@ -30,9 +30,12 @@
 #define HF_REDIS_INTERNAL_H
 
 #include "command/feed.h"
+#include "command/local_ops.h"
+#include "command/metrics.h"
 #include "redis/net.h"
 #include "redis/report.h"
 #include "redis/tracking.h"
+#include "resp/resp.h"
 
 /* Commands of one connection that are in flight hold copies of their arguments: at most this many bytes (one command
  * may always be in flight, however large). */

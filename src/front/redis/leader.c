@@ -6,6 +6,7 @@
  * they are sent to is gone. */
 #include "redis/internal.h"
 
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 

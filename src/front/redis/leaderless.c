@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/util.h"
+#include "command/subscription.h"
 
 #include <inttypes.h>
 

@@ -15,6 +15,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/hidden.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 
 #include <inttypes.h>
 

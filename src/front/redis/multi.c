@@ -18,6 +18,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/client.h"
+#include "command/hidden.h"
+#include "command/metrics.h"
+#include "resp/resp.h"
 
 #define NUMBER_BYTES 21 /* decimal text of 64 bits */
 

@@ -5,6 +5,11 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/carrier.h"
+#include "command/hidden.h"
+#include "command/local_ops.h"
+#include "command/metrics.h"
+#include "command/status.h"
 
 #include <inttypes.h>
 

@@ -9,6 +9,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/local_ops.h"
 #include "dispatch/dispatch.h"
 #include "resp/resp.h"
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/local_ops.h"
 #include "local/client.h"
 
 #include <string.h>

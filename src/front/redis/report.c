@@ -16,6 +16,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/hidden.h"
+#include "command/status.h"
+#include "command/subscription.h"
 
 #define REPORT_BYTES (256u << 10) /* a report ends with the first topic beyond this */
 #define HOLD_MS      3000u        /* replies wait this long for a request to succeed */

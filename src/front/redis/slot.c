@@ -7,6 +7,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/metrics.h"
 
 #include <inttypes.h>
 

@@ -9,6 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/client.h"
+#include "command/metrics.h"
 
 #include <inttypes.h>
 

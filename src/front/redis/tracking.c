@@ -16,6 +16,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/client.h"
+#include "command/hidden.h"
+#include "command/metrics.h"
 
 #include <stdio.h>
 

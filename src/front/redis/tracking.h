@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/util.h"
+#include "command/client.h"
 #include "command/feed.h"
 
 #include <stdbool.h>

@@ -8,6 +8,7 @@
 #include "command/args.h"
 
 #include "base/mem.h"
+#include "command/subscription.h"
 
 #include <inttypes.h>
 

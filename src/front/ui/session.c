@@ -3,6 +3,7 @@
 #include "ui/session.h"
 
 #include "base/mem.h"
+#include "resp/resp.h"
 #include "ui/json.h"
 #include "uv/uv_env.h"
 

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "command/command.h"
+#include "command/subscription.h"
 
 #include <stdbool.h>
 #include <stdint.h>

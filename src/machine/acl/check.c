@@ -3,6 +3,7 @@
 #include "acl/internal.h"
 
 #include "base/util.h"
+#include "command/subscription.h"
 
 /* Of commands inside others, carriers included: plan refuses more. */
 #define DEPTH_MAX 8u

@@ -9,6 +9,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/status.h"
 #include "entry/entry.h"
 #include "store/store.h"
 

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/metrics.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>

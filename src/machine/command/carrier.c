@@ -3,6 +3,7 @@
 #include "command/ops.h"
 
 #include "base/util.h"
+#include "command/carrier.h"
 
 #include <string.h>
 

@@ -12,11 +12,10 @@
 
 #include "audit/audit.h"
 #include "base/buf.h"
-#include "base/stats.h"
 #include "entry/entry.h"
-#include "resp/reply.h"
-#include "resp/resp.h"
 #include "store/store.h"
+#include "value/reply.h"
+#include "value/value.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -101,7 +100,7 @@ bool hf_read_string(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *
 struct hf_item;
 bool hf_read_item(struct hf_read_ctx *cx, struct hf_slice key, struct hf_slice name, struct hf_item *item);
 
-/* ---- local --------------------------------------------------------------------------------------- */
+/* ---- levels and versions ------------------------------------------------------------------------- */
 
 /* What a read promises (docs/use/consistency.md). LINEARIZABLE: everything acknowledged to anyone before it was asked.
  * SESSION: everything that this connection has seen or written, and whatever a token that it was given stands for.
@@ -111,316 +110,6 @@ enum hf_read_level { HF_READ_LINEARIZABLE = 0, HF_READ_SESSION, HF_READ_BOUNDED,
 /* The Redis whose commands and replies are followed; clients and scripts decide by it what they may use. */
 #define HF_REDIS_VERSION        "7.2.5"
 #define HF_REDIS_VERSION_NUMBER 0x00070205
-
-#define HF_CLIENT_NAME_MAX 256 /* bytes of a name set by CLIENT SETNAME, SETINFO or HELLO SETNAME */
-
-enum hf_client_reply_mode { HF_CLIENT_REPLY_ON, HF_CLIENT_REPLY_OFF, HF_CLIENT_REPLY_SKIP };
-
-/* A local handler that leaves its reply empty wants none to be sent (CLIENT REPLY OFF, SHUTDOWN). */
-
-struct hf_fieldset; /* of HIMPORT: local/import.c */
-
-enum hf_subscription {
-    HF_SUBSCRIPTION_CHANNEL,
-    HF_SUBSCRIPTION_PATTERN,
-    HF_SUBSCRIPTION_SHARD,
-    HF_SUBSCRIPTION_KEY,    /* HF.WATCH: the number of the database as a byte, and a key ... */
-    HF_SUBSCRIPTION_PREFIX, /* ... or the begin of keys */
-    HF_SUBSCRIPTION_KINDS,
-};
-/* Other nodes are told how many listen to a channel, not who watches a key. */
-static inline bool hf_subscription_is_told(enum hf_subscription kind)
-{
-    return kind < HF_SUBSCRIPTION_KEY;
-}
-/* Of one client. */
-#define HF_SUBSCRIPTIONS_MAX       65536u
-#define HF_SUBSCRIPTIONS_BYTES_MAX (16u << 20) /* of names */
-#define HF_ERR_SUBSCRIPTIONS       "ERR a client can have %u subscriptions, of %u bytes"
-
-/* CLIENT TRACKING: what a client wants to hear of keys whose values it keeps. */
-enum hf_tracking_flags {
-    HF_TRACKING_ON = 1 << 0,
-    HF_TRACKING_BCAST = 1 << 1,
-    HF_TRACKING_OPTIN = 1 << 2,
-    HF_TRACKING_OPTOUT = 1 << 3,
-    HF_TRACKING_NOLOOP = 1 << 4,
-    HF_TRACKING_CACHING = 1 << 5, /* CLIENT CACHING: the next command is an exception */
-    HF_TRACKING_BROKEN = 1 << 6,  /* `redirect` is gone */
-};
-struct hf_tracking {
-    uint32_t flags;
-    uint64_t redirect; /* client that is told in its place, 0 = none */
-};
-/* Of one client. */
-#define HF_TRACKING_PREFIXES_MAX     1024u
-#define HF_TRACKING_PREFIX_BYTES_MAX (1u << 20) /* of all */
-
-/* One client connection as LOCAL commands see and change it; net owns it. */
-struct hf_client {
-    uint64_t id;
-    char addr[64], laddr[64];
-    char *name, *lib_name, *lib_ver; /* hf_malloc'ed or NULL */
-    int protocol;                    /* 2 or 3 */
-    struct hf_slice user;            /* name of the user whose rights it has */
-    bool authenticated;
-    struct hf_slice certificate_name; /* CN of the certificate that it has shown, "" = none. It may have any byte */
-    bool is_certificate_login;        /* which logs it in as the user of that name, if there is one */
-    bool no_evict, no_touch;
-    bool close_after_reply;                 /* QUIT, CLIENT KILL of self, protocol errors */
-    bool killed;                            /* to be closed as soon as possible, no further command runs */
-    enum hf_client_reply_mode reply_mode;   /* SKIP: the next command's reply is dropped, then ON */
-    uint64_t connected_ms, last_command_ms; /* boot clock */
-    const char *last_command;               /* static name or NULL */
-    uint64_t query_bytes, output_bytes, commands, input_total, output_total;
-    int fd;
-    enum hf_read_level read_level; /* of its reads, unless HF.READ says otherwise */
-    uint64_t bound_ms;             /* with HF_READ_BOUNDED */
-    uint64_t token;                /* index that its answers so far reflect; up to date for FRAMING commands only */
-    bool is_token_unknown;         /* it lacks answers of a leader of an older release; as up to date as `token` */
-    bool wants_tokens;             /* RESP3: each answer carries the index that it reflects, as an attribute */
-    uint8_t database;              /* in which its commands run (SELECT) */
-    bool is_sentinel;              /* came by the Sentinel port */
-    bool is_cluster;               /* came by the cluster port */
-    bool is_in_multi;              /* between MULTI and EXEC or DISCARD */
-    uint32_t n_queued, n_watched;  /* commands of the transaction so far; keys of WATCH */
-    uint64_t multi_bytes;          /* memory of both */
-    struct hf_fieldset *fieldsets; /* NULL = none */
-    uint32_t n_subscriptions[HF_SUBSCRIPTION_KINDS];
-    bool is_blocked;             /* a command of it waits for a key; up to date for hf_local_ops.clients only */
-    struct hf_tracking tracking; /* flags 0 = off */
-};
-
-/* To channels or to changes of keys. */
-static inline bool hf_client_listens(const struct hf_client *c)
-{
-    uint32_t n = 0;
-
-    for (unsigned i = 0; i < HF_SUBSCRIPTION_KINDS; i++)
-        n += c->n_subscriptions[i];
-    return n != 0;
-}
-
-/* Of the slow log. */
-struct hf_slow_command {
-    uint64_t id;  /* counts up */
-    int64_t at_s; /* since 1970 */
-    uint64_t duration_us;
-    struct hf_args words; /* long ones are cut off */
-    struct hf_slice address, client_name;
-};
-
-/* Of ACL LOG: something that was refused to users, once or several times. */
-struct hf_refused {
-    uint64_t id; /* counts up */
-    uint64_t count;
-    const char *reason;  /* "auth", "command", "key", "channel" */
-    const char *context; /* "toplevel", "multi", "lua" */
-    struct hf_slice object, user;
-    struct hf_slice client_info;    /* of the last client, as CLIENT LIST has it */
-    int64_t created_ms, updated_ms; /* wall clock */
-};
-
-/* What LOCAL commands and INFO may ask of the node and of net. `data` is the provider's. Loop thread. */
-struct hf_local_ops {
-    void *data;
-    /* Visit the slow log, the latest command first; cb returns false to stop. And empty it. */
-    void (*slow_commands)(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
-    void (*forget_slow)(void *data);
-    /* HF.HISTORY of so many seconds, and HF.HOTKEYS: the whole reply. */
-    void (*history)(void *data, uint32_t seconds, struct hf_reply *out);
-    void (*hot_keys)(void *data, uint32_t n_max, struct hf_reply *out);
-    /* The same for ACL LOG. */
-    void (*refused)(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
-    void (*forget_refused)(void *data);
-    /* Visit all client connections of this node; cb returns false to stop. */
-    void (*clients)(void *data, bool (*cb)(void *arg, struct hf_client *c), void *arg);
-    /* Subscriptions of a client. subscribe: false, it has too many. */
-    bool (*subscribe)(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
-    void (*unsubscribe)(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
-    void (*subscriptions)(void *data, struct hf_client *client, enum hf_subscription kind,
-                          void (*cb)(void *arg, struct hf_slice name), void *arg);
-    /* Subscribers of this node or, without is_own, of the cluster as far as is known here; and all names with some. */
-    uint64_t (*subscribers)(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name);
-    void (*channels)(void *data, bool is_own, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name),
-                     void *arg);
-    /* The command of this client that waits for a key ends; false: there is none. */
-    bool (*unblock)(void *data, uint64_t client_id, bool is_error);
-    /* CLIENT TRACKING: from now on as this says, with these prefixes besides those that it has; flags 0 ends it. */
-    void (*track)(void *data, struct hf_client *client, const struct hf_tracking *how, const struct hf_args *prefixes);
-    void (*tracked_prefixes)(void *data, struct hf_client *client, void (*cb)(void *arg, struct hf_slice prefix),
-                             void *arg);
-    /* Fill in a fresh status (see below); valid until the next call. */
-    const struct hf_node_status *(*status)(void *data);
-    /* Configuration: name/value pairs matching a glob; value of "maxclients" etc. */
-    void (*config_get)(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
-                       void *arg);
-    void (*config_resetstat)(void *data);
-    /* True when user/password are right (or no password is set and user is "default"). Of the node: by its settings. */
-    bool (*auth)(void *data, struct hf_slice user, struct hf_slice password);
-    bool (*auth_required)(void *data);
-    /* The client has the rights of this user from now on. False: user or password are wrong. */
-    bool (*login)(void *data, struct hf_client *client, struct hf_slice user, struct hf_slice password);
-    bool (*has_user)(void *data, struct hf_slice name);
-    /* Orderly stop of this node (SHUTDOWN): leadership is handed over first. */
-    void (*shutdown)(void *data);
-    /* Followers known to hold everything committed (WAIT). */
-    uint32_t (*replicas_in_sync)(void *data);
-    int64_t (*wall_ms)(void *data);
-    uint64_t (*wall_us)(void *data);
-    bool (*debug_allowed)(void *data);
-};
-
-struct hf_local_ctx {
-    struct hf_client *client;
-    const struct hf_local_ops *ops;
-};
-
-/* ---- operate ------------------------------------------------------------------------------------- */
-
-/* One operator's request on its way. The provider of hf_operator_ops fills `reply` and calls hf_operation_done, now or
- * later, exactly once. */
-struct hf_operation {
-    void *data;
-    void (*cb)(struct hf_operation *op); /* whoever started it (dispatch) */
-    struct hf_reply reply;               /* out: one flat value, possibly an error */
-    uint64_t index, term;                /* out: the last entry of the log that it has made or copied; 0 = none */
-    void *impl;                          /* the provider's */
-};
-void hf_operation_done(struct hf_operation *op);
-
-/* What OPERATE commands may ask; the arguments are borrowed for the call. */
-struct hf_operator_ops {
-    void *data;
-    /* nodes are named by name or id; replies "+OK ..." with what was done, or an error that says why not. */
-    void (*member)(void *data, struct hf_operation *op, enum hf_member_op what, struct hf_slice node,
-                   struct hf_slice other);
-    /* START: a map with id, index, term, bytes, digest (hex), level, read-index, live-only. READ: a bulk. */
-    void (*backup_start)(void *data, struct hf_operation *op, bool is_stale);
-    void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
-    void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
-    /* HF.CHECK START: the number of the check. STATUS: a map. */
-    void (*check_start)(void *data, struct hf_operation *op);
-    void (*check_status)(void *data, struct hf_operation *op);
-    /* CONFIG SET: n pairs, all or nothing. */
-    void (*config_set)(void *data, struct hf_operation *op, const struct hf_slice *names, const struct hf_slice *values,
-                       uint32_t n);
-    /* ACL LOAD and SAVE: from and to this node's `aclfile`. */
-    void (*users_load)(void *data, struct hf_operation *op);
-    void (*users_save)(void *data, struct hf_operation *op);
-    /* HF.COMPACT, which has a provider of its own. */
-    void *compaction;
-    void (*compact_start)(void *compaction, struct hf_operation *op);
-    void (*compact_status)(void *compaction, struct hf_operation *op);
-};
-
-/* Everything INFO, ROLE, HELLO and the status tools tell about this node, gathered on the loop thread. Strings
- * are borrowed from the provider. */
-struct hf_node_peer_status {
-    uint64_t id;
-    const char *address;          /* peer address */
-    const char *client_address;   /* host:port clients use, "" when unknown */
-    const char *cluster_address;  /* and those that speak Redis Cluster's protocol; "" also when it has no such port */
-    const char *sentinel_address; /* likewise, its Sentinel port */
-    const char *role;             /* "voter", "standby", "spare" */
-    bool is_connected;
-    uint64_t match_index;     /* known on the leader only, else 0 */
-    uint64_t last_contact_ms; /* age; UINT64_MAX = never */
-    const char *name;         /* as operators call it; the id in digits unless it was given one */
-    uint32_t level;           /* feature level it announced, 0 = not heard */
-};
-/* A state copy on its way from or to this node. */
-struct hf_node_copy_status {
-    uint64_t member;
-    bool is_sending;
-    const char *phase;
-    uint64_t index, done_bytes, total_bytes, bytes_per_second;
-};
-struct hf_node_status {
-    uint64_t node_id;
-    const char *cluster_id;
-    const char *role;                                   /* leader follower candidate unavailable */
-    uint64_t term, leader_id;                           /* 0 = none known */
-    uint64_t last_leader_id;                            /* the same, or the one before; 0 = none since the start */
-    const char *leader_address, *leader_client_address; /* "" when unknown */
-    uint64_t first_index, last_index, commit_index, applied_index, durable_index, snapshot_index;
-    const char *voters; /* "1,2,3" */
-    bool has_lease;     /* of reads, as leader, now */
-    uint32_t n_peers;
-    const struct hf_node_peer_status *peers; /* the other members */
-    int client_port, peer_port, http_port;
-    const char *client_address; /* of this node */
-    const char *cluster_address;
-    bool is_for_cluster; /* who asks came by the port for Redis Cluster's protocol */
-    uint64_t uptime_ms, pid;
-    uint64_t connected_clients, blocked_clients, maxclients;
-    uint64_t rss_bytes, rss_peak_bytes, disk_free_bytes, journal_bytes, journal_tail_bytes, database_bytes;
-    int64_t last_commit_ms; /* wall clock of the last durable SQLite commit (LASTSAVE) */
-    const char *config_file, *data_dir;
-    struct hf_stats *stats;    /* the registry: command and latency statistics, totals */
-    const char *problem;       /* "" or why the node is not ready, for /readyz and status */
-    const char *warning;       /* "" or what keeps nobody from serving, but somebody should look at */
-    bool is_ready;             /* knows a leader and has applied what was committed when it started */
-    bool is_serving;           /* the same, except that disk space may be low: reads and deletes work */
-    const char *name;          /* of this node */
-    const char *sentinel_name; /* what clients of Sentinel call the leader */
-    const char *self_role;     /* "voter", "standby", "spare", "" when it is no member */
-    const char *peer_address;
-    uint32_t level, level_max; /* the cluster's feature level; what this release supports */
-    uint32_t n_copies;
-    const struct hf_node_copy_status *copies;
-    uint64_t journal_bytes_max; /* what the journal on disk is kept under */
-    struct hf_slice integrity;  /* the lines of that section of INFO */
-};
-
-/* Metrics that INFO reads from the registry by name and that other folders count: whoever counts one registers it
- * under this name. One that nobody registered shows as 0. */
-#define HF_METRIC_CONNECTIONS           "net_connections_total"          /* counter: connections accepted */
-#define HF_METRIC_REJECTED              "net_connections_rejected_total" /* counter: refused over maxclients */
-#define HF_METRIC_INPUT_BYTES           "net_input_bytes_total"          /* counter */
-#define HF_METRIC_OUTPUT_BYTES          "net_output_bytes_total"         /* counter */
-#define HF_METRIC_COMMANDS              "commands_processed_total"       /* counter: commands read from clients */
-#define HF_METRIC_ERRORS                "error_replies_total" /* counter: replies to clients that were errors */
-#define HF_METRIC_OPS                   "commands_per_second" /* gauge: over the last second or so */
-#define HF_METRIC_TRACKING              "tracking_clients"    /* gauges: CLIENT TRACKING */
-#define HF_METRIC_TRACKING_HELP         "Clients that are told when values that they keep are out of date"
-#define HF_METRIC_TRACKED_KEYS          "tracking_keys"
-#define HF_METRIC_TRACKED_KEYS_HELP     "Keys whose values such clients may keep"
-#define HF_METRIC_TRACKED_ITEMS         "tracking_items"
-#define HF_METRIC_TRACKED_ITEMS_HELP    "The same, each key counted once for each client"
-#define HF_METRIC_TRACKED_PREFIXES      "tracking_prefixes"
-#define HF_METRIC_TRACKED_PREFIXES_HELP "Prefixes of which such clients want to hear (BCAST)"
-#define HF_METRIC_CHANNELS              "pubsub_channels" /* gauges */
-#define HF_METRIC_CHANNELS_HELP         "Channels to which clients of this node listen"
-#define HF_METRIC_PATTERNS              "pubsub_patterns"
-#define HF_METRIC_PATTERNS_HELP         "Patterns of channels to which clients of this node listen"
-#define HF_METRIC_SHARD_CHANNELS        "pubsub_shard_channels"
-#define HF_METRIC_SHARD_CHANNELS_HELP   "Shard channels to which clients of this node listen"
-#define HF_METRIC_HITS                  "keyspace_hits_total"    /* counter: sum of hf_read_ctx.hits */
-#define HF_METRIC_MISSES                "keyspace_misses_total"  /* counter: sum of hf_read_ctx.misses */
-#define HF_METRIC_EXPIRED               "keyspace_expired_total" /* counter: keys removed because they were due */
-
-/* Error replies by their first word (INFO errorstats): a fixed list of words, "other" for the rest, so that neither
- * clients nor other nodes can make it grow. */
-#define HF_ERROR_WORDS 34
-struct hf_error_stats {
-    struct hf_counter *of[HF_ERROR_WORDS];
-};
-/* Registers error_replies_by_word_total{word="ERR"} and so on at the first call. Any thread, but slow: callers keep the
- * result. */
-struct hf_error_stats hf_error_stats(struct hf_stats *st);
-const char *hf_error_word(uint32_t i);
-/* Of a flat reply; NULL when it is no error. */
-const char *hf_error_word_of(struct hf_slice flat);
-/* Counts a flat reply that is an error; others are left alone. Any thread. */
-void hf_error_stats_count(const struct hf_error_stats *errors, struct hf_slice flat);
-
-/* What is counted for each command. rejected: refused before it ran (wrong number of arguments, not permitted,
- * refused by its plan, no leader); failed: ran and gave an error. calls counts those that ran. */
-struct hf_command_stats {
-    struct hf_counter *calls, *rejected, *failed;
-    struct hf_histogram *duration_us;
-};
 
 /* ---- the table ----------------------------------------------------------------------------------- */
 
@@ -551,6 +240,10 @@ struct hf_inside {
 #define HF_READY_WRONG_TYPE (UINT32_MAX - 1)
 #define HF_READY_FAILS      (1u << 30)
 
+struct hf_local_ctx;
+struct hf_operation;
+struct hf_operator_ops;
+
 struct hf_command {
     const char *name; /* lower case; "client|id" style for subcommands */
     uint16_t op;      /* WRITE only; numbers are for ever (ops.h) */
@@ -645,86 +338,6 @@ bool hf_command_may_grow(const struct hf_command *cmd, const struct hf_args *arg
 const struct hf_command *hf_command_internal(struct hf_slice name);
 /* The same by the words of a command; NULL also when their number is wrong. */
 const struct hf_command *hf_command_resolve_internal(const struct hf_args *args);
-#define HF_COMMAND_SETTING      "_setting"      /* name value: sets a replicated setting; "" deletes */
-#define HF_COMMAND_READ_SETTING "_read-setting" /* name: log index, value or nil */
-/* How users come from an ACL file: "all" takes the place of those that there are, "first" is for a cluster that has
- * none; then names and texts as hf_acl_file_read gives them. Returns 1, or 0 when nothing was done. */
-#define HF_COMMAND_USERS "_users"
-/* A node reports its subscriber counts (types/publish.c); the argument is the payload of HF_OP_SUBSCRIBERS. */
-#define HF_COMMAND_SUBSCRIBERS "_subscribers"
-/* READ: a string with u64 node, u64 session, u64 number of the last report for each node that has reported. */
-#define HF_COMMAND_REPORTERS "_reporters"
-/* id hash since: registers the requirepass of a node (acl/passwords.h) */
-#define HF_COMMAND_NODE_PASSWORD "_node-password"
-#define HF_COMMAND_LEVEL         "_level" /* level: raises the cluster's feature level */
-/* EXEC on its way: "_exec", number of watched keys, then key and version (decimal) of each, then for each command of
- * the transaction the number of its words, and the words. */
-#define HF_COMMAND_EXEC     "_exec"
-#define HF_TXN_COMMANDS_MAX 65535u /* of one transaction, EXEC's or HF.TXN's; of HF.TXN both branches together */
-#define HF_TXN_COMPARES_MAX 65535u /* of one HF.TXN; watched keys of one EXEC */
-/* READ: "_versions" key...: an array of the keys' versions, 0 for one that is absent (WATCH). */
-#define HF_COMMAND_VERSIONS "_versions"
-/* A command in another database than 0, or one of a client that must be known by what it changes: the number of the
- * database, perhaps "/" and the origin, perhaps another "/" and the user, and the words; _exec and _versions may stand
- * there too. */
-#define HF_COMMAND_IN      "_in"      /* writes, and what stands in a transaction */
-#define HF_COMMAND_IN_READ "_in-read" /* READ */
-struct hf_carrier {
-    uint8_t database;
-    uint64_t origin;      /* a number that the client's node has chosen for it, 0 = none: goes into the feed */
-    struct hf_slice user; /* with whose rights scripts run; "" = `default`. Borrowed */
-    bool wants_reads;     /* CLIENT TRACKING: the reply is wrapped with the keys that scripts read. Feature level 5 */
-};
-/* Those keys while the command runs; they are no part of the state. Zero-initialise, begin, note..., end. */
-#define HF_READS_BYTES_MAX (16u << 20)
-struct hf_reads {
-    size_t start; /* of the reply */
-    struct hf_buf keys;
-    bool has_too_many;
-};
-/* Before and after the command writes its reply. An error is not wrapped. */
-void hf_reads_begin(struct hf_reads *r, struct hf_reply *out);
-void hf_reads_end(struct hf_reads *r, struct hf_reply *out);
-/* A script runs this READ command. r may be NULL. */
-void hf_reads_note(struct hf_reads *r, const struct hf_command *cmd, const struct hf_args *args);
-/* Restores the command's own reply and appends the keys, as hf_buf_put_slice writes them. False: there were too many.
- */
-bool hf_reads_unwrap(struct hf_reply *reply, struct hf_buf *keys);
-/* The word behind their names, there and back; and the same in the log. */
-bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out);
-/* Returns the length: at most HF_CARRIER_BYTES and the user. */
-#define HF_CARRIER_BYTES 26u
-size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out);
-void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier);
-struct hf_carrier hf_carrier_read(struct hf_reader *in);
-#define HF_ERR_DATABASE "ERR DB index is out of range"
-/* A command that waits, on its way: a header, and the words, which `_in` may carry. Its apply does not wait. */
-/* Ids of sessions from here on are those of nodes, chosen by chance. Those of clients are revisions. */
-#define HF_SESSION_OF_NODES  (1ull << 62)
-#define HF_COMMAND_WAIT      "_wait"
-#define HF_COMMAND_GIVE_BACK "_give-back" /* likewise: what it took goes back */
-#define HF_COMMAND_LOOK      "_look"      /* READ, the words alone: what find_ready says */
-#define HF_COMMAND_TELL      "_tell"      /* no row: a message for the listener of hf_dispatcher_listen */
-#define HF_COMMAND_LEAVE     "_leave"     /* no row: the client waits no longer */
-/* No row: a client's command on its way to the leader stands behind the name of its user and, in decimal, an index of
- * the log; that user's rights are known to whoever has applied it. Without this, the user is `default`. */
-#define HF_COMMAND_AS "_as"
-/* No row: words that HF.NODE of another node asks this one. */
-#define HF_COMMAND_NODE "_node"
-/* No row either, in front of all others: a command is sampled, and this is its trace (trace/trace.h). */
-#define HF_COMMAND_TRACE "_trace"
-struct hf_wait_header {
-    uint64_t timeout_ms;   /* from now on; 0 = for ever */
-    uint64_t ticket;       /* who has the lower one is served first, when a new leader lines them up again */
-    uint64_t session, seq; /* what is taken is kept under these */
-    bool is_uncertain;     /* something may have been taken already */
-    bool has_stood;        /* in line before, at a leader that was lost */
-    struct hf_slice known; /* numbers of the session whose answers have come, each as u64 */
-};
-#define HF_WAIT_HEADER_BYTES 33u
-void hf_wait_header_put(struct hf_buf *to, const struct hf_wait_header *header);
-bool hf_wait_header_read(struct hf_slice bytes, struct hf_wait_header *out);
-
 /* HF.READ: what args (from the word HF.READ on) ask for. 0: *inner is the row of the command, and *skip words stand
  * before it. Non-zero: err holds the reply. */
 int hf_command_unwrap_read(const struct hf_args *args, enum hf_read_level *level, uint64_t *bound_ms,
@@ -752,11 +365,6 @@ const struct hf_command *const *hf_command_all(void);
 
 /* Run cmd->plan with a clean plan: 0 = op and payload are set; non-zero = plan->refusal holds the reply. */
 int hf_command_plan(const struct hf_command *cmd, struct hf_plan *plan, const struct hf_args *args);
-
-/* The figures of the command with this id: command_calls_total{cmd="get"}, command_rejected_total,
- * command_failed_total and command_duration_us, registered at the first call. Any thread, but slow (it searches
- * the registry): callers keep the result. */
-struct hf_command_stats hf_command_stats(struct hf_stats *st, uint16_t id);
 
 /* Markdown of docs/reference/commands.md, and the names for completion in the shell. */
 void hf_command_docs_markdown(struct hf_buf *out);

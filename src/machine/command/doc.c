@@ -2,6 +2,7 @@
 #include "command/doc.h"
 
 #include "base/assert.h"
+#include "command/local_ops.h"
 #include "command/rows.h"
 
 #include <ctype.h>

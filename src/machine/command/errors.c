@@ -2,6 +2,7 @@
 #include "command/command.h"
 
 #include "base/assert.h"
+#include "command/metrics.h"
 
 #include <stdio.h>
 

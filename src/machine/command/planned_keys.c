@@ -1,4 +1,5 @@
 /* planned_keys.c: the keys that a planned command looks up, where its payload begins with them. */
+#include "command/carrier.h"
 #include "command/command.h"
 #include "command/ops.h"
 

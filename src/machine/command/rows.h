@@ -3,6 +3,7 @@
 #define HF_COMMAND_ROWS_H
 
 #include "command/command.h"
+#include "command/local_ops.h"
 
 /* Where the keys stand. */
 /* clang-format off */

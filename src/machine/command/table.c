@@ -8,6 +8,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/metrics.h"
+#include "command/operation.h"
 #include "command/ops.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* wait.c: the header with which a command that waits travels to the leader. */
+#include "command/carrier.h"
 #include "command/command.h"
 
 #define IS_UNCERTAIN 1u

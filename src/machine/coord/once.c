@@ -11,6 +11,7 @@
  * How long a session lives is counted anew by its writes. To save that work for most of them, only when less than 7/8
  * of the time to live is left. */
 #include "command/args.h"
+#include "command/carrier.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"

@@ -24,6 +24,7 @@
 #include "types/types.h"
 
 #include "base/assert.h"
+#include "command/hidden.h"
 
 enum txn_compare { COMPARE_VERSION = 1, COMPARE_VALUE, COMPARE_EXISTS, COMPARE_ABSENT, COMPARE_LOCK };
 

@@ -12,6 +12,9 @@
 
 #include "base/assert.h"
 #include "base/util.h"
+#include "command/hidden.h"
+#include "command/local_ops.h"
+#include "command/operation.h"
 
 #include <stdio.h>
 #include <sys/random.h>

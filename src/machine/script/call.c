@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/carrier.h"
 #include "command/feed.h"
 #include "command/monitor.h"
 #include "command/nest.h"

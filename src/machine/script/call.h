@@ -3,6 +3,7 @@
 #define HF_SCRIPT_CALL_H
 
 #include "command/command.h"
+#include "command/local_ops.h"
 #include "script/machine.h"
 
 #define SCRIPT_ID_BYTES 20u

@@ -17,6 +17,8 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/local_ops.h"
+#include "command/status.h"
 
 #define NAME_BYTES    (1 + SCRIPT_ID_BYTES)
 #define EVALUATED_MAX 500u

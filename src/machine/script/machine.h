@@ -4,8 +4,8 @@
 #define HF_SCRIPT_MACHINE_H
 
 #include "base/buf.h"
-#include "resp/reply.h"
 #include "resp/resp.h"
+#include "value/reply.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -4,6 +4,7 @@
  * name the database: `_in` writes, `_in-read` reads. Commands in database 0 travel as they are, unless the client
  * tracks keys: then `_in` says whose changes they are, and both can return the keys that scripts read. */
 #include "command/args.h"
+#include "command/carrier.h"
 #include "command/feed.h"
 #include "command/nest.h"
 #include "command/ops.h"

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/util.h"
+#include "command/carrier.h"
 
 #include <stdio.h>
 

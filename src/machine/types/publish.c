@@ -12,6 +12,8 @@
 #include "types/types.h"
 
 #include "base/util.h"
+#include "command/hidden.h"
+#include "command/subscription.h"
 
 #include <stdlib.h>
 

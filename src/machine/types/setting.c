@@ -5,6 +5,7 @@
  * level is the setting "level", written as decimal digits, and only ever rises. */
 #include "base/util.h"
 #include "command/args.h"
+#include "command/hidden.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/types.h"

@@ -13,6 +13,7 @@
 #include "types/types.h"
 
 #include "base/util.h"
+#include "command/carrier.h"
 
 #define ALLOWED (HF_NEST_IN | HF_NEST_WRAPPERS)
 

@@ -4,6 +4,7 @@
 #define HF_TYPES_TYPES_H
 
 #include "command/command.h"
+#include "command/subscription.h"
 
 extern const struct hf_command hf_commands_key[];
 extern const struct hf_command hf_commands_database[];

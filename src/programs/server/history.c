@@ -2,6 +2,8 @@
 #include "server/history.h"
 
 #include "base/mem.h"
+#include "command/metrics.h"
+#include "command/status.h"
 
 #include <string.h>
 

@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/status.h"
 
 struct hf_history; /* opaque */
 

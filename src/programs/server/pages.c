@@ -4,6 +4,7 @@
 #include "audit/audit.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/status.h"
 #include "local/route.h"
 #include "server/memory.h"
 #include "uv/uv_env.h"

@@ -5,6 +5,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/status.h"
 #include "http/admin.h"
 
 struct hf_pages;

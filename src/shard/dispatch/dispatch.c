@@ -10,6 +10,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/metrics.h"
+#include "command/status.h"
 #include "dispatch/internal.h"
 
 #include <inttypes.h>

@@ -22,6 +22,8 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/operation.h"
+#include "command/status.h"
 #include "consensus/consensus.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"

@@ -14,6 +14,8 @@
 #ifndef HF_DISPATCH_INTERNAL_H
 #define HF_DISPATCH_INTERNAL_H
 
+#include "command/metrics.h"
+#include "command/status.h"
 #include "dispatch/dispatch.h"
 #include "trace/trace.h"
 

@@ -5,6 +5,7 @@
  * A node of a release before this one calls the word unknown, and is told apart by that. Both nodes look at the user's
  * rights; one that has not applied what the client's node has leaves it at what that one said. */
 #include "base/mem.h"
+#include "command/carrier.h"
 #include "dispatch/internal.h"
 
 #include <inttypes.h>

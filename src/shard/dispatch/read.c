@@ -30,6 +30,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/status.h"
 #include "dispatch/internal.h"
 
 /* How long a question for a read index may take before it is asked again. */

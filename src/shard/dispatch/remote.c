@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
 #include "dispatch/internal.h"
 
 /* Bytes of other nodes' commands held here at most; beyond it they are answered with OVERLOADED. The window of

@@ -14,6 +14,7 @@
 #include "dispatch/internal.h"
 
 #include "base/util.h"
+#include "command/carrier.h"
 
 #include <string.h>
 

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/operation.h"
 #include "dispatch/internal.h"
 
 #include <inttypes.h>

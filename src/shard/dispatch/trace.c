@@ -1,6 +1,8 @@
 /* trace.c: the parts of sampled commands that dispatch sees, and the way of their traces to the leader. See
  * trace/trace.h. */
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/metrics.h"
 #include "dispatch/internal.h"
 
 void hf_dispatch_trace_stage(struct hf_dispatch_req *req, enum hf_trace_stage stage)

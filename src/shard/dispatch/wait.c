@@ -29,7 +29,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/carrier.h"
 #include "command/feed.h"
+#include "command/metrics.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
 

@@ -4,6 +4,7 @@
  * what that says on its way there may be a password long given up. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/hidden.h"
 #include "operate/internal.h"
 
 #include <stdio.h>

@@ -14,6 +14,7 @@
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/operation.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>

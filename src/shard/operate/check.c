@@ -1,4 +1,5 @@
 /* check.c: HF.CHECK, which starts a check of this node's data and reports its progress (integrity/scrub.h). */
+#include "command/operation.h"
 #include "operate/internal.h"
 
 static void put_number(struct hf_reply *out, const char *name, int64_t n)

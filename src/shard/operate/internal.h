@@ -11,6 +11,7 @@
 #ifndef HF_OPERATE_INTERNAL_H
 #define HF_OPERATE_INTERNAL_H
 
+#include "command/operation.h"
 #include "operate/operate.h"
 
 /* Settings of the configuration have this before their name in the state. */

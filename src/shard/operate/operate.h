@@ -13,6 +13,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "command/command.h"
+#include "command/operation.h"
 #include "consensus/consensus.h"
 #include "dispatch/dispatch.h"
 #include "integrity/scrub.h"

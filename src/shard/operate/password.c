@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/hidden.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,6 +13,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/hidden.h"
+#include "command/operation.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>

@@ -8,6 +8,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/hidden.h"
+#include "command/operation.h"
 
 #include <string.h>
 

@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "resp/resp.h"
 
 #include <inttypes.h>
 

@@ -12,6 +12,8 @@
 #include "base/crashpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/hidden.h"
+#include "command/operation.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,6 +4,7 @@
 #define HF_REPLICA_COMPACTION_H
 
 #include "apply/rewrite.h"
+#include "command/operation.h"
 #include "dispatch/dispatch.h"
 #include "integrity/scrub.h"
 #include "replica/space.h"

@@ -6,6 +6,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/operation.h"
+#include "command/status.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
 #include "replica/compaction.h"

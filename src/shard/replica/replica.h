@@ -8,6 +8,7 @@
 #include "apply/rewrite.h"
 #include "base/env.h"
 #include "base/stats.h"
+#include "command/status.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"
 #include "dispatch/dispatch.h"
@@ -16,6 +17,7 @@
 #include "operate/operate.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"
+#include "resp/resp.h"
 
 struct hf_replica;
 

@@ -6,6 +6,7 @@
 #include "local/local.h"
 
 #include "base/mem.h"
+#include "command/subscription.h"
 
 #include <check.h>
 #include <stdio.h>

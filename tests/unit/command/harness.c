@@ -6,6 +6,9 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/local_ops.h"
+#include "command/operation.h"
+#include "command/status.h"
 
 #include <check.h>
 #include <ctype.h>

@@ -4,6 +4,9 @@
 #define HF_TESTS_COMMAND_HARNESS_H
 
 #include "command/command.h"
+#include "command/local_ops.h"
+#include "command/operation.h"
+#include "command/status.h"
 #include "entry/entry.h"
 
 #define HARNESS_CLIENTS 3

@@ -2,6 +2,7 @@
 #include "harness.h"
 
 #include "base/mem.h"
+#include "command/client.h"
 
 static struct harness_words *list_of(void *data, enum hf_subscription kind)
 {

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/hidden.h"
 
 #include <check.h>
 #include <inttypes.h>

@@ -3,6 +3,7 @@
 #include "local/local.h"
 #include "suites.h"
 
+#include "command/client.h"
 #include "harness.h"
 
 static int unwrap(const char *const *words, uint32_t n, enum hf_read_level *level, uint64_t *bound_ms,

@@ -3,6 +3,8 @@
 #include "suites.h"
 
 #include "base/mem.h"
+#include "command/metrics.h"
+#include "command/status.h"
 #include "harness.h"
 
 #include <stdio.h>

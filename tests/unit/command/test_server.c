@@ -2,6 +2,8 @@
 #include "suites.h"
 
 #include "base/mem.h"
+#include "command/client.h"
+#include "command/metrics.h"
 #include "harness.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "suites.h"
 
 #include "command/doc.h"
+#include "command/hidden.h"
 #include "command/ops.h"
 #include "harness.h"
 #include "payload.h"

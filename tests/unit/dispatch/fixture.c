@@ -4,6 +4,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/operation.h"
+#include "command/status.h"
+#include "resp/resp.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,6 +6,8 @@
 #include "doubles.h"
 
 #include "command/command.h"
+#include "command/operation.h"
+#include "command/status.h"
 #include "dispatch/dispatch.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"

@@ -1,4 +1,5 @@
 /* test_operate.c: operators' requests in a lane: their place among other commands, who answers them and when. */
+#include "command/operation.h"
 #include "fixture.h"
 
 /* What was asked for, in order; the test answers, or the op itself at once. */

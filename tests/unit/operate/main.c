@@ -6,6 +6,7 @@
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "command/operation.h"
 #include "operate/operate.h"
 
 #include <check.h>

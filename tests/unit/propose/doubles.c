@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "resp/reply.h"
+#include "value/reply.h"
 
 #include <stdio.h>
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "proxy/proxy.h"
+#include "resp/resp.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/status.h"
 #include "redis/internal.h"
 
 #include <check.h>

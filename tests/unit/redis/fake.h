@@ -4,6 +4,8 @@
 #ifndef HF_TEST_NET_FAKE_H
 #define HF_TEST_NET_FAKE_H
 
+#include "command/local_ops.h"
+#include "command/status.h"
 #include "redis/net.h"
 
 struct fake;

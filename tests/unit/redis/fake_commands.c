@@ -3,6 +3,10 @@
 #include "local/client.h"
 
 #include "base/util.h"
+#include "command/carrier.h"
+#include "command/hidden.h"
+#include "command/local_ops.h"
+#include "command/metrics.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,6 +2,7 @@
 #include "acl/rights.h"
 
 #include "base/assert.h"
+#include "command/client.h"
 #include "local/client.h"
 
 #include <string.h>

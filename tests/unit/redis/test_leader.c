@@ -1,6 +1,7 @@
 /* test_leader.c: clients of the cluster port are sent to the leader, and those of Sentinel told of a new one. */
 #include "test_leader.h"
 
+#include "command/subscription.h"
 #include "fake.h"
 #include "redis/internal.h"
 

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/metrics.h"
 
 #include <check.h>
 #include <inttypes.h>

@@ -13,8 +13,8 @@
  *   ROW                                        two values
  *   ATTRIBUTE                                  u32 n, then 2n values, then the value that it is about
  * The same inputs give the same bytes on every node. */
-#ifndef HF_RESP_REPLY_H
-#define HF_RESP_REPLY_H
+#ifndef HF_VALUE_REPLY_H
+#define HF_VALUE_REPLY_H
 
 #include "base/buf.h"
 

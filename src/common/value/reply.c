@@ -1,6 +1,6 @@
 /* reply.c: building and checking flat reply values (the format is in reply.h). Command handlers write them, net
  * encodes them (encode.c), proxies carry them between nodes as they are. */
-#include "resp/reply.h"
+#include "value/reply.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
