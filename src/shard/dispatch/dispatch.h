@@ -71,17 +71,30 @@ void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing);
 void hf_dispatcher_on_gap(struct hf_dispatcher *d);
 /* state.on_feed, from the wiring. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
-/* Who else wants the feed (command/feed.h); and what of it, as hf_feed_wants. */
+/* Runs a LOCAL command that HF.NODE has requested. The user's permissions have been checked. */
+typedef void hf_local_handler(void *data, const struct hf_command *command, const struct hf_args *args,
+                              struct hf_slice user, struct hf_reply *out);
+/* With NULL, such commands fail. */
+void hf_dispatcher_set_local_handler(struct hf_dispatcher *d, hf_local_handler *handler, void *data);
+
+/* A consumer of the feed (command/feed.h). Every listener receives the records that any listener wants, so it must
+ * ignore the others. Listeners are called in the order in which they were added. */
 struct hf_feed_listener {
     void *data;
     void (*on_feed)(void *data, struct hf_slice records);
-    void (*on_told)(void *data, uint64_t node, struct hf_slice bytes); /* by the listener of another node */
-    /* HF.NODE has asked for this LOCAL command, of a user who may run it. */
-    void (*on_asked)(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
-                     struct hf_reply *out);
+    void (*on_told)(void *data, uint64_t node, struct hf_slice bytes); /* from hf_dispatcher_tell; may be NULL */
+    hf_local_handler *on_asked;                                        /* for hf_dispatcher_listen only */
+    /* private */
+    unsigned wants;
+    struct hf_feed_listener *next;
 };
+/* The listener is borrowed until it is removed. Neither function may be called from a listener's callback. */
+void hf_dispatcher_add_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener);
+void hf_dispatcher_remove_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener);
+/* Sets the listener's hf_feed_wants, initially none. Returns the log index after which the feed includes them. */
+uint64_t hf_dispatcher_set_wants(struct hf_dispatcher *d, struct hf_feed_listener *listener, unsigned wants);
+/* Deprecated: the same for a single listener, which is copied. */
 void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener);
-/* Returns the index behind which the feed has all of that. */
 uint64_t hf_dispatcher_want_feed(struct hf_dispatcher *d, unsigned wants);
 /* To the listener of another node; false: not now. It may get lost when the connection breaks. */
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes);

@@ -177,7 +177,9 @@ struct hf_dispatcher {
         struct hf_timer timer;
     } lines;
     struct hf_feed_listener listener;
-    unsigned listener_wants;
+    struct hf_feed_listener *listeners;
+    hf_local_handler *local_handler;
+    void *local_data;
     uint64_t session, last_seq; /* under which this node's clients are given what they wait for */
     struct hf_buf known;        /* numbers whose answers have come; the leader is told */
     int64_t n_waiting;          /* in line here */
@@ -262,7 +264,11 @@ void hf_dispatch_write_after_all(struct hf_dispatch_req *req);
 /* The same read once more, on this node's state. */
 void hf_dispatch_read_again(struct hf_dispatch_req *req);
 
+/* feed.c */
+void hf_dispatch_update_wants(struct hf_dispatcher *d);
+
 /* wait.c */
+void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 void hf_dispatch_waits_init(struct hf_dispatcher *d, uint64_t seed);
 void hf_dispatch_waits_stop(struct hf_dispatcher *d);
 void hf_dispatch_waits_free(struct hf_dispatcher *d);

@@ -114,11 +114,17 @@ static enum hf_wait send_ask(struct hf_dispatcher *d, struct hf_lane *lane, stru
     return WAIT_NOTHING;
 }
 
+void hf_dispatcher_set_local_handler(struct hf_dispatcher *d, hf_local_handler *handler, void *data)
+{
+    d->local_handler = handler;
+    d->local_data = data;
+}
+
 static void run_local(struct hf_dispatcher *d, const struct hf_command *command, const struct hf_args *args,
                       struct hf_slice user, struct hf_reply *reply)
 {
-    if (d->listener.on_asked != NULL)
-        d->listener.on_asked(d->listener.data, command, args, user, reply);
+    if (d->local_handler != NULL)
+        d->local_handler(d->local_data, command, args, user, reply);
     else
         hf_reply_error(reply, "ERR this node does not serve clients yet");
 }

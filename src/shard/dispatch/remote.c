@@ -138,8 +138,9 @@ static void take_command(void *state, uint64_t sequence, uint64_t term, const st
     if (hf_slice_is(args->at[0], HF_COMMAND_LEAVE) || (hf_slice_is(args->at[0], HF_COMMAND_TELL) && args->n == 2)) {
         if (args->n == 1)
             hf_dispatch_leave(lane);
-        else if (d->listener.on_told)
-            d->listener.on_told(d->listener.data, hf_proxy_remote_node(lane->remote), args->at[1]);
+        for (const struct hf_feed_listener *l = d->listeners; l && args->n == 2; l = l->next)
+            if (l->on_told)
+                l->on_told(l->data, hf_proxy_remote_node(lane->remote), args->at[1]);
         hf_reply_ok(&error);
         hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
         hf_reply_free(&error);

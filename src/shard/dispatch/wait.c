@@ -194,12 +194,6 @@ static void join_line(struct spot *spot)
     *(spot->behind ? &spot->behind->before : &line->last) = spot;
 }
 
-static void want_feed(struct hf_dispatcher *d)
-{
-    if (!d->is_stopped) /* the state may be gone then */
-        hf_state_want_feed(d->state, d->listener_wants | (d->waiters != NULL ? HF_FEED_READY : 0));
-}
-
 static void join_lines(struct hf_waiter *w)
 {
     struct hf_dispatcher *d = w->d;
@@ -231,7 +225,7 @@ static void join_lines(struct hf_waiter *w)
         w->behind->before = w;
     hf_gauge_set(d->waiting_gauge, ++d->n_waiting);
     if (d->n_waiting == 1)
-        want_feed(d);
+        hf_dispatch_update_wants(d);
 }
 
 static void leave_lines(struct hf_waiter *w)
@@ -261,7 +255,7 @@ static void leave_lines(struct hf_waiter *w)
     w->before = w->behind = NULL;
     hf_gauge_set(d->waiting_gauge, --d->n_waiting);
     if (d->waiters == NULL)
-        want_feed(d);
+        hf_dispatch_update_wants(d);
 }
 
 /* ---- calling ------------------------------------------------------------------------------------- */
@@ -413,7 +407,7 @@ static void call_all(struct hf_dispatcher *d, bool is_everywhere, unsigned datab
         }
 }
 
-void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records)
+void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
 {
     struct hf_reader in = hf_reader(records);
     struct hf_feed_record r;
@@ -433,29 +427,6 @@ void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records)
         if (line)
             call_line((struct line *)line, r.change.items, &r.change);
     }
-    if (d->listener.on_feed)
-        d->listener.on_feed(d->listener.data, records);
-}
-
-void hf_dispatcher_on_gap(struct hf_dispatcher *d)
-{
-    struct hf_feed feed = {.index = d->delivered_index};
-
-    hf_feed_gap(&feed);
-    hf_dispatcher_on_feed(d, hf_buf_slice(&feed.records));
-    hf_buf_free(&feed.records);
-}
-
-void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener)
-{
-    d->listener = *listener;
-}
-
-uint64_t hf_dispatcher_want_feed(struct hf_dispatcher *d, unsigned wants)
-{
-    d->listener_wants = wants;
-    want_feed(d);
-    return hf_state_queued_index(d->state);
 }
 
 /* ---- what was taken ------------------------------------------------------------------------------ */
