@@ -1,8 +1,8 @@
 """Clients that keep what they read (CLIENT TRACKING)."""
 from defects import defect
 
-TRACKING = "src/front/redis/tracking.c"
-TRACKED = "src/front/redis/tracked.c"
+TRACKING = "src/front/notify/tracking.c"
+TRACKED = "src/front/notify/tracked.c"
 
 defect("outdated-before-the-answer", "R46", "a change that was told before the answer to a read is not told again",
        (TRACKING, "bool is_old = index < net->tracking.complete_after || ",
@@ -18,8 +18,8 @@ defect("newest-answer-counts", "R46", "of two answers that a client keeps, chang
        case="test_net test_the_answer_may_be_ahead_of_the_feed")
 
 defect("transaction-reads-last", "R46", "what EXEC reads is taken for the state behind its entry",
-       (TRACKING, "    if ((slot->req.command->flags & HF_CMD_WRITE) && index != 0)",
-        "    if ((slot->req.command->flags & HF_CMD_WRITE) && index != 0 && !$transaction-reads-last)"),
+       (TRACKING, "    if ((request->req.command->flags & HF_CMD_WRITE) && index != 0)",
+        "    if ((request->req.command->flags & HF_CMD_WRITE) && index != 0 && !$transaction-reads-last)"),
        case="test_net test_a_transaction_may_have_read_before_a_change_of_its_entry")
 
 defect("copies-outdate-nothing", "R46", "clients hear nothing of the changes that a copy of the state replaces",

@@ -4,8 +4,8 @@ from defects import defect
 GROUP = "src/machine/stream/group.c"
 READ = "src/machine/stream/read.c"
 PENDING = "src/machine/stream/pending.c"
-LISTEN = "src/front/redis/subscribe.c"
-WATCH = "src/front/redis/watch.c"
+LISTEN = "src/front/notify/subscribe.c"
+WATCH = "src/front/notify/watch.c"
 
 # ---- consumer groups -----------------------------------------------------------------------------------------
 
@@ -73,6 +73,6 @@ defect("watch-splits-an-entry", "I2", "the changes of one entry come as several 
        case="test_net test_an_entry_is_one_message_for_each_watch")
 
 defect("watch-hides-what-it-forgot", "I2", "a watch goes on behind changes that its node has forgotten",
-       ("src/front/redis/history.c", "    hf_net_history_free(h);\n    h->after = index;",
-        "    hf_net_history_free(h);\n    if (!$watch-hides-what-it-forgot)\n        h->after = index;"),
+       ("src/front/notify/backlog.c", "    hf_net_backlog_free(h);\n    h->after = index;",
+        "    hf_net_backlog_free(h);\n    if (!$watch-hides-what-it-forgot)\n        h->after = index;"),
        case="test_net test_what_history_no_longer_has_is_an_error")

@@ -62,6 +62,7 @@ LAYERS = {
     "front": {
         "local": "script types command store resp entry",
         "redis": "acl audit resp command local dispatch",
+        "notify": "acl resp command local dispatch redis",
         "http": "",
         "ui": "http command resp uv",
     },
@@ -98,7 +99,7 @@ PUBLIC = {
     "replica": "space",
 
     "local": "client route",
-    "redis": "net",
+    "redis": "internal net report tracking",
     "http": "admin",
 
     "config": "keep",
@@ -115,7 +116,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "store",
-    "xxhash.h": "storage snapshot types stream coord redis data",
+    "xxhash.h": "storage snapshot types stream coord redis notify data",
     "zstd.h": "data",
     "microhttpd.h": "http",
     "jansson.h": "ui trace",

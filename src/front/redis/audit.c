@@ -151,16 +151,16 @@ void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const
     hf_audit_write(&e);
 }
 
-void hf_net_audit_slot(const struct hf_net_slot *slot, struct hf_slice answer)
+void hf_net_audit_request(const struct hf_net_request *request, struct hf_slice answer)
 {
-    const struct hf_dispatch_req *req = &slot->req;
+    const struct hf_dispatch_req *req = &request->req;
     const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
     struct hf_args words;
 
-    if (slot->txn != NULL) {
-        hf_net_multi_audit(slot, answer);
+    if (request->txn != NULL) {
+        hf_net_multi_audit(request, answer);
     } else if (hf_net_is_audited(command)) {
-        words = hf_net_slot_words(slot);
-        hf_net_audit(slot->conn, command, &words, answer, req->entry, req->term);
+        words = hf_net_request_words(request);
+        hf_net_audit(request->conn, command, &words, answer, req->entry, req->term);
     }
 }

@@ -211,7 +211,7 @@ static void run_local(struct hf_net_conn *c, const struct hf_command *command)
      * CLIENT REPLY SKIP, which counts anew. Pushes, such as those of SUBSCRIBE, are never dropped. */
     if (before == c->client.reply_mode && reply.buf.len != 0)
         is_muted = take_mute(&c->client) && hf_reply_first_tag(hf_buf_slice(&reply.buf)) != HF_REPLY_PUSH;
-    hf_net_slot_answer(c, &reply, c->client.protocol, is_muted);
+    hf_net_request_answer(c, &reply, c->client.protocol, is_muted);
     hf_reply_free(&reply);
 }
 
@@ -227,19 +227,19 @@ struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c)
 static void submit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                    enum hf_read_level level, uint64_t bound_ms)
 {
-    struct hf_net_slot *slot = hf_net_slot_copy(c, command, args);
+    struct hf_net_request *request = hf_net_request_copy(c, command, args);
 
     hf_net_hot_note(c->net, c->client.database, command, args);
-    slot->req.level = hf_net_multi_level(c, level);
-    slot->req.bound_ms = bound_ms;
+    request->req.level = hf_net_multi_level(c, level);
+    request->req.bound_ms = bound_ms;
     if (c->tracker != NULL)
-        hf_net_tracking_note(c, slot, command, args);
-    hf_net_slot_submit(c, slot, take_mute(&c->client));
+        hf_net_tracking_note(c, request, command, args);
+    hf_net_request_submit(c, request, take_mute(&c->client));
 }
 
 static void answer(struct hf_net_conn *c, struct hf_reply *reply)
 {
-    hf_net_slot_answer(c, reply, c->client.protocol, take_mute(&c->client));
+    hf_net_request_answer(c, reply, c->client.protocol, take_mute(&c->client));
     hf_reply_free(reply);
 }
 
@@ -291,7 +291,7 @@ static void run_special(struct hf_net_conn *c, const struct hf_command *command)
     bool is_muted = take_mute(&c->client);
 
     if (!hf_net_multi_run(c, command, &c->parser.args, is_muted, &reply))
-        hf_net_slot_answer(c, &reply, c->client.protocol, is_muted);
+        hf_net_request_answer(c, &reply, c->client.protocol, is_muted);
     hf_reply_free(&reply);
 }
 
@@ -674,7 +674,7 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     if (c->tracker != NULL)
         hf_net_own_release(c->tracker, HF_NET_DEFERRED_MS);
     if (!c->is_over_limit) {
-        hf_net_slots_encode(c, false);
+        hf_net_requests_encode(c, false);
         write_output(c);
         c->is_over_limit = hf_net_conn_unread(c) > hf_net_conn_output_max(c);
     }
@@ -789,7 +789,7 @@ static void leave(struct hf_net_conn *c)
     hf_net_unsubscribe_all(c);
     hf_net_reports_leave(c);
     hf_net_tracking_leave(c);
-    hf_net_slots_drop(c);
+    hf_net_requests_drop(c);
     hf_net_taken_end(c, true);
     hf_net_multi_forget(c);
     if (c->prev != NULL)
@@ -812,7 +812,7 @@ void hf_net_conn_close(struct hf_net_conn *c, bool flush)
     if (c->is_closing)
         return;
     if (flush) {
-        hf_net_slots_encode(c, true);
+        hf_net_requests_encode(c, true);
         write_output(c);
     }
     leave(c);

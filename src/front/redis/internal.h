@@ -2,7 +2,7 @@
  *
  * net.c   the listener, limits on the number of clients, the once-a-second look round, what LOCAL commands may ask
  * conn.c  one connection: input to commands, back-pressure, output, the end
- * slot.c  one command in flight: its memory, and the order of the answers
+ * request.c  one command in flight: its memory, and the order of the answers
  * slowlog.c the commands that took long
  * hot.c     the keys that clients use most
  * refused.c what was refused to users
@@ -14,7 +14,7 @@
  * taken.c   what was taken away for a client that may not get it
  * tracking.c, tracking_own.c, tracked.c, broadcast.c  clients that keep answers (tracking.h)
  * watch.c   who watches which keys, and messages about their changes
- * history.c the changes of late
+ * notify/backlog.c the changes of late
  * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
  * leaderless.c closes the connections that need a leader when this node has none
  * oversize.c logs refusals for size
@@ -71,13 +71,13 @@
 #define HF_NET_WATCH_KEYS_MAX  4096u
 #define HF_NET_WATCH_BYTES_MAX (4u << 20)
 
-/* Freed slots kept for reuse, all of one size: room for the words of most commands. One that needs more gets a block
+/* Freed requests kept for reuse, all of one size: room for the words of most commands. One that needs more gets a block
  * of its own. */
-#define HF_NET_SLOT_BYTES (sizeof(struct hf_net_slot) + 256)
+#define HF_NET_REQUEST_BYTES (sizeof(struct hf_net_request) + 256)
 #ifdef __SANITIZE_ADDRESS__
-#define HF_NET_FREE_SLOTS_MAX 0u /* let the sanitizer see each life of a slot */
+#define HF_NET_FREE_REQUESTS_MAX 0u /* let the sanitizer see each life of a request */
 #else
-#define HF_NET_FREE_SLOTS_MAX 4096u
+#define HF_NET_FREE_REQUESTS_MAX 4096u
 #endif
 
 /* Input and output buffers kept for reuse. */
@@ -143,9 +143,9 @@ struct hf_net_node {
     bool lacks_all;
 };
 
-/* history.c */
+/* notify/backlog.c */
 struct hf_net_block;
-struct hf_net_history {
+struct hf_net_backlog {
     struct hf_net_block *first, *last;
     size_t bytes, bytes_max;
     uint64_t after;   /* index behind which it has everything */
@@ -157,10 +157,10 @@ struct hf_net_txn;
 
 /* One command whose answer has not been written yet, in the order of the requests. Followed in the same block by the
  * words of the command and, unless they are kept elsewhere, their bytes. */
-struct hf_net_slot {
+struct hf_net_request {
     struct hf_dispatch_req req; /* first: the lane takes the block over when the client goes */
     struct hf_net_conn *conn;
-    struct hf_net_slot *next;
+    struct hf_net_request *next;
     struct hf_net_txn *txn;         /* EXEC: owns the bytes of the words. NULL for all others */
     uint8_t *input;                 /* a large command: the input that has its words, owned. NULL for all others */
     size_t bytes, input_bytes;      /* of the block, and of that input */
@@ -186,8 +186,8 @@ struct hf_net_conn {
     struct hf_buf in;    /* received, not consumed; empty (and no memory) most of the time */
     struct hf_buf out;   /* to be written in this turn */
     bool is_input_given; /* the command that was just run has made the memory of `in` its own */
-    struct hf_net_slot *head, *tail;
-    uint32_t in_flight;             /* slots given to the lane and not answered */
+    struct hf_net_request *head, *tail;
+    uint32_t in_flight;             /* requests given to the lane and not answered */
     size_t in_flight_bytes;         /* their blocks */
     uint64_t answer_bytes;          /* expected size of an answer, from the recent ones */
     size_t held_bytes;              /* answers that are not encoded, and their blocks */
@@ -258,8 +258,8 @@ struct hf_net {
     uint64_t next_id;
     bool has_node_id; /* next_id begins with it */
     uint64_t commands_at_tick;
-    struct hf_net_slot *free_slots;
-    uint32_t n_free_slots;
+    struct hf_net_request *free_requests;
+    uint32_t n_free_requests;
     struct hf_buf spare[HF_NET_SPARE_BUFS];
     uint32_t n_spare;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
@@ -289,7 +289,7 @@ struct hf_net {
         /* Topics that these have, by kind; NULL where they are not counted. */
         struct hf_gauge *heard[HF_SUBSCRIPTION_KINDS];
     } topics;
-    struct hf_net_history history;
+    struct hf_net_backlog backlog;
     struct {
         struct hf_net_length {
             uint32_t len, n_topics;
@@ -297,7 +297,7 @@ struct hf_net {
         uint32_t n_lengths;
         uint32_t n_topics;
         struct hf_net_topic *changed; /* by the entry of `index` */
-        struct hf_buf changes;        /* of it, as in history.c */
+        struct hf_buf changes;        /* of it, as in notify/backlog.c */
         size_t last_change;           /* where the last one begins */
         uint64_t index;
     } watch;
@@ -430,8 +430,8 @@ void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
 void hf_net_tell_events(struct hf_net *net, const struct hf_feed_record *r);
 
 /* taken.c */
-/* The answer of a slot with req.taken is written. */
-void hf_net_taken_note(struct hf_net_slot *slot);
+/* The answer of a request with req.taken is written. */
+void hf_net_taken_note(struct hf_net_request *request);
 /* Whether the client has it by now. */
 void hf_net_taken_look(struct hf_net_conn *c);
 /* Nothing more will be known. */
@@ -439,7 +439,7 @@ void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived);
 
 /* watch.c */
 /* An answer to HF.WATCH has come, and is not on its way yet. NULL: it is an error, or becomes one. */
-struct hf_net_subscription *hf_net_watch_open(struct hf_net_slot *slot);
+struct hf_net_subscription *hf_net_watch_open(struct hf_net_request *request);
 /* Behind the answer: what happened since the index that it names. */
 void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s);
 /* From the feed; flush when there is nothing more of it. */
@@ -450,15 +450,15 @@ void hf_net_watch_topic_freed(struct hf_net *net, const struct hf_net_topic *t);
 /* Once a second: clients whose keys have not changed for long learn that they can go on from a later index. */
 void hf_net_watch_tick(struct hf_net *net);
 
-/* history.c */
+/* notify/backlog.c */
 /* Begin anew: it has everything behind this index. */
-void hf_net_history_restart(struct hf_net_history *h, uint64_t index);
-void hf_net_history_free(struct hf_net_history *h);
-void hf_net_history_add(struct hf_net_history *h, uint64_t index, struct hf_slice changes);
-void hf_net_history_visit(const struct hf_net_history *h, uint64_t after,
+void hf_net_backlog_restart(struct hf_net_backlog *h, uint64_t index);
+void hf_net_backlog_free(struct hf_net_backlog *h);
+void hf_net_backlog_add(struct hf_net_backlog *h, uint64_t index, struct hf_slice changes);
+void hf_net_backlog_visit(const struct hf_net_backlog *h, uint64_t after,
                           void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
 /* An index with about half of it behind. */
-uint64_t hf_net_history_middle(const struct hf_net_history *h);
+uint64_t hf_net_backlog_middle(const struct hf_net_backlog *h);
 
 /* slowlog.c */
 /* Its settings may have changed. */
@@ -490,38 +490,39 @@ static inline bool hf_net_is_audited(const struct hf_command *command)
  */
 void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                   struct hf_slice answer, uint64_t index, uint64_t term);
-/* The same for what a slot holds, a transaction too. An empty answer: the client went before there was one. */
-void hf_net_audit_slot(const struct hf_net_slot *slot, struct hf_slice answer);
+/* The same for what a request holds, a transaction too. An empty answer: the client went before there was one. */
+void hf_net_audit_request(const struct hf_net_request *request, struct hf_slice answer);
 
-/* slot.c */
-/* A slot for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
-struct hf_net_slot *hf_net_slot_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
-                                    size_t n_bytes);
-/* A slot with a copy of these words, for the database that the client has selected: behind its number, if it has one
- * (hf_net_slot_words). Large words that lie in c->in stay there, and the slot owns that memory (c->is_input_given). */
-struct hf_net_slot *hf_net_slot_copy(struct hf_net_conn *c, const struct hf_command *command,
-                                     const struct hf_args *args);
-struct hf_args hf_net_slot_words(const struct hf_net_slot *slot);
+/* request.c */
+/* A request for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
+struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
+                                          size_t n_bytes);
+/* A request with a copy of these words, for the database that the client has selected: behind its number, if it has one
+ * (hf_net_request_words). Large words that lie in c->in stay there, and the request owns that memory
+ * (c->is_input_given). */
+struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
+                                           const struct hf_args *args);
+struct hf_args hf_net_request_words(const struct hf_net_request *request);
 /* The number of a database as a word. */
 struct hf_slice hf_net_database_word(unsigned database);
 /* With whose rights this command is to run, if that must stand in the log: of scripts, and what may hold some. */
 struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command);
 /* Give the command to the lane; its answer will come in turn. */
-void hf_net_slot_submit(struct hf_net_conn *c, struct hf_net_slot *slot, bool is_muted);
+void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request, bool is_muted);
 /* An answer that is there already: written now if nothing is before it, else kept for its turn. Moves `reply`. */
-void hf_net_slot_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted);
+void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted);
 /* A message that answers nothing, at once or behind the answers that are there. Copied. */
-void hf_net_slot_push(struct hf_net_conn *c, struct hf_slice flat);
+void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
 /* Reports whether the first answer can be sent. */
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
     return c->head != NULL && c->head->is_done && c->head->awaited_change <= c->net->reports.confirmed;
 }
 /* Encode what is the client's turn to get, as far as it takes it; is_all: as far as it is there. */
-void hf_net_slots_encode(struct hf_net_conn *c, bool is_all);
-/* Drop all slots; what is in flight stays with the lane, which is closed. */
-void hf_net_slots_drop(struct hf_net_conn *c);
-void hf_net_slots_free_spare(struct hf_net *net);
+void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
+/* Drop all requests; what is in flight stays with the lane, which is closed. */
+void hf_net_requests_drop(struct hf_net_conn *c);
+void hf_net_requests_free_spare(struct hf_net *net);
 
 /* Under which number this client writes, 0 = nobody asks whose changes they are. */
 static inline uint64_t hf_net_origin(const struct hf_net_conn *c)
@@ -539,7 +540,7 @@ bool hf_net_needs_login(const struct hf_net *net);
 /* The error for a command that this node does not know enough to admit; NULL = none. */
 const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
 /* The reply to a request of the connection's own (is_own). */
-void hf_net_login_answered(const struct hf_net_slot *slot);
+void hf_net_login_answered(const struct hf_net_request *request);
 /* hf_net_admit: the connection of `default` begins anew. */
 void hf_net_login_again(struct hf_net_conn *c);
 bool hf_net_login(struct hf_net *net, struct hf_client *client, struct hf_slice name, struct hf_slice password);
@@ -568,11 +569,11 @@ bool hf_net_multi_run(struct hf_net_conn *c, const struct hf_command *command, c
 /* The level of a read that was asked for at this level: what is read after WATCH must be no older than what WATCH saw.
  */
 enum hf_read_level hf_net_multi_level(const struct hf_net_conn *c, enum hf_read_level level);
-/* The answer to a slot of WATCH or EXEC came: make the client's answer of it. EXEC runs the LOCAL commands of the
- * transaction, one of which may close the connection, and with that the slot: then false. */
-bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_slot *slot);
-/* For the audit log: the commands of EXEC's slot, each with its part of the answer. */
-void hf_net_multi_audit(const struct hf_net_slot *slot, struct hf_slice answer);
+/* The answer to a request of WATCH or EXEC came: make the client's answer of it. EXEC runs the LOCAL commands of the
+ * transaction, one of which may close the connection, and with that the request: then false. */
+bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_request *request);
+/* For the audit log: the commands of EXEC's request, each with its part of the answer. */
+void hf_net_multi_audit(const struct hf_net_request *request, struct hf_slice answer);
 /* Forget the transaction and the watched keys. */
 void hf_net_multi_forget(struct hf_net_conn *c);
 void hf_net_txn_free(struct hf_net_txn *txn);

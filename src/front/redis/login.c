@@ -226,30 +226,30 @@ static bool depends_on_news(struct hf_net_conn *c, const struct hf_command *comm
 static void ask_leader(struct hf_net_conn *c)
 {
     static const char *const words[] = {HF_COMMAND_READ_SETTING, HF_PASSWORDS_CHANGED};
-    struct hf_net_slot *slot = hf_net_slot_new(c, hf_command_internal(hf_slice_str(words[0])), 2, 0);
+    struct hf_net_request *request = hf_net_request_new(c, hf_command_internal(hf_slice_str(words[0])), 2, 0);
 
     c->has_asked = true;
-    slot->is_own = true;
-    slot->req.user = NULL;
+    request->is_own = true;
+    request->req.user = NULL;
     for (uint32_t i = 0; i < 2; i++)
-        slot->req.args.at[i] = hf_slice_str(words[i]);
-    hf_net_slot_submit(c, slot, true);
+        request->req.args.at[i] = hf_slice_str(words[i]);
+    hf_net_request_submit(c, request, true);
 }
 
-void hf_net_login_answered(const struct hf_net_slot *slot)
+void hf_net_login_answered(const struct hf_net_request *request)
 {
-    struct hf_reader in = hf_reader(hf_buf_slice(&slot->req.reply.buf));
-    struct hf_net *net = slot->conn->net;
+    struct hf_reader in = hf_reader(hf_buf_slice(&request->req.reply.buf));
+    struct hf_net *net = request->conn->net;
     int64_t index;
 
-    if (strcmp(slot->req.command->name, HF_COMMAND_READ_SETTING) != 0 || hf_read_u8(&in) != HF_REPLY_ARRAY)
+    if (strcmp(request->req.command->name, HF_COMMAND_READ_SETTING) != 0 || hf_read_u8(&in) != HF_REPLY_ARRAY)
         return;
     (void)hf_read_u32(&in); /* two values: the index of the read, and the setting */
     (void)hf_read_u8(&in);
     net->news_index = hf_read_u64(&in);
-    if (slot->conn->news_index == 0) {
-        slot->conn->news_index = net->news_index;
-        slot->conn->news_deadline_ms = net->env->boot_ms(net->env) + NEWS_WAIT_MS;
+    if (request->conn->news_index == 0) {
+        request->conn->news_index = net->news_index;
+        request->conn->news_deadline_ms = net->env->boot_ms(net->env) + NEWS_WAIT_MS;
     }
     if (hf_read_u8(&in) == HF_REPLY_BULK && hf_parse_int64(hf_read_slice(&in), &index) &&
         (uint64_t)index > net->revocation_index)

@@ -1,6 +1,6 @@
 /* multi.c: what a connection gathers for a transaction: the keys that WATCH names, with their versions, and the
  * commands that stand between MULTI and EXEC. All of it is one object (hf_net_txn) that begins with the first WATCH or
- * MULTI and is moved to EXEC's slot, whose words point into it; it ends with the answer.
+ * MULTI and is moved to EXEC's request, whose words point into it; it ends with the answer.
  *
  * Nothing here is about the state. WATCH asks for the keys' versions (HF_COMMAND_VERSIONS) and remembers them; EXEC
  * sends them along with the commands (HF_COMMAND_EXEC), and whoever applies the transaction judges: so it does not
@@ -361,7 +361,7 @@ static bool run_watch(struct hf_net_conn *c, const struct hf_command *command, c
                       bool is_muted, struct hf_reply *reply)
 {
     struct hf_net_txn *txn;
-    struct hf_net_slot *slot;
+    struct hf_net_request *request;
     size_t bytes;
     uint32_t n;
 
@@ -389,11 +389,11 @@ static bool run_watch(struct hf_net_conn *c, const struct hf_command *command, c
     txn->n_asked++;
     txn->n_asked_keys += n;
     txn->asked_bytes += bytes;
-    slot = hf_net_slot_copy(c, c->net->versions, args);
-    slot->req.args.at[slot->req.args.n - args->n] = hf_slice_str(HF_COMMAND_VERSIONS);
-    slot->req.counts_as = command;
-    slot->watch_era = c->watch_era;
-    hf_net_slot_submit(c, slot, is_muted);
+    request = hf_net_request_copy(c, c->net->versions, args);
+    request->req.args.at[request->req.args.n - args->n] = hf_slice_str(HF_COMMAND_VERSIONS);
+    request->req.counts_as = command;
+    request->watch_era = c->watch_era;
+    hf_net_request_submit(c, request, is_muted);
     return true;
 }
 
@@ -413,14 +413,14 @@ static bool take_versions(struct hf_net_txn *txn, const struct hf_args *args, st
     return true;
 }
 
-static void watch_answered(struct hf_net_conn *c, struct hf_net_slot *slot)
+static void watch_answered(struct hf_net_conn *c, struct hf_net_request *request)
 {
-    struct hf_reply *reply = &slot->req.reply;
+    struct hf_reply *reply = &request->req.reply;
     bool is_error = hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR, is_taken = true;
     struct hf_net_txn *txn = c->txn;
 
-    if (slot->watch_era == c->watch_era) {
-        struct hf_args words = hf_net_slot_words(slot);
+    if (request->watch_era == c->watch_era) {
+        struct hf_args words = hf_net_request_words(request);
         size_t bytes;
         uint32_t n;
 
@@ -560,25 +560,25 @@ static struct hf_slice *put_carrier(struct hf_slice *w, struct hf_slice word)
     return w;
 }
 
-/* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the slot. */
-static struct hf_net_slot *slot_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
+/* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the request. */
+static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
 {
     struct hf_carrier all = {database_of(txn), hf_net_origin(c), hf_net_carried_user(c, c->net->exec),
                              hf_net_tracking_wants_reads(c, c->net->exec)};
     uint32_t n_numbers = 1 + txn->n_watched + txn->n_queued;
     size_t n_bytes = (size_t)n_numbers * NUMBER_BYTES;
-    struct hf_net_slot *slot =
-        hf_net_slot_new(c, c->net->exec, (uint32_t)words_to_send(txn) + 2, n_bytes + HF_CARRIER_BYTES + all.user.len);
-    struct hf_slice *w = slot->req.args.at;
-    struct hf_buf numbers = {(uint8_t *)(w + slot->req.args.n), 0, n_bytes};
+    struct hf_net_request *request = hf_net_request_new(c, c->net->exec, (uint32_t)words_to_send(txn) + 2,
+                                                        n_bytes + HF_CARRIER_BYTES + all.user.len);
+    struct hf_slice *w = request->req.args.at;
+    struct hf_buf numbers = {(uint8_t *)(w + request->req.args.n), 0, n_bytes};
 
     if (all.database != 0 || all.origin != 0 || all.user.len != 0 || all.wants_reads) {
         w = put_carrier(w, hf_slice(numbers.data + n_bytes, hf_carrier_print(&all, numbers.data + n_bytes)));
-        slot->req.command = c->net->in;
-        slot->has_reads = all.wants_reads;
+        request->req.command = c->net->in;
+        request->has_reads = all.wants_reads;
     }
-    slot->txn = txn;
-    slot->req.rights_era = 0; /* the commands were looked at when they were queued */
+    request->txn = txn;
+    request->req.rights_era = 0; /* the commands were looked at when they were queued */
     *w++ = hf_slice_str(HF_COMMAND_EXEC);
     *w++ = put_number(&numbers, txn->n_watched);
     for (uint32_t i = 0; i < txn->n_watched; i++) {
@@ -598,19 +598,19 @@ static struct hf_net_slot *slot_of_exec(struct hf_net_conn *c, struct hf_net_txn
             *w++ = hf_read_slice(&in);
         HF_ASSERT(!in.failed);
         if (c->tracker != NULL)
-            hf_net_tracking_note(c, slot, q->command, &(struct hf_args){w - q->n_words, q->n_words});
+            hf_net_tracking_note(c, request, q->command, &(struct hf_args){w - q->n_words, q->n_words});
     }
-    HF_ASSERT((size_t)(w - slot->req.args.at) <= slot->req.args.n);
-    slot->req.args.n = (uint32_t)(w - slot->req.args.at);
-    slot->in_flight_bytes += memory_of(txn);
-    return slot;
+    HF_ASSERT((size_t)(w - request->req.args.at) <= request->req.args.n);
+    request->req.args.n = (uint32_t)(w - request->req.args.at);
+    request->in_flight_bytes += memory_of(txn);
+    return request;
 }
 
 static bool run_exec(struct hf_net_conn *c, const struct hf_command *command, bool is_muted, struct hf_reply *reply)
 {
     const struct hf_resp_limits *limits = &c->net->config.limits;
     struct hf_net_txn *txn;
-    struct hf_net_slot *slot;
+    struct hf_net_request *request;
 
     if (!is_open(c)) {
         hf_reply_error(reply, "ERR EXEC without MULTI");
@@ -630,61 +630,62 @@ static bool run_exec(struct hf_net_conn *c, const struct hf_command *command, bo
         hf_reply_error(reply, "EXECABORT Transaction discarded because it is larger than a command may be (max-args, "
                               "client-query-buffer-limit)");
     } else {
-        slot = slot_of_exec(c, txn);
-        slot->req.counts_as = command;
+        request = request_of_exec(c, txn);
+        request->req.counts_as = command;
         c->waits_for_exec = txn->n_local != 0;
-        hf_net_slot_submit(c, slot, is_muted);
+        hf_net_request_submit(c, request, is_muted);
         return true;
     }
     hf_net_txn_free(txn);
     return false;
 }
 
-/* False: the connection was closed, and the slot is gone. */
-static bool exec_answered(struct hf_net_conn *c, struct hf_net_slot *slot)
+/* False: the connection was closed, and the request is gone. */
+static bool exec_answered(struct hf_net_conn *c, struct hf_net_request *request)
 {
-    struct hf_net_txn *txn = slot->txn;
-    struct hf_reply answer = slot->req.reply, whole = {{NULL, 0, 0}, false};
+    struct hf_net_txn *txn = request->txn;
+    struct hf_reply answer = request->req.reply, whole = {{NULL, 0, 0}, false};
     struct hf_reader in = hf_reader(hf_buf_slice(&answer.buf));
 
     if (txn->n_local != 0) /* not for an earlier EXEC */
         c->waits_for_exec = false;
     if (hf_read_u8(&in) != HF_REPLY_ARRAY) {
-        slot->txn = NULL;
+        request->txn = NULL;
     } else if (hf_read_u32(&in) != txn->n_queued - txn->n_local) {
-        slot->txn = NULL;
-        slot->req.reply.buf.len = 0;
-        hf_reply_error(&slot->req.reply, "UNKNOWN The answers of the transaction are not as many as its commands; it "
-                                         "may have been executed");
+        request->txn = NULL;
+        request->req.reply.buf.len = 0;
+        hf_reply_error(&request->req.reply,
+                       "UNKNOWN The answers of the transaction are not as many as its commands; it "
+                       "may have been executed");
     } else if (txn->n_local == 0) {
-        slot->txn = NULL;
+        request->txn = NULL;
     } else {
-        memset(&slot->req.reply, 0, sizeof slot->req.reply);
-        slot->txn = NULL;
+        memset(&request->req.reply, 0, sizeof request->req.reply);
+        request->txn = NULL;
         splice(c, txn, &in, &whole);
         hf_reply_free(&answer);
         if (c->is_closing)
             hf_reply_free(&whole);
         else
-            slot->req.reply = whole;
+            request->req.reply = whole;
     }
     hf_net_txn_free(txn);
     return !c->is_closing;
 }
 
-bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_slot *slot)
+bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_request *request)
 {
-    if (slot->txn != NULL)
-        return exec_answered(c, slot);
-    watch_answered(c, slot);
+    if (request->txn != NULL)
+        return exec_answered(c, request);
+    watch_answered(c, request);
     return true;
 }
 
 /* LOCAL commands are told when they run. An error is that of all commands; when keys that were watched have changed,
  * nothing has happened. */
-void hf_net_multi_audit(const struct hf_net_slot *slot, struct hf_slice answer)
+void hf_net_multi_audit(const struct hf_net_request *request, struct hf_slice answer)
 {
-    const struct hf_net_txn *txn = slot->txn;
+    const struct hf_net_txn *txn = request->txn;
     struct hf_reader in = hf_reader(answer);
     enum hf_reply_tag tag = (enum hf_reply_tag)hf_read_u8(&in);
 
@@ -705,7 +706,7 @@ void hf_net_multi_audit(const struct hf_net_slot *slot, struct hf_slice answer)
         if (hf_net_is_audited(q->command)) {
             struct hf_args args = words_of(txn, q);
 
-            hf_net_audit(slot->conn, q->command, &args, part, slot->req.entry, slot->req.term);
+            hf_net_audit(request->conn, q->command, &args, part, request->req.entry, request->req.term);
             hf_free(args.at);
         }
     }

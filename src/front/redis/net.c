@@ -284,7 +284,7 @@ static void finish_close(struct hf_net *net)
     hf_net_reports_free(net);
     hf_net_topics_free(net);
     hf_net_tracking_free(net);
-    hf_net_slots_free_spare(net);
+    hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
     hf_net_refused_clear(net);
     hf_free(net->hot);

@@ -14,15 +14,15 @@ struct hf_net_taken {
     uint64_t since_ms;
 };
 
-void hf_net_taken_note(struct hf_net_slot *slot)
+void hf_net_taken_note(struct hf_net_request *request)
 {
-    struct hf_net_conn *c = slot->conn;
+    struct hf_net_conn *c = request->conn;
     struct hf_net_taken *t = hf_malloc(sizeof *t);
 
     hf_crash_point("wait-answered");
-    *t = (struct hf_net_taken){c->taken, slot->req.taken, c->net->env->boot_ms(c->net->env)};
+    *t = (struct hf_net_taken){c->taken, request->req.taken, c->net->env->boot_ms(c->net->env)};
     c->taken = t;
-    slot->req.taken = NULL;
+    request->req.taken = NULL;
 }
 
 void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived)

@@ -36,7 +36,7 @@
 
 struct hf_net;
 struct hf_net_conn;
-struct hf_net_slot;
+struct hf_net_request;
 struct hf_net_prefix;
 struct hf_net_reading;
 
@@ -67,7 +67,7 @@ void hf_net_own_open(struct hf_net_tracker *t);
 void hf_net_own_close(struct hf_net_tracker *t);
 /* From the feed, before any invalidation for this record. */
 void hf_net_own_change(struct hf_net *net, const struct hf_feed_record *r);
-/* As hf_net_slot_push, but deferred while the client waits for the reply to a change that the feed has brought. */
+/* As hf_net_request_push, but deferred while the client waits for the reply to a change that the feed has brought. */
 void hf_net_own_push(struct hf_net_tracker *t, struct hf_slice flat);
 /* Sends what was deferred, if that reply has come or the oldest push has waited age_ms. */
 void hf_net_own_release(struct hf_net_tracker *t, uint64_t age_ms);
@@ -181,20 +181,20 @@ void hf_net_tracking_prefixes(struct hf_client *client, void (*cb)(void *arg, st
 void hf_net_tracking_leave(struct hf_net_conn *c);
 /* It tracks no longer. */
 void hf_net_tracking_stop(struct hf_net_conn *c);
-/* For clients with a tracker: a command is sent on its way in this slot, or as a part of it. Notes which keys the
+/* For clients with a tracker: a command is sent on its way in this request, or as a part of it. Notes which keys the
  * answer will be about, if the client may keep that. */
 struct hf_command;
-void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_slot *slot, const struct hf_command *command,
+void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_request *request, const struct hf_command *command,
                           const struct hf_args *words);
 /* Reports whether this command, or EXEC, must return the keys that its scripts read (hf_carrier.wants_reads). */
 bool hf_net_tracking_wants_reads(struct hf_net_conn *c, const struct hf_command *command);
-/* For clients with a tracker: the reply of this slot has come. Separates those keys from it. */
-void hf_net_tracking_answered(struct hf_net_slot *slot);
+/* For clients with a tracker: the reply of this request has come. Separates those keys from it. */
+void hf_net_tracking_answered(struct hf_net_request *request);
 void hf_net_reading_free(struct hf_net_reading *r);
 /* A command was taken: what CLIENT CACHING said was about this one, or the transaction that it belongs to. */
 void hf_net_tracking_next(struct hf_net_conn *c);
-/* The whole answer of a slot with notes is on its way. */
-void hf_net_tracking_remember(struct hf_net_slot *slot);
+/* The whole answer of a request with notes is on its way. */
+void hf_net_tracking_remember(struct hf_net_request *request);
 /* From the feed. */
 void hf_net_tracking_change(struct hf_net *net, const struct hf_feed_record *r);
 /* That was all of this turn, up to this index. */

@@ -98,7 +98,7 @@ static void put(struct hf_net_message *m, const struct changed *c)
 
 static void send(const struct hf_net_message *m, struct hf_net_subscription *s, uint64_t index)
 {
-    hf_net_slot_push(s->conn, hf_buf_slice(&m->push.buf));
+    hf_net_request_push(s->conn, hf_buf_slice(&m->push.buf));
     s->after = index;
 }
 
@@ -153,7 +153,7 @@ void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s)
 {
     struct catching_up u = {.to = s};
 
-    hf_net_history_visit(&net->history, s->after, tell_past, &u);
+    hf_net_backlog_visit(&net->backlog, s->after, tell_past, &u);
     hf_reply_free(&u.message.push);
 }
 
@@ -230,7 +230,7 @@ void hf_net_watch_flush(struct hf_net *net)
 {
     if (net->watch.changes.len == 0)
         return;
-    hf_net_history_add(&net->history, net->watch.index, hf_buf_slice(&net->watch.changes));
+    hf_net_backlog_add(&net->backlog, net->watch.index, hf_buf_slice(&net->watch.changes));
     if (net->watch.n_topics != 0)
         tell_all(net);
     if (net->watch.changes.cap > CHANGES_KEPT_BYTES)
@@ -283,11 +283,11 @@ static void remind(void *data, struct hf_net_topic *t)
 
 void hf_net_watch_tick(struct hf_net *net)
 {
-    struct reminding r = {net, hf_net_history_middle(&net->history)};
+    struct reminding r = {net, hf_net_backlog_middle(&net->backlog)};
 
-    if (net->history.has_dropped && net->watch.n_topics != 0)
+    if (net->backlog.has_dropped && net->watch.n_topics != 0)
         hf_net_topics_visit(net, remind, &r);
-    net->history.has_dropped = false;
+    net->backlog.has_dropped = false;
 }
 
 /* ---- the command --------------------------------------------------------------------------------- */
@@ -319,30 +319,30 @@ static struct hf_net_subscription *open_watch(struct hf_net_conn *c, const struc
     return s;
 }
 
-struct hf_net_subscription *hf_net_watch_open(struct hf_net_slot *slot)
+struct hf_net_subscription *hf_net_watch_open(struct hf_net_request *request)
 {
-    struct hf_net *net = slot->conn->net;
-    struct hf_reply *answer = &slot->req.reply;
+    struct hf_net *net = request->conn->net;
+    struct hf_reply *answer = &request->req.reply;
     struct hf_net_subscription *s = NULL;
-    struct hf_args words = hf_net_slot_words(slot);
+    struct hf_args words = hf_net_request_words(request);
     uint64_t from;
 
     if (!read_index(hf_buf_slice(&answer->buf), &from))
         return NULL;
-    if (net->history.bytes_max != 0 && from >= net->history.after)
-        s = open_watch(slot->conn, &words);
+    if (net->backlog.bytes_max != 0 && from >= net->backlog.after)
+        s = open_watch(request->conn, &words);
     if (s != NULL) {
         s->after = from;
         return s;
     }
     answer->buf.len = 0;
-    if (net->history.bytes_max == 0)
+    if (net->backlog.bytes_max == 0)
         hf_reply_error(answer, "ERR this node does not watch keys: its setting watch-history is 0");
-    else if (from < net->history.after)
+    else if (from < net->backlog.after)
         hf_reply_errorf(answer,
                         "NOHISTORY this node has no changes from before index %" PRIu64
                         " any more: ask another, or read the keys again (HF.WATCH with LIST)",
-                        net->history.after);
+                        net->backlog.after);
     else
         hf_reply_errorf(answer, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
     return NULL;

@@ -1,4 +1,4 @@
-/* history.c: the changes of keys of late, in the order of the log, as far as they fit: for those who watch keys and
+/* backlog.c: the changes of keys of late, in the order of the log, as far as they fit: for those who watch keys and
  * come back after a break. In blocks, which go as a whole, the oldest first.
  *
  * A block is a row of entries: u64 index, u32 bytes, then so many bytes of changes: u8 database, u8 type (NONE: the key
@@ -18,7 +18,7 @@ struct hf_net_block {
     uint8_t bytes[];
 };
 
-void hf_net_history_free(struct hf_net_history *h)
+void hf_net_backlog_free(struct hf_net_backlog *h)
 {
     for (struct hf_net_block *b = h->first, *next; b != NULL; b = next) {
         next = b->next;
@@ -28,13 +28,13 @@ void hf_net_history_free(struct hf_net_history *h)
     h->bytes = 0;
 }
 
-void hf_net_history_restart(struct hf_net_history *h, uint64_t index)
+void hf_net_backlog_restart(struct hf_net_backlog *h, uint64_t index)
 {
-    hf_net_history_free(h);
+    hf_net_backlog_free(h);
     h->after = index;
 }
 
-static void drop_oldest(struct hf_net_history *h)
+static void drop_oldest(struct hf_net_backlog *h)
 {
     struct hf_net_block *b = h->first;
 
@@ -47,7 +47,7 @@ static void drop_oldest(struct hf_net_history *h)
     hf_free(b);
 }
 
-static struct hf_net_block *make_room(struct hf_net_history *h, size_t n)
+static struct hf_net_block *make_room(struct hf_net_backlog *h, size_t n)
 {
     struct hf_net_block *b = h->last;
     size_t size = n > BLOCK_BYTES ? n : BLOCK_BYTES;
@@ -64,14 +64,14 @@ static struct hf_net_block *make_room(struct hf_net_history *h, size_t n)
     return b;
 }
 
-void hf_net_history_add(struct hf_net_history *h, uint64_t index, struct hf_slice changes)
+void hf_net_backlog_add(struct hf_net_backlog *h, uint64_t index, struct hf_slice changes)
 {
     size_t n = ENTRY_HEADER + changes.len;
     struct hf_net_block *b;
 
     HF_ASSERT(changes.len <= UINT32_MAX);
     if (n > h->bytes_max) {
-        hf_net_history_restart(h, index);
+        hf_net_backlog_restart(h, index);
         h->has_dropped = true;
         return;
     }
@@ -83,7 +83,7 @@ void hf_net_history_add(struct hf_net_history *h, uint64_t index, struct hf_slic
     b->last = index;
 }
 
-void hf_net_history_visit(const struct hf_net_history *h, uint64_t after,
+void hf_net_backlog_visit(const struct hf_net_backlog *h, uint64_t after,
                           void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data)
 {
     for (const struct hf_net_block *b = h->first; b != NULL; b = b->next) {
@@ -99,7 +99,7 @@ void hf_net_history_visit(const struct hf_net_history *h, uint64_t after,
     }
 }
 
-uint64_t hf_net_history_middle(const struct hf_net_history *h)
+uint64_t hf_net_backlog_middle(const struct hf_net_backlog *h)
 {
     uint64_t index = h->after;
     size_t bytes = 0;

@@ -9,7 +9,7 @@
  *   - a change behind the index that the feed has already brought is told at once, behind the answer. For this there is
  *     a table of when which keys have changed last. Keys that share a place in it are told too often, never too rarely.
  *
- * What is told waits in `news` until nobody walks over the table or over the slots of a connection. */
+ * What is told waits in `news` until nobody walks over the table or over the requests of a connection. */
 #include "redis/tracking.h"
 #include "redis/internal.h"
 
@@ -100,7 +100,7 @@ static void push_broken(struct hf_net_tracker *t)
     hf_reply_push(&push, 2);
     hf_reply_bulk_str(&push, "tracking-redir-broken");
     hf_reply_int(&push, (int64_t)client->tracking.redirect);
-    hf_net_slot_push(t->conn, hf_buf_slice(&push.buf));
+    hf_net_request_push(t->conn, hf_buf_slice(&push.buf));
     hf_reply_free(&push);
 }
 
@@ -309,11 +309,11 @@ bool hf_net_tracking_wants_reads(struct hf_net_conn *c, const struct hf_command 
     return wants_reads(c->tracker) && (is_script(command) || command == c->net->exec) && hf_net_reports_are_on(c->net);
 }
 
-static struct hf_net_reading *reading_of(struct hf_net_slot *slot)
+static struct hf_net_reading *reading_of(struct hf_net_request *request)
 {
-    if (!slot->reading)
-        slot->reading = hf_calloc(1, sizeof *slot->reading);
-    return slot->reading;
+    if (!request->reading)
+        request->reading = hf_calloc(1, sizeof *request->reading);
+    return request->reading;
 }
 
 static void add_key(struct hf_net_reading *r, struct hf_slice key)
@@ -336,38 +336,38 @@ static size_t memory_of(const struct hf_net_reading *r)
 }
 
 /* Below feature level 5 it is not known what a script reads, and all its declared keys count. */
-void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_slot *slot, const struct hf_command *command,
+void hf_net_tracking_note(struct hf_net_conn *c, struct hf_net_request *request, const struct hf_command *command,
                           const struct hf_args *words)
 {
     bool is_read = (command->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == HF_CMD_READ;
-    size_t before = memory_of(slot->reading);
+    size_t before = memory_of(request->reading);
 
     if (!wants_reads(c->tracker) || !(is_read || is_script(command)))
         return;
     for (uint32_t i = 0; hf_command_next_key(command, words, &i);) {
-        if (slot->has_reads && is_script(command))
-            hf_buf_put_slice(&reading_of(slot)->declared, words->at[i]);
+        if (request->has_reads && is_script(command))
+            hf_buf_put_slice(&reading_of(request)->declared, words->at[i]);
         else
-            add_key(reading_of(slot), words->at[i]);
+            add_key(reading_of(request), words->at[i]);
     }
-    slot->in_flight_bytes += memory_of(slot->reading) - before;
+    request->in_flight_bytes += memory_of(request->reading) - before;
 }
 
 /* Redis 7.0 tracks the declared keys of a script that reads, and later versions the keys that it reads. Both count. */
-void hf_net_tracking_answered(struct hf_net_slot *slot)
+void hf_net_tracking_answered(struct hf_net_request *request)
 {
-    struct hf_net_tracker *t = slot->conn->tracker;
+    struct hf_net_tracker *t = request->conn->tracker;
     struct hf_buf keys = {0};
 
-    if (slot->req.index > t->answered_index)
-        t->answered_index = slot->req.index;
-    if (!slot->has_reads)
+    if (request->req.index > t->answered_index)
+        t->answered_index = request->req.index;
+    if (!request->has_reads)
         return;
-    if (!hf_reads_unwrap(&slot->req.reply, &keys)) {
-        reading_of(slot)->n = HF_NET_TRACKED_TOGETHER + 1;
+    if (!hf_reads_unwrap(&request->req.reply, &keys)) {
+        reading_of(request)->n = HF_NET_TRACKED_TOGETHER + 1;
     } else if (keys.len != 0) {
-        add_keys(reading_of(slot), hf_buf_slice(&keys));
-        add_keys(slot->reading, hf_buf_slice(&slot->reading->declared));
+        add_keys(reading_of(request), hf_buf_slice(&keys));
+        add_keys(request->reading, hf_buf_slice(&request->reading->declared));
     }
     hf_buf_free(&keys);
 }
@@ -411,25 +411,25 @@ static void drop_some(struct hf_net *net, uint32_t n_max)
     }
 }
 
-void hf_net_tracking_remember(struct hf_net_slot *slot)
+void hf_net_tracking_remember(struct hf_net_request *request)
 {
-    struct hf_net *net = slot->conn->net;
-    struct hf_net_tracker *t = slot->conn->tracker;
-    struct hf_reader in = hf_reader(hf_buf_slice(&slot->reading->keys));
-    uint64_t index = slot->req.index;
+    struct hf_net *net = request->conn->net;
+    struct hf_net_tracker *t = request->conn->tracker;
+    struct hf_reader in = hf_reader(hf_buf_slice(&request->reading->keys));
+    uint64_t index = request->req.index;
 
     if (!t || !hf_net_tracker_is_on(t))
         return;
-    if (index == 0 && hf_reply_first_tag(hf_buf_slice(&slot->req.reply.buf)) == HF_REPLY_ERROR)
+    if (index == 0 && hf_reply_first_tag(hf_buf_slice(&request->req.reply.buf)) == HF_REPLY_ERROR)
         return; /* it was not read */
     t->knows_broken = false;
-    if (slot->reading->n > HF_NET_TRACKED_TOGETHER) {
+    if (request->reading->n > HF_NET_TRACKED_TOGETHER) {
         receiver_of(t)->has_missed = true; /* which makes the next message one about everything */
         put_news(net, hf_slice(NULL, 0), 1);
         put_receiver(net, use(t));
         return;
     }
-    if ((slot->req.command->flags & HF_CMD_WRITE) && index != 0)
+    if ((request->req.command->flags & HF_CMD_WRITE) && index != 0)
         index--; /* EXEC, EVAL: later commands of the same entry may have changed what it has read */
     while (hf_reader_left(&in) != 0) {
         struct hf_slice key = hf_read_slice(&in);

@@ -291,7 +291,7 @@ static void push_to_all(const struct hf_net_topic *t, struct hf_reply *message, 
 {
     for (const struct hf_net_subscription *s = t->first; s; s = s->behind)
         if (is_for_sentinels || !s->conn->client.is_sentinel)
-            hf_net_slot_push(s->conn, hf_buf_slice(&message->buf));
+            hf_net_request_push(s->conn, hf_buf_slice(&message->buf));
     hf_reply_free(message);
 }
 
@@ -364,11 +364,11 @@ static void on_feed(void *data, struct hf_slice records)
         case HF_FEED_KEY:
             if (is_heard && net->config.events != 0)
                 hf_net_tell_events(net, &r);
-            if (net->history.bytes_max != 0)
+            if (net->backlog.bytes_max != 0)
                 hf_net_watch_note(net, &r);
             break;
         case HF_FEED_GAP:
-            hf_net_history_restart(&net->history, r.index);
+            hf_net_backlog_restart(&net->backlog, r.index);
             close_listeners(net);
             hf_net_reports_refresh(net);
             break;
@@ -387,7 +387,7 @@ static void on_feed(void *data, struct hf_slice records)
 uint64_t hf_net_want_feed(struct hf_net *net)
 {
     bool is_heard = net->topics.n_here != 0, wants_events = is_heard && net->config.events != 0;
-    bool wants_keys = net->history.bytes_max != 0 || wants_events || net->tracking.n_clients != 0;
+    bool wants_keys = net->backlog.bytes_max != 0 || wants_events || net->tracking.n_clients != 0;
     unsigned wants = (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
 
     if (is_heard || net->tracking.n_clients != 0)
@@ -412,9 +412,9 @@ void hf_net_topics_open(struct hf_net *net)
     hf_dispatcher_listen(net->dispatcher,
                          &(struct hf_feed_listener){
                              .data = net, .on_feed = on_feed, .on_told = hf_net_census_told, .on_asked = hf_net_asked});
-    net->history.bytes_max = net->config.history_bytes;
+    net->backlog.bytes_max = net->config.history_bytes;
     if (net->config.history_bytes != 0)
-        hf_net_history_restart(&net->history, hf_dispatcher_want_feed(net->dispatcher, HF_FEED_KEYS));
+        hf_net_backlog_restart(&net->backlog, hf_dispatcher_want_feed(net->dispatcher, HF_FEED_KEYS));
 }
 
 static void free_topic(void *data, struct hf_net_topic *t)
@@ -429,7 +429,7 @@ void hf_net_topics_free(struct hf_net *net)
     HF_ASSERT(net->topics.n_here == 0);
     hf_net_topics_visit(net, free_topic, NULL);
     hf_free(net->topics.buckets);
-    hf_net_history_free(&net->history);
+    hf_net_backlog_free(&net->backlog);
     hf_buf_free(&net->watch.changes);
     hf_free(net->watch.lengths);
 }

@@ -58,7 +58,7 @@ void hf_net_own_push(struct hf_net_tracker *t, struct hf_slice flat)
     struct hf_env *env = t->conn->net->env;
 
     if (t->deferred.len == 0 && !awaits_reply(t)) {
-        hf_net_slot_push(t->conn, flat);
+        hf_net_request_push(t->conn, flat);
         return;
     }
     if (t->deferred.len == 0)
@@ -76,6 +76,6 @@ void hf_net_own_release(struct hf_net_tracker *t, uint64_t age_ms)
         return;
     t->deferred = (struct hf_buf){0};
     while (hf_reader_left(&in) != 0)
-        hf_net_slot_push(t->conn, hf_read_slice(&in));
+        hf_net_request_push(t->conn, hf_read_slice(&in));
     hf_buf_free(&deferred);
 }

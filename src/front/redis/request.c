@@ -1,0 +1,438 @@
+/* request.c: commands in flight. Each has one block: the request for dispatch, the words, and a copy of their bytes
+ * (the lane needs them longer than the input buffer lives); a large one takes that buffer instead. The requests of a
+ * connection form a list in the order of the requests; an answer is encoded when all before it are, a long one in
+ * parts, as the client takes them. */
+#include "redis/internal.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/carrier.h"
+#include "command/metrics.h"
+
+#include <inttypes.h>
+
+static struct hf_net_request *new_request(struct hf_net *net, size_t extra)
+{
+    size_t bytes = sizeof(struct hf_net_request) + extra;
+    struct hf_net_request *request = net->free_requests;
+
+    if (bytes > HF_NET_REQUEST_BYTES) {
+        request = hf_malloc(bytes);
+    } else if (request != NULL) {
+        bytes = HF_NET_REQUEST_BYTES;
+        net->free_requests = request->next;
+        net->n_free_requests--;
+    } else {
+        bytes = HF_NET_REQUEST_BYTES;
+        request = hf_malloc(bytes);
+    }
+    memset(request, 0, sizeof *request);
+    request->bytes = bytes;
+    return request;
+}
+
+static void free_request(struct hf_net *net, struct hf_net_request *request)
+{
+    if (request->req.taken != NULL) /* the answer was never written */
+        hf_taken_return(request->req.taken);
+    hf_reply_free(&request->req.reply);
+    hf_net_txn_free(request->txn);
+    hf_net_reading_free(request->reading);
+    hf_free(request->input);
+    if (request->bytes == HF_NET_REQUEST_BYTES && net->n_free_requests != HF_NET_FREE_REQUESTS_MAX) {
+        request->next = net->free_requests;
+        net->free_requests = request;
+        net->n_free_requests++;
+    } else {
+        hf_free(request);
+    }
+}
+
+/* The lane's way to end a request whose client is gone; net itself may be gone too. */
+static void release_orphan(struct hf_dispatch_req *req)
+{
+    struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
+
+    hf_reply_free(&req->reply);
+    hf_net_txn_free(request->txn);
+    hf_net_reading_free(request->reading);
+    hf_free(request->input);
+    hf_free(request);
+}
+
+/* What an answer costs until it is encoded: a small one costs little more than its block. */
+static size_t held_bytes_of(const struct hf_net_request *request)
+{
+    return request->bytes + request->input_bytes + request->req.reply.buf.len - request->place.at;
+}
+
+/* So many bytes more, or fewer (modulo 2^64). */
+static void hold(struct hf_net_conn *c, size_t n)
+{
+    c->held_bytes += n;
+    c->net->held_bytes += n;
+}
+
+static void append(struct hf_net_conn *c, struct hf_net_request *request)
+{
+    request->conn = c;
+    if (c->tail != NULL)
+        c->tail->next = request;
+    else
+        c->head = request;
+    c->tail = request;
+}
+
+static void note_error(struct hf_net_conn *c, struct hf_slice flat)
+{
+    struct hf_reader in = hf_reader(flat);
+    struct hf_slice text;
+
+    if (hf_read_u8(&in) != HF_REPLY_ERROR)
+        return;
+    text = hf_read_slice(&in);
+    hf_counter_add(c->net->errors, 1);
+    hf_error_stats_count(&c->net->error_words, flat);
+    hf_net_oversize_note(c, text);
+    hf_net_leaderless_error(c, text);
+}
+
+/* False: there is more of it. */
+static bool encode_part(struct hf_net_conn *c, struct hf_net_request *request, size_t bytes_max)
+{
+    struct hf_slice flat = hf_buf_slice(&request->req.reply.buf);
+
+    if (flat.len == 0 || c->is_over_limit)
+        return true;
+    if (c->out.data == NULL)
+        c->out = hf_net_take_buf(c->net);
+    /* What the answer reflects stands before it as an attribute. */
+    if (request->place.at == 0 && request->wants_index && request->req.index != 0 && request->protocol >= 3)
+        hf_buf_printf(&c->out, "|1\r\n$5\r\nindex\r\n:%" PRIu64 "\r\n", request->req.index);
+    return hf_resp_encode_part(&c->out, flat, request->protocol, &request->place, bytes_max);
+}
+
+void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
+{
+    struct hf_net_request *request;
+    bool is_whole = true;
+
+    while ((request = c->head) != NULL && is_whole && hf_net_has_answer(c)) {
+        size_t waiting = is_all ? 0 : c->out.len + hf_stream_queued(c->stream);
+
+        /* on_drain comes here again. */
+        if (waiting >= HF_NET_PART_BYTES)
+            return;
+        hold(c, -held_bytes_of(request));
+        is_whole = encode_part(c, request, is_all ? SIZE_MAX : HF_NET_PART_BYTES - waiting);
+        if (!is_whole) {
+            hold(c, held_bytes_of(request));
+            continue;
+        }
+        c->head = request->next;
+        if (c->head == NULL)
+            c->tail = NULL;
+        if (request->req.taken != NULL && !c->is_over_limit)
+            hf_net_taken_note(request);
+        if (request->reading != NULL)
+            hf_net_tracking_remember(request);
+        free_request(c->net, request);
+    }
+}
+
+/* The client that has the most to read. */
+static struct hf_net_conn *find_slowest(const struct hf_net *net)
+{
+    struct hf_net_conn *most = net->first;
+
+    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next)
+        if (c->held_bytes > most->held_bytes)
+            most = c;
+    return most;
+}
+
+/* A client that does not read while it asks for more: from here on its answers are thrown away, and it is closed at
+ * the end of the turn. */
+static void check_limit(struct hf_net_conn *c)
+{
+    const struct hf_net_config *config = &c->net->config;
+    struct hf_net_conn *slowest;
+
+    if (!c->is_over_limit && hf_net_conn_unread(c) > hf_net_conn_output_max(c))
+        c->is_over_limit = true;
+    if (config->held_bytes_max == 0 || c->net->held_bytes <= config->held_bytes_max)
+        return;
+    slowest = find_slowest(c->net);
+    if (slowest != NULL && !slowest->is_over_limit) {
+        slowest->is_over_limit = true;
+        hf_net_conn_mark(slowest);
+    }
+}
+
+static void note_duration(const struct hf_net_request *request)
+{
+    struct hf_args words = hf_net_request_words(request);
+    struct hf_slice name = hf_slice_str(request->txn != NULL ? "exec" : "watch");
+
+    if (request->is_own)
+        return;
+    if (request->txn != NULL || request->watch_era != 0) /* the words are those of an internal command */
+        words = (struct hf_args){&name, 1};
+    hf_net_slowlog_note(request->conn, &words, request->req.duration_us);
+    if (request->req.command->flags & HF_CMD_OPERATE) { /* it may have been CONFIG SET */
+        hf_net_slowlog_look(request->conn->net);
+        hf_net_tracking_look(request->conn->net);
+    }
+}
+
+/* Below HF_LEVEL_SUBSCRIBERS the state has no counts, and the client's node uses its census. */
+static void count_receivers(struct hf_net_request *request)
+{
+    struct hf_reply *reply = &request->req.reply;
+    struct hf_args words = hf_net_request_words(request);
+
+    if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) != HF_REPLY_INT || hf_net_reports_are_on(request->conn->net))
+        return;
+    reply->buf.len = 0;
+    hf_reply_int(reply,
+                 (int64_t)hf_net_receivers(request->conn->net, words.at[1], hf_slice_is(words.at[0], "spublish")));
+}
+
+static void on_answer(struct hf_dispatch_req *req)
+{
+    struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
+    struct hf_net_conn *c = request->conn;
+    struct hf_net_subscription *watch = NULL;
+
+    HF_ASSERT(!request->is_done);
+    HF_ASSERT(req->reply.buf.len != 0);
+    request->is_done = true;
+    if (c->tracker != NULL)
+        hf_net_tracking_answered(request);
+    note_duration(request);
+    if (request->is_own)
+        hf_net_login_answered(request);
+    if (hf_audit_wanted != 0)
+        hf_net_audit_request(request, hf_buf_slice(&req->reply.buf));
+    if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
+        count_receivers(request);
+    else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
+        watch = hf_net_watch_open(request);
+    /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
+    if (req->reply.buf.len >= c->answer_bytes)
+        c->answer_bytes = req->reply.buf.len;
+    else
+        c->answer_bytes -= (c->answer_bytes - req->reply.buf.len) / HF_NET_ANSWER_DECAY;
+    c->in_flight--;
+    c->in_flight_bytes -= request->in_flight_bytes;
+    if ((request->watch_era != 0 || request->txn != NULL) && !hf_net_multi_answered(c, request))
+        return;
+    note_error(c, hf_buf_slice(&req->reply.buf));
+    hf_net_refused_answer(c, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
+    if (request->is_muted || c->is_over_limit)
+        hf_reply_free(&req->reply);
+    hold(c, held_bytes_of(request));
+    hf_net_requests_encode(c, false);
+    if (watch)
+        hf_net_watch_begin(c->net, watch);
+    check_limit(c);
+    hf_net_conn_mark(c);
+}
+
+struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
+                                          size_t n_bytes)
+{
+    struct hf_net_request *request = new_request(c->net, n_words * sizeof(struct hf_slice) + n_bytes);
+
+    request->protocol = c->client.protocol;
+    request->wants_index = c->client.wants_tokens;
+    request->in_flight_bytes = request->bytes;
+    request->req.cb = on_answer;
+    request->req.command = command;
+    request->req.is_for_cluster = c->client.is_cluster;
+    request->req.user = c->user;
+    request->req.rights_era = c->user ? hf_rights_era(c->net->config.rights) : 0;
+    request->req.args.at = (struct hf_slice *)(void *)(request + 1);
+    request->req.args.n = n_words;
+    return request;
+}
+
+struct hf_slice hf_net_database_word(unsigned database)
+{
+    static const char *const words[HF_DATABASES_MAX] = {"0", "1", "2",  "3",  "4",  "5",  "6",  "7",
+                                                        "8", "9", "10", "11", "12", "13", "14", "15"};
+
+    HF_ASSERT(database < HF_DATABASES_MAX);
+    return hf_slice_str(words[database]);
+}
+
+struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command)
+{
+    if (c->user == NULL || hf_rights_is_default(c->user) ||
+        (command->doc.group != HF_GROUP_SCRIPTING && (command->flags & HF_CMD_WRAPS) == 0))
+        return hf_slice(NULL, 0);
+    return hf_rights_name(c->user);
+}
+
+/* What carries the command: into the client's database, with the client's rights, or so that its changes are known as
+ * the client's. NULL: nothing of that is needed, or the command is not about keys. */
+static const struct hf_command *carrier_of(struct hf_net_conn *c, const struct hf_command *command,
+                                           struct hf_carrier *carrier)
+{
+    bool is_read = (command->flags & HF_CMD_READ) != 0;
+
+    if ((command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE | HF_CMD_NO_MULTI)) != 0)
+        return NULL;
+    *carrier = (struct hf_carrier){.database = c->client.database,
+                                   .origin = is_read ? 0 : hf_net_origin(c),
+                                   .user = hf_net_carried_user(c, command),
+                                   .wants_reads = hf_net_tracking_wants_reads(c, command)};
+    if (carrier->database == 0 && carrier->origin == 0 && carrier->user.len == 0 && !carrier->wants_reads)
+        return NULL;
+    return is_read ? c->net->in_read : c->net->in;
+}
+
+struct hf_args hf_net_request_words(const struct hf_net_request *request)
+{
+    const struct hf_net *net = request->conn->net;
+    uint32_t skip = request->req.command == net->in || request->req.command == net->in_read ? 2 : 0;
+
+    return (struct hf_args){request->req.args.at + skip, request->req.args.n - skip};
+}
+
+static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)
+{
+    for (uint32_t i = 0; i < args->n; i++)
+        if ((uintptr_t)args->at[i].ptr - (uintptr_t)c->in.data >= c->in.len)
+            return false;
+    return true;
+}
+
+struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
+                                           const struct hf_args *args)
+{
+    struct hf_carrier what;
+    const struct hf_command *carrier = carrier_of(c, command, &what);
+    struct hf_net_request *request;
+    struct hf_slice *words;
+    uint8_t *bytes;
+    size_t n_bytes = 0;
+    bool stays;
+
+    for (uint32_t i = 0; i < args->n; i++)
+        n_bytes += args->at[i].len;
+    stays = n_bytes > HF_BUF_LARGE_BYTES && !c->is_input_given && are_in_input(c, args);
+    if (stays)
+        n_bytes = 0;
+    request = hf_net_request_new(c, carrier ? carrier : command, args->n + (carrier ? 2 : 0),
+                                 n_bytes + (carrier ? HF_CARRIER_BYTES + what.user.len : 0));
+    words = request->req.args.at;
+    if (carrier) {
+        *words++ = hf_slice_str(carrier->name);
+        bytes = (uint8_t *)(words + 1 + args->n) + n_bytes;
+        *words++ = hf_slice(bytes, hf_carrier_print(&what, bytes));
+        request->req.counts_as = command;
+        request->has_reads = what.wants_reads;
+    }
+    if (stays) {
+        memcpy(words, args->at, args->n * sizeof *words);
+        request->input = c->in.data;
+        request->input_bytes = c->in.len;
+        request->in_flight_bytes += c->in.len;
+        c->is_input_given = true;
+        return request;
+    }
+    bytes = (uint8_t *)(words + args->n);
+    for (uint32_t i = 0; i < args->n; i++) {
+        words[i] = hf_slice(bytes, args->at[i].len);
+        if (args->at[i].len != 0)
+            memcpy(bytes, args->at[i].ptr, args->at[i].len);
+        bytes += args->at[i].len;
+    }
+    return request;
+}
+
+void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request, bool is_muted)
+{
+    request->is_muted = is_muted;
+    append(c, request);
+    c->in_flight++;
+    c->in_flight_bytes += request->in_flight_bytes;
+    if (!request->is_own)
+        hf_net_leaderless_note(c, &request->req);
+    hf_net_reports_flush(c->net);
+    hf_lane_submit(hf_net_conn_lane(c), &request->req);
+}
+
+void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted)
+{
+    if (reply->buf.len != 0)
+        note_error(c, hf_buf_slice(&reply->buf));
+    if (reply->buf.len != 0 && !is_muted && !c->is_over_limit) {
+        struct hf_net_request *request = new_request(c->net, 0);
+
+        request->protocol = protocol;
+        request->awaited_change = c->awaited.change;
+        request->is_done = true;
+        request->req.reply.buf = reply->buf;
+        memset(&reply->buf, 0, sizeof reply->buf);
+        hold(c, held_bytes_of(request));
+        append(c, request);
+        hf_net_requests_encode(c, false);
+    }
+    check_limit(c);
+    hf_net_conn_mark(c);
+}
+
+void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
+{
+    struct hf_net_request *request, *before = NULL;
+
+    if (c->is_over_limit || c->is_closing)
+        return;
+    for (request = c->head; request != NULL && request->is_done; request = request->next)
+        before = request;
+    request = new_request(c->net, 0);
+    request->protocol = c->client.protocol;
+    request->is_done = true;
+    request->conn = c;
+    hf_buf_put(&request->req.reply.buf, flat.ptr, flat.len);
+    request->next = before != NULL ? before->next : c->head;
+    *(before != NULL ? &before->next : &c->head) = request;
+    if (request->next == NULL)
+        c->tail = request;
+    hold(c, held_bytes_of(request));
+    hf_net_requests_encode(c, false);
+    check_limit(c);
+    hf_net_conn_mark(c);
+}
+
+void hf_net_requests_drop(struct hf_net_conn *c)
+{
+    for (struct hf_net_request *request = c->head, *next; request != NULL; request = next) {
+        next = request->next;
+        if (request->is_done)
+            free_request(c->net, request);
+        else if (hf_audit_wanted != 0)
+            hf_net_audit_request(request, hf_slice(NULL, 0));
+    }
+    c->head = c->tail = NULL;
+    c->in_flight = 0;
+    c->in_flight_bytes = 0;
+    hold(c, -c->held_bytes);
+    if (c->lane != NULL)
+        hf_lane_close(c->lane, release_orphan);
+    c->lane = NULL;
+}
+
+void hf_net_requests_free_spare(struct hf_net *net)
+{
+    while (net->free_requests != NULL) {
+        struct hf_net_request *request = net->free_requests;
+
+        net->free_requests = request->next;
+        hf_free(request);
+    }
+    net->n_free_requests = 0;
+}
