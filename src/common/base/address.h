@@ -1,13 +1,14 @@
-/* address.h: what the text of a network address means, "host:port" with IPv6 in brackets, and listening sockets made
- * from it: the same for every setting that has one.
+/* address.h: parses and builds network addresses, "host:port" with an IPv6 host in brackets, and opens listening
+ * sockets for them. All settings that contain an address use this syntax:
  *
  *   *:7379 or :7379       all addresses of this machine, IPv6 and IPv4
- *   [::]:7379             the same, but an error where there is no IPv6
+ *   [::]:7379             the same, but an error on a machine without IPv6
  *   0.0.0.0:7379          all IPv4 addresses
- *   name:7379             all addresses that the name has here (localhost: 127.0.0.1 and ::1) */
+ *   name:7379             all local addresses of the name (localhost: 127.0.0.1 and ::1) */
 #ifndef HF_BASE_ADDRESS_H
 #define HF_BASE_ADDRESS_H
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #include <stdbool.h>
@@ -17,26 +18,35 @@
 #define HF_HOST_MAX           256
 #define HF_LISTEN_SOCKETS_MAX 8
 
-/* Brackets are removed; the host may be empty. False when malformed, a port above 65535 included. Any thread. */
+/* Validates an address and splits it. The host is returned without brackets and may be empty. Returns false if the
+ * address is malformed, which includes a port above 65535. */
 bool hf_address_split(const char *address, char host[HF_HOST_MAX], uint16_t *port);
 
-/* Whether "host:port" stands for all addresses of a machine, in any spelling: one can listen there, and nobody can be
- * told to connect there. */
-bool hf_address_is_any(const char *address);
-/* Whether it leads to the very machine that uses it: 127.0.0.0/8, ::1, localhost. Other names are not looked up. */
-bool hf_address_is_loopback(const char *address);
+/* These three accept any text. The port is what follows the last colon outside brackets; a text without such a colon
+ * is a host alone. */
+struct hf_slice hf_address_host(const char *address); /* without brackets; points into the address */
+int hf_address_port(const char *address);             /* -1 if it is missing or not in 0 to 65535 */
+/* Writes the address with its port replaced or added. `out` must not overlap the address. */
+void hf_address_with_port(char *out, size_t size, const char *address, unsigned port);
 
-/* Whether the host is a name, which has to be looked up. */
+/* Writes "host:port", and adds brackets if the host is an IPv6 address without them. */
+void hf_address_join(char *out, size_t size, const char *host, unsigned port);
+
+/* Whether the host is a wildcard in any spelling. A server can listen on such an address but cannot advertise it. */
+bool hf_address_is_any(const char *address);
+/* Whether the host is in 127.0.0.0/8, is ::1 or is localhost. Other names are not resolved. */
+bool hf_address_is_loopback(const char *address);
+/* Whether the host is a name that must be resolved. */
 bool hf_address_is_name(const char *address);
 
 struct hf_listen_sockets {
     size_t n;
-    int fd[HF_LISTEN_SOCKETS_MAX]; /* non-blocking; all have one port */
+    int fd[HF_LISTEN_SOCKETS_MAX]; /* non-blocking; all have the same port */
 };
 
-/* Looks names up on the spot, so it is for the start only. An address of a name that this machine does not have is left
- * out if there is another. HF_E_INVALID: not host:port; HF_E_ADDRINUSE; HF_E_NOADDRESS: no such name, or not (yet) an
- * address of this machine. */
+/* Blocks while it resolves a name, so use it only at startup. Addresses of the name that this machine does not have are
+ * skipped, as long as one remains. Returns HF_E_INVALID for a malformed address, HF_E_ADDRINUSE, or HF_E_NOADDRESS if
+ * the name is unknown or the address does not (yet) belong to this machine. */
 HF_MUST_CHECK int hf_listen_open(const char *address, int backlog, struct hf_listen_sockets *out);
 
 #endif

@@ -9,6 +9,45 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+START_TEST(test_parts)
+{
+    static const struct {
+        const char *address, *host;
+        int port;
+        const char *with_port_9;
+        bool is_valid;
+    } cases[] = {
+        {"a:1", "a", 1, "a:9", true},
+        {":0", "", 0, ":9", true},
+        {"[::1]:65535", "::1", 65535, "[::1]:9", true},
+        {"[::1]", "::1", -1, "[::1]:9", false},
+        {"::1:80", "::1", 80, "::1:9", false},
+        {"[a:1", "[a", 1, "[a:9", false},
+        {"a", "a", -1, "a:9", false},
+        {"a:", "a", -1, "a:9", false},
+        {"a:65536", "a", -1, "a:9", false},
+        {"a:01", "a", -1, "a:9", false},
+        {"", "", -1, ":9", false},
+    };
+    char text[HF_HOST_MAX];
+    uint16_t port;
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        ck_assert_msg(hf_slice_eq(hf_address_host(cases[i].address), hf_slice_str(cases[i].host)), "case %zu", i);
+        ck_assert_int_eq(hf_address_port(cases[i].address), cases[i].port);
+        ck_assert_int_eq(hf_address_split(cases[i].address, text, &port), cases[i].is_valid);
+        hf_address_with_port(text, sizeof text, cases[i].address, 9);
+        ck_assert_str_eq(text, cases[i].with_port_9);
+    }
+    hf_address_join(text, sizeof text, "a", 1);
+    ck_assert_str_eq(text, "a:1");
+    hf_address_join(text, sizeof text, "::1", 1);
+    ck_assert_str_eq(text, "[::1]:1");
+    hf_address_join(text, sizeof text, "[::1]", 1);
+    ck_assert_str_eq(text, "[::1]:1");
+}
+END_TEST
+
 START_TEST(test_all_addresses)
 {
     static const char *const all[] = {":1",     "*:1",       "0.0.0.0:1",          "[::]:1",
@@ -115,6 +154,7 @@ TCase *address_case(void)
 {
     TCase *tc = tcase_create("address");
 
+    tcase_add_test(tc, test_parts);
     tcase_add_test(tc, test_all_addresses);
     tcase_add_test(tc, test_loopback);
     tcase_add_test(tc, test_names);

@@ -13,6 +13,10 @@ int main(void)
     suite_add_tcase(suite, buf_case());
     suite_add_tcase(suite, util_case());
     suite_add_tcase(suite, text_case());
+    suite_add_tcase(suite, words_case());
+    suite_add_tcase(suite, json_case());
+    suite_add_tcase(suite, table_case());
+    suite_add_tcase(suite, heap_case());
     suite_add_tcase(suite, timer_case());
     suite_add_tcase(suite, stats_case());
     suite_add_tcase(suite, fs_case());

@@ -8,11 +8,15 @@ TCase *address_case(void);
 TCase *buf_case(void);
 TCase *crashpoint_case(void);
 TCase *fs_case(void);
+TCase *heap_case(void);
+TCase *json_case(void);
 TCase *log_case(void);
 TCase *open_case(void);
 TCase *stats_case(void);
+TCase *table_case(void);
 TCase *text_case(void);
 TCase *timer_case(void);
 TCase *util_case(void);
+TCase *words_case(void);
 
 #endif
