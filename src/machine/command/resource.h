@@ -1,0 +1,16 @@
+/* resource.h: a named object that a client can wait for and that a user can have rights to. */
+#ifndef HF_COMMAND_RESOURCE_H
+#define HF_COMMAND_RESOURCE_H
+
+#include "base/buf.h"
+
+/* Each kind is a separate namespace. The numbers are neither stored nor sent. */
+enum hf_resource_kind { HF_RESOURCE_KEY, HF_RESOURCE_CHANNEL };
+#define HF_RESOURCE_KINDS 2u
+
+struct hf_resource {
+    enum hf_resource_kind kind;
+    struct hf_slice name; /* borrowed */
+};
+
+#endif
