@@ -12,6 +12,7 @@
 
 #include "audit/audit.h"
 #include "base/buf.h"
+#include "command/events.h"
 #include "entry/entry.h"
 #include "store/store.h"
 #include "value/reply.h"
@@ -207,6 +208,14 @@ enum hf_channels {
     HF_CHANNELS_LEFT, /* all, and nobody needs a right for it */
 };
 
+/* In the notation of ops.h. */
+enum hf_planned_form {
+    HF_PLANNED_NONE = 0,
+    HF_PLANNED_KEY,   /* bytes key */
+    HF_PLANNED_KEYS,  /* (bytes key)* */
+    HF_PLANNED_PAIRS, /* (bytes key, bytes value)* */
+};
+
 enum hf_command_group {
     HF_GROUP_CONNECTION,
     HF_GROUP_GENERIC,
@@ -257,6 +266,12 @@ struct hf_command {
         int16_t store_from;        /* from this argument on STORE or STOREDIST stands before one more; 0 = none */
         int16_t streams_from; /* from this argument on the word STREAMS stands before keys and as many ids; 0 = no */
     } keys;
+    /* The keys in the payload that apply is sure to look up (hf_planned_keys). */
+    struct {
+        enum hf_planned_form form;
+        uint8_t offset; /* number of payload bytes before them */
+    } planned_keys;
+    struct hf_op_events events;
     enum hf_channels channels;
     const char *stands_for; /* who may run the command of this name may run this one: it is what that becomes */
     int (*plan)(struct hf_plan *plan, const struct hf_args *args);

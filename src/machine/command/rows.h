@@ -18,6 +18,12 @@
 #define HF_COUNTED_PAIRS(at) {0, 0, 2, at, 0, 0} /* the same, each with its value behind it */
 /* clang-format on */
 
+/* Initializers of `planned_keys`, `events` and `doc`. */
+#define HF_PLANNED(form_, offset_) .planned_keys = {HF_PLANNED_##form_, (offset_)}
+#define HF_EVENT(class_, name_)    .events.event = {HF_EVENTS_##class_, (name_)}
+#define HF_DOC(group_, since_, complexity_, args_, summary_)                                                           \
+    .doc = {.group = (group_), .summary = (summary_), .since = (since_), .complexity = (complexity_), .args = (args_)}
+
 /* HELP of any command with subcommands, made from their rows (doc.c). */
 void hf_local_help(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 

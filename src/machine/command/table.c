@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/carrier.h"
 #include "command/metrics.h"
 #include "command/operation.h"
 #include "command/ops.h"
@@ -15,7 +16,7 @@
 #include <stdio.h>
 
 #define ROWS_MAX       512
-#define HASH_SLOTS     1024 /* power of two, at least twice the top-level rows */
+#define HASH_BUCKETS   1024 /* power of two, at least twice the top-level rows */
 #define NAME_BYTES_MAX 32
 
 /* Set once by hf_command_table_init, constant afterwards. */
@@ -28,7 +29,7 @@ static struct {
     const struct hf_command *by_op[HF_OP_MAX + 1];
     struct hf_command internal[16]; /* rows without an id; ended by a row without a name */
     struct hf_command variants[24]; /* of hf_command_reader and hf_command_local; ended likewise */
-    uint16_t hash[HASH_SLOTS];      /* 1 + position in all; 0 = free */
+    uint16_t hash[HASH_BUCKETS];    /* 1 + position in all; 0 = free */
     uint16_t n_ids, n_all;
 } table;
 
@@ -128,15 +129,15 @@ void hf_command_table_init(const struct hf_command *const *sources, const struct
     for (; *sources != NULL; sources++) {
         for (const struct hf_command *source = *sources; source->name != NULL; source++) {
             struct hf_command *row = &table.rows[table.n_all];
-            uint32_t slot = name_hash(hf_slice_str(source->name)) % HASH_SLOTS;
+            uint32_t bucket = name_hash(hf_slice_str(source->name)) % HASH_BUCKETS;
 
-            HF_ASSERT(table.n_all < HASH_SLOTS / 2);
+            HF_ASSERT(table.n_all < HASH_BUCKETS / 2);
             *row = *source;
             give_id(row);
             table.all[table.n_all++] = row;
-            while (table.hash[slot] != 0)
-                slot = (slot + 1) % HASH_SLOTS;
-            table.hash[slot] = table.n_all;
+            while (table.hash[bucket] != 0)
+                bucket = (bucket + 1) % HASH_BUCKETS;
+            table.hash[bucket] = table.n_all;
             if (row->subcommands == NULL)
                 continue;
             row->subcommands = &table.subrows[n_sub];
@@ -164,13 +165,13 @@ void hf_command_table_init(const struct hf_command *const *sources, const struct
 
 const struct hf_command *hf_command_find(struct hf_slice name)
 {
-    uint32_t slot;
+    uint32_t bucket;
 
     HF_ASSERT(table.is_ready);
     if (name.len > NAME_BYTES_MAX)
         return NULL;
-    for (slot = name_hash(name) % HASH_SLOTS; table.hash[slot] != 0; slot = (slot + 1) % HASH_SLOTS) {
-        const struct hf_command *row = table.all[table.hash[slot] - 1];
+    for (bucket = name_hash(name) % HASH_BUCKETS; table.hash[bucket] != 0; bucket = (bucket + 1) % HASH_BUCKETS) {
+        const struct hf_command *row = table.all[table.hash[bucket] - 1];
 
         if (hf_slice_is(name, row->name))
             return row;
@@ -286,6 +287,33 @@ const struct hf_command *hf_command_by_op(uint16_t op)
 {
     HF_ASSERT(table.is_ready);
     return op <= HF_OP_MAX ? table.by_op[op] : NULL;
+}
+
+void hf_planned_keys(uint16_t op, struct hf_slice payload,
+                     void (*cb)(void *data, unsigned database, struct hf_slice key), void *data)
+{
+    struct hf_reader in = hf_reader(payload);
+    const struct hf_command *row;
+    unsigned database = 0;
+
+    if (op == HF_OP_IN) {
+        database = hf_carrier_read(&in).database;
+        op = hf_read_u16(&in);
+        in = hf_reader(hf_read_slice(&in));
+    }
+    row = hf_command_by_op(op);
+    if (row == NULL || row->planned_keys.form == HF_PLANNED_NONE || database >= HF_DATABASES_MAX)
+        return;
+    hf_read_bytes(&in, row->planned_keys.offset);
+    for (uint32_t n = row->planned_keys.form == HF_PLANNED_KEY ? 1 : hf_read_u32(&in); n != 0; n--) {
+        struct hf_slice key = hf_read_slice(&in);
+
+        if (in.failed)
+            return;
+        cb(data, database, key);
+        if (row->planned_keys.form == HF_PLANNED_PAIRS)
+            (void)hf_read_slice(&in);
+    }
 }
 
 uint32_t hf_command_raised_level(uint16_t op, struct hf_slice payload)

@@ -565,13 +565,8 @@ static void operate_save(struct hf_operation *op, const struct hf_operator_ops *
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_SERVER,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
-#define WRITES (HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS)
+#define DOC(...) HF_DOC(HF_GROUP_SERVER, __VA_ARGS__)
+#define WRITES   (HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS)
 /* DRYRUN answers by the command table, which is another one in each release. */
 #define READS  (HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI)
 #define ANSWER (HF_CMD_LOCAL | HF_CMD_LOADING)

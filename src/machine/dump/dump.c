@@ -307,6 +307,8 @@ const struct hf_command hf_commands_dump[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_restore,
         .apply = apply_restore,
+        HF_PLANNED(KEY, 9),
+        HF_EVENT(GENERIC, "restore"),
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Creates a key from what DUMP has returned, here or in Redis.",
                 .since = "2.6.0",

@@ -792,14 +792,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 /* ---- rows ------------------------------------------------------------------------------------------ */
 
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {                                                                                                           \
-        .group = HF_GROUP_SCRIPTING,                                                                                   \
-        .summary = (summary_),                                                                                         \
-        .since = (since_),                                                                                             \
-        .complexity = (complexity_),                                                                                   \
-        .args = (args_),                                                                                               \
-    }
+#define DOC(...)    HF_DOC(HF_GROUP_SCRIPTING, __VA_ARGS__)
 #define WRITES(op_) .op = (op_), .level = HF_LEVEL_SCRIPTS
 
 static const struct hf_command function_subcommands[] = {

@@ -193,27 +193,26 @@ static void apply_delconsumer(struct hf_apply_ctx *cx, struct hf_reader *in, str
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
     .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_WRITE | (flags_),  \
     .plan = (plan_), .apply = (apply_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_STREAM,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_STREAM, __VA_ARGS__)
 
 static const struct hf_command xgroup_subcommands[] = {
     {WRITE("xgroup|create", HF_OP_XGROUP_CREATE, -5, HF_CMD_DENYOOM, plan_create, apply_create), .keys = HF_KEY_AT_2,
+     HF_EVENT(STREAM, "xgroup-create"),
      DOC("5.0.0", "O(log N)", "key:key group:string (id:string | $) [MKSTREAM] [ENTRIESREAD entriesread:integer]",
          "Creates a consumer group that begins behind the given id.")},
     {WRITE("xgroup|setid", HF_OP_XGROUP_SETID, -5, 0, plan_setid, apply_setid), .keys = HF_KEY_AT_2,
+     HF_EVENT(STREAM, "xgroup-setid"),
      DOC("5.0.0", "O(log N)", "key:key group:string (id:string | $) [ENTRIESREAD entriesread:integer]",
          "Sets the id behind which a group goes on.")},
     {WRITE("xgroup|destroy", HF_OP_XGROUP_DESTROY, 4, 0, plan_names, apply_destroy), .keys = HF_KEY_AT_2,
+     HF_EVENT(STREAM, "xgroup-destroy"),
      DOC("5.0.0", "O(log N)", "key:key group:string", "Deletes a consumer group, and returns 1 if it was there.")},
     {WRITE("xgroup|createconsumer", HF_OP_XGROUP_CREATECONSUMER, 5, HF_CMD_DENYOOM, plan_names, apply_createconsumer),
-     .keys = HF_KEY_AT_2,
+     .keys = HF_KEY_AT_2, HF_EVENT(STREAM, "xgroup-createconsumer"),
      DOC("6.2.0", "O(log N)", "key:key group:string consumer:string",
          "Creates a consumer, and returns 1 if it was not there.")},
     {WRITE("xgroup|delconsumer", HF_OP_XGROUP_DELCONSUMER, 5, 0, plan_names, apply_delconsumer), .keys = HF_KEY_AT_2,
+     HF_EVENT(STREAM, "xgroup-delconsumer"),
      DOC("5.0.0", "O(N) with N the number of pending entries of the group", "key:key group:string consumer:string",
          "Deletes a consumer with its pending entries, and returns how many these were.")},
     HF_ROW_HELP("xgroup", HF_GROUP_STREAM),

@@ -305,12 +305,7 @@ static void read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, s
 #define READ(name_, arity_, read_)                                                                                     \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_READ, .keys = HF_KEY_AT_2,      \
     .read = (read_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_STREAM,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_STREAM, __VA_ARGS__)
 
 static const struct hf_command xinfo_subcommands[] = {
     {READ("xinfo|stream", -3, read_stream),

@@ -511,18 +511,14 @@ static void read_xpending(struct hf_read_ctx *cx, const struct hf_args *args, st
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
     .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_WRITE | (flags_),  \
     .plan = (plan_), .apply = (apply_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_STREAM,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_STREAM, __VA_ARGS__)
 
 const struct hf_command hf_commands_stream_pending[] = {
-    {WRITE("xack", HF_OP_XACK, -4, HF_CMD_FAST, plan_xack, apply_xack), .keys = HF_ONE_KEY,
+    {WRITE("xack", HF_OP_XACK, -4, HF_CMD_FAST, plan_xack, apply_xack), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 1),
      DOC("5.0.0", "O(M log N) with M the number of ids", "key:key group:string id:string...",
          "Acknowledges entries, and returns how many were pending.")},
     {WRITE("xackdel", HF_OP_XACKDEL, -6, HF_CMD_FAST, plan_xackdel, apply_xackdel), .keys = HF_ONE_KEY,
+     HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
      DOC("8.2.0", "O(M log N) with M the number of ids",
          "key:key group:string [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
          "Acknowledges entries and deletes them from the stream.")},
@@ -531,7 +527,7 @@ const struct hf_command hf_commands_stream_pending[] = {
          "key:key group:string (SILENT | FAIL | FATAL) IDS numids:integer id:string... [RETRYCOUNT count:integer] "
          "[FORCE]",
          "Gives pending entries back to the group, for other consumers to claim.")},
-    {WRITE("xclaim", HF_OP_XCLAIM, -6, HF_CMD_FAST, plan_xclaim, apply_xclaim), .keys = HF_ONE_KEY,
+    {WRITE("xclaim", HF_OP_XCLAIM, -6, HF_CMD_FAST, plan_xclaim, apply_xclaim), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 1),
      DOC("5.0.0", "O(M log N) with M the number of ids",
          "key:key group:string consumer:string min-idle-time:string id:string... [IDLE ms:integer] [TIME "
          "unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid:string]",

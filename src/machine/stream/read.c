@@ -370,12 +370,7 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
     .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_WRITE | (flags_),  \
     .plan = (plan_), .apply = (apply_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_STREAM,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_STREAM, __VA_ARGS__)
 
 const struct hf_command hf_commands_stream_read[] = {
     {WRITE("xreadgroup", HF_OP_XREADGROUP, -7, HF_CMD_DENYOOM, plan_xreadgroup, apply_xreadgroup),

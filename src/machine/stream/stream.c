@@ -3,6 +3,7 @@
 #include "stream/stream.h"
 
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/collection.h"
@@ -565,6 +566,12 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
     return ready != 0 ? ready | HF_READY_FAILS : HF_READY_WRONG_TYPE;
 }
 
+static void events_of_xadd(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->change.items <= r->change.items_before)
+        events[1] = (struct hf_event){HF_EVENTS_STREAM, "xtrim"};
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
@@ -572,33 +579,31 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
     .keys = HF_ONE_KEY, .plan = (plan_), .apply = (apply_)
 #define READ(name_, arity_, flags_, read_)                                                                             \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_READ | (flags_), .read = (read_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_STREAM,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_STREAM, __VA_ARGS__)
 
 const struct hf_command hf_commands_stream[] = {
-    {WRITE("xadd", HF_OP_XADD, -5, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xadd, apply_xadd),
+    {WRITE("xadd", HF_OP_XADD, -5, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xadd, apply_xadd), HF_PLANNED(KEY, 1),
+     HF_EVENT(STREAM, "xadd"), .events.refine = events_of_xadd,
      DOC("5.0.0", "O(log N)",
          "key:key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid:string | IDMP pid:string iid:string] [(MAXLEN "
          "| "
          "MINID) [= | ~] threshold:string [LIMIT count:integer]] (* | id:string) (field:string value:string)...",
          "Adds an entry to a stream, and returns its id. With IDMP an entry that the producer has sent before is not "
          "added again.")},
-    {WRITE("xtrim", HF_OP_XTRIM, -4, 0, plan_xtrim, apply_xtrim),
+    {WRITE("xtrim", HF_OP_XTRIM, -4, 0, plan_xtrim, apply_xtrim), HF_PLANNED(KEY, 0), HF_EVENT(STREAM, "xtrim"),
      DOC("5.0.0", "O(log N)",
          "key:key (MAXLEN | MINID) [= | ~] threshold:string [LIMIT count:integer] [KEEPREF | DELREF | ACKED]",
          "Deletes entries from the start of a stream.")},
-    {WRITE("xdel", HF_OP_XDEL, -3, HF_CMD_FAST, plan_xdel, apply_xdel),
+    {WRITE("xdel", HF_OP_XDEL, -3, HF_CMD_FAST, plan_xdel, apply_xdel), HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
      DOC("5.0.0", "O(M log N) with M the number of ids", "key:key id:string...",
          "Deletes entries, and returns how many there were.")},
-    {WRITE("xdelex", HF_OP_XDELEX, -5, HF_CMD_FAST, plan_xdelex, apply_xdelex),
+    {WRITE("xdelex", HF_OP_XDELEX, -5, HF_CMD_FAST, plan_xdelex, apply_xdelex), HF_PLANNED(KEY, 1),
+     HF_EVENT(STREAM, "xdel"),
      DOC("8.2.0", "O(M log N) with M the number of ids",
          "key:key [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
          "Deletes entries, also where they are pending, or only those that all groups have acknowledged.")},
     {WRITE("xsetid", HF_OP_XSETID, -3, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xsetid, apply_xsetid),
+     HF_EVENT(STREAM, "xsetid"),
      DOC("5.0.0", "O(log N)",
          "key:key last-id:string [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id:string]",
          "Sets the id after which new ones follow.")},

@@ -345,6 +345,7 @@ const struct hf_command hf_commands_bitfield[] = {
         .apply = apply_bitfield,
         .only_reads = only_reads,
         .read = read_bitfield,
+        HF_EVENT(STRING, "setbit"),
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Reads, sets and increments integers of any width in a string, all at once.",
                 .since = "3.2.0",

@@ -200,43 +200,50 @@ static void apply_bzmpop(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 #define WAITS(name_, op_, arity_, flags_, plan_, apply_, waits_)                                                       \
     .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_WRITE | (flags_),  \
     .plan = (plan_), .apply = (apply_), .waits = (waits_), .find_ready = find_ready
-#define DOC(group_, since_, complexity_, args_, summary_)                                                              \
-    .doc = {.group = (group_), .summary = (summary_), .since = (since_), .complexity = (complexity_), .args = (args_)}
 
 const struct hf_command hf_commands_blocking[] = {
     {WAITS("blpop", HF_OP_BLPOP, -3, 0, plan_keys, apply_blpop, waits_last), .keys = HF_ALL_KEYS_BUT_LAST,
-     DOC(HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+     HF_EVENT(LIST, "lpop"),
+     HF_DOC(
+         HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
          "Removes the first element of the first list that has one, and returns its key and it; waits for one if need "
          "be.")},
     {WAITS("brpop", HF_OP_BRPOP, -3, 0, plan_keys, apply_brpop, waits_last), .keys = HF_ALL_KEYS_BUT_LAST,
-     DOC(HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+     HF_EVENT(LIST, "rpop"),
+     HF_DOC(
+         HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
          "Removes the last element of the first list that has one, and returns its key and it; waits for one if need "
          "be.")},
     {WAITS("blmove", HF_OP_BLMOVE, 6, HF_CMD_DENYOOM, plan_blmove, apply_blmove, waits_for_source), .keys = HF_TWO_KEYS,
-     DOC(HF_GROUP_LIST, "6.2.0", "O(log N)", "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
-         "LMOVE that waits for an element.")},
+     .events.refine = hf_events_of_lmove,
+     HF_DOC(HF_GROUP_LIST, "6.2.0", "O(log N)",
+            "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
+            "LMOVE that waits for an element.")},
     {WAITS("brpoplpush", HF_OP_BRPOPLPUSH, 4, HF_CMD_DENYOOM, plan_brpoplpush, apply_blmove, waits_for_source),
-     .keys = HF_TWO_KEYS,
-     DOC(HF_GROUP_LIST, "2.2.0", "O(log N)", "source:key destination:key timeout:double",
-         "RPOPLPUSH that waits for an element.")},
+     .keys = HF_TWO_KEYS, .events.refine = hf_events_of_lmove,
+     HF_DOC(HF_GROUP_LIST, "2.2.0", "O(log N)", "source:key destination:key timeout:double",
+            "RPOPLPUSH that waits for an element.")},
     {WAITS("blmpop", HF_OP_BLMPOP, -5, 0, plan_blmpop, apply_blmpop, waits_first), .keys = HF_COUNTED_KEYS(2),
-     DOC(HF_GROUP_LIST, "7.0.0", "O(K + log N + M) with K the number of keys and M that of the elements returned",
-         "timeout:double numkeys:integer key:key... (LEFT | RIGHT) [COUNT count:integer]",
-         "LMPOP that waits for an element.")},
+     .events.refine = hf_events_of_lmpop,
+     HF_DOC(HF_GROUP_LIST, "7.0.0", "O(K + log N + M) with K the number of keys and M that of the elements returned",
+            "timeout:double numkeys:integer key:key... (LEFT | RIGHT) [COUNT count:integer]",
+            "LMPOP that waits for an element.")},
     {WAITS("bzpopmin", HF_OP_BZPOPMIN, -3, HF_CMD_FAST, plan_keys, apply_bzpopmin, waits_last),
-     .keys = HF_ALL_KEYS_BUT_LAST,
-     DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+     .keys = HF_ALL_KEYS_BUT_LAST, HF_EVENT(ZSET, "zpopmin"),
+     HF_DOC(
+         HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
          "Removes the member with the lowest score from the first sorted set that has one, and returns key, member and "
          "score; waits for one if need be.")},
     {WAITS("bzpopmax", HF_OP_BZPOPMAX, -3, HF_CMD_FAST, plan_keys, apply_bzpopmax, waits_last),
-     .keys = HF_ALL_KEYS_BUT_LAST,
-     DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
-         "Removes the member with the highest score from the first sorted set that has one, and returns key, member "
-         "and "
-         "score; waits for one if need be.")},
+     .keys = HF_ALL_KEYS_BUT_LAST, HF_EVENT(ZSET, "zpopmax"),
+     HF_DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+            "Removes the member with the highest score from the first sorted set that has one, and returns key, member "
+            "and "
+            "score; waits for one if need be.")},
     {WAITS("bzmpop", HF_OP_BZMPOP, -5, 0, plan_bzmpop, apply_bzmpop, waits_first), .keys = HF_COUNTED_KEYS(2),
-     DOC(HF_GROUP_SORTED_SET, "7.0.0", "O(K + M log N) with K the number of keys and M that of the members returned",
-         "timeout:double numkeys:integer key:key... (MIN | MAX) [COUNT count:integer]",
-         "ZMPOP that waits for a member.")},
+     .events.refine = hf_events_of_zmpop,
+     HF_DOC(HF_GROUP_SORTED_SET, "7.0.0", "O(K + M log N) with K the number of keys and M that of the members returned",
+            "timeout:double numkeys:integer key:key... (MIN | MAX) [COUNT count:integer]",
+            "ZMPOP that waits for a member.")},
     {.name = NULL},
 };

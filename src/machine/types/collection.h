@@ -47,6 +47,11 @@ bool hf_items_copy(struct hf_apply_ctx *cx, struct hf_slice from, const struct h
 /* Appends an item of `from` to `to`, a key of the same type: what a walk or item_at has given. */
 void hf_items_add(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice to, const struct hf_item *item);
 
+/* hf_op_events.refine of LMOVE, LMPOP and ZMPOP, shared with their blocking forms. */
+void hf_events_of_lmove(const struct hf_feed_record *r, struct hf_event events[2]);
+void hf_events_of_lmpop(const struct hf_feed_record *r, struct hf_event events[2]);
+void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2]);
+
 /* ---- commands that store what they find ----------------------------------------------------------- */
 
 /* What such a command makes is not in the log, so nothing else bounds the memory that one entry needs for it: a

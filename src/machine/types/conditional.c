@@ -3,6 +3,7 @@
 #include "types/conditional.h"
 
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/rows.h"
 #include "types/collection.h"
 #include "types/decimal.h"
@@ -523,6 +524,12 @@ static void apply_increx(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     put_string(cx, key, hf_slice(text, len), &expiry, is_found ? &old : NULL);
 }
 
+static void events_of_msetex(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->detail[1] != HF_EXPIRY_UNCHANGED && r->change.has_expiry)
+        events[1] = (struct hf_event){HF_EVENTS_GENERIC, "expire"};
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define EXPIRIES                                                                                                       \
@@ -569,6 +576,8 @@ const struct hf_command hf_commands_conditional[] = {
         .keys = HF_COUNTED_PAIRS(1),
         .plan = plan_msetex,
         .apply = apply_msetex,
+        HF_EVENT(STRING, "set"),
+        .events.refine = events_of_msetex,
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string values of several keys with one expiry, when all of them exist (XX), none "
                            "does (NX), or always. Returns 1, or 0 when nothing was set.",
@@ -585,6 +594,7 @@ const struct hf_command hf_commands_conditional[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_increx,
         .apply = apply_increx,
+        HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Adds to the number kept at a key, 1 unless told otherwise, and returns the new number and "
                            "what was added. Outside the bounds nothing happens, and 0 was added; with SATURATE it "

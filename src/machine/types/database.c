@@ -207,6 +207,8 @@ const struct hf_command hf_commands_database[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_move,
         .apply = apply_move,
+        HF_EVENT(GENERIC, "move_from"),
+        .events.destination = "move_to",
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Moves a key to another database, unless that has one of this name.",
                 .since = "1.0.0",

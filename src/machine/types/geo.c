@@ -668,9 +668,7 @@ static void read_geodist(struct hf_read_ctx *cx, const struct hf_args *args, str
 
 #define ROW(name_, arity_, flags_, keys_)                                                                              \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = (flags_), .keys = keys_
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {                                                                                                           \
-        .group = HF_GROUP_GEO, .summary = (summary_), .since = (since_), .complexity = (complexity_), .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_GEO, __VA_ARGS__)
 /* clang-format off */
 #define KEY_AND_STORE(from) {1, 1, 1, 0, from, 0}
 /* clang-format on */
@@ -688,7 +686,7 @@ static void read_geodist(struct hf_read_ctx *cx, const struct hf_args *args, str
 
 const struct hf_command hf_commands_geo[] = {
     {ROW("geoadd", -5, HF_CMD_WRITE | HF_CMD_DENYOOM, HF_ONE_KEY), .op = HF_OP_GEOADD, .plan = plan_geoadd,
-     .apply = hf_apply_zadd,
+     .apply = hf_apply_zadd, HF_EVENT(ZSET, "zadd"),
      DOC("3.2.0", NAMED, "key:key [NX | XX] [CH] (longitude:double latitude:double member:string)...",
          "Adds places to a sorted set or moves them, and returns how many are new.")},
     {ROW("geopos", -2, HF_CMD_READ, HF_ONE_KEY), .read = read_geopos,
@@ -701,16 +699,18 @@ const struct hf_command hf_commands_geo[] = {
     {ROW("geosearch", -7, HF_CMD_READ, HF_ONE_KEY), .read = read_geosearch,
      DOC("6.2.0", NEAR, "key:key " AREA " " SOME " " WITH, "Returns the members within a circle or a box.")},
     {ROW("geosearchstore", -8, HF_CMD_WRITE | HF_CMD_DENYOOM, HF_TWO_KEYS), .op = HF_OP_GEOSEARCHSTORE,
-     .plan = plan_geosearchstore, .apply = apply_search,
+     .plan = plan_geosearchstore, .apply = apply_search, HF_EVENT(ZSET, "geosearchstore"), .events.is_del_only = true,
      DOC("6.2.0", NEAR, "destination:key source:key " AREA " " SOME " [STOREDIST]",
          "Stores the members within a circle or a box, with their places or distances, and returns how many.")},
     {ROW("georadius", -6, HF_CMD_WRITE | HF_CMD_DENYOOM, KEY_AND_STORE(6)), .op = HF_OP_GEORADIUS,
      .plan = plan_georadius, .apply = apply_search, .read = read_georadius, .only_reads = only_reads,
+     HF_EVENT(ZSET, "georadiusstore"), .events.is_del_only = true,
      DOC("3.2.0", NEAR, BY_PLACE STORE, "Returns or stores the members within a circle around a place.")},
     {ROW("georadius_ro", -6, HF_CMD_READ, HF_ONE_KEY), .read = read_georadius,
      DOC("3.2.10", NEAR, BY_PLACE, "Returns the members within a circle around a place.")},
     {ROW("georadiusbymember", -5, HF_CMD_WRITE | HF_CMD_DENYOOM, KEY_AND_STORE(5)), .op = HF_OP_GEORADIUSBYMEMBER,
      .plan = plan_georadiusbymember, .apply = apply_search, .read = read_georadiusbymember, .only_reads = only_reads,
+     HF_EVENT(ZSET, "georadiusstore"), .events.is_del_only = true,
      DOC("3.2.0", NEAR, BY_MEMBER STORE, "Returns or stores the members within a circle around another one.")},
     {ROW("georadiusbymember_ro", -5, HF_CMD_READ, HF_ONE_KEY), .read = read_georadiusbymember,
      DOC("3.2.10", NEAR, BY_MEMBER, "Returns the members within a circle around another one.")},

@@ -3,6 +3,7 @@
 #include "types/collection.h"
 
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/types.h"
@@ -501,6 +502,20 @@ static void apply_hsetex(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     hf_reply_int(out, may);
 }
 
+/* An expiry time in the past deletes the fields. */
+static void events_of_hexpire(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->change.items < r->change.items_before)
+        events[0].name = "hdel";
+}
+
+static void events_of_hgetex(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->detail[0] == HF_EXPIRY_PERSIST)
+        events[0].name = "hpersist";
+    events_of_hexpire(r, events);
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 const struct hf_command hf_commands_hash_expiry[] = {
@@ -513,6 +528,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hexpire,
         .apply = apply_hexpire,
+        HF_EVENT(HASH, "hexpire"),
+        .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets the expiry of fields of a hash in seconds from now. Returns for each field 1: set, 0: "
                            "condition not met, 2: deleted, -2: no such field.",
@@ -529,6 +546,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hpexpire,
         .apply = apply_hexpire,
+        HF_EVENT(HASH, "hexpire"),
+        .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets the expiry of fields of a hash in milliseconds from now. Returns for each field 1: "
                            "set, 0: condition not met, 2: deleted, -2: no such field.",
@@ -545,6 +564,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hexpireat,
         .apply = apply_hexpire,
+        HF_EVENT(HASH, "hexpire"),
+        .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets the expiry of fields of a hash to a Unix time in seconds. Returns for each field 1: "
                            "set, 0: condition not met, 2: deleted, -2: no such field.",
@@ -562,6 +583,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hpexpireat,
         .apply = apply_hexpire,
+        HF_EVENT(HASH, "hexpire"),
+        .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets the expiry of fields of a hash to a Unix time in milliseconds. Returns for each field "
                            "1: set, 0: condition not met, 2: deleted, -2: no such field.",
@@ -634,6 +657,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_fixed_fields,
         .apply = apply_hpersist,
+        HF_EVENT(HASH, "hpersist"),
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Removes the expiry of fields of a hash. Returns for each field 1: removed, -1: had none, "
                            "-2: no such field.",
@@ -650,6 +674,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hgetex,
         .apply = apply_hgetex,
+        HF_EVENT(HASH, "hexpire"),
+        .events.refine = events_of_hgetex,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of fields of a hash and changes or removes their expiry.",
                 .since = "8.0.0",
@@ -666,6 +692,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_fixed_fields,
         .apply = apply_hgetdel,
+        HF_EVENT(HASH, "hdel"),
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of fields of a hash and deletes them.",
                 .since = "8.0.0",
@@ -681,6 +708,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_hsetex,
         .apply = apply_hsetex,
+        HF_EVENT(HASH, "hset"),
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets fields of a hash with an expiry, when all of them exist (FXX), none does (FNX), or "
                            "always. Returns 1, or 0 when nothing was set.",

@@ -111,6 +111,8 @@ const struct hf_command hf_commands_holdfast[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_cas,
         .apply = apply_cas,
+        HF_PLANNED(KEY, 1),
+        HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Sets the value of a key only if the key has this version (0 = absent) or this value, and "
                            "keeps its expiry. Returns the new version, or nil if nothing changed.",

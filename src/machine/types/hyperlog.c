@@ -484,6 +484,8 @@ const struct hf_command hf_commands_hyperlog[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_pfadd,
         .apply = apply_pfadd,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "pfadd"),
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
                 .summary = "Adds elements to a HyperLogLog, creating it when it is absent: 1 when it has changed, else "
                            "0.",
@@ -514,6 +516,7 @@ const struct hf_command hf_commands_hyperlog[] = {
         .keys = HF_ALL_KEYS,
         .plan = plan_pfmerge,
         .apply = apply_pfmerge,
+        HF_EVENT(STRING, "pfadd"),
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
                 .summary = "Adds the elements of HyperLogLogs to the first one, creating it when it is absent.",
                 .since = "2.8.9",

@@ -2,6 +2,7 @@
 #include "types/collection.h"
 
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/types.h"
@@ -670,6 +671,20 @@ static void read_lpos(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_null(out);
 }
 
+void hf_events_of_lmpop(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    events[0] = (struct hf_event){HF_EVENTS_LIST, r->detail[0] ? "rpop" : "lpop"};
+}
+
+/* A list that is both source and destination keeps its length and gets both events. */
+void hf_events_of_lmove(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->change.items >= r->change.items_before)
+        events[0] = (struct hf_event){HF_EVENTS_LIST, r->detail[1] ? "rpush" : "lpush"};
+    if (r->change.items <= r->change.items_before)
+        events[1] = (struct hf_event){HF_EVENTS_LIST, r->detail[0] ? "rpop" : "lpop"};
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
@@ -678,57 +693,63 @@ static void read_lpos(struct hf_read_ctx *cx, const struct hf_args *args, struct
 #define READ(name_, arity_, flags_, read_)                                                                             \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_READ | (flags_),                \
     .keys = HF_ONE_KEY, .read = (read_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_LIST,                                                                                    \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_LIST, __VA_ARGS__)
 
 const struct hf_command hf_commands_list[] = {
     {WRITE("lpush", HF_OP_LPUSH, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_lpush), .keys = HF_ONE_KEY,
+     HF_PLANNED(KEY, 0), HF_EVENT(LIST, "lpush"),
      DOC("1.0.0", "O(M log N) with M the number of elements named", "key:key element:string...",
          "Inserts elements at the start of a list, one after the other, and returns its length.")},
     {WRITE("rpush", HF_OP_RPUSH, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_rpush), .keys = HF_ONE_KEY,
+     HF_PLANNED(KEY, 0), HF_EVENT(LIST, "rpush"),
      DOC("1.0.0", "O(M log N) with M the number of elements named", "key:key element:string...",
          "Appends elements to a list, and returns its length.")},
     {WRITE("lpushx", HF_OP_LPUSHX, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_lpushx), .keys = HF_ONE_KEY,
+     HF_EVENT(LIST, "lpush"),
      DOC("2.2.0", "O(M log N) with M the number of elements named", "key:key element:string...",
          "As LPUSH, but only when the list exists.")},
     {WRITE("rpushx", HF_OP_RPUSHX, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_rpushx), .keys = HF_ONE_KEY,
+     HF_EVENT(LIST, "rpush"),
      DOC("2.2.0", "O(M log N) with M the number of elements named", "key:key element:string...",
          "As RPUSH, but only when the list exists.")},
-    {WRITE("lpop", HF_OP_LPOP, -2, HF_CMD_FAST, plan_pop, apply_lpop), .keys = HF_ONE_KEY,
+    {WRITE("lpop", HF_OP_LPOP, -2, HF_CMD_FAST, plan_pop, apply_lpop), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 0),
+     HF_EVENT(LIST, "lpop"),
      DOC("1.0.0", "O(log N + M) with M the number of elements returned", "key:key [count:integer]",
          "Removes the first element of a list, or as many as count says, and returns them.")},
-    {WRITE("rpop", HF_OP_RPOP, -2, HF_CMD_FAST, plan_pop, apply_rpop), .keys = HF_ONE_KEY,
+    {WRITE("rpop", HF_OP_RPOP, -2, HF_CMD_FAST, plan_pop, apply_rpop), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 0),
+     HF_EVENT(LIST, "rpop"),
      DOC("1.0.0", "O(log N + M) with M the number of elements returned", "key:key [count:integer]",
          "Removes the last element of a list, or as many as count says, and returns them, the last one first.")},
     {WRITE("lmpop", HF_OP_LMPOP, -4, 0, plan_lmpop, apply_lmpop), .keys = HF_COUNTED_KEYS(1),
+     .events.refine = hf_events_of_lmpop,
      DOC("7.0.0", "O(K + log N + M) with K the number of keys and M that of the elements returned",
          "numkeys:integer key:key... (LEFT | RIGHT) [COUNT count:integer]",
          "Removes elements from an end of the first list that exists, and returns its key and them.")},
-    {WRITE("lrem", HF_OP_LREM, 4, 0, plan_lrem, apply_lrem), .keys = HF_ONE_KEY,
+    {WRITE("lrem", HF_OP_LREM, 4, 0, plan_lrem, apply_lrem), .keys = HF_ONE_KEY, HF_EVENT(LIST, "lrem"),
      DOC("1.0.0", "O(N)", "key:key count:integer element:string",
          "Removes the first count elements with this value, with a negative count the last ones, with 0 all.")},
-    {WRITE("ltrim", HF_OP_LTRIM, 4, 0, plan_ltrim, apply_ltrim), .keys = HF_ONE_KEY,
+    {WRITE("ltrim", HF_OP_LTRIM, 4, 0, plan_ltrim, apply_ltrim), .keys = HF_ONE_KEY, HF_EVENT(LIST, "ltrim"),
      DOC("1.0.0", "O(log N)", "key:key start:integer stop:integer", "Removes all elements of a list outside a range.")},
-    {WRITE("lset", HF_OP_LSET, 4, HF_CMD_DENYOOM, plan_lset, apply_lset), .keys = HF_ONE_KEY,
+    {WRITE("lset", HF_OP_LSET, 4, HF_CMD_DENYOOM, plan_lset, apply_lset), .keys = HF_ONE_KEY, HF_EVENT(LIST, "lset"),
      DOC("1.0.0", "O(log N)", "key:key index:integer element:string", "Replaces an element of a list.")},
     {WRITE("linsert", HF_OP_LINSERT, 5, HF_CMD_DENYOOM, plan_linsert, apply_linsert), .keys = HF_ONE_KEY,
+     HF_EVENT(LIST, "linsert"),
      DOC("2.2.0", "O(N) to find the pivot, O(log N) to insert", "key:key (BEFORE | AFTER) pivot:string element:string",
          "Inserts an element before or after the first one that equals the pivot, and returns the length of the "
          "list: 0 without list, -1 without pivot.")},
     {WRITE("lmove", HF_OP_LMOVE, 5, HF_CMD_DENYOOM, plan_lmove, apply_lmove), .keys = HF_TWO_KEYS,
+     .events.refine = hf_events_of_lmove,
      DOC("6.2.0", "O(log N)", "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT)",
          "Moves an element from an end of a list to an end of another one, or of the same, and returns it.")},
     {WRITE("lmovem", HF_OP_LMOVEM, -5, HF_CMD_DENYOOM, plan_lmovem, apply_lmovem), .keys = HF_TWO_KEYS,
+     .events.refine = hf_events_of_lmove,
      DOC("8.10.0", "O(M log N) with M the number of elements moved",
          "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) [(COUNT count:integer | EXACTLY exactly:integer) "
          "(OBO | BULK)]",
          "Moves up to count elements from an end of a list to an end of another one, or of the same, and returns them "
          "as they stand there. EXACTLY moves all of them or none. OBO moves one by one, BULK keeps their order.")},
     {WRITE("rpoplpush", HF_OP_RPOPLPUSH, 3, HF_CMD_DENYOOM, plan_rpoplpush, apply_lmove), .keys = HF_TWO_KEYS,
+     .events.refine = hf_events_of_lmove,
      DOC("1.2.0", "O(log N)", "source:key destination:key",
          "Moves the last element of a list to the start of another one, or of the same, and returns it.")},
     {READ("llen", 2, HF_CMD_FAST, read_llen), DOC("1.0.0", "O(1)", "key:key", "Returns the length of a list.")},

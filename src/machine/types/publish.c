@@ -203,12 +203,7 @@ static void apply_spublish(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 #define ROW(name_, op_, apply_)                                                                                        \
     .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = 3, .flags = HF_CMD_WRITE | HF_CMD_FAST,      \
     .channels = HF_CHANNELS_ONE, .special = HF_SPECIAL_PUBLISH, .plan = plan_publish, .apply = (apply_)
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_PUBSUB,                                                                                  \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_PUBSUB, __VA_ARGS__)
 
 const struct hf_command hf_commands_publish[] = {
     {ROW("publish", HF_OP_PUBLISH, apply_publish),

@@ -204,23 +204,22 @@ static void read_srandmember(struct hf_read_ctx *cx, const struct hf_args *args,
 
 #define ROW(name_, arity_, flags_, keys_)                                                                              \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = (flags_), .keys = keys_
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {                                                                                                           \
-        .group = HF_GROUP_SET, .summary = (summary_), .since = (since_), .complexity = (complexity_), .args = (args_)}
+#define DOC(...) HF_DOC(HF_GROUP_SET, __VA_ARGS__)
 
 const struct hf_command hf_commands_set[] = {
     {ROW("sadd", -3, HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_SADD, .plan = plan_members,
-     .apply = apply_sadd,
+     .apply = apply_sadd, HF_PLANNED(KEY, 0), HF_EVENT(SET, "sadd"),
      DOC("1.0.0", "O(M log N) with M the number of members named", "key:key member:string...",
          "Adds members to a set, and returns how many are new.")},
     {ROW("srem", -3, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_SREM, .plan = plan_members,
-     .apply = apply_srem,
+     .apply = apply_srem, HF_PLANNED(KEY, 0), HF_EVENT(SET, "srem"),
      DOC("1.0.0", "O(M log N) with M the number of members named", "key:key member:string...",
          "Removes members from a set, and returns how many there were.")},
     {ROW("smove", 4, HF_CMD_WRITE | HF_CMD_FAST, HF_TWO_KEYS), .op = HF_OP_SMOVE, .plan = plan_smove,
-     .apply = apply_smove,
+     .apply = apply_smove, HF_EVENT(SET, "srem"), .events.destination = "sadd",
      DOC("1.0.0", "O(log N)", "source:key destination:key member:string", "Moves a member from one set to another.")},
     {ROW("spop", -2, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_SPOP, .plan = plan_spop, .apply = apply_spop,
+     HF_EVENT(SET, "spop"),
      DOC("1.0.0", "O(M log N) with M the number of members returned", "key:key [count:integer]",
          "Removes random members from a set, one or as many as count says, and returns them.")},
     {ROW("scard", 2, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_scard,

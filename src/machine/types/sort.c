@@ -506,7 +506,8 @@ const struct hf_command hf_commands_sort[] = {
      .only_reads = only_reads,
      .read = read_sort,
      .visit = visit_sort,
-     .doc = {.group = HF_GROUP_GENERIC,
+     HF_EVENT(LIST, "sortstore"), .events.is_del_only = true,
+.doc = {.group = HF_GROUP_GENERIC,
              .summary = "Returns the elements of a list, set or sorted set in order, or what other keys hold for them; "
                         "with STORE, makes a list of them and returns how many. Without STORE it is a read.",
              .since = "1.0.0",

@@ -5,6 +5,7 @@
  * holds something else than a string is refused with WRONGTYPE, but SET and MSET replace it, unless it is a lock: that
  * is never overwritten silently. What keeps the expiry of a key keeps its lease. */
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/conditional.h"
@@ -660,6 +661,18 @@ static void apply_incrbyfloat(struct hf_apply_ctx *cx, struct hf_reader *in, str
     hf_reply_bulk(out, row.value);
 }
 
+static void events_of_set(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->detail[0] & (HF_SET_RELATIVE | HF_SET_ABSOLUTE))
+        events[1] = (struct hf_event){HF_EVENTS_GENERIC, "expire"};
+}
+
+static void events_of_getex(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (!r->change.has_expiry)
+        events[0].name = "persist";
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 const struct hf_command hf_commands_string[] = {
@@ -671,6 +684,9 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_set,
         .apply = apply_set,
+        HF_PLANNED(KEY, 2),
+        HF_EVENT(STRING, "set"),
+        .events.refine = events_of_set,
         .doc =
             {.group = HF_GROUP_STRING,
              .summary =
@@ -691,6 +707,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_setnx,
         .apply = apply_set,
+        HF_PLANNED(KEY, 2),
+        HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string value of a key only when the key does not exist.",
                 .since = "1.0.0",
@@ -705,6 +723,9 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_setex,
         .apply = apply_set,
+        HF_PLANNED(KEY, 2),
+        HF_EVENT(STRING, "set"),
+        .events.refine = events_of_set,
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string value and the expiry in seconds of a key.",
                 .since = "2.0.0",
@@ -719,6 +740,9 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_psetex,
         .apply = apply_set,
+        HF_PLANNED(KEY, 2),
+        HF_EVENT(STRING, "set"),
+        .events.refine = events_of_set,
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string value and the expiry in milliseconds of a key.",
                 .since = "2.6.0",
@@ -733,6 +757,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_getset,
         .apply = apply_set,
+        HF_PLANNED(KEY, 2),
+        HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns the previous string value of a key after setting it to a new one.",
                 .since = "1.0.0",
@@ -759,6 +785,7 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_key,
         .apply = apply_getdel,
+        HF_PLANNED(KEY, 0),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns the string value of a key and deletes the key.",
                 .since = "6.2.0",
@@ -774,6 +801,7 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_delifeq,
         .apply = apply_delifeq,
+        HF_PLANNED(KEY, 0),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Deletes a key when it holds this string: 1, else 0. Releases a lock that SET NX took.",
                 .since = "9.0.0",
@@ -788,6 +816,10 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_getex,
         .apply = apply_getex,
+        HF_PLANNED(KEY, 1),
+        HF_EVENT(GENERIC, "expire"),
+        .events.is_del_only = true,
+        .events.refine = events_of_getex,
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns the string value of a key and sets or removes its expiry.",
                 .since = "6.2.0",
@@ -815,6 +847,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ALL_PAIRS,
         .plan = plan_mset,
         .apply = apply_mset,
+        HF_PLANNED(PAIRS, 0),
+        HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string values of one or more keys, all at once.",
                 .since = "1.0.1",
@@ -829,6 +863,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ALL_PAIRS,
         .plan = plan_mset,
         .apply = apply_msetnx,
+        HF_PLANNED(PAIRS, 0),
+        HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string values of one or more keys only when none of them exists.",
                 .since = "1.0.1",
@@ -843,6 +879,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_append,
         .apply = apply_append,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "append"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Appends to the string value of a key, creating it when it is absent.",
                 .since = "2.0.0",
@@ -893,6 +931,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_setrange,
         .apply = apply_setrange,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "setrange"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary =
                     "Overwrites a part of the string value of a key, padding it with zero bytes where it is shorter.",
@@ -908,6 +948,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_incr,
         .apply = apply_incr,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Adds one to the integer kept at a key, starting from 0.",
                 .since = "1.0.0",
@@ -922,6 +964,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_decr,
         .apply = apply_incr,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Subtracts one from the integer kept at a key, starting from 0.",
                 .since = "1.0.0",
@@ -936,6 +980,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_incrby,
         .apply = apply_incr,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Adds a number to the integer kept at a key, starting from 0.",
                 .since = "1.0.0",
@@ -950,6 +996,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_decrby,
         .apply = apply_incr,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Subtracts a number from the integer kept at a key, starting from 0.",
                 .since = "1.0.0",
@@ -964,6 +1012,8 @@ const struct hf_command hf_commands_string[] = {
         .keys = HF_ONE_KEY,
         .plan = plan_incrbyfloat,
         .apply = apply_incrbyfloat,
+        HF_PLANNED(KEY, 0),
+        HF_EVENT(STRING, "incrbyfloat"),
         .doc = {.group = HF_GROUP_STRING,
                 .summary =
                     "Adds a decimal number to the number kept at a key, starting from 0, in exact decimal arithmetic.",

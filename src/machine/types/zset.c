@@ -2,6 +2,7 @@
 #include "types/zset.h"
 
 #include "command/args.h"
+#include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/types.h"
@@ -443,38 +444,46 @@ static void read_zrandmember(struct hf_read_ctx *cx, const struct hf_args *args,
     hf_read_random_items(cx, args, out, HF_TYPE_ZSET, "WITHSCORES", hf_show_score);
 }
 
+static void events_of_zadd(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->detail[0] & HF_ZADD_INCR)
+        events[0].name = "zincr";
+}
+
+void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    events[0] = (struct hf_event){HF_EVENTS_ZSET, r->detail[0] ? "zpopmax" : "zpopmin"};
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, arity_, flags_, keys_)                                                                              \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = (flags_), .keys = keys_
-#define DOC(since_, complexity_, args_, summary_)                                                                      \
-    .doc = {.group = HF_GROUP_SORTED_SET,                                                                              \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = (complexity_),                                                                               \
-            .args = (args_)}
-#define NAMED "O(M log N) with M the number of members named"
-#define TAKEN "O(M log N) with M the number of members returned"
+#define DOC(...) HF_DOC(HF_GROUP_SORTED_SET, __VA_ARGS__)
+#define NAMED    "O(M log N) with M the number of members named"
+#define TAKEN    "O(M log N) with M the number of members returned"
 
 const struct hf_command hf_commands_zset[] = {
     {ROW("zadd", -4, HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZADD, .plan = plan_zadd,
-     .apply = hf_apply_zadd,
+     .apply = hf_apply_zadd, HF_PLANNED(KEY, 2), HF_EVENT(ZSET, "zadd"), .events.refine = events_of_zadd,
      DOC("1.2.0", NAMED, "key:key [NX | XX] [GT | LT] [CH] [INCR] (score:double member:string)...",
          "Adds members to a sorted set or changes their scores, and returns how many are new.")},
     {ROW("zincrby", 4, HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZINCRBY,
-     .plan = plan_zincrby, .apply = hf_apply_zadd,
+     .plan = plan_zincrby, .apply = hf_apply_zadd, HF_PLANNED(KEY, 2), HF_EVENT(ZSET, "zincr"),
      DOC("1.2.0", "O(log N)", "key:key increment:double member:string",
          "Adds to the score of a member, which is 0 when absent, and returns the sum.")},
     {ROW("zrem", -3, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZREM, .plan = plan_zrem, .apply = apply_zrem,
+     HF_PLANNED(KEY, 0), HF_EVENT(ZSET, "zrem"),
      DOC("1.2.0", NAMED, "key:key member:string...",
          "Removes members from a sorted set, and returns how many there were.")},
     {ROW("zpopmin", -2, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZPOPMIN, .plan = plan_pop,
-     .apply = apply_zpopmin,
+     .apply = apply_zpopmin, HF_EVENT(ZSET, "zpopmin"),
      DOC("5.0.0", TAKEN, "key:key [count:integer]", "Removes the members with the lowest scores and returns them.")},
     {ROW("zpopmax", -2, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZPOPMAX, .plan = plan_pop,
-     .apply = apply_zpopmax,
+     .apply = apply_zpopmax, HF_EVENT(ZSET, "zpopmax"),
      DOC("5.0.0", TAKEN, "key:key [count:integer]", "Removes the members with the highest scores and returns them.")},
     {ROW("zmpop", -4, HF_CMD_WRITE, HF_COUNTED_KEYS(1)), .op = HF_OP_ZMPOP, .plan = plan_zmpop, .apply = apply_zmpop,
+     .events.refine = hf_events_of_zmpop,
      DOC("7.0.0", TAKEN, "numkeys:integer key:key... (MIN | MAX) [COUNT count:integer]",
          "Removes members from an end of the first sorted set that exists, and returns its key and them.")},
     {ROW("zcard", 2, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zcard,

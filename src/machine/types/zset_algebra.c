@@ -409,13 +409,8 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 #define READ(name_, read_, args_, summary_)                                                                            \
     {                                                                                                                  \
         .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = -3, .flags = HF_CMD_READ, .keys = HF_COUNTED_KEYS(1), \
-        .read = (read_), .doc = {                                                                                      \
-            .group = HF_GROUP_SORTED_SET,                                                                              \
-            .summary = (summary_),                                                                                     \
-            .since = "6.2.0",                                                                                          \
-            .complexity = ALL_MEMBERS,                                                                                 \
-            .args = "numkeys:integer key:key..." args_                                                                 \
-        }                                                                                                              \
+        .read = (read_),                                                                                               \
+        HF_DOC(HF_GROUP_SORTED_SET, "6.2.0", ALL_MEMBERS, "numkeys:integer key:key..." args_, summary_)                \
     }
 /* clang-format off */
 #define KEY_AND_COUNTED_KEYS {1, 1, 1, 2, 0, 0}
@@ -424,13 +419,8 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     {                                                                                                                  \
         .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = -4,                                      \
         .flags = HF_CMD_WRITE | HF_CMD_DENYOOM, .keys = KEY_AND_COUNTED_KEYS, .plan = (plan_), .apply = (apply_),      \
-        .doc = {                                                                                                       \
-            .group = HF_GROUP_SORTED_SET,                                                                              \
-            .summary = (summary_),                                                                                     \
-            .since = (since_),                                                                                         \
-            .complexity = ALL_MEMBERS,                                                                                 \
-            .args = "destination:key numkeys:integer key:key..." args_                                                 \
-        }                                                                                                              \
+        HF_EVENT(ZSET, name_), .events.is_del_only = true,                                                             \
+        HF_DOC(HF_GROUP_SORTED_SET, since_, ALL_MEMBERS, "destination:key numkeys:integer key:key..." args_, summary_) \
     }
 #define HOW " [WEIGHTS weight:double...] [AGGREGATE (SUM | MIN | MAX)]"
 
