@@ -1,7 +1,7 @@
 /* https.h: the HTTP port with TLS. A thread and a loop of its own decrypt what comes and pass it on to the HTTP server,
  * so that /healthz is answered whatever the node's loop does. */
-#ifndef HF_SERVER_HTTPS_H
-#define HF_SERVER_HTTPS_H
+#ifndef HF_HTTP_HTTPS_H
+#define HF_HTTP_HTTPS_H
 
 #include "base/stats.h"
 #include "http/admin.h"

@@ -1,5 +1,5 @@
 /* https.c: see https.h. */
-#include "server/https.h"
+#include "http/https.h"
 
 #include "base/mem.h"
 #include "uv/uv_env.h"

@@ -1,6 +1,6 @@
 /* pages.h: what the HTTP port says of a node. Its threads ask the loop thread and wait for it, though not for long. */
-#ifndef HF_SERVER_PAGES_H
-#define HF_SERVER_PAGES_H
+#ifndef HF_HTTP_PAGES_H
+#define HF_HTTP_PAGES_H
 
 #include "base/env.h"
 #include "base/stats.h"

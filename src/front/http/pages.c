@@ -1,12 +1,11 @@
 /* pages.c: see pages.h. */
-#include "server/pages.h"
+#include "http/pages.h"
 
 #include "audit/audit.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/status.h"
 #include "local/route.h"
-#include "server/memory.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>
@@ -123,13 +122,11 @@ static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
     struct hf_counter *lost =
         hf_stats_counter(p->stats, "log_lines_lost_total", NULL, "Log lines that could not be written in time");
     struct hf_node_status *st = p->status(p->data); /* also brings gauges up to date */
-    uint64_t rss, peak;
 
     hf_counter_add(lost, hf_log_lost() - hf_counter_get(lost));
     hf_audit_count();
-    hf_memory_resident(&rss, &peak);
     hf_gauge_set(hf_stats_gauge(p->stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
-                 (int64_t)rss);
+                 (int64_t)st->rss_bytes);
     count_members(p->stats, st);
     hf_free(st);
     hf_stats_prometheus(p->stats, out);
