@@ -164,7 +164,7 @@ static void on_timer(struct hf_timer *timer)
     h->env->timer_start(h->env, timer, HF_HISTORY_STEP_MS);
 }
 
-void hf_history_tell(const struct hf_history *h, uint32_t seconds, struct hf_reply *out)
+void hf_history_reply(const struct hf_history *h, uint32_t seconds, struct hf_reply *out)
 {
     uint32_t n = (seconds * 1000 + HF_HISTORY_STEP_MS - 1) / HF_HISTORY_STEP_MS;
 

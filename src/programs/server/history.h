@@ -17,7 +17,7 @@ struct hf_history; /* opaque */
 struct hf_history *hf_history_open(struct hf_env *env, struct hf_stats *stats,
                                    struct hf_node_status *(*status)(void *data), void *data);
 /* The reply of HF.HISTORY for the last so many seconds. */
-void hf_history_tell(const struct hf_history *h, uint32_t seconds, struct hf_reply *out);
+void hf_history_reply(const struct hf_history *h, uint32_t seconds, struct hf_reply *out);
 void hf_history_close(struct hf_history *h); /* NULL allowed */
 
 #endif

@@ -1,9 +1,14 @@
 server_files = files(
+  'admission.c',
   'descriptors.c',
   'history.c',
   'main.c',
   'memory.c',
   'peer_port.c',
   'secure.c',
+  'settings.c',
   'site.c',
+  'start.c',
+  'status.c',
+  'stop.c',
 )

@@ -1,0 +1,91 @@
+/* server.h: the state of the holdfastd process, shared by the files that wire its parts together.
+ *
+ * main.c       the command line and the log
+ * start.c      opens the replica and the ports
+ * stop.c       signals, the orderly stop, and the restart after a repair
+ * settings.c   applies settings that can change at run time
+ * admission.c  holds clients back until the node knows whether they need a password
+ * status.c     the node's status, and the other information that LOCAL commands need
+ *
+ * Loop thread only. */
+#ifndef HF_SERVER_SERVER_H
+#define HF_SERVER_SERVER_H
+
+#include "command/local_ops.h"
+#include "config/config.h"
+#include "redis/net.h"
+#include "replica/replica.h"
+
+/* Exit codes, as in sysexits.h. */
+#define HF_EXIT_FAILED 70 /* the node cannot continue */
+#define HF_EXIT_CONFIG 78 /* the settings are wrong; a restart does not help */
+
+struct hf_server {
+    struct hf_env *env;
+    struct hf_config config;
+    struct hf_stats *stats;
+    struct hf_replica *node;
+    struct hf_net *net; /* NULL before it is opened and after it is closed */
+    struct hf_admin *admin;
+    struct hf_https *https;
+    struct hf_local_ops ops;
+    struct hf_settings_ops settings_ops;
+    struct hf_keeper *keeper;
+    struct hf_secure *secure;
+    struct hf_pages *pages;
+    struct hf_site *site;
+    struct hf_history *history;
+    struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
+    struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
+    char client_address[HF_CONFIG_LISTEN_BYTES]; /* advertised to the other nodes */
+    uint64_t started_ms;
+    char **argv;
+    bool is_stopping;
+    bool is_restarting;       /* the process executes itself again after the stop */
+    bool begins_with_users;   /* the ACL file or the configuration file defines users */
+    bool was_password_wanted; /* when clients were admitted without a leader */
+};
+
+/* start.c. Both return 0 or an exit code, and log the reason for the latter. */
+/* Opens the loop and the audit log, and loads the saved settings. Leaves nothing open if it fails. */
+int hf_server_prepare(struct hf_server *s);
+/* Opens all other parts. hf_server_close is needed even if it fails. */
+int hf_server_start(struct hf_server *s);
+
+/* stop.c */
+HF_MUST_CHECK int hf_server_watch_signals(struct hf_server *s);
+/* Begins an orderly stop, at the end of which the loop returns. */
+void hf_server_stop(struct hf_server *s, const char *why);
+/* Frees all parts after the loop has returned or the start has failed. Does not return if the stop has timed out. */
+void hf_server_close(struct hf_server *s);
+_Noreturn void hf_server_restart(const struct hf_server *s);
+/* Callbacks of hf_replica_config. */
+void hf_server_on_removed(void *data, const char *why);
+void hf_server_on_failed(void *data, int err, const char *why);
+void hf_server_on_restart(void *data, bool has_failed);
+
+/* settings.c */
+/* Fills in settings_ops and opens the keeper. */
+void hf_server_open_settings(struct hf_server *s);
+/* Passes the current settings to all parts that are open. Idempotent. */
+void hf_server_apply_settings(struct hf_server *s);
+/* Raises the limit on open files, or else lowers maxclients to the number of clients that fit. */
+void hf_server_fit_clients(struct hf_config *c);
+/* These convert settings that are needed both at startup and after a change. */
+void hf_server_net_settings(const struct hf_config *c, struct hf_net_config *net);
+uint64_t hf_server_output_bytes_max(const struct hf_config *c, enum hf_client_kind kind);
+struct hf_repair_policy hf_server_repair_policy(const struct hf_config *c);
+struct hf_scrub_policy hf_server_scrub_policy(const struct hf_config *c);
+
+/* admission.c */
+/* Starts the timer after which clients are admitted without a leader. */
+void hf_server_await_passwords(struct hf_server *s);
+/* hf_settings_ops.ready: a leader has confirmed the cluster's password, or that there is none. */
+void hf_server_confirm_passwords(void *data);
+
+/* status.c */
+/* Returns one allocated block, which the caller frees. `data` is the server. */
+struct hf_node_status *hf_server_status(void *data);
+struct hf_local_ops hf_server_local_ops(struct hf_server *s);
+
+#endif

@@ -1,0 +1,174 @@
+/* settings.c: validates changes of settings at run time, and passes the values to the parts that use them. */
+#include "server/server.h"
+
+#include "base/log.h"
+#include "base/util.h"
+#include "config/keep.h"
+#include "replica/space.h"
+#include "server/descriptors.h"
+#include "server/secure.h"
+#include "server/site.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Lower bound of an output limit. Redis does not count the first 16 KiB either, so short replies always arrive. */
+#define OUTPUT_BYTES_MIN 16384u
+
+uint64_t hf_server_output_bytes_max(const struct hf_config *c, enum hf_client_kind kind)
+{
+    uint64_t hard = c->output_limit[kind].hard_bytes;
+
+    return hard == 0 ? UINT64_MAX : hard < OUTPUT_BYTES_MIN ? OUTPUT_BYTES_MIN : hard;
+}
+
+void hf_server_net_settings(const struct hf_config *c, struct hf_net_config *net)
+{
+    const struct hf_output_limit *normal = &c->output_limit[HF_CLIENT_NORMAL],
+                                 *pubsub = &c->output_limit[HF_CLIENT_PUBSUB];
+
+    net->output_bytes_max = hf_server_output_bytes_max(c, HF_CLIENT_NORMAL);
+    net->output_lasting_bytes = normal->soft_bytes;
+    net->output_lasting_ms = normal->soft_s * 1000;
+    net->pubsub_bytes_max = hf_server_output_bytes_max(c, HF_CLIENT_PUBSUB);
+    net->pubsub_lasting_bytes = pubsub->soft_bytes;
+    net->pubsub_lasting_ms = pubsub->soft_s * 1000;
+    net->clients_max = (uint32_t)c->maxclients;
+    net->held_bytes_max = c->clients_bytes_max;
+    net->idle_timeout_ms = c->timeout_s * 1000;
+    net->no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000;
+    net->is_bulk_default = hf_config_is_default(c, "proto-max-bulk-len");
+    net->limits.bulk_bytes_max = c->bulk_bytes_max;
+    net->limits.query_bytes_max = c->query_bytes_max;
+    net->limits.args_max = (uint32_t)c->args_max;
+}
+
+struct hf_repair_policy hf_server_repair_policy(const struct hf_config *c)
+{
+    return (struct hf_repair_policy){.is_enabled = c->auto_repair, .limit = (uint32_t)c->auto_repair_limit};
+}
+
+struct hf_scrub_policy hf_server_scrub_policy(const struct hf_config *c)
+{
+    return (struct hf_scrub_policy){.period_ms = c->scrub_period_s * 1000, .rate_bytes = c->scrub_rate};
+}
+
+void hf_server_apply_settings(struct hf_server *s)
+{
+    enum hf_log_level level;
+
+    if (hf_log_level_parse(s->config.log_level, &level))
+        hf_log_set_level(level);
+    hf_site_look(s->site);
+    if (s->node) {
+        hf_replica_set_repair_policy(s->node, hf_server_repair_policy(&s->config));
+        hf_snapshots_set_rate(hf_replica_snapshots(s->node), s->config.transfer_rate);
+        hf_state_set_rewrite_policy(hf_replica_state(s->node),
+                                    &(struct hf_rewrite_policy){.is_automatic = s->config.auto_compact});
+        hf_scrub_set_policy(hf_replica_scrub(s->node), hf_server_scrub_policy(&s->config));
+        hf_snapshots_set_free_min(hf_replica_snapshots(s->node), s->config.free_disk_min);
+        hf_space_set_min(hf_replica_space(s->node), s->config.free_disk_min);
+        hf_state_set_commit_interval(hf_replica_state(s->node), s->config.commit_interval_ms);
+        hf_state_set_commit_log_bytes(hf_replica_state(s->node), s->config.journal_max_bytes / 4);
+        hf_state_set_reply_bytes(hf_replica_state(s->node), hf_server_output_bytes_max(&s->config, HF_CLIENT_NORMAL));
+        hf_consensus_set_timeouts(hf_replica_consensus(s->node), (uint32_t)s->config.election_timeout_ms,
+                                  (uint32_t)hf_config_heartbeat_ms(&s->config));
+        hf_consensus_set_lease(hf_replica_consensus(s->node), (uint32_t)s->config.lease_ms);
+        hf_consensus_set_journal(hf_replica_consensus(s->node), s->config.journal_retain_bytes,
+                                 s->config.journal_max_bytes, s->config.snapshot_journal_bytes);
+    }
+    if (s->net) {
+        hf_server_net_settings(&s->config, hf_net_config_live(s->net));
+        hf_net_want_events(s->net, hf_net_event_classes(s->config.events));
+    }
+}
+
+void hf_server_fit_clients(struct hf_config *c)
+{
+    uint64_t room = hf_descriptors_make_room(c->maxclients);
+
+    if (room < c->maxclients)
+        HF_LOG_WARN("main", "fewer clients than maxclients fit the limit of open files",
+                    "maxclients=%" PRIu64 " in_effect=%" PRIu64, c->maxclients, room);
+    c->maxclients = room;
+}
+
+/* ---- hf_settings_ops ------------------------------------------------------------------------------ */
+
+/* Raises the limit on open files, or reports in Redis' words how many clients fit. */
+static bool clients_fit(int64_t clients, char *err, size_t err_size)
+{
+    uint64_t room = hf_descriptors_make_room((uint64_t)clients);
+
+    if (room >= (uint64_t)clients)
+        return true;
+    snprintf(
+        err, err_size,
+        "CONFIG SET failed (possibly related to argument 'maxclients') - The operating system is not able to handle "
+        "the specified number of clients, try with %" PRIu64,
+        room);
+    return false;
+}
+
+static bool settings_check(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
+                           bool *is_cluster, char *err, size_t err_size)
+{
+    if (!hf_config_check(&((struct hf_server *)data)->config, names, values, n, is_cluster, err, err_size))
+        return false;
+    for (uint32_t i = 0; i < n; i++) {
+        int64_t clients;
+
+        if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &clients) &&
+            !clients_fit(clients, err, err_size))
+            return false;
+    }
+    return true;
+}
+
+static void settings_keep(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
+                          void (*cb)(void *arg, const char *why), void *arg)
+{
+    hf_keeper_set(((struct hf_server *)data)->keeper, names, values, n, cb, arg);
+}
+
+static void on_kept(void *data)
+{
+    hf_server_apply_settings(data);
+}
+
+static bool settings_set(void *data, struct hf_slice name, struct hf_slice value, char *err, size_t err_size)
+{
+    struct hf_server *s = data;
+
+    if (!hf_config_set_cluster(&s->config, name, value, err, err_size))
+        return false;
+    hf_server_apply_settings(s);
+    return true;
+}
+
+static uint32_t settings_replicated(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out)
+{
+    (void)data;
+    return hf_config_replicated_value(name, value, out);
+}
+
+static const char *settings_password(void *data)
+{
+    return ((struct hf_server *)data)->config.requirepass;
+}
+
+void hf_server_open_settings(struct hf_server *s)
+{
+    struct hf_keeper_trial trial = hf_secure_trial(s->secure);
+
+    s->settings_ops = (struct hf_settings_ops){.data = s,
+                                               .awaited = "cluster-requirepass",
+                                               .ready = hf_server_confirm_passwords,
+                                               .check = settings_check,
+                                               .replicated = settings_replicated,
+                                               .keep = settings_keep,
+                                               .set = settings_set,
+                                               .password = settings_password};
+    s->keeper = hf_keeper_open(s->env, &s->config, on_kept, s);
+    hf_keeper_set_trial(s->keeper, &trial);
+}

@@ -1,0 +1,492 @@
+/* start.c: checks the settings against the machine, and opens the replica, the client ports and the HTTP port. */
+#include "server/server.h"
+
+#include "audit/audit.h"
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "datadir/offline.h"
+#include "http/https.h"
+#include "http/pages.h"
+#include "local/local.h"
+#include "script/script.h"
+#include "server/history.h"
+#include "server/memory.h"
+#include "server/peer_port.h"
+#include "server/secure.h"
+#include "server/site.h"
+#include "store/store.h"
+#include "trace/trace.h"
+#include "uv/uv_env.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define ADDRESS_BYTES      256
+#define ACL_FILE_BYTES_MAX (128u << 20)
+/* How often a joining node checks whether it has an id. */
+#define NAME_POLL_MS 100u
+
+/* ---- the replica ---------------------------------------------------------------------------------- */
+
+/* The address of the cluster port or the Sentinel port, as advertised to the other nodes. */
+static void find_port_address(const struct hf_config *c, const char *listen, const char *advertise,
+                              char out[ADDRESS_BYTES])
+{
+    const char *host = *c->advertise ? c->advertise : listen, *end = strrchr(host, ':');
+    const char *port = strrchr(listen, ':');
+
+    if (!*listen || *advertise || !end || !port)
+        snprintf(out, ADDRESS_BYTES, "%s", *listen ? advertise : "");
+    else
+        snprintf(out, ADDRESS_BYTES, "%.*s%s", (int)(end - host), host, port);
+}
+
+/* The client address that is advertised to the other nodes: the port without TLS, if there is one. */
+static void find_client_address(const struct hf_config *c, char out[HF_CONFIG_LISTEN_BYTES])
+{
+    if (*c->advertise)
+        snprintf(out, HF_CONFIG_LISTEN_BYTES, "%s", c->advertise);
+    else
+        hf_config_plain_address(c, out, HF_CONFIG_LISTEN_BYTES);
+    if (!*out)
+        hf_config_tls_address(c, out, HF_CONFIG_LISTEN_BYTES);
+}
+
+static uint64_t random_seed(void)
+{
+    uint64_t seed = 0;
+
+    if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
+        hf_fatal("the kernel gives no random bytes");
+    return seed;
+}
+
+/* The secrets that other nodes must prove to have. */
+static struct hf_peer_secrets peer_secrets(const struct hf_config *c)
+{
+    struct hf_peer_secrets s = {.known = {c->peer_secret, c->peer_secret_former},
+                                .is_optional = strcmp(c->peer_auth, "optional") == 0};
+
+    if (strcmp(c->peer_auth, "none") == 0)
+        memset(s.known, 0, sizeof s.known);
+    for (size_t i = 0; i < sizeof s.seed; i += 8)
+        hf_store_u64(s.seed + i, random_seed());
+    return s;
+}
+
+static void on_node_certificate(void *data, struct hf_tls_context *cx)
+{
+    struct hf_server *s = data;
+
+    if (s->node)
+        hf_consensus_set_certificate(hf_replica_consensus(s->node), cx);
+}
+
+static void on_leader(void *data)
+{
+    struct hf_server *s = data;
+
+    if (s->net)
+        hf_net_leader_changed(s->net);
+}
+
+/* Reads the users of the ACL file or the configuration file, so that an invalid one is reported before the start. */
+static int read_users(struct hf_server *s, struct hf_buf *users, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    const char *path = *c->aclfile ? c->aclfile : c->config_file;
+    struct hf_buf text = {0}, error = {0};
+    int rc = 0;
+
+    if (*c->aclfile && c->users.len != 0) {
+        snprintf(why, why_size, "%s has users, and so does aclfile: write all of them into one of both",
+                 c->config_file);
+        return HF_E_INVALID;
+    }
+    if (*c->aclfile)
+        rc = hf_fs_read_all(s->env->fs, path, ACL_FILE_BYTES_MAX, &text);
+    else
+        hf_buf_put(&text, c->users.data, c->users.len);
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot read the ACL file %s: %s", path, hf_strerror(rc));
+        rc = HF_E_INVALID;
+    } else if (!hf_acl_file_read(hf_buf_slice(&text), users, &error)) {
+        snprintf(why, why_size, "users in %s, %.*s", path, (int)error.len, (const char *)error.data);
+        rc = HF_E_INVALID;
+    }
+    hf_buf_free(&text);
+    hf_buf_free(&error);
+    return rc;
+}
+
+static struct hf_peer_probes script_probes(void)
+{
+    struct hf_peer_probes probes = {0};
+
+    probes.n = hf_script_probe(probes.hashes, HF_PEER_PROBES_MAX);
+    return probes;
+}
+
+static int open_node(struct hf_server *s, struct hf_slice first_users, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    char cluster_address[ADDRESS_BYTES], sentinel_address[ADDRESS_BYTES];
+    struct hf_replica_config nc = {
+        .consensus = {.dir = c->dir,
+                      .node_id = c->id,
+                      .name = c->name,
+                      .join = c->join,
+                      .join_as_learner = c->join_as_learner,
+                      .replaces = c->replaces,
+                      .secrets = peer_secrets(c),
+                      .probes = script_probes(),
+                      .encryption = hf_secure_nodes(s->secure, on_node_certificate, s),
+                      .peer_address = c->peer_advertise,
+                      .listen_address = c->peer_listen,
+                      .client_address = s->client_address,
+                      .cluster_address = cluster_address,
+                      .sentinel_address = sentinel_address,
+                      .members = c->peers,
+                      .cluster_id = c->cluster_id,
+                      .seed = random_seed(),
+                      .election_timeout_ms = (uint32_t)c->election_timeout_ms,
+                      .heartbeat_ms = (uint32_t)hf_config_heartbeat_ms(c),
+                      /* Any entry (1 GiB), whatever this node accepts from its own clients, and what frames it. */
+                      .message_bytes_max = (c->query_bytes_max > (1u << 30) ? c->query_bytes_max : 1u << 30) +
+                                           c->entry_bytes_max + (1u << 20),
+                      .journal_segment_bytes = c->journal_segment_bytes,
+                      .journal_tail_bytes = c->journal_tail_bytes,
+                      .journal_retain_bytes = c->journal_retain_bytes,
+                      .journal_max_bytes = c->journal_max_bytes,
+                      .journal_pin_bytes = c->journal_pin_bytes,
+                      .snapshot_journal_bytes = c->snapshot_journal_bytes,
+                      .lease_ms = (uint32_t)c->lease_ms},
+        .state = {.ends_with_process = true,
+                  .store = {.memory_max = hf_memory_for_rows(
+                                hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes, hf_memory_there()),
+                                c->page_cache_bytes),
+                            .page_cache_bytes = c->page_cache_bytes},
+                  .commit_interval_ms = c->commit_interval_ms,
+                  .commit_bytes_max = c->commit_bytes_max,
+                  .commit_log_bytes_max = c->journal_max_bytes / 4,
+                  .reply_bytes_max = hf_server_output_bytes_max(c, HF_CLIENT_NORMAL),
+                  .queue_bytes_max = c->propose_queue_bytes},
+        .proposer = {.entry_bytes_max = c->entry_bytes_max,
+                     .entries_in_flight = (uint32_t)c->entries_in_flight,
+                     .queue_bytes_max = c->propose_queue_bytes,
+                     .unknown_timeout_ms = c->unknown_timeout_ms,
+                     .seed = random_seed()},
+        .dispatch = {.seed = random_seed(),
+                     .no_leader_timeout_ms = c->no_leader_timeout_ms,
+                     .read_wait_ms = c->read_wait_ms,
+                     .users_age_ms = c->users_age_s * 1000,
+                     .lane_queue_max = (uint32_t)c->pipeline_max,
+                     .overload_bytes = c->propose_queue_bytes / 2},
+        /* The node of the client has applied its settings to a forwarded command; ours may differ. */
+        .limits = {.bulk_bytes_max = HF_RESP_BULK_BYTES_LIMIT, .query_bytes_max = UINT64_MAX, .args_max = UINT32_MAX},
+        .free_bytes_min = c->free_disk_min,
+        .snapshot_rate = c->transfer_rate,
+        .repair = hf_server_repair_policy(c),
+        .rewrite = {.is_automatic = c->auto_compact},
+        .scrub = hf_server_scrub_policy(c),
+        .settings = &s->settings_ops,
+        .status = hf_server_status,
+        .status_data = s,
+        .on_leader = on_leader,
+        .leader_data = s,
+        .on_failed = hf_server_on_failed,
+        .failed_data = s,
+        .on_restart = hf_server_on_restart,
+        .restart_data = s,
+        .on_removed = hf_server_on_removed,
+        .removed_data = s,
+    };
+
+    nc.operate.aclfile = c->aclfile;
+    nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;
+    nc.operate.rescue_password = c->rescue_password;
+    nc.operate.first_users = first_users;
+    find_port_address(c, c->cluster_listen, c->cluster_advertise, cluster_address);
+    find_port_address(c, c->sentinel_listen, c->sentinel_advertise, sentinel_address);
+    find_client_address(c, s->client_address);
+    hf_server_open_settings(s);
+    return hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
+}
+
+/* ---- ports ---------------------------------------------------------------------------------------- */
+
+static void on_http_context(void *data, struct hf_tls_context *cx)
+{
+    hf_https_use(((struct hf_server *)data)->https, cx);
+}
+
+static int open_http(struct hf_server *s, char *why, size_t why_size)
+{
+    struct hf_tls_context *cx = hf_secure_http_context(s->secure);
+    int rc;
+
+    s->pages = hf_pages_open(s->env, s->stats, hf_server_status, s);
+    rc = hf_site_open(s->env, &s->config, s->net, &s->site);
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot start the page at /ui: %s", hf_strerror(rc));
+        return rc;
+    }
+    rc = hf_admin_open(cx != NULL ? NULL : s->config.http_listen, hf_pages_ops(s->pages), hf_site_pages(s->site),
+                       &s->admin, why, why_size);
+    if (rc < 0 || cx == NULL)
+        return rc;
+    rc = hf_https_open(s->config.http_listen, cx, s->admin, s->stats, &s->https, why, why_size);
+    if (rc == 0)
+        hf_secure_on_http_context(s->secure, on_http_context, s);
+    return rc;
+}
+
+static int open_net(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    char plain[HF_CONFIG_LISTEN_BYTES];
+    struct hf_net_config nc = {.address = plain,
+                               .cluster_address = c->cluster_tls ? "" : c->cluster_listen,
+                               .sentinel_address = hf_config_advertises_tls(c) ? "" : c->sentinel_listen,
+                               .is_held = true,
+                               .is_unconfirmed = true,
+                               .rights = hf_replica_rights(s->node),
+                               .output_soft_bytes = 1u << 20,
+                               .pipeline_max = (uint32_t)c->pipeline_max,
+                               .limits = {.inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT}};
+    int rc;
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    hf_server_net_settings(c, &nc);
+    nc.events = hf_net_event_classes(c->events);
+    nc.history_bytes = c->watch_history_bytes;
+    nc.seed = random_seed();
+    s->ops = hf_server_local_ops(s);
+    s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
+    rc = hf_net_open(s->env, &nc, hf_replica_dispatcher(s->node), &s->ops, s->stats, &s->net);
+    if (rc < 0)
+        snprintf(why, why_size, "cannot listen for clients on %s%s%s%s%s: %s", c->listen,
+                 *c->cluster_listen ? " and " : "", c->cluster_listen, *c->sentinel_listen ? " and " : "",
+                 c->sentinel_listen, hf_strerror(rc));
+    if (rc == 0)
+        rc = hf_secure_listen(s->secure, s->net, why, why_size);
+    return rc;
+}
+
+/* ---- the process ---------------------------------------------------------------------------------- */
+
+/* A node that was given a name and no id takes the id from its data directory, unless that is new. */
+static void find_id(struct hf_server *s)
+{
+    struct hf_config *c = &s->config;
+    char *path;
+
+    if (c->is_id_given || !*c->name || *c->peers)
+        return;
+    path = hf_asprintf("%s/identity", c->dir);
+    if (access(path, F_OK) == 0)
+        c->id = 0;
+    hf_free(path);
+}
+
+/* The directory is created if necessary, but its parent must exist. */
+static bool can_have_dir(const char *dir, char *why, size_t why_size)
+{
+    char *parent = hf_strdup(dir);
+    struct stat st;
+    size_t n = strlen(parent);
+
+    if (stat(dir, &st) == 0) {
+        hf_free(parent);
+        snprintf(why, why_size, "dir must be a directory, and %s is none", dir);
+        return S_ISDIR(st.st_mode);
+    }
+    while (n > 1 && parent[n - 1] == '/')
+        n--;
+    while (n > 0 && parent[n - 1] != '/')
+        n--;
+    parent[n] = 0;
+    snprintf(why, why_size, "dir must be a directory, or a new one in one that is there: there is no %s", parent);
+    if (n == 0 || stat(parent, &st) == 0 || errno != ENOENT)
+        *why = 0;
+    hf_free(parent);
+    return *why == 0;
+}
+
+static bool open_audit(struct hf_server *s)
+{
+    struct hf_audit_config config = {.file = s->config.audit_log, .connections = s->config.audit_connections};
+
+    if (hf_audit_open(s->env, &config, s->stats))
+        return true;
+    hf_log_tell("holdfastd: cannot open the audit log %s: audit-log must name a file that this user can write, in a "
+                "directory that is there",
+                s->config.audit_log);
+    return false;
+}
+
+static uint64_t wall_ns(void)
+{
+    struct timespec t;
+
+    clock_gettime(CLOCK_REALTIME, &t);
+    return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+}
+
+static int open_traces(struct hf_server *s, char *why, size_t why_size)
+{
+    struct hf_trace_config config = {.endpoint = s->config.otlp_endpoint,
+                                     .headers = s->config.otlp_headers,
+                                     .one_in = s->config.trace_one_in,
+                                     .seed = random_seed(),
+                                     .wall_ns = wall_ns};
+
+    return hf_trace_open(s->env, &config, s->stats, why, why_size);
+}
+
+static void report_peer_port(struct hf_server *s)
+{
+    const char *warning = hf_peer_port_warning(&s->config);
+
+    hf_gauge_set(hf_stats_gauge(s->stats, "peer_port_open", NULL,
+                                "1: others than the cluster's nodes can join it or talk to it as one"),
+                 *warning != 0);
+    if (*warning)
+        HF_LOG_WARN("main", "the peer port is open", "peer_listen=%s problem=\"%s\"", s->config.peer_listen, warning);
+}
+
+/* The tool has no audit log, so the node logs what the tool did to its directory. */
+static void audit_offline_change(struct hf_server *s)
+{
+    struct hf_offline_note note;
+    char command[32];
+
+    if (!hf_offline_take_note(s->env->fs, s->config.dir, &note))
+        return;
+    snprintf(command, sizeof command, "holdfast %s", note.what);
+    hf_audit_write(
+        &(struct hf_audit_event){.kind = HF_AUDIT_RESTORE, .command = command, .index = note.index, .term = note.term});
+}
+
+/* A joining node gets its id and name from the cluster. */
+static void on_name_timer(struct hf_timer *timer)
+{
+    struct hf_server *s = timer->data;
+    struct hf_consensus_status st;
+
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
+    if (st.node_id == 0) {
+        s->env->timer_start(s->env, timer, NAME_POLL_MS);
+        return;
+    }
+    hf_log_set_prefix(st.name);
+    HF_LOG_INFO("main", "this node has its id", "id=%" PRIu64 " name=%s", st.node_id, st.name);
+}
+
+static int open_parts(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    struct hf_buf first_users = {0};
+    int rc = hf_server_watch_signals(s);
+
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot watch for signals: %s", hf_strerror(rc));
+        return rc;
+    }
+    if (!hf_script_reserve()) {
+        snprintf(why, why_size,
+                 "the system does not give the addresses that scripts need, which are the same on all nodes: is the "
+                 "virtual memory limited (ulimit -v)?");
+        return HF_E_NOMEM;
+    }
+    find_id(s);
+    rc = hf_offline_check_start(s->env, c->dir, c->peers, c->join, c->cluster_id, why, why_size);
+    if (rc == 0)
+        rc = hf_peer_port_check(c, s->env->fs, why, why_size);
+    if (rc == 0)
+        rc = read_users(s, &first_users, why, why_size);
+    if (rc == 0)
+        rc = open_traces(s, why, why_size);
+    if (rc == 0)
+        rc = hf_secure_open(s->env, c, s->stats, &s->secure, why, why_size);
+    if (rc == 0)
+        rc = open_node(s, hf_buf_slice(&first_users), why, why_size);
+    s->begins_with_users = first_users.len != 0;
+    hf_buf_free(&first_users);
+    if (rc == 0)
+        rc = open_net(s, why, why_size);
+    if (rc == 0 && *c->http_listen)
+        rc = open_http(s, why, why_size);
+    return rc;
+}
+
+static void begin_serving(struct hf_server *s)
+{
+    struct hf_consensus_status st;
+
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
+    if (st.node_id != 0)
+        hf_log_set_prefix(st.name);
+    audit_offline_change(s);
+    /* The node began alone, was recovered or lost the others, which do not join by themselves. */
+    if (st.is_formed && st.n_members == 1 && strchr(s->config.peers, ',') != NULL)
+        HF_LOG_WARN("main",
+                    "this node is the only member of its cluster, though --peers names others: start them with "
+                    "--join on empty directories",
+                    "peers=%s", s->config.peers);
+    report_peer_port(s);
+    s->name_timer = (struct hf_timer){.data = s, .cb = on_name_timer};
+    if (st.node_id == 0)
+        s->env->timer_start(s->env, &s->name_timer, NAME_POLL_MS);
+    hf_server_await_passwords(s);
+    HF_LOG_INFO("main", "ready for clients",
+                "version=" HF_VERSION " id=%" PRIu64 " listen=%s peer_listen=%s http_listen=%s dir=%s", st.node_id,
+                s->config.listen, s->config.peer_listen, s->config.http_listen, s->config.dir);
+}
+
+int hf_server_prepare(struct hf_server *s)
+{
+    char why[1024];
+    int rc = hf_uv_env_open(&s->env);
+
+    if (rc < 0) {
+        hf_log_tell("holdfastd: cannot start: %s", hf_strerror(rc));
+        return HF_EXIT_FAILED;
+    }
+    s->stats = hf_stats_new();
+    s->started_ms = s->env->boot_ms(s->env);
+    if (!can_have_dir(s->config.dir, why, sizeof why) ||
+        hf_config_load_settings(&s->config, s->env->fs, why, sizeof why) < 0)
+        hf_log_tell("holdfastd: %s", why);
+    else if (open_audit(s))
+        return 0;
+    hf_uv_env_close(s->env);
+    hf_stats_free(s->stats);
+    return HF_EXIT_CONFIG;
+}
+
+int hf_server_start(struct hf_server *s)
+{
+    char why[1024];
+    int rc;
+
+    hf_server_fit_clients(&s->config);
+    hf_server_apply_settings(s);
+    hf_commands_init();
+    hf_store_setup();
+    hf_store_set_warm_bytes(hf_memory_there() / 4); /* the database and its log: half */
+    rc = open_parts(s, why, sizeof why);
+    if (rc < 0) {
+        hf_log_tell("holdfastd: %s", why);
+        return rc == HF_E_INVALID || rc == HF_E_FOREIGN ? HF_EXIT_CONFIG : HF_EXIT_FAILED;
+    }
+    begin_serving(s);
+    return 0;
+}

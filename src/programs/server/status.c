@@ -1,0 +1,154 @@
+/* status.c: the node's status, and the other information that LOCAL commands get through hf_local_ops. */
+#include "server/server.h"
+
+#include "base/mem.h"
+#include "command/status.h"
+#include "server/history.h"
+#include "server/memory.h"
+#include "server/peer_port.h"
+#include "server/secure.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+static int port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+
+    return colon ? atoi(colon + 1) : 0;
+}
+
+struct hf_node_status *hf_server_status(void *data)
+{
+    struct hf_server *s = data;
+    struct hf_node_status *st = hf_replica_status_new(s->node);
+    char plain[HF_CONFIG_LISTEN_BYTES];
+
+    hf_config_plain_address(&s->config, plain, sizeof plain);
+    st->client_port = port_of(plain);
+    st->peer_port = port_of(s->config.peer_listen);
+    st->http_port = port_of(s->config.http_listen);
+    if (!*st->client_address) /* not a member yet */
+        st->client_address = s->client_address;
+    if (!*st->warning)
+        st->warning = hf_secure_warning(s->secure);
+    st->sentinel_name = s->config.sentinel_name;
+    st->uptime_ms = s->env->boot_ms(s->env) - s->started_ms;
+    st->pid = (uint64_t)getpid();
+    st->connected_clients = s->net ? hf_net_clients(s->net) : 0;
+    st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
+    st->maxclients = s->config.maxclients;
+    hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
+    st->database_bytes =
+        (uint64_t)hf_gauge_get(hf_stats_gauge(s->stats, "store_database_bytes", NULL, "Size of the database file"));
+    st->config_file = s->config.config_file;
+    if (!*st->warning)
+        st->warning = hf_peer_port_warning(&s->config);
+    return st;
+}
+
+static const struct hf_node_status *lend_status(void *data)
+{
+    struct hf_server *s = data;
+
+    hf_free(s->last_status);
+    s->last_status = hf_server_status(s);
+    return s->last_status;
+}
+
+/* ---- hf_local_ops ------------------------------------------------------------------------------------- */
+
+static void config_get(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
+                       void *arg)
+{
+    hf_config_get(&((struct hf_server *)data)->config, pattern, cb, arg);
+}
+
+static void config_resetstat(void *data)
+{
+    hf_stats_mark(((struct hf_server *)data)->stats);
+}
+
+static void history(void *data, uint32_t seconds, struct hf_reply *out)
+{
+    hf_history_reply(((struct hf_server *)data)->history, seconds, out);
+}
+
+static bool auth(void *data, struct hf_slice user, struct hf_slice password)
+{
+    struct hf_server *s = data;
+
+    if (user.len > 0 && !hf_slice_eq(user, hf_slice_str("default")))
+        return false;
+    return hf_config_takes_password(&s->config, password);
+}
+
+static bool auth_required(void *data)
+{
+    return hf_config_wants_password(&((struct hf_server *)data)->config);
+}
+
+static void shutdown_command(void *data)
+{
+    hf_server_stop(data, "SHUTDOWN");
+}
+
+static uint32_t replicas_in_sync(void *data)
+{
+    struct hf_server *s = data;
+    struct hf_consensus_status st;
+    uint32_t n = 0;
+
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
+    for (uint32_t i = 0; i < st.n_members; i++)
+        n +=
+            st.members[i].id != st.node_id && st.role == HF_ROLE_LEADER && st.members[i].match_index >= st.commit_index;
+    /* A follower does not track the others, but every acknowledged write is on a majority. */
+    if (st.role != HF_ROLE_LEADER && st.n_members > 1)
+        n = st.n_members / 2;
+    return n;
+}
+
+static int64_t wall_ms(void *data)
+{
+    struct hf_server *s = data;
+
+    return s->env->wall_ms(s->env);
+}
+
+/* Clients compute arguments of EXPIREAT from this time, and expiry follows the members' clocks. A local clock that is
+ * far from theirs is therefore corrected. */
+static uint64_t wall_us(void *data)
+{
+    const struct hf_server *s = data;
+    int64_t behind_ms = hf_consensus_clock_offset_ms(hf_replica_consensus(s->node));
+    struct timespec t;
+    int64_t us;
+
+    clock_gettime(CLOCK_REALTIME, &t);
+    us = (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+    return (uint64_t)(behind_ms > 1000 || behind_ms < -1000 ? us + behind_ms * 1000 : us);
+}
+
+static bool debug_allowed(void *data)
+{
+    return ((struct hf_server *)data)->config.enable_debug_command;
+}
+
+struct hf_local_ops hf_server_local_ops(struct hf_server *s)
+{
+    return (struct hf_local_ops){.data = s,
+                                 .status = lend_status,
+                                 .config_get = config_get,
+                                 .config_resetstat = config_resetstat,
+                                 .history = history,
+                                 .auth = auth,
+                                 .auth_required = auth_required,
+                                 .shutdown = shutdown_command,
+                                 .replicas_in_sync = replicas_in_sync,
+                                 .wall_ms = wall_ms,
+                                 .wall_us = wall_us,
+                                 .debug_allowed = debug_allowed};
+}

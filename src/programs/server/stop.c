@@ -1,0 +1,185 @@
+/* stop.c: signals and the end of the process.
+ *
+ * An orderly stop proceeds in this order: stop accepting connections, transfer the leadership, finish and answer the
+ * commands in flight, close the clients, close the replica. */
+#include "server/server.h"
+
+#include "audit/audit.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/keep.h"
+#include "http/https.h"
+#include "http/pages.h"
+#include "server/history.h"
+#include "server/secure.h"
+#include "server/site.h"
+#include "trace/trace.h"
+#include "uv/uv_env.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <sys/auxv.h>
+#include <unistd.h>
+
+/* A removed node keeps serving this long, so that the client that removed it gets its reply. */
+#define REMOVED_STOP_MS 100u
+/* An orderly stop waits at most this long for clients and other nodes. */
+#define STOP_MS 10000u
+
+static void on_net_closed(void *data)
+{
+    struct hf_server *s = data;
+
+    s->net = NULL;
+    hf_site_end(s->site);
+    hf_uv_env_stop(s->env);
+}
+
+static void on_retired(void *data)
+{
+    struct hf_server *s = data;
+
+    hf_net_close(s->net, on_net_closed, s);
+}
+
+static void on_stop_timeout(struct hf_timer *timer)
+{
+    struct hf_server *s = timer->data;
+
+    HF_LOG_WARN("main", "stop took too long, leaving at once", "limit_ms=%u", STOP_MS);
+    hf_uv_env_stop(s->env);
+}
+
+void hf_server_stop(struct hf_server *s, const char *why)
+{
+    s->is_restarting = false; /* an operator's stop overrides a restart */
+    if (s->is_stopping)
+        return;
+    s->is_stopping = true;
+    hf_pages_say_stopping(s->pages);
+    HF_LOG_INFO("main", "stopping", "reason=%s", why);
+    s->stop_timer = (struct hf_timer){.data = s, .cb = on_stop_timeout};
+    s->env->timer_start(s->env, &s->stop_timer, STOP_MS);
+    hf_secure_stop_accepting(s->secure);
+    hf_net_stop_accepting(s->net);
+    hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, on_retired, s);
+}
+
+static void on_signal(void *data, int signum)
+{
+    hf_server_stop(data, signum == SIGTERM ? "SIGTERM" : "SIGINT");
+}
+
+/* Sent by logrotate after it has renamed the log. A node that runs in a terminal and has no log file does not catch
+ * the signal, and ends with the terminal. */
+static void on_hangup(void *data, int signum)
+{
+    (void)signum;
+    hf_log_reopen();
+    hf_audit_reopen();
+    hf_secure_look(((struct hf_server *)data)->secure);
+}
+
+int hf_server_watch_signals(struct hf_server *s)
+{
+    int rc = hf_uv_signal(s->env, SIGTERM, on_signal, s);
+    if (rc == 0)
+        rc = hf_uv_signal(s->env, SIGINT, on_signal, s);
+    if (rc == 0 && (*s->config.log_file || *s->config.audit_log || !isatty(STDERR_FILENO)))
+        rc = hf_uv_signal(s->env, SIGHUP, on_hangup, s);
+    return rc;
+}
+
+static void on_removed_timer(struct hf_timer *timer)
+{
+    hf_server_stop(timer->data, "removed from the cluster");
+}
+
+void hf_server_on_removed(void *data, const char *why)
+{
+    struct hf_server *s = data;
+
+    if (s->is_stopping)
+        return;
+    hf_log_tell("holdfastd: %s", why);
+    s->removed_timer = (struct hf_timer){.data = s, .cb = on_removed_timer};
+    s->env->timer_start(s->env, &s->removed_timer, REMOVED_STOP_MS);
+}
+
+/* The node must not answer from memory that is not on disk any more. The journal contains every acknowledged write,
+ * so exiting at once is safe. */
+void hf_server_on_failed(void *data, int err, const char *why)
+{
+    (void)data;
+    HF_LOG_ERROR("main", "this node stops", "error=\"%s\" reason=\"%s\"", hf_strerror(err), why);
+    hf_log_tell("holdfastd: %s (%s)", why, hf_strerror(err));
+    hf_log_flush();
+    _exit(HF_EXIT_FAILED);
+}
+
+/* The process keeps its id, so the restart needs no supervisor and does not disturb one. */
+_Noreturn void hf_server_restart(const struct hf_server *s)
+{
+    const char *program = (const char *)getauxval(AT_EXECFN);
+
+    hf_log_flush();
+    execv(program, s->argv);
+    hf_log_tell("holdfastd: cannot restart %s: %s; start it again to finish the repair", program,
+                hf_strerror(hf_err_from_errno(errno)));
+    hf_log_flush();
+    _exit(HF_EXIT_FAILED);
+}
+
+void hf_server_on_restart(void *data, bool has_failed)
+{
+    struct hf_server *s = data;
+
+    if (s->is_stopping)
+        return;
+    if (has_failed) {
+        hf_audit_close();
+        hf_server_restart(s);
+    }
+    hf_server_stop(s, "repair");
+    s->is_restarting = true;
+}
+
+void hf_server_close(struct hf_server *s)
+{
+    bool has_start_failed = !s->is_stopping;
+
+    s->is_stopping = true;
+    if (has_start_failed && s->net) {
+        hf_secure_stop_accepting(s->secure);
+        hf_net_close(s->net, on_net_closed, s);
+        hf_uv_env_run(s->env);
+    }
+    s->env->timer_stop(s->env, &s->name_timer);
+    s->env->timer_stop(s->env, &s->password_timer);
+    hf_history_close(s->history);
+    s->history = NULL;
+    hf_pages_stop(s->pages);
+    hf_secure_on_http_context(s->secure, NULL, NULL);
+    hf_https_close(s->https);
+    hf_site_stop(s->site);
+    hf_admin_close(s->admin);
+    hf_site_close(s->site);
+    hf_pages_close(s->pages);
+    /* After a stop that timed out clients may still be attached to the node: leave their memory to the kernel. */
+    if (s->net) {
+        HF_LOG_WARN("main", "leaving with clients attached", "%s", "");
+        hf_audit_close();
+        if (s->is_restarting)
+            hf_server_restart(s);
+        hf_log_flush();
+        _exit(0);
+    }
+    hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
+    hf_replica_close(s->node);
+    hf_secure_close(s->secure);
+    hf_trace_close();
+    hf_audit_close();
+    hf_uv_env_close(s->env);
+    hf_free(s->last_status);
+    hf_stats_free(s->stats);
+}
