@@ -63,7 +63,7 @@ LAYERS = {
         "local": "script types command store resp entry",
         "redis": "acl audit resp command local dispatch",
         "notify": "acl resp command local dispatch redis",
-        "http": "",
+        "http": "audit command local tls uv",
         "ui": "http command resp uv",
     },
     "programs": {
@@ -100,7 +100,7 @@ PUBLIC = {
 
     "local": "client route",
     "redis": "internal net report tracking",
-    "http": "admin",
+    "http": "admin https pages",
 
     "config": "keep",
     "tool": "cli secure tools",
@@ -154,9 +154,9 @@ ALLOWED_CALLS = {
     ("src/storage/store/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
     ("src/storage/store/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
+    ("src/front/http/pages.c", "clock_gettime"): "the deadline of an HTTP thread that waits for the loop",
     ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
     ("src/front/local/route.c", "atoi"): "a port of our own settings, which were checked at the start",
-    ("src/programs/server/main.c", "atoi"): "a port of our own settings, which were checked at the start",
 }
 INCLUDES = [f"-Isrc/{layer}" for layer in LAYERS]
 FILE_LINES_MAX = 1500

@@ -2,6 +2,7 @@
 #include "http/pages.h"
 
 #include "audit/audit.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/status.h"
@@ -133,43 +134,28 @@ static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
     return true;
 }
 
-static void put_json_text(struct hf_buf *out, const char *text)
-{
-    hf_buf_put_u8(out, '"');
-    for (; *text; text++) {
-        if (*text == '"' || *text == '\\')
-            hf_buf_printf(out, "\\%c", *text);
-        else if ((unsigned char)*text < 0x20)
-            hf_buf_printf(out, "\\u%04x", (unsigned)*text);
-        else
-            hf_buf_put_u8(out, (uint8_t)*text);
-    }
-    hf_buf_put_u8(out, '"');
-}
-
 static bool fill_status(struct hf_pages *p, struct hf_buf *out)
 {
     struct hf_node_status *st = p->status(p->data);
 
-    hf_buf_printf(out, "{\"version\":\"" HF_VERSION "\",\"id\":%" PRIu64 ",\"cluster_id\":", st->node_id);
-    put_json_text(out, st->cluster_id);
+    hf_buf_printf(out, "{\"version\":\"" HF_VERSION "\",\"id\":%" PRIu64, st->node_id);
+    hf_json_member(out, "cluster_id", st->cluster_id, HF_JSON_SERVER);
     hf_buf_printf(out,
                   ",\"role\":\"%s\",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"first_index\":%" PRIu64
                   ",\"last_index\":%" PRIu64 ",\"commit_index\":%" PRIu64 ",\"applied_index\":%" PRIu64
                   ",\"durable_index\":%" PRIu64 ",\"snapshot_index\":%" PRIu64 ",\"clients\":%" PRIu64
-                  ",\"rss_bytes\":%" PRIu64 ",\"uptime_ms\":%" PRIu64 ",\"ready\":%s,\"problem\":",
+                  ",\"rss_bytes\":%" PRIu64 ",\"uptime_ms\":%" PRIu64 ",\"ready\":%s",
                   st->role, st->term, st->leader_id, st->first_index, st->last_index, st->commit_index,
                   st->applied_index, st->durable_index, st->snapshot_index, st->connected_clients, st->rss_bytes,
                   st->uptime_ms, st->is_ready ? "true" : "false");
-    put_json_text(out, st->problem);
+    hf_json_member(out, "problem", st->problem, HF_JSON_SERVER);
     hf_buf_printf(out, ",\"peers\":[");
     for (uint32_t i = 0; i < st->n_peers; i++) {
         const struct hf_node_peer_status *peer = &st->peers[i];
 
-        hf_buf_printf(out, "%s{\"id\":%" PRIu64 ",\"address\":", i ? "," : "", peer->id);
-        put_json_text(out, peer->address);
-        hf_buf_printf(out, ",\"client_address\":");
-        put_json_text(out, peer->client_address);
+        hf_buf_printf(out, "%s{\"id\":%" PRIu64, i ? "," : "", peer->id);
+        hf_json_member(out, "address", peer->address, HF_JSON_SERVER);
+        hf_json_member(out, "client_address", peer->client_address, HF_JSON_SERVER);
         hf_buf_printf(out, ",\"role\":\"%s\",\"connected\":%s,\"match_index\":%" PRIu64 "}", peer->role,
                       peer->is_connected ? "true" : "false", peer->match_index);
     }

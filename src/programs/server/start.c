@@ -2,6 +2,7 @@
 #include "server/server.h"
 
 #include "audit/audit.h"
+#include "base/address.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -39,13 +40,11 @@
 static void find_port_address(const struct hf_config *c, const char *listen, const char *advertise,
                               char out[ADDRESS_BYTES])
 {
-    const char *host = *c->advertise ? c->advertise : listen, *end = strrchr(host, ':');
-    const char *port = strrchr(listen, ':');
-
-    if (!*listen || *advertise || !end || !port)
+    if (!*listen || *advertise)
         snprintf(out, ADDRESS_BYTES, "%s", *listen ? advertise : "");
     else
-        snprintf(out, ADDRESS_BYTES, "%.*s%s", (int)(end - host), host, port);
+        hf_address_with_port(out, ADDRESS_BYTES, *c->advertise ? c->advertise : listen,
+                             (unsigned)hf_address_port(listen));
 }
 
 /* The client address that is advertised to the other nodes: the port without TLS, if there is one. */

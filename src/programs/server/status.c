@@ -1,6 +1,7 @@
 /* status.c: the node's status, and the other information that LOCAL commands get through hf_local_ops. */
 #include "server/server.h"
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "command/status.h"
 #include "server/history.h"
@@ -8,16 +9,15 @@
 #include "server/peer_port.h"
 #include "server/secure.h"
 
-#include <stdlib.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+/* 0 for a port that is disabled. */
 static int port_of(const char *address)
 {
-    const char *colon = strrchr(address, ':');
+    int port = hf_address_port(address);
 
-    return colon ? atoi(colon + 1) : 0;
+    return port > 0 ? port : 0;
 }
 
 struct hf_node_status *hf_server_status(void *data)
