@@ -6,13 +6,11 @@
 #include "base/util.h"
 #include "command/ops.h"
 
-#define BUCKETS_MIN   16u
 #define LISTENERS_MAX 4u
 
 struct hf_rights {
-    struct hf_rights_user **buckets; /* by hash of the name */
-    uint32_t mask, n;
-    uint32_t n_told; /* users that the state has told of */
+    struct hf_table users; /* by name */
+    uint32_t n_told;       /* users that the state has told of */
     uint64_t era;
     struct {
         void (*cb)(void *data);
@@ -32,49 +30,24 @@ static uint32_t hash_of(struct hf_slice name)
     return hf_crc32c(0, name.ptr, name.len);
 }
 
-static struct hf_rights_user **place_of(const struct hf_rights *r, struct hf_slice name)
+struct hf_rights_user *hf_rights_find(struct hf_rights *r, struct hf_slice name)
 {
-    uint32_t hash = hash_of(name);
-    struct hf_rights_user **at = &r->buckets[hash & r->mask];
+    struct hf_rights_user *u = hf_table_find(&r->users, hash_of(name));
 
-    while (*at && ((*at)->hash != hash || !hf_slice_eq(hf_rights_name(*at), name)))
-        at = &(*at)->next;
-    return at;
-}
-
-static void grow(struct hf_rights *r)
-{
-    struct hf_rights_user **old = r->buckets;
-    uint32_t n_old = r->mask + 1;
-
-    r->mask = 2 * n_old - 1;
-    r->buckets = hf_calloc(r->mask + 1, sizeof(*r->buckets));
-    for (uint32_t i = 0; i < n_old; i++) {
-        for (struct hf_rights_user *u = old[i], *next; u; u = next) {
-            struct hf_rights_user **at = &r->buckets[u->hash & r->mask];
-
-            next = u->next;
-            u->next = *at;
-            *at = u;
-        }
-    }
-    hf_free(old);
+    while (u && !hf_slice_eq(hf_rights_name(u), name))
+        u = hf_table_find_next(&u->link);
+    return u;
 }
 
 static struct hf_rights_user *add(struct hf_rights *r, struct hf_slice name)
 {
-    struct hf_rights_user *u = hf_calloc(1, sizeof *u + name.len), **at;
+    struct hf_rights_user *u = hf_calloc(1, sizeof *u + name.len);
 
-    if (r->n > r->mask)
-        grow(r);
     u->n_holders = 1; /* the table */
-    u->hash = hash_of(name);
     u->name_len = (uint32_t)name.len;
     if (name.len != 0)
         memcpy(u->name, name.ptr, name.len);
-    at = place_of(r, name);
-    *at = u;
-    r->n++;
+    hf_table_add(&r->users, &u->link, hash_of(name));
     return u;
 }
 
@@ -96,13 +69,9 @@ void hf_rights_release(struct hf_rights_user *u)
     hf_free(u);
 }
 
-static void drop(struct hf_rights *r, struct hf_rights_user **at)
+static void drop(struct hf_rights *r, struct hf_rights_user *u)
 {
-    struct hf_rights_user *u = *at;
-
-    *at = u->next;
-    u->next = NULL;
-    r->n--;
+    hf_table_remove(&r->users, &u->link);
     give(u, NULL, r->era);
     hf_rights_release(u);
 }
@@ -111,8 +80,6 @@ struct hf_rights *hf_rights_open(void)
 {
     struct hf_rights *r = hf_calloc(1, sizeof *r);
 
-    r->buckets = hf_calloc(BUCKETS_MIN, sizeof(*r->buckets));
-    r->mask = BUCKETS_MIN - 1;
     r->era = 1;
     give(add(r, hf_slice_str(default_name)), hf_acl_user_default(), r->era);
     return r;
@@ -122,28 +89,29 @@ void hf_rights_close(struct hf_rights *r)
 {
     if (r == NULL)
         return;
-    for (uint32_t i = 0; i <= r->mask; i++)
-        while (r->buckets[i])
-            drop(r, &r->buckets[i]);
-    hf_free(r->buckets);
+    for (struct hf_rights_user *u = hf_table_first(&r->users), *next; u; u = next) {
+        next = hf_table_next(&r->users, &u->link);
+        drop(r, u);
+    }
+    hf_table_free(&r->users);
     hf_free(r);
 }
 
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
 {
-    struct hf_rights_user **at = place_of(r, name);
+    struct hf_rights_user *u = hf_rights_find(r, name);
     bool is_default = hf_slice_eq(name, hf_slice_str(default_name));
-    bool was_told = is_default ? r->is_default_told : *at != NULL;
+    bool was_told = is_default ? r->is_default_told : u != NULL;
 
     r->era++;
     if (is_default)
         r->is_default_told = text.len != 0;
     if (text.len != 0)
-        give(*at ? *at : add(r, name), hf_acl_user_parse(text), r->era);
+        give(u ? u : add(r, name), hf_acl_user_parse(text), r->era);
     else if (is_default)
-        give(*at, hf_acl_user_default(), r->era);
-    else if (*at)
-        drop(r, at);
+        give(u, hf_acl_user_default(), r->era);
+    else if (u)
+        drop(r, u);
     r->n_told += (uint32_t)(text.len != 0) - (uint32_t)was_told;
     for (uint32_t i = 0; i < r->n_listeners; i++)
         r->listeners[i].cb(r->listeners[i].data);
@@ -158,15 +126,13 @@ void hf_rights_list(const struct hf_rights *r, struct hf_buf *out)
 {
     struct hf_buf text = {0};
 
-    for (uint32_t i = 0; i <= r->mask; i++) {
-        for (const struct hf_rights_user *u = r->buckets[i]; u; u = u->next) {
-            if (!is_told(r, u))
-                continue;
-            text.len = 0;
-            hf_acl_user_describe(u->acl, &text);
-            hf_buf_put_slice(out, hf_rights_name(u));
-            hf_buf_put_slice(out, hf_buf_slice(&text));
-        }
+    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
+        if (!is_told(r, u))
+            continue;
+        text.len = 0;
+        hf_acl_user_describe(u->acl, &text);
+        hf_buf_put_slice(out, hf_rights_name(u));
+        hf_buf_put_slice(out, hf_buf_slice(&text));
     }
     hf_buf_free(&text);
 }
@@ -181,12 +147,10 @@ void hf_rights_replace(struct hf_rights *r, struct hf_slice list)
 
         hf_rights_set(r, name, text);
     }
-    for (uint32_t i = 0; i <= r->mask; i++) {
-        for (struct hf_rights_user *u = r->buckets[i], *next; u; u = next) {
-            next = u->next;
-            if (u->changed <= era && is_told(r, u))
-                hf_rights_set(r, hf_rights_name(u), hf_slice("", 0));
-        }
+    for (struct hf_rights_user *u = hf_table_first(&r->users), *next; u; u = next) {
+        next = hf_table_next(&r->users, &u->link);
+        if (u->changed <= era && is_told(r, u))
+            hf_rights_set(r, hf_rights_name(u), hf_slice("", 0));
     }
 }
 
@@ -216,11 +180,6 @@ void hf_rights_on_change(struct hf_rights *r, void (*cb)(void *data), void *data
     HF_ASSERT(r->n_listeners < LISTENERS_MAX);
     r->listeners[r->n_listeners].cb = cb;
     r->listeners[r->n_listeners++].data = data;
-}
-
-struct hf_rights_user *hf_rights_find(struct hf_rights *r, struct hf_slice name)
-{
-    return *place_of(r, name);
 }
 
 bool hf_rights_is_default(const struct hf_rights_user *u)
@@ -263,7 +222,7 @@ bool hf_rights_differ(struct hf_rights *r, struct hf_slice users)
     }
     hf_buf_free(&ours);
     hf_buf_free(&theirs);
-    return differ || n + !has_default != r->n || (!has_default && r->is_default_told);
+    return differ || n + !has_default != r->users.n || (!has_default && r->is_default_told);
 }
 
 void hf_rights_show_default(struct hf_rights *r, struct hf_reply *out)

@@ -5,15 +5,16 @@
 #define HF_ACL_RIGHTS_H
 
 #include "acl/passwords.h"
+#include "base/table.h"
 
 struct hf_rights;
 
 /* One user, for as long as somebody holds it: also when it was deleted, or another one of its name has come. */
 struct hf_rights_user {
+    struct hf_table_link link;
     struct hf_acl_user *acl; /* NULL: it was deleted, and may do nothing */
     uint64_t changed;        /* the era that began with its last change */
-    struct hf_rights_user *next;
-    uint32_t n_holders, hash;
+    uint32_t n_holders;
     bool may_all;
     uint32_t name_len;
     uint8_t name[];

@@ -1,6 +1,7 @@
 /* merge.c: reads sources a batch at a time. See merge.h. */
 #include "types/merge.h"
 
+#include "base/heap.h"
 #include "base/mem.h"
 
 #include <string.h>
@@ -129,78 +130,47 @@ bool hf_merge_find(struct hf_merge *m, uint32_t source, double *score)
 
 /* ---- all sources ----------------------------------------------------------------------------------- */
 
-/* Sources that have the same member come in their order. */
-static bool is_before(const struct hf_merge *m, uint32_t a, uint32_t b)
+/* Ties go to the earlier source in the array, so the order is total and independent of the heap's implementation. */
+static bool is_before(const void *a, const void *b)
 {
-    const struct hf_merge_source *x = &m->sources[a], *y = &m->sources[b];
+    const struct hf_merge_source *x = a, *y = b;
     int order = compare(x->at[x->i].position, name_of(x, &x->at[x->i]), y->at[y->i].position, name_of(y, &y->at[y->i]));
 
-    return order != 0 ? order < 0 : a < b;
+    return order != 0 ? order < 0 : x < y;
 }
 
-static void sift_down(struct hf_merge *m, uint32_t i)
+static const struct hf_heap_order by_member = {is_before, offsetof(struct hf_merge_source, heap_position)};
+
+static bool is_current(const struct hf_merge *m, const struct hf_merge_source *s)
 {
-    for (;;) {
-        uint32_t least = i, t;
-
-        for (uint32_t k = 2 * i + 1; k < m->n_heap && k <= 2 * i + 2; k++)
-            if (is_before(m, m->heap[k], m->heap[least]))
-                least = k;
-        if (least == i)
-            return;
-        t = m->heap[i];
-        m->heap[i] = m->heap[least];
-        m->heap[least] = t;
-        i = least;
-    }
-}
-
-static void open_all(struct hf_merge *m)
-{
-    m->heap = hf_calloc(m->n_sources, sizeof m->heap[0]);
-    for (uint32_t i = 0; i < m->n_sources; i++)
-        if (m->sources[i].n != 0 && look(m, &m->sources[i]))
-            m->heap[m->n_heap++] = i;
-    for (uint32_t i = m->n_heap / 2; i-- > 0;)
-        sift_down(m, i);
-}
-
-/* The first source goes on to its next member. */
-static void pass_first(struct hf_merge *m)
-{
-    struct hf_merge_source *s = &m->sources[m->heap[0]];
-
-    s->i++;
-    if (!look(m, s))
-        m->heap[0] = m->heap[--m->n_heap];
-    sift_down(m, 0);
-}
-
-static bool is_current(const struct hf_merge *m)
-{
-    const struct hf_merge_source *s = m->n_heap != 0 ? &m->sources[m->heap[0]] : NULL;
-
     return s && compare(m->position, hf_buf_slice(&m->name), s->at[s->i].position, name_of(s, &s->at[s->i])) == 0;
 }
 
 void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source, double score),
                     bool (*end)(void *data, struct hf_slice name), void *data)
 {
+    struct hf_heap heap = {0};
+    struct hf_merge_source *s;
     bool go_on = true;
 
-    open_all(m);
-    while (go_on && m->n_heap != 0) {
-        const struct hf_merge_source *s = &m->sources[m->heap[0]];
-
+    for (uint32_t i = 0; i < m->n_sources; i++)
+        if (m->sources[i].n != 0 && look(m, &m->sources[i]))
+            hf_heap_insert(&heap, &by_member, &m->sources[i]);
+    while (go_on && (s = hf_heap_first(&heap)) != NULL) {
         take_name(m, s, &s->at[s->i]);
         do {
-            s = &m->sources[m->heap[0]];
             if (add)
-                add(data, m->heap[0], s->at[s->i].score);
-            pass_first(m);
-        } while (is_current(m));
+                add(data, (uint32_t)(s - m->sources), s->at[s->i].score);
+            s->i++;
+            if (look(m, s))
+                hf_heap_update(&heap, &by_member, s);
+            else
+                hf_heap_remove(&heap, &by_member, s);
+            s = hf_heap_first(&heap);
+        } while (is_current(m, s));
         go_on = end(data, hf_buf_slice(&m->name));
     }
+    hf_heap_free(&heap);
 }
 
 void hf_merge_free(struct hf_merge *m)
@@ -210,5 +180,4 @@ void hf_merge_free(struct hf_merge *m)
         hf_free(m->sources[i].at);
     }
     hf_buf_free(&m->name);
-    hf_free(m->heap);
 }

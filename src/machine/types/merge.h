@@ -22,6 +22,7 @@ struct hf_merge_source {
     struct hf_buf bytes;
     struct hf_merge_member *at;
     uint32_t i, n_at, cap;
+    uint32_t heap_position;
 };
 
 struct hf_merge {
@@ -31,7 +32,6 @@ struct hf_merge {
     /* private */
     struct hf_buf name;
     uint64_t position;
-    uint32_t *heap, n_heap; /* sources by their next member, of hf_merge_union */
 };
 
 /* Each member that any source has: `add` (may be NULL) for each source that has it, in their order, and then `end`,
