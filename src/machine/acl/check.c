@@ -17,16 +17,6 @@ static bool matches(const struct acl_text *pattern, struct hf_slice text)
     return hf_glob_match(acl_slice(pattern), text, false);
 }
 
-static bool may_use_key(const struct acl_selector *s, struct hf_slice key, unsigned access)
-{
-    if (s->has_all_keys)
-        return true;
-    for (uint32_t i = 0; i < s->keys.n; i++)
-        if ((s->keys.at[i].access & access) == access && matches(&s->keys.at[i], key))
-            return true;
-    return false;
-}
-
 /* Whether a pattern matches everything that begins like this: its last '*' takes what follows. */
 static bool covers(const struct acl_text *pattern, struct hf_slice prefix)
 {
@@ -47,25 +37,34 @@ static bool covers(const struct acl_text *pattern, struct hf_slice prefix)
     return ends_in_star && matches(pattern, prefix);
 }
 
-static bool may_use_prefix(const struct acl_selector *s, struct hf_slice prefix, unsigned access)
+/* The pattern of PSUBSCRIBE is allowed only if a rule has the same text. */
+static bool equals(const struct acl_text *pattern, struct hf_slice text)
 {
-    if (s->has_all_keys)
+    return hf_slice_eq(acl_slice(pattern), text);
+}
+
+/* test: matches, covers or equals. access: enum hf_access; 0 for kinds that do not distinguish reads from writes. */
+static bool may_use(const struct acl_selector *s, struct hf_resource resource, unsigned access,
+                    bool (*test)(const struct acl_text *pattern, struct hf_slice name))
+{
+    const struct acl_grant *g = &s->grants[resource.kind];
+
+    if (g->has_all)
         return true;
-    for (uint32_t i = 0; i < s->keys.n; i++)
-        if ((s->keys.at[i].access & access) == access && covers(&s->keys.at[i], prefix))
+    for (uint32_t i = 0; i < g->patterns.n; i++)
+        if ((g->patterns.at[i].access & access) == access && test(&g->patterns.at[i], resource.name))
             return true;
     return false;
 }
 
-/* Patterns of PSUBSCRIBE are allowed as they stand in a rule only. */
+static bool may_use_key(const struct acl_selector *s, struct hf_slice key, bool is_prefix, unsigned access)
+{
+    return may_use(s, (struct hf_resource){HF_RESOURCE_KEY, key}, access, is_prefix ? covers : matches);
+}
+
 static bool may_use_channel(const struct acl_selector *s, struct hf_slice channel, bool is_pattern)
 {
-    if (s->has_all_channels)
-        return true;
-    for (uint32_t i = 0; i < s->channels.n; i++)
-        if (is_pattern ? hf_slice_eq(acl_slice(&s->channels.at[i]), channel) : matches(&s->channels.at[i], channel))
-            return true;
-    return false;
+    return may_use(s, (struct hf_resource){HF_RESOURCE_CHANNEL, channel}, 0, is_pattern ? equals : matches);
 }
 
 /* ---- commands ------------------------------------------------------------------------------------ */
@@ -99,7 +98,7 @@ static enum hf_acl_verdict check_channels(const struct acl_selector *s, const st
 {
     uint32_t end = command->channels == HF_CHANNELS_ONE ? 2 : args->n;
 
-    if (command->channels == HF_CHANNELS_LEFT || s->has_all_channels)
+    if (command->channels == HF_CHANNELS_LEFT || s->grants[HF_RESOURCE_CHANNEL].has_all)
         return HF_ACL_ALLOWED;
     for (uint32_t i = 1; i < end && i < args->n; i++) {
         if (!may_use_channel(s, args->at[i], command->channels == HF_CHANNELS_PATTERNS)) {
@@ -121,7 +120,7 @@ static bool check_odd_key(void *data, struct hf_slice key, bool is_prefix, unsig
     struct odd_keys *o = data;
 
     o->refused = key;
-    o->is_refused = !(is_prefix ? may_use_prefix(o->s, key, access) : may_use_key(o->s, key, access));
+    o->is_refused = !may_use_key(o->s, key, is_prefix, access);
     return !o->is_refused;
 }
 
@@ -138,10 +137,10 @@ static enum hf_acl_verdict check_selector(const struct acl_selector *s, const st
     }
     if (command->channels != HF_CHANNELS_NONE)
         return check_channels(s, command, args, at);
-    if (s->has_all_keys)
+    if (s->grants[HF_RESOURCE_KEY].has_all)
         return HF_ACL_ALLOWED;
     for (uint32_t n = 0; hf_command_next_key(command, args, at); n++)
-        if (!may_use_key(s, args->at[*at], hf_command_access(command, args, n)))
+        if (!may_use_key(s, args->at[*at], false, hf_command_access(command, args, n)))
             return HF_ACL_KEY;
     if (command->visit == NULL)
         return HF_ACL_ALLOWED;
@@ -219,10 +218,14 @@ enum hf_acl_verdict hf_acl_check(const struct hf_acl_user *u, const struct hf_co
 
 bool hf_acl_user_may_all(const struct hf_acl_user *u)
 {
-    for (uint32_t i = 0; i < u->n; i++)
-        if (u->selectors[i].has_all_commands && u->selectors[i].has_all_keys && u->selectors[i].has_all_channels)
-            return true;
-    return false;
+    bool may_all = false;
+
+    for (uint32_t i = 0; i < u->n && !may_all; i++) {
+        may_all = u->selectors[i].has_all_commands;
+        for (unsigned kind = 0; kind < HF_RESOURCE_KINDS; kind++)
+            may_all = may_all && u->selectors[i].grants[kind].has_all;
+    }
+    return may_all;
 }
 
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out)
@@ -248,7 +251,7 @@ void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refus
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key)
 {
     for (uint32_t i = 0; i < u->n; i++)
-        if (may_use_key(&u->selectors[i], key, HF_ACCESS_READ))
+        if (may_use_key(&u->selectors[i], key, false, HF_ACCESS_READ))
             return true;
     return false;
 }
@@ -270,10 +273,8 @@ bool hf_acl_may_listen(const struct hf_acl_user *u, enum hf_subscription kind, s
             may = may_use_channel(s, name, true);
             break;
         case HF_SUBSCRIPTION_KEY:
-            may = may_use_key(s, key, HF_ACCESS_READ);
-            break;
         case HF_SUBSCRIPTION_PREFIX:
-            may = may_use_prefix(s, key, HF_ACCESS_READ);
+            may = may_use_key(s, key, kind == HF_SUBSCRIPTION_PREFIX, HF_ACCESS_READ);
             break;
         case HF_SUBSCRIPTION_KINDS:
             break;

@@ -24,31 +24,36 @@ static void put_commands(const struct acl_selector *s, struct hf_buf *out)
 
 static void put_keys(const struct acl_selector *s, struct hf_buf *out)
 {
+    const struct acl_grant *keys = &s->grants[HF_RESOURCE_KEY];
     static const char *const before[] = {"%~", "%R~", "%W~", "~"};
 
-    if (s->has_all_keys)
+    if (keys->has_all)
         put_str(out, "~*");
-    for (uint32_t i = 0; i < s->keys.n; i++) {
+    for (uint32_t i = 0; i < keys->patterns.n; i++) {
         put_str(out, i == 0 ? "" : " ");
-        put_str(out, before[s->keys.at[i].access]);
-        hf_buf_put(out, s->keys.at[i].ptr, s->keys.at[i].len);
+        put_str(out, before[keys->patterns.at[i].access]);
+        hf_buf_put(out, keys->patterns.at[i].ptr, keys->patterns.at[i].len);
     }
 }
 
 static void put_channels(const struct acl_selector *s, struct hf_buf *out)
 {
-    if (s->has_all_channels)
+    const struct acl_grant *channels = &s->grants[HF_RESOURCE_CHANNEL];
+
+    if (channels->has_all)
         put_str(out, "&*");
-    put_list(out, &s->channels, "&");
+    put_list(out, &channels->patterns, "&");
 }
 
 static void put_selector(const struct acl_selector *s, struct hf_buf *out)
 {
+    const struct acl_grant *keys = &s->grants[HF_RESOURCE_KEY], *channels = &s->grants[HF_RESOURCE_CHANNEL];
+
     put_keys(s, out);
-    put_str(out, s->has_all_keys || s->keys.n != 0 ? " " : "");
-    put_str(out, s->has_all_channels ? "" : "resetchannels ");
+    put_str(out, keys->has_all || keys->patterns.n != 0 ? " " : "");
+    put_str(out, channels->has_all ? "" : "resetchannels ");
     put_channels(s, out);
-    put_str(out, s->has_all_channels || s->channels.n != 0 ? " " : "");
+    put_str(out, channels->has_all || channels->patterns.n != 0 ? " " : "");
     put_commands(s, out);
 }
 

@@ -13,6 +13,7 @@
 #define HF_ACL_INTERNAL_H
 
 #include "acl/acl.h"
+#include "command/resource.h"
 
 /* A key or channel pattern, a rule such as "+get", or a password's hash. */
 struct acl_text {
@@ -48,10 +49,16 @@ struct acl_first {
     struct hf_slice arg; /* borrowed from the rule */
 };
 
+/* The resources of one kind that a selector allows. */
+struct acl_grant {
+    bool has_all;
+    struct acl_list patterns;
+};
+
 struct acl_selector {
-    bool has_all_keys, has_all_channels;
+    struct acl_grant grants[HF_RESOURCE_KINDS];
     bool begins_with_all; /* the rules take away from "+@all"; else they add to "-@all" */
-    struct acl_list keys, channels, rules;
+    struct acl_list rules;
     /* rules.c: what the rules come to. */
     bool has_all_commands;
     uint64_t commands[ACL_COMMANDS_MAX / 64];

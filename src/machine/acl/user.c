@@ -8,8 +8,8 @@
 
 static void free_selector(struct acl_selector *s)
 {
-    acl_list_clear(&s->keys);
-    acl_list_clear(&s->channels);
+    for (unsigned kind = 0; kind < HF_RESOURCE_KINDS; kind++)
+        acl_list_clear(&s->grants[kind].patterns);
     acl_list_clear(&s->rules);
     hf_free(s->firsts);
 }
@@ -73,63 +73,57 @@ static enum acl_problem change_commands(struct acl_selector *s, struct hf_slice 
     return acl_list_add(&s->rules, plain, 0) ? ACL_FINE : ACL_TOO_MANY;
 }
 
+static enum acl_problem reset_grant(struct acl_grant *g, bool has_all)
+{
+    acl_list_clear(&g->patterns);
+    g->has_all = has_all;
+    return ACL_FINE;
+}
+
+static enum acl_problem add_pattern(struct acl_grant *g, struct hf_slice pattern, uint8_t access)
+{
+    struct acl_text *known = acl_list_find(&g->patterns, pattern);
+
+    if (known == NULL)
+        return acl_list_add(&g->patterns, pattern, access) ? ACL_FINE : ACL_TOO_MANY;
+    known->access |= access;
+    return ACL_FINE;
+}
+
 /* "~pattern", or "%R~pattern", "%W~pattern", "%RW~pattern". */
-static enum acl_problem change_keys(struct acl_selector *s, struct hf_slice plain)
+static enum acl_problem change_keys(struct acl_grant *g, struct hf_slice plain)
 {
     const uint8_t *sign = memchr(plain.ptr, '~', plain.len);
     size_t before = (size_t)(sign - plain.ptr);
     struct hf_slice pattern = hf_slice(sign + 1, plain.len - before - 1);
     uint8_t access =
         before == 2 ? (plain.ptr[1] == 'R' ? HF_ACCESS_READ : HF_ACCESS_WRITE) : HF_ACCESS_READ | HF_ACCESS_WRITE;
-    struct acl_text *known;
 
-    if (hf_slice_eq(plain, hf_slice_str("~*"))) {
-        acl_list_clear(&s->keys);
-        s->has_all_keys = true;
-        return ACL_FINE;
-    }
-    if (s->has_all_keys)
-        return ACL_KEYS_ARE_ALL;
-    known = acl_list_find(&s->keys, pattern);
-    if (known == NULL)
-        return acl_list_add(&s->keys, pattern, access) ? ACL_FINE : ACL_TOO_MANY;
-    known->access |= access;
-    return ACL_FINE;
+    if (hf_slice_eq(plain, hf_slice_str("~*")))
+        return reset_grant(g, true);
+    return g->has_all ? ACL_KEYS_ARE_ALL : add_pattern(g, pattern, access);
 }
 
-static enum acl_problem change_channels(struct acl_selector *s, struct hf_slice plain)
+static enum acl_problem change_channels(struct acl_grant *g, struct hf_slice plain)
 {
-    struct hf_slice pattern = hf_slice(plain.ptr + 1, plain.len - 1);
-
-    if (hf_slice_eq(pattern, hf_slice_str("*"))) {
-        acl_list_clear(&s->channels);
-        s->has_all_channels = true;
-        return ACL_FINE;
-    }
-    if (s->has_all_channels)
-        return ACL_CHANNELS_ARE_ALL;
-    if (acl_list_find(&s->channels, pattern) != NULL)
-        return ACL_FINE;
-    return acl_list_add(&s->channels, pattern, 0) ? ACL_FINE : ACL_TOO_MANY;
+    if (hf_slice_eq(plain, hf_slice_str("&*")))
+        return reset_grant(g, true);
+    return g->has_all ? ACL_CHANNELS_ARE_ALL : add_pattern(g, hf_slice(plain.ptr + 1, plain.len - 1), 0);
 }
 
 static enum acl_problem change_selector(struct acl_selector *s, struct hf_slice plain)
 {
-    if (hf_slice_eq(plain, hf_slice_str("resetkeys"))) {
-        acl_list_clear(&s->keys);
-        s->has_all_keys = false;
-        return ACL_FINE;
-    }
-    if (hf_slice_eq(plain, hf_slice_str("resetchannels"))) {
-        acl_list_clear(&s->channels);
-        s->has_all_channels = false;
-        return ACL_FINE;
-    }
+    struct acl_grant *keys = &s->grants[HF_RESOURCE_KEY], *channels = &s->grants[HF_RESOURCE_CHANNEL];
+
+    if (hf_slice_eq(plain, hf_slice_str("resetkeys")))
+        return reset_grant(keys, false);
+    if (hf_slice_eq(plain, hf_slice_str("resetchannels")))
+        return reset_grant(channels, false);
     if (plain.len > 1 && (plain.ptr[0] == '+' || plain.ptr[0] == '-'))
         return change_commands(s, plain);
     if (plain.ptr[0] == '~' || (plain.ptr[0] == '%' && memchr(plain.ptr, '~', plain.len) != NULL))
-        return change_keys(s, plain);
-    return plain.ptr[0] == '&' ? change_channels(s, plain) : ACL_SYNTAX;
+        return change_keys(keys, plain);
+    return plain.ptr[0] == '&' ? change_channels(channels, plain) : ACL_SYNTAX;
 }
 
 static enum acl_problem change_password(struct hf_acl_user *u, struct hf_slice plain)
