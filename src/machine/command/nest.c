@@ -167,6 +167,16 @@ bool hf_command_may_grow(const struct hf_command *cmd, const struct hf_args *arg
 
 /* ---- applying ------------------------------------------------------------------------------------ */
 
+/* HF.ONCE stores the text, so it depends on the feature level. */
+void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out)
+{
+    hf_reply_errorf(out, "%s of this transaction are longer than %u bytes together",
+                    hf_store_level(cx->store) >= HF_LEVEL_CORRECTIONS
+                        ? "UNKNOWN reply left out: the command may have been executed, but the replies"
+                        : "ERR reply left out: those",
+                    HF_NEST_REPLY_BYTES_MAX);
+}
+
 static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_read_ctx read = {.store = cx->store,
@@ -201,7 +211,7 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     /* On all nodes alike, so that a transaction with HF.ONCE can not take the memory of every one of them. */
     if (read.is_too_long) {
         out->buf.len = start;
-        hf_reply_error(out, HF_NEST_ERR_REPLY_BYTES);
+        hf_reply_left_out(cx, out);
     }
     hf_reply_free(&none);
     hf_free(at);

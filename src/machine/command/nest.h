@@ -26,9 +26,7 @@ enum hf_nest_allow {
 /* Replies of a transaction, or of one READ command: what stands in place of a value behind so many bytes. One value
  * always fits. Part of the replicated semantics. */
 #define HF_NEST_REPLY_BYTES_MAX (64u << 20)
-#define HF_NEST_ERR_REPLY_BYTES "ERR reply left out: those of this transaction are longer than 67108864 bytes together"
-_Static_assert(HF_NEST_REPLY_BYTES_MAX == 67108864, "the text above names the limit");
-#define HF_NEST_BYTES_MAX (1ull << 30) /* of the payload of a command that holds others */
+#define HF_NEST_BYTES_MAX       (1ull << 30) /* of the payload of a command that holds others */
 
 /* Resolve and plan `words`, and append the `command` to plan->payload. 0, or non-zero with plan->refusal: unknown
  * command, wrong number of arguments, not allowed inside `outer` (a name for the text), nested too deep, too large. */
@@ -39,6 +37,8 @@ const struct hf_command *hf_nested_resolve(const struct hf_args *words, uint32_t
 /* Read one `command` and run it; its one flat value is appended to out (nothing with out->discard: then READ commands
  * do not run at all). An unknown op or a malformed payload marks `in` as failed, which stops the node. */
 void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+/* Appends the error that replaces a reply beyond HF_NEST_REPLY_BYTES_MAX. */
+void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out);
 /* Read past one `command`. */
 void hf_skip_nested(struct hf_reader *in);
 

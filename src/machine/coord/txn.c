@@ -95,7 +95,7 @@ static void apply_all(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
             struct hf_reply none = {.discard = true};
 
             hf_apply_nested(cx, in, &none);
-            hf_reply_error(out, HF_NEST_ERR_REPLY_BYTES);
+            hf_reply_left_out(cx, out);
         }
     }
 }

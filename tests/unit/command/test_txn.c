@@ -213,7 +213,11 @@ END_TEST
 /* Values of 1 MiB: 64 of them are told, and the one that goes over the limit; the others are carried out. */
 START_TEST(test_replies_of_a_transaction_have_a_limit)
 {
-    static const char left_out[] = "ERR reply left out";
+    static const char *const texts[] = {
+        "ERR reply left out: those of this transaction are longer than 67108864 bytes together",
+        "UNKNOWN reply left out: the command may have been executed, but the replies of this transaction are longer "
+        "than 67108864 bytes together",
+    };
     const size_t mib = 1u << 20;
     struct harness h;
     struct hf_reader in;
@@ -224,6 +228,7 @@ START_TEST(test_replies_of_a_transaction_have_a_limit)
 
     memset(value, 'x', mib);
     harness_open(&h);
+    expect(&h, _i == 0 ? "_level 4" : "_level 5", "OK");
     (void)harness_run(&h, &(struct hf_args){set, 3});
     harness_split(&w, "_exec 0");
     for (int i = 0; i < 70; i++)
@@ -242,7 +247,7 @@ START_TEST(test_replies_of_a_transaction_have_a_limit)
             n_told++;
         } else {
             ck_assert_uint_eq(tag, HF_REPLY_ERROR);
-            ck_assert_mem_eq(s.ptr, left_out, strlen(left_out));
+            ck_assert(hf_slice_eq(s, hf_slice_str(texts[_i])));
             n_left_out++;
         }
     }
@@ -568,7 +573,7 @@ Suite *suite_txn(void)
     tcase_add_test(tc, test_words_of_exec_are_counted_strictly);
     tcase_add_test(tc, test_limits_at_their_edge);
     tcase_add_test(tc, test_largest_transaction_runs);
-    tcase_add_test(tc, test_replies_of_a_transaction_have_a_limit);
+    tcase_add_loop_test(tc, test_replies_of_a_transaction_have_a_limit, 0, 2);
     tcase_add_test(tc, test_reply_of_one_read_has_a_limit);
     tcase_add_test(tc, test_what_multi_may_queue);
     tcase_add_test(tc, test_a_transaction_grows_the_state_when_a_command_in_it_does);
