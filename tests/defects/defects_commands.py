@@ -110,11 +110,9 @@ defect("lease-ends-by-node", "R4 I2", "a node judges the end of a lease by its o
        case="schedules test_r04_keys_end_with_their_lease")
 
 defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",
-       ("src/machine/coord/lease.c", "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n"
-        "        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n        return;\n    }\n    lease.expires_at_ms",
-        "    if (!hf_store_lease_get(cx->store, id, &lease)) {\n        if (!$ended-lease-kept-alive) {\n"
-        "            hf_reply_error(out, HF_ERR_LEASE_EXPIRED);\n            return;\n        }\n"
-        "        lease.id = id;\n        lease.ttl_ms = 1000;\n    }\n    lease.expires_at_ms"),
+       ("src/machine/coord/lease.c", "    if (!hf_store_lease_get(s, id, &lease))\n        return 0;\n",
+        "    if (!hf_store_lease_get(s, id, &lease)) {\n        if (!$ended-lease-kept-alive)\n            return 0;\n"
+        "        lease.id = id;\n        lease.ttl_ms = 1000;\n    }\n"),
        case="schedules test_r04_keys_end_with_their_lease")
 
 # ---- commands that wait --------------------------------------------------------------------------------------

@@ -60,7 +60,7 @@ LAYERS = {
         "replica": "apply command consensus datadir dispatch integrity operate propose proxy resp snapshot store",
     },
     "front": {
-        "local": "script types command store resp entry",
+        "local": "script coord dump stream types command store resp entry",
         "redis": "acl audit resp command local dispatch",
         "notify": "acl resp command local dispatch redis",
         "http": "audit command local tls uv",
@@ -89,10 +89,11 @@ PUBLIC = {
 
     "store": "items long pause redo rewrite scrub show subscribers",
 
-    "command": "args carrier client doc feed hidden local_ops metrics monitor nest operation ops redis rows status "
-               "subscription",
+    "command": "args carrier client doc feed hidden local_ops metrics monitor nest operation ops redis resource rows "
+               "status subscription",
     "acl": "passwords rights",
     "types": "collection trig",
+    "stream": "rows",
     "apply": "rewrite",
 
     "integrity": "compare heal scrub",

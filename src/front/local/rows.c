@@ -1,8 +1,11 @@
 /* rows.c: all rows of the command table, in the order in which COMMAND and docs/reference/commands.md show them. */
 #include "local/rows.h"
 
+#include "coord/coord.h"
+#include "dump/dump.h"
 #include "local/local.h"
 #include "script/script.h"
+#include "stream/rows.h"
 #include "types/types.h"
 
 void hf_commands_init(void)

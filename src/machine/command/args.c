@@ -73,33 +73,6 @@ const char *hf_type_name(enum hf_type type)
     HF_UNREACHABLE();
 }
 
-bool hf_arg_list(const struct hf_args *args, uint32_t i, uint64_t *from, uint32_t *count, struct hf_reply *err)
-{
-    int64_t n = HF_LIST_COUNT_DEFAULT;
-
-    *from = 1;
-    for (; i < args->n; i += 2) {
-        bool has_next = i + 1 < args->n;
-
-        if (hf_arg_is(args, i, "FROM") && has_next) {
-            if (!hf_arg_id(args, i + 1, from)) {
-                hf_reply_error(err, HF_ERR_NOT_INTEGER);
-                return false;
-            }
-        } else if (hf_arg_is(args, i, "COUNT") && has_next) {
-            if (!hf_arg_int64(args, i + 1, &n) || n < 1 || n > HF_LIST_COUNT_MAX) {
-                hf_reply_errorf(err, "ERR COUNT is a number from 1 to %u", HF_LIST_COUNT_MAX);
-                return false;
-            }
-        } else {
-            hf_reply_error(err, HF_ERR_SYNTAX);
-            return false;
-        }
-    }
-    *count = (uint32_t)n;
-    return true;
-}
-
 bool hf_arg_is(const struct hf_args *args, uint32_t i, const char *word)
 {
     return i < args->n && hf_slice_is(args->at[i], word);

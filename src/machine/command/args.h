@@ -48,10 +48,6 @@ const char *hf_type_name(enum hf_type type);
 
 /* Argument i as the id of a session or lease, a lock's token or a sequence number: 1 to 2^63 - 1. i < args->n. */
 bool hf_arg_id(const struct hf_args *args, uint32_t i, uint64_t *out);
-/* [FROM id] [COUNT n] from argument i on, for lists; n from 1 to HF_LIST_COUNT_MAX. */
-#define HF_LIST_COUNT_DEFAULT 1000u
-#define HF_LIST_COUNT_MAX     65536u
-bool hf_arg_list(const struct hf_args *args, uint32_t i, uint64_t *from, uint32_t *count, struct hf_reply *err);
 
 /* Set the refusal and return a non-zero code, for `return hf_plan_refuse(...)`. */
 int hf_plan_refuse(struct hf_plan *plan, const char *text);

@@ -7,9 +7,10 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "types/types.h"
+#include "coord/coord.h"
+#include "coord/lifetime.h"
 
-/* ---- grant, keep, end ---------------------------------------------------------------------------- */
+/* ---- grant, keep, end, list ---------------------------------------------------------------------- */
 
 static int plan_grant(struct hf_plan *plan, const struct hf_args *args)
 {
@@ -41,45 +42,49 @@ static void apply_grant(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         hf_reply_errorf(out, "ERR there are %u leases: revoke some, or wait until some expire", HF_LEASES_MAX);
 }
 
-static int plan_lease(struct hf_plan *plan, const struct hf_args *args)
+static int64_t restart(struct hf_store *s, uint64_t id, int64_t now_ms)
 {
-    uint64_t id;
+    struct hf_lease lease;
 
-    if (!hf_arg_id(args, 2, &id))
-        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
-    hf_buf_put_u64(&plan->payload, id);
-    return 0;
+    if (!hf_store_lease_get(s, id, &lease))
+        return 0;
+    lease.expires_at_ms = hf_expiry_from_now(now_ms, lease.ttl_ms);
+    (void)hf_store_lease_put(s, &lease); /* replacing cannot fail */
+    return lease.ttl_ms;
 }
+
+static bool visit_lease(void *list, const struct hf_lease *lease)
+{
+    return coord_list_add(list, lease->id, lease->expires_at_ms);
+}
+
+static void list_leases(struct hf_store *s, uint64_t from, struct coord_list *list)
+{
+    hf_store_lease_visit(s, from, visit_lease, list);
+}
+
+static const struct coord_kind leases = {HF_ERR_LEASE_EXPIRED, restart, hf_store_lease_end, list_leases};
 
 static void apply_keepalive(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    uint64_t id = hf_read_u64(in);
-    struct hf_lease lease;
-
-    if (!hf_reader_done(in))
-        return;
-    if (!hf_store_lease_get(cx->store, id, &lease)) {
-        hf_reply_error(out, HF_ERR_LEASE_EXPIRED);
-        return;
-    }
-    lease.expires_at_ms = hf_expiry_from_now(cx->now_ms, lease.ttl_ms);
-    (void)hf_store_lease_put(cx->store, &lease); /* there is always room for one that is there */
-    hf_reply_int(out, lease.ttl_ms);
+    coord_apply_keepalive(&leases, cx, in, out);
 }
 
 static void apply_revoke(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    uint64_t id = hf_read_u64(in);
+    coord_apply_end(&leases, cx, in, out);
+}
 
-    if (hf_reader_done(in))
-        hf_reply_int(out, hf_store_lease_end(cx->store, id));
+static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    coord_read_list(&leases, cx, args, out);
 }
 
 /* ---- keys ---------------------------------------------------------------------------------------- */
 
 static int plan_attach(struct hf_plan *plan, const struct hf_args *args)
 {
-    int rc = plan_lease(plan, args);
+    int rc = coord_plan_id(plan, args);
 
     if (rc != 0)
         return rc;
@@ -138,7 +143,7 @@ struct walk {
     struct hf_read_ctx *cx;
     struct hf_reply *out;
     size_t start; /* of the reply in out */
-    uint32_t n, n_max;
+    uint32_t n;
 };
 
 static void visit_key(void *data, struct hf_slice key)
@@ -154,7 +159,7 @@ static void visit_key(void *data, struct hf_slice key)
 static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct walk w = {.cx = cx, .out = out, .start = out->buf.len};
-    int64_t n_max = HF_LIST_COUNT_DEFAULT;
+    int64_t n_max = COORD_COUNT_DEFAULT;
     struct hf_lease lease;
     uint64_t id;
     size_t mark;
@@ -167,48 +172,19 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_error(out, HF_ERR_SYNTAX);
         return;
     }
-    if (args->n == 5 && (!hf_arg_int64(args, 4, &n_max) || n_max < 0 || n_max > HF_LIST_COUNT_MAX)) {
-        hf_reply_errorf(out, "ERR COUNT is a number from 0 to %u", HF_LIST_COUNT_MAX);
+    if (args->n == 5 && (!hf_arg_int64(args, 4, &n_max) || n_max < 0 || n_max > COORD_COUNT_MAX)) {
+        hf_reply_errorf(out, "ERR COUNT is a number from 0 to %u", COORD_COUNT_MAX);
         return;
     }
     if (!hf_store_lease_get(cx->store, id, &lease) || hf_read_is_due(cx, lease.expires_at_ms)) {
         hf_reply_null(out);
         return;
     }
-    hf_reply_map(out, 4);
-    hf_reply_bulk_str(out, "id");
-    hf_reply_int(out, (int64_t)id);
-    hf_reply_bulk_str(out, "ttl-ms");
-    hf_reply_int(out, lease.ttl_ms);
-    hf_reply_bulk_str(out, "remaining-ms");
-    hf_reply_int(out, hf_read_left_ms(cx, lease.expires_at_ms));
+    coord_begin_info(cx, (struct coord_lifetime){id, lease.ttl_ms, lease.expires_at_ms}, 1, out);
     hf_reply_bulk_str(out, "keys");
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     if (n_max > 0)
         hf_store_lease_keys(cx->store, id, (uint32_t)n_max, visit_key, &w);
-    hf_reply_end(out, mark, w.n);
-}
-
-static bool visit_lease(void *data, const struct hf_lease *lease)
-{
-    struct walk *w = data;
-
-    if (hf_read_is_due(w->cx, lease->expires_at_ms))
-        return false;
-    hf_reply_int(w->out, (int64_t)lease->id);
-    return ++w->n < w->n_max;
-}
-
-static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    struct walk w = {.cx = cx, .out = out};
-    uint64_t from;
-    size_t mark;
-
-    if (!hf_arg_list(args, 2, &from, &w.n_max, out))
-        return;
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    hf_store_lease_visit(cx->store, from, visit_lease, &w);
     hf_reply_end(out, mark, w.n);
 }
 
@@ -237,7 +213,7 @@ static const struct hf_command lease_subcommands[] = {
         .level = HF_LEVEL_LOCKS,
         .arity = 3,
         .flags = HF_CMD_WRITE | HF_CMD_FAST,
-        .plan = plan_lease,
+        .plan = coord_plan_id,
         .apply = apply_keepalive,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Restarts the time to live of a lease and returns it in milliseconds. Returns a "
@@ -252,7 +228,7 @@ static const struct hf_command lease_subcommands[] = {
         .level = HF_LEVEL_LOCKS,
         .arity = 3,
         .flags = HF_CMD_WRITE | HF_CMD_FAST,
-        .plan = plan_lease,
+        .plan = coord_plan_id,
         .apply = apply_revoke,
         .doc =
             {.group = HF_GROUP_HOLDFAST,

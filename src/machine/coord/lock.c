@@ -12,7 +12,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "types/types.h"
+#include "coord/coord.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,6 @@
 coord_files = files(
   'lease.c',
+  'lifetime.c',
   'lock.c',
   'once.c',
   'txn.c',

@@ -15,7 +15,8 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "types/types.h"
+#include "coord/coord.h"
+#include "coord/lifetime.h"
 
 #include <inttypes.h>
 
@@ -231,38 +232,43 @@ static void apply_open(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         hf_reply_errorf(out, "ERR there are %u sessions: close some, or wait until some expire", HF_SESSIONS_MAX);
 }
 
-static int plan_session(struct hf_plan *plan, const struct hf_args *args)
+static int64_t restart(struct hf_store *s, uint64_t id, int64_t now_ms)
 {
-    uint64_t id;
+    struct hf_session session;
 
-    if (!hf_arg_id(args, 2, &id))
-        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
-    hf_buf_put_u64(&plan->payload, id);
-    return 0;
+    if (!hf_store_session_get(s, id, &session))
+        return 0;
+    session.expires_at_ms = hf_expiry_from_now(now_ms, session.ttl_ms);
+    (void)hf_store_session_put(s, &session); /* replacing cannot fail */
+    return session.ttl_ms;
 }
+
+static bool visit_session(void *list, const struct hf_session *session)
+{
+    /* The sessions of nodes have the highest ids and are not listed. */
+    return session->id < HF_SESSION_OF_NODES && coord_list_add(list, session->id, session->expires_at_ms);
+}
+
+static void list_sessions(struct hf_store *s, uint64_t from, struct coord_list *list)
+{
+    hf_store_session_visit(s, from, visit_session, list);
+}
+
+static const struct coord_kind sessions = {ERR_NO_SESSION, restart, hf_store_session_close, list_sessions};
 
 static void apply_keepalive(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    uint64_t id = hf_read_u64(in);
-    struct hf_session session;
-
-    if (!hf_reader_done(in))
-        return;
-    if (!hf_store_session_get(cx->store, id, &session)) {
-        hf_reply_error(out, ERR_NO_SESSION);
-        return;
-    }
-    session.expires_at_ms = hf_expiry_from_now(cx->now_ms, session.ttl_ms);
-    (void)hf_store_session_put(cx->store, &session);
-    hf_reply_int(out, session.ttl_ms);
+    coord_apply_keepalive(&sessions, cx, in, out);
 }
 
 static void apply_close(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    uint64_t id = hf_read_u64(in);
+    coord_apply_end(&sessions, cx, in, out);
+}
 
-    if (hf_reader_done(in))
-        hf_reply_int(out, hf_store_session_close(cx->store, id));
+static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    coord_read_list(&sessions, cx, args, out);
 }
 
 static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -278,48 +284,11 @@ static void read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_null(out);
         return;
     }
-    hf_reply_map(out, 5);
-    hf_reply_bulk_str(out, "id");
-    hf_reply_int(out, (int64_t)id);
-    hf_reply_bulk_str(out, "ttl-ms");
-    hf_reply_int(out, session.ttl_ms);
-    hf_reply_bulk_str(out, "remaining-ms");
-    hf_reply_int(out, hf_read_left_ms(cx, session.expires_at_ms));
+    coord_begin_info(cx, (struct coord_lifetime){id, session.ttl_ms, session.expires_at_ms}, 2, out);
     hf_reply_bulk_str(out, "lowest-seq");
     hf_reply_int(out, (int64_t)session.lowest_seq);
     hf_reply_bulk_str(out, "results");
     hf_reply_int(out, session.n_results);
-}
-
-struct walk {
-    struct hf_read_ctx *cx;
-    struct hf_reply *out;
-    uint32_t n, n_max;
-};
-
-static bool visit_session(void *data, const struct hf_session *session)
-{
-    struct walk *w = data;
-
-    if (session->id >= HF_SESSION_OF_NODES) /* they are the last */
-        return false;
-    if (hf_read_is_due(w->cx, session->expires_at_ms))
-        return false;
-    hf_reply_int(w->out, (int64_t)session->id);
-    return ++w->n < w->n_max;
-}
-
-static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
-{
-    struct walk w = {.cx = cx, .out = out};
-    uint64_t from;
-    size_t mark;
-
-    if (!hf_arg_list(args, 2, &from, &w.n_max, out))
-        return;
-    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    hf_store_session_visit(cx->store, from, visit_session, &w);
-    hf_reply_end(out, mark, w.n);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -350,7 +319,7 @@ static const struct hf_command session_subcommands[] = {
         .level = HF_LEVEL_SESSIONS,
         .arity = 3,
         .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI,
-        .plan = plan_session,
+        .plan = coord_plan_id,
         .apply = apply_keepalive,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Restarts the time to live of a session and returns it in milliseconds. Returns a "
@@ -366,7 +335,7 @@ static const struct hf_command session_subcommands[] = {
         .level = HF_LEVEL_SESSIONS,
         .arity = 3,
         .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_NO_MULTI,
-        .plan = plan_session,
+        .plan = coord_plan_id,
         .apply = apply_close,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Ends a session and deletes its stored replies. Returns 1, or 0 if it had already ended.",

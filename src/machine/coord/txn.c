@@ -20,8 +20,8 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "coord/coord.h"
 #include "store/long.h"
-#include "types/types.h"
 
 #include "base/assert.h"
 #include "command/hidden.h"

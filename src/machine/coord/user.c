@@ -8,7 +8,7 @@
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "types/types.h"
+#include "coord/coord.h"
 
 #include "base/assert.h"
 #include "base/util.h"

@@ -7,9 +7,9 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "dump/dump.h"
+#include "dump/stream.h"
 #include "rdb/rdb.h"
-#include "stream/stream.h"
-#include "types/types.h"
 
 /* In the payload of RESTORE. */
 #define RESTORE_REPLACE  1u /* whatever the key holds, but for a lock */

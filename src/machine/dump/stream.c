@@ -1,5 +1,5 @@
 /* stream.c: streams for DUMP and RESTORE: all that the store has of one, as the parts of rdb/rdb.h, and back. */
-#include "stream/stream.h"
+#include "dump/stream.h"
 
 #include "command/args.h"
 #include "rdb/rdb.h"

@@ -3,7 +3,7 @@
 
 #include "command/args.h"
 #include "command/rows.h"
-#include "types/types.h"
+#include "stream/rows.h"
 
 #include "base/mem.h"
 

@@ -4,8 +4,8 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "stream/rows.h"
 #include "types/collection.h"
-#include "types/types.h"
 
 #include "base/mem.h"
 

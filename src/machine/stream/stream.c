@@ -6,8 +6,8 @@
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "stream/rows.h"
 #include "types/collection.h"
-#include "types/types.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

@@ -237,15 +237,6 @@ void stream_remember_again(struct stream *st, struct hf_slice producer, struct h
 /* How many are remembered, and of how many producers. */
 void stream_count_seen(const struct stream *st, uint64_t *producers, uint64_t *ids);
 
-/* ---- DUMP and RESTORE (dump/stream.c) ------------------------------------------------------------ */
-
-struct hf_rdb_limits;
-/* Appends the whole stream as a value of rdb/rdb.h. What there is of it is not to be used if the read was stopped. */
-void stream_dump(struct hf_read_ctx *cx, const struct stream *st, struct hf_reply *out);
-/* Makes a stream at a key that is absent from a value that was measured before. */
-void stream_restore(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_slice value,
-                    const struct hf_rdb_limits *limits);
-
 /* ---- arguments (args.c) ------------------------------------------------------------------- */
 
 /* Of XREAD and XREADGROUP. */

@@ -26,26 +26,13 @@ extern const struct hf_command hf_commands_sort[];
 extern const struct hf_command hf_commands_blocking[];
 extern const struct hf_command hf_commands_publish[];
 extern const struct hf_command hf_commands_watch[];
-extern const struct hf_command hf_commands_stream[];
-extern const struct hf_command hf_commands_stream_admin[];
-extern const struct hf_command hf_commands_stream_read[];
-extern const struct hf_command hf_commands_stream_pending[];
-extern const struct hf_command hf_commands_stream_info[];
 extern const struct hf_command hf_commands_conditional[];
-extern const struct hf_command hf_commands_dump[];
 extern const struct hf_command hf_commands_holdfast[];
-extern const struct hf_command hf_commands_txn[];
-extern const struct hf_command hf_commands_once[];
-extern const struct hf_command hf_commands_lease[];
-extern const struct hf_command hf_commands_lock[];
-extern const struct hf_command hf_commands_user[];
 
 /* Without names for clients (hf_command_internal). */
 extern const struct hf_command hf_commands_internal[];
-extern const struct hf_command hf_commands_internal_txn[];
 extern const struct hf_command hf_commands_internal_database[];
 extern const struct hf_command hf_commands_internal_take[];
-extern const struct hf_command hf_commands_internal_user[];
 extern const struct hf_command hf_commands_internal_publish[];
 
 /* Visits the names that have subscribers according to the state, in byte order. */

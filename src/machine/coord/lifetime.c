@@ -1,0 +1,103 @@
+/* lifetime.c: the handlers that HF.LEASE and HF.SESSION share. */
+#include "coord/lifetime.h"
+
+#include "command/args.h"
+
+int coord_plan_id(struct hf_plan *plan, const struct hf_args *args)
+{
+    uint64_t id;
+
+    if (!hf_arg_id(args, 2, &id))
+        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    hf_buf_put_u64(&plan->payload, id);
+    return 0;
+}
+
+void coord_apply_keepalive(const struct coord_kind *kind, struct hf_apply_ctx *cx, struct hf_reader *in,
+                           struct hf_reply *out)
+{
+    uint64_t id = hf_read_u64(in);
+    int64_t ttl_ms;
+
+    if (!hf_reader_done(in))
+        return;
+    ttl_ms = kind->restart(cx->store, id, cx->now_ms);
+    if (ttl_ms != 0)
+        hf_reply_int(out, ttl_ms);
+    else
+        hf_reply_error(out, kind->err_ended);
+}
+
+void coord_apply_end(const struct coord_kind *kind, struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint64_t id = hf_read_u64(in);
+
+    if (hf_reader_done(in))
+        hf_reply_int(out, kind->end(cx->store, id));
+}
+
+void coord_begin_info(const struct hf_read_ctx *cx, struct coord_lifetime life, uint32_t n_more, struct hf_reply *out)
+{
+    hf_reply_map(out, 3 + n_more);
+    hf_reply_bulk_str(out, "id");
+    hf_reply_int(out, (int64_t)life.id);
+    hf_reply_bulk_str(out, "ttl-ms");
+    hf_reply_int(out, life.ttl_ms);
+    hf_reply_bulk_str(out, "remaining-ms");
+    hf_reply_int(out, hf_read_left_ms(cx, life.expires_at_ms));
+}
+
+struct coord_list {
+    struct hf_read_ctx *cx;
+    struct hf_reply *out;
+    uint32_t n, n_max;
+};
+
+bool coord_list_add(struct coord_list *list, uint64_t id, int64_t expires_at_ms)
+{
+    if (hf_read_is_due(list->cx, expires_at_ms))
+        return false;
+    hf_reply_int(list->out, (int64_t)id);
+    return ++list->n < list->n_max;
+}
+
+static bool parse_list(const struct hf_args *args, uint64_t *from, uint32_t *count, struct hf_reply *err)
+{
+    int64_t n = COORD_COUNT_DEFAULT;
+
+    *from = 1;
+    for (uint32_t i = 2; i < args->n; i += 2) {
+        bool has_next = i + 1 < args->n;
+
+        if (hf_arg_is(args, i, "FROM") && has_next) {
+            if (!hf_arg_id(args, i + 1, from)) {
+                hf_reply_error(err, HF_ERR_NOT_INTEGER);
+                return false;
+            }
+        } else if (hf_arg_is(args, i, "COUNT") && has_next) {
+            if (!hf_arg_int64(args, i + 1, &n) || n < 1 || n > COORD_COUNT_MAX) {
+                hf_reply_errorf(err, "ERR COUNT is a number from 1 to %u", COORD_COUNT_MAX);
+                return false;
+            }
+        } else {
+            hf_reply_error(err, HF_ERR_SYNTAX);
+            return false;
+        }
+    }
+    *count = (uint32_t)n;
+    return true;
+}
+
+void coord_read_list(const struct coord_kind *kind, struct hf_read_ctx *cx, const struct hf_args *args,
+                     struct hf_reply *out)
+{
+    struct coord_list list = {.cx = cx, .out = out};
+    uint64_t from;
+    size_t mark;
+
+    if (!parse_list(args, &from, &list.n_max, out))
+        return;
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    kind->list(cx->store, from, &list);
+    hf_reply_end(out, mark, list.n);
+}

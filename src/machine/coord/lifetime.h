@@ -1,0 +1,44 @@
+/* lifetime.h: the handlers that HF.LEASE and HF.SESSION share. Both manage objects that have an id and a time to
+ * live, and that end unless they are kept alive. */
+#ifndef HF_COORD_LIFETIME_H
+#define HF_COORD_LIFETIME_H
+
+#include "command/command.h"
+
+struct coord_lifetime {
+    uint64_t id;
+    int64_t ttl_ms, expires_at_ms;
+};
+
+/* The state of a LIST command. */
+struct coord_list;
+
+/* Access to the leases or the sessions in the store. */
+struct coord_kind {
+    const char *err_ended;
+    /* Restarts the time to live at now_ms and returns it. Returns 0 if the object has ended. */
+    int64_t (*restart)(struct hf_store *s, uint64_t id, int64_t now_ms);
+    /* Returns false if the object had already ended. */
+    bool (*end)(struct hf_store *s, uint64_t id);
+    /* Passes the objects with ids >= from to coord_list_add, in ascending order, until it returns false. */
+    void (*list)(struct hf_store *s, uint64_t from, struct coord_list *list);
+};
+
+/* Plans a subcommand whose first argument is an id. */
+int coord_plan_id(struct hf_plan *plan, const struct hf_args *args);
+void coord_apply_keepalive(const struct coord_kind *kind, struct hf_apply_ctx *cx, struct hf_reader *in,
+                           struct hf_reply *out);
+void coord_apply_end(const struct coord_kind *kind, struct hf_apply_ctx *cx, struct hf_reader *in,
+                     struct hf_reply *out);
+/* LIST [FROM id] [COUNT n]. */
+void coord_read_list(const struct coord_kind *kind, struct hf_read_ctx *cx, const struct hf_args *args,
+                     struct hf_reply *out);
+bool coord_list_add(struct coord_list *list, uint64_t id, int64_t expires_at_ms);
+/* Begins the reply of INFO, a map to which the caller appends n_more pairs. */
+void coord_begin_info(const struct hf_read_ctx *cx, struct coord_lifetime life, uint32_t n_more, struct hf_reply *out);
+
+/* Bounds of the COUNT argument. */
+#define COORD_COUNT_DEFAULT 1000u
+#define COORD_COUNT_MAX     65536u
+
+#endif
