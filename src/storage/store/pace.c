@@ -5,7 +5,6 @@
 
 #include "base/sync_steps.h"
 
-#include <sched.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <time.h>
@@ -15,7 +14,6 @@
 #define STEP_JUMPS  128u
 #define REST_MAX_US 50000u
 #define PAGE_BYTES  4096
-#define TURN_US     300u /* of work, before others get the processor */
 
 struct pace {
     _Atomic uint64_t *n_writes; /* NULL: writes are not paced now */
@@ -25,7 +23,6 @@ struct pace {
     off_t next;          /* behind the last write */
     struct hf_sync_steps steps;
     unsigned n_jumps;
-    uint64_t turn_ends_us;
 };
 
 static _Thread_local struct pace pace;
@@ -48,24 +45,6 @@ void pace_rest(uint64_t step_us)
 
     if (!is_in_hurry(&pace))
         nanosleep(&t, NULL);
-}
-
-/* The writer is nice, but once it runs Linux leaves it the processor until a tick, up to 4 ms, and each batch of
- * commands meets that at several threads. A turn is at least a quarter of the wait for it, so that a machine that is
- * busy with other programs does not starve the writer. */
-void pace_give_way(void)
-{
-    uint64_t offered_us, now_us, earned_us;
-
-    if (is_in_hurry(&pace))
-        return;
-    offered_us = store_now_us();
-    if (offered_us < pace.turn_ends_us)
-        return;
-    sched_yield();
-    now_us = store_now_us();
-    earned_us = (now_us - offered_us) / 4;
-    pace.turn_ends_us = now_us + (earned_us > TURN_US ? earned_us : TURN_US);
 }
 
 /* False: the disk has lost pages of the file. Linux reports that once, so SQLite's own sync would succeed. */
@@ -102,7 +81,6 @@ bool pace_wrote(off_t at, size_t n, pace_sync_fn *sync, void *file)
     p->next = at + (off_t)n;
     if (is_step(p, weight) && !send_off(p, sync, file))
         return false;
-    pace_give_way();
     return true;
 }
 
@@ -116,7 +94,6 @@ void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_boo
     pace.n_writes = n_writes;
     pace.is_in_hurry = is_in_hurry;
     pace.is_ending = is_ending;
-    pace.turn_ends_us = store_now_us() + TURN_US;
 }
 
 /* What is not sent yet counts on: a step of the writer may be shorter than one of these. */

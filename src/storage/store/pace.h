@@ -22,7 +22,5 @@ typedef bool pace_sync_fn(void *file, uint64_t *took_us);
 bool pace_wrote(off_t at, size_t n, pace_sync_fn *sync, void *file);
 /* Between pace_begin and pace_end too: rest after something else that kept the disk busy for so long. */
 void pace_rest(uint64_t step_us);
-/* And often during long work: let threads run that wait for this processor, unless it is in a hurry. */
-void pace_give_way(void);
 
 #endif

@@ -22,7 +22,7 @@
 #define ROWS_OWED     2          /* for each new row, to gain on a table that grows */
 #define RESERVE_BYTES (8u << 20) /* left free on a disk that is short of space already */
 #define CUT_BYTES     (4u << 20) /* of an old file, at a time */
-#define GIVE_WAY_OPS  1000       /* instructions of SQLite between two looks at the time */
+#define CANCEL_OPS    1000       /* SQLite instructions between two checks for cancellation */
 
 enum stage { STAGE_NEW, STAGE_GARBAGE, STAGE_COPY, STAGE_CATCH_UP, STAGE_READY, STAGE_REMOVE };
 
@@ -343,23 +343,19 @@ static enum hf_rewrite_next copy(struct hf_rewrite *rw, int64_t n_max)
 
 /* ---- verifying ----------------------------------------------------------------------------------- */
 
-static int give_way(void *is_canceled)
+static int should_cancel(void *is_canceled)
 {
-    pace_give_way();
     return atomic_load((atomic_bool *)is_canceled);
 }
 
 int hf_rewrite_verify(const char *path, const char *vfs, atomic_bool *is_canceled, char *why, size_t why_size)
 {
     struct refusal r = {path, NULL, false, why, why_size};
-    _Atomic uint64_t n_writes = 0;
     int err = store_open_closed(&r, vfs);
 
     if (err == 0) {
-        pace_begin(&n_writes, is_canceled, is_canceled);
-        sqlite3_progress_handler(r.db, GIVE_WAY_OPS, give_way, is_canceled);
+        sqlite3_progress_handler(r.db, CANCEL_OPS, should_cancel, is_canceled);
         err = store_verify_rows(&r);
-        pace_end();
     }
     sqlite3_close(r.db);
     return atomic_load(is_canceled) ? HF_E_CANCELED : err;

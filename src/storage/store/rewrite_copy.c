@@ -7,7 +7,6 @@
  *
  * The new file has no journal and is written in one transaction: an unfinished file is deleted, never recovered. */
 #include "store/rewrite_copy.h"
-#include "store/pace.h"
 
 #include "base/mem.h"
 
@@ -150,7 +149,6 @@ static int copy_row(struct copier *c, sqlite3_stmt *from, sqlite3_stmt *to, int6
     err = check_write(c, sqlite3_step(to));
     sqlite3_reset(to);
     *n_left -= 1 + (int64_t)(bytes / ROW_BYTES);
-    pace_give_way();
     return err;
 }
 

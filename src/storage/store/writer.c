@@ -304,7 +304,6 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
     uint64_t started = store_now_us();
 
     while (w->next < rows->n && n_max != 0 && w->c.err == 0) {
-        pace_give_way();
         if (w->next >= w->next_touch) {
             touch_top_of_tree(w, rows->at[w->next].row);
             w->next_touch = w->next + TOUCH_ROWS;

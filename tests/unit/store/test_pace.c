@@ -1,11 +1,10 @@
-/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in fdatasync and sched_yield. */
+/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in fdatasync. */
 #include "fixture.h"
 
 #include "base/sync_steps.h"
 #include "store/internal.h"
 
 #include <errno.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -18,7 +17,6 @@ static struct {
     unsigned n_calls;
     unsigned failing_call; /* counted from 1; as in Linux, no later call hears of that failure */
     int error;
-    unsigned n_yields;
 } kernel;
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): those of libc are reserved */
@@ -30,14 +28,6 @@ int fdatasync(int fd)
         return 0;
     errno = kernel.error;
     return -1;
-}
-
-int sched_yield(void)
-{
-    if (!kernel.is_played)
-        return (int)syscall(SYS_sched_yield);
-    kernel.n_yields++;
-    return 0;
 }
 
 static void set_up(void)
@@ -109,23 +99,6 @@ START_TEST(test_pages_that_the_disk_has_lost_fail_the_checkpoint)
 }
 END_TEST
 
-START_TEST(test_the_writer_gives_way_unless_it_is_in_a_hurry)
-{
-    struct hf_store *s = open_with_changes();
-    bool is_in_hurry = _i == 1;
-
-    hf_writer_hurry(s->writer, is_in_hurry);
-    while (step_writer(s, UINT64_MAX) != WROTE_COMMIT)
-        continue;
-    ck_assert_int_eq(kernel.n_yields == 0, is_in_hurry);
-    kernel.n_yields = 0;
-    ck_assert_int_eq(hf_store_commit(s), 0); /* the checkpoint */
-    ck_assert_int_eq(kernel.n_yields == 0, is_in_hurry);
-    hf_store_close(s);
-    check_file();
-}
-END_TEST
-
 START_TEST(test_pages_are_sent_however_small_the_steps_of_the_writer)
 {
     struct hf_store *s = open_with_changes();
@@ -164,7 +137,6 @@ Suite *suite_pace(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_pages_that_the_disk_has_lost_fail_the_commit, 0, 2);
     tcase_add_test(tc, test_pages_that_the_disk_has_lost_fail_the_checkpoint);
-    tcase_add_loop_test(tc, test_the_writer_gives_way_unless_it_is_in_a_hurry, 0, 2);
     tcase_add_test(tc, test_pages_are_sent_however_small_the_steps_of_the_writer);
     tcase_add_test(tc, test_the_checkpoint_at_the_end_of_a_hold_goes_in_steps);
     suite_add_tcase(suite, tc);
