@@ -230,7 +230,6 @@ void cache_init(struct row_cache *c, struct leases *leases)
     memset(c, 0, sizeof *c);
     c->generation = 1;
     c->leases = leases;
-    c->items.is_of_items = true;
     table_alloc(c, &c->keys, TABLE_BITS_MIN);
     table_alloc(c, &c->nodes, TABLE_BITS_MIN);
 }
@@ -259,8 +258,8 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
     }
     hf_free(c->changed.at);
     hf_buf_free(&c->removed);
-    hf_free(c->due.at);
-    hf_free(c->items.at);
+    hf_heap_free(&c->due);
+    hf_heap_free(&c->items);
     memset(c, 0, sizeof *c);
     return true;
 }

@@ -4,6 +4,7 @@
 #define HF_STORE_CACHE_H
 
 #include "base/buf.h"
+#include "base/heap.h"
 #include "base/util.h"
 #include "store/node.h"
 #include "store/store.h"
@@ -187,12 +188,6 @@ static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
     __builtin_prefetch(v->at[i + ahead].row->canon + CANON_HEADER);
 }
 
-struct row_heap { /* present rows that are not clean, least (expiry, key) first; at[0] unused */
-    struct row **at;
-    uint32_t n, cap;
-    bool is_of_items; /* the expiry is the earliest of the row's items */
-};
-
 /* Rows as they were before a command that may be undone, in the order in which they changed first; see undo.c. */
 struct undo {
     bool is_open;
@@ -220,8 +215,8 @@ struct row_cache {
     bool is_saving;        /* a redo file has some of this generation ... */
     struct hf_buf removed; /* ... and has yet to hear of these changed rows that left; see redo_format.h */
     uint8_t generation;
-    struct row_heap due;   /* those with an expiry of their own */
-    struct row_heap items; /* collections with items that expire */
+    struct hf_heap due;    /* those with an expiry of their own */
+    struct hf_heap items;  /* collections with items that expire */
     struct leases *leases; /* each has a heap of those that have it */
     struct undo undo;
     struct row_cache *next; /* of those that FLUSHALL has left */

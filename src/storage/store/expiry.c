@@ -198,7 +198,8 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
             due = keys[i];
     for (unsigned i = 0; i < 2; i++) {
         const struct grants *t = grants[i];
-        int64_t end = t->due.n != 0 ? t->due.at[1]->expires_at_ms : 0;
+        const struct grant *next = hf_heap_first(&t->due);
+        int64_t end = next ? next->expires_at_ms : 0;
 
         if (t->ended.n != 0) /* something of it is left: now */
             end = s->meta.log_time_ms > 0 ? s->meta.log_time_ms : 1;
@@ -234,7 +235,7 @@ static struct cell *fetch_stored(struct hf_store *s, const struct due_index *x, 
 }
 
 /* Deletes the first key of the heap or the index, if there is one. */
-static bool delete_first(struct hf_store *s, const struct row_heap *heap, const struct due_index *x,
+static bool delete_first(struct hf_store *s, const struct hf_heap *heap, const struct due_index *x,
                          const struct due *stored)
 {
     struct row *changed = heap->n != 0 && row_expires(heap->at[1]) <= s->meta.log_time_ms ? heap->at[1] : NULL;
@@ -294,7 +295,7 @@ static unsigned expire_items(struct hf_store *s, unsigned n_max)
 
     for (n = 0; n < n_max; n++) {
         const struct due *stored = first_stored_by_now(s, x);
-        const struct row_heap *heap = &s->cache.items;
+        const struct hf_heap *heap = &s->cache.items;
         struct row *root = heap->n != 0 && row_due(heap->at[1]) <= s->meta.log_time_ms ? heap->at[1] : NULL;
 
         if (s->err != 0 || (!root && !stored))
@@ -385,7 +386,7 @@ void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (
                          void *data)
 {
     const struct grant *g = grants_find(&s->leases.t, id);
-    const struct row_heap *heap = g ? &((const struct lease *)g)->rows : NULL;
+    const struct hf_heap *heap = g ? &((const struct lease *)g)->rows : NULL;
     struct row **changed;
     uint32_t n, next = 0, i = 0;
     sqlite3_stmt *st;

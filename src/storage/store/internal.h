@@ -48,6 +48,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/stats.h"
+#include "base/table.h"
 #include "store/cache.h"
 #include "store/items.h"
 #include "store/node.h"
@@ -88,8 +89,7 @@ struct scripts {
 /* See subscribers.c. */
 struct subscriber_row;
 struct subscribers {
-    struct subscriber_row **buckets;
-    size_t n, n_buckets; /* the latter is 0 or a power of two */
+    struct hf_table table;
     struct subscriber_row *first[HF_SUBSCRIBER_KINDS];
 };
 
@@ -105,6 +105,7 @@ struct settings {
 /* A lease or a session: something that a client was granted for a time. It is alive until log time reaches its expiry;
  * from then on it has ended, and waits to be removed. */
 struct grant {
+    struct hf_table_link link;
     uint64_t id;
     int64_t ttl_ms, expires_at_ms;
     uint64_t digest[2];
@@ -122,12 +123,11 @@ struct grant_vec {
 
 /* All leases, or all sessions. */
 struct grants {
-    struct grant **cells; /* open addressing by id, at most half full */
-    uint32_t mask;
+    struct hf_table table;
     uint32_t n; /* ended ones included */
     struct grant *first, *last;
-    struct grant_vec due;   /* heap of those alive, least (expiry, id) first; at[0] unused, as in `ended` */
-    struct grant_vec ended; /* heap of those ended, least id first */
+    struct hf_heap due;   /* heap of those alive, least (expiry, id) first; at[0] unused, as in `ended` */
+    struct hf_heap ended; /* heap of those ended, least id first */
     struct grant_vec dirty;
     uint64_t n_ends;   /* how often one has ended */
     uint64_t *removed; /* ids that are to go from the database */
@@ -139,9 +139,9 @@ struct grants {
  * is not part of it: they are, one by one. */
 struct lease {
     struct grant g;
-    uint64_t n_keys;      /* rows present that have it */
-    struct row_heap rows; /* the changed ones among them */
-    bool is_undone;       /* to be removed with the last of its keys, while a command is undone */
+    uint64_t n_keys;     /* rows present that have it */
+    struct hf_heap rows; /* the changed ones among them */
+    bool is_undone;      /* to be removed with the last of its keys, while a command is undone */
 };
 
 struct leases {
@@ -601,7 +601,7 @@ void grants_check(const struct grants *t, int64_t now_ms);
 
 static inline struct grant *grants_first_ended(const struct grants *t)
 {
-    return t->ended.n != 0 ? t->ended.at[1] : NULL;
+    return hf_heap_first(&t->ended);
 }
 
 /* Of all tables; none when the file is of a release that has no such table. With out NULL only the sums are made. */
@@ -619,7 +619,7 @@ void sessions_freeze(struct hf_store *s);
 void leases_check(const struct hf_store *s);
 void sessions_check(const struct hf_store *s);
 /* The heap of the changed rows that have this lease, which must be there. */
-struct row_heap *leases_heap(const struct leases *t, uint64_t id);
+struct hf_heap *leases_heap(const struct leases *t, uint64_t id);
 bool leases_is_live(const struct leases *t, uint64_t id);
 /* A row with this expiry (< 0) comes or goes. */
 void leases_count(struct hf_store *s, int64_t expires_at_ms, bool is_new);

@@ -43,7 +43,7 @@ static struct lease *insert(struct leases *t, uint64_t id, int64_t ttl_ms, int64
 
 static void lease_free(struct lease *l)
 {
-    hf_free(l->rows.at);
+    hf_heap_free(&l->rows);
     hf_free(l);
 }
 
@@ -82,7 +82,7 @@ struct lease *lease_put_back(struct leases *t, uint64_t id, int64_t ttl_ms, int6
 
 /* ---- the keys ------------------------------------------------------------------------------------ */
 
-struct row_heap *leases_heap(const struct leases *t, uint64_t id)
+struct hf_heap *leases_heap(const struct leases *t, uint64_t id)
 {
     struct lease *l = find(t, id);
 
@@ -222,7 +222,7 @@ void leases_check(const struct hf_store *s)
 
         HF_ASSERT(l->rows.n <= l->n_keys);
         for (uint32_t i = 1; i <= l->rows.n; i++) {
-            HF_ASSERT(l->rows.at[i]->heap_pos == i);
+            HF_ASSERT(((const struct row *)l->rows.at[i])->heap_pos == i);
             HF_ASSERT(row_expires(l->rows.at[i]) == -(int64_t)g->id);
         }
         n_keys += l->n_keys;

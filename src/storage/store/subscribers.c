@@ -12,13 +12,12 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define SEED        0x7375627363726962ull
-#define BUCKETS_MIN 64u
+#define SEED 0x7375627363726962ull
 
 struct subscriber_row {
-    struct subscriber_row *next_in_bucket;
+    struct hf_table_link link;
     struct subscriber_row *next, *previous; /* of the same kind */
-    uint64_t hash, node, count;
+    uint64_t node, count;
     uint32_t len;
     uint8_t kind;
     uint8_t name[];
@@ -34,36 +33,18 @@ static struct hf_slice name_of(const struct subscriber_row *r)
     return hf_slice(r->name, r->len);
 }
 
-static bool has_name(const struct subscriber_row *r, uint64_t hash, unsigned kind, struct hf_slice name)
+static bool has_name(const struct subscriber_row *r, unsigned kind, struct hf_slice name)
 {
-    return r->hash == hash && r->kind == kind && hf_slice_eq(name_of(r), name);
-}
-
-static struct subscriber_row **bucket_of(const struct subscribers *t, uint64_t hash)
-{
-    return &t->buckets[hash & (t->n_buckets - 1)];
+    return r->kind == kind && hf_slice_eq(name_of(r), name);
 }
 
 static struct subscriber_row *find(const struct subscribers *t, uint64_t hash, const struct hf_subscribers *row)
 {
-    struct subscriber_row *r = t->n != 0 ? *bucket_of(t, hash) : NULL;
+    struct subscriber_row *r = hf_table_find(&t->table, hash);
 
-    while (r && (r->node != row->node || !has_name(r, hash, row->kind, row->name)))
-        r = r->next_in_bucket;
+    while (r && (r->node != row->node || !has_name(r, row->kind, row->name)))
+        r = hf_table_find_next(&r->link);
     return r;
-}
-
-static void grow(struct subscribers *t)
-{
-    t->n_buckets = t->n_buckets != 0 ? 2 * t->n_buckets : BUCKETS_MIN;
-    hf_free(t->buckets);
-    t->buckets = hf_calloc(t->n_buckets, sizeof(struct subscriber_row *));
-    for (unsigned kind = 0; kind < HF_SUBSCRIBER_KINDS; kind++) {
-        for (struct subscriber_row *r = t->first[kind]; r; r = r->next) {
-            r->next_in_bucket = *bucket_of(t, r->hash);
-            *bucket_of(t, r->hash) = r;
-        }
-    }
 }
 
 /* sign: 1 or -1 */
@@ -75,7 +56,7 @@ static void add_to_digest(uint64_t digest[2], const struct subscriber_row *r, ui
     hf_store_u64(canon, r->node);
     canon[8] = r->kind;
     hf_store_u64(canon + 9, r->count);
-    h = XXH3_128bits_withSeed(canon, sizeof canon, r->hash);
+    h = XXH3_128bits_withSeed(canon, sizeof canon, r->link.hash);
     digest[0] += sign * h.low64;
     digest[1] += sign * h.high64;
 }
@@ -85,11 +66,7 @@ static struct subscriber_row *insert(struct settings *all, uint64_t hash, const 
     struct subscribers *t = &all->subscribers;
     struct subscriber_row *r = hf_malloc(sizeof *r + row->name.len);
 
-    if (t->n == t->n_buckets)
-        grow(t);
-    *r = (struct subscriber_row){.next_in_bucket = *bucket_of(t, hash),
-                                 .next = t->first[row->kind],
-                                 .hash = hash,
+    *r = (struct subscriber_row){.next = t->first[row->kind],
                                  .node = row->node,
                                  .count = row->count,
                                  .len = (uint32_t)row->name.len,
@@ -98,8 +75,8 @@ static struct subscriber_row *insert(struct settings *all, uint64_t hash, const 
         memcpy(r->name, row->name.ptr, r->len);
     if (r->next)
         r->next->previous = r;
-    t->first[row->kind] = *bucket_of(t, hash) = r;
-    t->n++;
+    t->first[row->kind] = r;
+    hf_table_add(&t->table, &r->link, hash);
     add_to_digest(all->digest, r, 1);
     return r;
 }
@@ -107,15 +84,11 @@ static struct subscriber_row *insert(struct settings *all, uint64_t hash, const 
 static void remove_row(struct hf_store *s, struct subscriber_row *r)
 {
     struct subscribers *t = &s->settings.subscribers;
-    struct subscriber_row **at = bucket_of(t, r->hash);
 
-    while (*at != r)
-        at = &(*at)->next_in_bucket;
-    *at = r->next_in_bucket;
+    hf_table_remove(&t->table, &r->link);
     *(r->previous ? &r->previous->next : &t->first[r->kind]) = r->next;
     if (r->next)
         r->next->previous = r->previous;
-    t->n--;
     add_to_digest(s->settings.digest, r, UINT64_MAX);
     add_to_digest(s->digest, r, UINT64_MAX);
     hf_free(r);
@@ -129,7 +102,7 @@ void subscribers_free(struct subscribers *t)
             hf_free(r);
         }
     }
-    hf_free(t->buckets);
+    hf_table_free(&t->table);
     *t = (struct subscribers){0};
 }
 
@@ -215,7 +188,7 @@ static const struct subscribers *begin_read(struct hf_store *s)
         return NULL;
     if (store_has_notes(s))
         pauses_note_all(s);
-    return s->settings.subscribers.n != 0 ? &s->settings.subscribers : NULL;
+    return s->settings.subscribers.table.n != 0 ? &s->settings.subscribers : NULL;
 }
 
 uint64_t hf_store_subscribers_count(struct hf_store *s, unsigned kind, struct hf_slice name)
@@ -226,8 +199,8 @@ uint64_t hf_store_subscribers_count(struct hf_store *s, unsigned kind, struct hf
     if (!t)
         return 0;
     hash = hash_of(name);
-    for (const struct subscriber_row *r = *bucket_of(t, hash); r; r = r->next_in_bucket)
-        if (has_name(r, hash, kind, name))
+    for (const struct subscriber_row *r = hf_table_find(&t->table, hash); r; r = hf_table_find_next(&r->link))
+        if (has_name(r, kind, name))
             count += r->count;
     return count;
 }
