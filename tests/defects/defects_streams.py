@@ -48,31 +48,31 @@ defect("message-told-by-one-node", "I2", "a message is told by the node that has
        jepsen="--workload news --faults kill,pause")
 
 defect("last-listener-is-forgotten", "I2", "of several who listen to a channel the last one gets nothing",
-       (LISTEN, "        if (is_for_sentinels || !s->conn->client.is_sentinel)\n",
-        "        if ((!$last-listener-is-forgotten || s->behind || !s->before) &&\n"
-        "            (is_for_sentinels || !s->conn->client.is_sentinel))\n"),
+       (LISTEN, "        if (is_for_sentinels || !s->conn->client->is_sentinel)\n",
+        "        if ((!$last-listener-is-forgotten || s->newer || !s->older) &&\n"
+        "            (is_for_sentinels || !s->conn->client->is_sentinel))\n"),
        case="test_net test_messages_go_to_all_who_listen_in_their_order",
        jepsen="--workload news --faults kill,pause")
 
 defect("listeners-outlive-a-copy", "I2", "who may have missed messages, as its node took over a copy, is not closed",
-       (LISTEN, "            close_listeners(net);",
-        "            if (!$listeners-outlive-a-copy)\n                close_listeners(net);"),
+       ("src/front/notify/notify.c", "            close_listeners(nt);",
+        "            if (!$listeners-outlive-a-copy)\n                close_listeners(nt);"),
        case="test_net test_who_may_have_missed_a_message_is_closed",
        jepsen="--workload news --faults pause,partition")
 
 # ---- HF.WATCH ------------------------------------------------------------------------------------------------
 
 defect("watch-tells-again", "I2", "who watches keys hears again what another node has told it",
-       (WATCH, "            if (s->after < net->watch.index) /*",
-        "            if (s->after < net->watch.index || $watch-tells-again) /*"),
+       (WATCH, "            if (s->after < nt->watch.index) /*",
+        "            if (s->after < nt->watch.index || $watch-tells-again) /*"),
        case="test_net test_a_watch_goes_on_behind_an_index")
 
 defect("watch-splits-an-entry", "I2", "the changes of one entry come as several messages",
-       (WATCH, "    if (r->index != net->watch.index)\n",
-        "    if (r->index != net->watch.index || $watch-splits-an-entry)\n"),
+       (WATCH, "    if (r->index != nt->watch.index)\n",
+        "    if (r->index != nt->watch.index || $watch-splits-an-entry)\n"),
        case="test_net test_an_entry_is_one_message_for_each_watch")
 
 defect("watch-hides-what-it-forgot", "I2", "a watch goes on behind changes that its node has forgotten",
-       ("src/front/notify/backlog.c", "    hf_net_backlog_free(h);\n    h->after = index;",
-        "    hf_net_backlog_free(h);\n    if (!$watch-hides-what-it-forgot)\n        h->after = index;"),
+       ("src/front/notify/backlog.c", "    hf_notify_backlog_free(h);\n    h->after = index;",
+        "    hf_notify_backlog_free(h);\n    if (!$watch-hides-what-it-forgot)\n        h->after = index;"),
        case="test_net test_what_history_no_longer_has_is_an_error")

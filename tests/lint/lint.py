@@ -61,8 +61,8 @@ LAYERS = {
     },
     "front": {
         "local": "script coord dump stream types command store resp entry",
-        "redis": "acl audit resp command local dispatch",
-        "notify": "acl resp command local dispatch redis",
+        "notify": "acl command local dispatch",
+        "redis": "acl audit resp command local dispatch notify",
         "http": "audit command local tls uv",
         "ui": "http command resp uv",
     },
@@ -89,8 +89,8 @@ PUBLIC = {
 
     "store": "items long pause redo rewrite scrub show subscribers",
 
-    "command": "args carrier client doc feed hidden local_ops metrics monitor nest operation ops redis resource rows "
-               "status subscription",
+    "command": "args carrier client doc events feed hidden local_ops metrics monitor nest operation ops redis resource "
+               "rows status subscription",
     "acl": "passwords rights",
     "types": "collection trig",
     "stream": "rows",
@@ -100,7 +100,7 @@ PUBLIC = {
     "replica": "space",
 
     "local": "client route",
-    "redis": "internal net report tracking",
+    "redis": "net",
     "http": "admin https pages",
 
     "config": "keep",

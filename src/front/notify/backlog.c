@@ -3,7 +3,7 @@
  *
  * A block is a row of entries: u64 index, u32 bytes, then so many bytes of changes: u8 database, u8 type (NONE: the key
  * is gone), u8 is_all, bytes key. */
-#include "redis/internal.h"
+#include "notify/internal.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -11,16 +11,16 @@
 #define BLOCK_BYTES  (128u << 10)
 #define ENTRY_HEADER (sizeof(uint64_t) + sizeof(uint32_t))
 
-struct hf_net_block {
-    struct hf_net_block *next;
+struct hf_notify_block {
+    struct hf_notify_block *next;
     uint64_t last; /* index */
     size_t len, size;
     uint8_t bytes[];
 };
 
-void hf_net_backlog_free(struct hf_net_backlog *h)
+void hf_notify_backlog_free(struct hf_notify_backlog *h)
 {
-    for (struct hf_net_block *b = h->first, *next; b != NULL; b = next) {
+    for (struct hf_notify_block *b = h->first, *next; b != NULL; b = next) {
         next = b->next;
         hf_free(b);
     }
@@ -28,15 +28,15 @@ void hf_net_backlog_free(struct hf_net_backlog *h)
     h->bytes = 0;
 }
 
-void hf_net_backlog_restart(struct hf_net_backlog *h, uint64_t index)
+void hf_notify_backlog_restart(struct hf_notify_backlog *h, uint64_t index)
 {
-    hf_net_backlog_free(h);
+    hf_notify_backlog_free(h);
     h->after = index;
 }
 
-static void drop_oldest(struct hf_net_backlog *h)
+static void drop_oldest(struct hf_notify_backlog *h)
 {
-    struct hf_net_block *b = h->first;
+    struct hf_notify_block *b = h->first;
 
     h->first = b->next;
     if (h->first == NULL)
@@ -47,9 +47,9 @@ static void drop_oldest(struct hf_net_backlog *h)
     hf_free(b);
 }
 
-static struct hf_net_block *make_room(struct hf_net_backlog *h, size_t n)
+static struct hf_notify_block *make_room(struct hf_notify_backlog *h, size_t n)
 {
-    struct hf_net_block *b = h->last;
+    struct hf_notify_block *b = h->last;
     size_t size = n > BLOCK_BYTES ? n : BLOCK_BYTES;
 
     if (b != NULL && b->size - b->len >= n)
@@ -57,21 +57,21 @@ static struct hf_net_block *make_room(struct hf_net_backlog *h, size_t n)
     while (h->first != NULL && h->bytes + size > h->bytes_max)
         drop_oldest(h);
     b = hf_malloc(sizeof *b + size);
-    *b = (struct hf_net_block){.size = size};
+    *b = (struct hf_notify_block){.size = size};
     *(h->last != NULL ? &h->last->next : &h->first) = b;
     h->last = b;
     h->bytes += size;
     return b;
 }
 
-void hf_net_backlog_add(struct hf_net_backlog *h, uint64_t index, struct hf_slice changes)
+void hf_notify_backlog_add(struct hf_notify_backlog *h, uint64_t index, struct hf_slice changes)
 {
     size_t n = ENTRY_HEADER + changes.len;
-    struct hf_net_block *b;
+    struct hf_notify_block *b;
 
     HF_ASSERT(changes.len <= UINT32_MAX);
     if (n > h->bytes_max) {
-        hf_net_backlog_restart(h, index);
+        hf_notify_backlog_restart(h, index);
         h->has_dropped = true;
         return;
     }
@@ -83,10 +83,10 @@ void hf_net_backlog_add(struct hf_net_backlog *h, uint64_t index, struct hf_slic
     b->last = index;
 }
 
-void hf_net_backlog_visit(const struct hf_net_backlog *h, uint64_t after,
-                          void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data)
+void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
+                             void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data)
 {
-    for (const struct hf_net_block *b = h->first; b != NULL; b = b->next) {
+    for (const struct hf_notify_block *b = h->first; b != NULL; b = b->next) {
         struct hf_reader in = hf_reader(hf_slice(b->bytes, b->len));
 
         while (b->last > after && hf_reader_left(&in) != 0) {
@@ -99,12 +99,12 @@ void hf_net_backlog_visit(const struct hf_net_backlog *h, uint64_t after,
     }
 }
 
-uint64_t hf_net_backlog_middle(const struct hf_net_backlog *h)
+uint64_t hf_notify_backlog_middle(const struct hf_notify_backlog *h)
 {
     uint64_t index = h->after;
     size_t bytes = 0;
 
-    for (const struct hf_net_block *b = h->first; b != NULL && bytes < h->bytes / 2; b = b->next) {
+    for (const struct hf_notify_block *b = h->first; b != NULL && bytes < h->bytes / 2; b = b->next) {
         bytes += b->size;
         index = b->last;
     }

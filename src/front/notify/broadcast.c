@@ -3,15 +3,15 @@
  *
  * The prefixes stand in the order of their names, and each knows the longest other one that it begins with. Those of a
  * key are then the last one that is not behind the key, as far as the key begins with it, and what that leads to. */
-#include "redis/internal.h"
+#include "notify/internal.h"
 
 #include "base/mem.h"
 #include "value/reply.h"
 
-struct hf_net_prefix {
-    struct hf_net_prefix *outer; /* NULL: it begins with no other one */
-    struct hf_net_prefix *next_changed;
-    struct hf_net_tracker **clients;
+struct hf_notify_prefix {
+    struct hf_notify_prefix *outer; /* NULL: it begins with no other one */
+    struct hf_notify_prefix *next_changed;
+    struct hf_notify_tracker **clients;
     uint32_t n, cap;
     struct hf_buf changes; /* each as u64 origin, key */
     size_t last_change;    /* where the last one begins */
@@ -19,25 +19,25 @@ struct hf_net_prefix {
     uint8_t name[];
 };
 
-struct hf_slice hf_net_prefix_name(const struct hf_net_prefix *p)
+struct hf_slice hf_notify_prefix_name(const struct hf_notify_prefix *p)
 {
     return hf_slice(p->name, p->len);
 }
 
-static bool begins_with(struct hf_slice s, const struct hf_net_prefix *p)
+static bool begins_with(struct hf_slice s, const struct hf_notify_prefix *p)
 {
     return s.len >= p->len && memcmp(s.ptr, p->name, p->len) == 0;
 }
 
 /* How many are not behind this name. */
-static uint32_t count_up_to(const struct hf_net_broadcast *b, struct hf_slice name)
+static uint32_t count_up_to(const struct hf_notify_broadcast *b, struct hf_slice name)
 {
     uint32_t low = 0, high = b->n;
 
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (hf_slice_cmp(hf_net_prefix_name(b->at[middle]), name) <= 0)
+        if (hf_slice_cmp(hf_notify_prefix_name(b->at[middle]), name) <= 0)
             low = middle + 1;
         else
             high = middle;
@@ -45,51 +45,51 @@ static uint32_t count_up_to(const struct hf_net_broadcast *b, struct hf_slice na
     return low;
 }
 
-static void link_all(struct hf_net_broadcast *b)
+static void link_all(struct hf_notify_broadcast *b)
 {
-    struct hf_net_prefix *before = NULL;
+    struct hf_notify_prefix *before = NULL;
 
     for (uint32_t i = 0; i < b->n; i++) {
-        while (before && !begins_with(hf_net_prefix_name(b->at[i]), before))
+        while (before && !begins_with(hf_notify_prefix_name(b->at[i]), before))
             before = before->outer;
         b->at[i]->outer = before;
         before = b->at[i];
     }
 }
 
-static struct hf_net_prefix *open_prefix(struct hf_net_broadcast *b, struct hf_slice name)
+static struct hf_notify_prefix *open_prefix(struct hf_notify_broadcast *b, struct hf_slice name)
 {
     uint32_t at = count_up_to(b, name);
-    struct hf_net_prefix *p;
+    struct hf_notify_prefix *p;
 
-    if (at != 0 && hf_slice_eq(hf_net_prefix_name(b->at[at - 1]), name))
+    if (at != 0 && hf_slice_eq(hf_notify_prefix_name(b->at[at - 1]), name))
         return b->at[at - 1];
     if (b->n == b->cap) {
         b->cap = b->cap ? 2 * b->cap : 8;
-        b->at = hf_realloc(b->at, b->cap * sizeof(struct hf_net_prefix *));
+        b->at = hf_realloc(b->at, b->cap * sizeof(struct hf_notify_prefix *));
     }
     p = hf_calloc(1, sizeof *p + name.len);
     p->len = (uint32_t)name.len;
     if (name.len != 0)
         memcpy(p->name, name.ptr, name.len);
-    memmove(b->at + at + 1, b->at + at, (b->n - at) * sizeof(struct hf_net_prefix *));
+    memmove(b->at + at + 1, b->at + at, (b->n - at) * sizeof(struct hf_notify_prefix *));
     b->at[at] = p;
     b->n++;
     link_all(b);
     return p;
 }
 
-static void close_prefix(struct hf_net_broadcast *b, struct hf_net_prefix *p)
+static void close_prefix(struct hf_notify_broadcast *b, struct hf_notify_prefix *p)
 {
-    uint32_t at = count_up_to(b, hf_net_prefix_name(p)) - 1;
-    struct hf_net_prefix **changed = &b->changed;
+    uint32_t at = count_up_to(b, hf_notify_prefix_name(p)) - 1;
+    struct hf_notify_prefix **changed = &b->changed;
 
     while (*changed && *changed != p)
         changed = &(*changed)->next_changed;
     if (*changed)
         *changed = p->next_changed;
     b->n--;
-    memmove(b->at + at, b->at + at + 1, (b->n - at) * sizeof(struct hf_net_prefix *));
+    memmove(b->at + at, b->at + at + 1, (b->n - at) * sizeof(struct hf_notify_prefix *));
     link_all(b);
     hf_buf_free(&p->changes);
     hf_free(p->clients);
@@ -101,30 +101,30 @@ static void close_prefix(struct hf_net_broadcast *b, struct hf_net_prefix *p)
     }
 }
 
-void hf_net_broadcast_join(struct hf_net_broadcast *b, struct hf_net_tracker *t, struct hf_slice prefix)
+void hf_notify_broadcast_join(struct hf_notify_broadcast *b, struct hf_notify_tracker *t, struct hf_slice prefix)
 {
-    struct hf_net_prefix *p = open_prefix(b, prefix);
+    struct hf_notify_prefix *p = open_prefix(b, prefix);
     uint32_t at = 0;
 
-    while (at < t->n_prefixes && hf_slice_cmp(hf_net_prefix_name(t->prefixes[at]), prefix) < 0)
+    while (at < t->n_prefixes && hf_slice_cmp(hf_notify_prefix_name(t->prefixes[at]), prefix) < 0)
         at++;
     if (at < t->n_prefixes && t->prefixes[at] == p)
         return;
-    t->prefixes = hf_realloc(t->prefixes, (t->n_prefixes + 1) * sizeof(struct hf_net_prefix *));
-    memmove(t->prefixes + at + 1, t->prefixes + at, (t->n_prefixes - at) * sizeof(struct hf_net_prefix *));
+    t->prefixes = hf_realloc(t->prefixes, (t->n_prefixes + 1) * sizeof(struct hf_notify_prefix *));
+    memmove(t->prefixes + at + 1, t->prefixes + at, (t->n_prefixes - at) * sizeof(struct hf_notify_prefix *));
     t->prefixes[at] = p;
     t->n_prefixes++;
     if (p->n == p->cap) {
         p->cap = p->cap ? 2 * p->cap : 1;
-        p->clients = hf_realloc(p->clients, p->cap * sizeof(struct hf_net_tracker *));
+        p->clients = hf_realloc(p->clients, p->cap * sizeof(struct hf_notify_tracker *));
     }
     p->clients[p->n++] = t;
 }
 
-void hf_net_broadcast_leave(struct hf_net_broadcast *b, struct hf_net_tracker *t)
+void hf_notify_broadcast_leave(struct hf_notify_broadcast *b, struct hf_notify_tracker *t)
 {
     for (uint32_t i = 0; i < t->n_prefixes; i++) {
-        struct hf_net_prefix *p = t->prefixes[i];
+        struct hf_notify_prefix *p = t->prefixes[i];
         uint32_t at = 0;
 
         while (p->clients[at] != t)
@@ -138,7 +138,7 @@ void hf_net_broadcast_leave(struct hf_net_broadcast *b, struct hf_net_tracker *t
     t->n_prefixes = 0;
 }
 
-bool hf_net_broadcast_reaches(const struct hf_net_tracker *t, struct hf_slice key)
+bool hf_notify_broadcast_reaches(const struct hf_notify_tracker *t, struct hf_slice key)
 {
     for (uint32_t i = 0; i < t->n_prefixes; i++)
         if (begins_with(key, t->prefixes[i]))
@@ -146,10 +146,10 @@ bool hf_net_broadcast_reaches(const struct hf_net_tracker *t, struct hf_slice ke
     return false;
 }
 
-void hf_net_broadcast_note(struct hf_net_broadcast *b, struct hf_slice key, uint64_t origin)
+void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key, uint64_t origin)
 {
     uint32_t n = count_up_to(b, key);
-    struct hf_net_prefix *p = n != 0 ? b->at[n - 1] : NULL;
+    struct hf_notify_prefix *p = n != 0 ? b->at[n - 1] : NULL;
 
     for (; p; p = p->outer) {
         size_t at = p->changes.len, before = p->last_change;
@@ -171,16 +171,18 @@ void hf_net_broadcast_note(struct hf_net_broadcast *b, struct hf_slice key, uint
     }
 }
 
-/* Its user may not read every key, or it has none any more: the names of those keys are not for it either. */
-static bool is_restricted(const struct hf_net_tracker *t)
+/* The client's user if that may not read every key, else NULL. Such a client must not learn the other keys' names. */
+static const struct hf_rights_user *restricted_user(const struct hf_notify_tracker *t)
 {
-    return t->conn && t->conn->user && !t->conn->user->may_all;
+    const struct hf_rights_user *user = t && t->conn ? t->conn->nt->config.front->user(t->conn) : NULL;
+
+    return user && !user->may_all ? user : NULL;
 }
 
-/* All keys but those that this client has changed itself, or may not read. NULL: those of all. Returns how many that
- * are. */
-static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct hf_net_tracker *t)
+/* Lists the changed keys, except those that `t` (if not NULL) ignores or may not read. Returns their number. */
+static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct hf_notify_tracker *t)
 {
+    const struct hf_rights_user *user = restricted_user(t);
     struct hf_reader in = hf_reader(changes);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     uint32_t n = 0;
@@ -189,8 +191,8 @@ static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct
         uint64_t origin = hf_read_u64(&in);
         struct hf_slice key = hf_read_slice(&in);
 
-        if (t && ((origin != 0 && origin == hf_net_tracker_ignored(t)) ||
-                  (is_restricted(t) && !(t->conn->user->acl && hf_acl_may_read(t->conn->user->acl, key)))))
+        if (t && ((origin != 0 && origin == hf_notify_tracker_ignored(t)) ||
+                  (user && !(user->acl && hf_acl_may_read(user->acl, key)))))
             continue;
         hf_reply_bulk(out, key);
         n++;
@@ -200,9 +202,9 @@ static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct
 }
 
 /* The one that changed first is told first. */
-static void turn_around(struct hf_net_broadcast *b)
+static void turn_around(struct hf_notify_broadcast *b)
 {
-    struct hf_net_prefix *p = b->changed, *next;
+    struct hf_notify_prefix *p = b->changed, *next;
 
     for (b->changed = NULL; p; p = next) {
         next = p->next_changed;
@@ -211,10 +213,10 @@ static void turn_around(struct hf_net_broadcast *b)
     }
 }
 
-void hf_net_broadcast_tell(struct hf_net_broadcast *b,
-                           void (*cb)(void *data, struct hf_net_tracker *t, struct hf_slice what), void *data)
+void hf_notify_broadcast_send(struct hf_notify_broadcast *b,
+                              void (*cb)(struct hf_notify_tracker *t, struct hf_slice keys))
 {
-    struct hf_net_prefix *p;
+    struct hf_notify_prefix *p;
 
     turn_around(b);
     while ((p = b->changed) != NULL) {
@@ -225,13 +227,13 @@ void hf_net_broadcast_tell(struct hf_net_broadcast *b,
         memset(&p->changes, 0, sizeof p->changes);
         (void)list(&all, hf_buf_slice(&changes), NULL);
         for (uint32_t i = 0; i < p->n; i++) {
-            struct hf_net_tracker *t = p->clients[i];
+            struct hf_notify_tracker *t = p->clients[i];
 
             some.buf.len = 0;
-            if (hf_net_tracker_ignored(t) == 0 && !is_restricted(t))
-                cb(data, t, hf_buf_slice(&all.buf));
+            if (hf_notify_tracker_ignored(t) == 0 && !restricted_user(t))
+                cb(t, hf_buf_slice(&all.buf));
             else if (list(&some, hf_buf_slice(&changes), t) != 0)
-                cb(data, t, hf_buf_slice(&some.buf));
+                cb(t, hf_buf_slice(&some.buf));
         }
         hf_reply_free(&all);
         hf_reply_free(&some);

@@ -8,8 +8,7 @@
  * The reply to SUBSCRIBE or UNSUBSCRIBE is held until the report is applied, so that any later command at any node sees
  * the new count. The subscription itself takes effect at once. When the report cannot be applied soon, the reply is
  * released without it: Sentinel clients subscribe precisely when there is no leader. */
-#include "redis/report.h"
-#include "redis/internal.h"
+#include "notify/internal.h"
 
 #include "local/client.h"
 #include "local/route.h"
@@ -28,38 +27,43 @@
 
 static void on_answer(struct hf_dispatch_req *req);
 
-static void schedule(struct hf_net *net)
+static void schedule(struct hf_notify *nt)
 {
-    if (!net->is_closing)
-        net->env->post(net->env, &net->reports.task);
+    if (!nt->is_closing)
+        nt->config.env->post(nt->config.env, &nt->reports.task);
 }
 
-bool hf_net_reports_are_on(struct hf_net *net)
+bool hf_notify_reports_are_on(struct hf_notify *nt)
 {
-    if (!net->reports.is_on && net->ops.status(net->ops.data)->level >= HF_LEVEL_SUBSCRIBERS) {
-        net->reports.is_on = true;
-        schedule(net);
+    if (!nt->reports.is_on && hf_notify_status(nt)->level >= HF_LEVEL_SUBSCRIBERS) {
+        nt->reports.is_on = true;
+        schedule(nt);
     }
-    return net->reports.is_on;
+    return nt->reports.is_on;
 }
 
 /* In Redis Cluster each node counts its own clients, and clients add the counts up. */
-const struct hf_command *hf_net_subscribers_row(struct hf_net_conn *c, const struct hf_command *command)
+const struct hf_command *hf_notify_subscribers_row(struct hf_notify_conn *c, const struct hf_command *command)
 {
-    struct hf_net *net = c->net;
+    struct hf_notify *nt = c->nt;
 
     if (command->local == NULL || !(command->flags & HF_CMD_READ))
         return command;
-    if (c->client.is_cluster || !hf_net_reports_are_on(net) || hf_near_leader(net->ops.status(net->ops.data)) == 0)
+    if (c->client->is_cluster || !hf_notify_reports_are_on(nt) || hf_near_leader(hf_notify_status(nt)) == 0)
         return hf_command_local(command);
     return command;
 }
 
 /* ---- held replies -------------------------------------------------------------------------------- */
 
-static void hold_replies(struct hf_net_conn *c)
+bool hf_notify_is_confirmed(const struct hf_notify *nt, uint64_t change)
 {
-    struct hf_net_reports *r = &c->net->reports;
+    return change <= nt->reports.confirmed;
+}
+
+static void hold_replies(struct hf_notify_conn *c)
+{
+    struct hf_notify_reports *r = &c->nt->reports;
 
     c->awaited.change = r->change;
     if (c->awaited.link)
@@ -71,7 +75,7 @@ static void hold_replies(struct hf_net_conn *c)
     r->waiting = c;
 }
 
-void hf_net_reports_leave(struct hf_net_conn *c)
+void hf_notify_reports_leave(struct hf_notify_conn *c)
 {
     if (!c->awaited.link)
         return;
@@ -81,22 +85,22 @@ void hf_net_reports_leave(struct hf_net_conn *c)
     c->awaited.link = NULL;
 }
 
-static void release_replies(struct hf_net_reports *r, uint64_t change)
+static void release_replies(struct hf_notify_reports *r, uint64_t change)
 {
     if (change <= r->confirmed)
         return;
     r->confirmed = change;
-    for (struct hf_net_conn *c = r->waiting, *next; c; c = next) {
+    for (struct hf_notify_conn *c = r->waiting, *next; c; c = next) {
         next = c->awaited.next;
         if (c->awaited.change <= change)
-            hf_net_reports_leave(c);
-        hf_net_conn_mark(c);
+            hf_notify_reports_leave(c);
+        c->nt->config.front->wake(c);
     }
 }
 
 /* ---- the queue ----------------------------------------------------------------------------------- */
 
-static void enqueue(struct hf_net_reports *r, struct hf_net_topic *t)
+static void enqueue(struct hf_notify_reports *r, struct hf_notify_topic *t)
 {
     t->reported.change = r->change;
     t->reported.previous = r->last;
@@ -105,9 +109,9 @@ static void enqueue(struct hf_net_reports *r, struct hf_net_topic *t)
     r->last = t;
 }
 
-static void dequeue(struct hf_net_reports *r, struct hf_net_topic *t)
+static void dequeue(struct hf_notify_reports *r, struct hf_notify_topic *t)
 {
-    struct hf_net_reported *q = &t->reported;
+    struct hf_notify_reported *q = &t->reported;
 
     *(q->previous ? &q->previous->reported.next : &r->first) = q->next;
     *(q->next ? &q->next->reported.previous : &r->last) = q->previous;
@@ -115,7 +119,7 @@ static void dequeue(struct hf_net_reports *r, struct hf_net_topic *t)
 }
 
 /* A topic that came and went between two reports leaves the queue, which therefore cannot grow without a leader. */
-static void update_queue(struct hf_net_reports *r, struct hf_net_topic *t)
+static void update_queue(struct hf_notify_reports *r, struct hf_notify_topic *t)
 {
     bool is_needed = t->n_counted != 0 || t->reported.is_in_state;
 
@@ -125,36 +129,36 @@ static void update_queue(struct hf_net_reports *r, struct hf_net_topic *t)
         dequeue(r, t);
 }
 
-void hf_net_reports_note(struct hf_net_conn *c, struct hf_net_topic *t)
+void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t)
 {
-    struct hf_net *net = c->net;
+    struct hf_notify *nt = c->nt;
 
-    net->reports.change++;
-    net->reports.has_news = true;
-    update_queue(&net->reports, t);
+    nt->reports.change++;
+    nt->reports.has_news = true;
+    update_queue(&nt->reports, t);
     /* No client can publish in a Sentinel channel, so its count is not worth a wait for a leader that may be dead. */
-    if (!c->is_closing && !hf_is_sentinel_channel(hf_net_topic_name(t)) && hf_net_reports_are_on(net))
+    if (!c->is_closing && !hf_is_sentinel_channel(hf_notify_topic_name(t)) && hf_notify_reports_are_on(nt))
         hold_replies(c);
-    schedule(net);
+    schedule(nt);
 }
 
-static void requeue(void *data, struct hf_net_topic *t)
+static void requeue(void *data, struct hf_notify_topic *t)
 {
-    struct hf_net *net = data;
+    struct hf_notify *nt = data;
 
     if (!hf_subscription_is_told(t->kind))
         return;
     t->reported.is_in_state = false;
-    update_queue(&net->reports, t);
-    hf_net_topic_release(net, t);
+    update_queue(&nt->reports, t);
+    hf_notify_topic_release(nt, t);
 }
 
 /* The state has none of this node's counts, or not the expected ones. */
-static void lose_session(struct hf_net *net)
+static void lose_session(struct hf_notify *nt)
 {
-    net->reports.number = 0;
-    net->reports.are_reporters_known = false;
-    hf_net_topics_visit(net, requeue, net);
+    nt->reports.number = 0;
+    nt->reports.are_reporters_known = false;
+    hf_notify_topics_visit(nt, requeue, nt);
 }
 
 /* ---- requests ------------------------------------------------------------------------------------ */
@@ -168,9 +172,9 @@ struct request {
     uint8_t payload[];
 };
 
-static void submit(struct hf_net *net, enum request_kind kind, struct hf_slice payload)
+static void submit(struct hf_notify *nt, enum request_kind kind, struct hf_slice payload)
 {
-    struct hf_net_reports *r = &net->reports;
+    struct hf_notify_reports *r = &nt->reports;
     struct request *q = hf_calloc(1, sizeof *q + payload.len);
 
     q->kind = kind;
@@ -178,16 +182,16 @@ static void submit(struct hf_net *net, enum request_kind kind, struct hf_slice p
     q->words[1] = hf_slice(q->payload, payload.len);
     if (payload.len != 0)
         memcpy(q->payload, payload.ptr, payload.len);
-    q->req.data = net;
+    q->req.data = nt;
     q->req.cb = on_answer;
     q->req.command = hf_command_internal(q->words[0]);
     q->req.args = (struct hf_args){q->words, kind == REQUEST_REPORTERS ? 1 : 2};
     q->req.level = HF_READ_SESSION; /* this node's state, once that includes the earlier requests */
     if (!r->lane)
-        r->lane = hf_lane_open(net->dispatcher);
+        r->lane = hf_lane_open(nt->config.dispatcher);
     r->is_busy = true;
     if (r->waiting_since_ms == 0)
-        r->waiting_since_ms = net->env->boot_ms(net->env);
+        r->waiting_since_ms = nt->config.env->boot_ms(nt->config.env);
     hf_lane_submit(r->lane, &q->req);
 }
 
@@ -198,37 +202,37 @@ static void put_header(struct hf_buf *to, uint64_t node, uint64_t session, uint6
     hf_buf_put_u64(to, number);
 }
 
-static void make_report(struct hf_net *net, uint64_t node)
+static void make_report(struct hf_notify *nt, uint64_t node)
 {
-    struct hf_net_reports *r = &net->reports;
-    struct hf_net_topic *t;
+    struct hf_notify_reports *r = &nt->reports;
+    struct hf_notify_topic *t;
 
     if (r->number == 0)
         r->session = hf_prng_next(&r->prng);
     put_header(&r->report, node, r->session, ++r->number);
     while ((t = r->first) != NULL && r->report.len < REPORT_BYTES) {
-        hf_net_topic_put(&r->report, t);
+        hf_notify_topic_put(&r->report, t);
         t->reported.is_in_state = t->n_counted != 0;
         dequeue(r, t);
-        hf_net_topic_release(net, t);
+        hf_notify_topic_release(nt, t);
     }
     r->report_change = t ? t->reported.change - 1 : r->change;
 }
 
-static void end_session(struct hf_net *net, const struct hf_net_reporter *reporter)
+static void end_session(struct hf_notify *nt, const struct hf_notify_reporter *reporter)
 {
     struct hf_buf header = {0};
 
     put_header(&header, reporter->node, reporter->session, 0);
-    submit(net, REQUEST_END, hf_buf_slice(&header));
+    submit(nt, REQUEST_END, hf_buf_slice(&header));
     hf_buf_free(&header);
 }
 
 /* A session of an absent node, or of an earlier run of this one. */
-static const struct hf_net_reporter *find_obsolete(const struct hf_net_reports *r, uint64_t node)
+static const struct hf_notify_reporter *find_obsolete(const struct hf_notify_reports *r, uint64_t node)
 {
     for (uint32_t i = 0; i < r->n_reporters; i++) {
-        const struct hf_net_reporter *reporter = &r->reporters[i];
+        const struct hf_notify_reporter *reporter = &r->reporters[i];
 
         if (reporter->node == node ? r->number == 0 : reporter->n_absent >= ABSENT_TICKS)
             return reporter;
@@ -236,9 +240,9 @@ static const struct hf_net_reporter *find_obsolete(const struct hf_net_reports *
     return NULL;
 }
 
-static void take_reporters(struct hf_net *net, struct hf_slice bytes)
+static void take_reporters(struct hf_notify *nt, struct hf_slice bytes)
 {
-    struct hf_net_reports *r = &net->reports;
+    struct hf_notify_reports *r = &nt->reports;
     struct hf_reader in = hf_reader(bytes);
     bool has_own = false;
 
@@ -246,7 +250,7 @@ static void take_reporters(struct hf_net *net, struct hf_slice bytes)
     hf_free(r->reporters);
     r->reporters = hf_calloc(r->n_reporters + 1, sizeof *r->reporters);
     for (uint32_t i = 0; i < r->n_reporters; i++) {
-        struct hf_net_reporter *reporter = &r->reporters[i];
+        struct hf_notify_reporter *reporter = &r->reporters[i];
 
         reporter->node = hf_read_u64(&in);
         reporter->session = hf_read_u64(&in);
@@ -254,7 +258,7 @@ static void take_reporters(struct hf_net *net, struct hf_slice bytes)
         has_own = has_own || (reporter->session == r->session && reporter->number == r->number);
     }
     if (r->number != 0 && !has_own)
-        lose_session(net);
+        lose_session(nt);
 }
 
 static void release_request(struct hf_dispatch_req *req)
@@ -266,8 +270,8 @@ static void release_request(struct hf_dispatch_req *req)
 static void on_answer(struct hf_dispatch_req *req)
 {
     enum request_kind kind = HF_CONTAINER_OF(req, struct request, req)->kind;
-    struct hf_net *net = req->data;
-    struct hf_net_reports *r = &net->reports;
+    struct hf_notify *nt = req->data;
+    struct hf_notify_reports *r = &nt->reports;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
     bool has_failed = hf_read_u8(&in) == HF_REPLY_ERROR;
 
@@ -277,55 +281,55 @@ static void on_answer(struct hf_dispatch_req *req)
     if (has_failed || kind == REQUEST_END) {
         r->are_reporters_known = false;
     } else if (kind == REQUEST_REPORTERS) {
-        take_reporters(net, hf_read_slice(&in));
+        take_reporters(nt, hf_read_slice(&in));
     } else {
         hf_buf_free(&r->report);
         if (hf_read_u64(&in) != 0)
             release_replies(r, r->report_change);
         else
-            lose_session(net);
+            lose_session(nt);
     }
     release_request(req);
     if (!has_failed)
-        schedule(net); /* otherwise the timer or the tick tries again */
+        schedule(nt); /* otherwise the timer or the tick tries again */
 }
 
 /* ---- what to do next ----------------------------------------------------------------------------- */
 
 /* The reporters are read only while no report is in doubt, so this node knows what it should find about itself. */
-static void start_request(struct hf_net *net, uint64_t node)
+static void start_request(struct hf_notify *nt, uint64_t node)
 {
-    struct hf_net_reports *r = &net->reports;
-    const struct hf_net_reporter *obsolete = find_obsolete(r, node);
+    struct hf_notify_reports *r = &nt->reports;
+    const struct hf_notify_reporter *obsolete = find_obsolete(r, node);
 
     if (r->report.len != 0 || (r->first && r->are_reporters_known && !obsolete)) {
         if (r->report.len == 0)
-            make_report(net, node);
-        submit(net, REQUEST_REPORT, hf_buf_slice(&r->report));
+            make_report(nt, node);
+        submit(nt, REQUEST_REPORT, hf_buf_slice(&r->report));
     } else if (!r->are_reporters_known) {
         r->are_reporters_known = true; /* unless they change again meanwhile */
-        submit(net, REQUEST_REPORTERS, hf_slice(NULL, 0));
+        submit(nt, REQUEST_REPORTERS, hf_slice(NULL, 0));
     } else if (obsolete) {
-        end_session(net, obsolete);
+        end_session(nt, obsolete);
     }
 }
 
-static void run(struct hf_net *net)
+static void run(struct hf_notify *nt)
 {
-    struct hf_net_reports *r = &net->reports;
-    bool is_on = hf_net_reports_are_on(net), has_changes = r->first || r->report.len != 0;
-    const struct hf_node_status *status = net->ops.status(net->ops.data);
+    struct hf_notify_reports *r = &nt->reports;
+    bool is_on = hf_notify_reports_are_on(nt), has_changes = r->first || r->report.len != 0;
+    const struct hf_node_status *status = hf_notify_status(nt);
     bool can_send = is_on && hf_near_leader(status) != 0;
 
-    if (net->is_closing)
+    if (nt->is_closing)
         return;
     r->has_news = false;
     if (can_send && !r->is_busy)
-        start_request(net, status->node_id);
-    if (!has_changes || !can_send || net->env->boot_ms(net->env) - r->waiting_since_ms >= HOLD_MS)
+        start_request(nt, status->node_id);
+    if (!has_changes || !can_send || nt->config.env->boot_ms(nt->config.env) - r->waiting_since_ms >= HOLD_MS)
         release_replies(r, r->change);
     if (has_changes && !hf_timer_is_active(&r->timer))
-        net->env->timer_start(net->env, &r->timer, POLL_MS);
+        nt->config.env->timer_start(nt->config.env, &r->timer, POLL_MS);
 }
 
 static void on_task(struct hf_task *task)
@@ -340,16 +344,16 @@ static void on_timer(struct hf_timer *timer)
 
 /* No guarantee, since another report may be in flight. But it usually keeps a client that has just disconnected out of
  * the next count. */
-void hf_net_reports_flush(struct hf_net *net)
+void hf_notify_reports_flush(struct hf_notify *nt)
 {
-    if (net->reports.has_news)
-        run(net);
+    if (nt->reports.has_news)
+        run(nt);
 }
 
-void hf_net_reports_refresh(struct hf_net *net)
+void hf_notify_reports_refresh(struct hf_notify *nt)
 {
-    net->reports.are_reporters_known = false;
-    schedule(net);
+    nt->reports.are_reporters_known = false;
+    schedule(nt);
 }
 
 static bool is_present(const struct hf_node_status *status, uint64_t node)
@@ -360,35 +364,35 @@ static bool is_present(const struct hf_node_status *status, uint64_t node)
     return false;
 }
 
-void hf_net_reports_tick(struct hf_net *net)
+void hf_notify_reports_tick(struct hf_notify *nt)
 {
-    struct hf_net_reports *r = &net->reports;
-    const struct hf_node_status *status = net->ops.status(net->ops.data);
+    struct hf_notify_reports *r = &nt->reports;
+    const struct hf_node_status *status = hf_notify_status(nt);
 
     for (uint32_t i = 0; i < r->n_reporters; i++) {
-        struct hf_net_reporter *reporter = &r->reporters[i];
+        struct hf_notify_reporter *reporter = &r->reporters[i];
 
         reporter->n_absent =
             hf_node_is_leader(status) && !is_present(status, reporter->node) ? reporter->n_absent + 1 : 0;
     }
-    run(net);
+    run(nt);
 }
 
 /* ---- life ---------------------------------------------------------------------------------------- */
 
-void hf_net_reports_open(struct hf_net *net)
+void hf_notify_reports_open(struct hf_notify *nt)
 {
-    hf_prng_seed(&net->reports.prng, ~net->config.seed);
-    net->reports.task = (struct hf_task){.data = net, .cb = on_task};
-    net->reports.timer = (struct hf_timer){.data = net, .cb = on_timer};
+    hf_prng_seed(&nt->reports.prng, ~nt->config.seed);
+    nt->reports.task = (struct hf_task){.data = nt, .cb = on_task};
+    nt->reports.timer = (struct hf_timer){.data = nt, .cb = on_timer};
 }
 
-void hf_net_reports_free(struct hf_net *net)
+void hf_notify_reports_free(struct hf_notify *nt)
 {
-    struct hf_net_reports *r = &net->reports;
+    struct hf_notify_reports *r = &nt->reports;
 
-    net->env->unpost(net->env, &r->task);
-    net->env->timer_stop(net->env, &r->timer);
+    nt->config.env->unpost(nt->config.env, &r->task);
+    nt->config.env->timer_stop(nt->config.env, &r->timer);
     if (r->lane)
         hf_lane_close(r->lane, release_request);
     hf_buf_free(&r->report);

@@ -3,7 +3,7 @@
  *
  * Who watches is kept like who listens to a channel (subscribe.c); the name of the topic begins with the number of the
  * database. */
-#include "redis/internal.h"
+#include "notify/internal.h"
 
 #include "command/args.h"
 
@@ -16,47 +16,47 @@
 
 /* ---- topics -------------------------------------------------------------------------------------- */
 
-static struct hf_net_length *find_length(struct hf_net *net, uint32_t len)
+static struct hf_notify_length *find_length(struct hf_notify *nt, uint32_t len)
 {
-    for (uint32_t i = 0; i < net->watch.n_lengths; i++)
-        if (net->watch.lengths[i].len == len)
-            return &net->watch.lengths[i];
+    for (uint32_t i = 0; i < nt->watch.n_lengths; i++)
+        if (nt->watch.lengths[i].len == len)
+            return &nt->watch.lengths[i];
     return NULL;
 }
 
-void hf_net_watch_topic_opened(struct hf_net *net, const struct hf_net_topic *t)
+void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_topic *t)
 {
-    struct hf_net_length *length;
+    struct hf_notify_length *length;
 
-    net->watch.n_topics += !hf_subscription_is_told(t->kind);
+    nt->watch.n_topics += !hf_subscription_is_told(t->kind);
     if (t->kind != HF_SUBSCRIPTION_PREFIX)
         return;
-    length = find_length(net, t->len);
+    length = find_length(nt, t->len);
     if (length == NULL) {
-        net->watch.lengths = hf_realloc(net->watch.lengths, (net->watch.n_lengths + 1) * sizeof *length);
-        length = &net->watch.lengths[net->watch.n_lengths++];
-        *length = (struct hf_net_length){t->len, 0};
+        nt->watch.lengths = hf_realloc(nt->watch.lengths, (nt->watch.n_lengths + 1) * sizeof *length);
+        length = &nt->watch.lengths[nt->watch.n_lengths++];
+        *length = (struct hf_notify_length){t->len, 0};
     }
     length->n_topics++;
 }
 
-void hf_net_watch_topic_freed(struct hf_net *net, const struct hf_net_topic *t)
+void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t)
 {
-    struct hf_net_length *length;
+    struct hf_notify_length *length;
 
-    net->watch.n_topics -= !hf_subscription_is_told(t->kind);
+    nt->watch.n_topics -= !hf_subscription_is_told(t->kind);
     if (t->kind != HF_SUBSCRIPTION_PREFIX)
         return;
-    length = find_length(net, t->len);
+    length = find_length(nt, t->len);
     if (--length->n_topics == 0)
-        *length = net->watch.lengths[--net->watch.n_lengths];
+        *length = nt->watch.lengths[--nt->watch.n_lengths];
 }
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
-static void begin(struct hf_net_message *m, const struct hf_net_topic *t, uint64_t index)
+static void begin(struct hf_notify_message *m, const struct hf_notify_topic *t, uint64_t index)
 {
-    struct hf_slice name = hf_net_topic_name(t);
+    struct hf_slice name = hf_notify_topic_name(t);
 
     hf_reply_push(&m->push, 4);
     hf_reply_bulk_str(&m->push, "hf.watch");
@@ -83,7 +83,7 @@ static struct changed read_changed(struct hf_reader *in)
     return c;
 }
 
-static void put(struct hf_net_message *m, const struct changed *c)
+static void put(struct hf_notify_message *m, const struct changed *c)
 {
     hf_reply_array(&m->push, 2);
     if (c->is_all) { /* whatever the client knows of the database is worth nothing */
@@ -96,9 +96,9 @@ static void put(struct hf_net_message *m, const struct changed *c)
     m->n++;
 }
 
-static void send(const struct hf_net_message *m, struct hf_net_subscription *s, uint64_t index)
+static void send(const struct hf_notify_message *m, struct hf_notify_subscription *s, uint64_t index)
 {
-    hf_net_request_push(s->conn, hf_buf_slice(&m->push.buf));
+    hf_notify_push(s->conn, hf_buf_slice(&m->push.buf));
     s->after = index;
 }
 
@@ -110,7 +110,7 @@ static struct hf_slice name_topic(struct hf_buf *to, unsigned database, struct h
     return hf_buf_slice(to);
 }
 
-static bool is_about(const struct hf_net_topic *t, const struct changed *c)
+static bool is_about(const struct hf_notify_topic *t, const struct changed *c)
 {
     size_t len = t->len - 1;
 
@@ -123,8 +123,8 @@ static bool is_about(const struct hf_net_topic *t, const struct changed *c)
 /* ---- what has happened before ---------------------------------------------------------------------- */
 
 struct catching_up {
-    struct hf_net_subscription *to;
-    struct hf_net_message message;
+    struct hf_notify_subscription *to;
+    struct hf_notify_message message;
 };
 
 static void tell_past(void *data, uint64_t index, struct hf_slice changes)
@@ -149,105 +149,105 @@ static void tell_past(void *data, uint64_t index, struct hf_slice changes)
     send(&u->message, u->to, index);
 }
 
-void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s)
+void hf_notify_watch_begin(struct hf_notify_subscription *s)
 {
     struct catching_up u = {.to = s};
 
-    hf_net_backlog_visit(&net->backlog, s->after, tell_past, &u);
+    hf_notify_backlog_visit(&s->conn->nt->backlog, s->after, tell_past, &u);
     hf_reply_free(&u.message.push);
 }
 
 /* ---- what happens now ------------------------------------------------------------------------------ */
 
 struct telling {
-    struct hf_net *net;
+    struct hf_notify *nt;
     const struct changed *change;
 };
 
-static void add_to(struct hf_net *net, struct hf_net_topic *t, const struct changed *c)
+static void add_to(struct hf_notify *nt, struct hf_notify_topic *t, const struct changed *c)
 {
     if (t->message == NULL) {
         t->message = hf_calloc(1, sizeof *t->message);
-        t->next_changed = net->watch.changed;
-        net->watch.changed = t;
-        begin(t->message, t, net->watch.index);
+        t->next_changed = nt->watch.changed;
+        nt->watch.changed = t;
+        begin(t->message, t, nt->watch.index);
     }
     put(t->message, c);
 }
 
-static void add_to_any(void *data, struct hf_net_topic *t)
+static void add_to_any(void *data, struct hf_notify_topic *t)
 {
     const struct telling *telling = data;
 
     if (!hf_subscription_is_told(t->kind) && is_about(t, telling->change))
-        add_to(telling->net, t, telling->change);
+        add_to(telling->nt, t, telling->change);
 }
 
 /* `name`: the number of the database, and the key behind it. */
-static void find_topics(struct hf_net *net, struct hf_slice name, const struct changed *c)
+static void find_topics(struct hf_notify *nt, struct hf_slice name, const struct changed *c)
 {
-    struct hf_net_topic *t = hf_net_topic_find(net, HF_SUBSCRIPTION_KEY, name);
+    struct hf_notify_topic *t = hf_notify_topic_find(nt, HF_SUBSCRIPTION_KEY, name);
 
     if (t != NULL)
-        add_to(net, t, c);
-    for (uint32_t i = 0; i < net->watch.n_lengths; i++) {
-        uint32_t len = net->watch.lengths[i].len;
+        add_to(nt, t, c);
+    for (uint32_t i = 0; i < nt->watch.n_lengths; i++) {
+        uint32_t len = nt->watch.lengths[i].len;
 
-        t = len <= name.len ? hf_net_topic_find(net, HF_SUBSCRIPTION_PREFIX, hf_slice(name.ptr, len)) : NULL;
+        t = len <= name.len ? hf_notify_topic_find(nt, HF_SUBSCRIPTION_PREFIX, hf_slice(name.ptr, len)) : NULL;
         if (t != NULL)
-            add_to(net, t, c);
+            add_to(nt, t, c);
     }
 }
 
-static void tell_all(struct hf_net *net)
+static void tell_all(struct hf_notify *nt)
 {
-    struct hf_reader in = hf_reader(hf_buf_slice(&net->watch.changes));
+    struct hf_reader in = hf_reader(hf_buf_slice(&nt->watch.changes));
     struct hf_buf name = {0};
-    struct hf_net_topic *t;
+    struct hf_notify_topic *t;
 
     while (hf_reader_left(&in) != 0) {
         struct changed c = read_changed(&in);
 
         if (c.is_all)
-            hf_net_topics_visit(net, add_to_any, &(struct telling){net, &c});
+            hf_notify_topics_visit(nt, add_to_any, &(struct telling){nt, &c});
         else
-            find_topics(net, name_topic(&name, c.database, c.key), &c);
+            find_topics(nt, name_topic(&name, c.database, c.key), &c);
     }
     hf_buf_free(&name);
-    while ((t = net->watch.changed) != NULL) {
-        net->watch.changed = t->next_changed;
+    while ((t = nt->watch.changed) != NULL) {
+        nt->watch.changed = t->next_changed;
         hf_reply_end(&t->message->push, t->message->mark, t->message->n);
-        for (struct hf_net_subscription *s = t->first; s != NULL; s = s->behind)
-            if (s->after < net->watch.index) /* it has not seen this at another node */
-                send(t->message, s, net->watch.index);
+        for (struct hf_notify_subscription *s = t->first; s != NULL; s = s->newer)
+            if (s->after < nt->watch.index) /* it has not seen this at another node */
+                send(t->message, s, nt->watch.index);
         hf_reply_free(&t->message->push);
         hf_free(t->message);
         t->message = NULL;
     }
 }
 
-void hf_net_watch_flush(struct hf_net *net)
+void hf_notify_watch_flush(struct hf_notify *nt)
 {
-    if (net->watch.changes.len == 0)
+    if (nt->watch.changes.len == 0)
         return;
-    hf_net_backlog_add(&net->backlog, net->watch.index, hf_buf_slice(&net->watch.changes));
-    if (net->watch.n_topics != 0)
-        tell_all(net);
-    if (net->watch.changes.cap > CHANGES_KEPT_BYTES)
-        hf_buf_free(&net->watch.changes);
-    net->watch.changes.len = 0;
-    net->watch.last_change = 0;
+    hf_notify_backlog_add(&nt->backlog, nt->watch.index, hf_buf_slice(&nt->watch.changes));
+    if (nt->watch.n_topics != 0)
+        tell_all(nt);
+    if (nt->watch.changes.cap > CHANGES_KEPT_BYTES)
+        hf_buf_free(&nt->watch.changes);
+    nt->watch.changes.len = 0;
+    nt->watch.last_change = 0;
 }
 
-void hf_net_watch_note(struct hf_net *net, const struct hf_feed_record *r)
+void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r)
 {
-    struct hf_buf *to = &net->watch.changes;
+    struct hf_buf *to = &nt->watch.changes;
     size_t at, before;
 
-    if (r->index != net->watch.index)
-        hf_net_watch_flush(net);
-    net->watch.index = r->index;
-    before = net->watch.last_change;
+    if (r->index != nt->watch.index)
+        hf_notify_watch_flush(nt);
+    nt->watch.index = r->index;
+    before = nt->watch.last_change;
     at = to->len;
     hf_buf_put_u8(to, (uint8_t)r->change.database);
     hf_buf_put_u8(to, (uint8_t)r->change.after);
@@ -257,45 +257,45 @@ void hf_net_watch_note(struct hf_net *net, const struct hf_feed_record *r)
     if (at != 0 && hf_slice_eq(hf_slice(to->data + before, at - before), hf_slice(to->data + at, to->len - at)))
         to->len = at;
     else
-        net->watch.last_change = at;
+        nt->watch.last_change = at;
 }
 
 /* ---- those that hear nothing for long ---------------------------------------------------------------- */
 
 struct reminding {
-    struct hf_net *net;
+    struct hf_notify *nt;
     uint64_t middle;
 };
 
-static void remind(void *data, struct hf_net_topic *t)
+static void remind(void *data, struct hf_notify_topic *t)
 {
     const struct reminding *r = data;
-    struct hf_net_message message = {0};
+    struct hf_notify_message message = {0};
 
     if (hf_subscription_is_told(t->kind))
         return;
-    begin(&message, t, r->net->watch.index);
-    for (struct hf_net_subscription *s = t->first; s != NULL; s = s->behind)
+    begin(&message, t, r->nt->watch.index);
+    for (struct hf_notify_subscription *s = t->first; s != NULL; s = s->newer)
         if (s->after < r->middle)
-            send(&message, s, r->net->watch.index);
+            send(&message, s, r->nt->watch.index);
     hf_reply_free(&message.push);
 }
 
-void hf_net_watch_tick(struct hf_net *net)
+void hf_notify_watch_tick(struct hf_notify *nt)
 {
-    struct reminding r = {net, hf_net_backlog_middle(&net->backlog)};
+    struct reminding r = {nt, hf_notify_backlog_middle(&nt->backlog)};
 
-    if (net->backlog.has_dropped && net->watch.n_topics != 0)
-        hf_net_topics_visit(net, remind, &r);
-    net->backlog.has_dropped = false;
+    if (nt->backlog.has_dropped && nt->watch.n_topics != 0)
+        hf_notify_topics_visit(nt, remind, &r);
+    nt->backlog.has_dropped = false;
 }
 
 /* ---- the command --------------------------------------------------------------------------------- */
 
 /* The index that the answer names, as types/watch.c writes it; false: it is an error. */
-static bool read_index(struct hf_slice answer, uint64_t *index)
+static bool read_index(struct hf_slice reply, uint64_t *index)
 {
-    struct hf_reader in = hf_reader(answer);
+    struct hf_reader in = hf_reader(reply);
     uint8_t tag = hf_read_u8(&in);
 
     if (tag == HF_REPLY_ARRAY) {
@@ -306,44 +306,43 @@ static bool read_index(struct hf_slice answer, uint64_t *index)
     return tag == HF_REPLY_INT && !in.failed;
 }
 
-static struct hf_net_subscription *open_watch(struct hf_net_conn *c, const struct hf_args *words)
+static struct hf_notify_subscription *open_watch(struct hf_notify_conn *c, const struct hf_args *words)
 {
     enum hf_subscription kind = hf_arg_is(words, 2, "PREFIX") ? HF_SUBSCRIPTION_PREFIX : HF_SUBSCRIPTION_KEY;
-    struct hf_net_subscription *s;
+    struct hf_notify_subscription *s;
     struct hf_buf name = {0};
 
-    name_topic(&name, c->client.database, words->at[1]);
-    hf_net_unsubscribe(c->net, &c->client, kind, hf_buf_slice(&name));
-    s = hf_net_subscription_open(c, kind, hf_buf_slice(&name));
+    name_topic(&name, c->client->database, words->at[1]);
+    hf_notify_unsubscribe(c, kind, hf_buf_slice(&name));
+    s = hf_notify_subscription_open(c, kind, hf_buf_slice(&name));
     hf_buf_free(&name);
     return s;
 }
 
-struct hf_net_subscription *hf_net_watch_open(struct hf_net_request *request)
+struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, const struct hf_args *words,
+                                                    struct hf_reply *reply)
 {
-    struct hf_net *net = request->conn->net;
-    struct hf_reply *answer = &request->req.reply;
-    struct hf_net_subscription *s = NULL;
-    struct hf_args words = hf_net_request_words(request);
+    struct hf_notify *nt = c->nt;
+    struct hf_notify_subscription *s = NULL;
     uint64_t from;
 
-    if (!read_index(hf_buf_slice(&answer->buf), &from))
+    if (!read_index(hf_buf_slice(&reply->buf), &from))
         return NULL;
-    if (net->backlog.bytes_max != 0 && from >= net->backlog.after)
-        s = open_watch(request->conn, &words);
+    if (nt->backlog.bytes_max != 0 && from >= nt->backlog.after)
+        s = open_watch(c, words);
     if (s != NULL) {
         s->after = from;
         return s;
     }
-    answer->buf.len = 0;
-    if (net->backlog.bytes_max == 0)
-        hf_reply_error(answer, "ERR this node does not watch keys: its setting watch-history is 0");
-    else if (from < net->backlog.after)
-        hf_reply_errorf(answer,
+    reply->buf.len = 0;
+    if (nt->backlog.bytes_max == 0)
+        hf_reply_error(reply, "ERR this node does not watch keys: its setting watch-history is 0");
+    else if (from < nt->backlog.after)
+        hf_reply_errorf(reply,
                         "NOHISTORY this node has no changes from before index %" PRIu64
                         " any more: ask another, or read the keys again (HF.WATCH with LIST)",
-                        net->backlog.after);
+                        nt->backlog.after);
     else
-        hf_reply_errorf(answer, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
+        hf_reply_errorf(reply, HF_ERR_SUBSCRIPTIONS, HF_SUBSCRIPTIONS_MAX, HF_SUBSCRIPTIONS_BYTES_MAX);
     return NULL;
 }

@@ -8,6 +8,7 @@
  * changes how answers are written (FRAMING) is left unread in c->in until all earlier answers are out. */
 #include "redis/internal.h"
 
+#include "command/feed.h"
 #include "command/ops.h"
 #include "local/client.h"
 #include "local/route.h"
@@ -26,7 +27,7 @@ uint64_t hf_net_conn_output_max(const struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
-    return c->n_subscriptions != 0 ? config->pubsub_bytes_max : config->output_bytes_max;
+    return c->notify.n_subscriptions != 0 ? config->pubsub_bytes_max : config->output_bytes_max;
 }
 
 size_t hf_net_conn_unread(const struct hf_net_conn *c)
@@ -195,8 +196,7 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
         hf_client_drop_fieldsets(&c->client);
         hf_net_login_begin(c);
         hf_net_multi_forget(c);
-        hf_net_unsubscribe_all(c);
-        hf_net_tracking_stop(c);
+        hf_notify_reset(&c->notify);
     }
 }
 
@@ -232,8 +232,9 @@ static void submit(struct hf_net_conn *c, const struct hf_command *command, cons
     hf_net_hot_note(c->net, c->client.database, command, args);
     request->req.level = hf_net_multi_level(c, level);
     request->req.bound_ms = bound_ms;
-    if (c->tracker != NULL)
-        hf_net_tracking_note(c, request, command, args);
+    if (c->notify.tracker != NULL)
+        request->in_flight_bytes +=
+            hf_notify_tracking_note(&c->notify, &request->reading, request->has_reads, command, args);
     hf_net_request_submit(c, request, take_mute(&c->client));
 }
 
@@ -353,16 +354,16 @@ static void refuse_foreign(struct hf_net_conn *c)
 /* In RESP2 messages can not be told from answers. */
 static bool is_listening(const struct hf_net_conn *c)
 {
-    return c->n_subscriptions != 0 && c->client.protocol == 2;
+    return c->notify.n_subscriptions != 0 && c->client.protocol == 2;
 }
 
-/* Changes of subscriptions can be pipelined while their replies are held (report.c). Any other command waits for them,
- * so that it sees the new counts. */
+/* Changes of subscriptions can be pipelined while their replies are held (notify/report.c). Any other command waits for
+ * them, so that it sees the new counts. */
 static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_command *command)
 {
     if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
         return c->in_flight != 0;
-    return (command->flags & HF_CMD_FRAMING) != 0 || c->awaited.link != NULL;
+    return (command->flags & HF_CMD_FRAMING) != 0 || c->notify.awaited.link != NULL;
 }
 
 /* The command in c->parser.args. False: it must wait until all earlier ones are answered. */
@@ -400,7 +401,7 @@ static bool run_command(struct hf_net_conn *c)
         return true;
     }
     hf_reply_free(&reply);
-    command = hf_net_subscribers_row(c, command);
+    command = hf_notify_subscribers_row(&c->notify, command);
     c->client.last_command = command->name;
     refusal = hf_net_login_refusal(c, command, args);
     if (refusal != NULL) {
@@ -542,8 +543,8 @@ static size_t take_commands(struct hf_net_conn *c, const uint8_t *bytes, size_t 
                     used = 0;
                 } else {
                     commands++;
-                    if (c->tracker != NULL)
-                        hf_net_tracking_next(c);
+                    if (c->notify.tracker != NULL)
+                        hf_notify_tracking_next(&c->notify);
                 }
             }
             at += used;
@@ -625,8 +626,8 @@ static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
         refuse_tls(c);
     if (is_ending(c))
         return;
-    if (c->tracker != NULL)
-        hf_net_tracking_wake(net, c->active_ms);
+    if (c->notify.tracker != NULL)
+        hf_notify_tracking_wake(net->notify, c->active_ms);
     if (c->is_stopped) {
         keep_input(c, bytes, n);
     } else if (c->in.len == 0) {
@@ -671,8 +672,8 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         hf_net_conn_close(c, false);
         return;
     }
-    if (c->tracker != NULL)
-        hf_net_own_release(c->tracker, HF_NET_DEFERRED_MS);
+    if (c->notify.tracker != NULL)
+        hf_notify_tracking_release(&c->notify);
     if (!c->is_over_limit) {
         hf_net_requests_encode(c, false);
         write_output(c);
@@ -727,8 +728,8 @@ static void on_end(struct hf_stream *s)
 static void look_at_unread(struct hf_net_conn *c, uint64_t now_ms)
 {
     const struct hf_net_config *config = &c->net->config;
-    uint64_t bytes = c->n_subscriptions != 0 ? config->pubsub_lasting_bytes : config->output_lasting_bytes;
-    uint64_t ms = c->n_subscriptions != 0 ? config->pubsub_lasting_ms : config->output_lasting_ms;
+    uint64_t bytes = c->notify.n_subscriptions != 0 ? config->pubsub_lasting_bytes : config->output_lasting_bytes;
+    uint64_t ms = c->notify.n_subscriptions != 0 ? config->pubsub_lasting_ms : config->output_lasting_ms;
 
     if (bytes == 0 || hf_net_conn_unread(c) <= bytes) {
         c->lasting_since_ms = 0;
@@ -771,7 +772,7 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
                now_ms - (c->parser.skips_line ? c->refused_ms : c->active_ms) >= HF_NET_SKIP_MS) {
         c->client.close_after_reply = true;
         hf_net_conn_mark(c);
-    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && c->n_subscriptions == 0 &&
+    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && c->notify.n_subscriptions == 0 &&
                now_ms - c->active_ms >= net->config.idle_timeout_ms) {
         HF_LOG_DEBUG("net", "idle client closed", "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
         hf_net_conn_close(c, true);
@@ -786,9 +787,7 @@ static void leave(struct hf_net_conn *c)
     unmark(c);
     c->is_closing = true;
     hf_net_audit_connection(c, HF_AUDIT_DISCONNECT);
-    hf_net_unsubscribe_all(c);
-    hf_net_reports_leave(c);
-    hf_net_tracking_leave(c);
+    hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);
     hf_net_taken_end(c, true);
     hf_net_multi_forget(c);
@@ -895,6 +894,7 @@ void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf
     if (arrival->program != NULL)
         c->client.lib_name = hf_strdup(arrival->program);
     c->must_have_password = arrival->must_have_password;
+    hf_notify_attach(net->notify, &c->notify, &c->client);
     c->prev = net->last;
     if (net->last != NULL)
         net->last->next = c;

@@ -7,14 +7,7 @@
  * hot.c     the keys that clients use most
  * refused.c what was refused to users
  * audit.c   what the audit log tells of a client
- * subscribe.c who listens to which channel, and messages to them
- * report.c  this node's subscriber counts on their way into the state (report.h)
- * census.c  how many listen at other nodes, for when the state cannot say
- * events.c  keyspace events
  * taken.c   what was taken away for a client that may not get it
- * tracking.c, tracking_own.c, tracked.c, broadcast.c  clients that keep answers (tracking.h)
- * watch.c   who watches which keys, and messages about their changes
- * notify/backlog.c the changes of late
  * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
  * leaderless.c closes the connections that need a leader when this node has none
  * oversize.c logs refusals for size
@@ -29,12 +22,10 @@
 #ifndef HF_REDIS_INTERNAL_H
 #define HF_REDIS_INTERNAL_H
 
-#include "command/feed.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
+#include "notify/notify.h"
 #include "redis/net.h"
-#include "redis/report.h"
-#include "redis/tracking.h"
 #include "resp/resp.h"
 
 /* Commands of one connection that are in flight hold copies of their arguments: at most this many bytes (one command
@@ -91,66 +82,7 @@
 /* Ids of clients have the id of their node in front of so many digits. */
 #define HF_NET_CLIENTS_OF_NODE UINT64_C(1000000000000)
 
-/* The other nodes whose listeners are known: more than a cluster has members. */
-#define HF_NET_NODES_MAX 20u
-
 #define HF_NET_OVERSIZE_KINDS 16u
-
-struct hf_net_topic;
-
-/* One client's interest in one topic. */
-struct hf_net_subscription {
-    struct hf_net_conn *conn;
-    struct hf_net_topic *topic;
-    struct hf_net_subscription *before, *behind; /* of the topic */
-    struct hf_net_subscription *next, *previous; /* of the client */
-    uint64_t after;                              /* HF.WATCH: told up to this index */
-};
-
-/* HF.WATCH: what one entry of the log has changed of a topic, while it is gathered. */
-struct hf_net_message {
-    struct hf_reply push;
-    size_t mark;
-    uint32_t n;
-};
-
-/* Something that clients listen to, here or at other nodes. */
-struct hf_net_topic {
-    struct hf_net_topic *next; /* in its bucket */
-    struct hf_net_topic *next_pattern, *previous_pattern;
-    struct hf_net_topic *next_untold;
-    struct hf_net_topic *next_changed;
-    struct hf_net_message *message; /* NULL: nothing of it has changed */
-    struct hf_net_subscription *first, *last;
-    struct hf_net_reported reported;
-    enum hf_subscription kind;
-    uint32_t hash;
-    uint32_t n;         /* clients of this node */
-    uint32_t n_counted; /* the same without those of the Sentinel port, which get Sentinel events only */
-    uint32_t elsewhere[HF_NET_NODES_MAX]; /* by place in hf_net.nodes */
-    bool is_untold;                       /* the other nodes do not know n yet */
-    uint32_t len;
-    uint8_t name[];
-};
-
-static inline struct hf_slice hf_net_topic_name(const struct hf_net_topic *t)
-{
-    return hf_slice(t->name, t->len);
-}
-
-struct hf_net_node {
-    uint64_t id; /* 0 = free */
-    bool lacks_all;
-};
-
-/* notify/backlog.c */
-struct hf_net_block;
-struct hf_net_backlog {
-    struct hf_net_block *first, *last;
-    size_t bytes, bytes_max;
-    uint64_t after;   /* index behind which it has everything */
-    bool has_dropped; /* since the last look */
-};
 
 /* What a connection has gathered for a transaction: multi.c's. */
 struct hf_net_txn;
@@ -161,16 +93,16 @@ struct hf_net_request {
     struct hf_dispatch_req req; /* first: the lane takes the block over when the client goes */
     struct hf_net_conn *conn;
     struct hf_net_request *next;
-    struct hf_net_txn *txn;         /* EXEC: owns the bytes of the words. NULL for all others */
-    uint8_t *input;                 /* a large command: the input that has its words, owned. NULL for all others */
-    size_t bytes, input_bytes;      /* of the block, and of that input */
-    size_t in_flight_bytes;         /* the block, and what it owns */
-    int protocol;                   /* in force when the command was read */
-    uint32_t watch_era;             /* WATCH: the connection's when it was read, else 0 */
-    struct hf_net_reading *reading; /* the keys that the answer is about; NULL: the client does not track them */
-    struct hf_resp_place place;     /* how much of the answer is encoded */
-    uint64_t awaited_change;        /* it is not sent before hf_net_reports.confirmed reaches this */
-    bool is_done;                   /* req.reply is the answer, waiting for those before it */
+    struct hf_net_txn *txn;            /* EXEC: owns the bytes of the words. NULL for all others */
+    uint8_t *input;                    /* a large command: the input that has its words, owned. NULL for all others */
+    size_t bytes, input_bytes;         /* of the block, and of that input */
+    size_t in_flight_bytes;            /* the block, and what it owns */
+    int protocol;                      /* in force when the command was read */
+    uint32_t watch_era;                /* WATCH: the connection's when it was read, else 0 */
+    struct hf_notify_reading *reading; /* the keys that the answer is about; NULL: the client does not track them */
+    struct hf_resp_place place;        /* how much of the answer is encoded */
+    uint64_t awaited_change;           /* see hf_notify_is_confirmed */
+    bool is_done;                      /* req.reply is the answer, waiting for those before it */
     bool is_muted;
     bool wants_index;
     bool has_reads; /* the reply comes with the keys that scripts have read (hf_carrier.wants_reads) */
@@ -187,17 +119,13 @@ struct hf_net_conn {
     struct hf_buf out;   /* to be written in this turn */
     bool is_input_given; /* the command that was just run has made the memory of `in` its own */
     struct hf_net_request *head, *tail;
-    uint32_t in_flight;             /* requests given to the lane and not answered */
-    size_t in_flight_bytes;         /* their blocks */
-    uint64_t answer_bytes;          /* expected size of an answer, from the recent ones */
-    size_t held_bytes;              /* answers that are not encoded, and their blocks */
-    struct hf_net_txn *txn;         /* NULL: not in MULTI, and nothing watched */
-    struct hf_net_taken *taken;     /* the newest first */
-    struct hf_net_tracker *tracker; /* NULL: it never tracked, nor is told things for others that do */
-    struct hf_net_subscription *subscriptions;
-    struct hf_net_awaited awaited;
-    uint32_t n_subscriptions;
-    size_t subscription_bytes;     /* of names */
+    uint32_t in_flight;         /* requests given to the lane and not answered */
+    size_t in_flight_bytes;     /* their blocks */
+    uint64_t answer_bytes;      /* expected size of an answer, from the recent ones */
+    size_t held_bytes;          /* answers that are not encoded, and their blocks */
+    struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
+    struct hf_net_taken *taken; /* the newest first */
+    struct hf_notify_conn notify;
     uint32_t watch_era;            /* a new one begins when watched keys are forgotten; never 0 */
     uint64_t active_ms;            /* last time bytes came or went */
     struct hf_rights_user *user;   /* held; NULL: nobody keeps rights */
@@ -282,32 +210,9 @@ struct hf_net {
     struct hf_net_slowlog slowlog;
     struct hf_net_hot *hot;
     uint32_t hot_skip; /* commands until the next one whose keys are counted */
-    struct {
-        struct hf_net_topic **buckets, *patterns, *untold;
-        uint32_t mask, n;
-        uint64_t n_here; /* subscriptions of this node's clients */
-        /* Topics that these have, by kind; NULL where they are not counted. */
-        struct hf_gauge *heard[HF_SUBSCRIPTION_KINDS];
-    } topics;
-    struct hf_net_backlog backlog;
-    struct {
-        struct hf_net_length {
-            uint32_t len, n_topics;
-        } * lengths; /* of the prefixes that are watched: names of topics, with the database */
-        uint32_t n_lengths;
-        uint32_t n_topics;
-        struct hf_net_topic *changed; /* by the entry of `index` */
-        struct hf_buf changes;        /* of it, as in notify/backlog.c */
-        size_t last_change;           /* where the last one begins */
-        uint64_t index;
-    } watch;
-    struct hf_net_tracking tracking;
-    struct hf_net_reports reports;
+    struct hf_notify *notify;
     uint64_t news_index;       /* the log index that the latest answer to a question for news reflects */
     uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
-    struct hf_net_node nodes[HF_NET_NODES_MAX];
-    struct hf_timer census_timer;
-    bool is_ready; /* the node has applied what was in the log when it started */
     struct {
         bool is_stale;     /* the next two are to be looked at again */
         bool is_here;      /* clients of the cluster port are right at this node */
@@ -364,47 +269,6 @@ static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const 
         hf_net_hot_count(net, database, command, args);
 }
 
-/* net.c: as hf_feed_listener.on_asked. */
-void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
-                  struct hf_reply *out);
-
-/* subscribe.c */
-void hf_net_topics_open(struct hf_net *net);
-void hf_net_topics_free(struct hf_net *net);
-struct hf_net_topic *hf_net_topic_open(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
-struct hf_net_topic *hf_net_topic_find(struct hf_net *net, enum hf_subscription kind, struct hf_slice name);
-/* Frees it when nobody is left. */
-void hf_net_topic_release(struct hf_net *net, struct hf_net_topic *t);
-/* Appends u8 kind, u32 number of this node's subscribers, bytes name. */
-void hf_net_topic_put(struct hf_buf *to, const struct hf_net_topic *t);
-/* cb may release the topic. */
-void hf_net_topics_visit(struct hf_net *net, void (*cb)(void *data, struct hf_net_topic *t), void *data);
-/* What hf_local_ops promises. */
-/* NULL: the client has too many. */
-struct hf_net_subscription *hf_net_subscription_open(struct hf_net_conn *c, enum hf_subscription kind,
-                                                     struct hf_slice name);
-bool hf_net_subscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
-void hf_net_unsubscribe(struct hf_net *net, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
-void hf_net_subscriptions_visit(struct hf_client *client, enum hf_subscription kind,
-                                void (*cb)(void *arg, struct hf_slice name), void *arg);
-uint64_t hf_net_subscribers(struct hf_net *net, bool is_own, enum hf_subscription kind, struct hf_slice name);
-void hf_net_channels_visit(struct hf_net *net, bool is_own, enum hf_subscription kind,
-                           void (*cb)(void *arg, struct hf_slice name), void *arg);
-void hf_net_unsubscribe_all(struct hf_net_conn *c);
-/* Clients of the cluster that a message in this channel reaches, patterns included. */
-uint64_t hf_net_receivers(struct hf_net *net, struct hf_slice channel, bool is_shard);
-/* To the clients of this node. */
-void hf_net_deliver(struct hf_net *net, struct hf_slice channel, struct hf_slice message, bool is_shard);
-/* After a change of what is listened to, or of the events. Returns the index behind which nothing of that is missing.
- */
-uint64_t hf_net_want_feed(struct hf_net *net);
-
-/* census.c */
-void hf_net_census_open(struct hf_net *net);
-void hf_net_census_note(struct hf_net *net, struct hf_net_topic *t);
-void hf_net_census_told(void *net, uint64_t node, struct hf_slice bytes);
-void hf_net_census_tick(struct hf_net *net);
-
 /* leader.c */
 void hf_net_leader_open(struct hf_net *net);
 /* Tells clients of Sentinel if there is another leader. */
@@ -426,9 +290,6 @@ void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
 /* The client gets an error with this text: logs it if it is a refusal for size. */
 void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
 
-/* events.c */
-void hf_net_tell_events(struct hf_net *net, const struct hf_feed_record *r);
-
 /* taken.c */
 /* The answer of a request with req.taken is written. */
 void hf_net_taken_note(struct hf_net_request *request);
@@ -436,29 +297,6 @@ void hf_net_taken_note(struct hf_net_request *request);
 void hf_net_taken_look(struct hf_net_conn *c);
 /* Nothing more will be known. */
 void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived);
-
-/* watch.c */
-/* An answer to HF.WATCH has come, and is not on its way yet. NULL: it is an error, or becomes one. */
-struct hf_net_subscription *hf_net_watch_open(struct hf_net_request *request);
-/* Behind the answer: what happened since the index that it names. */
-void hf_net_watch_begin(struct hf_net *net, struct hf_net_subscription *s);
-/* From the feed; flush when there is nothing more of it. */
-void hf_net_watch_note(struct hf_net *net, const struct hf_feed_record *r);
-void hf_net_watch_flush(struct hf_net *net);
-void hf_net_watch_topic_opened(struct hf_net *net, const struct hf_net_topic *t);
-void hf_net_watch_topic_freed(struct hf_net *net, const struct hf_net_topic *t);
-/* Once a second: clients whose keys have not changed for long learn that they can go on from a later index. */
-void hf_net_watch_tick(struct hf_net *net);
-
-/* notify/backlog.c */
-/* Begin anew: it has everything behind this index. */
-void hf_net_backlog_restart(struct hf_net_backlog *h, uint64_t index);
-void hf_net_backlog_free(struct hf_net_backlog *h);
-void hf_net_backlog_add(struct hf_net_backlog *h, uint64_t index, struct hf_slice changes);
-void hf_net_backlog_visit(const struct hf_net_backlog *h, uint64_t after,
-                          void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
-/* An index with about half of it behind. */
-uint64_t hf_net_backlog_middle(const struct hf_net_backlog *h);
 
 /* slowlog.c */
 /* Its settings may have changed. */
@@ -516,19 +354,14 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
 /* Reports whether the first answer can be sent. */
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
-    return c->head != NULL && c->head->is_done && c->head->awaited_change <= c->net->reports.confirmed;
+    return c->head != NULL && c->head->is_done &&
+           (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->net->notify, c->head->awaited_change));
 }
 /* Encode what is the client's turn to get, as far as it takes it; is_all: as far as it is there. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
 /* Drop all requests; what is in flight stays with the lane, which is closed. */
 void hf_net_requests_drop(struct hf_net_conn *c);
 void hf_net_requests_free_spare(struct hf_net *net);
-
-/* Under which number this client writes, 0 = nobody asks whose changes they are. */
-static inline uint64_t hf_net_origin(const struct hf_net_conn *c)
-{
-    return c->tracker != NULL ? c->tracker->origin : 0;
-}
 
 /* login.c */
 void hf_net_login_open(struct hf_net *net);

@@ -72,7 +72,7 @@ void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, c
 
 static void deliver(struct hf_net *net, const char *channel, struct hf_buf *text)
 {
-    hf_net_deliver(net, hf_slice_str(channel), hf_buf_slice(text), false);
+    hf_notify_deliver(net->notify, hf_slice_str(channel), hf_buf_slice(text), false);
     text->len = 0;
 }
 

@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "base/util.h"
-#include "command/subscription.h"
 
 #include <inttypes.h>
 
@@ -56,17 +55,9 @@ void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text)
 /* Messages come through the log, except those of a Sentinel. */
 static bool misses_messages(const struct hf_net_conn *c)
 {
-    static const char *const channels[] = {"+switch-master", "+slave"};
-
-    for (const struct hf_net_subscription *s = c->subscriptions; s != NULL; s = s->next) {
-        struct hf_slice name = hf_net_topic_name(s->topic);
-
-        for (size_t i = 0; i < sizeof channels / sizeof channels[0]; i++)
-            if (s->topic->kind == HF_SUBSCRIPTION_PATTERN ? hf_glob_match(name, hf_slice_str(channels[i]), false)
-                                                          : hf_slice_eq(name, hf_slice_str(channels[i])))
-                return false;
-    }
-    return c->subscriptions != NULL && !c->client.is_sentinel;
+    return c->notify.n_subscriptions != 0 && !c->client.is_sentinel &&
+           !hf_notify_is_subscribed(&c->notify, hf_slice_str("+switch-master")) &&
+           !hf_notify_is_subscribed(&c->notify, hf_slice_str("+slave"));
 }
 
 static void look_at(struct hf_net_conn *c, uint64_t now_ms)

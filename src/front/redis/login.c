@@ -88,7 +88,7 @@ void hf_net_login_again(struct hf_net_conn *c)
 {
     hf_net_login_begin(c);
     c->has_asked = false;
-    if (!c->client.authenticated && (c->subscriptions != NULL || c->client.tracking.flags != 0))
+    if (!c->client.authenticated && (hf_client_listens(&c->client) || c->client.tracking.flags != 0))
         c->client.killed = true;
 }
 
@@ -344,14 +344,6 @@ bool hf_net_may_run(struct hf_net_conn *c, const struct hf_command *command, con
 
 /* ---- changes -------------------------------------------------------------------------------------- */
 
-static bool may_listen(const struct hf_net_conn *c)
-{
-    for (const struct hf_net_subscription *s = c->subscriptions; s != NULL; s = s->next)
-        if (!hf_acl_may_listen(c->user->acl, s->topic->kind, hf_net_topic_name(s->topic)))
-            return false;
-    return true;
-}
-
 void hf_net_login_look(struct hf_net *net)
 {
     net->have_rights_changed = false;
@@ -359,7 +351,7 @@ void hf_net_login_look(struct hf_net *net)
         if (c->user == NULL || c->user->changed <= c->rights_seen)
             continue;
         c->rights_seen = c->user->changed;
-        if (c->user->may_all || (c->user->acl != NULL && may_listen(c)))
+        if (c->user->may_all || (c->user->acl != NULL && hf_notify_may_listen(&c->notify, c->user->acl)))
             continue;
         HF_LOG_INFO("net", "client closed: its user was deleted, or may not listen to its channels any more",
                     "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);

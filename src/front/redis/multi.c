@@ -563,8 +563,8 @@ static struct hf_slice *put_carrier(struct hf_slice *w, struct hf_slice word)
 /* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the request. */
 static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
 {
-    struct hf_carrier all = {database_of(txn), hf_net_origin(c), hf_net_carried_user(c, c->net->exec),
-                             hf_net_tracking_wants_reads(c, c->net->exec)};
+    struct hf_carrier all = {database_of(txn), hf_notify_origin(&c->notify), hf_net_carried_user(c, c->net->exec),
+                             hf_notify_tracking_wants_reads(&c->notify, c->net->exec)};
     uint32_t n_numbers = 1 + txn->n_watched + txn->n_queued;
     size_t n_bytes = (size_t)n_numbers * NUMBER_BYTES;
     struct hf_net_request *request = hf_net_request_new(c, c->net->exec, (uint32_t)words_to_send(txn) + 2,
@@ -597,8 +597,10 @@ static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_n
         for (uint32_t k = 0; k < q->n_words; k++)
             *w++ = hf_read_slice(&in);
         HF_ASSERT(!in.failed);
-        if (c->tracker != NULL)
-            hf_net_tracking_note(c, request, q->command, &(struct hf_args){w - q->n_words, q->n_words});
+        if (c->notify.tracker != NULL)
+            request->in_flight_bytes +=
+                hf_notify_tracking_note(&c->notify, &request->reading, request->has_reads, q->command,
+                                        &(struct hf_args){w - q->n_words, q->n_words});
     }
     HF_ASSERT((size_t)(w - request->req.args.at) <= request->req.args.n);
     request->req.args.n = (uint32_t)(w - request->req.args.at);

@@ -144,32 +144,39 @@ static void local_forget_refused(void *data)
     hf_net_refused_clear(net_of(data));
 }
 
+static struct hf_notify_conn *notify_of(struct hf_client *client)
+{
+    return &HF_CONTAINER_OF(client, struct hf_net_conn, client)->notify;
+}
+
 static bool local_subscribe(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
 {
-    return hf_net_subscribe(net_of(data), client, kind, name);
+    (void)data;
+    return hf_notify_subscribe(notify_of(client), kind, name);
 }
 
 static void local_unsubscribe(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name)
 {
-    hf_net_unsubscribe(net_of(data), client, kind, name);
+    (void)data;
+    hf_notify_unsubscribe(notify_of(client), kind, name);
 }
 
 static void local_subscriptions(void *data, struct hf_client *client, enum hf_subscription kind,
                                 void (*cb)(void *arg, struct hf_slice name), void *arg)
 {
     (void)data;
-    hf_net_subscriptions_visit(client, kind, cb, arg);
+    hf_notify_subscriptions_visit(notify_of(client), kind, cb, arg);
 }
 
 static uint64_t local_subscribers(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name)
 {
-    return hf_net_subscribers(net_of(data), is_own, kind, name);
+    return hf_notify_subscribers(net_of(data)->notify, is_own, kind, name);
 }
 
 static void local_channels(void *data, bool is_own, enum hf_subscription kind,
                            void (*cb)(void *arg, struct hf_slice name), void *arg)
 {
-    hf_net_channels_visit(net_of(data), is_own, kind, cb, arg);
+    hf_notify_channels_visit(net_of(data)->notify, is_own, kind, cb, arg);
 }
 
 static bool local_unblock(void *data, uint64_t client_id, bool is_error)
@@ -184,14 +191,15 @@ static bool local_unblock(void *data, uint64_t client_id, bool is_error)
 static void local_track(void *data, struct hf_client *client, const struct hf_tracking *how,
                         const struct hf_args *prefixes)
 {
-    hf_net_track(net_of(data), client, how, prefixes);
+    (void)data;
+    hf_notify_track(notify_of(client), how, prefixes);
 }
 
 static void local_tracked_prefixes(void *data, struct hf_client *client, void (*cb)(void *arg, struct hf_slice prefix),
                                    void *arg)
 {
     (void)data;
-    hf_net_tracking_prefixes(client, cb, arg);
+    hf_notify_tracking_prefixes(notify_of(client), cb, arg);
 }
 
 static const struct hf_local_ops forwarding_ops = {
@@ -225,14 +233,49 @@ static const struct hf_local_ops forwarding_ops = {
 };
 
 /* By somebody whose connection another node has. */
-void hf_net_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
-                  struct hf_reply *out)
+static void on_asked(void *data, const struct hf_command *command, const struct hf_args *args, struct hf_slice user,
+                     struct hf_reply *out)
 {
     struct hf_net *net = data;
     struct hf_client client = {.protocol = 3, .user = user, .authenticated = true, .fd = -1};
     struct hf_local_ctx cx = {&client, &net->ops};
 
     command->local(&cx, args, out);
+}
+
+/* ---- notifications ------------------------------------------------------------------------------- */
+
+static void notify_push(struct hf_notify_conn *c, struct hf_slice flat)
+{
+    hf_net_request_push(HF_CONTAINER_OF(c, struct hf_net_conn, notify), flat);
+}
+
+static void notify_wake(struct hf_notify_conn *c)
+{
+    hf_net_conn_mark(HF_CONTAINER_OF(c, struct hf_net_conn, notify));
+}
+
+static bool notify_has_requests_in_flight(struct hf_notify_conn *c)
+{
+    return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->in_flight != 0;
+}
+
+static const struct hf_rights_user *notify_user(struct hf_notify_conn *c)
+{
+    return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->user;
+}
+
+static const struct hf_notify_events notify_events = {notify_push, notify_wake, notify_has_requests_in_flight,
+                                                      notify_user};
+
+void hf_net_want_events(struct hf_net *net, uint32_t classes)
+{
+    hf_notify_set_events(net->notify, classes);
+}
+
+uint32_t hf_net_event_classes(const char *letters)
+{
+    return hf_notify_event_classes(letters);
 }
 
 /* ---- shared by the connections ------------------------------------------------------------------- */
@@ -279,11 +322,9 @@ static void finish_close(struct hf_net *net)
     net->env->unpost(net->env, &net->task);
     net->env->timer_stop(net->env, &net->tick);
     net->env->timer_stop(net->env, &net->next_turn);
-    net->env->timer_stop(net->env, &net->census_timer);
     net->env->timer_stop(net->env, &net->leader.timer);
-    hf_net_reports_free(net);
-    hf_net_topics_free(net);
-    hf_net_tracking_free(net);
+    hf_dispatcher_set_local_handler(net->dispatcher, NULL, NULL);
+    hf_notify_free(net->notify);
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
     hf_net_refused_clear(net);
@@ -313,8 +354,7 @@ static void on_task(struct hf_task *task)
     /* Who has more to do afterwards is on the list again, for the next turn. */
     for (uint32_t n = net->n_dirty; n != 0 && net->dirty_first != NULL; n--)
         hf_net_conn_attend(net->dirty_first);
-    if (net->tracking.news.len != 0)
-        hf_net_tracking_tell(net);
+    hf_notify_tracking_flush(net->notify);
     if (net->have_rights_changed)
         hf_net_login_look(net);
     if (net->is_closing && net->n_streams == 0)
@@ -335,10 +375,7 @@ static void on_tick(struct hf_timer *timer)
     uint64_t commands = hf_counter_get(net->commands);
 
     hf_gauge_set(net->commands_per_second, (int64_t)(commands - net->commands_at_tick));
-    hf_net_census_tick(net);
-    hf_net_reports_tick(net);
-    hf_net_watch_tick(net);
-    hf_net_tracking_tick(net);
+    hf_notify_tick(net->notify);
     hf_net_leader_look(net);
     hf_net_leaderless_tick(net, now_ms);
     hf_net_hot_tick(net, commands - net->commands_at_tick, now_ms);
@@ -434,11 +471,16 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
         rc = env->listen(env, config->sentinel_address, &sentinel_listener_events, net, &net->sentinel_listener);
     if (rc != 0)
         goto close_listener;
+    net->notify = hf_notify_open(&(struct hf_notify_config){.env = env,
+                                                            .dispatcher = dispatcher,
+                                                            .ops = ops,
+                                                            .front = &notify_events,
+                                                            .stats = stats,
+                                                            .seed = config->seed,
+                                                            .backlog_bytes = config->history_bytes,
+                                                            .events = config->events});
+    hf_dispatcher_set_local_handler(dispatcher, on_asked, net);
     hf_net_leader_open(net);
-    hf_net_census_open(net);
-    hf_net_reports_open(net);
-    hf_net_topics_open(net);
-    hf_net_tracking_open(net);
     hf_net_login_open(net);
     env->timer_start(env, &net->tick, TICK_MS);
     *out = net;
@@ -492,6 +534,7 @@ void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
     HF_ASSERT(!net->is_closing);
     hf_net_stop_accepting(net);
     net->is_closing = true;
+    hf_notify_stop(net->notify);
     net->done = done;
     net->done_data = data;
     while (net->first != NULL)

@@ -38,7 +38,7 @@ static void free_request(struct hf_net *net, struct hf_net_request *request)
         hf_taken_return(request->req.taken);
     hf_reply_free(&request->req.reply);
     hf_net_txn_free(request->txn);
-    hf_net_reading_free(request->reading);
+    hf_notify_reading_free(request->reading);
     hf_free(request->input);
     if (request->bytes == HF_NET_REQUEST_BYTES && net->n_free_requests != HF_NET_FREE_REQUESTS_MAX) {
         request->next = net->free_requests;
@@ -56,7 +56,7 @@ static void release_orphan(struct hf_dispatch_req *req)
 
     hf_reply_free(&req->reply);
     hf_net_txn_free(request->txn);
-    hf_net_reading_free(request->reading);
+    hf_notify_reading_free(request->reading);
     hf_free(request->input);
     hf_free(request);
 }
@@ -136,7 +136,7 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
         if (request->req.taken != NULL && !c->is_over_limit)
             hf_net_taken_note(request);
         if (request->reading != NULL)
-            hf_net_tracking_remember(request);
+            hf_notify_tracking_remember(&c->notify, request->reading, &request->req);
         free_request(c->net, request);
     }
 }
@@ -182,43 +182,31 @@ static void note_duration(const struct hf_net_request *request)
     hf_net_slowlog_note(request->conn, &words, request->req.duration_us);
     if (request->req.command->flags & HF_CMD_OPERATE) { /* it may have been CONFIG SET */
         hf_net_slowlog_look(request->conn->net);
-        hf_net_tracking_look(request->conn->net);
+        hf_notify_tracking_configure(request->conn->net->notify);
     }
-}
-
-/* Below HF_LEVEL_SUBSCRIBERS the state has no counts, and the client's node uses its census. */
-static void count_receivers(struct hf_net_request *request)
-{
-    struct hf_reply *reply = &request->req.reply;
-    struct hf_args words = hf_net_request_words(request);
-
-    if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) != HF_REPLY_INT || hf_net_reports_are_on(request->conn->net))
-        return;
-    reply->buf.len = 0;
-    hf_reply_int(reply,
-                 (int64_t)hf_net_receivers(request->conn->net, words.at[1], hf_slice_is(words.at[0], "spublish")));
 }
 
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
     struct hf_net_conn *c = request->conn;
-    struct hf_net_subscription *watch = NULL;
+    struct hf_args words = hf_net_request_words(request);
+    struct hf_notify_subscription *watch = NULL;
 
     HF_ASSERT(!request->is_done);
     HF_ASSERT(req->reply.buf.len != 0);
     request->is_done = true;
-    if (c->tracker != NULL)
-        hf_net_tracking_answered(request);
+    if (c->notify.tracker != NULL)
+        hf_notify_tracking_answered(&c->notify, &request->reading, request->has_reads, req);
     note_duration(request);
     if (request->is_own)
         hf_net_login_answered(request);
     if (hf_audit_wanted != 0)
         hf_net_audit_request(request, hf_buf_slice(&req->reply.buf));
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
-        count_receivers(request);
+        hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
-        watch = hf_net_watch_open(request);
+        watch = hf_notify_watch_open(&c->notify, &words, &req->reply);
     /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
     if (req->reply.buf.len >= c->answer_bytes)
         c->answer_bytes = req->reply.buf.len;
@@ -235,7 +223,7 @@ static void on_answer(struct hf_dispatch_req *req)
     hold(c, held_bytes_of(request));
     hf_net_requests_encode(c, false);
     if (watch)
-        hf_net_watch_begin(c->net, watch);
+        hf_notify_watch_begin(watch);
     check_limit(c);
     hf_net_conn_mark(c);
 }
@@ -285,9 +273,9 @@ static const struct hf_command *carrier_of(struct hf_net_conn *c, const struct h
     if ((command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE | HF_CMD_NO_MULTI)) != 0)
         return NULL;
     *carrier = (struct hf_carrier){.database = c->client.database,
-                                   .origin = is_read ? 0 : hf_net_origin(c),
+                                   .origin = is_read ? 0 : hf_notify_origin(&c->notify),
                                    .user = hf_net_carried_user(c, command),
-                                   .wants_reads = hf_net_tracking_wants_reads(c, command)};
+                                   .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command)};
     if (carrier->database == 0 && carrier->origin == 0 && carrier->user.len == 0 && !carrier->wants_reads)
         return NULL;
     return is_read ? c->net->in_read : c->net->in;
@@ -361,7 +349,7 @@ void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request
     c->in_flight_bytes += request->in_flight_bytes;
     if (!request->is_own)
         hf_net_leaderless_note(c, &request->req);
-    hf_net_reports_flush(c->net);
+    hf_notify_reports_flush(c->net->notify);
     hf_lane_submit(hf_net_conn_lane(c), &request->req);
 }
 
@@ -373,7 +361,7 @@ void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, int pr
         struct hf_net_request *request = new_request(c->net, 0);
 
         request->protocol = protocol;
-        request->awaited_change = c->awaited.change;
+        request->awaited_change = c->notify.awaited.change;
         request->is_done = true;
         request->req.reply.buf = reply->buf;
         memset(&reply->buf, 0, sizeof reply->buf);

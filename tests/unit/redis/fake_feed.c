@@ -3,17 +3,32 @@
 #include "fake_dispatcher.h"
 
 #include "command/args.h"
+#include "command/events.h"
 #include "command/feed.h"
 
 #include <check.h>
 
-void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener)
+void hf_dispatcher_add_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener)
 {
     d->fake.feed = *listener;
 }
 
-uint64_t hf_dispatcher_want_feed(struct hf_dispatcher *d, unsigned wants)
+void hf_dispatcher_remove_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener)
 {
+    (void)listener;
+    d->fake.feed = (struct hf_feed_listener){0};
+}
+
+void hf_dispatcher_set_local_handler(struct hf_dispatcher *d, hf_local_handler *handler, void *data)
+{
+    (void)d;
+    (void)handler;
+    (void)data;
+}
+
+uint64_t hf_dispatcher_set_wants(struct hf_dispatcher *d, struct hf_feed_listener *listener, unsigned wants)
+{
+    (void)listener;
     (void)wants;
     return d->fake.fed;
 }
@@ -124,4 +139,13 @@ const char *hf_type_name(enum hf_type type)
 const struct hf_command *hf_command_local(const struct hf_command *row)
 {
     ck_abort_msg("%s", row->name);
+}
+
+/* No test here turns keyspace events on. */
+void hf_key_events(const struct hf_feed_record *r, void (*cb)(void *data, enum hf_event_class class, const char *name),
+                   void *data)
+{
+    (void)cb;
+    (void)data;
+    ck_abort_msg("op %u", r->op);
 }

@@ -3,6 +3,7 @@
 #include "test_tracking.h"
 
 #include "fake.h"
+#include "notify/internal.h"
 #include "redis/internal.h"
 
 #include <stdio.h>
@@ -191,18 +192,18 @@ START_TEST(test_clients_of_a_node_that_is_behind_keep_nothing_for_long)
     fake_open(f);
     c = connect(f, "TRACK o\r\n");
     get(f, c, 'a', 5);
-    pass(f, 3 * HF_NET_TRACKING_BEHIND_MS);
+    pass(f, 3 * HF_NOTIFY_TRACKING_BEHIND_MS);
     fake_expect(c, "");
-    fake_advance(f, HF_NET_TRACKING_BEHIND_MS - 1000); /* nobody answers */
+    fake_advance(f, HF_NOTIFY_TRACKING_BEHIND_MS - 1000); /* nobody answers */
     fake_expect(c, "");
     fake_advance(f, 2000);
     fake_expect(c, ALL_OUTDATED);
     fake_advance(f, 4000);
     fake_expect(c, ALL_OUTDATED);
-    pass(f, 3 * HF_NET_TRACKING_BEHIND_MS);
+    pass(f, 3 * HF_NOTIFY_TRACKING_BEHIND_MS);
     fake_expect(c, "");
     f->applied = 4; /* it is answered, and does not get there */
-    pass(f, HF_NET_TRACKING_BEHIND_MS + 1000);
+    pass(f, HF_NOTIFY_TRACKING_BEHIND_MS + 1000);
     fake_expect(c, ALL_OUTDATED);
     f->now_ms += 10000; /* the process was stopped, and hears the client before its timers */
     fake_send(c, "PING\r\n");
@@ -280,7 +281,7 @@ START_TEST(test_a_client_need_not_hear_of_its_own_changes)
     c = connect(f, "TRACK l\r\n");
     broadcast = connect(f, "TRACK bl 0 a\r\n");
     get(f, c, 'a', 5);
-    f->origin = f->net->first->tracker->origin;
+    f->origin = f->net->first->notify.tracker->origin;
     fake_send(c, "set a b\r\nMULTI\r\nset a b\r\nEXEC\r\n");
     snprintf(words, sizeof words, "_in 0/%llu set a b", (unsigned long long)f->origin);
     fake_expect_words(f, 0, words);
@@ -293,7 +294,7 @@ START_TEST(test_a_client_need_not_hear_of_its_own_changes)
     fake_expect(c, "");
     fake_expect(broadcast, OUTDATED("1\r\na"));
     /* It still holds the key, and hears of what others do. */
-    f->origin = f->net->last->tracker->origin;
+    f->origin = f->net->last->notify.tracker->origin;
     feed(f, 7, "a");
     fake_expect(c, OUTDATED("1\r\na"));
     fake_expect(broadcast, "");
@@ -365,7 +366,7 @@ START_TEST(test_the_table_is_bounded)
     get(f, c, 'b', 5);
     fake_expect(c, "");
     get(f, c, 'c', 5);
-    ck_assert_uint_eq(f->net->tracking.keys.n_keys, 2);
+    ck_assert_uint_eq(f->net->notify->tracking.keys.n_keys, 2);
     ck_assert_uint_eq(c->received.len, strlen(OUTDATED("1\r\na")));
     c->received.len = 0;
     fake_free(f);
@@ -378,12 +379,12 @@ START_TEST(test_what_is_too_much_to_be_told_is_everything)
     struct fake_client *c, *broadcast;
     struct hf_buf keys = {0};
 
-    f->config.limits.args_max = 2 * HF_NET_TRACKED_TOGETHER;
+    f->config.limits.args_max = 2 * HF_NOTIFY_TRACKED_TOGETHER;
     fake_open(f);
     c = connect(f, "TRACK o\r\n");
     broadcast = connect(f, "TRACK b 0 x\r\n");
     get(f, c, 'a', 5);
-    for (unsigned i = 0; i < HF_NET_TRACKED_TOGETHER; i++)
+    for (unsigned i = 0; i < HF_NOTIFY_TRACKED_TOGETHER; i++)
         hf_buf_printf(&keys, "k ");
     hf_buf_printf(&keys, "a%c", 0);
     feed(f, 6, (const char *)keys.data);
@@ -392,8 +393,8 @@ START_TEST(test_what_is_too_much_to_be_told_is_everything)
     get(f, c, 'a', 5);
     fake_expect(c, OUTDATED("1\r\na"));
     keys.len = 0;
-    hf_buf_printf(&keys, "*%u\r\n$4\r\nMGET\r\n", HF_NET_TRACKED_TOGETHER + 2);
-    for (unsigned i = 0; i <= HF_NET_TRACKED_TOGETHER; i++)
+    hf_buf_printf(&keys, "*%u\r\n$4\r\nMGET\r\n", HF_NOTIFY_TRACKED_TOGETHER + 2);
+    for (unsigned i = 0; i <= HF_NOTIFY_TRACKED_TOGETHER; i++)
         hf_buf_printf(&keys, "$1\r\nk\r\n");
     fake_send_bytes(c, keys.data, keys.len);
     fake_turn(f);
@@ -405,6 +406,30 @@ START_TEST(test_what_is_too_much_to_be_told_is_everything)
 }
 END_TEST
 
+START_TEST(test_a_sparse_table_is_rebuilt)
+{
+    enum { KEYS = 5000, KEPT = 3 };
+    struct hf_client client = {.tracking.flags = HF_TRACKING_ON};
+    struct hf_notify_conn conn = {.client = &client};
+    struct hf_notify_tracker tracker = {.conn = &conn, .n_users = 1};
+    struct hf_notify_tracked t = {0};
+
+    for (uint32_t i = 0; i < KEYS; i++)
+        hf_notify_tracked_add(&t, hf_slice(&i, sizeof i), &tracker, 1);
+    hf_notify_tracked_forget(&t);
+    for (uint32_t i = 0; i < KEPT; i++)
+        hf_notify_tracked_add(&t, hf_slice(&i, sizeof i), &tracker, 2);
+    hf_notify_tracked_sweep(&t, 3 * KEYS);
+    ck_assert_uint_eq(t.table.n, KEPT);
+    hf_notify_tracked_sweep(&t, 1);
+    ck_assert_uint_eq(t.table.n_buckets, KEPT);
+    for (uint32_t i = 0; i < KEPT; i++)
+        ck_assert_ptr_nonnull(hf_notify_tracked_find(&t, hf_slice(&i, sizeof i)));
+    hf_notify_tracked_free(&t);
+    ck_assert_uint_eq(tracker.n_users, 1);
+}
+END_TEST
+
 /* More keys and clients than fit into the first places of the table; then half of the clients go. */
 START_TEST(test_many_clients_hold_many_keys)
 {
@@ -412,10 +437,10 @@ START_TEST(test_many_clients_hold_many_keys)
     struct fake *f = fake_new();
     struct fake_client *c[CLIENTS];
     struct hf_buf keys = {0};
-    const struct hf_net_tracked *table;
+    const struct hf_notify_tracked *table;
 
     fake_open(f);
-    table = &f->net->tracking.keys;
+    table = &f->net->notify->tracking.keys;
     for (int i = 0; i < CLIENTS; i++) {
         c[i] = connect(f, "TRACK o\r\n");
         get(f, c[i], 'a', 5);
@@ -465,6 +490,7 @@ void test_tracking_add(TCase *t)
     tcase_add_test(t, test_another_client_is_told);
     tcase_add_test(t, test_a_client_that_could_not_be_told_hears_of_it);
     tcase_add_test(t, test_the_table_is_bounded);
+    tcase_add_test(t, test_a_sparse_table_is_rebuilt);
     tcase_add_test(t, test_what_is_too_much_to_be_told_is_everything);
     tcase_add_test(t, test_many_clients_hold_many_keys);
 }

@@ -1,0 +1,209 @@
+/* internal.h: the structures shared by the files of this folder.
+ *
+ * notify.c     start and stop, connections, and the feed listener
+ * subscribe.c  topics, subscriptions, and the delivery of messages
+ * report.c     replicates this node's subscriber counts
+ * census.c     estimates the subscriber counts of other nodes, for when the state has none
+ * events.c     keyspace events
+ * watch.c      HF.WATCH
+ * backlog.c    recent key changes, from which a watch can resume
+ * tracking.h   CLIENT TRACKING and its files */
+#ifndef HF_NOTIFY_INTERNAL_H
+#define HF_NOTIFY_INTERNAL_H
+
+#include "base/table.h"
+#include "command/feed.h"
+#include "notify/notify.h"
+#include "notify/tracking.h"
+
+/* Other nodes in the census; more than a cluster can have members. */
+#define HF_NOTIFY_NODES_MAX 20u
+
+/* One connection's subscription to one topic. */
+struct hf_notify_subscription {
+    struct hf_notify_conn *conn;
+    struct hf_notify_topic *topic;
+    struct hf_notify_subscription *older, *newer;   /* of the topic */
+    struct hf_notify_subscription *next, *previous; /* of the connection */
+    uint64_t after;                                 /* HF.WATCH: changes up to this index have been sent */
+};
+
+/* An HF.WATCH message under construction: the changes that one log entry made to one topic. */
+struct hf_notify_message {
+    struct hf_reply push;
+    size_t mark;
+    uint32_t n;
+};
+
+/* A channel, pattern, shard channel, watched key or watched prefix with subscribers on this node or another. */
+struct hf_notify_topic {
+    struct hf_table_link link;
+    struct hf_notify_topic *next_pattern, *previous_pattern;
+    struct hf_notify_topic *next_unsent;
+    struct hf_notify_topic *next_changed;
+    struct hf_notify_message *message; /* NULL unless it is on the list watch.changed */
+    struct hf_notify_subscription *first, *last;
+    struct hf_notify_reported {
+        struct hf_notify_topic *next, *previous; /* in the queue of report.c */
+        uint64_t change;                         /* the change that queued it; 0 = not queued */
+        bool is_in_state;                        /* the last reported count was not 0 */
+    } reported;
+    enum hf_subscription kind;
+    uint32_t n;                              /* subscribers on this node */
+    uint32_t n_counted;                      /* excluding those of the Sentinel port, which get only its events */
+    uint32_t elsewhere[HF_NOTIFY_NODES_MAX]; /* subscribers on other nodes, indexed like hf_notify.nodes */
+    bool is_unsent;                          /* the census has not sent n_counted to the other nodes yet */
+    uint32_t len;
+    uint8_t name[];
+};
+
+static inline struct hf_slice hf_notify_topic_name(const struct hf_notify_topic *t)
+{
+    return hf_slice(t->name, t->len);
+}
+
+struct hf_notify_node {
+    uint64_t id;    /* 0 = unused */
+    bool lacks_all; /* it needs all counts, not only the changes */
+};
+
+struct hf_notify_backlog {
+    struct hf_notify_block *first, *last;
+    size_t bytes, bytes_max;
+    uint64_t after;   /* contains all changes after this index */
+    bool has_dropped; /* changes were discarded since the last tick */
+};
+
+/* A node's reporting session, as recorded in the state. */
+struct hf_notify_reporter {
+    uint64_t node, session, number;
+    uint32_t n_absent; /* consecutive ticks at which this node led and did not hear from that one */
+};
+
+struct hf_notify_reports {
+    bool is_on; /* the cluster has HF_LEVEL_SUBSCRIBERS */
+    struct hf_prng prng;
+    struct hf_lane *lane;
+    struct hf_task task;
+    struct hf_timer timer;
+    bool has_news;             /* subscriptions have changed in this loop turn */
+    bool is_busy;              /* a request is in flight */
+    uint64_t waiting_since_ms; /* start of the first request since the last successful one; 0 = none */
+
+    uint64_t session, number;             /* of this node's last report; number 0 = no session */
+    struct hf_buf report;                 /* that report, until it is known to be applied */
+    uint64_t report_change;               /* it covers all changes up to this one */
+    struct hf_notify_topic *first, *last; /* queue of topics whose counts have yet to be reported */
+    uint64_t change, confirmed;           /* subscription changes are numbered: the latest, and the latest released */
+    struct hf_notify_conn *waiting;       /* connections with held replies */
+
+    struct hf_notify_reporter *reporters;
+    uint32_t n_reporters;
+    bool are_reporters_known;
+};
+
+struct hf_notify {
+    struct hf_notify_config config;
+    struct hf_feed_listener listener;
+    struct hf_notify_conn *first, *last; /* in the order of attachment */
+    bool is_ready;                       /* the node has applied the entries that its log had at the start */
+    bool is_closing;
+    struct {
+        struct hf_table table;
+        struct hf_notify_topic *patterns, *unsent;
+        uint64_t n_here;                                /* subscriptions on this node */
+        struct hf_gauge *gauges[HF_SUBSCRIPTION_KINDS]; /* topics with subscribers on this node; NULL = not counted */
+    } topics;
+    struct hf_notify_backlog backlog;
+    struct {
+        struct hf_notify_length {
+            uint32_t len, n_topics;
+        } * lengths; /* distinct name lengths of the prefix topics, including the database byte */
+        uint32_t n_lengths;
+        uint32_t n_topics;
+        uint64_t index;                  /* the log entry whose changes are being collected */
+        struct hf_buf changes;           /* those changes, in the format of backlog.c */
+        size_t last_change;              /* offset of the last one */
+        struct hf_notify_topic *changed; /* the topics that they affect */
+    } watch;
+    struct hf_notify_tracking tracking;
+    struct hf_notify_reports reports;
+    struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
+    struct hf_timer census_timer;
+};
+
+static inline void hf_notify_push(struct hf_notify_conn *c, struct hf_slice flat)
+{
+    c->nt->config.front->push(c, flat);
+}
+
+static inline const struct hf_node_status *hf_notify_status(const struct hf_notify *nt)
+{
+    return nt->config.ops->status(nt->config.ops->data);
+}
+
+/* notify.c */
+/* Requests the feed records that the current subscriptions, trackers and settings need. Returns the log index after
+ * which the feed contains all of them. */
+uint64_t hf_notify_want_feed(struct hf_notify *nt);
+
+/* subscribe.c */
+void hf_notify_topics_open(struct hf_notify *nt);
+void hf_notify_topics_free(struct hf_notify *nt);
+struct hf_notify_topic *hf_notify_topic_find(struct hf_notify *nt, enum hf_subscription kind, struct hf_slice name);
+/* Finds or creates the topic. */
+struct hf_notify_topic *hf_notify_topic_open(struct hf_notify *nt, enum hf_subscription kind, struct hf_slice name);
+/* Frees the topic if it has no subscribers and no count that remains to be sent. */
+void hf_notify_topic_release(struct hf_notify *nt, struct hf_notify_topic *t);
+/* Appends u8 kind, u32 number of this node's subscribers, bytes name. */
+void hf_notify_topic_put(struct hf_buf *to, const struct hf_notify_topic *t);
+/* cb may release the topic. */
+void hf_notify_topics_visit(struct hf_notify *nt, void (*cb)(void *data, struct hf_notify_topic *t), void *data);
+/* Returns NULL if the connection has too many subscriptions. */
+struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn *c, enum hf_subscription kind,
+                                                           struct hf_slice name);
+void hf_notify_unsubscribe_all(struct hf_notify_conn *c);
+
+/* report.c */
+void hf_notify_reports_open(struct hf_notify *nt);
+void hf_notify_reports_free(struct hf_notify *nt);
+/* This connection has changed the number of the topic's subscribers. */
+void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t);
+/* Removes the connection from the list of those with held replies. */
+void hf_notify_reports_leave(struct hf_notify_conn *c);
+/* The sessions in the state may have changed. */
+void hf_notify_reports_refresh(struct hf_notify *nt);
+void hf_notify_reports_tick(struct hf_notify *nt);
+/* Reports whether the state has the subscriber counts. */
+bool hf_notify_reports_are_on(struct hf_notify *nt);
+
+/* census.c */
+void hf_notify_census_open(struct hf_notify *nt);
+/* The number of the topic's subscribers on this node has changed. */
+void hf_notify_census_note(struct hf_notify *nt, struct hf_notify_topic *t);
+void hf_notify_census_receive(void *data, uint64_t id, struct hf_slice bytes);
+void hf_notify_census_tick(struct hf_notify *nt);
+
+/* events.c */
+void hf_notify_publish_events(struct hf_notify *nt, const struct hf_feed_record *r);
+
+/* watch.c */
+/* Collects a key change from the feed. Flush after the last record of a batch. */
+void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r);
+void hf_notify_watch_flush(struct hf_notify *nt);
+void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_topic *t);
+void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t);
+/* Sends an empty message to watches whose keys have not changed for long, so that they can resume at a later index. */
+void hf_notify_watch_tick(struct hf_notify *nt);
+
+/* backlog.c */
+/* Empties the backlog, which is then complete after this index. */
+void hf_notify_backlog_restart(struct hf_notify_backlog *h, uint64_t index);
+void hf_notify_backlog_free(struct hf_notify_backlog *h);
+void hf_notify_backlog_add(struct hf_notify_backlog *h, uint64_t index, struct hf_slice changes);
+void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
+                             void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
+/* Returns an index that divides the backlog roughly in half. */
+uint64_t hf_notify_backlog_middle(const struct hf_notify_backlog *h);
+
+#endif

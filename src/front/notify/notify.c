@@ -1,0 +1,155 @@
+/* notify.c: starts and stops notifications, keeps the list of connections, and distributes the records of the feed. */
+#include "notify/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+/* Subscribers may have missed messages, and closing the connection is the only way to report that. */
+static void close_listeners(struct hf_notify *nt)
+{
+    uint64_t n = 0;
+
+    for (struct hf_notify_conn *c = nt->first; c; c = c->next) {
+        if (c->n_subscriptions == 0 || c->client->is_sentinel)
+            continue;
+        c->client->killed = true;
+        nt->config.front->wake(c);
+        n++;
+    }
+    if (n != 0)
+        HF_LOG_WARN("net", "clients closed that may have missed messages: this node has taken over a copy of the state",
+                    "clients=%" PRIu64, n);
+}
+
+/* The messages of entries that a node replays after a start have been delivered before. */
+static bool is_ready(struct hf_notify *nt)
+{
+    nt->is_ready = nt->is_ready || hf_notify_status(nt)->is_serving;
+    return nt->is_ready;
+}
+
+static void on_feed(void *data, struct hf_slice records)
+{
+    struct hf_notify *nt = data;
+    bool is_heard = nt->topics.n_here != 0 && is_ready(nt);
+    struct hf_reader in = hf_reader(records);
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    while (!nt->is_closing && hf_feed_next(&in, &index, &r)) {
+        if (nt->tracking.n_clients != 0 && (r.kind == HF_FEED_KEY || r.kind == HF_FEED_GAP))
+            hf_notify_tracking_change(nt, &r);
+        switch (r.kind) {
+        case HF_FEED_MESSAGE:
+            if (is_heard)
+                hf_notify_deliver(nt, r.channel, r.message, r.is_shard);
+            break;
+        case HF_FEED_KEY:
+            if (is_heard && nt->config.events != 0)
+                hf_notify_publish_events(nt, &r);
+            if (nt->backlog.bytes_max != 0)
+                hf_notify_watch_note(nt, &r);
+            break;
+        case HF_FEED_GAP:
+            hf_notify_backlog_restart(&nt->backlog, r.index);
+            close_listeners(nt);
+            hf_notify_reports_refresh(nt);
+            break;
+        case HF_FEED_REPORTERS:
+            hf_notify_reports_refresh(nt);
+            break;
+        case HF_FEED_ENTRY:
+            break;
+        }
+    }
+    hf_notify_watch_flush(nt);
+    if (nt->tracking.n_clients != 0)
+        hf_notify_tracking_end_feed(nt, index);
+}
+
+uint64_t hf_notify_want_feed(struct hf_notify *nt)
+{
+    bool is_heard = nt->topics.n_here != 0, wants_events = is_heard && nt->config.events != 0;
+    bool wants_keys = nt->backlog.bytes_max != 0 || wants_events || nt->tracking.n_clients != 0;
+    unsigned wants = (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
+
+    if (is_heard || nt->tracking.n_clients != 0)
+        wants |= HF_FEED_SOON;
+    return hf_dispatcher_set_wants(nt->config.dispatcher, &nt->listener, wants);
+}
+
+void hf_notify_set_events(struct hf_notify *nt, uint32_t classes)
+{
+    nt->config.events = classes;
+    (void)hf_notify_want_feed(nt);
+}
+
+struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
+{
+    struct hf_notify *nt = hf_calloc(1, sizeof *nt);
+
+    nt->config = *config;
+    hf_notify_census_open(nt);
+    hf_notify_reports_open(nt);
+    hf_notify_topics_open(nt);
+    hf_notify_tracking_open(nt);
+    nt->listener = (struct hf_feed_listener){.data = nt, .on_feed = on_feed, .on_told = hf_notify_census_receive};
+    hf_dispatcher_add_listener(config->dispatcher, &nt->listener);
+    nt->backlog.bytes_max = config->backlog_bytes;
+    if (config->backlog_bytes != 0)
+        hf_notify_backlog_restart(&nt->backlog, hf_notify_want_feed(nt));
+    return nt;
+}
+
+void hf_notify_stop(struct hf_notify *nt)
+{
+    nt->is_closing = true;
+}
+
+void hf_notify_free(struct hf_notify *nt)
+{
+    hf_dispatcher_remove_listener(nt->config.dispatcher, &nt->listener);
+    nt->config.env->timer_stop(nt->config.env, &nt->census_timer);
+    hf_notify_reports_free(nt);
+    hf_notify_topics_free(nt);
+    hf_notify_tracking_free(nt);
+    hf_notify_backlog_free(&nt->backlog);
+    hf_buf_free(&nt->watch.changes);
+    hf_free(nt->watch.lengths);
+    hf_free(nt);
+}
+
+void hf_notify_tick(struct hf_notify *nt)
+{
+    hf_notify_census_tick(nt);
+    hf_notify_reports_tick(nt);
+    hf_notify_watch_tick(nt);
+    hf_notify_tracking_tick(nt);
+}
+
+void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_client *client)
+{
+    c->nt = nt;
+    c->client = client;
+    c->prev = nt->last;
+    *(nt->last ? &nt->last->next : &nt->first) = c;
+    nt->last = c;
+}
+
+void hf_notify_reset(struct hf_notify_conn *c)
+{
+    hf_notify_unsubscribe_all(c);
+    hf_notify_tracking_stop(c);
+}
+
+void hf_notify_detach(struct hf_notify_conn *c)
+{
+    c->is_closing = true;
+    hf_notify_reset(c);
+    hf_notify_reports_leave(c);
+    hf_notify_tracking_leave(c);
+    *(c->prev ? &c->prev->next : &c->nt->first) = c->next;
+    *(c->next ? &c->next->prev : &c->nt->last) = c->prev;
+}

@@ -1,0 +1,167 @@
+/* tracking.h: CLIENT TRACKING, which invalidates the values that clients cache. Private to the folder.
+ *
+ * tracking.c      decides which client gets which invalidation, and when
+ * tracking_own.c  defers the invalidations that a client causes itself
+ * tracked.c       the table of keys that clients may have cached
+ * broadcast.c     BCAST mode: invalidations by key prefix, regardless of what the client has read */
+#ifndef HF_NOTIFY_TRACKING_H
+#define HF_NOTIFY_TRACKING_H
+
+#include "base/table.h"
+#include "base/util.h"
+#include "command/feed.h"
+#include "notify/notify.h"
+
+/* Memory limit of the key table, regardless of tracking-table-max-keys; one key may exceed it. */
+#define HF_NOTIFY_TRACKED_BYTES_MAX (256u << 20)
+/* A longer key is not tracked: it is invalidated as soon as it is read. */
+#define HF_NOTIFY_TRACKED_KEY_BYTES_MAX (64u << 10)
+/* With more keys in one reply, or more changes in one batch of the feed, the whole cache is invalidated instead. */
+#define HF_NOTIFY_TRACKED_TOGETHER 65536u
+/* Keys that a tick examines for departed clients, and keys that it may evict. */
+#define HF_NOTIFY_TRACKED_SWEPT 10000u
+/* Once a second a node asks for the leader's log position. If it has not applied the position of this long ago, it
+ * invalidates all caches, and repeats that at the same interval. */
+#define HF_NOTIFY_TRACKING_BEHIND_MS 3500u
+/* If the last such check is this old, the node may have been suspended, and checks again before it reads a command. */
+#define HF_NOTIFY_TRACKING_LOOK_MS 1500u
+/* An invalidation that has waited this long for the reply to the client's own write is sent at the next tick. */
+#define HF_NOTIFY_DEFERRED_MS 500u
+
+/* A client that has had tracking on, or has been the target of a redirection. Reference counted. */
+struct hf_notify_tracker {
+    struct hf_table_link link;          /* in by_origin */
+    struct hf_notify_conn *conn;        /* NULL once the connection has closed */
+    uint32_t n_users;                   /* references: the connection, keys, queued invalidations, other trackers */
+    uint32_t n_redirected;              /* trackers that redirect to this one */
+    struct hf_notify_tracker *redirect; /* receives its invalidations; NULL = it receives them itself */
+    struct hf_notify_prefix **prefixes; /* BCAST; sorted by name */
+    uint32_t n_prefixes;
+    bool knows_broken; /* it has received tracking-redir-broken since its last read */
+    bool has_missed;   /* an invalidation could not be sent, so the next one must cover all keys */
+    uint64_t origin;   /* identifies its writes in the log; 0 while tracking is off, and below feature level 4 */
+    uint64_t written_index, answered_index; /* of its latest change in the feed, and of its latest reply */
+    struct hf_buf deferred;                 /* pushes, each as hf_buf_put_slice writes it */
+    uint64_t deferred_ms;                   /* when the first of them was added */
+};
+
+/* ---- tracking_own.c -------------------------------------------------------------------------------- */
+
+/* Assigns an origin to the tracker, and removes it. */
+void hf_notify_own_open(struct hf_notify_tracker *t);
+void hf_notify_own_close(struct hf_notify_tracker *t);
+/* Must be called before any invalidation for this feed record. */
+void hf_notify_own_change(struct hf_notify *nt, const struct hf_feed_record *r);
+/* Like hf_notify_push, but deferred while the client awaits the reply to a write that the feed has already delivered.
+ */
+void hf_notify_own_push(struct hf_notify_tracker *t, struct hf_slice flat);
+/* Sends the deferred pushes if that reply has arrived or the oldest of them has waited age_ms. */
+void hf_notify_own_release(struct hf_notify_tracker *t, uint64_t age_ms);
+
+/* ---- tracked.c ------------------------------------------------------------------------------------- */
+
+/* A client that may have cached a key. */
+struct hf_notify_holder {
+    struct hf_notify_tracker *tracker; /* NULL = unused */
+    uint64_t after;                    /* the cached value reflects at least this log index */
+};
+
+struct hf_notify_tracked_key {
+    struct hf_table_link link;
+    uint32_t era, len;
+    uint32_t n, n_places; /* number of holders, and capacity of their array (a power of 2) */
+    struct hf_notify_holder *holders, first;
+    uint8_t name[];
+};
+
+struct hf_notify_tracked {
+    struct hf_table table;      /* keys of all eras */
+    uint64_t seed;              /* of the hash, because clients choose the keys */
+    uint32_t era;               /* keys of earlier eras count as deleted */
+    uint64_t n_keys, n_holders; /* of the current era */
+    size_t bytes;               /* of all keys and their holders */
+    size_t hand;                /* the bucket at which sweeping and eviction continue */
+};
+
+static inline struct hf_slice hf_notify_tracked_name(const struct hf_notify_tracked_key *k)
+{
+    return hf_slice(k->name, k->len);
+}
+uint64_t hf_notify_tracked_hash(const struct hf_notify_tracked *t, struct hf_slice key);
+/* Returns NULL if no client holds the key. */
+struct hf_notify_tracked_key *hf_notify_tracked_find(struct hf_notify_tracked *t, struct hf_slice key);
+void hf_notify_tracked_add(struct hf_notify_tracked *t, struct hf_slice key, struct hf_notify_tracker *tracker,
+                           uint64_t after);
+/* Must be called after clearing the tracker of some holders. Frees the key if no holder is left. */
+void hf_notify_tracked_shrink(struct hf_notify_tracked *t, struct hf_notify_tracked_key *k);
+/* Returns a key to evict, possibly of an earlier era. The table must not be empty. */
+struct hf_notify_tracked_key *hf_notify_tracked_any(struct hf_notify_tracked *t);
+/* Deletes all keys in constant time by starting a new era. */
+void hf_notify_tracked_forget(struct hf_notify_tracked *t);
+/* Examines about n_max keys, and frees those of earlier eras and the holders that no longer track. */
+void hf_notify_tracked_sweep(struct hf_notify_tracked *t, uint32_t n_max);
+void hf_notify_tracked_free(struct hf_notify_tracked *t);
+
+/* ---- broadcast.c ----------------------------------------------------------------------------------- */
+
+struct hf_notify_broadcast {
+    struct hf_notify_prefix **at; /* sorted by name */
+    uint32_t n, cap;
+    struct hf_notify_prefix *changed;
+};
+void hf_notify_broadcast_join(struct hf_notify_broadcast *b, struct hf_notify_tracker *t, struct hf_slice prefix);
+void hf_notify_broadcast_leave(struct hf_notify_broadcast *b, struct hf_notify_tracker *t);
+bool hf_notify_broadcast_reaches(const struct hf_notify_tracker *t, struct hf_slice key);
+struct hf_slice hf_notify_prefix_name(const struct hf_notify_prefix *p);
+void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key, uint64_t origin);
+/* Calls cb for each client of each prefix with changes; `keys` is a flat array. */
+void hf_notify_broadcast_send(struct hf_notify_broadcast *b,
+                              void (*cb)(struct hf_notify_tracker *t, struct hf_slice keys));
+
+/* ---- tracking.c ------------------------------------------------------------------------------------ */
+
+/* The latest change of the keys that share a hash bucket. */
+struct hf_notify_changed {
+    uint64_t index;
+    uint64_t origin; /* of all their changes in that entry; 0 = unknown, or several */
+};
+
+struct hf_notify_tracking {
+    uint32_t n_clients; /* with tracking on */
+    struct hf_prng prng;
+    const struct hf_command *exec;
+    struct hf_notify_tracked keys;
+    struct hf_notify_broadcast broadcast;
+    struct hf_table by_origin;
+    uint64_t keys_max;                 /* tracking-table-max-keys; 0 = no limit */
+    struct hf_notify_changed *changed; /* indexed by hash */
+    uint64_t complete_after;           /* `changed` covers all changes after this index */
+    uint32_t n_changes;                /* in the current batch of the feed */
+    struct hf_buf news;                /* queued invalidations: each key is followed by its receivers */
+    struct hf_lane *lane;              /* for queries of the leader's log position */
+    bool is_asking;
+    uint64_t asked_ms;      /* when the last successful query was sent */
+    uint64_t reached_index; /* its result, until this node has applied that index; else 0 */
+    uint64_t sure_ms;       /* all changes before this time have been invalidated */
+    uint64_t looked_ms;     /* when that was last checked */
+    struct hf_gauge *clients_gauge, *keys_gauge, *holders_gauge, *prefixes_gauge;
+};
+
+void hf_notify_tracker_release(struct hf_notify_tracker *t);
+bool hf_notify_tracker_is_on(const struct hf_notify_tracker *t);
+/* The origin whose changes the client does not want invalidations for (NOLOOP); 0 = none. */
+uint64_t hf_notify_tracker_ignored(const struct hf_notify_tracker *t);
+
+void hf_notify_tracking_open(struct hf_notify *nt);
+void hf_notify_tracking_free(struct hf_notify *nt);
+/* Turns tracking off. */
+void hf_notify_tracking_stop(struct hf_notify_conn *c);
+/* Releases the tracker of a closing connection, after hf_notify_tracking_stop. */
+void hf_notify_tracking_leave(struct hf_notify_conn *c);
+/* Processes a feed record of the kind HF_FEED_KEY or HF_FEED_GAP. */
+void hf_notify_tracking_change(struct hf_notify *nt, const struct hf_feed_record *r);
+/* Ends a batch of the feed whose last entry has this index, and sends its invalidations. */
+void hf_notify_tracking_end_feed(struct hf_notify *nt, uint64_t index);
+void hf_notify_tracking_tick(struct hf_notify *nt);
+
+#endif
