@@ -410,3 +410,34 @@ enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice inpu
     p->words_left = n;
     return parse_words(p, input, consumed);
 }
+
+/* The length of "$<n>\r\n" or "*<n>\r\n". */
+static uint64_t header_bytes(uint64_t n)
+{
+    uint64_t bytes = 4;
+
+    for (; n >= 10; n /= 10)
+        bytes++;
+    return bytes;
+}
+
+bool hf_resp_fits(struct hf_resp_parser *p, const struct hf_args *args, uint64_t *bytes)
+{
+    const struct hf_resp_limits *limits = p->limits;
+    bool fits = args->n <= limits->args_max;
+
+    *bytes = header_bytes(args->n);
+    if (!fits)
+        (void)refuse_words(p, 0);
+    for (uint32_t i = 0; fits && i < args->n; i++) {
+        uint64_t n = args->at[i].len;
+
+        *bytes += header_bytes(n) + n + 2;
+        fits = n <= limits->bulk_bytes_max && *bytes <= limits->query_bytes_max;
+        if (!fits)
+            (void)refuse_word(p, n, limits->bulk_bytes_max);
+    }
+    p->is_skipping = false;
+    restart(p);
+    return fits;
+}

@@ -57,6 +57,9 @@ void hf_resp_parser_free(struct hf_resp_parser *p);
 /* `input` is everything received and not yet consumed; between calls it may move and grow but never lose or
  * change bytes. On COMMAND, *consumed bytes are finished with (drop them after using args). */
 enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice input, size_t *consumed);
+/* Applies the limits to a command that has arrived as words, and sets *bytes to its length in RESP. Returns false with
+ * the `error` that parsing it would have given. The parser must not be inside a command. */
+bool hf_resp_fits(struct hf_resp_parser *p, const struct hf_args *args, uint64_t *bytes);
 
 /* Append the wire form of one flat value to out, for protocol 2 or 3. RESP2 has no maps, sets, doubles,
  * booleans: they become arrays, bulks and integers as Redis does it; attributes are left out. The value is
