@@ -267,5 +267,73 @@ def test_whole_cluster_changes_at_once(old):
         c.same_digest()
 
 
+def refusal(conn, *command):
+    try:
+        return f"no error: {conn.call(*command)}"
+    except ReplyError as e:
+        return str(e)
+
+
+def context_arrives(follower, leader, key):
+    """The database, the user and the origin of a forwarded command."""
+    conn, direct = follower.conn(), leader.conn()
+    conn.call("HELLO", 3, "AUTH", "ann", "secret")
+    for each in (conn, direct):
+        each.call("SELECT", 3)
+    assert conn.call("SET", key, "v") == "OK"
+    assert transaction(conn, "APPEND", key, "w") == 2
+    assert direct.call("GET", key) == b"vw" and leader.call("GET", key) is None
+    conn.raw(conn.encode("SET", key, "x") + conn.encode("GET", key))  # a read after a write is forwarded too
+    assert [conn.read(), conn.read()] == ["OK", b"x"]
+    assert "No permissions" in refusal(conn, "EVAL", "return redis.call('SET', 'forbidden', 1)", 0)
+    conn.call("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
+    conn.call("SET", f"{key}:own", 1)
+    direct.call("SET", f"{key}:other", 1)
+    assert conn.read() == [b"invalidate", [f"{key}:other".encode()]]
+
+
+def wait_arrives(follower, leader, key):
+    """A blocking command waits on the leader, and leaves it with CLIENT UNBLOCK."""
+    conn, direct = follower.conn(), leader.conn()
+    for each in (conn, direct):
+        each.call("SELECT", 3)
+    client = conn.call("CLIENT", "ID")
+    for release, reply in ((lambda: direct.call("RPUSH", key, "e"), [key.encode(), b"e"]),
+                           (lambda: follower.call("CLIENT", "UNBLOCK", client), None)):
+        conn.send("BLPOP", key, 0)
+        wait_for("the command to wait on the leader", lambda: leader.counter("dispatch_waiting") == 1)
+        assert release() == 1
+        assert conn.read() == reply
+
+
+def messages_arrive(asking, other, channel):
+    """HF.NODE, and the subscriber counts that nodes send each other below level 5."""
+    node_id = other.info()["raft_node_id"]
+    assert f"raft_node_id:{node_id}\r\n".encode() in asking.call("HF.NODE", node_id, "INFO", "raft")
+    subscriber = other.conn()
+    subscriber.call("SUBSCRIBE", channel)
+    wait_for("the subscriber to be counted", lambda: asking.call("PUBLISH", channel, "m") == 1)
+    subscriber.close()
+
+
+def requests_cross_releases(old):
+    with Cluster(3, binary=old_server(old)) as c:
+        wait_for("the old level on all nodes", lambda: [level(n) for n in c.nodes] == [old] * 3)
+        c.leader().call("ACL", "SETUSER", "ann", "on", ">secret", "~key*", "+@all")
+        new, earlier = c.followers()
+        assert new.stop() == 0
+        new.binary = HOLDFASTD
+        new.start().wait_ready()
+        for leader, follower in ((new, earlier), (earlier, new)):
+            if c.leader() is not leader:
+                c.leader().call("HF.TRANSFER", leader.info()["raft_node_id"])
+            wait_for("the new leader", lambda leader=leader: c.leader() is leader)
+            context_arrives(follower, leader, f"key{leader.number}")
+            wait_arrives(follower, leader, f"key{leader.number}:list")
+            messages_arrive(follower, leader, f"channel{leader.number}")
+        c.same_digest()
+
+
 if __name__ == "__main__":
-    run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)])
+    run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
+              for_each_release(requests_cross_releases, [4]))

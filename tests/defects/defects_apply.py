@@ -6,7 +6,7 @@ STATE = "src/machine/apply/state.c"
 COMMIT = "src/machine/apply/commit.c"
 STORE = "src/storage/store/store.c"
 COMPACT = "src/raft/consensus/compact.c"
-PROPOSE = "src/shard/propose/propose.c"
+TIME = "src/shard/propose/time.c"
 CLOCK = "src/raft/consensus/clock.c"
 
 # ---- a pure function of (state, entry) -----------------------------------------------------------------------
@@ -45,7 +45,7 @@ defect("log-time-by-own-clock", "R4 I2", "log time by each node's own clock",
 
 defect("new-leader-counts-from-its-wall-clock", "R4",
        "a new leader's clock begins at its wall clock, and not where the last one was",
-       (PROPOSE, "        hf_clock_raise(&p->clock, p->log_time_ms, now_us);\n        begin_clock(p);\n",
+       (TIME, "        hf_clock_raise(&p->clock, p->log_time_ms, now_us);\n        begin_clock(p);\n",
         "        if ($new-leader-counts-from-its-wall-clock)\n"
         "            hf_clock_set(&p->clock, p->env->wall_ms(p->env), now_us);\n"
         "        if ($new-leader-counts-from-the-last-entry)\n"
@@ -59,7 +59,7 @@ defect("new-leader-counts-from-the-last-entry", "R4",
 
 defect("clock-of-an-earlier-leader-stays", "R4",
        "a node goes on with what it has counted, although a later leader began anew",
-       (PROPOSE, "    if (!p->clock.is_known || term > p->clock_term) {\n",
+       (TIME, "    if (!p->clock.is_known || term > p->clock_term) {\n",
         "    if (!p->clock.is_known || (term > p->clock_term && !$clock-of-an-earlier-leader-stays)) {\n"),
        case="schedules test_a_clock_that_others_went_without_does_not_come_back")
 
@@ -70,7 +70,7 @@ defect("one-wall-clock-is-believed", "R4", "absolute times go by the leader's wa
        case="schedules test_one_wrong_clock_changes_nothing")
 
 defect("set-wall-clock-is-not-logged", "R4", "that the wall clocks were set is in the log only with the next write",
-       (PROPOSE, "    if (!p->is_wall_tick_pending && wall_error_ms",
+       (TIME, "    if (!p->is_wall_tick_pending && wall_error_ms",
         "    if (!$set-wall-clock-is-not-logged && !p->is_wall_tick_pending && wall_error_ms"),
        case="schedules test_clocks_are_set_in_an_idle_cluster")
 

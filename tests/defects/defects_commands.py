@@ -125,13 +125,13 @@ defect("taken-is-not-kept", "R44", "the state does not keep what was taken for a
        jepsen="--workload wait --faults kill,partition")
 
 defect("nothing-is-given-back", "R45", "what was taken for a client that is gone stays taken",
-       ("src/shard/dispatch/wait.c", "    if (d->is_stopped || d->is_closed) {\n        hf_free(t);\n"
+       ("src/shard/dispatch/wait_taken.c", "    if (d->is_stopped || d->is_closed) {\n        hf_free(t);\n"
         "        return;\n    }\n    if (d->gifts == NULL)\n",
         "    if (d->is_stopped || d->is_closed || $nothing-is-given-back) {\n        hf_free(t);\n"
         "        return;\n    }\n    if (d->gifts == NULL)\n"),
        case="schedules test_r45_what_was_taken_for_a_client_that_is_gone_comes_back")
 
 defect("newcomers-are-served", "", "who comes while others are served takes what the next in line should have",
-       ("src/shard/dispatch/wait.c", "    earlier = w->is_called ? NULL : find_earlier(w, key);\n",
-        "    earlier = w->is_called || $newcomers-are-served ? NULL : find_earlier(w, key);\n"),
+       ("src/shard/dispatch/wait.c", "    earlier = w->is_called ? NULL : hf_waiter_find_earlier(w, key);\n",
+        "    earlier = w->is_called || $newcomers-are-served ? NULL : hf_waiter_find_earlier(w, key);\n"),
        case="schedules test_who_comes_while_others_are_served_stands_behind_those_who_wait")

@@ -176,10 +176,10 @@ defect("storing-a-vote-counts-as-silence", "R13", "the election timer runs while
 # ---- proposals -----------------------------------------------------------------------------------------------
 
 defect("ok-when-unknown", "R21 I6", "answer OK when the outcome is unknown",
-       (RUN, "        hf_dispatch_finish_error(req, OUTCOME_RAN, unknown_proposed);\n",
+       (RUN, "        hf_dispatch_fail(req, HF_CAUSE_NOT_COMMITTED);\n",
         "        if ($ok-when-unknown) {\n            hf_reply_ok(&req->reply);\n"
-        "            hf_dispatch_finish(req, OUTCOME_RAN);\n            break;\n        }\n"
-        "        hf_dispatch_finish_error(req, OUTCOME_RAN, unknown_proposed);\n"),
+        "            hf_dispatch_finish(req, END_RAN);\n            break;\n        }\n"
+        "        hf_dispatch_fail(req, HF_CAUSE_NOT_COMMITTED);\n"),
        case="schedules test_r21_a_write_that_is_lost_from_sight_is_unknown",
        jepsen="--workload register,once --faults pause,partition")
 

@@ -18,6 +18,6 @@ defect("reads-keep-their-rights", "R47", "reads are not judged again when they a
        case="schedules test_r47_a_read_behind_a_revocation_is_refused")
 
 defect("leader-knows-no-new-users", "R47", "a leader that lags refuses a user that it has not heard of",
-       (RIGHTS, "    if (hf_state_applied_index(d->state) < req->user_index)\n",
-        "    if (hf_state_applied_index(d->state) < req->user_index && !$leader-knows-no-new-users)\n"),
+       (RIGHTS, "    if (hf_state_applied_index(d->state) < req->context.user_index)\n",
+        "    if (hf_state_applied_index(d->state) < req->context.user_index && !$leader-knows-no-new-users)\n"),
        case="schedules test_r47_a_leader_that_lags_waits_until_it_knows_the_user")

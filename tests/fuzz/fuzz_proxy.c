@@ -67,13 +67,17 @@ static void *open_remote(void *data, struct hf_proxy_remote *remote)
     return r;
 }
 
-static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_args *args)
+static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_request *request,
+                         const struct hf_args *args)
 {
     struct remote_state *r = state;
-    uint32_t sum = 0;
+    uint32_t sum = hf_crc32c(0, request->user.ptr, request->user.len);
 
     (void)term;
     HF_ASSERT(args->n > 0);
+    sum = hf_crc32c(sum, request->carrier.user.ptr, request->carrier.user.len);
+    if (request->wait)
+        sum = hf_crc32c(sum, request->wait->known.ptr, request->wait->known.len);
     for (uint32_t i = 0; i < args->n; i++)
         sum = hf_crc32c(sum, args->at[i].ptr, args->at[i].len);
     if (n_waiting == WAITING_MAX || sum % 4 == 3) {
@@ -81,6 +85,22 @@ static void take_command(void *state, uint64_t sequence, uint64_t term, const st
         return;
     }
     waiting[n_waiting++] = (struct waiting){r, sequence};
+}
+
+static void take_ask(void *state, uint64_t sequence, const struct hf_request *request, const struct hf_args *args)
+{
+    take_command(state, sequence, 0, request, args);
+}
+
+static void take_leave(void *state)
+{
+    HF_ASSERT(state != NULL);
+}
+
+static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
+{
+    HF_ASSERT(state != NULL && node != 0);
+    (void)hf_crc32c(0, bytes.ptr, bytes.len);
 }
 
 static void close_remote(void *state)
@@ -108,11 +128,11 @@ static void answer(bool is_refused)
     if (is_refused)
         hf_proxy_refuse(w.of->remote, w.sequence);
     else
-        hf_proxy_answer(w.of->remote, w.sequence, w.sequence, hf_buf_slice(&reply.buf));
+        hf_proxy_answer(w.of->remote, w.sequence, w.sequence, &reply.buf);
     hf_reply_free(&reply);
 }
 
-static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_fate outcome, struct hf_slice reply)
 {
     struct call *c = call->data;
 
@@ -128,6 +148,11 @@ static void send_call(uint8_t argument, struct hf_reader *in)
     struct hf_slice words[2] = {hf_slice_str("echo"),
                                 hf_read_bytes(in, n < hf_reader_left(in) ? n : hf_reader_left(in))};
     struct hf_args args = {words, 2};
+    struct hf_wait_header wait = {.seq = argument};
+    struct hf_request request = {.carrier = {.database = argument & 16 ? 3 : 0, .user = words[1]},
+                                 .user = words[1],
+                                 .trace = argument & 32,
+                                 .wait = argument & 64 ? &wait : NULL};
     struct call *c = NULL;
 
     for (uint32_t i = 0; i < CALLS_MAX && c == NULL; i++)
@@ -138,6 +163,7 @@ static void send_call(uint8_t argument, struct hf_reader *in)
     *c = (struct call){.client = argument % 8 + 1, .is_out = true};
     c->call.data = c;
     c->call.cb = on_outcome;
+    c->call.request = argument & 128 ? &request : NULL;
     c->call.wants_index = (argument & 8) != 0;
     if (hf_proxy_send(caller, &near, c->client, 7, &args, &c->call) != 0)
         c->is_out = false;
@@ -260,8 +286,12 @@ static void take_step(struct hf_reader *in)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct hf_proxy_handler handler = {
-        .open = open_remote, .command = take_command, .close = close_remote};
+    static const struct hf_proxy_handler handler = {.open = open_remote,
+                                                    .command = take_command,
+                                                    .ask = take_ask,
+                                                    .leave = take_leave,
+                                                    .tell = take_tell,
+                                                    .close = close_remote};
     struct hf_reader in = hf_reader(hf_slice(data, size));
     struct hf_stats *stats = hf_stats_new();
 

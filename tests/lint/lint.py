@@ -54,7 +54,7 @@ LAYERS = {
         "snapshot": "peer store",
         "integrity": "acl apply consensus datadir entry peer snapshot store",
         "propose": "consensus command entry apply resp trace",
-        "proxy": "peer resp",
+        "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
         "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
         "replica": "apply command consensus datadir dispatch integrity operate propose proxy resp snapshot store",

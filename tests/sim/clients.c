@@ -143,6 +143,7 @@ static void on_reply(struct hf_dispatch_req *req)
     struct request *r = (struct request *)(void *)req;
     struct client *c = r->client;
 
+    hf_dispatch_format_error(req);
     if (c) {
         struct sim *s = c->sim;
         struct hf_slice flat = hf_buf_slice(&req->reply.buf);

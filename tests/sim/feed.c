@@ -63,6 +63,7 @@ void hf_sim_listen(struct node *n)
     struct hf_dispatcher *d = hf_replica_dispatcher(n->node);
 
     n->fed_index = 0; /* it applies the end of its journal again */
-    hf_dispatcher_listen(d, &(struct hf_feed_listener){.data = n, .on_feed = on_feed});
-    (void)hf_dispatcher_want_feed(d, HF_FEED_KEYS | HF_FEED_MESSAGES);
+    n->listener = (struct hf_feed_listener){.data = n, .on_feed = on_feed};
+    hf_dispatcher_add_listener(d, &n->listener);
+    (void)hf_dispatcher_set_wants(d, &n->listener, HF_FEED_KEYS | HF_FEED_MESSAGES);
 }

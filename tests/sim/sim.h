@@ -181,13 +181,14 @@ struct node {
     struct hf_sim_vfs *vfs;
     struct hf_sim_disk *disk;      /* while down */
     unsigned starts, counts_since; /* in which of its lives it knew the time */
-    uint64_t fed_index;            /* that it has told of last */
-    uint64_t clock_from;           /* and from the leader of which term */
-    uint64_t restart_at_ms;        /* 0 = up */
-    uint64_t resume_at_ms;         /* 0 = not paused */
-    bool has_failed;               /* it said that it cannot go on; nothing happens on it any more */
-    bool is_ending;                /* is being taken down: what it says does not matter */
-    bool wants_restart;            /* to repair itself */
+    struct hf_feed_listener listener;
+    uint64_t fed_index;     /* that it has told of last */
+    uint64_t clock_from;    /* and from the leader of which term */
+    uint64_t restart_at_ms; /* 0 = up */
+    uint64_t resume_at_ms;  /* 0 = not paused */
+    bool has_failed;        /* it said that it cannot go on; nothing happens on it any more */
+    bool is_ending;         /* is being taken down: what it says does not matter */
+    bool wants_restart;     /* to repair itself */
     struct hf_lane *probe_lane;
     bool is_probing, is_transferring;
     /* membership */

@@ -233,8 +233,8 @@ static void submit(struct hf_net_conn *c, const struct hf_command *command, cons
     request->req.level = hf_net_multi_level(c, level);
     request->req.bound_ms = bound_ms;
     if (c->notify.tracker != NULL)
-        request->in_flight_bytes +=
-            hf_notify_tracking_note(&c->notify, &request->reading, request->has_reads, command, args);
+        request->in_flight_bytes += hf_notify_tracking_note(&c->notify, &request->reading,
+                                                            request->req.context.carrier.wants_reads, command, args);
     hf_net_request_submit(c, request, take_mute(&c->client));
 }
 

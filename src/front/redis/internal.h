@@ -105,8 +105,7 @@ struct hf_net_request {
     bool is_done;                      /* req.reply is the answer, waiting for those before it */
     bool is_muted;
     bool wants_index;
-    bool has_reads; /* the reply comes with the keys that scripts have read (hf_carrier.wants_reads) */
-    bool is_own;    /* the node asks, not the client */
+    bool is_own; /* the node asks, not the client */
 };
 
 struct hf_net_conn {
@@ -192,7 +191,6 @@ struct hf_net {
     uint32_t n_spare;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
     const struct hf_command *exec, *versions; /* the rows that EXEC and WATCH become */
-    const struct hf_command *in, *in_read;    /* and those that carry others into another database than 0 */
     bool is_closing;
     void (*done)(void *data);
     void *done_data;
@@ -335,9 +333,8 @@ void hf_net_audit_request(const struct hf_net_request *request, struct hf_slice 
 /* A request for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
 struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
                                           size_t n_bytes);
-/* A request with a copy of these words, for the database that the client has selected: behind its number, if it has one
- * (hf_net_request_words). Large words that lie in c->in stay there, and the request owns that memory
- * (c->is_input_given). */
+/* A request with a copy of these words, in the client's context. Large words that are in c->in remain there, and the
+ * request owns that memory (is_input_given). */
 struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
                                            const struct hf_args *args);
 struct hf_args hf_net_request_words(const struct hf_net_request *request);

@@ -390,7 +390,7 @@ static bool run_watch(struct hf_net_conn *c, const struct hf_command *command, c
     txn->n_asked_keys += n;
     txn->asked_bytes += bytes;
     request = hf_net_request_copy(c, c->net->versions, args);
-    request->req.args.at[request->req.args.n - args->n] = hf_slice_str(HF_COMMAND_VERSIONS);
+    request->req.args.at[0] = hf_slice_str(HF_COMMAND_VERSIONS);
     request->req.counts_as = command;
     request->watch_era = c->watch_era;
     hf_net_request_submit(c, request, is_muted);
@@ -420,7 +420,7 @@ static void watch_answered(struct hf_net_conn *c, struct hf_net_request *request
     struct hf_net_txn *txn = c->txn;
 
     if (request->watch_era == c->watch_era) {
-        struct hf_args words = hf_net_request_words(request);
+        struct hf_args words = request->req.args;
         size_t bytes;
         uint32_t n;
 
@@ -553,13 +553,6 @@ static uint8_t database_of(const struct hf_net_txn *txn)
     return txn->n_watched != 0 || txn->n_queued == 0 ? txn->watch_database : txn->queue[0].database;
 }
 
-static struct hf_slice *put_carrier(struct hf_slice *w, struct hf_slice word)
-{
-    *w++ = hf_slice_str(HF_COMMAND_IN);
-    *w++ = word;
-    return w;
-}
-
 /* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the request. */
 static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
 {
@@ -567,16 +560,11 @@ static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_n
                              hf_notify_tracking_wants_reads(&c->notify, c->net->exec)};
     uint32_t n_numbers = 1 + txn->n_watched + txn->n_queued;
     size_t n_bytes = (size_t)n_numbers * NUMBER_BYTES;
-    struct hf_net_request *request = hf_net_request_new(c, c->net->exec, (uint32_t)words_to_send(txn) + 2,
-                                                        n_bytes + HF_CARRIER_BYTES + all.user.len);
+    struct hf_net_request *request = hf_net_request_new(c, c->net->exec, (uint32_t)words_to_send(txn), n_bytes);
     struct hf_slice *w = request->req.args.at;
     struct hf_buf numbers = {(uint8_t *)(w + request->req.args.n), 0, n_bytes};
 
-    if (all.database != 0 || all.origin != 0 || all.user.len != 0 || all.wants_reads) {
-        w = put_carrier(w, hf_slice(numbers.data + n_bytes, hf_carrier_print(&all, numbers.data + n_bytes)));
-        request->req.command = c->net->in;
-        request->has_reads = all.wants_reads;
-    }
+    request->req.context.carrier = all;
     request->txn = txn;
     request->req.rights_era = 0; /* the commands were looked at when they were queued */
     *w++ = hf_slice_str(HF_COMMAND_EXEC);
@@ -592,14 +580,16 @@ static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_n
         if (is_local(q->command))
             continue;
         *w++ = put_number(&numbers, q->n_words + (q->database != all.database ? 2 : 0));
-        if (q->database != all.database)
-            w = put_carrier(w, hf_net_database_word(q->database));
+        if (q->database != all.database) {
+            *w++ = hf_slice_str(HF_COMMAND_IN);
+            *w++ = hf_net_database_word(q->database);
+        }
         for (uint32_t k = 0; k < q->n_words; k++)
             *w++ = hf_read_slice(&in);
         HF_ASSERT(!in.failed);
         if (c->notify.tracker != NULL)
             request->in_flight_bytes +=
-                hf_notify_tracking_note(&c->notify, &request->reading, request->has_reads, q->command,
+                hf_notify_tracking_note(&c->notify, &request->reading, all.wants_reads, q->command,
                                         &(struct hf_args){w - q->n_words, q->n_words});
     }
     HF_ASSERT((size_t)(w - request->req.args.at) <= request->req.args.n);

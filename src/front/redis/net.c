@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "command/carrier.h"
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
@@ -458,8 +457,6 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
     net->command_stats = hf_calloc((size_t)hf_command_count() + 1, sizeof *net->command_stats);
     net->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
     net->versions = hf_command_internal(hf_slice_str(HF_COMMAND_VERSIONS));
-    net->in = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
-    net->in_read = hf_command_internal(hf_slice_str(HF_COMMAND_IN_READ));
     register_metrics(net);
     if (net->config.address[0] != '\0')
         rc = env->listen(env, net->config.address, &listener_events, net, &net->listener);

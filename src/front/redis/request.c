@@ -172,7 +172,7 @@ static void check_limit(struct hf_net_conn *c)
 
 static void note_duration(const struct hf_net_request *request)
 {
-    struct hf_args words = hf_net_request_words(request);
+    struct hf_args words = request->req.args;
     struct hf_slice name = hf_slice_str(request->txn != NULL ? "exec" : "watch");
 
     if (request->is_own)
@@ -190,14 +190,15 @@ static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
     struct hf_net_conn *c = request->conn;
-    struct hf_args words = hf_net_request_words(request);
+    struct hf_args words = request->req.args;
     struct hf_notify_subscription *watch = NULL;
 
     HF_ASSERT(!request->is_done);
     HF_ASSERT(req->reply.buf.len != 0);
+    hf_dispatch_format_error(req);
     request->is_done = true;
     if (c->notify.tracker != NULL)
-        hf_notify_tracking_answered(&c->notify, &request->reading, request->has_reads, req);
+        hf_notify_tracking_answered(&c->notify, &request->reading, req->context.carrier.wants_reads, req);
     note_duration(request);
     if (request->is_own)
         hf_net_login_answered(request);
@@ -263,30 +264,19 @@ struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf
     return hf_rights_name(c->user);
 }
 
-/* What carries the command: into the client's database, with the client's rights, or so that its changes are known as
- * the client's. NULL: nothing of that is needed, or the command is not about keys. */
-static const struct hf_command *carrier_of(struct hf_net_conn *c, const struct hf_command *command,
-                                           struct hf_carrier *carrier)
+static struct hf_carrier carrier_of(struct hf_net_conn *c, const struct hf_command *command)
 {
-    bool is_read = (command->flags & HF_CMD_READ) != 0;
-
-    if ((command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE | HF_CMD_NO_MULTI)) != 0)
-        return NULL;
-    *carrier = (struct hf_carrier){.database = c->client.database,
-                                   .origin = is_read ? 0 : hf_notify_origin(&c->notify),
-                                   .user = hf_net_carried_user(c, command),
-                                   .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command)};
-    if (carrier->database == 0 && carrier->origin == 0 && carrier->user.len == 0 && !carrier->wants_reads)
-        return NULL;
-    return is_read ? c->net->in_read : c->net->in;
+    if ((command->flags & (HF_CMD_NOGATE | HF_CMD_OPERATE | HF_CMD_NO_MULTI)) != 0) /* not about keys */
+        return (struct hf_carrier){0};
+    return (struct hf_carrier){.database = c->client.database,
+                               .origin = command->flags & HF_CMD_READ ? 0 : hf_notify_origin(&c->notify),
+                               .user = hf_net_carried_user(c, command),
+                               .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command)};
 }
 
 struct hf_args hf_net_request_words(const struct hf_net_request *request)
 {
-    const struct hf_net *net = request->conn->net;
-    uint32_t skip = request->req.command == net->in || request->req.command == net->in_read ? 2 : 0;
-
-    return (struct hf_args){request->req.args.at + skip, request->req.args.n - skip};
+    return request->req.args;
 }
 
 static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)
@@ -300,8 +290,6 @@ static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args
 struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
                                            const struct hf_args *args)
 {
-    struct hf_carrier what;
-    const struct hf_command *carrier = carrier_of(c, command, &what);
     struct hf_net_request *request;
     struct hf_slice *words;
     uint8_t *bytes;
@@ -313,16 +301,9 @@ struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct h
     stays = n_bytes > HF_BUF_LARGE_BYTES && !c->is_input_given && are_in_input(c, args);
     if (stays)
         n_bytes = 0;
-    request = hf_net_request_new(c, carrier ? carrier : command, args->n + (carrier ? 2 : 0),
-                                 n_bytes + (carrier ? HF_CARRIER_BYTES + what.user.len : 0));
+    request = hf_net_request_new(c, command, args->n, n_bytes);
+    request->req.context.carrier = carrier_of(c, command);
     words = request->req.args.at;
-    if (carrier) {
-        *words++ = hf_slice_str(carrier->name);
-        bytes = (uint8_t *)(words + 1 + args->n) + n_bytes;
-        *words++ = hf_slice(bytes, hf_carrier_print(&what, bytes));
-        request->req.counts_as = command;
-        request->has_reads = what.wants_reads;
-    }
     if (stays) {
         memcpy(words, args->at, args->n * sizeof *words);
         request->input = c->in.data;

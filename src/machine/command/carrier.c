@@ -1,4 +1,4 @@
-/* carrier.c: what `_in` and `_in-read` say of the command that they carry. */
+/* carrier.c: the two encodings of hf_carrier, and the wrapping of replies with the keys that scripts read. */
 #include "command/command.h"
 #include "command/ops.h"
 

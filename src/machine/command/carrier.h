@@ -1,4 +1,5 @@
-/* carrier.h: commands that carry another command together with its context. */
+/* carrier.h: internal commands that run another command in a context: a database, or a blocking client's session. They
+ * are operations of the log. The dispatcher builds them from a request (dispatch/wrap.c). */
 #ifndef HF_COMMAND_CARRIER_H
 #define HF_COMMAND_CARRIER_H
 
@@ -7,62 +8,67 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A command in another database than 0, or one of a client that must be known by what it changes: the number of the
- * database, perhaps "/" and the origin, perhaps another "/" and the user, and the words; _exec and _versions may stand
- * there too. */
-#define HF_COMMAND_IN      "_in"      /* writes, and what stands in a transaction */
-#define HF_COMMAND_IN_READ "_in-read" /* READ */
+/* ---- the database and the client ----------------------------------------------------------------- */
+
+/* Arguments: the carrier as "database[/origin[/user]]", then the inner command, which may be _exec or _versions. */
+#define HF_COMMAND_IN      "_in"      /* for writes, and for any command in a transaction */
+#define HF_COMMAND_IN_READ "_in-read" /* for reads */
+#define HF_ERR_DATABASE    "ERR DB index is out of range"
+
 struct hf_carrier {
     uint8_t database;
-    uint64_t origin;      /* a number that the client's node has chosen for it, 0 = none: goes into the feed */
-    struct hf_slice user; /* with whose rights scripts run; "" = `default`. Borrowed */
+    uint64_t origin;      /* identifies the client in the feed; chosen by the client's node. 0 = none */
+    struct hf_slice user; /* whose permissions scripts run with; "" = `default`. Borrowed */
     bool wants_reads;     /* CLIENT TRACKING: the reply is wrapped with the keys that scripts read. Feature level 5 */
 };
-/* Those keys while the command runs; they are no part of the state. Zero-initialise, begin, note..., end. */
+
+/* Returns false if the command runs as it is, without _in or _in-read. */
+static inline bool hf_carrier_is_needed(const struct hf_carrier *c)
+{
+    return c->database != 0 || c->origin != 0 || c->user.len != 0 || c->wants_reads;
+}
+
+/* The carrier as an argument. Its length is at most HF_CARRIER_BYTES plus that of the user, and is returned. */
+#define HF_CARRIER_BYTES 26u
+size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out);
+bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out);
+/* The carrier in the log. */
+void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier);
+struct hf_carrier hf_carrier_read(struct hf_reader *in);
+
+/* Collects the keys for wants_reads while the command runs. They are not part of the state. Zero-initialize it. */
 #define HF_READS_BYTES_MAX (16u << 20)
 struct hf_reads {
-    size_t start; /* of the reply */
+    size_t start; /* offset of the reply */
     struct hf_buf keys;
     bool has_too_many;
 };
-/* Before and after the command writes its reply. An error is not wrapped. */
+/* Call these before and after the command writes its reply. An error is not wrapped. */
 void hf_reads_begin(struct hf_reads *r, struct hf_reply *out);
 void hf_reads_end(struct hf_reads *r, struct hf_reply *out);
-/* A script runs this READ command. r may be NULL. */
+/* Records the keys of a READ command that a script runs. r may be NULL. */
 void hf_reads_note(struct hf_reads *r, const struct hf_command *cmd, const struct hf_args *args);
-/* Restores the command's own reply and appends the keys, as hf_buf_put_slice writes them. False: there were too many.
- */
+/* Restores the command's own reply and appends the keys, as hf_buf_put_slice writes them. Returns false if there were
+ * too many. */
 bool hf_reads_unwrap(struct hf_reply *reply, struct hf_buf *keys);
-/* The word behind their names, there and back; and the same in the log. */
-bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out);
-/* Returns the length: at most HF_CARRIER_BYTES and the user. */
-#define HF_CARRIER_BYTES 26u
-size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out);
-void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier);
-struct hf_carrier hf_carrier_read(struct hf_reader *in);
-#define HF_ERR_DATABASE "ERR DB index is out of range"
-/* A command that waits, on its way: a header, and the words, which `_in` may carry. Its apply does not wait. */
-/* Ids of sessions from here on are those of nodes, chosen by chance. Those of clients are revisions. */
-#define HF_SESSION_OF_NODES  (1ull << 62)
-#define HF_COMMAND_WAIT      "_wait"
-#define HF_COMMAND_GIVE_BACK "_give-back" /* likewise: what it took goes back */
-#define HF_COMMAND_LOOK      "_look"      /* READ, the words alone: what find_ready says */
-#define HF_COMMAND_TELL      "_tell"      /* no row: a message for the listener of hf_dispatcher_listen */
-#define HF_COMMAND_LEAVE     "_leave"     /* no row: the client waits no longer */
-/* No row: a client's command on its way to the leader stands behind the name of its user and, in decimal, an index of
- * the log; that user's rights are known to whoever has applied it. Without this, the user is `default`. */
-#define HF_COMMAND_AS "_as"
-/* No row: words that HF.NODE of another node asks this one. */
-#define HF_COMMAND_NODE "_node"
-/* No row either, in front of all others: a command is sampled, and this is its trace (trace/trace.h). */
-#define HF_COMMAND_TRACE "_trace"
+
+/* ---- blocking commands --------------------------------------------------------------------------- */
+
+/* Arguments: a header, then the blocking command, which may be inside _in. Applying never blocks. */
+#define HF_COMMAND_WAIT      "_wait"      /* runs the command once and keeps what it took */
+#define HF_COMMAND_GIVE_BACK "_give-back" /* puts back what it took */
+#define HF_COMMAND_LOOK      "_look"      /* READ, without a header: returns the result of find_ready */
+
+/* Session ids from this one up belong to nodes and are random. Those of clients are revisions. */
+#define HF_SESSION_OF_NODES (1ull << 62)
+
 struct hf_wait_header {
-    uint64_t timeout_ms;   /* from now on; 0 = for ever */
-    uint64_t ticket;       /* who has the lower one is served first, when a new leader lines them up again */
-    uint64_t session, seq; /* what is taken is kept under these */
+    uint64_t timeout_ms;   /* remaining; 0 = no limit */
+    uint64_t ticket;       /* a new leader queues the commands in ascending order of this */
+    uint64_t session, seq; /* the result is kept under these */
     bool is_uncertain;     /* something may have been taken already */
-    bool has_stood;        /* in line before, at a leader that was lost */
-    struct hf_slice known; /* numbers of the session whose answers have come, each as u64 */
+    bool has_stood;        /* it was queued before, at a leader that was lost */
+    struct hf_slice known; /* sequence numbers of the session whose replies have arrived, each as u64 */
 };
 #define HF_WAIT_HEADER_BYTES 33u
 void hf_wait_header_put(struct hf_buf *to, const struct hf_wait_header *header);

@@ -7,8 +7,9 @@
 
 #define HF_COMMAND_SETTING      "_setting"      /* name value: sets a replicated setting; "" deletes */
 #define HF_COMMAND_READ_SETTING "_read-setting" /* name: log index, value or nil */
-/* How users come from an ACL file: "all" takes the place of those that there are, "first" is for a cluster that has
- * none; then names and texts as hf_acl_file_read gives them. Returns 1, or 0 when nothing was done. */
+/* Imports the users of an ACL file. The first argument is "all" to replace the existing users, or "first" for a
+ * cluster that has none; the second has the names and rules from hf_acl_file_read. Returns 1, or 0 if nothing was done.
+ */
 #define HF_COMMAND_USERS "_users"
 /* A node reports its subscriber counts (types/publish.c); the argument is the payload of HF_OP_SUBSCRIBERS. */
 #define HF_COMMAND_SUBSCRIBERS "_subscribers"
@@ -17,11 +18,11 @@
 /* id hash since: registers the requirepass of a node (acl/passwords.h) */
 #define HF_COMMAND_NODE_PASSWORD "_node-password"
 #define HF_COMMAND_LEVEL         "_level" /* level: raises the cluster's feature level */
-/* EXEC on its way: "_exec", number of watched keys, then key and version (decimal) of each, then for each command of
- * the transaction the number of its words, and the words. */
+/* EXEC. Arguments: the number of watched keys, the key and decimal version of each, then for each command of the
+ * transaction the number of its words and the words. */
 #define HF_COMMAND_EXEC     "_exec"
-#define HF_TXN_COMMANDS_MAX 65535u /* of one transaction, EXEC's or HF.TXN's; of HF.TXN both branches together */
-#define HF_TXN_COMPARES_MAX 65535u /* of one HF.TXN; watched keys of one EXEC */
+#define HF_TXN_COMMANDS_MAX 65535u /* per EXEC, or in both branches of an HF.TXN together */
+#define HF_TXN_COMPARES_MAX 65535u /* comparisons per HF.TXN; watched keys per EXEC */
 /* READ: "_versions" key...: an array of the keys' versions, 0 for one that is absent (WATCH). */
 #define HF_COMMAND_VERSIONS "_versions"
 

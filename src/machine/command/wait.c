@@ -1,4 +1,4 @@
-/* wait.c: the header with which a command that waits travels to the leader. */
+/* wait.c: the encoding of hf_wait_header (carrier.h). */
 #include "command/carrier.h"
 #include "command/command.h"
 

@@ -113,26 +113,43 @@ void hf_dispatch_landed(struct hf_dispatch_req *req)
     }
 }
 
-void hf_dispatch_finish(struct hf_dispatch_req *req, int outcome)
+void hf_dispatch_finish(struct hf_dispatch_req *req, enum end end)
 {
     /* What was read may have been read behind a change of rights. */
-    if (outcome == OUTCOME_RAN && req->command->flags & HF_CMD_READ && hf_dispatch_is_refused(req))
-        outcome = OUTCOME_REJECTED;
+    if (end == END_RAN && req->command->flags & HF_CMD_READ && hf_dispatch_is_refused(req))
+        end = END_REJECTED;
     if (req->index > req->lane->token)
         req->lane->token = req->index;
     if (req->waiter)
-        hf_dispatch_end_wait(req, outcome);
+        hf_dispatch_end_wait(req, end);
     req->state = REQ_DONE;
-    req->outcome = outcome;
+    req->end = end;
     hf_dispatch_push(&req->lane->d->done, req);
     hf_dispatch_ask_run(req->lane->d);
 }
 
-void hf_dispatch_finish_error(struct hf_dispatch_req *req, int outcome, const char *text)
+void hf_dispatch_set_cause(struct hf_dispatch_req *req, enum hf_cause cause)
 {
+    req->cause = cause;
+    req->outcome = hf_outcome_of(cause);
     req->reply.buf.len = 0;
-    hf_reply_error(&req->reply, text);
-    hf_dispatch_finish(req, outcome);
+    hf_reply_error(&req->reply, "");
+    hf_dispatch_format_error(req); /* until all callers do */
+}
+
+void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause)
+{
+    bool was_sent = hf_outcome_of(cause) == HF_OUTCOME_UNKNOWN || cause == HF_CAUSE_READ_LOST;
+
+    hf_dispatch_set_cause(req, cause);
+    hf_dispatch_finish(req, was_sent ? END_RAN : END_REJECTED);
+}
+
+void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error)
+{
+    hf_dispatch_leave_queue(req->lane, req);
+    hf_reply_error(&req->reply, error);
+    hf_dispatch_finish(req, END_REJECTED);
 }
 
 void hf_dispatch_return(struct hf_dispatch_req *req)
@@ -143,11 +160,11 @@ void hf_dispatch_return(struct hf_dispatch_req *req)
     if (lane->is_remote) {
         if (req->term > lane->refused_term)
             lane->refused_term = req->term;
-        hf_dispatch_finish(req, OUTCOME_REFUSED);
+        hf_dispatch_finish(req, END_REFUSED);
         return;
     }
     if (lane->is_closed) {
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
         return;
     }
     req->state = REQ_WAITING;
@@ -186,7 +203,7 @@ static void count_command(struct hf_dispatcher *d, const struct hf_dispatch_req 
 
     if (f == NULL)
         return;
-    if (req->outcome == OUTCOME_REJECTED) {
+    if (req->end == END_REJECTED) {
         hf_counter_add(f->rejected, 1);
         return;
     }
@@ -212,9 +229,10 @@ static void hand_out(struct hf_dispatcher *d)
         if (req->user)
             hf_rights_release(req->user);
         req->user = NULL;
+        hf_free(req->wrapped);
         if (!lane->is_remote) {
             count_command(d, req);
-            if (req->trace != 0)
+            if (req->context.trace != 0)
                 hf_dispatch_trace_end(req, now_ns);
         }
         if (lane->is_closed) {
@@ -270,16 +288,10 @@ static bool give_up_first(struct hf_dispatcher *d, struct hf_lane *lane)
 
     if (lane->is_remote || d->env->boot_ns(d->env) < deadline_of(d, req))
         return false;
-    hf_dispatch_pop(&lane->waiting);
-    if (lane->returned == req)
-        lane->returned = NULL;
+    hf_dispatch_leave_queue(lane, req);
     hf_counter_add(d->no_leader_total, 1);
-    if (req->missing_level != 0)
-        hf_dispatch_finish_level_error(req);
-    else
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED,
-                                 "NOLEADER No leader could be reached within the time limit; the command was not "
-                                 "executed; retry later");
+    req->detail = req->missing_level;
+    hf_dispatch_fail(req, req->missing_level != 0 ? HF_CAUSE_LEVEL : HF_CAUSE_LEADER_TIMEOUT);
     return true;
 }
 
@@ -462,7 +474,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     lane->release = release;
     lane->returned = NULL;
     while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */
         lane->d->wakes_awaiting = true;
     hf_dispatch_leave(lane);
@@ -486,7 +498,10 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->started_ns = req->queued_ns = d->env->boot_ns(d->env);
     req->stage_ns = req->started_ns;
     if (!lane->is_remote)
-        req->trace = hf_trace_begin();
+        req->context.trace = hf_trace_begin();
+    req->outcome = HF_OUTCOME_REPLIED;
+    req->cause = HF_CAUSE_NONE;
+    req->wrapped = NULL;
     req->waiter = NULL;
     if (req->user)
         hf_rights_hold(req->user);
@@ -550,6 +565,7 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
     d->n_figures = hf_command_count();
     d->figures = hf_calloc(d->n_figures, sizeof *d->figures);
     hf_dispatch_reads_init(d);
+    hf_dispatch_wrap_init(d);
     hf_dispatch_waits_init(d, config->seed);
     hf_dispatch_rights_init(d);
     d->run_task.data = d->poll_timer.data = d->former_timer.data = d->memory.timer.data = d;
@@ -593,9 +609,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
 
         lane->returned = NULL;
         while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
-            hf_dispatch_finish_error(req, OUTCOME_REJECTED,
-                                     "NOLEADER This node is shutting down; the command was not executed; retry at "
-                                     "another node");
+            hf_dispatch_fail(req, HF_CAUSE_STOPPING);
     }
     hand_out(d);
     if (d->n_in_flight > 0) {
@@ -634,4 +648,9 @@ void hf_dispatcher_refuse_writes(struct hf_dispatcher *d, const char *error_text
 {
     hf_free(d->refuse_text);
     d->refuse_text = error_text ? hf_strdup(error_text) : NULL;
+}
+
+void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id)
+{
+    d->full_node_id = node_id;
 }

@@ -1,19 +1,18 @@
-/* dispatch.h: runs one client's commands in order, here or on the leader.
+/* dispatch.h: runs each client's commands in order, on this node or on the leader. Loop thread only.
  *
- * A lane is one ordered stream of commands: a client connection of this node, or a client of another node whose
- * commands arrive over a proxy stream. The rule that gives I7, R2 and R3 at once: a command starts only when the
- * lane has nothing in flight, or when everything in flight is of the same kind (write, read, forwarded) and has the
- * same destination (this leader in this term, or that leader in that term). Otherwise it waits its turn.
+ * A lane is an ordered stream of commands: a connection to this node, or a client of another node whose commands arrive
+ * through the proxy. One rule ensures I7, R2 and R3: a command starts only if its lane has nothing in flight, or if
+ * everything in flight has the same kind (write, read, forwarded) and the same destination (leader and term).
  *
- * WRITE: planned, proposed, answered when applied. READ: passes the read gate, then runs on the state thread.
- * On a node that does not lead, both are forwarded to the leader; with no leader known they wait at most
- * no_leader_timeout_ms, then fail with NOLEADER (nothing happened). OPERATE: given to operator_ops here, alone in its
- * lane, whether a leader is known or not; whoever takes it cares for time limits.
+ * A WRITE is planned, proposed, and answered when it is applied. A READ passes the read gate and then runs on the state
+ * thread. A node that is not the leader forwards both. If no leader is known, they wait for no_leader_timeout_ms and
+ * then fail with HF_OUTCOME_NO_LEADER. An OPERATE command is passed to operator_ops on this node, alone in its lane and
+ * with or without a leader; its provider enforces time limits.
  *
- * Reads have a level (enum hf_read_level). A node that does not lead asks the leader for a read index and answers
- * linearizable reads from its own state; session, bounded and eventual reads are answered by any node whose state is
- * new enough. What it cannot answer in time is passed to the leader: the level is never lowered. Each lane has a token:
- * the greatest log index that its answers reflect. Loop thread only. */
+ * Reads have a level (enum hf_read_level). A follower asks the leader for a read index and answers linearizable reads
+ * from its own state. Any node whose state is recent enough answers session, bounded and eventual reads. A read that
+ * cannot be answered in time is forwarded to the leader; its level is never lowered. Each lane has a token, the
+ * greatest log index that its replies reflect. */
 #ifndef HF_DISPATCH_DISPATCH_H
 #define HF_DISPATCH_DISPATCH_H
 
@@ -31,45 +30,45 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct hf_dispatcher; /* one per node; made in replica/replica.c */
+struct hf_dispatcher; /* one per node; created by replica/replica.c */
 struct hf_lane;
 
 struct hf_dispatch_config {
     uint64_t no_leader_timeout_ms; /* how long a command may wait for a leader */
-    uint32_t lane_queue_max;       /* commands a lane holds (waiting and in flight) before it is full */
+    uint32_t lane_queue_max;       /* commands, waiting or in flight, at which a lane is full */
     uint64_t read_wait_ms;         /* how long a read waits for this node's state before it goes to the leader */
-    uint64_t overload_bytes;       /* propose queue beyond which new writes wait in their lanes (back-pressure) */
-    uint64_t seed;                 /* random, another one each time that a node starts */
-    const struct hf_operator_ops *operator_ops; /* for OPERATE commands; borrowed. NULL: they are refused */
-    uint64_t users_age_ms; /* when there are users, no client is answered from a state that may be older; 0 = any may */
-    struct hf_rights *rights; /* borrowed; what the users of commands may do. NULL: everything */
+    uint64_t overload_bytes;       /* size of the proposer's queue above which new writes wait in their lanes */
+    uint64_t seed;                 /* random, and different at each start */
+    const struct hf_operator_ops *operator_ops; /* for OPERATE commands; borrowed. NULL = they are refused */
+    uint64_t users_age_ms;    /* if there are users, the greatest age of a state that answers a client; 0 = any */
+    struct hf_rights *rights; /* the users' permissions; borrowed. NULL = everything is allowed */
 };
 
-/* All borrowed for the dispatcher's life; config is copied. Installs itself as the proxy's handler. status gives one
- * hf_malloc'ed block with everything in it, which the dispatcher frees after the read that it was for. */
+/* Copies config and borrows the rest. Installs the dispatcher as the proxy's handler. `status` returns a single
+ * hf_malloc block, which the dispatcher frees after the read that needed it. */
 HF_MUST_CHECK int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *config,
                                      struct hf_consensus *consensus, struct hf_proposer *proposer,
                                      struct hf_state *state, struct hf_proxy *proxy,
                                      struct hf_node_status *(*status)(void *data), void *status_data,
                                      struct hf_stats *stats, struct hf_dispatcher **out);
-/* How long ago the last command of another node came, in ms: 0 while one of them has no answer, UINT64_MAX when none
- * ever came. */
+/* Returns the milliseconds since the last command of another node arrived: 0 while one is unanswered, UINT64_MAX if
+ * none ever arrived. */
 uint64_t hf_dispatcher_remotes_quiet_ms(const struct hf_dispatcher *d);
-/* The node begins to close: nothing is given to the state any more, whose queue is about to be finished. */
+/* Begins the shutdown: nothing more is passed to the state, whose queue is about to be drained. */
 void hf_dispatcher_stop(struct hf_dispatcher *d);
-/* Every waiting command gets NOLEADER (shutting down), those in flight end as UNKNOWN; lanes must be closed by
- * their owners before. Comes last: consensus, state, proposer and proxy are closed by then, and by that have given back
- * everything that was in flight with them. */
+/* Fails all waiting commands with HF_OUTCOME_NO_LEADER; those in flight have ended as UNKNOWN. The owners of lanes must
+ * have closed them. Call it after closing consensus, state, proposer and proxy, which return what they have in flight.
+ */
 void hf_dispatcher_close(struct hf_dispatcher *d);
-/* consensus.on_role, from the wiring: waiting commands look again where to go. */
+/* For consensus.on_role: waiting commands choose their destination again. */
 void hf_dispatcher_on_role(struct hf_dispatcher *d);
-/* consensus.on_commit, from the wiring: this entry was just given to the state. */
+/* For consensus.on_commit: this entry has just been passed to the state. */
 void hf_dispatcher_on_delivered(struct hf_dispatcher *d, uint64_t index);
 /* While the state is unusable, this node acts as a follower that forwards every read, those in flight included. */
 void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing);
-/* The entries that were delivered so far will not be in the feed. */
+/* The entries delivered so far will not appear in the feed. */
 void hf_dispatcher_on_gap(struct hf_dispatcher *d);
-/* state.on_feed, from the wiring. */
+/* For state.on_feed. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 /* Runs a LOCAL command that HF.NODE has requested. The user's permissions have been checked. */
 typedef void hf_local_handler(void *data, const struct hf_command *command, const struct hf_args *args,
@@ -83,7 +82,6 @@ struct hf_feed_listener {
     void *data;
     void (*on_feed)(void *data, struct hf_slice records);
     void (*on_told)(void *data, uint64_t node, struct hf_slice bytes); /* from hf_dispatcher_tell; may be NULL */
-    hf_local_handler *on_asked;                                        /* for hf_dispatcher_listen only */
     /* private */
     unsigned wants;
     struct hf_feed_listener *next;
@@ -93,59 +91,58 @@ void hf_dispatcher_add_listener(struct hf_dispatcher *d, struct hf_feed_listener
 void hf_dispatcher_remove_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener);
 /* Sets the listener's hf_feed_wants, initially none. Returns the log index after which the feed includes them. */
 uint64_t hf_dispatcher_set_wants(struct hf_dispatcher *d, struct hf_feed_listener *listener, unsigned wants);
-/* Deprecated: the same for a single listener, which is copied. */
-void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener);
-uint64_t hf_dispatcher_want_feed(struct hf_dispatcher *d, unsigned wants);
-/* To the listener of another node; false: not now. It may get lost when the connection breaks. */
+/* Sends bytes to the listeners of another node. Returns false if that is not possible now. The message is lost if the
+ * connection breaks. */
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes);
-/* Other members that can be told something; returns how many. */
+/* Lists the other members to which this node has a link, and returns their number. */
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max);
-/* Clients of this node that wait for a key. */
+/* Returns the number of this node's clients that wait for a key. */
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
-/* Why writes are refused now ("NOSPACE ..." or "READONLY ..." full error text), NULL = they are not. Copied. */
+/* Deprecated: use hf_dispatcher_set_full_node. */
 void hf_dispatcher_refuse_writes(struct hf_dispatcher *d, const char *error_text);
+/* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
+void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
 
-/* What a command that waited has taken away for its client: the list element of a BLPOP, say. */
+/* What a blocking command has taken for its client, such as the element of a BLPOP. */
 struct hf_taken;
 
-/* One command on its way. Embedded in the caller's slot; the caller owns it until hf_lane_submit and again from
- * cb on. args and the bytes they point to must stay valid until cb. */
+/* One command. The caller embeds and zeroes it, and owns it except between hf_lane_submit and cb. During that time args
+ * and everything they and the context point to must remain valid. */
 struct hf_dispatch_req {
     void *data;
     void (*cb)(struct hf_dispatch_req *req);
-    const struct hf_command *command; /* resolved row: WRITE, READ (NOGATE included) or OPERATE, never LOCAL. Rows that
-                                       * clients cannot name (hf_command_internal) are as good as any. */
+    const struct hf_command *command; /* WRITE, READ or OPERATE, never LOCAL; may be internal (hf_command_internal) */
     struct hf_args args;
-    const struct hf_command *counts_as; /* row whose statistics count it, NULL = command */
-    enum hf_read_level level;           /* of a READ, or a WRITE that runs as one; LINEARIZABLE when the block was
-                                         * zeroed */
-    uint64_t bound_ms;                  /* with BOUNDED */
-    bool is_for_cluster;                /* the client came by the cluster port (hf_node_status.is_for_cluster) */
-    struct hf_rights_user *user;        /* who wants it; the dispatcher holds it until cb, where it is NULL. NULL: the
-                                         * node itself, which may do everything */
-    uint64_t rights_era;                /* hf_rights_era when it was found to be allowed; 0 = nobody has looked */
-    struct hf_reply reply;              /* out, owned by the caller in cb: one flat value, possibly an error */
-    uint64_t index;                     /* out: log index that the reply reflects; 0 = says nothing about the state */
-    uint64_t entry, term;               /* out: the entry of the log that a WRITE or OPERATE has made, 0 = none known */
-    struct hf_taken *taken;             /* out: NULL, or the caller says what becomes of it, once: hf_taken_... */
-    uint64_t duration_us;               /* out: from hf_lane_submit on */
-    uint64_t trace;                     /* in, of another node's client; out: 0 = it is not sampled */
-    /* private to dispatch */
+    struct hf_request context;
+    const struct hf_command *counts_as; /* the row whose statistics count it; NULL = command */
+    enum hf_read_level level;           /* of a READ, or of a WRITE that runs as one */
+    uint64_t bound_ms;                  /* with HF_READ_BOUNDED */
+    bool is_for_cluster;                /* the client uses the cluster port (hf_node_status.is_for_cluster) */
+    struct hf_rights_user *user; /* held until cb, and NULL in it. NULL = the node itself, which may do everything */
+    uint64_t rights_era;         /* hf_rights_era at which the command was found to be allowed; 0 = not checked */
+    /* results */
+    struct hf_reply reply;   /* one flat value, which the caller frees */
+    enum hf_outcome outcome; /* unless REPLIED, the reply is an error whose message may be empty */
+    enum hf_cause cause;     /* for the message */
+    uint64_t detail;         /* of the cause */
+    uint64_t index;          /* the log index that the reply reflects; 0 = it is not about the state */
+    uint64_t entry, term;    /* the log entry that a WRITE or OPERATE has made; 0 = none known */
+    struct hf_taken *taken;  /* unless NULL, the caller must call hf_taken_arrived or hf_taken_return once */
+    uint64_t duration_us;    /* since hf_lane_submit */
+    /* private */
     struct hf_dispatch_req *next;
     struct hf_lane *lane;
-    struct hf_waiter *waiter; /* of a command that may wait for a key */
+    struct hf_waiter *waiter; /* of a blocking command */
+    struct hf_slice *wrapped; /* wrap.c */
     uint64_t started_ns, queued_ns, seq;
-    uint64_t stage_ns; /* when the stage of its trace began */
+    uint64_t stage_ns; /* start of the current stage of its trace */
     int state;
-    int outcome;
+    int end;
     int64_t clock_ms;
-    uint32_t missing_level;          /* the feature level that it waits for, 0 = none */
+    uint32_t missing_level;          /* the feature level that it waits for; 0 = none */
     bool is_for_leader;              /* a read that this node could not answer in time */
-    const struct hf_command *writer; /* of a WRITE that seems to read only (hf_command.seems_to_read) and runs as a
-                                      * READ: the row that it came with; NULL = it is not one of these */
-    struct hf_slice user_name;       /* of another node's client, until its user is looked up, */
-    uint64_t user_index;             /* when this node has applied that index; */
-    bool is_userless;                /* then there is none of that name any more */
+    bool is_userless;                /* the user that another node named does not exist any more */
+    const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
     union {
         struct hf_propose_req propose;
@@ -155,31 +152,34 @@ struct hf_dispatch_req {
     } op;
 };
 
-/* queued_max: commands a lane may hold before hf_lane_is_full says to stop reading from the client. */
+/* Makes the reply of a finished command the Redis error for its outcome. */
+static inline void hf_dispatch_format_error(struct hf_dispatch_req *req)
+{
+    hf_cause_format(req->cause, req->detail, &req->reply);
+}
+
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
-/* The client is gone: commands not yet started are dropped, those in flight run to their end; no cb comes any more
- * for any of them, so requests still in flight are *moved* to the lane: the caller must have allocated each request
- * with hf_malloc as one block [req first member at offset 0 of the block], and `release` (may be NULL = hf_free) is
- * called for each, later. */
+/* Drops the commands that have not started, and lets those in flight finish. No cb is called any more. The lane takes
+ * over the outstanding requests and later passes each to `release`. If that is NULL it calls hf_free, so the request
+ * must be the first member of an hf_malloc block. */
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req));
-/* Always accepted; cb exactly once, never before this returns. */
+/* Never fails. cb is called exactly once, after this function returns. */
 void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req);
-/* CLIENT UNBLOCK: the command of this lane that waits for a key ends with nothing, or with an error. False: there is
- * none. */
+/* CLIENT UNBLOCK: ends the lane's blocking command with null or with an error. Returns false if there is none. */
 enum hf_unblock { HF_UNBLOCK_NOT = 0, HF_UNBLOCK_TIMEOUT, HF_UNBLOCK_ERROR };
 bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how);
-/* The client has it; or cannot get it any more, and it goes back to where it was. */
+/* The client has received it; or it cannot any more, and the data is put back. */
 void hf_taken_arrived(struct hf_taken *t);
 void hf_taken_return(struct hf_taken *t);
-/* A command of this lane waits for a key. */
+/* Reports whether a command of this lane waits for a key. */
 bool hf_lane_is_blocked(const struct hf_lane *lane);
-/* Back-pressure: true when the client should not be read from now; on_ready (set once) is called when that ends. */
+/* Back-pressure: returns true while no input should be read from the client. on_ready is called when that ends. */
 bool hf_lane_is_full(const struct hf_lane *lane);
 void hf_lane_set_ready_cb(struct hf_lane *lane, void (*on_ready)(void *data), void *data);
-/* The greatest index that an answer of this lane reflects, as of the last one handed out. */
+/* Returns the greatest log index that a reply of this lane reflects. */
 uint64_t hf_lane_token(const struct hf_lane *lane);
-/* False: the token lacks an answer that came by way of a leader below feature level 3, which does not say what its
- * answers reflect. The next linearizable read above that level makes up for it. */
+/* Returns false if the token lacks a reply from a leader below feature level 3, which reports no indexes. The next
+ * linearizable read at a higher level corrects the token. */
 bool hf_lane_is_token_known(const struct hf_lane *lane);
 
 #endif

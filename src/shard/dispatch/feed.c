@@ -56,18 +56,3 @@ void hf_dispatcher_on_gap(struct hf_dispatcher *d)
     hf_dispatcher_on_feed(d, hf_buf_slice(&feed.records));
     hf_buf_free(&feed.records);
 }
-
-void hf_dispatcher_listen(struct hf_dispatcher *d, const struct hf_feed_listener *listener)
-{
-    if (d->listener.on_feed)
-        hf_dispatcher_remove_listener(d, &d->listener);
-    d->listener = *listener;
-    if (listener->on_feed)
-        hf_dispatcher_add_listener(d, &d->listener);
-    hf_dispatcher_set_local_handler(d, listener->on_asked, listener->data);
-}
-
-uint64_t hf_dispatcher_want_feed(struct hf_dispatcher *d, unsigned wants)
-{
-    return hf_dispatcher_set_wants(d, &d->listener, wants);
-}

@@ -5,7 +5,6 @@
  * A node of a release before this one calls the word unknown, and is told apart by that. Both nodes look at the user's
  * rights; one that has not applied what the client's node has leaves it at what that one said. */
 #include "base/mem.h"
-#include "command/carrier.h"
 #include "dispatch/internal.h"
 
 #include <inttypes.h>
@@ -25,20 +24,6 @@ struct ask {
     char name[HF_NODE_NAME_BYTES];
 };
 
-static const char unknown_word[] = "ERR unknown command '_";
-
-static bool is_too_old(struct hf_slice flat)
-{
-    struct hf_reader in = hf_reader(flat);
-    struct hf_slice text;
-
-    if (hf_reply_first_tag(flat) != HF_REPLY_ERROR)
-        return false;
-    (void)hf_read_u8(&in);
-    text = hf_read_slice(&in);
-    return text.len >= sizeof unknown_word - 1 && memcmp(text.ptr, unknown_word, sizeof unknown_word - 1) == 0;
-}
-
 /* ---- asking -------------------------------------------------------------------------------------- */
 
 static void end_ask(struct ask *a)
@@ -48,19 +33,19 @@ static void end_ask(struct ask *a)
     a->d->env->timer_stop(a->d->env, &a->timer);
     a->req = NULL;
     hf_dispatch_landed(req);
-    hf_dispatch_finish(req, OUTCOME_RAN);
+    hf_dispatch_finish(req, END_RAN);
 }
 
-static void on_answer(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+static void on_answer(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply)
 {
     struct ask *a = call->data;
 
     if (a->req != NULL) {
         struct hf_reply *out = &a->req->reply;
 
-        if (outcome != HF_PROXY_ANSWERED || !hf_reply_is_valid(reply))
+        if (fate != HF_PROXY_ANSWERED || !hf_reply_is_valid(reply))
             hf_reply_errorf(out, "ERR the connection to node %s broke before its answer came", a->name);
-        else if (is_too_old(reply))
+        else if (call->outcome == HF_OUTCOME_UNSUPPORTED)
             hf_reply_errorf(out,
                             "ERR node %s runs a release that cannot be asked by HF.NODE yet; upgrade it, or connect "
                             "to it",
@@ -84,8 +69,7 @@ static enum hf_wait send_ask(struct hf_dispatcher *d, struct hf_lane *lane, stru
                              const struct hf_consensus_member *to)
 {
     struct hf_link *link = hf_consensus_proxy_link(d->consensus, to->id);
-    struct hf_args words = {.at = req->args.at + 1, .n = req->args.n - 1};
-    struct hf_slice node = words.at[0];
+    struct hf_request request = {0};
     struct ask *a;
     int rc = HF_E_CLOSED;
 
@@ -95,16 +79,14 @@ static enum hf_wait send_ask(struct hf_dispatcher *d, struct hf_lane *lane, stru
     a->call.cb = on_answer;
     a->timer.cb = on_timeout;
     snprintf(a->name, sizeof a->name, "%s", to->name);
-    if (link != NULL) {
-        a->call.before = hf_dispatch_as_words(req);
-        words.at[0] = hf_slice_str(HF_COMMAND_NODE); /* the place of the node's name, for as long as it is copied */
-        rc = hf_proxy_send(d->proxy, link, 0, 0, &words, &a->call);
-        words.at[0] = node;
-    }
+    hf_dispatch_name_user(req, &request);
+    a->call.request = &request;
+    if (link != NULL)
+        rc = hf_proxy_ask(d->proxy, link, &(struct hf_args){.at = req->args.at + 2, .n = req->args.n - 2}, &a->call);
     if (rc != 0) {
         hf_dispatch_leave_queue(lane, req);
         hf_reply_errorf(&req->reply, "ERR node %s cannot be reached from this node", to->name);
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
         hf_free(a);
         return WAIT_NOTHING;
     }
@@ -158,7 +140,7 @@ enum hf_wait hf_dispatch_start_ask(struct hf_dispatcher *d, struct hf_lane *lane
         hf_reply_error(&req->reply, "ERR no member of the cluster has this name or id; HF.MEMBER LIST tells them");
     if (command == NULL || to == NULL) {
         hf_dispatch_leave_queue(lane, req);
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
         return WAIT_NOTHING;
     }
     if (to->id != status.node_id)
@@ -173,7 +155,7 @@ enum hf_wait hf_dispatch_start_ask(struct hf_dispatcher *d, struct hf_lane *lane
         return WAIT_LANE;
     hf_dispatch_leave_queue(lane, req);
     run_local(d, command, &inner, req->user ? hf_rights_name(req->user) : hf_slice_str("default"), &req->reply);
-    hf_dispatch_finish(req, OUTCOME_RAN);
+    hf_dispatch_finish(req, END_RAN);
     return WAIT_NOTHING;
 }
 
@@ -194,14 +176,15 @@ static bool may_ask(struct hf_dispatcher *d, const struct hf_command *command, c
     return false;
 }
 
-bool hf_dispatch_take_ask(struct hf_dispatcher *d, const struct hf_args *args, struct hf_slice user,
-                          uint64_t user_index, const struct hf_command **command, struct hf_reply *reply)
+const struct hf_command *hf_dispatch_take_ask(struct hf_dispatcher *d, const struct hf_args *args, struct hf_slice user,
+                                              uint64_t user_index, struct hf_reply *reply)
 {
-    *command = hf_command_resolve_of_node(args, reply);
-    if (*command == NULL || !may_ask(d, *command, args, user, user_index, reply))
-        return true;
-    if ((*command)->flags & HF_CMD_READ)
-        return false;
-    run_local(d, *command, args, user, reply);
-    return true;
+    const struct hf_command *command = hf_command_resolve_of_node(args, reply);
+
+    if (command == NULL || !may_ask(d, command, args, user, user_index, reply))
+        return NULL;
+    if (command->flags & HF_CMD_READ)
+        return command;
+    run_local(d, command, args, user, reply);
+    return NULL;
 }

@@ -30,7 +30,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/carrier.h"
 #include "command/status.h"
 #include "dispatch/internal.h"
 
@@ -42,8 +41,6 @@
 /* KIND_LOCAL's destination: the level, or one of these. */
 #define LOCAL_NOGATE 100u
 #define LOCAL_WAIT   101u
-
-static const char stopping[] = HF_DISPATCH_STOPPING;
 
 static uint64_t now_ms(const struct hf_dispatcher *d)
 {
@@ -75,7 +72,7 @@ static void bypass_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     req->index = d->delivered_index;
     hf_reply_int(&req->reply, (int64_t)req->index);
     hf_dispatch_landed(req);
-    hf_dispatch_finish(req, OUTCOME_RAN);
+    hf_dispatch_finish(req, END_RAN);
 }
 
 static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
@@ -86,7 +83,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 
     if (d->is_stopped) {
         hf_dispatch_landed(req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED, stopping);
+        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
         return;
     }
     if (d->is_bypassing && !is_local) {
@@ -97,8 +94,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     read->data = req;
     read->cb = on_read;
     read->lane = req->lane;
-    read->command = req->command;
-    read->args = req->args;
+    read->command = hf_dispatch_wrap(req, &read->args);
     read->may_wait = req->waiter != NULL;
     read->clock_ms = req->clock_ms;
     if (req->clock_ms == 0)
@@ -111,7 +107,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
         read->status = status;
     }
     req->lane->n_in_state++;
-    if (req->trace != 0)
+    if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_CONFIRM);
     hf_state_read(d->state, read);
 }
@@ -210,7 +206,7 @@ static void on_read(struct hf_state_read *read)
 
     hf_free((void *)read->status);
     lane->n_in_state--;
-    if (req->trace != 0)
+    if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_READ);
     if (d->is_bypassing && (read->is_failed || !is_about_node(req))) {
         hf_reply_free(&read->reply);
@@ -223,7 +219,7 @@ static void on_read(struct hf_state_read *read)
         if (lane->has_ticked)
             end_ticking(lane->ticking, true);
         hf_dispatch_landed(req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED, stopping);
+        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
         return;
     }
     if (lane->ticking || (read->needs_tick && (lane->kind == KIND_READ || lane->kind == KIND_INDEXED))) {
@@ -251,23 +247,17 @@ static void on_read(struct hf_state_read *read)
     if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
         lane->is_token_behind = false;
     hf_dispatch_landed(req);
-    hf_dispatch_finish(req, OUTCOME_RAN);
+    hf_dispatch_finish(req, END_RAN);
 }
 
 /* ---- commands that seem to read only ------------------------------------------------------------------ */
 
 void hf_dispatch_try_to_read(struct hf_dispatch_req *req)
 {
-    const struct hf_dispatcher *d = req->lane->d;
-    bool is_carried = req->command == d->in;
-    const struct hf_command *row = is_carried ? req->counts_as : req->command;
-    uint32_t skip = is_carried ? 2 : 0;
-
-    if (!row || !row->seems_to_read ||
-        !row->seems_to_read(&(struct hf_args){.at = req->args.at + skip, .n = req->args.n - skip}))
+    if (!req->command->seems_to_read || !req->command->seems_to_read(&req->args))
         return;
     req->writer = req->command;
-    req->command = is_carried ? d->in_read : hf_command_reader(row);
+    req->command = hf_command_reader(req->writer);
 }
 
 void hf_dispatch_write_after_all(struct hf_dispatch_req *req)
@@ -362,7 +352,7 @@ static void give_up(struct hf_dispatcher *d, struct hf_dispatch_req *req)
             return;
         }
         hf_dispatch_landed(req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED, stopping);
+        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
         return;
     }
     if (req->command->special == HF_SPECIAL_WAIT && !lane->is_closed) {
@@ -372,7 +362,7 @@ static void give_up(struct hf_dispatcher *d, struct hf_dispatch_req *req)
                         "longer, or read at another node",
                         (unsigned long long)reached_index(d), (unsigned long long)req->needed_index);
         hf_dispatch_landed(req);
-        hf_dispatch_finish(req, OUTCOME_RAN);
+        hf_dispatch_finish(req, END_RAN);
         return;
     }
     req->is_for_leader = true;
@@ -543,8 +533,7 @@ static enum hf_wait start_wait(struct hf_dispatcher *d, struct hf_lane *lane, st
     else if (req->args.n == 3 && (!hf_parse_int64(req->args.at[2], &ms) || ms < 0 || ms > (int64_t)WAIT_MAX_MS))
         refusal = "ERR timeout is not an integer or out of range";
     if (refusal) {
-        hf_dispatch_leave_queue(lane, req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED, refusal);
+        hf_dispatch_reject(req, refusal);
         return WAIT_NOTHING;
     }
     hf_dispatch_take_off(lane, req, KIND_LOCAL, LOCAL_WAIT, 0);
@@ -620,8 +609,6 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
 
 void hf_dispatch_reads_init(struct hf_dispatcher *d)
 {
-    d->in = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
-    d->in_read = hf_command_internal(hf_slice_str(HF_COMMAND_IN_READ));
     d->awaited_index = UINT64_MAX;
     d->await_timer.data = d;
     d->await_timer.cb = on_await_timer;

@@ -3,8 +3,6 @@
  * term goes back as refused, which means that it did not happen. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/util.h"
-#include "command/carrier.h"
 #include "dispatch/internal.h"
 
 /* Bytes of other nodes' commands held here at most; beyond it they are answered with OVERLOADED. The window of
@@ -34,10 +32,11 @@ void hf_dispatch_answer_remote(struct hf_dispatch_req *req)
 {
     struct remote_req *r = HF_CONTAINER_OF(req, struct remote_req, req);
 
-    if (req->outcome == OUTCOME_REFUSED)
+    hf_dispatch_format_error(req);
+    if (req->end == END_REFUSED)
         hf_proxy_refuse(req->lane->remote, r->sequence);
     else
-        hf_proxy_answer_moved(req->lane->remote, r->sequence, req->index, &req->reply.buf);
+        hf_proxy_answer(req->lane->remote, r->sequence, req->index, &req->reply.buf);
     free_remote_req(req);
 }
 
@@ -50,22 +49,21 @@ static void *open_remote(void *data, struct hf_proxy_remote *remote)
     return lane;
 }
 
-static void answer_error(struct hf_lane *lane, uint64_t sequence, const char *text)
+/* Answers a call that never enters the lane, and frees the reply. */
+static void answer_now(struct hf_lane *lane, uint64_t sequence, struct hf_reply *reply)
 {
-    struct hf_reply reply = {0};
-
-    hf_reply_error(&reply, text);
-    hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&reply.buf));
-    hf_reply_free(&reply);
+    hf_proxy_answer(lane->remote, sequence, 0, &reply->buf);
+    hf_reply_free(reply);
 }
 
-/* The words are the proxy's, and the command keeps them. False: too much waits here; that is the answer. */
-static bool submit_kept(struct hf_lane *lane, uint64_t sequence, uint64_t term, const struct hf_command *command,
-                        const struct hf_args *args, struct hf_slice user, uint64_t user_index,
-                        struct hf_dispatch_req **out)
+/* Submits a copy of the command, whose request and arguments belong to the proxy. */
+static void submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, const struct hf_command *command,
+                        const struct hf_request *request, const struct hf_args *args)
 {
     struct hf_dispatcher *d = lane->d;
-    size_t head_bytes = sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + user.len, bytes = head_bytes;
+    size_t head_bytes =
+        sizeof(struct remote_req) + args->n * sizeof(struct hf_slice) + request->user.len + request->carrier.user.len;
+    size_t bytes = head_bytes;
     struct hf_buf message = {0};
     struct remote_req *r;
     bool is_kept;
@@ -74,10 +72,12 @@ static bool submit_kept(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
     for (uint32_t i = 0; i < args->n; i++)
         bytes += args->at[i].len;
     if (d->remote_bytes > 0 && d->remote_bytes + bytes > REMOTE_BYTES_MAX) {
+        struct hf_reply error = {0};
+
         hf_counter_add(d->overloaded_total, 1);
-        answer_error(lane, sequence,
-                     "OVERLOADED Too many commands wait at the leader; the command was not executed; retry later");
-        return false;
+        hf_cause_format(HF_CAUSE_LEADER_BUSY, 0, &error);
+        answer_now(lane, sequence, &error);
+        return;
     }
     is_kept = hf_proxy_take_words(lane->remote, &message);
     r = hf_malloc(is_kept ? head_bytes : bytes);
@@ -86,129 +86,86 @@ static bool submit_kept(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
     r->bytes = bytes;
     r->message = message;
     at = (uint8_t *)(r->words + args->n);
-    memcpy(r->words, args->at, args->n * sizeof r->words[0]);
-    for (uint32_t i = 0; i < args->n && !is_kept; i++) {
-        if (args->at[i].len > 0)
-            memcpy(at, args->at[i].ptr, args->at[i].len);
-        r->words[i] = hf_slice(at, args->at[i].len);
-        at += args->at[i].len;
-    }
+    for (uint32_t i = 0; i < args->n; i++)
+        r->words[i] = is_kept ? args->at[i] : hf_dispatch_copy(&at, args->at[i]);
     r->req.command = command;
-    r->req.args.at = r->words;
-    r->req.args.n = args->n;
+    r->req.args = (struct hf_args){r->words, args->n};
     r->req.term = term;
-    if (user.len > 0)
-        memcpy(at, user.ptr, user.len);
-    r->req.user_name = hf_slice(at, user.len);
-    r->req.user_index = user_index;
+    r->req.context = *request; /* hf_lane_submit consumes request->wait */
+    r->req.context.user = hf_dispatch_copy(&at, request->user);
+    r->req.context.carrier.user = hf_dispatch_copy(&at, request->carrier.user);
     d->remote_bytes += bytes;
     hf_lane_submit(lane, &r->req);
-    *out = &r->req;
-    return true;
 }
 
-/* HF.NODE. What reads is the node's own: no leader and no term matter. */
-static void take_ask(struct hf_lane *lane, uint64_t sequence, const struct hf_args *args, struct hf_slice user,
-                     uint64_t user_index)
-{
-    const struct hf_command *command = NULL;
-    struct hf_dispatch_req *req;
-    struct hf_reply reply = {0};
-
-    if (hf_dispatch_take_ask(lane->d, args, user, user_index, &command, &reply))
-        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&reply.buf));
-    else
-        (void)submit_kept(lane, sequence, UINT64_MAX, command, args, hf_slice(NULL, 0), 0, &req);
-    hf_reply_free(&reply);
-}
-
-static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_args *args)
+static struct hf_lane *note_arrival(void *state)
 {
     struct hf_lane *lane = state;
-    struct hf_dispatcher *d = lane->d;
-    struct hf_reply error = {0};
-    const struct hf_command *command;
-    struct hf_args inner;
-    struct hf_slice header = {0}, user = {0};
-    int64_t user_index = 0;
-    struct hf_dispatch_req *req;
-    uint64_t trace;
 
-    d->remote_came_ms = d->env->boot_ms(d->env);
-    if (hf_slice_is(args->at[0], HF_COMMAND_LEAVE) || (hf_slice_is(args->at[0], HF_COMMAND_TELL) && args->n == 2)) {
-        if (args->n == 1)
-            hf_dispatch_leave(lane);
-        for (const struct hf_feed_listener *l = d->listeners; l && args->n == 2; l = l->next)
-            if (l->on_told)
-                l->on_told(l->data, hf_proxy_remote_node(lane->remote), args->at[1]);
-        hf_reply_ok(&error);
-        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
-        hf_reply_free(&error);
-        return;
-    }
-    inner = *args;
-    args = &inner;
-    trace = hf_dispatch_take_trace(&inner);
-    if (hf_slice_is(inner.at[0], HF_COMMAND_AS) && inner.n > 3 && hf_parse_int64(inner.at[2], &user_index)) {
-        user = inner.at[1];
-        inner = (struct hf_args){.at = inner.at + 3, .n = inner.n - 3};
-    }
-    if (hf_slice_is(inner.at[0], HF_COMMAND_WAIT) && inner.n > 2) {
-        header = inner.at[1];
-        inner = (struct hf_args){.at = inner.at + 2, .n = inner.n - 2};
-    }
-    if (user.len == 0)
-        user = hf_slice_str("default");
-    if (hf_slice_is(inner.at[0], HF_COMMAND_NODE) && inner.n > 1) {
-        inner = (struct hf_args){.at = inner.at + 1, .n = inner.n - 1};
-        take_ask(lane, sequence, &inner, user, (uint64_t)user_index);
-        return;
-    }
-    /* Also when it is not for us to run: resolving says the same everywhere, unless the releases differ. */
-    command = hf_command_resolve(args, &error);
+    lane->d->remote_came_ms = lane->d->env->boot_ms(lane->d->env);
+    return lane;
+}
+
+static struct hf_slice user_of(const struct hf_request *request)
+{
+    return request->user.len != 0 ? request->user : hf_slice_str("default");
+}
+
+static void take_command(void *state, uint64_t sequence, uint64_t term, const struct hf_request *request,
+                         const struct hf_args *args)
+{
+    struct hf_lane *lane = note_arrival(state);
+    struct hf_request named = *request;
+    struct hf_reply error = {0};
+    /* Even if this node does not lead: all nodes of a release resolve a command in the same way. */
+    const struct hf_command *command = hf_command_resolve(args, &error);
+
     if (command == NULL)
         command = hf_command_resolve_internal(args);
     if (command == NULL) {
-        hf_proxy_answer(lane->remote, sequence, 0, hf_buf_slice(&error.buf));
-        hf_reply_free(&error);
+        answer_now(lane, sequence, &error);
         return;
     }
     hf_reply_free(&error);
     if (!(command->flags & (HF_CMD_WRITE | HF_CMD_READ)) || (command->flags & HF_CMD_NOGATE)) {
-        answer_error(lane, sequence, "ERR the command belongs to the node that its client is connected to");
+        hf_reply_error(&error, "ERR the command belongs to the node that its client is connected to");
+        answer_now(lane, sequence, &error);
         return;
     }
-    if (!submit_kept(lane, sequence, term, command, args, user, (uint64_t)user_index, &req))
-        return;
-    req->trace = trace;
-    if (header.len != 0) /* else it is as if its time were up at once */
-        (void)hf_dispatch_take_wait(req, header);
+    named.user = user_of(request);
+    submit_copy(lane, sequence, term, command, &named, args);
 }
 
-/* ---- between listeners --------------------------------------------------------------------------- */
-
-static void on_told(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+/* HF.NODE. Such a read is about this node, so the leader and the term do not matter. */
+static void take_ask(void *state, uint64_t sequence, const struct hf_request *request, const struct hf_args *args)
 {
-    (void)outcome;
-    (void)reply;
-    hf_free(call);
+    struct hf_lane *lane = note_arrival(state);
+    struct hf_reply reply = {0};
+    const struct hf_command *read = hf_dispatch_take_ask(lane->d, args, user_of(request), request->user_index, &reply);
+
+    if (read)
+        submit_copy(lane, sequence, UINT64_MAX, read, &(struct hf_request){0}, args);
+    else
+        answer_now(lane, sequence, &reply);
+}
+
+static void take_leave(void *state)
+{
+    hf_dispatch_leave(note_arrival(state));
+}
+
+static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
+{
+    for (const struct hf_feed_listener *l = note_arrival(state)->d->listeners; l; l = l->next)
+        if (l->on_told)
+            l->on_told(l->data, node, bytes);
 }
 
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes)
 {
     struct hf_link *link = hf_consensus_proxy_link(d->consensus, node);
-    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_TELL), bytes};
-    struct hf_proxy_call *call;
 
-    if (link == NULL || hf_state_level(d->state) < HF_LEVEL_COLLECTIONS)
-        return false;
-    call = hf_calloc(1, sizeof *call);
-    call->cb = on_told;
-    /* Lanes have numbers from 1 on. */
-    if (hf_proxy_send(d->proxy, link, 0, 0, &(struct hf_args){words, 2}, call) == 0)
-        return true;
-    hf_free(call);
-    return false;
+    return link != NULL && hf_state_level(d->state) >= HF_LEVEL_COLLECTIONS && hf_proxy_tell(d->proxy, link, bytes);
 }
 
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max)
@@ -240,7 +197,13 @@ uint64_t hf_dispatcher_remotes_quiet_ms(const struct hf_dispatcher *d)
 
 void hf_dispatch_serve_remotes(struct hf_dispatcher *d)
 {
-    struct hf_proxy_handler handler = {.data = d, .open = open_remote, .command = take_command, .close = close_remote};
+    struct hf_proxy_handler handler = {.data = d,
+                                       .open = open_remote,
+                                       .command = take_command,
+                                       .ask = take_ask,
+                                       .leave = take_leave,
+                                       .tell = take_tell,
+                                       .close = close_remote};
 
     hf_proxy_set_handler(d->proxy, &handler);
 }

@@ -13,9 +13,6 @@
  * behind waits until it knows as much. */
 #include "dispatch/internal.h"
 
-#include "base/util.h"
-#include "command/carrier.h"
-
 #include <string.h>
 
 static void on_change(void *data)
@@ -37,12 +34,12 @@ bool hf_dispatch_find_user(struct hf_dispatch_req *req)
     struct hf_dispatcher *d = req->lane->d;
     struct hf_rights_user *user;
 
-    if (req->user_name.len == 0 || d->config.rights == NULL)
+    if (req->context.user.len == 0 || d->config.rights == NULL)
         return true;
-    if (hf_state_applied_index(d->state) < req->user_index)
+    if (hf_state_applied_index(d->state) < req->context.user_index)
         return false;
-    user = hf_rights_find(d->config.rights, req->user_name);
-    req->user_name.len = 0;
+    user = hf_rights_find(d->config.rights, req->context.user);
+    req->context.user.len = 0;
     if (user)
         req->user = hf_rights_hold(user);
     else
@@ -65,6 +62,8 @@ bool hf_dispatch_is_refused(struct hf_dispatch_req *req)
         req->rights_era = era;
         return false;
     }
+    req->outcome = HF_OUTCOME_DENIED;
+    req->cause = HF_CAUSE_NONE;
     hf_reply_free(&req->reply);
     hf_acl_refuse(req->user ? hf_rights_name(req->user) : hf_slice_str("(deleted)"), &refusal, &req->reply);
     return true;
@@ -126,16 +125,12 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate)
 
 /* ---- on the way to the leader ---------------------------------------------------------------------- */
 
-struct hf_args hf_dispatch_as_words(struct hf_dispatch_req *req)
+void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out)
 {
-    struct hf_dispatcher *d = req->lane->d;
-    size_t n;
+    const struct hf_dispatcher *d = req->lane->d;
 
     if (req->user == NULL || !hf_rights_has_users(d->config.rights))
-        return (struct hf_args){NULL, 0};
-    n = hf_format_int64(d->rights.index, (int64_t)hf_state_applied_index(d->state));
-    d->rights.words[0] = hf_slice_str(HF_COMMAND_AS);
-    d->rights.words[1] = hf_rights_name(req->user);
-    d->rights.words[2] = hf_slice(d->rights.index, n);
-    return (struct hf_args){d->rights.words, 3};
+        return;
+    out->user = hf_rights_name(req->user);
+    out->user_index = hf_state_applied_index(d->state);
 }

@@ -15,24 +15,12 @@
 #include "dispatch/internal.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 /* A node that refused is not asked again in the same term for this long: it knows more than we do, and the news of the
  * next leader is on its way. */
 #define REFUSED_PAUSE_MS 20u
 /* A healthy former leader knows the fate of its last entries as soon as its successor commits. */
 #define FORMER_LEADER_MS 1000u
-
-static const char unknown_proposed[] =
-    "UNKNOWN outcome: leadership was lost or the time limit passed while the command was being replicated; it may have "
-    "been executed; check before retrying";
-static const char unknown_lost[] = "UNKNOWN outcome: the connection to the leader broke before its answer came; the "
-                                   "command may have been executed; check before retrying";
-static const char lost_read[] =
-    "NOLEADER The connection to the leader broke before the answer to this read came; it has "
-    "no effect; retry it";
-static const char unknown_invalid[] = "UNKNOWN outcome: the leader's answer could not be read; the command may have "
-                                      "been executed; check before retrying";
 
 /* ---- leaving the queue -------------------------------------------------------------------------------- */
 
@@ -67,6 +55,15 @@ void hf_dispatch_take_off(struct hf_lane *lane, struct hf_dispatch_req *req, enu
     lane->d->n_in_flight++;
 }
 
+/* Ends the first waiting command of its lane. */
+static enum hf_wait fail_first(struct hf_dispatch_req *req, enum hf_cause cause, uint64_t detail)
+{
+    hf_dispatch_leave_queue(req->lane, req);
+    req->detail = detail;
+    hf_dispatch_fail(req, cause);
+    return WAIT_NOTHING;
+}
+
 /* ---- operators' requests ------------------------------------------------------------------------------ */
 
 static void on_operated(struct hf_operation *op)
@@ -81,7 +78,7 @@ static void on_operated(struct hf_operation *op)
         return;
     }
     hf_dispatch_landed(req);
-    hf_dispatch_finish(req, OUTCOME_RAN);
+    hf_dispatch_finish(req, END_RAN);
 }
 
 /* Never two of a lane at once: the second may rest on what the first did. */
@@ -91,12 +88,10 @@ static enum hf_wait start_operate(struct hf_dispatcher *d, struct hf_lane *lane,
 
     if (lane->n_in_flight > 0)
         return WAIT_LANE;
-    if (d->config.operator_ops == NULL || d->is_stopped) {
-        hf_dispatch_leave_queue(lane, req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED,
-                                 d->is_stopped ? "NOLEADER This node is shutting down; the command was not executed; "
-                                                 "retry at another node"
-                                               : "ERR this node takes no operators' commands");
+    if (d->is_stopped)
+        return fail_first(req, HF_CAUSE_STOPPING, 0);
+    if (d->config.operator_ops == NULL) {
+        hf_dispatch_reject(req, "ERR this node takes no operators' commands");
         return WAIT_NOTHING;
     }
     hf_dispatch_take_off(lane, req, KIND_OPERATE, 0, 0);
@@ -109,7 +104,7 @@ static enum hf_wait start_operate(struct hf_dispatcher *d, struct hf_lane *lane,
         lane->n_in_flight--;
         d->n_in_flight--;
         lane->kind = KIND_NONE;
-        hf_dispatch_finish(req, OUTCOME_RAN);
+        hf_dispatch_finish(req, END_RAN);
     }
     d->operating = NULL;
     return WAIT_NOTHING;
@@ -131,13 +126,13 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
     case HF_FATE_APPLIED:
         req->index = req->entry = op->index;
         req->term = term;
-        hf_dispatch_finish(req, OUTCOME_RAN);
+        hf_dispatch_finish(req, END_RAN);
         break;
     case HF_FATE_REFUSED:
         hf_dispatch_return(req);
         break;
     case HF_FATE_UNKNOWN:
-        hf_dispatch_finish_error(req, OUTCOME_RAN, unknown_proposed);
+        hf_dispatch_fail(req, HF_CAUSE_NOT_COMMITTED);
         break;
     }
     if (d->wait_room.first) {
@@ -147,18 +142,6 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
 }
 
 /* ---- feature levels ------------------------------------------------------------------------------------ */
-
-void hf_dispatch_finish_level_error(struct hf_dispatch_req *req)
-{
-    char text[256];
-
-    snprintf(text, sizeof text,
-             "ERR the command was not executed: it needs feature level %" PRIu32
-             ", and not all members of the cluster have said that they run a release that has it; upgrade and start "
-             "them first",
-             req->missing_level);
-    hf_dispatch_finish_error(req, OUTCOME_REJECTED, text);
-}
 
 /* Refused when a member is known to be of an older release; else the level is about to rise: all members of a new
  * cluster have to be heard of first. At the node of the client, which counts the time. */
@@ -170,19 +153,17 @@ static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_lane *lane
     req->missing_level = d->plan.level;
     if (lane->is_remote || level == 0 || level >= req->missing_level)
         return WAIT_LEADER;
-    hf_dispatch_leave_queue(lane, req);
-    hf_dispatch_finish_level_error(req);
-    return WAIT_NOTHING;
+    return fail_first(req, HF_CAUSE_LEVEL, req->missing_level);
 }
 
 /* A leader of an older release would not know what it is given, or take it for something else: before a command
  * leaves for the leader, its plan tells which level it needs, whatever stands inside it. Costs nothing in a cluster
  * that has the level of this release. */
-static bool is_level_reached(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+static bool is_level_reached(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     uint32_t level = hf_state_level(d->state);
 
-    return level >= HF_LEVEL_MAX || hf_command_plan(req->command, &d->plan, &req->args) != 0 || d->plan.level <= level;
+    return level >= HF_LEVEL_MAX || hf_dispatch_plan(req) != 0 || d->plan.level <= level;
 }
 
 /* ---- writes on the leader ------------------------------------------------------------------------------ */
@@ -207,20 +188,21 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     if ((req->user || req->command->flags & HF_CMD_RIGHTS) && hf_dispatch_is_barred(d))
         return WAIT_RIGHTS;
     if (d->refuse_text && hf_command_may_grow(req->command, &req->args)) {
-        hf_dispatch_leave_queue(lane, req);
-        hf_dispatch_finish_error(req, OUTCOME_REJECTED, d->refuse_text);
+        hf_dispatch_reject(req, d->refuse_text);
         return WAIT_NOTHING;
     }
+    if (d->full_node_id != 0 && hf_command_may_grow(req->command, &req->args))
+        return fail_first(req, HF_CAUSE_DISK_FULL, d->full_node_id);
     if (must_wait_for_room(d, lane))
         return WAIT_ROOM;
     if (!hf_dispatch_take_memory(d, lane, hf_dispatch_copy_bytes(&req->args), &d->plan.payload))
         return WAIT_MEMORY;
-    if (hf_command_plan(req->command, &d->plan, &req->args) != 0) {
+    if (hf_dispatch_plan(req) != 0) {
         struct hf_slice refusal = hf_buf_slice(&d->plan.refusal.buf);
 
         hf_dispatch_leave_queue(lane, req);
         hf_buf_put(&req->reply.buf, refusal.ptr, refusal.len);
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
         return WAIT_NOTHING;
     }
     if (d->plan.level > hf_state_level(d->state))
@@ -234,7 +216,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     memset(&req->op.propose, 0, sizeof req->op.propose);
     req->op.propose.data = req;
     req->op.propose.cb = on_proposed;
-    req->op.propose.trace = req->trace;
+    req->op.propose.trace = req->context.trace;
     req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
@@ -247,9 +229,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_ROOM;
     if (rc == HF_E_NOT_LEADER)
         return WAIT_LEADER; /* its news of the role is ahead of ours, or behind */
-    hf_dispatch_leave_queue(lane, req);
-    hf_dispatch_finish_error(req, OUTCOME_REJECTED, "ERR the command is too large for the log; it was not executed");
-    return WAIT_NOTHING;
+    return fail_first(req, HF_CAUSE_TOO_LARGE_FOR_LOG, 0);
 }
 
 /* ---- forwarding --------------------------------------------------------------------------------------- */
@@ -327,19 +307,20 @@ void hf_dispatch_watch_former(struct hf_dispatcher *d)
         hf_link_close(silent);
 }
 
-static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply)
 {
     struct hf_dispatch_req *req = call->data;
     struct hf_lane *lane = req->lane;
     struct hf_dispatcher *d = lane->d;
 
     count_answered(d, lane->node_id, lane->term);
-    if (req->trace != 0)
+    if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_FORWARD);
-    switch (outcome) {
+    switch (fate) {
     case HF_PROXY_ANSWERED:
         if (hf_reply_is_valid(reply)) {
             hf_buf_put(&req->reply.buf, reply.ptr, reply.len);
+            req->outcome = call->outcome;
             req->index = call->index;
             if (req->command->flags & HF_CMD_WRITE)
                 req->entry = call->index;
@@ -355,10 +336,10 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
             if (!call->wants_index)
                 lane->is_token_behind = true;
             hf_dispatch_landed(req);
-            hf_dispatch_finish(req, OUTCOME_RAN);
+            hf_dispatch_finish(req, END_RAN);
         } else {
             hf_dispatch_landed(req);
-            hf_dispatch_finish_error(req, OUTCOME_RAN, unknown_invalid);
+            hf_dispatch_fail(req, HF_CAUSE_INVALID_REPLY);
         }
         break;
     case HF_PROXY_REFUSED:
@@ -373,9 +354,9 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_outcome outco
             hf_dispatch_lose_wait(req);
             hf_dispatch_return(req);
         } else if (req->command->flags & HF_CMD_WRITE)
-            hf_dispatch_finish_error(req, OUTCOME_RAN, unknown_lost);
+            hf_dispatch_fail(req, HF_CAUSE_WRITE_LOST);
         else if (lane->forwarded_write_seq > req->seq)
-            hf_dispatch_finish_error(req, OUTCOME_RAN, lost_read);
+            hf_dispatch_fail(req, HF_CAUSE_READ_LOST);
         else
             hf_dispatch_return(req);
         break;
@@ -393,11 +374,23 @@ static enum hf_wait wait_for_window(struct hf_dispatcher *d, struct hf_dispatch_
     return WAIT_LINK;
 }
 
+static struct hf_request request_for_leader(struct hf_dispatch_req *req)
+{
+    struct hf_request request = req->context;
+
+    hf_dispatch_name_user(req, &request);
+    if (hf_state_level(req->lane->d->state) < HF_LEVEL_TRACES)
+        request.trace = 0;
+    if (req->waiter && req->command->flags & HF_CMD_WRITE)
+        request.wait = hf_dispatch_forward_wait(req);
+    return request;
+}
+
 enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                  uint64_t leader, uint64_t term)
 {
     size_t bytes = hf_dispatch_copy_bytes(&req->args);
-    struct hf_args words = req->args;
+    struct hf_request request;
     struct hf_buf memory = {0};
     struct hf_link *link;
     int rc;
@@ -424,15 +417,15 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         lane->forwarded_to = 0;
         lane->refused_term = 0;
     }
+    request = request_for_leader(req);
     memset(&req->op.call, 0, sizeof req->op.call);
     req->op.call.data = req;
     req->op.call.cb = on_forwarded;
     req->op.call.wants_index = hf_state_level(d->state) >= HF_LEVEL_READS;
-    req->op.call.before = hf_dispatch_words_before(req);
+    req->op.call.request = &request;
+    req->op.call.is_write = (req->command->flags & HF_CMD_WRITE) != 0;
     req->op.call.memory = memory;
-    if (req->waiter && req->command->flags & HF_CMD_WRITE)
-        words = hf_dispatch_wait_words(req);
-    rc = hf_proxy_send(d->proxy, link, lane->id, term, &words, &req->op.call);
+    rc = hf_proxy_send(d->proxy, link, lane->id, term, &req->args, &req->op.call);
     if (rc == 0) {
         hf_dispatch_take_off(lane, req, KIND_FORWARDED, leader, term);
         count_forwarded(d, leader, term);
@@ -446,10 +439,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         return wait_for_window(d, req);
     if (rc != HF_E_LIMIT)
         return WAIT_LINK;
-    hf_dispatch_leave_queue(lane, req);
-    hf_dispatch_finish_error(req, OUTCOME_REJECTED,
-                             "ERR the command is too large to be passed on to the leader; it was not executed");
-    return WAIT_NOTHING;
+    return fail_first(req, HF_CAUSE_TOO_LARGE_TO_FORWARD, 0);
 }
 
 /* ---- which way ---------------------------------------------------------------------------------------- */
@@ -472,7 +462,7 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     /* Elsewhere the leader looks, or the read is looked at when it is answered. */
     if ((leads || req->command->flags & HF_CMD_OPERATE) && hf_dispatch_is_refused(req)) {
         hf_dispatch_leave_queue(lane, req);
-        hf_dispatch_finish(req, OUTCOME_REJECTED);
+        hf_dispatch_finish(req, END_REJECTED);
         return WAIT_NOTHING;
     }
     if (req->command->flags & HF_CMD_OPERATE)

@@ -3,22 +3,13 @@
  * linearizable read like any client's, as soon as there is one. The answer holds until the own state has come as far;
  * what that says on its way there may be a password long given up. */
 #include "base/log.h"
-#include "base/mem.h"
 #include "command/hidden.h"
 #include "operate/internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define ASK_AGAIN_MS 50u
 #define LOOK_MS      20u
-
-struct setting_read {
-    struct hf_dispatch_req req; /* first: the lane takes the block over when it is closed */
-    struct hf_operator *o;
-    struct hf_slice words[2];
-    char name[];
-};
 
 static void set_awaited(struct hf_operator *o, struct hf_slice value)
 {
@@ -36,6 +27,7 @@ static bool take_answer(struct hf_operator *o, struct hf_reader *in)
     struct hf_slice value;
     uint64_t index;
 
+    hf_read_u8(in);
     hf_read_u32(in); /* two values: */
     hf_read_u8(in);
     index = hf_read_u64(in);
@@ -48,39 +40,27 @@ static bool take_answer(struct hf_operator *o, struct hf_reader *in)
     return true;
 }
 
-static void on_answer(struct hf_dispatch_req *req)
+static void on_answer(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct setting_read *r = (struct setting_read *)(void *)req;
-    struct hf_operator *o = r->o;
+    struct hf_operator *o = data;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    bool is_error = hf_read_u8(&in) == HF_REPLY_ERROR;
-    struct hf_slice text = is_error ? hf_read_slice(&in) : hf_slice(NULL, 0);
 
-    /* ERR: the leader is of a release that does not know the question, so its cluster cannot have the setting. All
-     * other errors mean that there is no leader, or one that is busy. */
-    if (is_error ? text.len > 4 && memcmp(text.ptr, "ERR ", 4) == 0 : take_answer(o, &in)) {
+    /* If the leader's release lacks the command, its cluster cannot have the setting. */
+    if (error.len != 0 ? req->outcome == HF_OUTCOME_UNSUPPORTED : take_answer(o, &in)) {
         o->is_awaited_known = true;
         hf_operate_password_look(o);
         hf_operate_users_ready(o);
     }
     o->env->timer_start(o->env, &o->awaited_timer, o->is_awaited_known ? 0 : ASK_AGAIN_MS);
-    hf_reply_free(&req->reply);
-    hf_free(r);
 }
 
 static void ask(struct hf_operator *o)
 {
-    size_t size = strlen(o->settings->awaited) + sizeof HF_SETTING_CONFIG;
-    struct setting_read *r = hf_calloc(1, sizeof *r + size);
+    char name[HF_SETTING_NAME_MAX + 1];
 
-    snprintf(r->name, size, HF_SETTING_CONFIG "%s", o->settings->awaited);
-    r->o = o;
-    r->words[0] = hf_slice_str(HF_COMMAND_READ_SETTING);
-    r->words[1] = hf_slice_str(r->name);
-    r->req.cb = on_answer;
-    r->req.command = hf_command_internal(r->words[0]);
-    r->req.args = (struct hf_args){r->words, 2};
-    hf_lane_submit(o->lane, &r->req);
+    snprintf(name, sizeof name, HF_SETTING_CONFIG "%s", o->settings->awaited);
+    hf_operate_submit(o, (struct hf_slice[]){hf_slice_str(HF_COMMAND_READ_SETTING), hf_slice_str(name)}, 2, on_answer,
+                      o);
 }
 
 static void on_timer(struct hf_timer *timer)

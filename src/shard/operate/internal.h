@@ -86,6 +86,12 @@ struct hf_operator {
 /* One flat error, with the text as it is. */
 void hf_operation_fail(struct hf_operation *op, const char *text);
 
+/* submit.c */
+/* error is the message if the reply is an error, and empty otherwise. Both are borrowed. */
+typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct hf_slice error);
+/* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. */
+void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
+
 /* backup.c */
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);

@@ -3,9 +3,7 @@
  * registrations of former members. */
 #include "operate/internal.h"
 
-#include "base/assert.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "command/hidden.h"
 
 #include <inttypes.h>
@@ -13,15 +11,6 @@
 
 #define LOOK_MS      20u
 #define TRY_AGAIN_MS 200u
-
-/* Its block belongs to the lane once that is closed. */
-struct registration {
-    struct hf_dispatch_req req; /* first */
-    struct hf_operator *o;
-    bool is_setting; /* for CONFIG SET */
-    struct hf_slice words[4];
-    char id[24], since[24], hash[HF_ACL_HASH_CHARS + 1];
-};
 
 static struct hf_rights_passwords *passwords_of(const struct hf_operator *o)
 {
@@ -77,43 +66,39 @@ static bool is_registered(const struct hf_operator *o)
     return !is_newly_set(o) && strcmp(hf_passwords_of_node(&p->state, own_id(o)), p->own) == 0;
 }
 
-static void on_registered(struct hf_dispatch_req *req)
+static void on_registered(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct registration *r = (struct registration *)(void *)req;
-    struct hf_operator *o = r->o;
-    bool is_error = hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR;
+    struct hf_operator *o = data;
 
     o->password.n_writing--;
-    o->password.n_setting -= r->is_setting;
-    if (!is_error && r->is_setting)
-        o->password.index = req->entry;
-    if (!is_error)
+    if (error.len == 0)
         o->password.written_index = req->entry;
     judge(o);
-    o->env->timer_start(o->env, &o->password.timer, is_error ? TRY_AGAIN_MS : 0);
-    hf_reply_free(&req->reply);
-    hf_free(r);
+    o->env->timer_start(o->env, &o->password.timer, error.len != 0 ? TRY_AGAIN_MS : 0);
+}
+
+/* The registration for CONFIG SET. */
+static void on_set(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
+{
+    struct hf_operator *o = data;
+
+    o->password.n_setting--;
+    if (error.len == 0)
+        o->password.index = req->entry;
+    on_registered(o, req, error);
 }
 
 static void submit(struct hf_operator *o, uint64_t id, const char *hash, uint64_t since_index)
 {
-    struct registration *r = hf_calloc(1, sizeof *r);
+    char id_text[24], since_text[24];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_NODE_PASSWORD), {0}, hf_slice_str(hash), {0}};
 
-    r->o = o;
-    r->is_setting = since_index == HF_PASSWORDS_SET_NOW;
-    snprintf(r->id, sizeof r->id, "%" PRIu64, id);
-    snprintf(r->since, sizeof r->since, "%" PRIu64, since_index);
-    snprintf(r->hash, sizeof r->hash, "%s", hash);
-    r->words[0] = hf_slice_str(HF_COMMAND_NODE_PASSWORD);
-    r->words[1] = hf_slice_str(r->id);
-    r->words[2] = hf_slice_str(r->hash);
-    r->words[3] = hf_slice_str(r->since);
-    r->req.cb = on_registered;
-    r->req.args = (struct hf_args){r->words, 4};
-    r->req.command = hf_command_internal(r->words[0]);
-    HF_ASSERT(r->req.command != NULL);
+    snprintf(id_text, sizeof id_text, "%" PRIu64, id);
+    snprintf(since_text, sizeof since_text, "%" PRIu64, since_index);
+    words[1] = hf_slice_str(id_text);
+    words[3] = hf_slice_str(since_text);
     o->password.n_writing++;
-    hf_lane_submit(o->lane, &r->req);
+    hf_operate_submit(o, words, 4, since_index == HF_PASSWORDS_SET_NOW ? on_set : on_registered, o);
 }
 
 static void delete_former_member(struct hf_operator *o)

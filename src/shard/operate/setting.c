@@ -10,7 +10,6 @@
  * it finds them in CONFIG GET (or after APPLY_WAIT_MS: a node that lags so far has other troubles)
  *
  * Nothing is rolled back: a change that failed after a part of it took effect is answered with UNKNOWN and says so. */
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/hidden.h"
@@ -39,15 +38,6 @@ struct change {
     uint32_t n_keeping;
     bool is_waiting, sets_password;
     uint64_t deadline_ms;
-};
-
-/* One write in the lane; its block belongs to the lane once that is closed. */
-struct setting_write {
-    struct hf_dispatch_req req; /* first */
-    struct change *change;
-    struct hf_slice words[3];
-    char name[HF_SETTING_NAME_MAX + 1];
-    char value[];
 };
 
 static void finish_change(struct change *c)
@@ -146,48 +136,32 @@ static void begin_waiting(struct change *c)
 
 /* ---- writing --------------------------------------------------------------------------------------- */
 
-static void on_written(struct hf_dispatch_req *req);
+static hf_operate_cb on_written;
 
 static void write_next(struct change *c)
 {
-    const char *value = c->values[c->n_written];
-    size_t len = strlen(value);
-    struct setting_write *w = hf_calloc(1, sizeof *w + len + 1);
+    char name[HF_SETTING_NAME_MAX + 1];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), {0}, hf_slice_str(c->values[c->n_written])};
 
-    memcpy(w->value, value, len);
-    snprintf(w->name, sizeof w->name, HF_SETTING_CONFIG "%s", c->names[c->n_written]);
-    w->change = c;
-    w->words[0] = hf_slice_str(HF_COMMAND_SETTING);
-    w->words[1] = hf_slice_str(w->name);
-    w->words[2] = hf_slice(w->value, len);
-    w->req.cb = on_written;
-    w->req.command = hf_command_internal(w->words[0]);
-    w->req.args = (struct hf_args){w->words, 3};
-    HF_ASSERT(w->req.command != NULL);
-    hf_lane_submit(c->o->lane, &w->req);
+    snprintf(name, sizeof name, HF_SETTING_CONFIG "%s", c->names[c->n_written]);
+    words[1] = hf_slice_str(name);
+    hf_operate_submit(c->o, words, 3, on_written, c);
 }
 
-static void on_written(struct hf_dispatch_req *req)
+static void on_written(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct setting_write *w = (struct setting_write *)(void *)req;
-    struct change *c = w->change;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct change *c = data;
 
     if (req->entry != 0) {
         c->op->index = req->entry;
         c->op->term = req->term;
     }
-    if (hf_read_u8(&in) == HF_REPLY_ERROR) {
-        struct hf_slice text = hf_read_slice(&in);
-
-        fail_change(c, (const char *)text.ptr, text.len);
-    } else if (++c->n_written < c->n) {
+    if (error.len != 0)
+        fail_change(c, (const char *)error.ptr, error.len);
+    else if (++c->n_written < c->n)
         write_next(c);
-    } else {
+    else
         begin_waiting(c);
-    }
-    hf_reply_free(&req->reply);
-    hf_free(w);
 }
 
 /* ---- CONFIG SET ------------------------------------------------------------------------------------ */
@@ -366,11 +340,6 @@ void hf_operate_settings_open(struct hf_operator *o)
     o->change_timer = (struct hf_timer){.data = o, .cb = on_change_timer};
 }
 
-static void release_write(struct hf_dispatch_req *req)
-{
-    hf_free(req);
-}
-
 void hf_operate_settings_close(struct hf_operator *o)
 {
     struct known_setting *k;
@@ -378,7 +347,7 @@ void hf_operate_settings_close(struct hf_operator *o)
 
     o->env->timer_stop(o->env, &o->change_timer);
     if (o->lane)
-        hf_lane_close(o->lane, release_write);
+        hf_lane_close(o->lane, NULL);
     while ((c = o->changes) != NULL) {
         hf_reply_error(&c->op->reply, ERR_CLOSING);
         finish_change(c);

@@ -5,13 +5,10 @@
  * become the cluster's. No client is served before that, so there is no moment at which `default` may do everything. */
 #include "operate/internal.h"
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/hidden.h"
 #include "command/operation.h"
-
-#include <string.h>
 
 #define FILE_BYTES_MAX (128u << 20)
 #define TRY_AGAIN_MS   50u
@@ -30,15 +27,6 @@ struct file_call {
     struct hf_buf text, users, error; /* of the file; what it says; what is wrong with it */
 };
 
-/* One command in the lane; its block belongs to the lane once that is closed. */
-struct users_request {
-    struct hf_dispatch_req req; /* first */
-    struct hf_operator *o;
-    struct file_call *call; /* NULL: at the start */
-    struct hf_slice words[3];
-    uint8_t bytes[];
-};
-
 static void end_call(struct file_call *c)
 {
     struct file_call **at = &c->o->file_calls;
@@ -54,46 +42,19 @@ static void end_call(struct file_call *c)
     hf_operation_done(op);
 }
 
-static void submit(struct hf_operator *o, struct file_call *call, const char *first, const char *second,
-                   struct hf_slice third, void (*cb)(struct hf_dispatch_req *req))
+static void submit(struct hf_operator *o, const char *first, const char *second, struct hf_slice third,
+                   hf_operate_cb *cb, void *data)
 {
-    struct users_request *r = hf_calloc(1, sizeof *r + third.len + 1);
-    struct hf_reply error = {0};
+    struct hf_slice words[] = {hf_slice_str(first), hf_slice_str(second), third};
 
-    r->o = o;
-    r->call = call;
-    if (third.len != 0)
-        memcpy(r->bytes, third.ptr, third.len);
-    r->words[0] = hf_slice_str(first);
-    r->words[1] = hf_slice_str(second);
-    r->words[2] = hf_slice(r->bytes, third.len);
-    r->req.cb = cb;
-    r->req.args = (struct hf_args){r->words, third.ptr ? 3 : 2};
-    r->req.command = *first == '_' ? hf_command_internal(r->words[0]) : hf_command_resolve(&r->req.args, &error);
-    HF_ASSERT(r->req.command != NULL);
-    hf_lane_submit(o->lane, &r->req);
-}
-
-/* The text of an error, or nothing. */
-static struct hf_slice error_of(const struct hf_dispatch_req *req)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-
-    return hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice(NULL, 0);
-}
-
-static void free_request(struct hf_dispatch_req *req)
-{
-    hf_reply_free(&req->reply);
-    hf_free(req);
+    hf_operate_submit(o, words, third.ptr ? 3 : 2, cb, data);
 }
 
 /* ---- ACL LOAD -------------------------------------------------------------------------------------- */
 
-static void on_replaced(struct hf_dispatch_req *req)
+static void on_replaced(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct file_call *c = ((struct users_request *)(void *)req)->call;
-    struct hf_slice error = error_of(req);
+    struct file_call *c = data;
 
     if (error.len != 0)
         hf_reply_errorf(&c->op->reply, "%.*s", (int)error.len, (const char *)error.ptr);
@@ -101,7 +62,6 @@ static void on_replaced(struct hf_dispatch_req *req)
         hf_reply_ok(&c->op->reply);
     c->op->index = req->entry;
     c->op->term = req->term;
-    free_request(req);
     end_call(c);
 }
 
@@ -137,7 +97,7 @@ static void on_file_read(struct hf_job *job)
     if (c->rc == 0 && !needs_higher_level(c)) {
         warn_if_empty(c->o->aclfile, &c->users);
         hf_buf_reserve(&c->users, 1);
-        submit(c->o, c, HF_COMMAND_USERS, "all", hf_buf_slice(&c->users), on_replaced);
+        submit(c->o, HF_COMMAND_USERS, "all", hf_buf_slice(&c->users), on_replaced, c);
         return;
     }
     if (c->rc == 0)
@@ -174,16 +134,14 @@ static void on_file_written(struct hf_job *job)
     end_call(c);
 }
 
-static void on_list(struct hf_dispatch_req *req)
+static void on_list(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct file_call *c = ((struct users_request *)(void *)req)->call;
+    struct file_call *c = data;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
-    struct hf_slice error = error_of(req);
 
     (void)hf_read_u8(&in);
     if (error.len != 0) {
         hf_reply_errorf(&c->op->reply, "%.*s", (int)error.len, (const char *)error.ptr);
-        free_request(req);
         end_call(c);
         return;
     }
@@ -195,7 +153,6 @@ static void on_list(struct hf_dispatch_req *req)
         hf_buf_put(&c->text, line.ptr, line.len);
         hf_buf_put_u8(&c->text, '\n');
     }
-    free_request(req);
     c->job = (struct hf_job){.data = c, .run = write_file, .done = on_file_written};
     c->o->env->executor_submit(c->o->env, c->o->file_executor, &c->job);
 }
@@ -238,7 +195,7 @@ void hf_operate_users_save(void *data, struct hf_operation *op)
     struct file_call *c = begin_call(data, op);
 
     if (c != NULL)
-        submit(c->o, c, "acl", "list", hf_slice(NULL, 0), on_list);
+        submit(c->o, "acl", "list", hf_slice(NULL, 0), on_list, c);
 }
 
 /* ---- the first users ------------------------------------------------------------------------------- */
@@ -266,18 +223,22 @@ static void on_refused(struct hf_operator *o, struct hf_slice error)
         serve(o);
 }
 
-static void on_imported(struct hf_dispatch_req *req)
+/* Reports whether a failure is about the command itself. DENIED means that the cluster has users already. */
+static bool is_definite(enum hf_outcome outcome)
 {
-    struct hf_operator *o = ((struct users_request *)(void *)req)->o;
-    struct hf_slice error = error_of(req);
-    /* Other errors mean that there is no leader, or one that is busy. */
-    bool is_refused = error.len > 4 && memcmp(error.ptr, "ERR ", 4) == 0;
+    return outcome == HF_OUTCOME_REPLIED || outcome == HF_OUTCOME_TOO_LARGE || outcome == HF_OUTCOME_NEEDS_LEVEL ||
+           outcome == HF_OUTCOME_UNSUPPORTED;
+}
+
+static void on_imported(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
+{
+    struct hf_operator *o = data;
+    bool is_refused = error.len != 0 && is_definite(req->outcome);
 
     o->are_users_there = error.len == 0;
     if (is_refused)
         on_refused(o, error);
     o->env->timer_start(o->env, &o->first_users_timer, is_refused ? LEVEL_LOOK_MS : TRY_AGAIN_MS);
-    free_request(req);
 }
 
 /* Editing the file and restarting changes nothing, which somebody who comes from Redis does not expect. */
@@ -291,18 +252,16 @@ static void compare_with_file(struct hf_operator *o)
     hf_buf_free(&o->first_users);
 }
 
-static void on_default_user(struct hf_dispatch_req *req)
+static void on_default_user(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
-    struct hf_operator *o = ((struct users_request *)(void *)req)->o;
-    struct hf_slice error = error_of(req);
+    struct hf_operator *o = data;
 
     if (error.len == 0) {
         hf_buf_put(&o->leaders_default, req->reply.buf.data, req->reply.buf.len);
-    } else if (error.len > 4 && memcmp(error.ptr, "ERR ", 4) == 0) { /* a release without users */
+    } else if (req->outcome == HF_OUTCOME_UNSUPPORTED) { /* a release without users */
         o->has_leader_no_users = true;
     }
     o->env->timer_start(o->env, &o->first_users_timer, error.len == 0 ? 0 : TRY_AGAIN_MS);
-    free_request(req);
 }
 
 /* A node that lags may not know that `default` has got a password. */
@@ -324,7 +283,7 @@ static void look_at_users(struct hf_operator *o)
         bool is_behind = o->config.rights != NULL && hf_state_reported_index(o->state) < o->leader_index;
 
         if (is_behind && o->leaders_default.len == 0 && !o->has_leader_no_users) {
-            submit(o, NULL, "acl", "getuser", hf_slice_str("default"), on_default_user);
+            submit(o, "acl", "getuser", hf_slice_str("default"), on_default_user, o);
             return;
         }
         if (!is_behind)
@@ -338,7 +297,7 @@ static void look_at_users(struct hf_operator *o)
     if (o->are_users_there) /* the own state is on its way */
         o->env->timer_start(o->env, &o->first_users_timer, TRY_AGAIN_MS);
     else
-        submit(o, NULL, HF_COMMAND_USERS, "first", hf_buf_slice(&o->first_users), on_imported);
+        submit(o, HF_COMMAND_USERS, "first", hf_buf_slice(&o->first_users), on_imported, o);
 }
 
 static void on_timer(struct hf_timer *timer)

@@ -14,15 +14,12 @@
  * of a busy state. An applying one always ends well; it never times out.
  *
  * Batches and their memory are used again and again. */
-#include "propose/propose.h"
+#include "propose/internal.h"
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "propose/clock.h"
-#include "propose/gather.h"
-#include "propose/logclock.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>
@@ -33,14 +30,6 @@
 #define RETRY_MS 10u
 /* Between two checks of an overdue entry that waits for the state. */
 #define OVERDUE_LOOK_MS 100u
-/* After a tick of our own failed. */
-#define TICK_RETRY_MS 100u
-/* The longest sleep towards a due time: until then the clocks may have been steered. */
-#define TICK_SLEEP_MAX_MS 60000u
-/* The voters' clocks are asked for their median no more often than this. */
-#define OFFSET_AGE_US 100000u
-/* How often a leader that has nothing to write looks whether the wall clocks were set. */
-#define WALL_LOOK_MS 100u
 /* An entry has a millisecond more to be committed for so many bytes that it and the pending ones before it have. */
 #define BYTES_PER_MS 8192u
 /* Batches kept for use again, and the memory that each may keep. */
@@ -61,58 +50,6 @@ struct batch {
     uint64_t submitted_ns, unknown_ns; /* the latter: when it is given up */
     uint64_t trace, traced_ns;         /* of its first command that has one, and when that came */
     bool is_in_window;
-};
-
-struct batch_list {
-    struct batch *first, *last;
-};
-
-struct hf_proposer {
-    struct hf_env *env;
-    struct hf_proposer_config config;
-    struct hf_consensus *consensus;
-    struct hf_state *state;
-    struct hf_prng prng;
-
-    bool leads, is_stalled, is_closed;
-    bool is_pausing; /* the state cannot be written as fast as it changes: the open batch collects more meanwhile */
-    uint64_t term;
-
-    struct batch *open;
-    struct batch_list queued, pending, applying;
-    struct batch *spare;
-    uint32_t n_spare, n_window;
-    struct hf_gather gather;
-    uint64_t queued_bytes;
-
-    /* The cluster's clock, on every node. A leader that is the first one after all nodes were down can't read it before
-     * it has the whole log (is_clock_open): what was the last moment in it? */
-    struct hf_clock clock;
-    uint64_t clock_term; /* of the leader that it is from */
-    uint64_t log_term;   /* of the latest committed entry; at the start, the one that this node was in */
-    bool is_clock_open;
-    int64_t wall_offset_ms; /* what the wall clock is ahead of it, as the log says so far */
-    bool has_wall_offset;
-    struct hf_timer wall_timer;
-    struct hf_propose_req wall_tick;
-    bool is_wall_tick_pending;
-
-    /* Below HF_LEVEL_CLOCK: the rules of the releases that are still in the cluster, for as long as they are. */
-    struct hf_logclock old_clock;
-    int64_t old_offset_ms;
-    uint64_t old_offset_read_us;
-    int64_t log_time_ms; /* of what was committed */
-
-    int64_t due_ms;
-    struct hf_propose_req tick;
-    bool is_tick_pending;
-
-    struct hf_task flush_task, due_task;
-    struct hf_timer unknown_timer, retry_timer, due_timer, pause_timer, gather_timer;
-
-    struct hf_counter *entries_total, *commands_total, *unknown_total, *ticks_total, *pauses_total;
-    struct hf_histogram *commands_per_entry, *commit_us;
-    struct hf_gauge *queue_gauge;
 };
 
 /* ---- batches ------------------------------------------------------------------------------------------ */
@@ -288,171 +225,6 @@ static void refuse_waiting(struct hf_proposer *p)
         finish_batch(p, open, HF_FATE_REFUSED);
 }
 
-/* ---- the clock ---------------------------------------------------------------------------------------- */
-
-static uint64_t boot_us(struct hf_proposer *p)
-{
-    return p->env->boot_ns(p->env) / 1000;
-}
-
-/* Whether durations are counted here. A node of an older release reads no offset in the log; so once there is one, or a
- * leader has told what it counts, all can. */
-static bool is_counting(const struct hf_proposer *p)
-{
-    return p->clock.is_known || p->has_wall_offset || hf_state_level(p->state) >= HF_LEVEL_CLOCK;
-}
-
-static int64_t old_clock_ms(struct hf_proposer *p, uint64_t now_us)
-{
-    if (now_us - p->old_offset_read_us >= OFFSET_AGE_US) {
-        p->old_offset_ms = hf_consensus_clock_offset_ms(p->consensus);
-        p->old_offset_read_us = now_us;
-    }
-    return hf_logclock_now(&p->old_clock, p->env->wall_ms(p->env), p->old_offset_ms, now_us);
-}
-
-/* From here on this leader's clock is the cluster's. */
-static void begin_clock(struct hf_proposer *p)
-{
-    p->clock_term = p->term;
-    hf_consensus_tell_clock(p->consensus);
-}
-
-static int64_t leader_clock_ms(struct hf_proposer *p)
-{
-    uint64_t now_us = boot_us(p);
-
-    HF_ASSERT(p->is_clock_open);
-    if (!p->clock.is_known) {
-        int64_t now_ms = old_clock_ms(p, now_us);
-
-        if (!is_counting(p))
-            return now_ms;
-        hf_clock_set(&p->clock, now_ms, now_us); /* the level rose while this node leads */
-        begin_clock(p);
-    }
-    return hf_clock_now(&p->clock, now_us);
-}
-
-/* By how much the log's idea of the wall clock is wrong, if by enough to correct it. */
-static int64_t wall_error_ms(struct hf_proposer *p, int64_t now_ms)
-{
-    int64_t wall_ms, error_ms;
-
-    if (!p->clock.is_known || __builtin_add_overflow(now_ms, p->wall_offset_ms, &wall_ms))
-        return 0;
-    error_ms = hf_consensus_wall_ahead_ms(p->consensus, wall_ms);
-    return error_ms > HF_CLOCK_TOLERANCE_MS || error_ms < -HF_CLOCK_TOLERANCE_MS ? error_ms : 0;
-}
-
-/* Nobody who is here has counted: the wall clocks must say how long all nodes were down. */
-static void count_from_wall(struct hf_proposer *p, uint64_t now_us)
-{
-    int64_t last_ms = p->log_time_ms, ahead_ms, passed_ms;
-
-    ahead_ms = hf_consensus_wall_ahead_ms(p->consensus, last_ms + p->wall_offset_ms);
-    passed_ms = last_ms == 0 ? ahead_ms : hf_clock_passed_ms(ahead_ms); /* 0: an empty log begins now */
-    hf_clock_set(&p->clock, last_ms + passed_ms, now_us);
-    if (passed_ms == ahead_ms || !hf_logclock_is_off(ahead_ms))
-        HF_LOG_INFO("propose", "time is counted on from the last moment in the log and the wall clocks",
-                    "passed_ms=%" PRId64, passed_ms);
-    else
-        HF_LOG_WARN(
-            "propose",
-            "the wall clocks do not say how long the cluster was down: its clock goes on from where it stopped, "
-            "and what was to expire lives longer by that time; check the nodes' time services",
-            "ahead_of_log_ms=%" PRId64, ahead_ms);
-}
-
-/* This node leads, and has the log that it leads with. */
-static void open_clock(struct hf_proposer *p)
-{
-    uint64_t now_us = boot_us(p);
-
-    p->is_clock_open = true;
-    if (p->clock.is_known) {
-        hf_clock_raise(&p->clock, p->log_time_ms, now_us);
-        begin_clock(p);
-    } else if (is_counting(p)) {
-        count_from_wall(p, now_us);
-        begin_clock(p);
-    } else {
-        p->old_offset_ms = hf_consensus_clock_offset_ms(p->consensus);
-        p->old_offset_read_us = now_us;
-        hf_logclock_start(&p->old_clock, p->log_time_ms, p->env->wall_ms(p->env), p->old_offset_ms, now_us);
-    }
-    p->env->timer_start(p->env, &p->wall_timer, WALL_LOOK_MS);
-    p->env->post(p->env, &p->flush_task);
-    p->env->post(p->env, &p->due_task);
-}
-
-int64_t hf_propose_clock_ms(struct hf_proposer *p)
-{
-    if (p->leads && p->is_clock_open)
-        return leader_clock_ms(p);
-    return hf_state_time_ms(p->state);
-}
-
-int64_t hf_propose_cluster_clock(struct hf_proposer *p, uint64_t *term)
-{
-    *term = p->clock_term;
-    return p->clock.is_known ? hf_clock_now(&p->clock, boot_us(p)) : 0;
-}
-
-/* The clock of the latest leader is the cluster's, also when an earlier one had counted further: what was given a
- * duration since then goes by it. */
-void hf_propose_on_cluster_clock(struct hf_proposer *p, int64_t clock_ms, uint64_t term, bool is_leader)
-{
-    uint64_t now_us = boot_us(p);
-
-    /* This node knew of a later leader, whose clock may be another one: what the log has was given durations by that.
-     */
-    if ((p->leads && p->is_clock_open) || (!p->clock.is_known && term < p->log_term))
-        return;
-    if (!p->clock.is_known || term > p->clock_term) {
-        hf_clock_set(&p->clock, clock_ms, now_us);
-        p->clock_term = term;
-    } else if (term == p->clock_term && is_leader) {
-        hf_clock_hear(&p->clock, clock_ms, now_us);
-    }
-    hf_clock_raise(&p->clock, p->log_time_ms, now_us);
-}
-
-/* The last stamp that is in the log as far as this node knows. */
-static void note_stamp(struct hf_proposer *p, int64_t stamp_ms)
-{
-    uint64_t now_us = boot_us(p);
-
-    if (stamp_ms <= p->log_time_ms)
-        return;
-    p->log_time_ms = stamp_ms;
-    hf_clock_raise(&p->clock, stamp_ms, now_us);
-    if (p->leads && p->is_clock_open && !p->clock.is_known)
-        hf_logclock_raise(&p->old_clock, stamp_ms);
-}
-
-/* A wall clock that is set while nothing is written must be in the log too: that is all that will be known of the time
- * if all nodes stop now. */
-static void on_wall_timer(struct hf_timer *timer)
-{
-    struct hf_proposer *p = timer->data;
-
-    if (!p->leads)
-        return;
-    p->env->timer_start(p->env, &p->wall_timer, WALL_LOOK_MS);
-    if (!p->is_wall_tick_pending && wall_error_ms(p, leader_clock_ms(p)) != 0)
-        p->is_wall_tick_pending = hf_propose_tick(p, &p->wall_tick) == 0;
-}
-
-static void on_wall_tick(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
-{
-    struct hf_proposer *p = req->data;
-
-    (void)fate;
-    (void)reply;
-    p->is_wall_tick_pending = false;
-}
-
 /* ---- submitting --------------------------------------------------------------------------------------- */
 
 /* Return how long the last pending entry may take. */
@@ -500,17 +272,10 @@ static void on_unknown_timer(struct hf_timer *timer)
 
 static struct hf_log_entry *seal_batch(struct hf_proposer *p, struct batch *b)
 {
-    int64_t stamp_ms = leader_clock_ms(p), error_ms = wall_error_ms(p, stamp_ms);
+    int64_t stamp_ms = hf_propose_stamp(p, &b->writer);
 
     /* Never 0, which is what a batch without a proposal has. */
     b->nonce = hf_trace_nonce(b->trace, hf_prng_next(&p->prng));
-    if (error_ms != 0) {
-        HF_LOG_INFO("propose", "the wall clocks were set: absolute times are read anew",
-                    "by_ms=%" PRId64 " offset_ms=%" PRId64, error_ms, p->wall_offset_ms + error_ms);
-        p->wall_offset_ms += error_ms;
-        p->has_wall_offset = true;
-        hf_entry_set_offset(&b->writer, p->wall_offset_ms);
-    }
     return hf_entry_finish(&b->writer, b->nonce, stamp_ms, hf_prng_next(&p->prng));
 }
 
@@ -686,7 +451,6 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         p->open = NULL;
         b = open_batch(p);
     }
-    hf_state_expect(p->state, plan->op, hf_buf_slice(&plan->payload));
     if (!hf_entry_move(&b->writer, plan->op, &plan->payload))
         HF_UNREACHABLE();
     if (req->trace != 0 && b->trace == 0) {
@@ -794,15 +558,7 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
 
     if (p->pending.first)
         b = match_pending(p, e, has_header ? header.nonce : 0);
-    p->log_term = e->term;
-    if (has_header)
-        note_stamp(p, header.stamp_ms);
-    if (header.has_offset && b == NULL) { /* ours are known, and later ones may be under way */
-        p->wall_offset_ms = header.offset_ms;
-        p->has_wall_offset = true;
-    }
-    if (p->leads && !p->is_clock_open && e->term == p->term)
-        open_clock(p);
+    hf_propose_time_on_commit(p, e->term, has_header ? &header : NULL, b != NULL);
     if (p->open || p->queued.first)
         p->env->post(p->env, &p->flush_task);
     if (b == NULL)
@@ -820,69 +576,6 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
     b->apply.wants_replies = b->n_commands > 0;
     append_batch(&p->applying, b);
     return &b->apply;
-}
-
-void hf_propose_on_swap(struct hf_proposer *p, int64_t log_time_ms)
-{
-    note_stamp(p, log_time_ms);
-    p->has_wall_offset = hf_state_wall_offset(p->state, &p->wall_offset_ms);
-}
-
-/* ---- ticks -------------------------------------------------------------------------------------------- */
-
-static void check_due(struct hf_proposer *p)
-{
-    int64_t now_ms;
-    uint64_t sleep_ms;
-
-    p->env->timer_stop(p->env, &p->due_timer);
-    if (!p->leads || !p->is_clock_open || p->due_ms <= 0 || p->is_tick_pending)
-        return;
-    now_ms = leader_clock_ms(p);
-    if (p->due_ms <= now_ms) {
-        if (hf_propose_tick(p, &p->tick) < 0) {
-            p->env->timer_start(p->env, &p->due_timer, TICK_RETRY_MS);
-            return;
-        }
-        p->is_tick_pending = true;
-        hf_counter_add(p->ticks_total, 1);
-        return;
-    }
-    /* Below HF_LEVEL_CLOCK the clock may run a tenth faster than the timer. */
-    sleep_ms = (uint64_t)(p->due_ms - now_ms);
-    sleep_ms = sleep_ms > TICK_SLEEP_MAX_MS ? TICK_SLEEP_MAX_MS : sleep_ms * 10 / 11 + 1;
-    p->env->timer_start(p->env, &p->due_timer, sleep_ms);
-}
-
-static void on_due_timer(struct hf_timer *timer)
-{
-    check_due(timer->data);
-}
-
-/* After the state had its say: its news of the next due time comes in the same turn as the answer to the tick. */
-static void on_due_task(struct hf_task *task)
-{
-    check_due(task->data);
-}
-
-static void on_tick(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
-{
-    struct hf_proposer *p = req->data;
-
-    (void)reply;
-    p->is_tick_pending = false;
-    if (p->is_closed)
-        return;
-    if (fate == HF_FATE_APPLIED)
-        p->env->post(p->env, &p->due_task);
-    else if (p->leads)
-        p->env->timer_start(p->env, &p->due_timer, TICK_RETRY_MS);
-}
-
-void hf_propose_on_next_due(struct hf_proposer *p, int64_t due_ms)
-{
-    p->due_ms = due_ms;
-    p->env->post(p->env, &p->due_task);
 }
 
 /* ---- role --------------------------------------------------------------------------------------------- */
@@ -908,11 +601,7 @@ void hf_propose_on_role(struct hf_proposer *p, enum hf_role role, uint64_t term)
         b->is_in_window = false;
     p->n_window = 0;
     p->gather = (struct hf_gather){0};
-    p->is_clock_open = false;
-    p->env->timer_stop(p->env, &p->wall_timer);
-    /* With what is in the log and not known here the clock waits for the first entry of our own term. */
-    if (is_new_reign && (p->clock.is_known || hf_consensus_last_index(p->consensus) <= hf_state_queued_index(p->state)))
-        open_clock(p);
+    hf_propose_time_on_role(p);
     if (ends_reign)
         refuse_waiting(p);
     p->env->post(p->env, &p->due_task);
@@ -932,24 +621,14 @@ int hf_proposer_open(struct hf_env *env, const struct hf_proposer_config *config
     p->config = *config;
     p->consensus = consensus;
     p->state = state;
-    p->log_time_ms = log_time_ms;
-    p->log_term = hf_consensus_term(consensus);
-    p->has_wall_offset = hf_state_wall_offset(state, &p->wall_offset_ms);
+    hf_propose_time_init(p, log_time_ms);
+    hf_propose_expiry_init(p);
     hf_prng_seed(&p->prng, config->seed);
-    p->tick.data = p->wall_tick.data = p;
-    p->tick.cb = on_tick;
-    p->wall_tick.cb = on_wall_tick;
-    p->flush_task.data = p->due_task.data = p;
-    p->flush_task.cb = on_flush;
-    p->due_task.cb = on_due_task;
-    p->unknown_timer.data = p->retry_timer.data = p->due_timer.data = p->wall_timer.data = p->pause_timer.data =
-        p->gather_timer.data = p;
-    p->pause_timer.cb = on_pause;
-    p->gather_timer.cb = on_gather_timer;
-    p->unknown_timer.cb = on_unknown_timer;
-    p->retry_timer.cb = on_retry;
-    p->due_timer.cb = on_due_timer;
-    p->wall_timer.cb = on_wall_timer;
+    p->flush_task = (struct hf_task){.data = p, .cb = on_flush};
+    p->pause_timer = (struct hf_timer){.data = p, .cb = on_pause};
+    p->gather_timer = (struct hf_timer){.data = p, .cb = on_gather_timer};
+    p->unknown_timer = (struct hf_timer){.data = p, .cb = on_unknown_timer};
+    p->retry_timer = (struct hf_timer){.data = p, .cb = on_retry};
     p->entries_total = hf_stats_counter(stats, "propose_entries_total", NULL, "Entries submitted to the log");
     p->commands_total = hf_stats_counter(stats, "propose_commands_total", NULL, "Commands in submitted entries");
     p->pauses_total = hf_stats_counter(stats, "propose_pauses_total", NULL,

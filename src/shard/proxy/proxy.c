@@ -1,37 +1,35 @@
-/* proxy.c: commands of this node's clients to the leader, and those of other nodes' clients to this one. On the walk
- * it stands beside net: what arrives here joins a lane of dispatch as if its client were connected to this node.
+/* proxy.c: the streams between nodes over which commands are forwarded; see proxy.h.
  *
- * A message (type 1, the only one) of the PROXY channel is a sequence of records, so that the commands of one loop turn
- * share a frame. All little-endian:
+ * A message of the PROXY channel (type 1, the only one) is a sequence of records, so that the commands of one loop turn
+ * share a frame. A record is a u32 length of the rest, a u8 kind, and the following fields, all little-endian:
  *
- *   u32 length of the rest, u8 kind, then
- *     CALL  = 1  u64 connection, u64 sequence, u64 term, u32 n, then n times: u32 length, bytes     (n >= 1)
- *     REPLY = 2  u64 connection, u64 sequence, u8 outcome (1 answered, 2 refused), the reply's flat form
- *     END   = 3  u64 connection
- *     CALL_INDEXED  = 4  as CALL, from a node that understands REPLY_INDEXED (feature level 3): the connection's
- * replies are that from now on REPLY_INDEXED = 5  u64 connection, u64 sequence, u8 outcome, u64 index of the log that
- * the reply reflects, reply
+ *   1 CALL           u64 connection, u64 sequence, u64 term, u32 n >= 1, then n words (wire.h): u32 length, bytes
+ *   2 REPLY          u64 connection, u64 sequence, u8 fate (1 answered, 2 refused), flat reply
+ *   3 END            u64 connection
+ *   4 CALL_INDEXED   as CALL, and the connection gets REPLY_INDEXED from now on (feature level 3)
+ *   5 REPLY_INDEXED  u64 connection, u64 sequence, u8 fate, u64 log index that the reply reflects, flat reply
  *
- * connection: the client's number on the caller's node. sequence: the caller's name for the call, never used
- * twice in a process and rising; its low SLOT_BITS are the place in the caller's table where the answer is looked
- * up. So an answer finds the one call that it names, or none, and then the stream is closed: a peer that answers what
- * was not asked is not to be believed.
+ * `connection` is the client's number on the calling node. `sequence` identifies the call and increases throughout the
+ * life of a process. Its low CELL_BITS are the call's position in the caller's table, so a reply matches exactly one
+ * call or none. In the latter case the peer is faulty and the stream is closed.
  *
- * Limits: a stream carries at most WINDOW_BYTES of unanswered commands (hf_queue_takes); the caller's node makes its
- * clients wait beyond that. The answering side closes a stream on which more than REMOTES_MAX clients are open or
- * SERVED_MAX commands unanswered, or on which answers accumulate because the other side does not read:
- * REPLIES_BYTES_HIGH for REPLIES_STALL_MS, or REPLIES_BYTES_MAX. */
+ * A stream carries at most WINDOW_BYTES of unanswered commands (hf_queue_takes); beyond that, clients wait on the
+ * calling node. The answering node closes a stream that has more than REMOTES_MAX clients or SERVED_MAX unanswered
+ * commands, or whose unread replies exceed REPLIES_BYTES_HIGH for REPLIES_STALL_MS, or REPLIES_BYTES_MAX at all. */
 #include "proxy/proxy.h"
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/table.h"
 #include "base/util.h"
+#include "proxy/wire.h"
 #include "resp/resp.h"
 
 #include <inttypes.h>
 
 #define MESSAGE_RECORDS 1u
+#define NO_CONNECTION   0u /* for calls that belong to no client */
 
 enum record_kind {
     RECORD_CALL = 1,
@@ -45,8 +43,8 @@ enum record_kind {
 #define CALL_HEADER_BYTES   28u
 #define REPLY_HEADER_BYTES  17u
 
-#define SLOT_BITS          20u
-#define SLOTS_MAX          (1u << SLOT_BITS)
+#define CELL_BITS          20u
+#define CELLS_MAX          (1u << CELL_BITS)
 #define WINDOW_BYTES       (32u << 20)
 #define REMOTES_MAX        (256u << 10)
 #define SERVED_MAX         (1u << 20)
@@ -73,20 +71,20 @@ struct hf_proxy_stream {
     /* answering */
     struct hf_buf replies;
     uint64_t stalled_ms; /* since when `replies` is above REPLIES_BYTES_HIGH without progress, 0 = it is not */
-    struct hf_proxy_remote **buckets;
-    uint32_t n_buckets, n_remotes, n_served;
+    struct hf_table remotes;
+    uint32_t n_served;
 };
 
 struct hf_proxy_remote {
-    struct hf_proxy_remote *next; /* in its bucket */
+    struct hf_table_link link; /* the hash is the connection number: these are consecutive */
     struct hf_proxy_stream *stream;
-    uint64_t connection, last_sequence;
+    uint64_t last_sequence;
     uint32_t n_served; /* commands without an answer */
     bool wants_index;
     void *state;
 };
 
-struct slot {
+struct cell {
     struct hf_proxy_call *call; /* NULL = free */
     uint32_t next_free;
 };
@@ -97,9 +95,11 @@ struct hf_proxy {
     struct hf_proxy_handler handler;
     bool has_handler;
     struct hf_proxy_stream *streams;
-    struct slot *slots;
-    uint32_t n_slots, first_free; /* UINT32_MAX = none free */
+    struct cell *cells;
+    uint32_t n_cells, first_free; /* UINT32_MAX = none free */
     uint64_t calls;
+    struct hf_buf prefix; /* encoded words before the arguments of the call being sent */
+    uint32_t n_prefix;
     struct hf_slice *words; /* of the command being handed over */
     uint32_t words_cap;
     bool are_words_alone; /* in their message */
@@ -150,7 +150,7 @@ static bool is_reply(uint8_t kind)
 }
 
 /* A reply's record without the `len` bytes of the reply. index NULL: a plain REPLY. */
-static void put_reply_head(struct hf_buf *out, uint64_t connection, uint64_t sequence, enum hf_proxy_outcome outcome,
+static void put_reply_head(struct hf_buf *out, uint64_t connection, uint64_t sequence, enum hf_proxy_fate fate,
                            const uint64_t *index, size_t len)
 {
     if (index)
@@ -159,7 +159,7 @@ static void put_reply_head(struct hf_buf *out, uint64_t connection, uint64_t seq
         put_record(out, RECORD_REPLY, REPLY_HEADER_BYTES + len);
     hf_buf_put_u64(out, connection);
     hf_buf_put_u64(out, sequence);
-    hf_buf_put_u8(out, (uint8_t)outcome);
+    hf_buf_put_u8(out, (uint8_t)fate);
     if (index)
         hf_buf_put_u64(out, *index);
 }
@@ -181,8 +181,7 @@ static int send_too_large(struct hf_proxy_stream *s, const uint8_t *record)
     struct hf_slice part;
     int rc;
 
-    hf_reply_error(&reply, "UNKNOWN outcome: the reply is too large to be passed on by this node, the command may have "
-                           "been executed; connect to the leader and check before retrying");
+    hf_cause_format(HF_CAUSE_REPLY_TOO_LARGE, 0, &reply);
     put_reply_head(&out, hf_load_u64(record + RECORD_HEADER_BYTES), hf_load_u64(record + RECORD_HEADER_BYTES + 8),
                    HF_PROXY_ANSWERED, NULL, reply.buf.len);
     hf_buf_move(&out, &reply.buf);
@@ -308,38 +307,39 @@ static void on_retry(struct hf_timer *timer)
 
 /* ---- calling ------------------------------------------------------------------------------------------ */
 
-static bool take_slot(struct hf_proxy *p, uint32_t *out)
+static bool take_cell(struct hf_proxy *p, uint32_t *out)
 {
-    uint32_t slot = p->first_free;
+    uint32_t cell = p->first_free;
 
-    if (slot == UINT32_MAX) {
-        uint32_t n = p->n_slots ? p->n_slots * 2 : 64;
+    if (cell == UINT32_MAX) {
+        uint32_t n = p->n_cells ? p->n_cells * 2 : 64;
 
-        if (p->n_slots == SLOTS_MAX)
+        if (p->n_cells == CELLS_MAX)
             return false;
-        p->slots = hf_realloc(p->slots, n * sizeof *p->slots);
-        for (uint32_t i = n; i > p->n_slots; i--) {
-            p->slots[i - 1].call = NULL;
-            p->slots[i - 1].next_free = p->first_free;
+        p->cells = hf_realloc(p->cells, n * sizeof *p->cells);
+        for (uint32_t i = n; i > p->n_cells; i--) {
+            p->cells[i - 1].call = NULL;
+            p->cells[i - 1].next_free = p->first_free;
             p->first_free = i - 1;
         }
-        p->n_slots = n;
-        slot = p->first_free;
+        p->n_cells = n;
+        cell = p->first_free;
     }
-    p->first_free = p->slots[slot].next_free;
-    *out = slot;
+    p->first_free = p->cells[cell].next_free;
+    *out = cell;
     return true;
 }
 
 static void put_call(struct hf_buf *out, uint64_t term, const struct hf_proxy_call *call, const struct hf_args *args)
 {
+    const struct hf_proxy *p = call->stream->p;
+
     put_record(out, call->wants_index ? RECORD_CALL_INDEXED : RECORD_CALL, call->bytes - RECORD_HEADER_BYTES);
     hf_buf_put_u64(out, call->connection);
     hf_buf_put_u64(out, call->sequence);
     hf_buf_put_u64(out, term);
-    hf_buf_put_u32(out, call->before.n + args->n);
-    for (uint32_t i = 0; i < call->before.n; i++)
-        hf_buf_put_slice(out, call->before.at[i]);
+    hf_buf_put_u32(out, p->n_prefix + args->n);
+    hf_buf_put(out, p->prefix.data, p->prefix.len);
     for (uint32_t i = 0; i < args->n; i++)
         hf_buf_put_slice(out, args->at[i]);
 }
@@ -361,28 +361,26 @@ static int send_alone(struct hf_proxy_stream *s, uint64_t term, struct hf_proxy_
     return rc;
 }
 
-static int send_call(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
-                     const struct hf_args *args, struct hf_proxy_call *call)
+static int queue_call(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
+                      const struct hf_args *args, struct hf_proxy_call *call)
 {
     struct hf_proxy_stream *s = find_stream(p, link);
-    uint64_t bytes = RECORD_HEADER_BYTES + CALL_HEADER_BYTES;
-    uint32_t slot;
+    uint64_t bytes = RECORD_HEADER_BYTES + CALL_HEADER_BYTES + p->prefix.len;
+    uint32_t cell;
 
-    HF_ASSERT(args->n > 0);
+    HF_ASSERT(p->n_prefix + args->n > 0);
     if (s == NULL || s->is_doomed)
         return HF_E_CLOSED;
-    for (uint32_t i = 0; i < call->before.n; i++)
-        bytes += 4 + (uint64_t)call->before.at[i].len;
     for (uint32_t i = 0; i < args->n; i++)
         bytes += 4 + (uint64_t)args->at[i].len;
     if (bytes > RECORD_BYTES_MAX)
         return HF_E_LIMIT;
     if (!hf_queue_takes(s->window_bytes, bytes, WINDOW_BYTES))
         return HF_E_BUSY;
-    if (!take_slot(p, &slot))
+    if (!take_cell(p, &cell))
         return HF_E_BUSY;
     call->connection = connection;
-    call->sequence = (++p->calls << SLOT_BITS) | slot;
+    call->sequence = (++p->calls << CELL_BITS) | cell;
     call->stream = s;
     call->bytes = (size_t)bytes;
     call->is_sent = false;
@@ -393,15 +391,15 @@ static int send_call(struct hf_proxy *p, struct hf_link *link, uint64_t connecti
         int rc = send_alone(s, term, call, args);
 
         if (rc < 0) {
-            p->slots[slot].next_free = p->first_free;
-            p->first_free = slot;
+            p->cells[cell].next_free = p->first_free;
+            p->first_free = cell;
             if (s->calls.len > 0)
                 p->env->post(p->env, &p->flush_task);
             return rc;
         }
         call->is_sent = true;
     }
-    p->slots[slot].call = call;
+    p->cells[cell].call = call;
     call->next = NULL;
     call->prev = s->last;
     if (s->last)
@@ -416,13 +414,56 @@ static int send_call(struct hf_proxy *p, struct hf_link *link, uint64_t connecti
     return 0;
 }
 
+static int send_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kind kind, uint64_t connection,
+                     uint64_t term, const struct hf_args *args, struct hf_proxy_call *call)
+{
+    int rc;
+
+    p->n_prefix = hf_wire_put_prefix(&p->prefix, kind, call->request, call->is_write);
+    call->request = NULL;
+    rc = queue_call(p, link, connection, term, args, call);
+    hf_buf_free(&call->memory);
+    return rc;
+}
+
 int hf_proxy_send(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term,
                   const struct hf_args *args, struct hf_proxy_call *call)
 {
-    int rc = send_call(p, link, connection, term, args, call);
+    return send_call(p, link, HF_WIRE_COMMAND, connection, term, args, call);
+}
 
-    hf_buf_free(&call->memory);
-    return rc;
+int hf_proxy_ask(struct hf_proxy *p, struct hf_link *link, const struct hf_args *args, struct hf_proxy_call *call)
+{
+    return send_call(p, link, HF_WIRE_ASK, NO_CONNECTION, 0, args, call);
+}
+
+static void on_message_done(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply)
+{
+    (void)fate;
+    (void)reply;
+    hf_free(call);
+}
+
+static bool send_message(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kind kind, uint64_t connection,
+                         uint64_t term, const struct hf_args *args)
+{
+    struct hf_proxy_call *call = hf_calloc(1, sizeof *call);
+
+    call->cb = on_message_done;
+    if (send_call(p, link, kind, connection, term, args, call) == 0)
+        return true;
+    hf_free(call);
+    return false;
+}
+
+bool hf_proxy_leave(struct hf_proxy *p, struct hf_link *link, uint64_t connection, uint64_t term)
+{
+    return send_message(p, link, HF_WIRE_LEAVE, connection, term, &(struct hf_args){0});
+}
+
+bool hf_proxy_tell(struct hf_proxy *p, struct hf_link *link, struct hf_slice bytes)
+{
+    return send_message(p, link, HF_WIRE_TELL, NO_CONNECTION, 0, &(struct hf_args){&bytes, 1});
 }
 
 bool hf_proxy_has_room(struct hf_proxy *p, const struct hf_link *link, uint64_t bytes)
@@ -444,16 +485,15 @@ void hf_proxy_end(struct hf_proxy *p, struct hf_link *link, uint64_t connection)
 }
 
 /* Take a call out of everything and tell its owner. */
-static void finish_call(struct hf_proxy *p, struct hf_proxy_call *call, enum hf_proxy_outcome outcome,
-                        struct hf_slice reply)
+static void finish_call(struct hf_proxy *p, struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply)
 {
     struct hf_proxy_stream *s = call->stream;
-    uint32_t slot = (uint32_t)(call->sequence & (SLOTS_MAX - 1));
+    uint32_t cell = (uint32_t)(call->sequence & (CELLS_MAX - 1));
 
-    HF_ASSERT(p->slots[slot].call == call);
-    p->slots[slot].call = NULL;
-    p->slots[slot].next_free = p->first_free;
-    p->first_free = slot;
+    HF_ASSERT(p->cells[cell].call == call);
+    p->cells[cell].call = NULL;
+    p->cells[cell].next_free = p->first_free;
+    p->first_free = cell;
     if (call->prev)
         call->prev->next = call->next;
     else
@@ -467,7 +507,7 @@ static void finish_call(struct hf_proxy *p, struct hf_proxy_call *call, enum hf_
     HF_ASSERT(s->window_bytes >= call->bytes);
     s->window_bytes -= call->bytes;
     call->stream = NULL;
-    call->cb(call, outcome, reply);
+    call->cb(call, fate, reply);
 }
 
 static void lose_calls(struct hf_proxy *p, struct hf_proxy_stream *s)
@@ -485,86 +525,42 @@ static const char *take_reply(struct hf_proxy_stream *s, struct hf_reader *in, b
 {
     struct hf_proxy *p = s->p;
     uint64_t connection = hf_read_u64(in), sequence = hf_read_u64(in);
-    uint8_t outcome = hf_read_u8(in);
+    uint8_t fate = hf_read_u8(in);
     uint64_t index = has_index ? hf_read_u64(in) : 0;
-    uint32_t slot = (uint32_t)(sequence & (SLOTS_MAX - 1));
+    uint32_t cell = (uint32_t)(sequence & (CELLS_MAX - 1));
     struct hf_proxy_call *call;
+    struct hf_slice reply;
 
-    if (in->failed || (outcome != HF_PROXY_ANSWERED && outcome != HF_PROXY_REFUSED))
+    if (in->failed || (fate != HF_PROXY_ANSWERED && fate != HF_PROXY_REFUSED))
         return "a malformed answer";
-    call = slot < p->n_slots ? p->slots[slot].call : NULL;
+    call = cell < p->n_cells ? p->cells[cell].call : NULL;
     if (call == NULL || call->sequence != sequence || call->connection != connection || call->stream != s ||
         !call->is_sent)
         return "an answer to a call that does not wait for one";
-    if (outcome == HF_PROXY_REFUSED)
+    if (fate == HF_PROXY_REFUSED)
         hf_counter_add(p->refused_total, 1);
+    reply = hf_read_bytes(in, hf_reader_left(in));
     call->index = index;
-    finish_call(p, call, (enum hf_proxy_outcome)outcome, hf_read_bytes(in, hf_reader_left(in)));
+    call->outcome = hf_wire_outcome(reply);
+    finish_call(p, call, (enum hf_proxy_fate)fate, reply);
     return NULL;
 }
 
 /* ---- answering ---------------------------------------------------------------------------------------- */
 
-static uint32_t bucket_of(uint64_t connection, uint32_t n_buckets)
-{
-    /* Fibonacci hashing: connection numbers are consecutive. */
-    return (uint32_t)((connection * UINT64_C(0x9E3779B97F4A7C15)) >> 40) & (n_buckets - 1);
-}
-
-static struct hf_proxy_remote **find_remote(struct hf_proxy_stream *s, uint64_t connection)
-{
-    struct hf_proxy_remote **at;
-
-    if (s->n_buckets == 0)
-        return NULL;
-    at = &s->buckets[bucket_of(connection, s->n_buckets)];
-    while (*at && (*at)->connection != connection)
-        at = &(*at)->next;
-    return *at ? at : NULL;
-}
-
-static void grow_buckets(struct hf_proxy_stream *s)
-{
-    uint32_t n = s->n_buckets ? s->n_buckets * 2 : 64;
-    struct hf_proxy_remote **buckets = hf_calloc(n, sizeof(struct hf_proxy_remote *));
-
-    for (uint32_t i = 0; i < s->n_buckets; i++) {
-        for (struct hf_proxy_remote *r = s->buckets[i], *next; r; r = next) {
-            uint32_t at = bucket_of(r->connection, n);
-
-            next = r->next;
-            r->next = buckets[at];
-            buckets[at] = r;
-        }
-    }
-    hf_free(s->buckets);
-    s->buckets = buckets;
-    s->n_buckets = n;
-}
-
 static struct hf_proxy_remote *open_remote(struct hf_proxy_stream *s, uint64_t connection)
 {
     struct hf_proxy_remote *r = hf_calloc(1, sizeof *r);
-    uint32_t at;
 
-    if (s->n_remotes >= s->n_buckets)
-        grow_buckets(s);
-    at = bucket_of(connection, s->n_buckets);
     r->stream = s;
-    r->connection = connection;
-    r->next = s->buckets[at];
-    s->buckets[at] = r;
-    s->n_remotes++;
+    hf_table_add(&s->remotes, &r->link, connection);
     r->state = s->p->handler.open(s->p->handler.data, r);
     return r;
 }
 
-static void close_remote(struct hf_proxy_stream *s, struct hf_proxy_remote **at)
+static void close_remote(struct hf_proxy_stream *s, struct hf_proxy_remote *r)
 {
-    struct hf_proxy_remote *r = *at;
-
-    *at = r->next;
-    s->n_remotes--;
+    hf_table_remove(&s->remotes, &r->link);
     HF_ASSERT(s->n_served >= r->n_served);
     s->n_served -= r->n_served;
     s->p->handler.close(r->state);
@@ -573,14 +569,14 @@ static void close_remote(struct hf_proxy_stream *s, struct hf_proxy_remote **at)
 
 static void close_remotes(struct hf_proxy_stream *s)
 {
-    for (uint32_t i = 0; i < s->n_buckets; i++)
-        while (s->buckets[i])
-            close_remote(s, &s->buckets[i]);
+    for (struct hf_proxy_remote *r = hf_table_first(&s->remotes), *next; r; r = next) {
+        next = hf_table_next(&s->remotes, &r->link);
+        close_remote(s, r);
+    }
 }
 
-/* block: NULL, or the buffer that holds `flat` and nothing else, whose memory may be taken. */
-static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_outcome outcome, uint64_t index,
-                   struct hf_slice flat, struct hf_buf *block)
+static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_fate fate, uint64_t index,
+                   struct hf_buf *reply)
 {
     struct hf_proxy_stream *s = r->stream;
 
@@ -589,24 +585,16 @@ static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_o
     s->n_served--;
     if (s->is_doomed)
         return;
-    if (flat.len > RECORD_BYTES_MAX)
-        flat = hf_slice(NULL, 0); /* not a valid value, so the other side makes it UNKNOWN */
-    put_reply_head(&s->replies, r->connection, sequence, outcome, r->wants_index ? &index : NULL, flat.len);
-    if (block && flat.len != 0)
-        hf_buf_move(&s->replies, block);
-    else
-        hf_buf_put(&s->replies, flat.ptr, flat.len);
+    if (reply->len > RECORD_BYTES_MAX)
+        reply->len = 0; /* not a valid value, so the other side makes it UNKNOWN */
+    put_reply_head(&s->replies, r->link.hash, sequence, fate, r->wants_index ? &index : NULL, reply->len);
+    hf_buf_move(&s->replies, reply);
     s->p->env->post(s->p->env, &s->p->flush_task);
 }
 
-void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_slice reply)
+void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply)
 {
-    answer(remote, sequence, HF_PROXY_ANSWERED, index, reply, NULL);
-}
-
-void hf_proxy_answer_moved(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply)
-{
-    answer(remote, sequence, HF_PROXY_ANSWERED, index, hf_buf_slice(reply), reply);
+    answer(remote, sequence, HF_PROXY_ANSWERED, index, reply);
 }
 
 bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
@@ -620,14 +608,35 @@ bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
     return true;
 }
 
-uint64_t hf_proxy_remote_node(const struct hf_proxy_remote *remote)
-{
-    return hf_link_node_id(remote->stream->link);
-}
-
 void hf_proxy_refuse(struct hf_proxy_remote *remote, uint64_t sequence)
 {
-    answer(remote, sequence, HF_PROXY_REFUSED, 0, hf_slice(NULL, 0), NULL);
+    answer(remote, sequence, HF_PROXY_REFUSED, 0, &(struct hf_buf){0});
+}
+
+static void handle_call(struct hf_proxy_remote *r, uint64_t sequence, uint64_t term, struct hf_args args)
+{
+    const struct hf_proxy_handler *handler = &r->stream->p->handler;
+    struct hf_request request;
+    struct hf_wait_header wait;
+    struct hf_reply ok = {0};
+
+    switch (hf_wire_take_prefix(&args, &request, &wait)) {
+    case HF_WIRE_COMMAND:
+        handler->command(r->state, sequence, term, &request, &args);
+        return;
+    case HF_WIRE_ASK:
+        handler->ask(r->state, sequence, &request, &args);
+        return;
+    case HF_WIRE_LEAVE:
+        handler->leave(r->state);
+        break;
+    case HF_WIRE_TELL:
+        handler->tell(r->state, hf_link_node_id(r->stream->link), args.at[0]);
+        break;
+    }
+    hf_reply_ok(&ok);
+    hf_proxy_answer(r, sequence, 0, &ok.buf);
+    hf_reply_free(&ok);
 }
 
 static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bool wants_index)
@@ -635,8 +644,7 @@ static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bo
     struct hf_proxy *p = s->p;
     uint64_t connection = hf_read_u64(in), sequence = hf_read_u64(in), term = hf_read_u64(in), bytes = 0;
     uint32_t n = hf_read_u32(in);
-    struct hf_proxy_remote **at, *r;
-    struct hf_args args;
+    struct hf_proxy_remote *r;
 
     /* Every word has at least its length: what cannot fit is refused before anything is allocated for it. */
     if (in->failed || n == 0 || n > hf_reader_left(in) / 4 || n > p->limits.args_max)
@@ -655,13 +663,11 @@ static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bo
         return "a malformed command";
     if (bytes > p->limits.query_bytes_max)
         return "a command above the limit for one";
-    at = find_remote(s, connection);
-    if (at == NULL) {
-        if (s->n_remotes >= REMOTES_MAX)
+    r = hf_table_find(&s->remotes, connection);
+    if (r == NULL) {
+        if (s->remotes.n >= REMOTES_MAX)
             return "too many clients on one stream";
         r = open_remote(s, connection);
-    } else {
-        r = *at;
     }
     if (sequence <= r->last_sequence)
         return "a command out of order";
@@ -671,10 +677,8 @@ static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bo
     r->wants_index = wants_index;
     r->n_served++;
     s->n_served++;
-    args.at = p->words;
-    args.n = n;
     hf_counter_add(p->served_total, 1);
-    p->handler.command(r->state, sequence, term, &args);
+    handle_call(r, sequence, term, (struct hf_args){p->words, n});
     return NULL;
 }
 
@@ -682,13 +686,12 @@ static const char *take_call(struct hf_proxy_stream *s, struct hf_reader *in, bo
 static const char *take_end(struct hf_proxy_stream *s, struct hf_reader *in)
 {
     uint64_t connection = hf_read_u64(in);
-    struct hf_proxy_remote **at;
+    struct hf_proxy_remote *r = hf_table_find(&s->remotes, connection);
 
     if (!hf_reader_done(in))
         return "a malformed end of a client";
-    at = find_remote(s, connection);
-    if (at)
-        close_remote(s, at);
+    if (r)
+        close_remote(s, r);
     return NULL;
 }
 
@@ -763,7 +766,7 @@ static void end_stream(struct hf_proxy *p, struct hf_proxy_stream *s)
     close_remotes(s);
     hf_buf_free(&s->calls);
     hf_buf_free(&s->replies);
-    hf_free(s->buckets);
+    hf_table_free(&s->remotes);
     hf_free(s);
 }
 
@@ -814,7 +817,8 @@ void hf_proxy_close(struct hf_proxy *p)
     while (p->streams)
         end_stream(p, p->streams);
     p->env->unpost(p->env, &p->flush_task);
-    hf_free(p->slots);
+    hf_free(p->cells);
+    hf_buf_free(&p->prefix);
     hf_free(p->words);
     hf_free(p);
 }

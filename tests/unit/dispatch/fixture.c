@@ -6,6 +6,7 @@
 #include "base/util.h"
 #include "command/operation.h"
 #include "command/status.h"
+#include "proxy/wire.h"
 #include "resp/resp.h"
 
 #include <stdio.h>
@@ -38,8 +39,13 @@ uint32_t n_released, n_ready;
 static void on_done(struct hf_dispatch_req *req)
 {
     struct request *r = (struct request *)(void *)req;
-    struct hf_slice flat = hf_buf_slice(&req->reply.buf);
+    struct hf_slice flat;
 
+    ck_assert(req->outcome == HF_OUTCOME_REPLIED ||
+              hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR);
+    hf_dispatch_format_error(req);
+    flat = hf_buf_slice(&req->reply.buf);
+    ck_assert_int_eq(req->outcome, hf_wire_outcome(flat)); /* in every test, the message must encode the outcome */
     ck_assert(hf_reply_is_valid(flat));
     r->calls++;
     r->order = ++next_order;
@@ -98,11 +104,13 @@ static void *on_remote_open(void *data, struct hf_proxy_remote *remote)
     return remote;
 }
 
-static void on_remote_command(void *remote, uint64_t sequence, uint64_t term, const struct hf_args *args)
+static void on_remote_command(void *remote, uint64_t sequence, uint64_t term, const struct hf_request *request,
+                              const struct hf_args *args)
 {
     struct arrived *a = &arrived[n_arrived++];
     size_t at = 0;
 
+    (void)request;
     memset(a, 0, sizeof *a);
     a->remote = remote;
     a->sequence = sequence;
@@ -126,7 +134,7 @@ void answer(uint32_t i)
     struct hf_reply reply = {0};
 
     hf_reply_status(&reply, arrived[i].text);
-    hf_proxy_answer(arrived[i].remote, arrived[i].sequence, arrived[i].index, hf_buf_slice(&reply.buf));
+    hf_proxy_answer(arrived[i].remote, arrived[i].sequence, arrived[i].index, &reply.buf);
     hf_reply_free(&reply);
     arrived[i].is_answered = true;
 }

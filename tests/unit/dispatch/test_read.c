@@ -651,7 +651,7 @@ static void answer_at(uint32_t i)
         committed++;
     snprintf(text, sizeof text, "at %u", committed);
     hf_reply_status(&reply, text);
-    hf_proxy_answer(arrived[i].remote, arrived[i].sequence, committed, hf_buf_slice(&reply.buf));
+    hf_proxy_answer(arrived[i].remote, arrived[i].sequence, committed, &reply.buf);
     hf_reply_free(&reply);
     arrived[i].is_answered = true;
 }

@@ -105,6 +105,7 @@ static void on_answer(struct hf_dispatch_req *req)
     struct command *c = command_of(req);
     char text[300];
 
+    hf_dispatch_format_error(req);
     ck_assert(!c->is_released);
     ck_assert_int_eq(++c->r->calls, 1);
     tell("%c%u: %s", 'a' + (int)c->lane, c->number, shown(hf_buf_slice(&req->reply.buf), text, sizeof text));
@@ -120,7 +121,7 @@ static void on_lane_ready(void *data)
     tell("lane %c is ready", 'a' + (int)(uintptr_t)data);
 }
 
-static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_fate outcome, struct hf_slice reply)
 {
     struct remote_call *c = call->data;
     char text[300];
@@ -314,12 +315,12 @@ static void take_down_from(void)
 
 static void refuse_writes(void)
 {
-    hf_dispatcher_refuse_writes(d, "NOSPACE disk low");
+    hf_dispatcher_set_full_node(d, 3);
 }
 
 static void allow_writes(void)
 {
-    hf_dispatcher_refuse_writes(d, NULL);
+    hf_dispatcher_set_full_node(d, 0);
 }
 
 static void raise_level(void)
@@ -404,7 +405,8 @@ static void run_act_with_number(const char *name, unsigned a, unsigned b)
     else if (strcmp(name, "refuse") == 0)
         refuse(a - 1);
     else if (strcmp(name, "garble") == 0)
-        hf_proxy_answer(arrived[a - 1].remote, arrived[a - 1].sequence, 0, hf_slice("\x63nonsense", 9));
+        hf_proxy_answer(arrived[a - 1].remote, arrived[a - 1].sequence, 0,
+                        &(struct hf_buf){(uint8_t[]){"\x63nonsense"}, 9, 9});
     else if (strcmp(name, "link") == 0)
         consensus.links[a] = &from2;
     else

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "command/operation.h"
 #include "operate/operate.h"
+#include "proxy/wire.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -102,8 +103,8 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
 {
     lane->is_closed = true;
-    if (lane->req)
-        release(lane->req);
+    ck_assert(release == NULL);
+    hf_free(lane->req);
     lane->req = NULL;
 }
 
@@ -132,6 +133,7 @@ static void answer_lane(const char *error)
         hf_reply_error(&req->reply, error);
     else
         hf_reply_ok(&req->reply);
+    req->outcome = hf_wire_outcome(hf_buf_slice(&req->reply.buf));
     req->cb(req);
 }
 
@@ -901,6 +903,7 @@ static void answer_question(uint64_t index, const char *value, const char *error
         else
             hf_reply_null(&req->reply);
     }
+    req->outcome = hf_wire_outcome(hf_buf_slice(&req->reply.buf));
     req->cb(req);
 }
 

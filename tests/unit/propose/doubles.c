@@ -320,13 +320,6 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
     st->n_entries++;
 }
 
-void hf_state_expect(struct hf_state *st, uint16_t op, struct hf_slice payload)
-{
-    (void)op;
-    st->n_expected++;
-    st->expected_bytes += payload.len;
-}
-
 bool hf_state_feed(struct hf_state *st, struct hf_log_entry *e, struct hf_state_entry *claimed)
 {
     struct hf_state_entry *req = claimed ? claimed : hf_calloc(1, sizeof *req);

@@ -68,10 +68,10 @@ void test_consensus_answer_index(struct hf_consensus *c, int rc, uint64_t index,
 struct hf_state {
     struct hf_state_entry *entries, **entries_tail;
     struct hf_state_read *reads, **reads_tail;
-    uint64_t queued_bytes, expected_bytes, applied_index, queued_index;
+    uint64_t queued_bytes, applied_index, queued_index;
     uint32_t level;
     int64_t log_time_ms, wall_offset_ms;
-    uint32_t n_entries, n_reads, n_expected;
+    uint32_t n_entries, n_reads;
     uint32_t padded_position, padding; /* this reply of each entry is followed by so many zeros */
     bool is_stuck;
     bool has_failed; /* entries come back without having been applied */

@@ -137,8 +137,6 @@ START_TEST(test_commands_of_a_turn_share_an_entry)
     lead(3);
     for (int i = 0; i < 10; i++)
         must_ask(&asked[i]);
-    ck_assert_uint_eq(state.n_expected, 10);
-    ck_assert_uint_eq(state.expected_bytes, 7); /* before the first entry took the payload */
     ck_assert_uint_eq(consensus.last_index, 0);
     test_env_turn(&te);
     ck_assert_uint_eq(consensus.last_index, 1);

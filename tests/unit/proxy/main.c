@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "proxy/proxy.h"
+#include "proxy/wire.h"
 #include "resp/resp.h"
 
 #include <check.h>
@@ -47,11 +48,13 @@ static void *on_open(void *data, struct hf_proxy_remote *remote)
     return r;
 }
 
-static void on_command(void *state, uint64_t sequence, uint64_t term, const struct hf_args *args)
+static void on_command(void *state, uint64_t sequence, uint64_t term, const struct hf_request *request,
+                       const struct hf_args *args)
 {
     struct command *c = &commands[n_commands++];
     size_t at = 0;
 
+    (void)request;
     memset(c, 0, sizeof *c);
     c->from = state;
     ck_assert(c->from->is_open);
@@ -71,15 +74,41 @@ static void on_close(void *state)
     n_closed++;
 }
 
-static const struct hf_proxy_handler handler = {
-    .data = &server, .open = on_open, .command = on_command, .close = on_close};
+static uint32_t n_left;
+static char told[16];
+
+static void on_ask(void *state, uint64_t sequence, const struct hf_request *request, const struct hf_args *args)
+{
+    ck_assert(hf_slice_is(request->user, "ann"));
+    on_command(state, sequence, UINT64_MAX, request, args);
+}
+
+static void on_leave(void *state)
+{
+    ck_assert_ptr_eq(state, &remotes[0]);
+    n_left++;
+}
+
+static void on_tell(void *state, uint64_t node, struct hf_slice bytes)
+{
+    (void)state;
+    snprintf(told, sizeof told, "%u:%.*s", (unsigned)node, (int)bytes.len, (const char *)bytes.ptr);
+}
+
+static const struct hf_proxy_handler handler = {.data = &server,
+                                                .open = on_open,
+                                                .command = on_command,
+                                                .ask = on_ask,
+                                                .leave = on_leave,
+                                                .tell = on_tell,
+                                                .close = on_close};
 
 static void answer(struct command *c, const char *text)
 {
     struct hf_reply reply = {0};
 
     hf_reply_status(&reply, text);
-    hf_proxy_answer(c->from->remote, c->sequence, 0, hf_buf_slice(&reply.buf));
+    hf_proxy_answer(c->from->remote, c->sequence, 0, &reply.buf);
     hf_reply_free(&reply);
     c->is_answered = true;
 }
@@ -89,12 +118,12 @@ static void answer(struct command *c, const char *text)
 struct sent {
     struct hf_proxy_call call;
     int calls;
-    enum hf_proxy_outcome outcome;
+    enum hf_proxy_fate outcome;
     char reply[200];
 };
 static struct sent sent[COMMANDS_MAX];
 
-static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_outcome outcome, struct hf_slice reply)
+static void on_outcome(struct hf_proxy_call *call, enum hf_proxy_fate outcome, struct hf_slice reply)
 {
     struct sent *s = call->data;
 
@@ -334,9 +363,9 @@ START_TEST(test_unread_answers_close_the_stream)
         call(&sent[i], 1, "x");
     carry();
     far.is_busy = true;
-    hf_reply_bulk(&reply, hf_slice(big, sizeof big));
     while (n < 39) {
-        hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, hf_buf_slice(&reply.buf));
+        hf_reply_bulk(&reply, hf_slice(big, sizeof big));
+        hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, &reply.buf);
         test_env_turn(&te);
         n++;
     }
@@ -345,7 +374,8 @@ START_TEST(test_unread_answers_close_the_stream)
     test_env_pass(&te, 1100);
     ck_assert(far.is_closed);
     /* Later answers to a stream that is about to end do nothing. */
-    hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, hf_buf_slice(&reply.buf));
+    hf_reply_ok(&reply);
+    hf_proxy_answer(commands[n].from->remote, commands[n].sequence, 0, &reply.buf);
     break_link();
     for (int i = 0; i < 40; i++)
         ck_assert_int_eq(sent[i].outcome, HF_PROXY_LOST);
@@ -368,7 +398,7 @@ START_TEST(test_large_answer_waits_for_a_busy_link)
     memcpy(text, "large", sizeof "large");
     hf_reply_bulk(&reply, hf_slice(text, len));
     answer(&commands[0], "before");
-    hf_proxy_answer_moved(commands[1].from->remote, commands[1].sequence, 0, &reply.buf);
+    hf_proxy_answer(commands[1].from->remote, commands[1].sequence, 0, &reply.buf);
     answer(&commands[2], "after");
     test_env_pass(&te, 1000);
     far.is_busy = false;
@@ -418,7 +448,7 @@ START_TEST(test_too_large_for_a_message)
     /* And an answer too large becomes one that says so. */
     far.message_max = 200 << 10;
     hf_reply_bulk(&reply, hf_slice(big, sizeof big));
-    hf_proxy_answer(commands[0].from->remote, commands[0].sequence, 0, hf_buf_slice(&reply.buf));
+    hf_proxy_answer(commands[0].from->remote, commands[0].sequence, 0, &reply.buf);
     carry();
     ck_assert_int_eq(sent[1].outcome, HF_PROXY_ANSWERED);
     ck_assert(strncmp(sent[1].reply, "UNKNOWN", 7) == 0);
@@ -602,6 +632,106 @@ START_TEST(test_close_tells_every_call)
 }
 END_TEST
 
+/* Checks the words before "get k" against those that release 0.2.0 sends and expects, and returns their decoding. */
+static struct hf_request expect_prefix(enum hf_wire_kind kind, const struct hf_request *request, bool is_write,
+                                       const char *const *expected)
+{
+    static struct hf_wait_header wait;
+    struct hf_slice words[12];
+    struct hf_buf bytes = {0};
+    struct hf_args args = {words, hf_wire_put_prefix(&bytes, kind, request, is_write)};
+    struct hf_reader in = hf_reader(hf_buf_slice(&bytes));
+    struct hf_request decoded;
+
+    for (uint32_t i = 0; i < args.n; i++) {
+        bool is_header = i > 0 && strcmp(expected[i - 1], "_wait") == 0;
+
+        words[i] = is_header ? hf_slice(expected[i], HF_WAIT_HEADER_BYTES) : hf_slice_str(expected[i]);
+        ck_assert(hf_slice_eq(hf_read_slice(&in), words[i]));
+    }
+    ck_assert(hf_reader_done(&in) && expected[args.n] == NULL);
+    hf_buf_free(&bytes);
+    words[args.n++] = hf_slice_str("get");
+    words[args.n++] = hf_slice_str("k");
+    ck_assert_int_eq(hf_wire_take_prefix(&args, &decoded, &wait), kind);
+    ck_assert(args.n == 2 && hf_slice_is(args.at[0], "get"));
+    return decoded;
+}
+
+START_TEST(test_requests_keep_their_encoding)
+{
+    static const char header[HF_WAIT_HEADER_BYTES] = {[0] = 1, [8] = 2, [16] = 3, [24] = 4, [32] = 1};
+    struct hf_wait_header wait = {.timeout_ms = 1, .ticket = 2, .session = 3, .seq = 4, .is_uncertain = true};
+    struct hf_request all = {.carrier = {.database = 3, .origin = 8, .user = hf_slice_str("bob")},
+                             .user = hf_slice_str("ann"),
+                             .user_index = 17,
+                             .trace = 99,
+                             .wait = &wait};
+    struct hf_request r;
+
+    r = expect_prefix(HF_WIRE_COMMAND, &all, true,
+                      (const char *[]){"_trace", "99", "_as", "ann", "17", "_wait", header, "_in", "3/8/bob", NULL});
+    ck_assert(r.trace == 99 && hf_slice_is(r.user, "ann") && r.user_index == 17);
+    ck_assert(r.wait->timeout_ms == 1 && r.wait->ticket == 2 && r.wait->session == 3 && r.wait->seq == 4 &&
+              r.wait->is_uncertain);
+    ck_assert(r.carrier.database == 3 && r.carrier.origin == 8 && hf_slice_is(r.carrier.user, "bob"));
+    r = expect_prefix(HF_WIRE_COMMAND, &(struct hf_request){.carrier.database = 5}, false,
+                      (const char *[]){"_in-read", "5", NULL});
+    ck_assert(r.carrier.database == 5 && r.wait == NULL && r.user.len == 0 && r.trace == 0);
+    r = expect_prefix(HF_WIRE_COMMAND, &(struct hf_request){0}, true, (const char *[]){NULL});
+    ck_assert(!hf_carrier_is_needed(&r.carrier));
+    r = expect_prefix(HF_WIRE_ASK, &(struct hf_request){.user = all.user, .user_index = 2}, false,
+                      (const char *[]){"_as", "ann", "2", "_node", NULL});
+    ck_assert(hf_slice_is(r.user, "ann") && r.user_index == 2);
+}
+END_TEST
+
+/* The handler sees no command for these, and the proxy answers `leave` and `tell` itself. */
+START_TEST(test_messages)
+{
+    struct hf_slice word = hf_slice_str("info");
+
+    begin();
+    call(&sent[0], 5, "a");
+    ck_assert(hf_proxy_leave(caller, &near, 5, 7));
+    ck_assert(hf_proxy_tell(caller, &near, hf_slice_str("news")));
+    sent[1] = (struct sent){
+        .call = {.data = &sent[1], .cb = on_outcome, .request = &(struct hf_request){.user = hf_slice_str("ann")}}};
+    ck_assert_int_eq(hf_proxy_ask(caller, &near, &(struct hf_args){&word, 1}, &sent[1].call), 0);
+    carry();
+    ck_assert_uint_eq(n_left, 1);
+    ck_assert_str_eq(told, "1:news");
+    ck_assert_uint_eq(n_commands, 2);
+    ck_assert_str_eq(commands[1].text, "info");
+    ck_assert_uint_eq(commands[1].term, UINT64_MAX);
+    break_link();
+    ck_assert(!hf_proxy_tell(caller, &near, hf_slice_str("late")));
+    ck_assert_uint_eq(hf_counter_get(hf_stats_counter(stats, "proxy_calls_lost_total", NULL, "")), 2);
+    end();
+}
+END_TEST
+
+START_TEST(test_every_outcome_crosses_the_wire)
+{
+    begin();
+    for (enum hf_cause cause = HF_CAUSE_NONE; cause <= HF_CAUSE_LEVEL; cause++) {
+        struct hf_reply reply = {0};
+
+        call(&sent[cause], 1, "a");
+        carry();
+        hf_reply_error(&reply, "ERR of the command itself");
+        hf_cause_format(cause, 4, &reply);
+        hf_proxy_answer(commands[cause].from->remote, commands[cause].sequence, 0, &reply.buf);
+        hf_reply_free(&reply);
+        carry();
+        ck_assert_int_eq(sent[cause].calls, 1);
+        ck_assert_int_eq(sent[cause].call.outcome, hf_outcome_of(cause));
+        ck_assert((hf_outcome_of(cause) == HF_OUTCOME_REPLIED) == (cause == HF_CAUSE_NONE));
+    }
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("proxy");
@@ -611,6 +741,9 @@ int main(void)
 
     hf_log_silence(getenv("HF_TEST_LOG") == NULL);
     tcase_add_test(t, test_round_trip);
+    tcase_add_test(t, test_requests_keep_their_encoding);
+    tcase_add_test(t, test_messages);
+    tcase_add_test(t, test_every_outcome_crosses_the_wire);
     tcase_add_test(t, test_refusal);
     tcase_add_test(t, test_answers_never_cross);
     tcase_add_test(t, test_broken_stream);

@@ -275,7 +275,6 @@ START_TEST(test_a_client_need_not_hear_of_its_own_changes)
 {
     struct fake *f = fake_new();
     struct fake_client *c, *broadcast;
-    char words[100];
 
     fake_open(f);
     c = connect(f, "TRACK l\r\n");
@@ -283,10 +282,11 @@ START_TEST(test_a_client_need_not_hear_of_its_own_changes)
     get(f, c, 'a', 5);
     f->origin = f->net->first->notify.tracker->origin;
     fake_send(c, "set a b\r\nMULTI\r\nset a b\r\nEXEC\r\n");
-    snprintf(words, sizeof words, "_in 0/%llu set a b", (unsigned long long)f->origin);
-    fake_expect_words(f, 0, words);
-    snprintf(words, sizeof words, "_in 0/%llu _exec 0 3 set a b", (unsigned long long)f->origin);
-    fake_expect_words(f, 1, words);
+    fake_expect_words(f, 0, "set a b");
+    fake_expect_words(f, 1, "_exec 0 3 set a b");
+    ck_assert_uint_ne(f->origin, 0);
+    for (unsigned i = 0; i < 2; i++)
+        ck_assert_uint_eq(fake_req(f, i)->context.carrier.origin, f->origin);
     f->index = 5;
     fake_answer_all(f);
     fake_expect(c, "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");

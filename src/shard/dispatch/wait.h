@@ -1,0 +1,89 @@
+/* wait.h: blocking commands (BLPOP and similar ones, XREAD and XREADGROUP with BLOCK). Private to the wait*.c files.
+ *
+ * Commands that take something wait on the leader, wherever their clients are. Each key has a line, in the order in
+ * which the commands reached the cluster. A waiter first looks for data, which needs no log entry, and then waits until
+ * the feed reports that its key has grown. The leader then *calls* the first waiter of the line and proposes its
+ * command. If that finds nothing after all, the waiter keeps its place.
+ *
+ * A waiter that is called while it is busy tries again. A waiter that ends passes on each call that it has not used: it
+ * may have failed, or have taken from another of its keys. A new waiter joins the end of the line and leaves what it
+ * finds to the earlier ones.
+ *
+ * When the leader changes, all waiters return to their nodes and queue at the next leader in the order of their
+ * tickets. They keep their sequence numbers, under which they find what was taken for them (types/take.c), so the
+ * outcome is not unknown. To give them time to arrive, a new leader serves nobody for LINE_OPENS_MS. */
+#ifndef HF_DISPATCH_WAIT_H
+#define HF_DISPATCH_WAIT_H
+
+#include "dispatch/internal.h"
+
+enum waiter_state {
+    AWAY = 0, /* not started here, or XREAD is reading */
+    LOOKING,  /* the state thread is looking for data */
+    WAITING,  /* there was none */
+    TAKING,   /* the command is proposed */
+    CHECKING, /* the timeout has expired: the leader is being confirmed for a last look */
+};
+
+/* A place in one line. */
+struct spot {
+    struct hf_waiter *waiter;
+    struct line *line;
+    struct spot *before, *behind;
+    bool is_called; /* the others in this line rely on this waiter to take what the key has */
+};
+
+struct hf_waiter {
+    struct hf_dispatcher *d;
+    struct hf_dispatch_req *req;
+    struct hf_waiter *before, *behind; /* in d->waiters */
+    struct hf_waits waits;
+    enum waiter_state state;
+    bool is_in_line;
+    bool is_called;    /* a key grew while it was busy */
+    bool is_over;      /* the timeout has expired or the client has left: null is a valid reply now */
+    bool is_uncertain; /* a former leader may have taken something for it ... */
+    bool is_alone;     /* ... and no other leader has reported the result */
+    bool has_waited;   /* it has found nothing before, on this leader */
+    bool has_looked_twice;
+    bool has_stood; /* it has been in line on some leader; from then on its ticket decides */
+    enum hf_unblock unblocked;
+    uint64_t ticket, deadline_ms; /* the latter is 0 without a timeout */
+    struct hf_wait_header header; /* session and seq are fixed; the rest is updated before each use */
+    struct hf_buf known, encoded; /* the bytes of header.known; the encoded header */
+    struct hf_buf ids;            /* XREAD: the ids that its arguments point to now */
+    struct spot *spots;
+    uint32_t n_spots;
+    struct hf_timer timer, ready_timer; /* the latter for waits.is_timed and for polling */
+    union {
+        struct hf_state_read look;
+        struct hf_propose_req take;
+        struct hf_gate gate;
+    } op;
+};
+
+/* wait.c */
+/* There may be data for this waiter. */
+void hf_waiter_call(struct hf_waiter *w);
+void hf_waiter_read_again(struct hf_waiter *w);
+void hf_waiter_start_timer(struct hf_waiter *w);
+/* Returns true if the reply is WRONGTYPE and the command has waited. The reply then remains until a look decides. */
+bool hf_waiter_look_at_wrong_type(struct hf_waiter *w);
+/* The arguments of _wait or _give-back for this waiter. */
+struct hf_args hf_waiter_wrap(struct hf_waiter *w, const struct hf_command *wrapper);
+
+/* wait_lines.c */
+void hf_waiter_join_lines(struct hf_waiter *w);
+/* Also stops its timers. */
+void hf_waiter_leave_lines(struct hf_waiter *w);
+/* Wakes the next waiter in each line for which w was called and from which it has not taken. */
+void hf_waiter_pass_on(struct hf_waiter *w, void (*wake)(struct hf_waiter *next));
+/* The first idle waiter before w in the line of its key number `key` (from 1), or NULL. If there is one, the present
+ * data is promised to those being served, and the next element is not for w. */
+struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key);
+
+/* wait_taken.c */
+/* The command of a local client has ended: gives back what it took, or sets req->taken, or releases its number. */
+void hf_waiter_settle(struct hf_dispatcher *d, struct hf_waiter *w, bool has_something);
+
+#endif

@@ -1,0 +1,288 @@
+/* wait_lines.c: the lines in which blocking commands wait, one for each resource, and the choice of the waiters that a
+ * change calls. See wait.h. */
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/feed.h"
+#include "command/ops.h"
+#include "command/resource.h"
+#include "dispatch/wait.h"
+
+#include <string.h>
+
+struct line {
+    struct hf_table_link link;
+    struct spot *first, *last;
+    unsigned database;
+    enum hf_resource_kind kind;
+    size_t name_len;
+    uint8_t name[];
+};
+
+static struct hf_slice name_of(const struct line *line)
+{
+    return hf_slice(line->name, line->name_len);
+}
+
+static uint32_t hash_of(unsigned database, struct hf_resource r)
+{
+    return hf_crc32c(database * HF_RESOURCE_KINDS + r.kind + 1, r.name.ptr, r.name.len);
+}
+
+static struct line *find_line(const struct hf_dispatcher *d, unsigned database, struct hf_resource r)
+{
+    struct line *line = hf_table_find(&d->lines.table, hash_of(database, r));
+
+    while (line && (line->database != database || line->kind != r.kind || !hf_slice_eq(name_of(line), r.name)))
+        line = hf_table_find_next(&line->link);
+    return line;
+}
+
+static struct line *open_line(struct hf_dispatcher *d, unsigned database, struct hf_resource r)
+{
+    struct line *line = find_line(d, database, r);
+
+    if (line != NULL)
+        return line;
+    line = hf_calloc(1, sizeof *line + r.name.len);
+    line->database = database;
+    line->kind = r.kind;
+    line->name_len = r.name.len;
+    if (r.name.len != 0)
+        memcpy(line->name, r.name.ptr, r.name.len);
+    hf_table_add(&d->lines.table, &line->link, hash_of(database, r));
+    return line;
+}
+
+static void close_line(struct hf_dispatcher *d, struct line *line)
+{
+    hf_table_remove(&d->lines.table, &line->link);
+    hf_free(line);
+}
+
+/* Tickets are readings of the cluster's clock, which can lag by some milliseconds on a node. So a new waiter never
+ * passes those that are in line already. */
+static void get_behind(struct hf_waiter *w, const struct line *line)
+{
+    if (!w->has_stood && line->last && line->last->waiter->ticket > w->ticket)
+        w->ticket = line->last->waiter->ticket;
+}
+
+/* Inserts after all waiters with the same or a lower ticket. */
+static void join_line(struct spot *spot)
+{
+    struct line *line = spot->line;
+
+    spot->before = line->last;
+    while (spot->before && spot->before->waiter->ticket > spot->waiter->ticket)
+        spot->before = spot->before->before;
+    spot->behind = spot->before ? spot->before->behind : line->first;
+    *(spot->before ? &spot->before->behind : &line->first) = spot;
+    *(spot->behind ? &spot->behind->before : &line->last) = spot;
+}
+
+void hf_waiter_join_lines(struct hf_waiter *w)
+{
+    struct hf_dispatcher *d = w->d;
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; hf_command_next_key(w->req->command, &w->req->args, &i);)
+        n++;
+    if (w->waits.keys_max != 0 && n > w->waits.keys_max)
+        n = w->waits.keys_max;
+    w->spots = hf_calloc(n + 1, sizeof w->spots[0]);
+    for (uint32_t i = 0; w->n_spots < n && hf_command_next_key(w->req->command, &w->req->args, &i);) {
+        struct spot *spot = &w->spots[w->n_spots++];
+
+        spot->waiter = w;
+        spot->line =
+            open_line(d, w->req->context.carrier.database, (struct hf_resource){HF_RESOURCE_KEY, w->req->args.at[i]});
+        get_behind(w, spot->line);
+    }
+    for (uint32_t i = 0; i < w->n_spots; i++)
+        join_line(&w->spots[i]);
+    w->has_stood = true;
+    w->is_in_line = true;
+    w->behind = d->waiters;
+    while (w->behind && w->behind->ticket > w->ticket) {
+        w->before = w->behind;
+        w->behind = w->behind->behind;
+    }
+    *(w->before ? &w->before->behind : &d->waiters) = w;
+    if (w->behind)
+        w->behind->before = w;
+    hf_gauge_set(d->waiting_gauge, ++d->n_waiting);
+    if (d->n_waiting == 1)
+        hf_dispatch_update_wants(d);
+}
+
+void hf_waiter_leave_lines(struct hf_waiter *w)
+{
+    struct hf_dispatcher *d = w->d;
+
+    d->env->timer_stop(d->env, &w->timer);
+    d->env->timer_stop(d->env, &w->ready_timer);
+    if (!w->is_in_line)
+        return;
+    for (uint32_t i = 0; i < w->n_spots; i++) {
+        struct spot *spot = &w->spots[i];
+        struct line *line = spot->line;
+
+        *(spot->before ? &spot->before->behind : &line->first) = spot->behind;
+        *(spot->behind ? &spot->behind->before : &line->last) = spot->before;
+        if (line->first == NULL)
+            close_line(d, line);
+    }
+    hf_free(w->spots);
+    w->spots = NULL;
+    w->n_spots = 0;
+    w->is_in_line = false;
+    *(w->before ? &w->before->behind : &d->waiters) = w->behind;
+    if (w->behind)
+        w->behind->before = w->before;
+    w->before = w->behind = NULL;
+    hf_gauge_set(d->waiting_gauge, --d->n_waiting);
+    if (d->waiters == NULL)
+        hf_dispatch_update_wants(d);
+}
+
+/* ---- choosing waiters ---------------------------------------------------------------------------- */
+
+/* What the command waits for. */
+static enum hf_type type_for(const struct hf_waiter *w)
+{
+    enum hf_command_group group = w->req->command->doc.group;
+
+    return group == HF_GROUP_LIST ? HF_TYPE_LIST : group == HF_GROUP_SORTED_SET ? HF_TYPE_ZSET : HF_TYPE_STREAM;
+}
+
+/* NULL: anything may have happened. XREADGROUP also fails when its stream is deleted, replaced or has expired. */
+static bool is_for(const struct hf_waiter *w, const struct hf_change *change)
+{
+    return change == NULL || change->after == type_for(w) ||
+           (w->req->command->op == HF_OP_XREADGROUP && (change->before == HF_TYPE_STREAM || change->has_expired));
+}
+
+/* Calls n waiters of each type, as many as there are elements; a stream is for everybody. */
+static void call_line(struct line *line, uint64_t n, const struct hf_change *change)
+{
+    uint64_t n_lists = n, n_sorted_sets = n;
+
+    for (struct spot *spot = line->first, *next; spot; spot = next) {
+        struct hf_waiter *w = spot->waiter;
+        uint64_t *n_left = type_for(w) == HF_TYPE_LIST ? &n_lists : &n_sorted_sets;
+
+        next = spot->behind;
+        while (next && next->waiter == w) /* it names the key twice, and the call may end it */
+            next = next->behind;
+        if (!is_for(w, change))
+            continue;
+        if (!w->waits.is_shared) {
+            if (*n_left == 0)
+                continue;
+            --*n_left;
+        }
+        spot->is_called = true;
+        hf_waiter_call(w);
+    }
+}
+
+/* The first other waiter of the same type that is idle. Failing that a busy one, which will try again. */
+static struct spot *find_next(const struct hf_waiter *w, const struct line *line)
+{
+    struct spot *busy = NULL;
+
+    for (struct spot *spot = line->first; spot; spot = spot->behind) {
+        if (spot->waiter == w || type_for(spot->waiter) != type_for(w))
+            continue;
+        if (spot->waiter->state == WAITING)
+            return spot;
+        busy = busy ? busy : spot;
+    }
+    return busy;
+}
+
+/* A reply names the key first, unless the command waits for one key only. */
+static bool has_taken_from(const struct hf_waiter *w, const struct line *line)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&w->req->reply.buf));
+    enum hf_reply_tag tag = (enum hf_reply_tag)hf_read_u8(&in);
+
+    if (tag != HF_REPLY_ARRAY)
+        return tag == HF_REPLY_BULK;
+    (void)hf_read_u32(&in);
+    (void)hf_read_u8(&in);
+    return hf_slice_eq(hf_read_slice(&in), name_of(line));
+}
+
+void hf_waiter_pass_on(struct hf_waiter *w, void (*wake)(struct hf_waiter *next))
+{
+    for (uint32_t i = 0; i < w->n_spots && !w->waits.is_shared; i++) {
+        const struct spot *own = &w->spots[i];
+        bool is_left = w->is_called || (own->is_called && !has_taken_from(w, own->line));
+        struct spot *next = is_left ? find_next(w, own->line) : NULL;
+
+        if (next == NULL)
+            continue;
+        next->is_called = true;
+        wake(next->waiter);
+    }
+}
+
+struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key)
+{
+    struct spot *spot;
+
+    if (key == 0 || key > w->n_spots || w->waits.is_shared)
+        return NULL;
+    for (spot = w->spots[key - 1].line->first; spot->waiter != w; spot = spot->behind)
+        if (spot->waiter->state == WAITING && type_for(spot->waiter) == type_for(w))
+            return spot;
+    return NULL;
+}
+
+/* A call can end a waiter and with it any of its lines, so the lines are listed by name first. */
+static void call_all(struct hf_dispatcher *d, bool is_everywhere, unsigned database)
+{
+    struct hf_buf names = {0};
+    struct hf_reader in;
+
+    for (const struct line *line = hf_table_first(&d->lines.table); line;
+         line = hf_table_next(&d->lines.table, &line->link)) {
+        if (!is_everywhere && line->database != database)
+            continue;
+        hf_buf_put_u8(&names, (uint8_t)line->database);
+        hf_buf_put_u8(&names, (uint8_t)line->kind);
+        hf_buf_put_slice(&names, name_of(line));
+    }
+    for (in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0;) {
+        unsigned line_database = hf_read_u8(&in);
+        enum hf_resource_kind kind = (enum hf_resource_kind)hf_read_u8(&in);
+        struct line *line = find_line(d, line_database, (struct hf_resource){kind, hf_read_slice(&in)});
+
+        if (line)
+            call_line(line, 1, NULL);
+    }
+    hf_buf_free(&names);
+}
+
+void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
+{
+    struct hf_reader in = hf_reader(records);
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    while (d->waiters && hf_feed_next(&in, &index, &r)) {
+        struct line *line;
+
+        if (r.kind == HF_FEED_GAP)
+            call_all(d, true, 0);
+        else if (r.kind == HF_FEED_KEY && r.change.is_all)
+            call_all(d, false, r.change.database);
+        /* What one of a group reads is for nobody else: those that wait would wake each other for ever. */
+        if (r.kind != HF_FEED_KEY || r.change.is_all || r.op == HF_OP_XREADGROUP)
+            continue;
+        line = find_line(d, r.change.database, (struct hf_resource){HF_RESOURCE_KEY, r.change.key});
+        if (line)
+            call_line(line, r.change.items, &r.change);
+    }
+}

@@ -1,0 +1,65 @@
+/* wrap.c: converts a request to the commands of the state machine (command/carrier.h). The log has no place for a
+ * context, so a command that needs one is planned or read inside _in, _in-read, _wait, _look or _give-back. */
+#include "base/mem.h"
+#include "dispatch/internal.h"
+
+/* req->wrapped has the name and header of a blocking command's wrapper, the name and carrier of _in, the client's
+ * arguments, and then the bytes of the carrier. */
+#define WAIT_WORDS 2u
+#define IN_WORDS   2u
+
+void hf_dispatch_wrap_init(struct hf_dispatcher *d)
+{
+    d->in = hf_command_internal(hf_slice_str(HF_COMMAND_IN));
+    d->in_read = hf_command_internal(hf_slice_str(HF_COMMAND_IN_READ));
+}
+
+/* Copies the arguments each time, because XREAD replaces its ids. */
+static struct hf_slice *copy_arguments(struct hf_dispatch_req *req)
+{
+    size_t n = WAIT_WORDS + IN_WORDS + req->args.n;
+
+    if (req->wrapped == NULL)
+        req->wrapped = hf_malloc(n * sizeof *req->wrapped + HF_CARRIER_BYTES + req->context.carrier.user.len);
+    return memcpy(req->wrapped + WAIT_WORDS + IN_WORDS, req->args.at, req->args.n * sizeof *req->wrapped);
+}
+
+const struct hf_command *hf_dispatch_wrap(struct hf_dispatch_req *req, struct hf_args *out)
+{
+    const struct hf_command *in = req->command->flags & HF_CMD_READ ? req->lane->d->in_read : req->lane->d->in;
+    struct hf_slice *at;
+    uint8_t *carrier;
+
+    *out = req->args;
+    if (!hf_carrier_is_needed(&req->context.carrier))
+        return req->command;
+    at = copy_arguments(req);
+    carrier = (uint8_t *)(at + req->args.n);
+    *out = (struct hf_args){at - IN_WORDS, req->args.n + IN_WORDS};
+    out->at[0] = hf_slice_str(in->name);
+    out->at[1] = hf_slice(carrier, hf_carrier_print(&req->context.carrier, carrier));
+    return in;
+}
+
+struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct hf_command *wrapper,
+                                     const struct hf_buf *header)
+{
+    uint32_t n = header ? WAIT_WORDS : 1;
+    struct hf_args args;
+
+    if (hf_dispatch_wrap(req, &args) == req->command)
+        args.at = copy_arguments(req);
+    args = (struct hf_args){args.at - n, args.n + n};
+    args.at[0] = hf_slice_str(wrapper->name);
+    if (header)
+        args.at[1] = hf_buf_slice(header);
+    return args;
+}
+
+int hf_dispatch_plan(struct hf_dispatch_req *req)
+{
+    struct hf_args args;
+    const struct hf_command *command = hf_dispatch_wrap(req, &args);
+
+    return hf_command_plan(command, &req->lane->d->plan, &args);
+}

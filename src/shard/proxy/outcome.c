@@ -1,0 +1,69 @@
+/* outcome.c: the outcome and the Redis error message of each cause. Clients and other nodes match these messages. */
+#include "proxy/outcome.h"
+
+#include <inttypes.h>
+
+static const struct {
+    enum hf_outcome outcome;
+    const char *text, *after_detail; /* the latter is NULL if the message has no detail */
+} causes[] = {
+    [HF_CAUSE_NOT_COMMITTED] = {HF_OUTCOME_UNKNOWN,
+                                "UNKNOWN outcome: leadership was lost or the time limit passed while the command was "
+                                "being replicated; it may have been executed; check before retrying",
+                                NULL},
+    [HF_CAUSE_WRITE_LOST] = {HF_OUTCOME_UNKNOWN,
+                             "UNKNOWN outcome: the connection to the leader broke before its answer came; the command "
+                             "may have been executed; check before retrying",
+                             NULL},
+    [HF_CAUSE_WAIT_LOST] = {HF_OUTCOME_UNKNOWN,
+                            "UNKNOWN outcome: the leader was lost while it executed the command, and there was no "
+                            "other one to ask; it may have been executed",
+                            NULL},
+    [HF_CAUSE_INVALID_REPLY] = {HF_OUTCOME_UNKNOWN,
+                                "UNKNOWN outcome: the leader's answer could not be read; the command may have been "
+                                "executed; check before retrying",
+                                NULL},
+    [HF_CAUSE_REPLY_TOO_LARGE] = {HF_OUTCOME_UNKNOWN,
+                                  "UNKNOWN outcome: the reply is too large to be passed on by this node, the command "
+                                  "may have been executed; connect to the leader and check before retrying",
+                                  NULL},
+    [HF_CAUSE_LEADER_TIMEOUT] =
+        {HF_OUTCOME_NO_LEADER,
+         "NOLEADER No leader could be reached within the time limit; the command was not executed; retry later", NULL},
+    [HF_CAUSE_READ_LOST] =
+        {HF_OUTCOME_NO_LEADER,
+         "NOLEADER The connection to the leader broke before the answer to this read came; it has no effect; retry it",
+         NULL},
+    [HF_CAUSE_STOPPING] = {HF_OUTCOME_NO_LEADER,
+                           "NOLEADER This node is shutting down; the command was not executed; retry at another node",
+                           NULL},
+    [HF_CAUSE_DISK_FULL] = {HF_OUTCOME_NO_SPACE, "NOSPACE the disk of node ",
+                            " is nearly full, so the command was not executed: free disk space on it or delete keys "
+                            "(min-free-disk is the threshold)"},
+    [HF_CAUSE_LEADER_BUSY] =
+        {HF_OUTCOME_OVERLOADED,
+         "OVERLOADED Too many commands wait at the leader; the command was not executed; retry later", NULL},
+    [HF_CAUSE_TOO_LARGE_FOR_LOG] = {HF_OUTCOME_TOO_LARGE,
+                                    "ERR the command is too large for the log; it was not executed", NULL},
+    [HF_CAUSE_TOO_LARGE_TO_FORWARD] =
+        {HF_OUTCOME_TOO_LARGE, "ERR the command is too large to be passed on to the leader; it was not executed", NULL},
+    [HF_CAUSE_LEVEL] = {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
+                        ", and not all members of the cluster have said that they run a release that has it; upgrade "
+                        "and start them first"},
+};
+
+enum hf_outcome hf_outcome_of(enum hf_cause cause)
+{
+    return causes[cause].outcome;
+}
+
+void hf_cause_format(enum hf_cause cause, uint64_t detail, struct hf_reply *reply)
+{
+    if (cause == HF_CAUSE_NONE)
+        return;
+    reply->buf.len = 0;
+    if (causes[cause].after_detail)
+        hf_reply_errorf(reply, "%s%" PRIu64 "%s", causes[cause].text, detail, causes[cause].after_detail);
+    else
+        hf_reply_error(reply, causes[cause].text);
+}
