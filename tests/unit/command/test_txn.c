@@ -228,7 +228,7 @@ START_TEST(test_replies_of_a_transaction_have_a_limit)
 
     memset(value, 'x', mib);
     harness_open(&h);
-    expect(&h, _i == 0 ? "_level 4" : "_level 5", "OK");
+    expect(&h, _i == 0 ? "_level 4" : "_level 5", _i == 0 ? "(integer) 4" : "(integer) 5");
     (void)harness_run(&h, &(struct hf_args){set, 3});
     harness_split(&w, "_exec 0");
     for (int i = 0; i < 70; i++)
