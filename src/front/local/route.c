@@ -1,30 +1,22 @@
 /* route.c: see route.h. */
 #include "local/route.h"
 
+#include "base/address.h"
 #include "command/status.h"
 #include "local/client.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* ---- addresses ----------------------------------------------------------------------------------- */
 
 bool hf_host_port_split(const char *address, struct hf_host_port *out)
 {
-    const char *colon = strrchr(address, ':');
-    size_t n = colon != NULL ? (size_t)(colon - address) : 0;
+    struct hf_host_port at = {hf_address_host(address), hf_address_port(address)};
+    bool is_known = at.host.len != 0 && at.port >= 0;
 
-    *out = (struct hf_host_port){.host = hf_slice_str("")};
-    if (n == 0)
-        return false;
-    if (address[0] == '[' && address[n - 1] == ']') {
-        address++;
-        n -= 2;
-    }
-    out->host = hf_slice(address, n);
-    out->port = atoi(colon + 1);
-    return true;
+    *out = is_known ? at : (struct hf_host_port){.host = hf_slice_str("")};
+    return is_known;
 }
 
 const char *hf_peer_address(const struct hf_node_peer_status *peer)
