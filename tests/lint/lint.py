@@ -157,7 +157,6 @@ ALLOWED_CALLS = {
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
     ("src/front/http/pages.c", "clock_gettime"): "the deadline of an HTTP thread that waits for the loop",
     ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
-    ("src/front/local/route.c", "atoi"): "a port of our own settings, which were checked at the start",
 }
 INCLUDES = [f"-Isrc/{layer}" for layer in LAYERS]
 FILE_LINES_MAX = 1500

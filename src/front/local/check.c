@@ -1,4 +1,4 @@
-/* check.c: the rows of HF.CHECK. The work is done by operate/check.c. */
+/* check.c: the rows of HF.CHECK, which operate/check.c implements. */
 #include "command/operation.h"
 #include "local/client.h"
 #include "local/rows.h"

@@ -1,4 +1,4 @@
-/* client.h: what the commands about connections and nodes share. Private to the folder. */
+/* client.h: helpers for the commands about connections and nodes, some of which the front uses too. */
 #ifndef HF_LOCAL_CLIENT_H
 #define HF_LOCAL_CLIENT_H
 
@@ -8,43 +8,44 @@
 
 struct hf_args;
 
-/* CLIENT TRACKING and what belongs to it: tracking.c. */
+/* CLIENT TRACKING and related subcommands (tracking.c). */
 void hf_local_tracking(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_local_trackinginfo(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_local_caching(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_local_getredir(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
-/* Who is told in place of this client: 0 = nobody, -1 = it does not track. */
+/* The id of the client that receives this client's invalidations: 0 = no redirection, -1 = tracking is off. */
 int64_t hf_tracking_redirect(const struct hf_client *c);
 
 bool hf_client_name_is_valid(struct hf_slice name);
-/* The error for a name that may not be set, else NULL. Static storage. */
+/* Returns a static error text if the name is not allowed, else NULL. */
 const char *hf_client_name_error(struct hf_slice name);
-/* One line of CLIENT LIST, with its end; now_ms: boot clock. */
+/* Appends one line of CLIENT LIST, including the newline. now_ms is on the boot clock. */
 void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t now_ms);
-/* Replace one of name, lib_name, lib_ver; empty text clears it. Bytes are copied. */
+/* Sets name, lib_name or lib_ver to a copy of the text; an empty text clears the field. */
 void hf_client_set_text(char **field, struct hf_slice text);
 
-/* HIMPORT SET as the words of HF.HREPLACE; words->at is the caller's to free, and what it names belongs to args and the
- * client. False: err has the reply. */
+/* Rewrites HIMPORT SET as HF.HREPLACE. The caller frees words->at; the words point into args and into the client's
+ * fieldset. On failure, returns false with the reply in err. */
 bool hf_client_import(struct hf_client *client, const struct hf_args *args, struct hf_args *words,
                       struct hf_reply *err);
-/* Returns how many there were. */
+/* Returns the number of fieldsets dropped. */
 uint32_t hf_client_drop_fieldsets(struct hf_client *client);
 
-/* "host:port" or "[v6]:port" taken apart; false (and "" and 0) when there is no address. host is borrowed. */
+/* Splits an address for use in a reply. If the address is unknown, returns false with an empty host and port 0. The
+ * host points into the address. */
 struct hf_host_port {
     struct hf_slice host;
     int port;
 };
 bool hf_host_port_split(const char *address, struct hf_host_port *out);
-/* The address clients use, or the peer address when that is not known. */
+/* The member's client address, or its peer address if that is unknown. */
 const char *hf_peer_address(const struct hf_node_peer_status *peer);
 
-/* The word operators know for raft's role: a standby is a learner. */
+/* The name of a Raft role that operators see: a standby is called a learner. */
 const char *hf_role_word(const char *role);
 
 #define HF_DIGEST_TEXT_BYTES 33
-/* Lower-case hex with a final 0. */
+/* Writes the digest as a NUL-terminated string of lower-case hex digits. */
 void hf_digest_text(const struct hf_store_meta *meta, char out[HF_DIGEST_TEXT_BYTES]);
 
 static inline bool hf_node_is_leader(const struct hf_node_status *status)

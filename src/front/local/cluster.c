@@ -1,5 +1,6 @@
-/* cluster.c: what clients of Redis Cluster ask: CLUSTER, ASKING. Answered on the port for them only (cluster-listen).
- * To them the nodes are one shard with all slots: the leader is its master, and the others are replicas. */
+/* cluster.c: the Redis Cluster commands CLUSTER and ASKING, available only on the cluster port (cluster-listen).
+ * They present the nodes as one shard that owns all slots, with the leader as its master and the other nodes as
+ * replicas. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "command/status.h"
@@ -264,13 +265,14 @@ static void local_asking(struct hf_local_ctx *cx, const struct hf_args *args, st
 static const struct hf_command cluster_subcommands[] = {
     {ROW("cluster|slots", 2, local_slots),
      DOC("3.0.0", "O(N) with N the number of nodes", "",
-         "Returns the one range of slots, 0 to 16383, with the addresses of the leader and then of the other nodes.")},
+         "Returns the only slot range, 0 to 16383, with the addresses of the leader and then of the other nodes.")},
     {ROW("cluster|shards", 2, local_shards),
-     DOC("7.0.0", "O(N) with N the number of nodes", "", "The same, with more about each node.")},
-    {ROW("cluster|nodes", 2, local_nodes),
-     DOC("3.0.0", "O(N) with N the number of nodes", "", "The same as text, a line for each node.")},
+     DOC("7.0.0", "O(N) with N the number of nodes", "",
+         "Returns the only shard, with the address, role and health of each node.")},
+    {ROW("cluster|nodes", 2, local_nodes), DOC("3.0.0", "O(N) with N the number of nodes", "",
+                                               "Returns the cluster configuration as text, one line per node.")},
     {ROW("cluster|info", 2, local_info),
-     DOC("3.0.0", "O(1)", "", "Tells whether this node can find a leader (cluster_state), and some numbers.")},
+     DOC("3.0.0", "O(1)", "", "Reports whether this node can find a leader (cluster_state), and cluster statistics.")},
     {ROW("cluster|myid", 2, local_myid), DOC("3.0.0", "O(1)", "", "Returns the id of this node.")},
     {ROW("cluster|keyslot", 3, local_keyslot),
      DOC("3.0.0", "O(N) with N the length of the key", "key:string", "Returns the slot of a key.")},
@@ -279,7 +281,7 @@ static const struct hf_command cluster_subcommands[] = {
      .flags = HF_CMD_READ | HF_CMD_SLOW_READ | HF_CMD_NO_MULTI | HF_CMD_CLUSTER,
      .read = read_countkeysinslot,
      DOC("3.0.0", "O(N) with N the number of keys in the database", "slot:integer",
-         "Returns how many keys the slot has.")},
+         "Returns the number of keys in a slot.")},
     HF_ROW_HELP("cluster", HF_GROUP_CLUSTER),
     {.name = NULL},
 };
@@ -289,8 +291,8 @@ const struct hf_command hf_commands_cluster[] = {
      .arity = -2,
      .subcommands = cluster_subcommands,
      DOC("3.0.0", "Depends on the subcommand", "",
-         "Tells clients of Redis Cluster where the leader is, on the port that `cluster-listen` names.")},
+         "Reports the leader to Redis Cluster clients. Available on the port of `cluster-listen`.")},
     {ROW("asking", 1, local_asking),
-     DOC("3.0.0", "O(1)", "", "Accepted without effect on the port that `cluster-listen` names.")},
+     DOC("3.0.0", "O(1)", "", "Has no effect. Accepted on the port of `cluster-listen`.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* compact.c: the rows of HF.COMPACT. The work is done by replica/compaction.c. */
+/* compact.c: the rows of HF.COMPACT, which replica/compaction.c implements. */
 #include "command/operation.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -55,7 +55,7 @@ const struct hf_command hf_commands_compact[] = {
         .arity = -2,
         .subcommands = compact_subcommands,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns this node's unused disk space; `holdfast compact` does so on all members.",
+                .summary = "Reclaims this node's unused disk space; `holdfast compact` does so on all members.",
                 .since = "0.3.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

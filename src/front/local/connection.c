@@ -1,5 +1,5 @@
-/* connection.c: commands about the connection itself: PING, HELLO, AUTH, RESET and their like. LOCAL: they run on
- * the loop thread of the node the client is connected to and touch nothing but struct hf_client and hf_local_ops. */
+/* connection.c: connection commands such as PING, HELLO, AUTH and RESET. They are LOCAL: they run on the loop thread
+ * of the client's node and use only struct hf_client and hf_local_ops. */
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -231,7 +231,7 @@ const struct hf_command hf_commands_connection[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
         .local = local_hello,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Chooses the protocol version, and can also log in and name the connection.",
+                .summary = "Selects the protocol version, and optionally authenticates and names the connection.",
                 .since = "6.0.0",
                 .complexity = "O(1)",
                 .args = "[protover:integer [AUTH (username:string password:string)] [SETNAME clientname:string]]"},
@@ -242,7 +242,7 @@ const struct hf_command hf_commands_connection[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION,
         .local = local_auth,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Logs in.",
+                .summary = "Authenticates the connection.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "[username:string] password:string"},
@@ -291,7 +291,7 @@ const struct hf_command hf_commands_connection[] = {
         .flags = 0,
         .subcommands = hf_subcommands_client,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Looks at client connections and changes them.",
+                .summary = "Inspects and manages client connections.",
                 .since = "2.4.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

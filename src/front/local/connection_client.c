@@ -1,4 +1,4 @@
-/* connection_client.c: CLIENT and its subcommands: the connections of this node, listed, named, closed. */
+/* connection_client.c: CLIENT and its subcommands, which list, name and close the connections of this node. */
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -403,7 +403,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
         .local = local_setname,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Names this connection; an empty name removes it.",
+                .summary = "Sets the name of this connection; an empty name removes it.",
                 .since = "2.6.9",
                 .complexity = "O(1)",
                 .args = "connection-name:string"},
@@ -414,7 +414,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
         .local = local_setinfo,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Tells the name or version of the client library.",
+                .summary = "Sets the name or version of the client library.",
                 .since = "7.2.0",
                 .complexity = "O(1)",
                 .args = "(LIB-NAME libname:string | LIB-VER libver:string)"},
@@ -460,7 +460,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = local_unblock,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Ends the waiting of a client, as if its time were up or with an error.",
+                .summary = "Unblocks a client, as if its timeout had expired or with an error.",
                 .since = "5.0.0",
                 .complexity = "O(log N) with N the number of clients",
                 .args = "client-id:integer [TIMEOUT | ERROR]"},
@@ -471,7 +471,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
         .local = local_no_evict,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Accepted and shown in CLIENT LIST; connections are not evicted by size here.",
+                .summary = "Sets a flag that CLIENT LIST shows; it has no other effect.",
                 .since = "7.0.0",
                 .complexity = "O(1)",
                 .args = "(ON | OFF)"},
@@ -493,7 +493,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = hf_local_tracking,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Tells this client when keys change whose values it may keep.",
+                .summary = "Turns invalidation messages for client-side caching on or off.",
                 .since = "6.0.0",
                 .complexity = "O(N) with N the number of prefixes",
                 .args = "(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix:string]... [BCAST] [OPTIN] [OPTOUT] "
@@ -505,7 +505,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = hf_local_trackinginfo,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Returns how this client tracks keys.",
+                .summary = "Returns the tracking settings of this connection.",
                 .since = "6.2.0",
                 .complexity = "O(N) with N the number of prefixes",
                 .args = ""},
@@ -516,7 +516,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = hf_local_caching,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Decides for the next command whether its keys are tracked (OPTIN, OPTOUT).",
+                .summary = "Sets whether the keys of the next command are tracked (OPTIN, OPTOUT).",
                 .since = "6.0.0",
                 .complexity = "O(1)",
                 .args = "(YES | NO)"},
@@ -527,7 +527,7 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = hf_local_getredir,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Returns the client that is told of changes in place of this one.",
+                .summary = "Returns the id of the client to which invalidations are redirected.",
                 .since = "6.0.0",
                 .complexity = "O(1)",
                 .args = ""},

@@ -1,6 +1,6 @@
-/* consistency.c: what reads promise, per connection and per request, and tokens. HF.CONSISTENCY, READONLY, READWRITE
- * and HF.TOKEN are LOCAL: they change struct hf_client, and net hands its read level on with each read. HF.READ is
- * unwrapped by net, HF.WAIT is held back by dispatch until the node has reached the index. */
+/* consistency.c: read levels, per connection and per request, and tokens. HF.CONSISTENCY, READONLY, READWRITE and
+ * HF.TOKEN are LOCAL: they change struct hf_client, whose read level the Redis front passes on with each read. The
+ * front unwraps HF.READ, and dispatch holds HF.WAIT until the node has reached the index. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "local/rows.h"
@@ -145,9 +145,9 @@ const struct hf_command hf_commands_consistency[] = {
         .special = HF_SPECIAL_READ,
         .visit = visit_read,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Runs one read with this level.",
+                .summary = "Runs one read command at the given read level.",
                 .since = "0.1.0",
-                .complexity = "That of the command",
+                .complexity = "Depends on the command",
                 .args = "(linearizable | session | BOUNDED milliseconds:integer | eventual) command:string "
                         "[arg:string...]"},
     },
@@ -158,8 +158,8 @@ const struct hf_command hf_commands_consistency[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_LOADING | HF_CMD_FRAMING,
         .local = local_token,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns the log position that the answers of this connection reflect, for HF.WAIT on "
-                           "another connection. ON adds it to every RESP3 answer as the attribute `index`.",
+                .summary = "Returns the log position that the replies on this connection reflect, for HF.WAIT on "
+                           "another connection. ON adds it to every RESP3 reply as the attribute `index`.",
                 .since = "0.1.0",
                 .complexity = "O(1)",
                 .args = "[ON | OFF]"},

@@ -1,6 +1,6 @@
-/* import.c: HIMPORT, for many hashes with the same fields. HIMPORT PREPARE keeps the names of the fields, a fieldset,
- * with the connection. Other nodes do not know it, so HIMPORT SET travels as HF.HREPLACE with all names
- * (hf_client_import, for net). */
+/* import.c: HIMPORT, which creates many hashes with the same fields. HIMPORT PREPARE stores the field names, a
+ * fieldset, in the connection. Other nodes do not have it, so the Redis front rewrites HIMPORT SET as HF.HREPLACE
+ * with all names (hf_client_import). */
 #include "local/client.h"
 #include "local/rows.h"
 
@@ -155,7 +155,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
         .local = local_prepare,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Names the fields of the hashes that HIMPORT SET makes on this connection.",
+                .summary = "Defines a fieldset, a list of field names for HIMPORT SET on this connection.",
                 .since = "8.10.0",
                 .complexity = "O(N log N) with N the number of fields",
                 .args = "fieldset-name:string field:string..."},
@@ -166,8 +166,7 @@ static const struct hf_command subcommands[] = {
         .keys = HF_KEY_AT_2,
         .special = HF_SPECIAL_IMPORT,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Puts a hash at a key, in place of the one that is there: the fields of a fieldset with "
-                           "these values.",
+                .summary = "Creates or replaces a hash with the fields of a fieldset and the given values.",
                 .since = "8.10.0",
                 .complexity = "O(N log N) with N the number of fields",
                 .args = "key:key fieldset-name:string value:string..."},
@@ -178,7 +177,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
         .local = local_discard,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Forgets a fieldset of this connection: 1, or 0 when there is none of this name.",
+                .summary = "Deletes a fieldset of this connection. Returns 1, or 0 if it does not exist.",
                 .since = "8.10.0",
                 .complexity = "O(1)",
                 .args = "fieldset-name:string"},
@@ -189,7 +188,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_NO_MULTI,
         .local = local_discardall,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Forgets all fieldsets of this connection and returns their number.",
+                .summary = "Deletes all fieldsets of this connection and returns their number.",
                 .since = "8.10.0",
                 .complexity = "O(N) with N the number of fieldsets",
                 .args = ""},
@@ -204,7 +203,7 @@ const struct hf_command hf_commands_import[] = {
         .arity = -2,
         .subcommands = subcommands,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Makes many hashes with the same fields, whose names are sent once.",
+                .summary = "Creates many hashes with the same fields, whose names are sent only once.",
                 .since = "8.10.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

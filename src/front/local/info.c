@@ -1,6 +1,6 @@
-/* info.c: INFO. Field names are those that existing tools parse; sections of our own (store, raft) follow Redis'
- * form. Runs on the state thread of the node that was asked: the figures of the store and of the raft section are
- * of one moment. */
+/* info.c: INFO. The field names are those that existing tools parse; the additional sections (store, raft) follow
+ * the format of Redis. INFO runs on the state thread of the client's node, so the store and raft sections describe
+ * the same moment. */
 #include "base/util.h"
 #include "command/args.h"
 #include "command/metrics.h"

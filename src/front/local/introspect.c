@@ -1,4 +1,4 @@
-/* introspect.c: COMMAND and its subcommands: the table as clients see it, in Redis' form. */
+/* introspect.c: COMMAND and its subcommands, which return the command table in the format of Redis. */
 #include "command/args.h"
 #include "command/doc.h"
 #include "command/redis.h"
@@ -593,7 +593,7 @@ const struct hf_command hf_subcommands_command[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = local_info,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Describes the named commands, or all.",
+                .summary = "Describes the named commands, or all commands.",
                 .since = "2.8.13",
                 .complexity = "O(N) with N the number of commands",
                 .args = "[command-name:string...]"},
@@ -604,7 +604,7 @@ const struct hf_command hf_subcommands_command[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = local_docs,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns the documentation of the named commands, or of all.",
+                .summary = "Returns the documentation of the named commands, or of all commands.",
                 .since = "7.0.0",
                 .complexity = "O(N) with N the number of commands",
                 .args = "[command-name:string...]"},
@@ -626,7 +626,7 @@ const struct hf_command hf_subcommands_command[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = local_getkeys,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns the keys of a command with its arguments.",
+                .summary = "Extracts the key names from a complete command.",
                 .since = "2.8.13",
                 .complexity = "O(N) with N the number of arguments",
                 .args = "command:string [arg:string...]"},
@@ -637,7 +637,7 @@ const struct hf_command hf_subcommands_command[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING,
         .local = local_getkeysandflags,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns the keys of a command with its arguments, and how it uses each.",
+                .summary = "Extracts the key names and their access flags from a complete command.",
                 .since = "7.0.0",
                 .complexity = "O(N) with N the number of arguments",
                 .args = "command:string [arg:string...]"},

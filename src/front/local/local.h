@@ -1,9 +1,9 @@
-/* local.h: the commands that a node answers by itself, about itself, its connections and the cluster; and the table of
- * all commands, those of types.h included. */
+/* local.h: the commands that a node executes locally, about itself, its connections and the cluster. This folder
+ * also assembles the table of all commands. */
 #ifndef HF_LOCAL_LOCAL_H
 #define HF_LOCAL_LOCAL_H
 
-/* Fills the command table. Once per process, before any command is looked up; again does no harm. */
+/* Fills the command table. Must be called before any command is looked up; further calls have no effect. */
 void hf_commands_init(void);
 
 #endif

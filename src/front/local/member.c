@@ -1,6 +1,6 @@
-/* member.c: the commands of operators: members (HF.MEMBER), leadership (HF.TRANSFER) and backups (HF.BACKUP). All but
- * LIST are OPERATE rows: their arguments are checked here, and hf_operator_ops answers when it is done. What is wrong
- * with the words is said at once and never reaches another node. */
+/* member.c: operator commands for membership (HF.MEMBER), leadership (HF.TRANSFER) and backups (HF.BACKUP). All but
+ * HF.MEMBER LIST are OPERATE rows: this file checks their arguments, and hf_operator_ops replies when the operation
+ * has finished. Argument errors are reported immediately and never reach another node. */
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -267,7 +267,7 @@ static const struct hf_command member_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Reserves a place for a node that will join with this name and address.",
                 .since = "0.1.0",
-                .complexity = "One change of the membership, through the log",
+                .complexity = "One membership change through the log",
                 .args = "name:string address:string"},
     },
     {
@@ -277,10 +277,10 @@ static const struct hf_command member_subcommands[] = {
         .operate = operate_member_remove,
         .audit = {.kind = HF_AUDIT_MEMBERS, .first = 2},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Removes a member, whose node then stops. A leader hands over first. Refused if too few "
-                           "voters would remain.",
+                .summary = "Removes a member, whose node then stops. A leader transfers leadership first. Refused if "
+                           "too few voters would remain.",
                 .since = "0.1.0",
-                .complexity = "One change of the membership, through the log",
+                .complexity = "One membership change through the log",
                 .args = "node:string"},
     },
     {
@@ -290,9 +290,9 @@ static const struct hf_command member_subcommands[] = {
         .operate = operate_member_promote,
         .audit = {.kind = HF_AUDIT_MEMBERS, .first = 2},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Gives a learner that has caught up a vote.",
+                .summary = "Promotes a learner that has caught up to voter.",
                 .since = "0.1.0",
-                .complexity = "One change of the membership, through the log",
+                .complexity = "One membership change through the log",
                 .args = "node:string"},
     },
     {
@@ -304,7 +304,7 @@ static const struct hf_command member_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Makes a voter a learner, which keeps its data but has no vote.",
                 .since = "0.1.0",
-                .complexity = "One change of the membership, through the log",
+                .complexity = "One membership change through the log",
                 .args = "node:string"},
     },
     {
@@ -314,10 +314,10 @@ static const struct hf_command member_subcommands[] = {
         .operate = operate_member_replace,
         .audit = {.kind = HF_AUDIT_MEMBERS, .first = 2},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Replaces a member by a learner that has caught up: removes the old one and gives the new "
-                           "one its vote.",
+                .summary = "Replaces a member with a learner that has caught up: removes the old member and makes the "
+                           "learner a voter.",
                 .since = "0.1.0",
-                .complexity = "Two changes of the membership, through the log",
+                .complexity = "Two membership changes through the log",
                 .args = "old:string new:string"},
     },
     HF_ROW_HELP("hf.member", HF_GROUP_HOLDFAST),
@@ -349,7 +349,7 @@ static const struct hf_command backup_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns up to count bytes of a copy, starting at an offset.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the bytes",
+                .complexity = "O(N) with N the number of bytes",
                 .args = "id:integer offset:integer count:integer"},
     },
     {
@@ -374,7 +374,7 @@ const struct hf_command hf_commands_member[] = {
         .flags = 0,
         .subcommands = member_subcommands,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Looks at the members of the cluster and changes them, one at a time.",
+                .summary = "Lists the members of the cluster and changes them, one at a time.",
                 .since = "0.1.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -386,7 +386,7 @@ const struct hf_command hf_commands_member[] = {
         .operate = operate_transfer,
         .audit = {.kind = HF_AUDIT_MEMBERS, .first = 1},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Hands leadership over to a voter, by default the most up-to-date one.",
+                .summary = "Transfers leadership to a voter, by default the most up-to-date one.",
                 .since = "0.1.0",
                 .complexity = "O(1)",
                 .args = "[node:string]"},
@@ -397,7 +397,8 @@ const struct hf_command hf_commands_member[] = {
         .flags = 0,
         .subcommands = backup_subcommands,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Reads a copy of the state while the node serves; `holdfast backup` writes it to a file.",
+                .summary =
+                    "Reads a copy of the state while the node is running; `holdfast backup` writes it to a file.",
                 .since = "0.1.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

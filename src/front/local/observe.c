@@ -1,5 +1,6 @@
-/* observe.c: how a node has fared of late, what it is busy with, and the same of any other node: HF.HISTORY,
- * HF.HOTKEYS, HF.NODE. The figures are main's and net's; dispatch asks the other nodes. */
+/* observe.c: the monitoring commands HF.HISTORY (recent samples of metrics), HF.HOTKEYS (the most used keys) and
+ * HF.NODE (queries another node). The server and the Redis front supply the figures; dispatch contacts the other
+ * nodes. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "local/rows.h"
@@ -55,13 +56,14 @@ const struct hf_command hf_commands_observe[] = {
         .special = HF_SPECIAL_NODE,
         .read = read_node,
         .visit = visit_node,
-        .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Runs a command with which a node tells about itself at another one (name or id), with the "
-                           "rights of the user: INFO, CONFIG GET, SLOWLOG GET, CLIENT LIST, HF.HISTORY, HF.HOTKEYS and "
-                           "others that change nothing.",
-                .since = "0.2.0",
-                .complexity = "That of the command",
-                .args = "node:string command:string [arg:string...]"},
+        .doc =
+            {.group = HF_GROUP_HOLDFAST,
+             .summary =
+                 "Runs a status command on another node (name or id) with the permissions of the current user: INFO, "
+                 "CONFIG GET, SLOWLOG GET, CLIENT LIST, HF.HISTORY, HF.HOTKEYS and others that change nothing.",
+             .since = "0.2.0",
+             .complexity = "Depends on the command",
+             .args = "node:string command:string [arg:string...]"},
     },
     {
         .name = "hf.history",
@@ -70,9 +72,9 @@ const struct hf_command hf_commands_observe[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_OF_NODE,
         .local = local_history,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns how this node has fared in the last hour or so many seconds, a row for every ten: "
-                           "commands and errors a second, clients, bytes, lag, clock, and latencies of each stage in "
-                           "microseconds, nil where nothing was measured.",
+                .summary = "Returns this node's metrics for the last hour or the given number of seconds, one row per "
+                           "ten seconds: commands and errors per second, clients, bytes, lag, clock, and the latency "
+                           "of each stage in microseconds. A value that was not measured is nil.",
                 .since = "0.2.0",
                 .complexity = "O(N) with N the number of rows",
                 .args = "[seconds:integer]"},
@@ -83,10 +85,10 @@ const struct hf_command hf_commands_observe[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_hot_keys,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns the keys that clients of this node have used most in the last minute, ten or as "
-                           "many as asked for, with estimates of their reads and writes a second.",
+                .summary = "Returns the keys that clients of this node have used most in the last minute, ten by "
+                           "default, with their estimated reads and writes per second.",
                 .since = "0.2.0",
-                .complexity = "O(N log N) with N the number of keys that are counted, some hundred",
+                .complexity = "O(N log N) with N the number of counted keys, a few hundred",
                 .args = "[count:integer]"},
     },
     {.name = NULL},

@@ -1,4 +1,5 @@
-/* pubsub.c: SUBSCRIBE and its kin, and PUBSUB. Who listens to what is net's to know. */
+/* pubsub.c: the subscribe and unsubscribe commands, PUBSUB and HF.UNWATCH. The subscriptions themselves are kept by
+ * notify/subscribe.c. */
 #include "command/args.h"
 #include "command/rows.h"
 #include "local/rows.h"
@@ -246,47 +247,48 @@ static void local_pubsub(struct hf_local_ctx *cx, const struct hf_args *args, st
 
 static const struct hf_command pubsub_subcommands[] = {
     {PUBSUB("pubsub|channels", -2), DOC("2.8.0", "O(N) with N the number of channels", "[pattern:pattern]",
-                                        "Returns the channels that clients of the cluster listen to.")},
+                                        "Returns the channels that have subscribers in the cluster.")},
     {PUBSUB("pubsub|numsub", -2), DOC("2.8.0", "O(N) with N the number of channels", "[channel:string...]",
-                                      "Returns how many clients of the cluster listen to each channel.")},
+                                      "Returns the number of subscribers of each channel in the cluster.")},
     {PUBSUB("pubsub|numpat", 2),
-     DOC("2.8.0", "O(N) with N the number of patterns", "", "Returns how many patterns clients listen to.")},
+     DOC("2.8.0", "O(N) with N the number of patterns", "", "Returns the number of patterns that have subscribers.")},
     {PUBSUB("pubsub|shardchannels", -2), DOC("7.0.0", "O(N) with N the number of channels", "[pattern:pattern]",
-                                             "Returns the shard channels that clients of the cluster listen to.")},
+                                             "Returns the shard channels that have subscribers in the cluster.")},
     {PUBSUB("pubsub|shardnumsub", -2), DOC("7.0.0", "O(N) with N the number of channels", "[shardchannel:string...]",
-                                           "Returns how many clients of the cluster listen to each shard channel.")},
+                                           "Returns the number of subscribers of each shard channel in the cluster.")},
     HF_ROW_HELP("pubsub", HF_GROUP_PUBSUB),
     {.name = NULL},
 };
 
 const struct hf_command hf_commands_pubsub[] = {
     {ROW("subscribe", -2, LISTENS, local_subscribe), .channels = HF_CHANNELS_ALL,
-     DOC("2.0.0", "O(N) with N the number of channels", "channel:string...", "Listens to channels.")},
+     DOC("2.0.0", "O(N) with N the number of channels", "channel:string...", "Subscribes to channels.")},
     {ROW("unsubscribe", -1, LISTENS, local_unsubscribe), .channels = HF_CHANNELS_LEFT,
      DOC("2.0.0", "O(N) with N the number of channels", "[channel:string...]",
-         "Stops listening to channels, or to all of them.")},
+         "Unsubscribes from the given channels, or from all.")},
     {ROW("psubscribe", -2, LISTENS, local_psubscribe), .channels = HF_CHANNELS_PATTERNS,
      DOC("2.0.0", "O(N) with N the number of patterns", "pattern:pattern...",
-         "Listens to all channels that match one of the patterns.")},
+         "Subscribes to all channels that match one of the patterns.")},
     {ROW("punsubscribe", -1, LISTENS, local_punsubscribe), .channels = HF_CHANNELS_LEFT,
      DOC("2.0.0", "O(N) with N the number of patterns", "[pattern:pattern...]",
-         "Stops listening to patterns, or to all of them.")},
+         "Unsubscribes from the given patterns, or from all.")},
     {ROW("ssubscribe", -2, LISTENS, local_ssubscribe), .channels = HF_CHANNELS_ALL, .keys = HF_ALL_KEYS,
-     DOC("7.0.0", "O(N) with N the number of channels", "shardchannel:string...", "Listens to shard channels.")},
+     DOC("7.0.0", "O(N) with N the number of channels", "shardchannel:string...", "Subscribes to shard channels.")},
     {ROW("sunsubscribe", -1, LISTENS, local_sunsubscribe), .channels = HF_CHANNELS_LEFT, .keys = HF_ALL_KEYS,
      DOC("7.0.0", "O(N) with N the number of channels", "[shardchannel:string...]",
-         "Stops listening to shard channels, or to all of them.")},
+         "Unsubscribes from the given shard channels, or from all.")},
     {.name = "pubsub",
      .arity = -2,
      .subcommands = pubsub_subcommands,
-     DOC("2.8.0", "Depends on the subcommand", "", "Looks into subscriptions.")},
+     DOC("2.8.0", "Depends on the subcommand", "", "Inspects subscriptions.")},
     {.name = NULL},
 };
 
 const struct hf_command hf_commands_unwatch[] = {
     {ROW("hf.unwatch", -1, LISTENS, local_unwatch),
      .doc = {.group = HF_GROUP_HOLDFAST,
-             .summary = "Ends an HF.WATCH, or all of the connection for its database. Returns how many ended.",
+             .summary = "Ends one HF.WATCH, or all watches of this connection in the selected database. Returns the "
+                        "number of watches ended.",
              .since = "1.0.0",
              .complexity = "O(N) with N the number of keys and prefixes that the connection watches",
              .args = "[name:key [PREFIX]]"}},

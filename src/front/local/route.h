@@ -1,5 +1,6 @@
-/* route.h: which node clients are sent to: what the protocols of Redis Cluster (cluster.c, and MOVED in net) and of
- * Sentinel (sentinel.c, and its messages in net) tell of a cluster in which every node has every key. */
+/* route.h: selects the node to which clients are directed. Every node has every key; this header maps that onto
+ * Redis Cluster (cluster.c, and MOVED in redis/leader.c) and Sentinel (sentinel.c, and its events in
+ * redis/leader.c). */
 #ifndef HF_LOCAL_ROUTE_H
 #define HF_LOCAL_ROUTE_H
 
@@ -9,40 +10,41 @@
 
 #define HF_KEY_SLOTS 16384u
 
-/* Redis' slot of a key: CRC-16 of the part in the first {}, if there is something, else of all. */
+/* The hash slot of a key: the CRC-16 of the text inside the first {} if that is not empty, else of the whole key. */
 uint32_t hf_key_slot(struct hf_slice key);
 
-/* A member that was silent for so long is not named to clients, though its connection is open. Others say something
- * once a second. */
+/* A member that has been silent this long is not offered to clients, even if its connection is open. A healthy
+ * member sends a message once a second. */
 #define HF_MEMBER_SILENT_MS 3000u
 bool hf_member_answers(const struct hf_node_peer_status *member);
 
-/* The id of the leader, if this node leads or the leader answers it; else 0. */
+/* The id of the leader, if this node is the leader or hears from it; else 0. */
 uint64_t hf_near_leader(const struct hf_node_status *status);
-/* How many voters answer this node, itself included if it is one; *n_voters: of how many. */
+/* Returns the number of reachable voters, including this node if it votes. *n_voters receives the number of all
+ * voters. */
 uint32_t hf_near_voters(const struct hf_node_status *status, uint32_t *n_voters);
 
-/* The id of the node that clients of the cluster port are to send their commands to. It is the leader. While there is
- * none, or it has no such port, it is this node, where commands wait for the leader or are passed on. 0: this node
- * reaches too few others for that, and clients should ask another one. */
+/* The id of the node to which clients of the cluster port should send their commands, normally the leader. If there
+ * is no leader, or it has no cluster port, the result is this node, where commands wait for a leader or are
+ * forwarded. Returns 0 if this node reaches too few voters for that and clients should try another node. */
 uint64_t hf_cluster_master(const struct hf_node_status *status);
 #define HF_ERR_CLUSTER_DOWN                                                                                            \
     "CLUSTERDOWN This node reaches too few others to find a leader; the command was not executed; ask another node"
 
-/* The node that clients of Sentinel are told, 0 = none. As a Sentinel does, it goes on telling the former leader until
- * there is another one, if this node can expect one: some clients give up when they hear of none. */
+/* The id of the master to report to Sentinel clients; 0 = none. Like a Sentinel, a node keeps reporting the previous
+ * leader as long as it can expect a new one, because some clients give up when no master is reported. */
 uint64_t hf_sentinel_master(const struct hf_node_status *status);
 
-/* Where clients reach a member, this node included, at its ordinary port or the one for Redis Cluster; "" = unknown, or
- * there is none. */
+/* The ordinary or cluster-port address of a member, which may be this node; "" if it is unknown or the member has
+ * none. */
 const char *hf_member_address(const struct hf_node_status *status, uint64_t id, bool is_for_cluster);
 
-/* sentinel_port.c: a command on the Sentinel port. True: `out` has the reply, which needs no rights. False: the command
- * runs as on other ports. */
+/* Handles a command on the Sentinel port (sentinel_port.c). Returns true if `out` has the reply, which requires no
+ * permissions, or false if the command must run as on other ports. */
 bool hf_sentinel_port_answers(const struct hf_local_ops *ops, const struct hf_command *command,
                               const struct hf_args *args, struct hf_reply *out);
 
-/* A node as clients know it: 40 digits, also the run_id of INFO. */
+/* The name of a node in Redis Cluster and Sentinel replies, and run_id in INFO: 40 hex digits. */
 #define HF_RUN_ID_BYTES 41
 void hf_run_id(uint64_t node_id, char out[HF_RUN_ID_BYTES]);
 

@@ -1,4 +1,4 @@
-/* rows.c: all rows of the command table, in the order in which COMMAND and docs/reference/commands.md show them. */
+/* rows.c: assembles the command table, in the order in which COMMAND and docs/reference/commands.md list the rows. */
 #include "local/rows.h"
 
 #include "coord/coord.h"

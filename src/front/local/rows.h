@@ -1,4 +1,5 @@
-/* rows.h: the rows of this folder, one array a topic, each ended by a row without a name. Private to the folder. */
+/* rows.h: the command rows of this folder, one array per subject. Each array ends with a row without a name. Private
+ * to the folder. */
 #ifndef HF_LOCAL_ROWS_H
 #define HF_LOCAL_ROWS_H
 

@@ -1,8 +1,8 @@
-/* sentinel.c: what clients of Redis Sentinel ask. Every node answers as one of the Sentinels that watch one master,
- * with the name that the setting sentinel-name has: the leader. net sends the messages about a new one.
+/* sentinel.c: the SENTINEL command. Every node acts as a Sentinel that monitors one master: the leader, under the
+ * name in sentinel-name. redis/leader.c publishes the events about a new leader.
  *
- * The ordinary port answers SENTINEL besides all other commands. The port of sentinel-listen is only a Sentinel, and
- * names the Sentinel ports of the other nodes. */
+ * The ordinary port accepts SENTINEL in addition to all other commands. The port of sentinel-listen acts only as a
+ * Sentinel, and returns the Sentinel ports of the other nodes. */
 #include "command/args.h"
 #include "command/local_ops.h"
 #include "command/status.h"
@@ -300,21 +300,22 @@ static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, stru
 static const struct hf_command sentinel_subcommands[] = {
     {ROW("sentinel|get-master-addr-by-name", 3, local_address),
      DOC("2.8.4", "O(1)", "master-name:string",
-         "Returns host and port of the leader, or nil if none is known or the name is not `sentinel-name`.")},
+         "Returns the host and port of the leader, or nil if none is known or the name is not `sentinel-name`.")},
     {ROW("sentinel|master", 3, local_master),
      DOC("2.8.4", "O(1)", "master-name:string",
          "Returns a map that describes the leader. Its flags contain s_down while there is none.")},
-    {ROW("sentinel|masters", 2, local_masters), DOC("2.8.4", "O(1)", "", "Returns a list with this map.")},
+    {ROW("sentinel|masters", 2, local_masters),
+     DOC("2.8.4", "O(1)", "", "Returns a list whose only element is the map of SENTINEL MASTER.")},
     {ROW("sentinel|replicas", 3, local_replicas), DOC("5.0.0", "O(N) with N the number of nodes", "master-name:string",
-                                                      "Returns a map for each node that does not lead.")},
+                                                      "Returns a map for each node other than the leader.")},
     {ROW("sentinel|slaves", 3, local_replicas),
      DOC("2.8.4", "O(N) with N the number of nodes", "master-name:string", "Older name of SENTINEL REPLICAS.")},
     {ROW("sentinel|sentinels", 3, local_sentinels),
      DOC("2.8.4", "O(N) with N the number of nodes", "master-name:string",
-         "Returns a map for each other node, all of which answer these commands.")},
+         "Returns a map for each other node; every node acts as a Sentinel.")},
     {ROW("sentinel|ckquorum", 3, local_ckquorum),
      DOC("2.8.4", "O(N) with N the number of nodes", "master-name:string",
-         "Tells whether this node reaches enough others to elect a leader.")},
+         "Reports whether this node reaches enough voters to elect a leader.")},
     {ROW("sentinel|myid", 2, local_myid), DOC("6.2.0", "O(1)", "", "Returns the id of this node.")},
     HF_ROW_HELP("sentinel", HF_GROUP_CLUSTER),
     {.name = NULL},
@@ -324,6 +325,6 @@ const struct hf_command hf_commands_sentinel[] = {
     {.name = "sentinel",
      .arity = -2,
      .subcommands = sentinel_subcommands,
-     DOC("2.8.4", "Depends on the subcommand", "", "Tells clients of Redis Sentinel where the leader is.")},
+     DOC("2.8.4", "Depends on the subcommand", "", "Reports the leader to Redis Sentinel clients.")},
     {.name = NULL},
 };

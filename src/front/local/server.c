@@ -1,6 +1,6 @@
-/* server.c: commands about the node and the cluster. LOCAL ones ask the node through hf_local_ops on the loop
- * thread; READ|NOGATE ones run on this node's state thread, because they tell of the store. INFO is in info.c, COMMAND
- * in introspect.c. */
+/* server.c: commands about the node and the cluster. LOCAL rows query the node through hf_local_ops on the loop
+ * thread; READ|NOGATE rows need the store and run on this node's state thread. INFO is in info.c, COMMAND in
+ * introspect.c. */
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
@@ -245,7 +245,7 @@ static void read_debug_digest(struct hf_read_ctx *cx, const struct hf_args *args
 
 /* ---- small ones ---------------------------------------------------------------------------------- */
 
-/* What a row costs beside its key and value: the row cache's slot and SQLite's cell and index, roughly. */
+/* Approximate cost of a row besides its key and value: the entry in the row cache, and SQLite's cell and index. */
 #define ROW_OVERHEAD_BYTES 96
 
 static void read_memory_usage(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -395,7 +395,7 @@ static const struct hf_command config_subcommands[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Resets the statistics of this node.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of figures",
+                .complexity = "O(N) with N the number of fields",
                 .args = ""},
     },
     {
@@ -420,7 +420,7 @@ static const struct hf_command debug_subcommands[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN,
         .local = local_debug_sleep,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Blocks this node for some seconds (only if DEBUG is enabled).",
+                .summary = "Blocks this node for the given number of seconds (only if DEBUG is enabled).",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "seconds:double"},
@@ -578,7 +578,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = config_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Looks at the settings of this node and changes them.",
+                .summary = "Reads and changes settings.",
                 .since = "2.0.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -589,8 +589,8 @@ const struct hf_command hf_commands_server[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
         .local = local_time,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns the Unix time in seconds and microseconds. If this node's clock is more than a "
-                           "second off, the clocks of the majority count.",
+                .summary = "Returns the Unix time in seconds and microseconds. If this node's clock is off by more "
+                           "than a second, the time of the majority is used.",
                 .since = "2.6.0",
                 .complexity = "O(1)",
                 .args = ""},
@@ -624,7 +624,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST | HF_CMD_OF_NODE,
         .local = local_role,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns whether this node leads, and its followers or leader.",
+                .summary = "Returns the role of this node, and its followers or its leader.",
                 .since = "2.8.12",
                 .complexity = "O(1)",
                 .args = ""},
@@ -635,8 +635,8 @@ const struct hf_command hf_commands_server[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_FRAMING,
         .local = local_wait,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary =
-                    "Returns at once how many followers have all acknowledged writes. A majority always has them.",
+                .summary = "Returns immediately the number of followers that have every acknowledged write. A majority "
+                           "always has them.",
                 .since = "3.0.0",
                 .complexity = "O(1)",
                 .args = "numreplicas:integer timeout:integer"},
@@ -648,7 +648,7 @@ const struct hf_command hf_commands_server[] = {
         .local = local_shutdown,
         .audit = {.kind = HF_AUDIT_SHUTDOWN},
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Stops this node. A leader hands over first.",
+                .summary = "Stops this node. A leader transfers leadership first.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"},
@@ -659,7 +659,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = debug_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Helps tests.",
+                .summary = "Provides subcommands for testing.",
                 .since = "1.0.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -670,7 +670,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = memory_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Tells about memory.",
+                .summary = "Reports memory usage.",
                 .since = "4.0.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -681,7 +681,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = module_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Tells about modules; there are none.",
+                .summary = "Exists for compatibility; modules are not supported.",
                 .since = "4.0.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -692,7 +692,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = slowlog_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Kept for tools that ask for it.",
+                .summary = "Reads and resets the log of slow commands.",
                 .since = "2.2.12",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -703,7 +703,7 @@ const struct hf_command hf_commands_server[] = {
         .flags = 0,
         .subcommands = latency_subcommands,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Kept for tools that ask for it.",
+                .summary = "Exists for compatibility; latency events are not recorded.",
                 .since = "2.8.13",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

@@ -1,5 +1,6 @@
-/* tracking.c: CLIENT TRACKING, TRACKINGINFO, CACHING, GETREDIR: what a client wants to hear of keys whose values it
- * keeps. Who holds what is known to net (redis/tracking.h). The order of the checks is that of Redis. */
+/* tracking.c: CLIENT TRACKING, TRACKINGINFO, CACHING and GETREDIR, which configure invalidations for client-side
+ * caching. Arguments are checked in the same order as in Redis. The tracking itself is described in
+ * notify/tracking.h. */
 #include "command/args.h"
 #include "local/client.h"
 

@@ -1,8 +1,8 @@
-/* backlog.c: the changes of keys of late, in the order of the log, as far as they fit: for those who watch keys and
- * come back after a break. In blocks, which go as a whole, the oldest first.
+/* backlog.c: recent key changes in log order, up to a memory limit, so that a watch can resume after an
+ * interruption. The backlog consists of blocks, and the oldest block is discarded as a whole.
  *
- * A block is a row of entries: u64 index, u32 bytes, then so many bytes of changes: u8 database, u8 type (NONE: the key
- * is gone), u8 is_all, bytes key. */
+ * A block is a sequence of entries: u64 index, u32 length, then that many bytes of changes. A change is u8 database,
+ * u8 type (NONE: the key was deleted), u8 is_all, bytes key. */
 #include "notify/internal.h"
 
 #include "base/assert.h"

@@ -1,8 +1,9 @@
-/* broadcast.c: clients that want to hear of every key with a prefix (CLIENT TRACKING BCAST). What a turn of the loop
- * brings is one message for each prefix.
+/* broadcast.c: CLIENT TRACKING BCAST, which invalidates every changed key that has one of the client's prefixes. The
+ * changes of one loop turn become one message per prefix.
  *
- * The prefixes stand in the order of their names, and each knows the longest other one that it begins with. Those of a
- * key are then the last one that is not behind the key, as far as the key begins with it, and what that leads to. */
+ * The prefixes are sorted by name, and each points to the longest other prefix that it begins with. To find the
+ * prefixes of a key, take the last prefix that does not sort after the key, follow that chain, and keep those that
+ * the key begins with. */
 #include "notify/internal.h"
 
 #include "base/mem.h"
@@ -29,7 +30,7 @@ static bool begins_with(struct hf_slice s, const struct hf_notify_prefix *p)
     return s.len >= p->len && memcmp(s.ptr, p->name, p->len) == 0;
 }
 
-/* How many are not behind this name. */
+/* The number of prefixes that do not sort after this name. */
 static uint32_t count_up_to(const struct hf_notify_broadcast *b, struct hf_slice name)
 {
     uint32_t low = 0, high = b->n;
@@ -162,7 +163,7 @@ void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key
         }
         hf_buf_put_u64(&p->changes, origin);
         hf_buf_put_slice(&p->changes, key);
-        /* A counter that is raised at a time has changed, once. */
+        /* Consecutive changes of one key, such as increments of a counter, count as one. */
         if (at != 0 && hf_slice_eq(hf_slice(p->changes.data + before, at - before),
                                    hf_slice(p->changes.data + at, p->changes.len - at)))
             p->changes.len = at;
@@ -201,7 +202,7 @@ static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct
     return n;
 }
 
-/* The one that changed first is told first. */
+/* Reverses the list, so that the prefix that changed first is sent first. */
 static void turn_around(struct hf_notify_broadcast *b)
 {
     struct hf_notify_prefix *p = b->changed, *next;

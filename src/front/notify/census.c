@@ -1,6 +1,6 @@
 /* census.c: nodes send each other their subscriber counts directly, outside the log. PUBLISH and PUBSUB use these
- * estimates when the state cannot answer: below HF_LEVEL_SUBSCRIBERS, and PUBSUB also while there is no leader. Changes
- * are sent after a few milliseconds, and all counts to a node that has come back. */
+ * estimates when the state cannot answer: below HF_LEVEL_SUBSCRIBERS, and PUBSUB also while there is no leader.
+ * Changes are sent after a few milliseconds; a node that has reconnected receives all counts. */
 #include "notify/internal.h"
 
 #include "base/mem.h"
@@ -24,7 +24,7 @@ static struct hf_notify_node *find_node(struct hf_notify *nt, uint64_t id, bool 
     return free_one;
 }
 
-/* ---- telling ------------------------------------------------------------------------------------- */
+/* ---- sending ------------------------------------------------------------------------------------- */
 
 void hf_notify_census_note(struct hf_notify *nt, struct hf_notify_topic *t)
 {
@@ -43,7 +43,7 @@ static void put_topic_of_ours(void *data, struct hf_notify_topic *t)
         hf_notify_topic_put(data, t);
 }
 
-static void tell(struct hf_notify *nt, struct hf_notify_node *node, const struct hf_buf *changes)
+static void send_counts(struct hf_notify *nt, struct hf_notify_node *node, const struct hf_buf *changes)
 {
     struct hf_buf all = {0};
 
@@ -68,7 +68,7 @@ static void on_timer(struct hf_timer *timer)
         hf_notify_topic_put(&changes, t);
     for (uint32_t i = 0; i < HF_NOTIFY_NODES_MAX; i++)
         if (nt->nodes[i].id != 0)
-            tell(nt, &nt->nodes[i], &changes);
+            send_counts(nt, &nt->nodes[i], &changes);
     hf_buf_free(&changes);
     while ((t = nt->topics.unsent) != NULL) {
         nt->topics.unsent = t->next_unsent;
@@ -77,7 +77,7 @@ static void on_timer(struct hf_timer *timer)
     }
 }
 
-/* ---- hearing ------------------------------------------------------------------------------------- */
+/* ---- receiving ----------------------------------------------------------------------------------- */
 
 struct forgetting {
     struct hf_notify *nt;
@@ -125,7 +125,7 @@ void hf_notify_census_receive(void *data, uint64_t id, struct hf_slice bytes)
 
 /* ---- the other nodes ----------------------------------------------------------------------------- */
 
-/* Once a second: those that are gone have no clients, and those that are new are told everything. */
+/* Forgets the counts of nodes that are no longer connected, and sends all counts to new ones. */
 void hf_notify_census_tick(struct hf_notify *nt)
 {
     uint64_t ids[HF_NOTIFY_NODES_MAX];

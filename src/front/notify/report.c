@@ -1,13 +1,13 @@
 /* report.c: keeps this node's subscriber counts in the replicated state (types/publish.c).
  *
- * Topics whose counts have changed are queued, and one report at a time takes them through the log. A report that fails
- * is sent again unchanged. Nothing is written while no subscription changes: sessions have no lease. Instead the leader
- * ends the session of a node that it does not hear from, and a node that finds its session ended begins a new one with
- * all its counts.
+ * Topics whose counts have changed are queued and written to the log, one report at a time. A failed report is sent
+ * again unchanged. Sessions have no lease, so nothing is written while no subscription changes. Instead the leader
+ * ends the session of a node that it does not hear from, and a node that finds its session ended starts a new one
+ * with all its counts.
  *
- * The reply to SUBSCRIBE or UNSUBSCRIBE is held until the report is applied, so that any later command at any node sees
- * the new count. The subscription itself takes effect at once. When the report cannot be applied soon, the reply is
- * released without it: Sentinel clients subscribe precisely when there is no leader. */
+ * The reply to SUBSCRIBE or UNSUBSCRIBE is held until the report is applied, so that any later command on any node
+ * sees the new count. The subscription itself takes effect immediately. If the report cannot be applied soon, the
+ * reply is released anyway, because Sentinel clients subscribe precisely when there is no leader. */
 #include "notify/internal.h"
 
 #include "local/client.h"

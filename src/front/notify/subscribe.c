@@ -1,8 +1,8 @@
-/* subscribe.c: who listens to which channel, and the way of a message to them. Messages come with the feed, in the
- * order of the log, so all nodes hand out the same ones in the same order (types/publish.c).
+/* subscribe.c: topics, the subscriptions to them, and the delivery of Pub/Sub messages. Messages arrive through the
+ * feed, so all nodes deliver the same messages in log order (types/publish.c).
  *
- * A topic is a channel, a pattern or a shard channel that somebody listens to. It also has how many clients of the
- * other nodes do, as these have told (census.c). */
+ * A topic is a channel, a pattern, a shard channel, or the key or prefix of a watch. It also holds the subscriber
+ * counts that the other nodes have sent (census.c). */
 #include "notify/internal.h"
 
 #include "base/assert.h"

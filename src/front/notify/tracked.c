@@ -1,5 +1,5 @@
-/* tracked.c: the keys whose values clients may have kept, and who has: a hash table, and in it one of the holders for
- * each key, as the keys that all clients read have many. */
+/* tracked.c: the table of keys that clients may have cached. Each key has its own open-addressing set of holders,
+ * because a key that all clients read has many. */
 #include "notify/internal.h"
 
 #include "base/assert.h"
@@ -10,7 +10,7 @@
 
 /* With more buckets than this for each key, the table is rebuilt. */
 #define SPARSE_BUCKETS 1024u
-/* So few places may all be taken. */
+/* A set of up to this many places may be completely full. */
 #define PLACES_FULL 4u
 
 uint64_t hf_notify_tracked_hash(const struct hf_notify_tracked *t, struct hf_slice key)
@@ -20,7 +20,7 @@ uint64_t hf_notify_tracked_hash(const struct hf_notify_tracked *t, struct hf_sli
 
 /* ---- holders --------------------------------------------------------------------------------------- */
 
-/* The tracker's place, or the free one where it would be; NULL: there is none. */
+/* Returns the tracker's place or the free place for it, or NULL if there is neither. */
 static struct hf_notify_holder *place_of(const struct hf_notify_tracked_key *k, const struct hf_notify_tracker *tracker)
 {
     uint32_t mask = k->n_places - 1, at = (uint32_t)(((uintptr_t)tracker >> 4) * 0x9e3779b1u) & mask;
@@ -36,7 +36,7 @@ static size_t places_bytes(const struct hf_notify_tracked_key *k)
     return k->holders == &k->first ? 0 : k->n_places * sizeof *k->holders;
 }
 
-/* All that are there move to new places. */
+/* Rehashes the holders. */
 static void resize(struct hf_notify_tracked *t, struct hf_notify_tracked_key *k, uint32_t n_places)
 {
     struct hf_notify_holder *before = k->holders, first = k->first;
@@ -116,7 +116,7 @@ void hf_notify_tracked_add(struct hf_notify_tracked *t, struct hf_slice key, str
         t->bytes += sizeof *k + k->len;
     }
     h = place_of(k, tracker);
-    /* It may hold more than one answer about this key: the oldest counts. */
+    /* The client may have cached several replies for this key; the oldest one counts. */
     if (h && h->tracker) {
         h->after = after < h->after ? after : h->after;
         return;

@@ -1,15 +1,17 @@
-/* tracking.c: CLIENT TRACKING: clients keep answers, and are told when a key that those were about has changed.
+/* tracking.c: CLIENT TRACKING: sends an invalidation when a key changes whose value a client may have cached.
  *
- * The answer to a read says which index of the log it reflects, and the feed brings the changes of each entry in the
- * order of the log. These two come by ways of their own: an answer may be from the leader and ahead of this node's
- * feed, or have waited behind others while the feed went on. So a key is remembered when the answer is on its way to
- * the client, together with that index (R46):
+ * The reply to a read carries the log index that it reflects, and the feed delivers the changes of each entry in log
+ * order. The two are not ordered relative to each other: a reply from the leader may be ahead of this node's feed,
+ * and a reply may wait for earlier ones while the feed advances. A key is therefore recorded, with the reply's
+ * index, when the reply is sent (R46):
  *
- *   - what changes later is told, and so is a change behind the index that the feed has yet to bring;
- *   - a change behind the index that the feed has already brought is told at once, behind the answer. For this there is
- *     a table of when which keys have changed last. Keys that share a place in it are told too often, never too rarely.
+ *   - A change after that index which the feed delivers later is invalidated then.
+ *   - A change after that index which the feed has already delivered is invalidated immediately, after the reply. A
+ *     table records the last change of each key for this purpose. Keys that share a bucket in it may be invalidated
+ *     too often, but never too rarely.
  *
- * What is told waits in `news` until nobody walks over the table or over the requests of a connection. */
+ * Invalidations are queued in `news`, because they cannot be sent while the key table or the requests of a
+ * connection are being traversed. */
 #include "notify/internal.h"
 
 #include "base/assert.h"
@@ -22,11 +24,11 @@
 #include "command/status.h"
 
 #define CHANGED_PLACES 65536u
-/* What one more key may push out at once when the limit was lowered; the rest goes once a second. */
+/* Keys that one insertion may evict after the limit was lowered; the tick evicts the rest. */
 #define DROPPED_EACH 16u
 #define SWEPT_EACH   64u
 
-/* Of one answer, until it is on its way. */
+/* The keys on which one reply depends, until the reply is sent. */
 struct hf_notify_reading {
     uint32_t n;             /* keys; those beyond HF_NOTIFY_TRACKED_TOGETHER are only counted */
     struct hf_buf keys;     /* each as u32 length, bytes */
@@ -83,9 +85,9 @@ static bool is_broadcast(const struct hf_notify_tracker *t)
     return (t->conn->client->tracking.flags & HF_TRACKING_BCAST) != 0;
 }
 
-/* ---- telling ----------------------------------------------------------------------------------------- */
+/* ---- sending ----------------------------------------------------------------------------------------- */
 
-/* The client drops its cache for this, so once is enough until it reads again. */
+/* The client drops its cache on this message, so one is enough until it reads again. */
 static void push_broken(struct hf_notify_tracker *t)
 {
     struct hf_client *client = t->conn->client;
@@ -164,7 +166,7 @@ static void put_receiver(struct hf_notify *nt, struct hf_notify_tracker *t)
     hf_buf_put(&nt->tracking.news, &t, sizeof t);
 }
 
-/* Telling one client may bring up news for others, when its answers move on. */
+/* Sending to one client can release its replies, which may queue further invalidations. */
 static void send_news(struct hf_notify *nt)
 {
     while (nt->tracking.news.len != 0) {
@@ -208,7 +210,8 @@ void hf_notify_tracking_flush(struct hf_notify *nt)
 
 /* ---- what changes ------------------------------------------------------------------------------------ */
 
-/* The clients that hold this key, but for those for which is_kept says so, will be told and hold it no longer. */
+/* Queues an invalidation for each holder that read the key before this index and does not ignore this origin, and
+ * removes those holders. */
 static void invalidate(struct hf_notify *nt, struct hf_notify_tracked_key *k, uint64_t index, uint64_t origin)
 {
     bool has_dropped = false;
@@ -225,7 +228,7 @@ static void invalidate(struct hf_notify *nt, struct hf_notify_tracked_key *k, ui
         if (h->tracker->conn && is_broadcast(h->tracker)) { /* it read the key before it switched to BCAST */
             hf_notify_tracker_release(h->tracker);
         } else {
-            put_receiver(nt, h->tracker); /* which uses it from here on */
+            put_receiver(nt, h->tracker); /* the queue takes over the reference */
             n++;
         }
         h->tracker = NULL;
@@ -251,7 +254,7 @@ static struct hf_notify_changed *changed_at(const struct hf_notify *nt, struct h
     return &nt->tracking.changed[hf_notify_tracked_hash(&nt->tracking.keys, key) % CHANGED_PLACES];
 }
 
-/* Nobody may rely on anything read before this index. */
+/* Invalidates everything that was read before this index. */
 static void begin_anew(struct hf_notify *nt, uint64_t index)
 {
     if (index <= nt->tracking.complete_after)
@@ -292,7 +295,7 @@ void hf_notify_tracking_end_feed(struct hf_notify *nt, uint64_t index)
 
 /* ---- what clients read ------------------------------------------------------------------------------- */
 
-/* Of this client's reads that are sent now. */
+/* Reports whether the reads that this client submits now are tracked. */
 static bool wants_reads(const struct hf_notify_tracker *t)
 {
     uint32_t flags = t && t->conn ? t->conn->client->tracking.flags : 0;
@@ -399,7 +402,7 @@ static bool is_full(const struct hf_notify_tracking *tr)
     return tr->keys.bytes + tr->keys.table.cap * sizeof(struct hf_table_link *) > HF_NOTIFY_TRACKED_BYTES_MAX;
 }
 
-/* Until the table keeps its limits; what nobody holds any more first. */
+/* Evicts up to n_max keys until the table is within its limits. Keys of earlier eras are freed first. */
 static void drop_some(struct hf_notify *nt, uint32_t n_max)
 {
     struct hf_notify_tracking *tr = &nt->tracking;
@@ -459,7 +462,7 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
 
 /* ---- a node that is behind ------------------------------------------------------------------------------- */
 
-/* How far is the log? Asked as a read is, which any node may answer (R5). */
+/* A query of the leader's log position. It is submitted as a read, which any node may answer (R5). */
 struct question {
     struct hf_dispatch_req req; /* first: the lane releases the block by it */
     struct hf_notify *nt;
@@ -519,8 +522,8 @@ static void release_deferred(struct hf_notify *nt, uint64_t age_ms)
             hf_notify_own_release(c->tracker, age_ms);
 }
 
-/* Whatever keeps changes from coming here, a cut network or a disk that hangs: clients do not rely on what they have
- * for longer than it says above. */
+/* Bounds the time for which clients rely on their caches (HF_NOTIFY_TRACKING_BEHIND_MS), whatever stops the feed: a
+ * network partition or a stalled disk. */
 static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
 {
     struct hf_notify_tracking *tr = &nt->tracking;
@@ -634,7 +637,7 @@ void hf_notify_tracking_leave(struct hf_notify_conn *c)
         return;
     c->tracker = NULL;
     t->conn = NULL;
-    /* Those that it was told things for can rely on nothing any more. */
+    /* The clients that redirect to this one can no longer rely on their caches. */
     for (struct hf_notify_conn *other = c->nt->first; other && t->n_redirected != 0 && !c->nt->is_closing;
          other = other->next)
         if (other->tracker && other->tracker->redirect == t)
@@ -662,7 +665,7 @@ void hf_notify_tracking_open(struct hf_notify *nt)
 void hf_notify_tracking_free(struct hf_notify *nt)
 {
     HF_ASSERT(nt->tracking.n_clients == 0 && nt->tracking.broadcast.n == 0);
-    send_news(nt); /* to nobody */
+    send_news(nt); /* releases the references */
     hf_notify_tracked_free(&nt->tracking.keys);
     hf_table_free(&nt->tracking.by_origin);
 }

@@ -1,8 +1,8 @@
 /* tracking_own.c: an invalidation that a client causes itself follows the reply to its write, as in Redis.
  *
- * The feed usually brings a change before the reply arrives. So the writes of a tracking client carry its origin
- * through the log, and from a change with that origin until the reply for its entry, the client's invalidations are
- * deferred. Changes by other clients alone never defer anything: the client may be blocked for ever. */
+ * The feed usually delivers a change before the reply arrives. The writes of a tracking client therefore carry its
+ * origin through the log, and its invalidations are deferred from a change with that origin until the reply for that
+ * entry. Changes by other clients alone never defer anything, because the client may be blocked indefinitely. */
 #include "notify/internal.h"
 
 #include "command/carrier.h"

@@ -1,8 +1,8 @@
-/* watch.c: HF.WATCH: messages about changed keys. One message has all that an entry of the log has changed of what is
- * watched, so a client that has read it can go on behind its index, at any node, and nothing is missing or told twice.
+/* watch.c: HF.WATCH, which sends messages about changed keys. One message contains all changes that one log entry
+ * made to the watched key or prefix. A client can therefore resume after the index of its last message, on any node,
+ * without gaps or duplicates.
  *
- * Who watches is kept like who listens to a channel (subscribe.c); the name of the topic begins with the number of the
- * database. */
+ * A watch is a subscription (subscribe.c) to a topic whose name begins with the database number. */
 #include "notify/internal.h"
 
 #include "command/args.h"
@@ -86,7 +86,7 @@ static struct changed read_changed(struct hf_reader *in)
 static void put(struct hf_notify_message *m, const struct changed *c)
 {
     hf_reply_array(&m->push, 2);
-    if (c->is_all) { /* whatever the client knows of the database is worth nothing */
+    if (c->is_all) { /* invalidates the whole database */
         hf_reply_null(&m->push);
         hf_reply_null(&m->push);
     } else {
@@ -127,7 +127,7 @@ struct catching_up {
     struct hf_notify_message message;
 };
 
-static void tell_past(void *data, uint64_t index, struct hf_slice changes)
+static void send_past(void *data, uint64_t index, struct hf_slice changes)
 {
     struct catching_up *u = data;
     struct hf_reader in = hf_reader(changes);
@@ -153,13 +153,13 @@ void hf_notify_watch_begin(struct hf_notify_subscription *s)
 {
     struct catching_up u = {.to = s};
 
-    hf_notify_backlog_visit(&s->conn->nt->backlog, s->after, tell_past, &u);
+    hf_notify_backlog_visit(&s->conn->nt->backlog, s->after, send_past, &u);
     hf_reply_free(&u.message.push);
 }
 
 /* ---- what happens now ------------------------------------------------------------------------------ */
 
-struct telling {
+struct collecting {
     struct hf_notify *nt;
     const struct changed *change;
 };
@@ -177,13 +177,13 @@ static void add_to(struct hf_notify *nt, struct hf_notify_topic *t, const struct
 
 static void add_to_any(void *data, struct hf_notify_topic *t)
 {
-    const struct telling *telling = data;
+    const struct collecting *collecting = data;
 
-    if (!hf_subscription_is_told(t->kind) && is_about(t, telling->change))
-        add_to(telling->nt, t, telling->change);
+    if (!hf_subscription_is_told(t->kind) && is_about(t, collecting->change))
+        add_to(collecting->nt, t, collecting->change);
 }
 
-/* `name`: the number of the database, and the key behind it. */
+/* `name` is the database number followed by the key. */
 static void find_topics(struct hf_notify *nt, struct hf_slice name, const struct changed *c)
 {
     struct hf_notify_topic *t = hf_notify_topic_find(nt, HF_SUBSCRIPTION_KEY, name);
@@ -199,7 +199,7 @@ static void find_topics(struct hf_notify *nt, struct hf_slice name, const struct
     }
 }
 
-static void tell_all(struct hf_notify *nt)
+static void send_all(struct hf_notify *nt)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&nt->watch.changes));
     struct hf_buf name = {0};
@@ -209,7 +209,7 @@ static void tell_all(struct hf_notify *nt)
         struct changed c = read_changed(&in);
 
         if (c.is_all)
-            hf_notify_topics_visit(nt, add_to_any, &(struct telling){nt, &c});
+            hf_notify_topics_visit(nt, add_to_any, &(struct collecting){nt, &c});
         else
             find_topics(nt, name_topic(&name, c.database, c.key), &c);
     }
@@ -232,7 +232,7 @@ void hf_notify_watch_flush(struct hf_notify *nt)
         return;
     hf_notify_backlog_add(&nt->backlog, nt->watch.index, hf_buf_slice(&nt->watch.changes));
     if (nt->watch.n_topics != 0)
-        tell_all(nt);
+        send_all(nt);
     if (nt->watch.changes.cap > CHANGES_KEPT_BYTES)
         hf_buf_free(&nt->watch.changes);
     nt->watch.changes.len = 0;
@@ -253,7 +253,7 @@ void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r)
     hf_buf_put_u8(to, (uint8_t)r->change.after);
     hf_buf_put_u8(to, r->change.is_all);
     hf_buf_put_slice(to, r->change.key);
-    /* A counter that clients raise at a time has changed, once. */
+    /* Consecutive changes of one key, such as increments of a counter, count as one. */
     if (at != 0 && hf_slice_eq(hf_slice(to->data + before, at - before), hf_slice(to->data + at, to->len - at)))
         to->len = at;
     else
@@ -292,7 +292,7 @@ void hf_notify_watch_tick(struct hf_notify *nt)
 
 /* ---- the command --------------------------------------------------------------------------------- */
 
-/* The index that the answer names, as types/watch.c writes it; false: it is an error. */
+/* Reads the index from the reply that types/watch.c writes. Returns false if the reply is an error. */
 static bool read_index(struct hf_slice reply, uint64_t *index)
 {
     struct hf_reader in = hf_reader(reply);

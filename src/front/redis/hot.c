@@ -1,8 +1,8 @@
-/* hot.c: the keys that clients of this node use most (HF.HOTKEYS), estimated with the algorithm Space-Saving (Metwally,
- * Agrawal, El Abbadi 2005): a new key takes the place of the one that was counted least.
+/* hot.c: estimates the keys that clients of this node use most (HF.HOTKEYS) with the Space-Saving algorithm
+ * (Metwally, Agrawal, El Abbadi 2005): a new key replaces the key with the lowest count.
  *
- * About SAMPLES of the commands in a second are looked at, and each stands for those between it and the next one. There
- * are two tables: one that counts, and the full one before it; both together are what is told. */
+ * About SAMPLES commands per second are sampled, each weighted by the length of its sampling interval. The result
+ * combines two tables: the current one and the completed one before it. */
 #include "redis/internal.h"
 
 #include "base/mem.h"

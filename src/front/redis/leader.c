@@ -1,9 +1,9 @@
-/* leader.c: what follows for clients from who leads. Those of the cluster port are sent to the leader (MOVED) with each
- * command that has a key, as in Redis Cluster. Those that listen as clients of Sentinel do are told of a new leader.
+/* leader.c: directs clients to the leader. On the cluster port, a command with a key is redirected there with MOVED,
+ * as in Redis Cluster. Subscribers of the Sentinel channels are notified of a new leader.
  *
- * MOVED is only an offer to be faster: a command that stays is passed on. So what this node knows of the others is
- * looked at when an event or a second has passed, and more often while commands are sent away, in case the leader that
- * they are sent to is gone. */
+ * MOVED is only an optimization, since a command that is not redirected is forwarded. The cached leader is therefore
+ * refreshed only after an event and once a second, and more often while commands are being redirected, in case that
+ * leader has failed. */
 #include "redis/internal.h"
 
 #include "command/status.h"

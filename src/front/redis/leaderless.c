@@ -1,10 +1,10 @@
-/* leaderless.c: a node that has had no leader for no-leader-disconnect closes the connections that need one.
+/* leaderless.c: closes the connections that need a leader once this node has had none for no-leader-disconnect.
  *
- * The other nodes may have a leader that this one cannot reach. Clients of Sentinel and load balancers look for another
- * node only when a connection ends; NOLEADER means nothing to them.
+ * The other nodes may have a leader that this node cannot reach. Sentinel clients and load balancers look for
+ * another node only when a connection ends; they do not recognize NOLEADER.
  *
- * A connection with commands in flight is closed after the first of them has failed, and after all replies that it is
- * owed. An idle or blocked one is closed at once. */
+ * A connection with commands in flight is closed after the first of them has failed and all pending replies are
+ * sent. An idle or blocked connection is closed immediately. */
 #include "redis/internal.h"
 
 #include "base/log.h"

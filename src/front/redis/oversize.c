@@ -1,8 +1,8 @@
-/* oversize.c: logs the commands that are refused for their size, with the setting that limits it. Applications often
- * swallow the error, and the operator is the one who can raise the limit.
+/* oversize.c: logs commands that are refused for their size, and names the setting that limits it. Applications
+ * often ignore the error, and only the operator can raise the limit.
  *
- * Refusals come from the parser, from transactions, and from plans and reads on any node, so they are recognized by the
- * text of the error that the client gets. */
+ * Refusals come from the parser, from transactions, and from plans and reads on any node, so they are recognized by
+ * the error text that the client receives. */
 #include "redis/internal.h"
 
 #include "base/log.h"

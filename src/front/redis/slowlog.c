@@ -1,5 +1,5 @@
-/* slowlog.c: the commands that took longest lately (SLOWLOG), as Redis keeps them, at the node that the client is
- * connected to. The time is that from request to reply, so it has the waiting for other nodes in it. */
+/* slowlog.c: the slow log (SLOWLOG): recent slow commands, kept as in Redis by the node to which the client is
+ * connected. The duration is measured from request to reply, so it includes the time spent waiting for other nodes. */
 #include "redis/internal.h"
 
 #include "base/mem.h"

@@ -1,8 +1,8 @@
-/* taken.c: what BLPOP and its kin have taken away for a client is on its way until the client's machine has confirmed
- * the answer. When the connection breaks before, it goes back.
+/* taken.c: tracks the elements that BLPOP and similar commands have removed for a client until the client's host has
+ * acknowledged the reply. If the connection breaks before that, the elements are put back.
  *
- * A confirmed answer counts as handed over, whether the program reads it or not. An answer that is not confirmed may
- * have arrived all the same, if only the confirmation was lost; that takes a network that fails in one direction. */
+ * An acknowledged reply counts as delivered, whether or not the program reads it. An unacknowledged reply may still
+ * have arrived if only the acknowledgement was lost, which requires a network that fails in one direction. */
 #include "redis/internal.h"
 
 #include "base/crashpoint.h"
