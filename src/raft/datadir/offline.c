@@ -38,7 +38,7 @@
 #define TAIL_BYTES    (64u * 1024u)
 
 /* One voter. When a higher id was given out before, its place stays as a spare, as the removal of a member leaves it
- * (consensus/change.c): ids are never used again (R19). */
+ * (members/change.c): ids are never used again (R19). */
 static void encode_configuration(const struct hf_member *only, uint64_t id_max, struct hf_buf *out)
 {
     char text[HF_MEMBER_TEXT_BYTES], gone_text[HF_MEMBER_TEXT_BYTES];
@@ -608,7 +608,7 @@ static int copy_members(const struct hf_offline_found *f, const char *join, stru
     uint32_t n;
 
     /* Its members are trusted in the same cluster only; a place that was told may be in another one, where the id that
-     * it had is somebody else's (consensus/join.c). */
+     * it had is somebody else's (members/join.c). */
     memcpy(next->cluster_id, f->identity.cluster_id, sizeof(next->cluster_id));
     if (join[0] != '\0')
         return parse_addresses(join, next->members, &next->n_members, why, why_size);
