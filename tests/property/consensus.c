@@ -340,7 +340,6 @@ static void start(struct member *m)
     char name[32], members[128] = "", join[128] = "";
     struct hf_consensus_config config = {.node_id = place_of(m)->is_joiner ? 0 : m->number + 1,
                                          .members = members,
-                                         .client_address = "",
                                          .cluster_id = "",
                                          .join = join,
                                          .name = place_of(m)->is_joiner ? name : "",
@@ -380,7 +379,7 @@ static void start(struct member *m)
     }
     m->has_failed = rc < 0;
     require(rc == 0, "does not start:", m);
-    hf_consensus_set_level(m->c, HF_LEVEL_MAX);
+    hf_members_set_level(m->c, HF_LEVEL_MAX);
     if (m->state.index > 0)
         member_tell_durable(m);
 }
@@ -463,7 +462,7 @@ static void change_members(struct member *m)
     if (a->req.op == HF_MEMBER_REPLACE && other->c)
         snprintf(a->req.other, sizeof a->req.other, "%" PRIu64, member_id(other));
     trace("member %u is asked for operation %d on %s", m->number + 1, a->req.op, a->req.node);
-    hf_consensus_operate(m->c, &a->req);
+    hf_members_operate(m->c, &a->req);
 }
 
 /* ---- faults ------------------------------------------------------------------------------------------- */

@@ -6,5 +6,5 @@ test('property_resp', property_resp, args: ['1', '4000'], suite: 'property', tim
 property_consensus = executable('property_consensus', files('consensus.c'), consensus_member,
   include_directories: consensus_member_inc,
   link_args: ['-Wl,--wrap=hf_link_send', '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_log_write'],
-  dependencies: [consensus_dep, raft_dep, base_dep, entry_dep, journal_dep, peer_dep, sim_world_dep])
+  dependencies: [members_dep, raft_dep, base_dep, entry_dep, journal_dep, peer_dep, sim_world_dep])
 test('property_consensus', property_consensus, args: ['1', '200'], suite: 'property', timeout: 300)

@@ -580,7 +580,7 @@ int story_operate(struct sim *s, struct node *by, int op, const char *node, cons
     asked.req.timeout_ms = 5000;
     snprintf(asked.req.node, sizeof asked.req.node, "%s", node);
     snprintf(asked.req.other, sizeof asked.req.other, "%s", other);
-    hf_consensus_operate(story_member(by), &asked.req);
+    hf_members_operate(story_member(by), &asked.req);
     story_wait(s, is_operated, NULL, 8000, "answer to an operator");
     if (text)
         *text = asked.text;

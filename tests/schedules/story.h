@@ -6,6 +6,7 @@
 #define HF_SCHEDULES_STORY_H
 
 #include "consensus/internal.h"
+#include "members/internal.h"
 #include "sim/sim.h"
 
 #include <check.h>

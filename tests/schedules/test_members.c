@@ -72,7 +72,7 @@ START_TEST(test_r06_members_change_after_an_entry_of_the_term)
     hf_consensus_transfer(story_member(old), l->id, 3000, on_handed_over, NULL);
     while (hf_consensus_role(story_member(l)) != HF_ROLE_LEADER)
         story_step(s);
-    hf_consensus_operate(story_member(l), &req);
+    hf_members_operate(story_member(l), &req);
     story_run(s, 50);
     ck_assert_int_eq(hf_consensus_role(story_member(l)), HF_ROLE_LEADER);
     ck_assert_uint_eq(story_member(l)->raft.configuration_uncommitted_index, 0);
@@ -146,7 +146,7 @@ START_TEST(test_r09_one_change_is_taken_back_and_not_two)
     req = (struct hf_member_request){.cb = on_given_up, .op = HF_MEMBER_ADD, .timeout_ms = 5000};
     snprintf(req.node, sizeof req.node, "second");
     snprintf(req.other, sizeof req.other, "n7:1");
-    hf_consensus_operate(story_member(l), &req);
+    hf_members_operate(story_member(l), &req);
     story_judge(NULL, NULL);
     story_run(s, 200);
     ck_assert_uint_eq(hf_journal_next_index(story_member(f)->journal), hf_journal_next_index(story_member(l)->journal));

@@ -164,7 +164,7 @@ static const char *claim_place_of(struct sim *s, const struct node *n)
 
     answer.text[0] = 0;
     snprintf(req.node, sizeof req.node, "%u", n->number + 1);
-    hf_consensus_operate(story_member(story_leader_now(s)), &req);
+    hf_members_operate(story_member(story_leader_now(s)), &req);
     story_wait(s, is_answered, answer.text, 8000, "answer to a claim");
     return answer.text;
 }

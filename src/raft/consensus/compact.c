@@ -85,7 +85,6 @@ static void on_marker_saved(struct hf_job *job)
 {
     struct hf_consensus *c = job->data;
     struct raft_event event = {.type = RAFT_SNAPSHOT};
-    struct raft_buffer buf;
     struct hf_marker next = c->marker_next;
     uint64_t from;
     int rv;
@@ -117,12 +116,7 @@ static void on_marker_saved(struct hf_job *job)
     c->marker = next;
     if (c->raft.trail.snapshot.index >= next.index)
         return;
-    buf.len = next.configuration.len;
-    buf.base = raft_malloc(buf.len);
-    HF_ASSERT(buf.base != NULL);
-    memcpy(buf.base, next.configuration.data, buf.len);
-    rv = raft_configuration_decode(&buf, &event.snapshot.metadata.configuration);
-    raft_free(buf.base);
+    rv = hf_consensus_decode_configuration(hf_buf_slice(&next.configuration), &event.snapshot.metadata.configuration);
     if (rv != 0) {
         hf_consensus_fail(c, HF_E_CORRUPT, "the configuration of the state does not decode: %s", raft_strerror(rv));
         return;

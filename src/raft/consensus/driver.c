@@ -35,64 +35,6 @@ uint64_t hf_consensus_now(const struct hf_consensus *c)
     return c->env->boot_ms(c->env);
 }
 
-struct hf_other *hf_consensus_other(struct hf_consensus *c, uint64_t id)
-{
-    for (uint32_t i = 0; i < c->n_others; i++)
-        if (c->others[i].id == id && id != 0)
-            return &c->others[i];
-    return NULL;
-}
-
-const struct raft_server *hf_consensus_server(const struct hf_consensus *c, uint64_t id)
-{
-    for (unsigned i = 0; i < c->raft.configuration.n; i++)
-        if (c->raft.configuration.servers[i].id == id)
-            return &c->raft.configuration.servers[i];
-    return NULL;
-}
-
-uint32_t hf_consensus_voters(const struct hf_consensus *c)
-{
-    uint32_t n = 0;
-
-    for (unsigned i = 0; i < c->raft.configuration.n; i++)
-        n += c->raft.configuration.servers[i].role == RAFT_VOTER;
-    return n;
-}
-
-static bool is_member_of(const struct raft_configuration *conf, uint64_t id)
-{
-    for (unsigned i = 0; i < conf->n; i++)
-        if (conf->servers[i].id == id)
-            return conf->servers[i].role != RAFT_SPARE;
-    return false;
-}
-
-/* May this node speak to us as a member? One that an uncommitted change leaves out is a member until that is committed:
- * it may be elected by those who never saw the change, and takes it back. One with an id above all that we know, or
- * with that of a place that was kept, was let in after our configuration, which it may be about to tell us. Before a
- * joining node has its first configuration it knows the members that it was told when it was let in. */
-bool hf_consensus_knows(const struct hf_consensus *c, uint64_t id)
-{
-    if (c->raft.configuration.n > 0) {
-        if (is_member_of(&c->raft.configuration, id) ||
-            (c->raft.configuration_uncommitted_index != 0 && is_member_of(&c->raft.configuration_committed, id)))
-            return true;
-        for (uint32_t i = 0; i < c->n_others; i++)
-            if (c->others[i].id == id && hf_consensus_may_be_newer(c, id))
-                return true;
-        return false;
-    }
-    for (uint32_t i = 0; i < c->identity.n_members; i++)
-        if (c->identity.members[i].id == id)
-            return true;
-    /* Let in, and no log yet: the leader may be one that came after those that we were told of. */
-    for (uint32_t i = 0; i < c->n_others && c->identity.is_joining && c->config.node_id != 0; i++)
-        if (c->others[i].id == id && c->others[i].has_hello)
-            return true;
-    return false;
-}
-
 bool hf_consensus_is_leader(const struct hf_consensus *c)
 {
     return c->is_raft_open && c->raft.state == RAFT_LEADER && !c->has_failed;
@@ -105,7 +47,44 @@ bool hf_consensus_can_step(const struct hf_consensus *c)
 
 /* ---- carrying out an update --------------------------------------------------------------------------- */
 
-static void drop_step_entries(struct hf_consensus *c)
+struct raft_buffer hf_consensus_core_copy(struct hf_slice bytes)
+{
+    struct raft_buffer buf = {raft_malloc(bytes.len), bytes.len};
+
+    HF_ASSERT(buf.base != NULL);
+    memcpy(buf.base, bytes.ptr, bytes.len);
+    return buf;
+}
+
+int hf_consensus_decode_configuration(struct hf_slice bytes, struct raft_configuration *out)
+{
+    struct raft_buffer buf = hf_consensus_core_copy(bytes); /* the core's decoder reads aligned words */
+    int rv = raft_configuration_decode(&buf, out);
+
+    raft_free(buf.base);
+    return rv;
+}
+
+/* The core reads only configuration entries. There is at most one, and it comes first. */
+struct raft_entry *hf_consensus_stage(struct hf_consensus *c, struct hf_log_entry **entries, uint32_t n)
+{
+    static const uint8_t placeholder[8];
+    struct raft_buffer first =
+        hf_consensus_core_copy(entries[0]->type == HF_ENTRY_CONFIGURATION ? hf_slice(entries[0]->data, entries[0]->len)
+                                                                          : hf_slice(placeholder, sizeof placeholder));
+
+    c->step_entries = entries;
+    c->n_step_entries = n;
+    c->step_array = hf_calloc(n, sizeof *c->step_array);
+    for (uint32_t i = 0; i < n; i++)
+        c->step_array[i] = (struct raft_entry){.term = entries[i]->term,
+                                               .type = (enum raft_entry_type)entries[i]->type,
+                                               .buf = {first.base, i == 0 ? first.len : sizeof placeholder},
+                                               .batch = first.base};
+    return c->step_array;
+}
+
+void hf_consensus_drop_step(struct hf_consensus *c)
 {
     if (!c->step_entries)
         return;
@@ -145,10 +124,6 @@ static void carry_out_entries(struct hf_consensus *c)
         has_configuration |= entries[i]->type == HF_ENTRY_CONFIGURATION;
     }
     raft_free(batch[0].batch);
-    if (c->is_behind) {
-        c->is_behind = false;
-        c->problem[0] = 0;
-    }
     if (index < hf_journal_next_index(c->journal)) {
         HF_ASSERT(index > c->commit_index);
         HF_ASSERT(index > c->delivered_index);
@@ -178,7 +153,7 @@ static void carry_out(struct hf_consensus *c)
         hf_consensus_begin_install(c);
     if (c->update.flags & (RAFT_UPDATE_ENTRIES))
         carry_out_entries(c);
-    drop_step_entries(c);
+    hf_consensus_drop_step(c);
     if (c->update.flags & (RAFT_UPDATE_MESSAGES))
         for (unsigned i = 0; i < c->update.messages.n; i++)
             hf_consensus_send(c, &c->update.messages.batch[i]);
@@ -210,7 +185,7 @@ int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
     rv = raft_step(&c->raft, event, &c->update);
     if (rv != 0) {
         c->is_stepping = false;
-        drop_step_entries(c);
+        hf_consensus_drop_step(c);
         if (event->type != RAFT_SUBMIT && event->type != RAFT_TRANSFER && event->type != RAFT_CATCH_UP)
             hf_consensus_fail(c, HF_E_INVALID, "the consensus core failed on event %d: %s (%s)", (int)event->type,
                               raft_strerror(rv), c->raft.errmsg);
@@ -229,31 +204,36 @@ int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
     return 0;
 }
 
+/* Submits one entry to the core and takes the reference. Returns the core's result. */
+static int step_submit(struct hf_consensus *c, struct hf_log_entry *e)
+{
+    struct raft_event event = {.type = RAFT_SUBMIT};
+    struct hf_log_entry **entries = hf_malloc(sizeof *entries);
+    void *batch;
+    int rv;
+
+    entries[0] = e;
+    event.submit.entries = hf_consensus_stage(c, entries, 1);
+    event.submit.n = 1;
+    batch = event.submit.entries[0].batch;
+    rv = hf_consensus_step(c, &event);
+    if (rv != 0)
+        raft_free(batch);
+    return rv;
+}
+
 /* R6: reads, and later membership changes, need an entry of our own term; the core appends one only when it has
  * uncommitted entries. */
 static void ensure_own_term_entry(struct hf_consensus *c)
 {
-    struct raft_event event = {.type = RAFT_SUBMIT};
     struct hf_log_entry *e;
 
     if (c->own_term_index != 0 || !hf_consensus_can_step(c))
         return;
     e = hf_log_entry_new(HF_ENTRY_BARRIER, 0, raft_current_term(&c->raft), 8);
     memset(e->data, 0, 8);
-    c->step_entries = hf_malloc(sizeof *c->step_entries);
-    c->step_array = hf_calloc(1, sizeof *c->step_array);
-    c->n_step_entries = 1;
-    c->step_entries[0] = e;
-    c->step_array[0].term = e->term;
-    c->step_array[0].type = RAFT_BARRIER;
-    c->step_array[0].batch = raft_malloc(8);
-    HF_ASSERT(c->step_array[0].batch != NULL);
-    c->step_array[0].buf.base = c->step_array[0].batch;
-    c->step_array[0].buf.len = 8;
-    event.submit.entries = c->step_array;
-    event.submit.n = 1;
     c->own_term_index = hf_journal_next_index(c->journal);
-    if (hf_consensus_step(c, &event) != 0)
+    if (step_submit(c, e) != 0)
         hf_consensus_fail(c, HF_E_INVALID, "the consensus core refused the first entry of a term: %s", c->raft.errmsg);
 }
 
@@ -347,8 +327,7 @@ void hf_consensus_after_step(struct hf_consensus *c)
         c->env->post(c->env, &c->tell_task);
     }
     hf_consensus_transfer_progress(c);
-    if (c->operation.is_active || c->requests)
-        c->env->post(c->env, &c->request_task);
+    c->hooks->on_step(c);
     if (c->commit_index > c->delivered_index)
         c->env->post(c->env, &c->delivery_task);
     if (c->reads.fresh.first)
@@ -443,17 +422,11 @@ static void on_journal_failed(void *data, int err, const char *what)
 static void apply_configuration(struct hf_consensus *c, const struct hf_log_entry *e)
 {
     struct raft_event event = {.type = RAFT_CONFIGURATION};
-    struct raft_buffer buf = {NULL, e->len};
-    void *copy;
     int rv;
 
     if (e->index <= c->redelivered_index)
         return;
-    buf.base = copy = raft_malloc(e->len); /* the core's decoder reads aligned words */
-    HF_ASSERT(copy != NULL);
-    memcpy(copy, e->data, e->len);
-    rv = raft_configuration_decode(&buf, &event.configuration.conf);
-    raft_free(copy);
+    rv = hf_consensus_decode_configuration(hf_slice(e->data, e->len), &event.configuration.conf);
     if (rv != 0) {
         hf_consensus_fail(c, HF_E_CORRUPT, "the configuration entry at index %" PRIu64 " does not decode: %s", e->index,
                           raft_strerror(rv));
@@ -462,7 +435,7 @@ static void apply_configuration(struct hf_consensus *c, const struct hf_log_entr
     event.configuration.index = e->index;
     hf_consensus_step(c, &event);
     hf_consensus_members_changed(c);
-    hf_consensus_check_self(c);
+    c->hooks->on_configuration(c);
 }
 
 static void deliver_one(struct hf_consensus *c, struct hf_log_entry *e)
@@ -500,7 +473,7 @@ static void on_delivery_read(struct hf_journal_read *req, int rc, struct hf_log_
 
         snprintf(why, sizeof why, "committed entry %" PRIu64 " cannot be read from the journal in %s: %s", req->first,
                  c->dir, hf_strerror(rc));
-        hf_consensus_fail_damaged(c, rc, why);
+        c->hooks->on_fatal_damage(c, rc, why);
     }
     for (size_t i = 0; i < n; i++) {
         goes_on = goes_on && !c->is_delivery_paused && !c->has_failed && !c->install.is_active &&
@@ -681,24 +654,20 @@ static void on_status_timer(struct hf_timer *timer)
     judge_disk(c);
     if (c->has_failed)
         return;
-    hf_consensus_look_for_members(c);
     hf_consensus_tell_pace(c);
     hf_consensus_send_status(c);
     hf_consensus_check_behind(c);
-    hf_consensus_check_self(c); /* a crash may have come before it was written down */
+    c->hooks->on_configuration(c); /* a crash may have come before it was written down */
     hf_consensus_compact(c);
     c->env->timer_start(c->env, &c->status_timer, HF_STATUS_INTERVAL_MS); /* a transfer may shorten it */
     hf_consensus_transfer_progress(c);
-    hf_consensus_operate_progress(c);
+    c->hooks->on_tick(c);
 }
 
 /* ---- submit ------------------------------------------------------------------------------------------- */
 
 int hf_consensus_submit_entry(struct hf_consensus *c, struct hf_log_entry *e, uint64_t *index, uint64_t *term)
 {
-    struct raft_event event = {.type = RAFT_SUBMIT};
-    size_t len = e->type == HF_ENTRY_CONFIGURATION ? e->len : 8; /* the core looks into configurations only */
-    void *batch;
     int rv;
 
     if (!hf_consensus_is_leader(c))
@@ -708,28 +677,12 @@ int hf_consensus_submit_entry(struct hf_consensus *c, struct hf_log_entry *e, ui
     if (!hf_consensus_can_step(c))
         return c->is_held ? HF_E_NOT_LEADER : HF_E_AGAIN;
     HF_ASSERT(e->index == 0);
-    batch = raft_malloc(len);
-    HF_ASSERT(batch != NULL);
-    if (e->type == HF_ENTRY_CONFIGURATION)
-        memcpy(batch, e->data, len);
     e->term = raft_current_term(&c->raft);
     *index = hf_journal_next_index(c->journal);
     *term = e->term;
-    c->step_entries = hf_malloc(sizeof *c->step_entries);
-    c->step_array = hf_calloc(1, sizeof *c->step_array);
-    c->n_step_entries = 1;
-    c->step_entries[0] = hf_log_entry_ref(e);
-    c->step_array[0].term = e->term;
-    c->step_array[0].type = (enum raft_entry_type)e->type;
-    c->step_array[0].buf.base = batch;
-    c->step_array[0].buf.len = len;
-    c->step_array[0].batch = batch;
-    event.submit.entries = c->step_array;
-    event.submit.n = 1;
     hf_consensus_thrift_submit(c, e);
-    rv = hf_consensus_step(c, &event);
+    rv = step_submit(c, hf_log_entry_ref(e));
     if (rv != 0) {
-        raft_free(batch);
         e->term = 0;
         if (rv == RAFT_NOTLEADER)
             return HF_E_NOT_LEADER;
@@ -763,11 +716,6 @@ void hf_consensus_carry_out_start(struct hf_consensus *c)
     carry_out(c);
     c->is_stepping = false;
     hf_consensus_after_step(c);
-}
-
-void hf_consensus_drop_step(struct hf_consensus *c)
-{
-    drop_step_entries(c);
 }
 
 void hf_consensus_init_callbacks(struct hf_consensus *c)

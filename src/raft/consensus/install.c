@@ -408,7 +408,6 @@ void hf_consensus_install_progress(struct hf_consensus *c)
     c->install.is_active = false;
     hf_free(c->install.from);
     c->install.from = NULL;
-    c->is_behind = false;
     c->problem[0] = 0;
     hf_gauge_set(c->delivered_gauge, (int64_t)index);
     event.persisted_snapshot.metadata = c->install.metadata;
@@ -419,8 +418,8 @@ void hf_consensus_install_progress(struct hf_consensus *c)
                 c->marker.generation);
     hf_consensus_step(c, &event);
     hf_consensus_members_changed(c);
-    hf_consensus_check_self(c);
-    hf_consensus_ask_for_vote_soon(c);
+    c->hooks->on_configuration(c);
+    c->hooks->on_installed(c);
     begin_cleanup(c);
 }
 

@@ -1,4 +1,5 @@
-/* life.c: opening a data directory, starting libraft's core from it, closing. */
+/* life.c: the steps of opening, starting and closing a replica (members/members.c puts them in order), live settings,
+ * and the scrub of its files. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
@@ -9,12 +10,8 @@ static int collect_entry(void *data, struct hf_log_entry *e)
     struct hf_buf *b = data;
     struct raft_entry re = {.term = e->term, .type = (enum raft_entry_type)e->type};
 
-    if (e->type == HF_ENTRY_CONFIGURATION) {
-        re.buf.len = e->len;
-        re.buf.base = raft_malloc(e->len);
-        HF_ASSERT(re.buf.base != NULL);
-        memcpy(re.buf.base, e->data, e->len);
-    }
+    if (e->type == HF_ENTRY_CONFIGURATION)
+        re.buf = hf_consensus_core_copy(hf_slice(e->data, e->len));
     hf_buf_put(b, &re, sizeof re);
     return 0;
 }
@@ -89,15 +86,10 @@ int hf_consensus_begin_raft(struct hf_consensus *c, char *why, size_t why_size)
     raft_set_election_timeout(&c->raft, c->config.election_timeout_ms);
 
     if (c->marker.index > 0) {
-        struct raft_buffer buf = {raft_malloc(c->marker.configuration.len), c->marker.configuration.len};
-
-        HF_ASSERT(buf.base != NULL);
-        memcpy(buf.base, c->marker.configuration.data, buf.len);
         metadata.index = c->marker.index;
         metadata.term = c->marker.term;
         metadata.configuration_index = c->marker.configuration_index;
-        rv = raft_configuration_decode(&buf, &metadata.configuration);
-        raft_free(buf.base);
+        rv = hf_consensus_decode_configuration(hf_buf_slice(&c->marker.configuration), &metadata.configuration);
         if (rv != 0) {
             snprintf(why, why_size, "%s/CURRENT holds a configuration that does not decode", c->dir);
             rv = HF_E_CORRUPT;
@@ -178,187 +170,12 @@ close_raft:
     return rv;
 }
 
-static bool is_named(const struct hf_consensus *c, const char *name)
-{
-    char digits[24];
-
-    if (c->identity.name[0])
-        return strcmp(c->identity.name, name) == 0;
-    snprintf(digits, sizeof digits, "%" PRIu64, c->identity.node_id);
-    return strcmp(digits, name) == 0;
-}
-
-static bool is_there(const struct hf_consensus *c, const char *name)
-{
-    struct hf_file *file;
-    char *path = hf_asprintf("%s/%s", c->dir, name);
-    int rc = c->env->fs->open(c->env->fs, path, HF_FS_READ, &file);
-
-    hf_free(path);
-    if (rc == 0)
-        c->env->fs->close(c->env->fs, file);
-    return rc == 0;
-}
-
-/* What this node wants of the cluster that it joins. */
-static void read_wishes(const struct hf_consensus *c, struct hf_identity *id)
-{
-    id->wants_vote = !c->config.join_as_learner;
-    snprintf(id->replaces, sizeof id->replaces, "%s", c->replaces);
-    snprintf(id->name, sizeof id->name, "%s", c->name);
-    /* With certificates a node can join only under the name in its own. One that formed a cluster with these settings
-     * has its id there, which becomes its name as it does in a repair. */
-    if (!*c->name && c->config.node_id != 0 && c->config.encryption.tls && !c->config.encryption.is_optional)
-        snprintf(id->name, sizeof id->name, "%" PRIu64, c->config.node_id);
-}
-
-/* A new directory: the node will form a cluster with those of its list, or ask to join one. */
-static int new_identity(struct hf_consensus *c, const struct hf_member *members, uint32_t n,
-                        const uint8_t cluster_id[16], char *why, size_t why_size)
-{
-    int rc;
-
-    if (is_there(c, "restore.db")) {
-        snprintf(
-            why, why_size,
-            "%s holds restore.db, what is left of a restore that was interrupted: run holdfast restore into it again, "
-            "or delete the directory",
-            c->dir);
-        return HF_E_AGAIN;
-    }
-    if (is_there(c, "CURRENT") || is_there(c, "journal/vote")) { /* identity is written before anything else */
-        snprintf(why, why_size,
-                 "%s/identity is missing, though other parts of a node are there: put it back as it was, or let this "
-                 "node start again from the other members: holdfast repair --dir %s --from-peers --name NAME --join "
-                 "HOST:PORT",
-                 c->dir, c->dir);
-        return HF_E_CORRUPT;
-    }
-    memset(&c->identity, 0, sizeof c->identity);
-    do
-        c->identity.store_id = hf_prng_next(&c->prng);
-    while (c->identity.store_id == 0);
-    if (*c->join) {
-        c->identity.is_joining = true;
-        read_wishes(c, &c->identity);
-    } else {
-        c->identity.node_id = c->config.node_id;
-        memcpy(c->identity.cluster_id, cluster_id, 16);
-        c->identity.n_members = n;
-        memcpy(c->identity.members, members, n * sizeof *members);
-    }
-    if (!*c->join && *c->name && !is_named(c, c->name))
-        snprintf(c->identity.name, sizeof c->identity.name, "%s", c->name);
-    rc = hf_identity_save(c->env->fs, c->dir, &c->identity);
-    if (rc < 0)
-        snprintf(why, why_size, "cannot write %s/identity: %s", c->dir, hf_strerror(rc));
-    return rc;
-}
-
-/* A node that nobody has let in yet is what it is started as: its name may have been taken, which it was told. One that
- * was repaired knows members, and what it is to be. */
-static int correct_wishes(struct hf_consensus *c, char *why, size_t why_size)
-{
-    struct hf_identity id = c->identity;
-    int rc;
-
-    if (!*c->join || !id.is_joining || id.node_id != 0 || id.n_members != 0)
-        return 0;
-    read_wishes(c, &id);
-    if (id.wants_vote == c->identity.wants_vote && strcmp(id.replaces, c->identity.replaces) == 0 &&
-        strcmp(id.name, c->identity.name) == 0)
-        return 0;
-    c->identity = id;
-    rc = hf_identity_save(c->env->fs, c->dir, &c->identity);
-    if (rc < 0)
-        snprintf(why, why_size, "cannot write %s/identity: %s", c->dir, hf_strerror(rc));
-    return rc;
-}
-
-static bool has_member(const struct hf_member *members, uint32_t n, uint64_t id)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (members[i].id == id)
-            return true;
-    return false;
-}
-
-static int open_identity(struct hf_consensus *c, const struct hf_member *members, uint32_t n, char *why,
-                         size_t why_size)
-{
-    uint8_t cluster_id[16];
-    char digits[24];
-    const char *name;
-    int rc;
-
-    hf_cluster_id(c->cluster_word, members, n, cluster_id);
-    rc = hf_identity_load(c->env->fs, c->dir, &c->identity, why, why_size);
-    if (rc < 0 && rc != HF_E_NOENT)
-        return rc;
-    if ((rc == HF_E_NOENT || (!c->identity.is_joining && !c->identity.is_formed)) && !*c->join &&
-        !has_member(members, n, c->config.node_id)) {
-        snprintf(why, why_size, "node %" PRIu64 " (--id) is not in the list of members (--peers)", c->config.node_id);
-        return HF_E_INVALID;
-    }
-    if (rc == HF_E_NOENT)
-        return new_identity(c, members, n, cluster_id, why, why_size);
-    rc = correct_wishes(c, why, why_size);
-    if (rc < 0)
-        return rc;
-    if (c->identity.is_removed) {
-        snprintf(why, why_size,
-                 "%s belongs to node %" PRIu64
-                 ", which was removed from its cluster: to bring it back as a new member, "
-                 "run holdfast repair --dir %s --from-peers and start it again, or give it another --dir",
-                 c->dir, c->identity.node_id, c->dir);
-        return HF_E_FOREIGN;
-    }
-    /* A node that joined got its id from the cluster; one that was repaired keeps its name, or its old id as that. */
-    snprintf(digits, sizeof digits, "%" PRIu64, c->config.node_id);
-    if (c->config.node_id != 0 && c->identity.node_id != c->config.node_id && !is_named(c, digits) && !*c->join &&
-        !(*c->name && is_named(c, c->name) && !has_member(members, n, c->identity.node_id))) {
-        snprintf(why, why_size,
-                 "%s belongs to node %" PRIu64 ", but this node was started as %" PRIu64 ": start it with --id %" PRIu64
-                 " or give it another --dir",
-                 c->dir, c->identity.node_id, c->config.node_id, c->identity.node_id);
-        return HF_E_FOREIGN;
-    }
-    /* One without a name may be given one beside its id, which changes nothing. */
-    if (*c->name && !is_named(c, c->name) && (c->identity.name[0] || c->identity.node_id != c->config.node_id)) {
-        snprintf(digits, sizeof digits, "%" PRIu64, c->identity.node_id);
-        name = c->identity.name[0] ? c->identity.name : digits;
-        snprintf(
-            why, why_size,
-            "%s belongs to the node called %s, but this node was started as %s: start it with --name %s or give it "
-            "another --dir",
-            c->dir, name, c->name, name);
-        return HF_E_FOREIGN;
-    }
-    if (memcmp(c->identity.cluster_id, cluster_id, sizeof cluster_id) != 0 &&
-        ((!c->identity.is_formed && !c->identity.is_joining) ||
-         (c->cluster_word[0] && (c->identity.is_formed || c->identity.node_id != 0)))) {
-        snprintf(why, why_size,
-                 "%s belongs to another cluster (the --cluster-id or the --peers it was started with differ): start it "
-                 "as before, or give it another --dir",
-                 c->dir);
-        return HF_E_FOREIGN;
-    }
-    return 0;
-}
-
-static int open_files(struct hf_consensus *c, char *why, size_t why_size)
+int hf_consensus_open_log(struct hf_consensus *c, char *why, size_t why_size)
 {
     struct hf_fs *fs = c->env->fs;
-    int rc = hf_consensus_is_repair_enabled(c) ? hf_damaged_finish_rejoin(fs, c->dir, why, why_size) : 0;
     char *path;
+    int rc;
 
-    if (rc == 0)
-        rc = open_identity(c, c->listed, c->n_listed, why, why_size);
-    if (rc == 0)
-        rc = hf_damaged_check(fs, c->dir, why, why_size);
-    if (rc < 0)
-        return rc;
-    c->config.node_id = c->identity.node_id;
     rc = hf_marker_load(fs, c->dir, &c->marker, why, why_size);
     if (rc == HF_E_NOENT) {
         c->marker.generation = 1;
@@ -387,7 +204,6 @@ static int open_files(struct hf_consensus *c, char *why, size_t why_size)
     if (c->recovered.torn_tail)
         HF_LOG_WARN("consensus", "the journal ended in an unfinished write, which was cut", "next=%" PRIu64,
                     c->recovered.next_index);
-    bool is_journal_empty = c->recovered.next_index == 1 && c->recovered.term == 0;
     if (c->identity.is_formed && c->recovered.next_index == 1 && !c->marker.install_pending) {
         snprintf(why, why_size,
                  "the journal in %s is empty although this node was a member before: a voter that lost its log must "
@@ -395,70 +211,28 @@ static int open_files(struct hf_consensus *c, char *why, size_t why_size)
                  c->dir, c->dir);
         return HF_E_CORRUPT;
     }
-    if (!c->identity.is_formed && !c->identity.is_joining && !is_journal_empty && c->recovered.next_index > 1) {
-        /* Stopped between writing the first entry and saying so. */
-        c->identity.is_formed = true;
-        rc = hf_identity_save(fs, c->dir, &c->identity);
-        if (rc < 0) {
-            snprintf(why, why_size, "cannot write %s/identity: %s", c->dir, hf_strerror(rc));
-            return rc;
-        }
-    }
     return 0;
 }
 
-/* A lost node leaves its files alone. It has a blank journal, and an empty state of generation 0. */
-static int open_as_lost(struct hf_consensus *c, char *why, size_t why_size)
+struct hf_consensus *hf_consensus_new(struct hf_env *env, const struct hf_consensus_config *config,
+                                      const struct hf_consensus_events *events, struct hf_stats *stats)
 {
-    int rc;
+    struct hf_consensus *c = hf_calloc(1, sizeof *c);
 
-    if (c->journal)
-        hf_journal_close(c->journal);
-    c->journal = NULL;
-    hf_marker_free(&c->marker);
-    rc = hf_consensus_lose(c, why, why_size);
-    return rc < 0 ? rc : hf_journal_open_blank(c->env, c->stats, &c->journal);
-}
-
-int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *config,
-                      const struct hf_consensus_events *events, struct hf_stats *stats, struct hf_consensus **out,
-                      char *why, size_t why_size)
-{
-    struct hf_member members[HF_MEMBERS_MAX];
-    struct hf_consensus *c;
-    struct hf_fs *fs = env->fs;
-    uint32_t n = 0;
-    char *path;
-    int rc;
-
-    if (config->members && *config->members) {
-        rc = hf_members_parse(config->members, members, &n, why, why_size);
-        if (rc < 0)
-            return rc;
-    } else {
-        memset(&members[0], 0, sizeof members[0]);
-        members[0].id = config->node_id;
-        snprintf(members[0].address, sizeof members[0].address, "%s",
-                 config->peer_address && *config->peer_address ? config->peer_address : config->listen_address);
-        n = 1;
-    }
-
-    c = hf_calloc(1, sizeof *c);
     c->env = env;
     c->config = *config;
     c->events = *events;
     c->stats = stats;
     c->dir = hf_strdup(config->dir);
     c->listen_address = hf_strdup(config->listen_address);
-    c->client_address = hf_strdup(config->client_address ? config->client_address : "");
-    c->cluster_address = hf_strdup(config->cluster_address ? config->cluster_address : "");
-    c->sentinel_address = hf_strdup(config->sentinel_address ? config->sentinel_address : "");
+    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_REDIS, config->client_address ? config->client_address : "");
+    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_REDIS_CLUSTER,
+                     config->cluster_address ? config->cluster_address : "");
+    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_SENTINEL,
+                     config->sentinel_address ? config->sentinel_address : "");
     c->cluster_word = hf_strdup(config->cluster_id ? config->cluster_id : "");
     c->config.dir = c->dir;
     c->config.listen_address = c->listen_address;
-    c->config.client_address = c->client_address;
-    c->config.cluster_address = c->cluster_address;
-    c->config.sentinel_address = c->sentinel_address;
     c->config.cluster_id = c->cluster_word;
     c->config.members = NULL;
     c->name = hf_strdup(config->name ? config->name : "");
@@ -469,10 +243,9 @@ int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *conf
     c->config.join = c->join;
     c->config.peer_address = c->peer_address;
     c->config.replaces = c->replaces;
-    c->level = c->level_next = 1;
+    c->level = 1;
     hf_prng_seed(&c->prng, config->seed);
     hf_consensus_init_callbacks(c);
-    hf_consensus_operate_init(c);
     c->elections = hf_stats_counter(stats, "raft_elections_total", NULL, "Elections this node started");
     c->leader_changes = hf_stats_counter(stats, "raft_leader_terms_total", NULL, "Terms in which this node led");
     c->appends_dropped =
@@ -490,38 +263,39 @@ int hf_consensus_open(struct hf_env *env, const struct hf_consensus_config *conf
     hf_consensus_gate_init(c);
     hf_consensus_lease_init(c);
     hf_consensus_reads_init(c);
+    return c;
+}
 
-    rc = fs->mkdir(fs, c->dir);
+int hf_consensus_lock(struct hf_consensus *c, char *why, size_t why_size)
+{
+    struct hf_fs *fs = c->env->fs;
+    int rc = fs->mkdir(fs, c->dir);
+    char *path;
+
     if (rc < 0 && rc != HF_E_EXISTS) {
         snprintf(why, why_size, "cannot create the data directory %s: %s", c->dir, hf_strerror(rc));
-        goto fail;
+        return rc;
     }
     path = hf_asprintf("%s/lock", c->dir);
     rc = fs->open(fs, path, HF_FS_WRITE | HF_FS_CREATE, &c->lock);
     if (rc == 0)
         rc = fs->lock(fs, c->lock);
-    if (rc < 0) {
+    if (rc < 0)
         snprintf(why, why_size, "cannot lock %s: %s", path,
                  rc == HF_E_LOCKED ? "another process uses this data directory" : hf_strerror(rc));
-        hf_free(path);
-        goto fail;
-    }
     hf_free(path);
     c->locked_ms = hf_consensus_now(c);
-    memcpy(c->listed, members, n * sizeof *members);
-    c->n_listed = n;
-    rc = open_files(c, why, why_size);
-    if (rc == HF_E_CORRUPT)
-        rc = open_as_lost(c, why, why_size);
-    if (rc < 0)
-        goto fail;
-    c->identity_next = c->identity;
-    *out = c;
-    return 0;
-
-fail:
-    hf_consensus_close(c);
     return rc;
+}
+
+bool hf_consensus_was_member(const struct hf_consensus *c)
+{
+    return c->identity.is_formed || (c->identity.is_joining && c->identity.node_id != 0);
+}
+
+uint32_t hf_consensus_level_before(const struct hf_consensus *c)
+{
+    return c->identity.level;
 }
 
 uint64_t hf_consensus_generation(const struct hf_consensus *c)
@@ -538,7 +312,7 @@ void hf_consensus_go_on_starting(struct hf_consensus *c)
     if (!c->is_started || c->is_closing || c->has_failed || c->is_raft_open)
         return;
     if (!c->is_finishing_install) {
-        hf_consensus_try_form(c);
+        c->hooks->on_stored(c);
         return;
     }
     if (hf_journal_durable_index(c->journal) != c->marker.index)
@@ -556,7 +330,7 @@ void hf_consensus_go_on_starting(struct hf_consensus *c)
 }
 
 /* R16: the journal must reach the marker and the state. */
-static int check_parts(struct hf_consensus *c, uint64_t applied_index, char *why, size_t why_size)
+int hf_consensus_check_parts(const struct hf_consensus *c, uint64_t applied_index, char *why, size_t why_size)
 {
     if (!c->marker.install_pending &&
         (c->recovered.next_index <= applied_index || c->recovered.next_index <= c->marker.index ||
@@ -578,16 +352,11 @@ static int check_parts(struct hf_consensus *c, uint64_t applied_index, char *why
     return 0;
 }
 
-int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
-                       size_t why_size)
+int hf_consensus_prepare(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
+                         size_t why_size)
 {
-    int rc = c->claim.is_lost ? 0 : check_parts(c, durable_index, why, why_size);
+    int rc = c->env->executor_open(c->env, "hf-meta", &c->meta_executor);
 
-    if (rc < 0)
-        rc = hf_consensus_lose(c, why, why_size);
-    if (rc < 0)
-        return rc;
-    rc = c->env->executor_open(c->env, "hf-meta", &c->meta_executor);
     if (rc < 0) {
         snprintf(why, why_size, "cannot start a thread: %s", hf_strerror(rc));
         return rc;
@@ -595,50 +364,39 @@ int hf_consensus_start(struct hf_consensus *c, uint64_t durable_index, uint64_t 
     c->applied_at_start = applied_index;
     c->state_durable_index = durable_index;
     c->is_started = true;
-    if (!c->claim.is_lost)
-        hf_consensus_delete_old(c);
-    rc = hf_consensus_listen(c, why, why_size);
-    if (rc < 0)
-        return rc;
-    if (c->claim.is_lost) {
-        hf_consensus_claim_start(c);
-        return 0;
-    }
+    return 0;
+}
+
+int hf_consensus_run(struct hf_consensus *c, char *why, size_t why_size)
+{
     if (c->marker.install_pending) {
         c->is_finishing_install = true;
         hf_journal_reset(c->journal, c->marker.index + 1);
-    } else if (c->identity.is_joining && c->identity.node_id == 0) {
-        hf_consensus_join_begin(c);
-    } else if (c->identity.is_formed || c->identity.is_joining) {
+    } else if (hf_consensus_was_member(c)) {
+        int rc;
+
         c->quiet_until_ms = c->locked_ms + HF_LEASE_MAX_MS;
         rc = hf_consensus_begin_raft(c, why, why_size);
         if (rc < 0)
             return rc;
         hf_consensus_count_opening(c);
-    } else {
-        hf_consensus_try_form(c);
     }
     c->env->timer_start(c->env, &c->status_timer, HF_STATUS_INTERVAL_MS);
     hf_consensus_start_clock(c);
     return 0;
 }
 
-void hf_consensus_close(struct hf_consensus *c)
+void hf_consensus_free(struct hf_consensus *c)
 {
     struct hf_deferred *d;
 
-    if (!c)
-        return;
     c->is_closing = true;
     hf_consensus_gate_reset(c, HF_E_NOT_LEADER);
     hf_consensus_reads_close(c);
-    hf_consensus_operate_close(c);
-    hf_consensus_join_close(c);
     c->env->timer_stop(c->env, &c->timer);
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
     c->env->timer_stop(c->env, &c->gate_timer);
-    c->env->timer_stop(c->env, &c->damage.timer);
     c->env->unpost(c->env, &c->delivery_task);
     c->env->unpost(c->env, &c->gate_task);
     c->env->timer_stop(c->env, &c->thrift.timer);
@@ -675,9 +433,6 @@ void hf_consensus_close(struct hf_consensus *c)
     hf_buf_free(&c->message);
     hf_free(c->dir);
     hf_free(c->listen_address);
-    hf_free(c->client_address);
-    hf_free(c->cluster_address);
-    hf_free(c->sentinel_address);
     hf_free(c->cluster_word);
     hf_free(c->name);
     hf_free(c->join);
@@ -689,4 +444,46 @@ void hf_consensus_close(struct hf_consensus *c)
 struct hf_journal *hf_consensus_journal(struct hf_consensus *c)
 {
     return c->journal;
+}
+
+void hf_consensus_set_timeouts(struct hf_consensus *c, uint32_t election_timeout_ms, uint32_t heartbeat_ms)
+{
+    if (c->config.election_timeout_ms == election_timeout_ms && c->config.heartbeat_ms == heartbeat_ms)
+        return;
+    c->config.election_timeout_ms = election_timeout_ms;
+    c->config.heartbeat_ms = heartbeat_ms;
+    if (!c->is_raft_open)
+        return;
+    raft_set_heartbeat_timeout(&c->raft, heartbeat_ms);
+    raft_set_election_timeout(&c->raft, election_timeout_ms);
+    hf_consensus_arm(c);
+}
+
+void hf_consensus_set_journal(struct hf_consensus *c, uint64_t retain_bytes, uint64_t max_bytes,
+                              uint64_t snapshot_bytes)
+{
+    c->config.journal_retain_bytes = retain_bytes;
+    c->config.journal_max_bytes = max_bytes;
+    c->config.snapshot_journal_bytes = snapshot_bytes;
+}
+
+/* Both files are replaced by a rename, so any thread may read them while they are written. */
+static int check_small_files(void *data, char *why, size_t why_size)
+{
+    const struct hf_consensus *c = data;
+    struct hf_identity identity;
+    struct hf_marker marker = {0};
+    int rc = hf_identity_load_unfinished(c->env->fs, c->dir, &identity, why, why_size);
+
+    if (rc == 0)
+        rc = hf_marker_load(c->env->fs, c->dir, &marker, why, why_size);
+    hf_marker_free(&marker);
+    return rc == HF_E_NOENT ? HF_E_CORRUPT : rc;
+}
+
+void hf_consensus_check_log(struct hf_consensus *c, struct hf_log_check *check)
+{
+    check->check_more = check_small_files;
+    check->more_data = c;
+    hf_journal_check(c->journal, check);
 }

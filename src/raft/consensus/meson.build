@@ -1,2 +1,6 @@
-consensus_lib = static_library('hf_consensus', files('driver.c', 'elect.c', 'pressure.c', 'life.c', '../members/join.c', '../members/self.c', '../members/claim.c', '../members/damage.c', '../members/change.c', 'install.c', 'suspend.c', 'send.c', 'thrift.c', 'receive.c', 'gate.c', 'clock.c', 'lease.c', 'readindex.c', 'compact.c', 'handover.c', 'trace.c', 'codec.c'), include_directories: inc, dependencies: [trace_dep, audit_dep, base_dep, entry_dep, journal_dep, datadir_dep, peer_dep, raft_dep])
-consensus_dep = declare_dependency(link_with: consensus_lib, include_directories: inc, dependencies: [trace_dep, audit_dep, base_dep, entry_dep, journal_dep, datadir_dep, peer_dep, raft_dep])
+consensus_files = files('clock.c', 'codec.c', 'compact.c', 'driver.c', 'elect.c', 'gate.c', 'handover.c', 'install.c',
+  'lease.c', 'life.c', 'others.c', 'pressure.c', 'readindex.c', 'receive.c', 'report.c', 'send.c', 'status.c',
+  'suspend.c', 'thrift.c', 'trace.c')
+consensus_deps = [trace_dep, base_dep, entry_dep, journal_dep, datadir_dep, peer_dep, raft_dep]
+consensus_lib = static_library('hf_consensus', consensus_files, include_directories: inc, dependencies: consensus_deps)
+consensus_dep = declare_dependency(link_with: consensus_lib, include_directories: inc, dependencies: consensus_deps)

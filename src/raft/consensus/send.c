@@ -244,20 +244,14 @@ static void pump(struct hf_consensus *c, struct hf_other *o)
     }
 }
 
-/* The cluster may need this node's vote, so damage does not stop it: another leader sends the entry. */
 static void fail_read(struct hf_consensus *c, struct hf_other *o, uint64_t index, int rc)
 {
     char why[512];
 
     snprintf(why, sizeof why, "entry %" PRIu64 " cannot be read from the journal in %s: %s", index, c->dir,
              hf_strerror(rc));
-    if (rc != HF_E_CORRUPT || !hf_consensus_is_repair_enabled(c)) {
-        hf_consensus_fail(c, rc, "%s", why);
-        return;
-    }
-    c->damage.unreadable_index = index;
     hf_consensus_drop_sends(o);
-    hf_consensus_damaged(c, why);
+    c->hooks->on_unreadable(c, index, rc, why);
 }
 
 static void on_read(struct hf_journal_read *req, int rc, struct hf_log_entry **entries, size_t n)

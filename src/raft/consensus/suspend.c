@@ -33,11 +33,6 @@ void hf_consensus_step_down(struct hf_consensus *c)
         hf_consensus_transfer(c, 0, 2ull * c->config.election_timeout_ms, NULL, NULL);
 }
 
-bool hf_consensus_was_member(const struct hf_consensus *c)
-{
-    return !c->claim.is_lost && (c->identity.is_formed || (c->identity.is_joining && c->identity.node_id != 0));
-}
-
 uint64_t hf_consensus_marker_index(const struct hf_consensus *c)
 {
     return c->marker.index;

@@ -161,32 +161,17 @@ static bool is_address_text(struct hf_slice a)
  * address in brackets. */
 static bool is_address(struct hf_slice a)
 {
-    int64_t port;
-    size_t colon = a.len;
+    char text[256], host[HF_HOST_MAX];
+    uint16_t port;
 
     if (!is_address_text(a))
         return false;
-    while (colon > 0 && a.ptr[colon - 1] != ':')
-        colon--;
-    if (colon < 2) /* no ':', or nothing before it */
+    snprintf(text, sizeof text, "%.*s", (int)a.len, (const char *)a.ptr);
+    if (!hf_address_split(text, host, &port) || port == 0)
         return false;
-    if (!hf_parse_int64(hf_slice(a.ptr + colon, a.len - colon), &port) || port < 1 || port > 65535)
-        return false;
-    colon--;
-    if (a.ptr[0] == '[') {
-        if (colon < 4 || a.ptr[colon - 1] != ']')
-            return false;
-        for (size_t i = 1; i < colon - 1; i++) {
-            if (strchr("0123456789abcdefABCDEF:.", (char)a.ptr[i]) == NULL)
-                return false;
-        }
-        return true;
-    }
-    for (size_t i = 0; i < colon; i++) {
-        if (strchr(":[]", (char)a.ptr[i]) != NULL)
-            return false;
-    }
-    return true;
+    if (*text == '[')
+        return strlen(host) >= 2 && host[strspn(host, "0123456789abcdefABCDEF:.")] == 0;
+    return *host && !strpbrk(host, "[]");
 }
 
 static int compare_members(const void *a, const void *b)

@@ -19,7 +19,7 @@
  * A spare with a name and the store id 0 is a place for a node that will join under that name (member add). */
 #include "audit/audit.h"
 #include "base/crashpoint.h"
-#include "consensus/internal.h"
+#include "members/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -38,42 +38,6 @@ enum { CODE_DONE = 0, CODE_REFUSED = 1, CODE_NOT_LEADER = 2, CODE_UNKNOWN = 3 };
     HF_NAME_TAKEN "%s (id %" PRIu64 ") already: choose another --name, or join in its place with --replaces %s"
 
 /* ---- names -------------------------------------------------------------------------------------------- */
-
-bool hf_consensus_is_tombstone(const struct raft_server *s)
-{
-    struct hf_member m;
-
-    return s->role == RAFT_SPARE && hf_member_parse(s->id, s->address, &m) == 0 && m.store_id == 0 && m.name[0] == 0;
-}
-
-const char *hf_consensus_member_name(const struct raft_server *s, char buf[HF_MEMBER_NAME_BYTES + 1])
-{
-    char digits[HF_MEMBER_NAME_BYTES + 1];
-    struct hf_member m;
-
-    snprintf(digits, sizeof digits, "%" PRIu64, (uint64_t)s->id);
-    snprintf(buf, HF_MEMBER_NAME_BYTES + 1, "%s",
-             hf_member_parse(s->id, s->address, &m) == 0 ? hf_member_name(&m, digits) : digits);
-    return buf;
-}
-
-uint64_t hf_consensus_id_max(const struct hf_consensus *c)
-{
-    uint64_t max = 0;
-
-    for (unsigned i = 0; i < c->raft.configuration.n; i++)
-        if (c->raft.configuration.servers[i].id > max)
-            max = c->raft.configuration.servers[i].id;
-    return max;
-}
-
-/* Above all that our configuration knows, or one of the places that it keeps. */
-bool hf_consensus_may_be_newer(const struct hf_consensus *c, uint64_t id)
-{
-    const struct raft_server *s = hf_consensus_server(c, id);
-
-    return id > hf_consensus_id_max(c) || (s && s->role == RAFT_SPARE && !hf_consensus_is_tombstone(s));
-}
 
 /* By id, else by name: the id first, because a repaired node is called by the id that it had. */
 static const struct raft_server *find(const struct hf_consensus *c, const char *text)
@@ -224,10 +188,10 @@ static void answer_forwarded(struct hf_consensus *c, uint64_t to, uint64_t reque
 
 static void unlink_request(struct hf_consensus *c, struct hf_member_request *req)
 {
-    for (struct hf_member_request **at = &c->requests; *at; at = &(*at)->next)
+    for (struct hf_member_request **at = &c->membership->requests; *at; at = &(*at)->next)
         if (*at == req) {
             *at = req->next;
-            c->n_requests--;
+            c->membership->n_requests--;
             return;
         }
 }
@@ -281,12 +245,12 @@ static void audit_own(const struct hf_consensus *c, const struct hf_operation_st
 
 static void finish(struct hf_consensus *c, int code, const char *text, uint64_t node_id)
 {
-    struct hf_operation_state op = c->operation;
+    struct hf_operation_state op = c->membership->operation;
     struct place place = {op.done_index, op.done_term};
 
-    if (text == c->operation.text)
+    if (text == c->membership->operation.text)
         text = op.text;
-    memset(&c->operation, 0, sizeof c->operation);
+    memset(&c->membership->operation, 0, sizeof c->membership->operation);
     if (code == CODE_NOT_LEADER && op.op == HF_MEMBER_REPLACE && op.step == 1)
         node_id = op.target;
     if (code != CODE_NOT_LEADER)
@@ -299,7 +263,7 @@ static void finish(struct hf_consensus *c, int code, const char *text, uint64_t 
         retry_own(op.own, node_id);
     else if (op.own)
         answer_own(c, op.own, code, text, node_id, place);
-    c->env->post(c->env, &c->request_task);
+    c->env->post(c->env, &c->membership->request_task);
 }
 
 static bool is_possible(const struct hf_consensus *c, const struct edit *edit, char *why, size_t why_size)
@@ -339,10 +303,10 @@ static bool submit_edit(struct hf_consensus *c, const struct edit *edit, char *w
     e = hf_log_entry_new(HF_ENTRY_CONFIGURATION, 0, 0, (uint32_t)buf.len);
     memcpy(e->data, buf.base, buf.len);
     raft_free(buf.base);
-    rc = hf_consensus_submit_entry(c, e, &c->operation.index, &c->operation.term);
+    rc = hf_consensus_submit_entry(c, e, &c->membership->operation.index, &c->membership->operation.term);
     if (rc < 0) {
         hf_log_entry_unref(e);
-        c->operation.index = 0;
+        c->membership->operation.index = 0;
         snprintf(why, why_size, "ERR another change of the members is under way: try again");
         return false;
     }
@@ -382,9 +346,9 @@ static void on_stepped_aside(void *data, int rc)
 {
     struct hf_consensus *c = data;
 
-    if (c->is_closing || !c->operation.is_active)
+    if (c->is_closing || !c->membership->operation.is_active)
         return;
-    if (c->operation.op == HF_MEMBER_TRANSFER) {
+    if (c->membership->operation.op == HF_MEMBER_TRANSFER) {
         if (rc == 0)
             finish(c, CODE_DONE, "OK leadership was handed over", 0);
         else if (rc == HF_E_NOENT)
@@ -402,7 +366,7 @@ static void on_stepped_aside(void *data, int rc)
 /* One step of the operation: an edit submitted, or the end. */
 static void advance(struct hf_consensus *c)
 {
-    struct hf_operation_state *op = &c->operation;
+    struct hf_operation_state *op = &c->membership->operation;
     const struct raft_server *s = hf_consensus_server(c, op->target);
     struct edit edit = {.kind = EDIT_SET, .id = op->target, .role = RAFT_VOTER};
     char name[HF_MEMBER_NAME_BYTES + 1] = "", text[TEXT_MAX] = "";
@@ -457,9 +421,9 @@ static void advance(struct hf_consensus *c)
 }
 
 /* A member that was asked to remove or to replace itself hears that it is out before its links go. */
-void hf_consensus_operate_leaving(struct hf_consensus *c, uint64_t id)
+void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id)
 {
-    struct hf_operation_state *op = &c->operation;
+    struct hf_operation_state *op = &c->membership->operation;
     char other[HF_MEMBER_NAME_BYTES + 1], text[TEXT_MAX];
     const struct raft_server *s;
 
@@ -477,7 +441,7 @@ void hf_consensus_operate_leaving(struct hf_consensus *c, uint64_t id)
 /* The configuration entry of the present step is committed and the core knows it. */
 static void on_step_committed(struct hf_consensus *c)
 {
-    struct hf_operation_state *op = &c->operation;
+    struct hf_operation_state *op = &c->membership->operation;
     uint64_t target = op->target;
     int what = op->op;
 
@@ -501,7 +465,7 @@ static enum readiness is_ready(const struct hf_consensus *c)
     if (!hf_consensus_is_leader(c) || !hf_consensus_can_step(c) || c->own_term_index == 0 ||
         c->commit_index < c->own_term_index || c->delivered_index < c->own_term_index || hf_consensus_is_mute(c))
         return WAIT;
-    if (c->operation.is_active || c->is_transferring || c->raft.configuration_uncommitted_index != 0)
+    if (c->membership->operation.is_active || c->is_transferring || c->raft.configuration_uncommitted_index != 0)
         return BUSY;
     return READY;
 }
@@ -561,7 +525,8 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     }
     /* It asks again because the first answer was lost. If that was the answer to a claim, it must claim again. */
     if (self && (*ask->other || !same || same->role != RAFT_VOTER)) {
-        finish(c, CODE_DONE, *c->operation.text ? c->operation.text : "OK is a member", self->id);
+        finish(c, CODE_DONE, *c->membership->operation.text ? c->membership->operation.text : "OK is a member",
+               self->id);
         return;
     }
     if (ask->store_id == 0 || !hf_address_is_dialable(ask->address) ||
@@ -605,10 +570,10 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
     m.id = edit.id;
     hf_member_format(&m, text, sizeof text);
     edit.address = text;
-    c->operation.target = edit.id;
-    if (!*c->operation.text)
-        snprintf(c->operation.text, sizeof c->operation.text, "OK %s joined as a learner with the id %" PRIu64,
-                 *ask->node ? ask->node : "a node", edit.id);
+    c->membership->operation.target = edit.id;
+    if (!*c->membership->operation.text)
+        snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
+                 "OK %s joined as a learner with the id %" PRIu64, *ask->node ? ask->node : "a node", edit.id);
     if (!submit_edit(c, &edit, why, sizeof why))
         finish(c, CODE_REFUSED, why, 0);
 }
@@ -670,7 +635,7 @@ static void begin_claim(struct hf_consensus *c, const struct ask *ask)
         snprintf(why, sizeof why, "ERR member %.64s at %.100s may be restarting: try again", ask->node, member.address);
     } else {
         snprintf(id, sizeof id, "%" PRIu64, (uint64_t)old->id);
-        snprintf(c->operation.text, sizeof c->operation.text, HF_CLAIM_GRANTED "%s %s",
+        snprintf(c->membership->operation.text, sizeof c->membership->operation.text, HF_CLAIM_GRANTED "%s %s",
                  old->role == RAFT_VOTER ? "voter" : "learner", id);
         join.other = id;
         begin_join(c, &join);
@@ -711,7 +676,7 @@ static void begin_add(struct hf_consensus *c, const struct ask *ask)
     snprintf(m.name, sizeof m.name, "%s", ask->node);
     hf_member_format(&m, text, sizeof text);
     edit.address = text;
-    snprintf(c->operation.text, sizeof c->operation.text,
+    snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
              "OK a place for %s is kept (id %" PRIu64 "): start the node with --join and --name %s", m.name, m.id,
              m.name);
     if (!submit_edit(c, &edit, why, sizeof why))
@@ -731,7 +696,7 @@ static bool asks_for_itself(const struct hf_operation_state *op, const char *oth
 /* The operation is set up as active; ends it at once or leaves it waiting for a commit. */
 static void begin(struct hf_consensus *c, const struct ask *ask)
 {
-    struct hf_operation_state *op = &c->operation;
+    struct hf_operation_state *op = &c->membership->operation;
     const struct raft_server *s = *ask->node ? find(c, ask->node) : NULL, *other;
     char name[HF_MEMBER_NAME_BYTES + 1] = "", other_name[HF_MEMBER_NAME_BYTES + 1] = "", why[TEXT_MAX];
 
@@ -785,7 +750,7 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
             return;
         }
         /* R76: a member with a damaged journal asks this for itself. */
-        if (*ask->other == HF_CLAIM_MARK && (c->damage.is_found || hf_consensus_voters(c) < 3)) {
+        if (*ask->other == HF_CLAIM_MARK && (c->membership->damage.is_found || hf_consensus_voters(c) < 3)) {
             finish(c, CODE_REFUSED, "ERR the cluster cannot do without this voter now", 0);
             return;
         }
@@ -853,21 +818,21 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
 static void start_operation(struct hf_consensus *c, const struct ask *ask, struct hf_member_request *own, uint64_t from,
                             uint64_t request)
 {
-    memset(&c->operation, 0, sizeof c->operation);
-    c->operation.is_active = true;
-    c->operation.op = ask->op;
-    c->operation.own = own;
-    c->operation.is_forwarded = own == NULL && from != 0;
-    c->operation.from = from;
-    c->operation.request = request;
-    c->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
+    memset(&c->membership->operation, 0, sizeof c->membership->operation);
+    c->membership->operation.is_active = true;
+    c->membership->operation.op = ask->op;
+    c->membership->operation.own = own;
+    c->membership->operation.is_forwarded = own == NULL && from != 0;
+    c->membership->operation.from = from;
+    c->membership->operation.request = request;
+    c->membership->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
     begin(c, ask);
 }
 
 /* The operation under way: committed, lost, or late? */
 static void check_operation(struct hf_consensus *c)
 {
-    struct hf_operation_state *op = &c->operation;
+    struct hf_operation_state *op = &c->membership->operation;
 
     if (!op->is_active)
         return;
@@ -917,15 +882,16 @@ static void follow_moved(struct hf_consensus *c)
             continue;
         snprintf(m.address, sizeof m.address, "%s", says);
         hf_member_format(&m, text, sizeof text);
-        memset(&c->operation, 0, sizeof c->operation);
-        c->operation.is_active = true;
-        c->operation.op = HF_MEMBER_MOVE;
-        c->operation.target = s->id;
-        c->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
-        snprintf(c->operation.text, sizeof c->operation.text, "OK member %" PRIu64 " is reached at %.100s now",
-                 (uint64_t)s->id, says);
+        memset(&c->membership->operation, 0, sizeof c->membership->operation);
+        c->membership->operation.is_active = true;
+        c->membership->operation.op = HF_MEMBER_MOVE;
+        c->membership->operation.target = s->id;
+        c->membership->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
+        snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
+                 "OK member %" PRIu64 " is reached at %.100s now", (uint64_t)s->id, says);
         if (!submit_edit(c, &edit, why, sizeof why))
-            memset(&c->operation, 0, sizeof c->operation); /* looked at again at the next occasion */
+            memset(&c->membership->operation, 0,
+                   sizeof c->membership->operation); /* looked at again at the next occasion */
         return;
     }
 }
@@ -955,12 +921,12 @@ static void drop_shadowed(struct hf_consensus *c)
         }
         if (!is_shadowed || !is_possible(c, &edit, why, sizeof why))
             continue;
-        memset(&c->operation, 0, sizeof c->operation);
-        c->operation.is_active = true;
-        c->operation.op = HF_MEMBER_REMOVE;
-        c->operation.target = s->id;
-        c->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
-        snprintf(c->operation.text, sizeof c->operation.text,
+        memset(&c->membership->operation, 0, sizeof c->membership->operation);
+        c->membership->operation.is_active = true;
+        c->membership->operation.op = HF_MEMBER_REMOVE;
+        c->membership->operation.target = s->id;
+        c->membership->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
+        snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
                  "OK learner %" PRIu64 " was removed: a later member is called %s as well", (uint64_t)s->id, name);
         advance(c);
         return;
@@ -1036,14 +1002,14 @@ static void watch(struct hf_consensus *c, struct hf_member_request *req)
                    "UNKNOWN the leader did not answer: look at HF.MEMBER LIST before asking again", 0, nowhere);
 }
 
-void hf_consensus_operate_progress(struct hf_consensus *c)
+void hf_members_operate_progress(struct hf_consensus *c)
 {
     struct hf_member_request *req, *next;
 
     if (c->is_closing || c->has_failed || !c->is_raft_open)
         return;
     check_operation(c);
-    for (req = c->requests; req; req = next) {
+    for (req = c->membership->requests; req; req = next) {
         next = req->next;
         if (req->sent_to == 0)
             place(c, req);
@@ -1052,46 +1018,46 @@ void hf_consensus_operate_progress(struct hf_consensus *c)
     }
     follow_moved(c);
     drop_shadowed(c);
-    hf_consensus_ask_for_vote(c);
+    hf_members_ask_for_vote(c);
 }
 
 static void on_request_task(struct hf_task *task)
 {
-    hf_consensus_operate_progress(task->data);
+    hf_members_operate_progress(task->data);
 }
 
-void hf_consensus_operate_init(struct hf_consensus *c)
+void hf_members_operate_init(struct hf_consensus *c)
 {
     struct hf_prng p;
 
     /* They begin anywhere: the leader may still answer a request of the process before this one. */
     hf_prng_seed(&p, c->config.seed ^ UINT64_C(0x6f70657261746500));
-    c->next_request = hf_prng_next(&p) >> 2;
-    c->request_task.data = c;
-    c->request_task.cb = on_request_task;
+    c->membership->next_request = hf_prng_next(&p) >> 2;
+    c->membership->request_task.data = c;
+    c->membership->request_task.cb = on_request_task;
 }
 
-void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req)
+void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req)
 {
-    req->id = ++c->next_request;
+    req->id = ++c->membership->next_request;
     req->deadline_ms = hf_consensus_now(c) + req->timeout_ms;
     req->sent_to = 0;
-    req->step = c->n_requests < HF_REQUESTS_MAX ? 0 : -1;
+    req->step = c->membership->n_requests < HF_REQUESTS_MAX ? 0 : -1;
     req->result_id = 0;
-    req->next = c->requests;
-    c->requests = req;
-    c->n_requests++;
-    c->env->post(c->env, &c->request_task);
+    req->next = c->membership->requests;
+    c->membership->requests = req;
+    c->membership->n_requests++;
+    c->env->post(c->env, &c->membership->request_task);
 }
 
 /* This node is no member any more: who asked it for just that hears so before it stops. */
-void hf_consensus_operate_removed(struct hf_consensus *c)
+void hf_members_operate_removed(struct hf_consensus *c)
 {
     struct hf_member_request *req, *next;
     char id[24], text[TEXT_MAX];
 
     snprintf(id, sizeof id, "%" PRIu64, c->config.node_id);
-    for (req = c->requests; req; req = next) {
+    for (req = c->membership->requests; req; req = next) {
         next = req->next;
         if ((req->op != HF_MEMBER_REMOVE && req->op != HF_MEMBER_REPLACE) ||
             (strcmp(req->node, id) != 0 && strcmp(req->node, c->identity.name) != 0))
@@ -1105,13 +1071,13 @@ void hf_consensus_operate_removed(struct hf_consensus *c)
     }
 }
 
-void hf_consensus_operate_close(struct hf_consensus *c)
+void hf_members_operate_close(struct hf_consensus *c)
 {
-    c->env->unpost(c->env, &c->request_task);
-    c->operation.is_active = false;
-    while (c->requests)
-        answer_own(c, c->requests, c->requests->sent_to != 0 ? CODE_UNKNOWN : CODE_REFUSED,
-                   c->requests->sent_to != 0
+    c->env->unpost(c->env, &c->membership->request_task);
+    c->membership->operation.is_active = false;
+    while (c->membership->requests)
+        answer_own(c, c->membership->requests, c->membership->requests->sent_to != 0 ? CODE_UNKNOWN : CODE_REFUSED,
+                   c->membership->requests->sent_to != 0
                        ? "UNKNOWN this node is stopping: look at HF.MEMBER LIST before asking again"
                        : "ERR this node is stopping: nothing was changed",
                    0, nowhere);
@@ -1119,7 +1085,7 @@ void hf_consensus_operate_close(struct hf_consensus *c)
 
 /* ---- between nodes ------------------------------------------------------------------------------------ */
 
-bool hf_consensus_take_text(struct hf_reader *r, char *out, size_t size)
+bool hf_members_take_text(struct hf_reader *r, char *out, size_t size)
 {
     struct hf_slice s = hf_read_slice(r);
 
@@ -1134,15 +1100,15 @@ bool hf_consensus_take_text(struct hf_reader *r, char *out, size_t size)
     return true;
 }
 
-void hf_consensus_on_operate(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
+void hf_members_on_operate(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
     struct hf_reader r = hf_reader(payload);
     uint64_t request = hf_read_u64(&r);
     char node[HF_NODE_NAME_BYTES], other[256], address[256];
     struct ask ask = {.op = hf_read_u8(&r), .node = node, .other = other, .address = address};
 
-    if (!hf_consensus_take_text(&r, node, sizeof node) || !hf_consensus_take_text(&r, other, sizeof other) ||
-        !hf_consensus_take_text(&r, address, sizeof address))
+    if (!hf_members_take_text(&r, node, sizeof node) || !hf_members_take_text(&r, other, sizeof other) ||
+        !hf_members_take_text(&r, address, sizeof address))
         return;
     ask.store_id = hf_read_u64(&r);
     if (!hf_reader_done(&r) || !hf_consensus_knows(c, from) || ask.op < HF_MEMBER_JOIN || ask.op > HF_MEMBER_TRANSFER)
@@ -1165,7 +1131,7 @@ void hf_consensus_on_operate(struct hf_consensus *c, uint64_t from, struct hf_sl
     }
 }
 
-void hf_consensus_on_operated(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
+void hf_members_on_operated(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
     struct hf_reader r = hf_reader(payload);
     uint64_t request = hf_read_u64(&r), node_id;
@@ -1173,7 +1139,7 @@ void hf_consensus_on_operated(struct hf_consensus *c, uint64_t from, struct hf_s
     struct place place = nowhere;
     char text[TEXT_MAX];
 
-    if (!hf_consensus_take_text(&r, text, sizeof text))
+    if (!hf_members_take_text(&r, text, sizeof text))
         return;
     node_id = hf_read_u64(&r);
     if (hf_reader_left(&r) != 0) {
@@ -1182,7 +1148,7 @@ void hf_consensus_on_operated(struct hf_consensus *c, uint64_t from, struct hf_s
     }
     if (!hf_reader_done(&r) || code > CODE_UNKNOWN)
         return;
-    for (struct hf_member_request *req = c->requests; req; req = req->next) {
+    for (struct hf_member_request *req = c->membership->requests; req; req = req->next) {
         if (req->id != request || req->sent_to != from)
             continue;
         if (code == CODE_NOT_LEADER)
@@ -1193,47 +1159,7 @@ void hf_consensus_on_operated(struct hf_consensus *c, uint64_t from, struct hf_s
     }
 }
 
-/* ---- levels ------------------------------------------------------------------------------------------- */
-
-uint32_t hf_consensus_members_level(const struct hf_consensus *c)
+void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req)
 {
-    uint32_t lowest = HF_LEVEL_MAX;
-
-    if (!c->is_raft_open)
-        return 0;
-    for (unsigned i = 0; i < c->raft.configuration.n; i++) {
-        const struct raft_server *s = &c->raft.configuration.servers[i];
-        uint32_t level = 0;
-
-        if (s->role == RAFT_SPARE || s->id == c->config.node_id)
-            continue;
-        for (uint32_t k = 0; k < c->n_others; k++)
-            if (c->others[k].id == s->id)
-                level = c->others[k].level;
-        if (level < lowest)
-            lowest = level;
-    }
-    return c->raft.configuration.n == 0 ? 0 : lowest;
-}
-
-/* Written down first: a release that does not know the level must find a directory that it refuses. */
-uint32_t hf_consensus_level_before(const struct hf_consensus *c)
-{
-    return c->identity.level;
-}
-
-void hf_consensus_set_level(struct hf_consensus *c, uint32_t level)
-{
-    c->level_next = level;
-    if (level >= 2 && c->identity_next.level < level) {
-        c->identity_next.level = level;
-        hf_consensus_save_identity(c);
-    }
-    hf_consensus_level_saved(c);
-}
-
-void hf_consensus_level_saved(struct hf_consensus *c)
-{
-    if (c->identity.level == c->identity_next.level)
-        c->level = c->level_next;
+    hf_members_operate(c, req);
 }

@@ -13,7 +13,7 @@
  *
  * After a crash before step 2 the node claims again, and the leader drops the learner that never came. */
 #include "base/crashpoint.h"
-#include "consensus/internal.h"
+#include "members/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -51,7 +51,7 @@ static void drop_self(struct hf_consensus *c, struct hf_identity *id)
     for (uint32_t i = 0; i < id->n_members; i++) {
         const struct hf_member *m = &id->members[i];
 
-        if (m->id == 0 || m->id != c->claim.old_id) {
+        if (m->id == 0 || m->id != c->membership->claim.old_id) {
             id->members[n++] = *m;
         } else if (!*c->peer_address) {
             hf_free(c->peer_address);
@@ -65,27 +65,27 @@ static void drop_self(struct hf_consensus *c, struct hf_identity *id)
 static void recall(struct hf_consensus *c, struct hf_identity *id)
 {
     hf_damaged_salvage(c->env->fs, c->dir, id);
-    c->claim.old_id = id->node_id;
+    c->membership->claim.old_id = id->node_id;
     if (id->store_id == 0) {
-        c->claim.old_id = *c->join ? 0 : c->config.node_id;
+        c->membership->claim.old_id = *c->join ? 0 : c->config.node_id;
         id->wants_vote = !c->config.join_as_learner;
-        if (*c->cluster_word || (!*c->join && c->n_listed > 1))
-            hf_cluster_id(c->cluster_word, c->listed, c->n_listed, id->cluster_id);
+        if (*c->cluster_word || (!*c->join && c->membership->n_listed > 1))
+            hf_cluster_id(c->cluster_word, c->membership->listed, c->membership->n_listed, id->cluster_id);
     }
-    choose_name(c, id, c->claim.old_id);
+    choose_name(c, id, c->membership->claim.old_id);
     drop_self(c, id);
     /* The directory of a restored or recovered node is right if it names no others. */
-    for (uint32_t i = 0; i < c->n_listed && (id->n_members > 0 || !id->is_formed); i++)
-        if (c->listed[i].id != c->config.node_id)
-            hf_damaged_add_member(id, &c->listed[i]);
+    for (uint32_t i = 0; i < c->membership->n_listed && (id->n_members > 0 || !id->is_formed); i++)
+        if (c->membership->listed[i].id != c->config.node_id)
+            hf_damaged_add_member(id, &c->membership->listed[i]);
 }
 
-int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size)
+int hf_members_lose(struct hf_consensus *c, char *why, size_t why_size)
 {
     struct hf_identity id;
     size_t n = strlen(why);
 
-    if (!hf_consensus_is_repair_enabled(c))
+    if (!hf_members_is_repair_enabled(c))
         return HF_E_CORRUPT;
     recall(c, &id);
     if (id.n_members == 0 && (id.is_formed || !*c->join)) {
@@ -99,51 +99,51 @@ int hf_consensus_lose(struct hf_consensus *c, char *why, size_t why_size)
     do
         id.store_id = hf_prng_next(&c->prng);
     while (id.store_id == 0 || id.store_id == c->identity.store_id);
-    c->identity = c->identity_next = id;
-    c->claim.is_lost = c->claim.is_active = true;
-    hf_consensus_set_cause(c, why);
+    c->identity = c->membership->identity_next = id;
+    c->membership->claim.is_lost = c->membership->claim.is_active = true;
+    hf_members_set_cause(c, why);
     return 0;
 }
 
-void hf_consensus_claim_empty(struct hf_consensus *c)
+void hf_members_claim_empty(struct hf_consensus *c)
 {
-    if (c->claim.is_active || c->claim.is_abandoned || !hf_consensus_is_repair_enabled(c))
+    if (c->membership->claim.is_active || c->membership->claim.is_abandoned || !hf_members_is_repair_enabled(c))
         return;
-    c->claim.is_active = true;
-    c->claim.old_id = c->identity.node_id;
-    hf_consensus_set_cause(c, "the data directory was empty");
+    c->membership->claim.is_active = true;
+    c->membership->claim.old_id = c->identity.node_id;
+    hf_members_set_cause(c, "the data directory was empty");
     if (!c->identity.is_joining)
-        hf_consensus_join_begin(c);
+        hf_members_join_begin(c);
 }
 
 /* ---- asking ------------------------------------------------------------------------------------------- */
 
-bool hf_consensus_is_claiming(const struct hf_consensus *c)
+bool hf_members_is_claiming(const struct hf_consensus *c)
 {
-    return c->claim.is_active && !c->identity_next.is_formed;
+    return c->membership->claim.is_active && !c->membership->identity_next.is_formed;
 }
 
 /* A lost node shows its progress as a fault of its own, an empty one as the reason why it does not serve. */
 static void show(struct hf_consensus *c, const char *text)
 {
     snprintf(c->problem, sizeof c->problem, "%.250s", text);
-    if (c->claim.is_lost)
-        hf_consensus_show_damage(c, text);
+    if (c->membership->claim.is_lost)
+        hf_members_show_damage(c, text);
 }
 
-bool hf_consensus_put_claim(struct hf_consensus *c, struct hf_buf *out)
+bool hf_members_put_claim(struct hf_consensus *c, struct hf_buf *out)
 {
     struct hf_identity id = c->identity;
     char text[256];
 
-    if (c->claim.is_granted)
+    if (c->membership->claim.is_granted)
         return false;
-    if (!hf_consensus_may_repair(c, text, sizeof text)) {
+    if (!hf_members_may_repair(c, text, sizeof text)) {
         show(c, text);
         return false;
     }
-    choose_name(c, &id, c->claim.old_id);
-    snprintf(text, sizeof text, "%c%" PRIu64, HF_CLAIM_MARK, c->claim.old_id);
+    choose_name(c, &id, c->membership->claim.old_id);
+    snprintf(text, sizeof text, "%c%" PRIu64, HF_CLAIM_MARK, c->membership->claim.old_id);
     hf_buf_put_slice(out, hf_slice_str(id.name));
     hf_buf_put_slice(out, hf_slice_str(text));
     return true;
@@ -151,47 +151,49 @@ bool hf_consensus_put_claim(struct hf_consensus *c, struct hf_buf *out)
 
 static void show_waiting(struct hf_consensus *c)
 {
-    c->claim.has_answer = true;
+    c->membership->claim.has_answer = true;
     show(
         c,
         "this node has lost its log and joins again as soon as the other voters have a leader; nothing is deleted "
         "before that. If they are gone for good, use holdfast recover or restore a backup (docs/operate/disasters.md)");
 }
 
-void hf_consensus_claim_start(struct hf_consensus *c)
+void hf_members_claim_start(struct hf_consensus *c)
 {
     char why[256];
 
-    hf_consensus_join_begin(c);
-    if (hf_consensus_may_repair(c, why, sizeof why))
+    hf_members_join_begin(c);
+    if (hf_members_may_repair(c, why, sizeof why))
         show_waiting(c);
     else
         show(c, why);
 }
 
 /* An address keeps its mark when it stops answering, because its node may have come to the same result and ended. */
-void hf_consensus_claim_heard(struct hf_consensus *c, bool has_log)
+void hf_members_claim_heard(struct hf_consensus *c, bool has_log)
 {
-    uint64_t bit = UINT64_C(1) << c->join_at;
+    uint64_t bit = UINT64_C(1) << c->membership->join_at;
 
-    c->claim.without_log = has_log ? c->claim.without_log & ~bit : c->claim.without_log | bit;
+    c->membership->claim.without_log =
+        has_log ? c->membership->claim.without_log & ~bit : c->membership->claim.without_log | bit;
 }
 
-void hf_consensus_claim_refused(struct hf_consensus *c, const char *why)
+void hf_members_claim_refused(struct hf_consensus *c, const char *why)
 {
-    hf_consensus_claim_heard(c, !strstr(why, "is no member") && !strstr(why, "is this node itself"));
+    hf_members_claim_heard(c, !strstr(why, "is no member") && !strstr(why, "is this node itself"));
 }
 
-void hf_consensus_claim_tick(struct hf_consensus *c, uint32_t n_addresses)
+void hf_members_claim_tick(struct hf_consensus *c, uint32_t n_addresses)
 {
     uint64_t now = hf_consensus_now(c);
 
-    if (!c->claim.is_lost || c->claim.without_log != (UINT64_C(1) << n_addresses) - 1)
-        c->claim.hopeless_ms = 0;
-    else if (c->claim.hopeless_ms == 0)
-        c->claim.hopeless_ms = now + HOPELESS_MS;
-    else if (now >= c->claim.hopeless_ms)
-        hf_consensus_fail(c, HF_E_CORRUPT, "%.300s. No other member has an intact log: " RESTORE, c->damage.cause);
+    if (!c->membership->claim.is_lost || c->membership->claim.without_log != (UINT64_C(1) << n_addresses) - 1)
+        c->membership->claim.hopeless_ms = 0;
+    else if (c->membership->claim.hopeless_ms == 0)
+        c->membership->claim.hopeless_ms = now + HOPELESS_MS;
+    else if (now >= c->membership->claim.hopeless_ms)
+        hf_consensus_fail(c, HF_E_CORRUPT, "%.300s. No other member has an intact log: " RESTORE,
+                          c->membership->damage.cause);
 }
 
 /* ---- the answer --------------------------------------------------------------------------------------- */
@@ -201,29 +203,29 @@ static void write_grant(struct hf_job *job)
     struct hf_consensus *c = job->data;
 
     hf_crash_point("rejoin-granted");
-    c->damage.rc = hf_repairs_save(c->env->fs, c->dir, &c->claim.repairs);
+    c->membership->damage.rc = hf_repairs_save(c->env->fs, c->dir, &c->membership->claim.repairs);
     hf_crash_point("rejoin-counted");
-    if (c->damage.rc == 0)
-        c->damage.rc = hf_identity_save(c->env->fs, c->dir, &c->claim.identity);
+    if (c->membership->damage.rc == 0)
+        c->membership->damage.rc = hf_identity_save(c->env->fs, c->dir, &c->membership->claim.identity);
     hf_crash_point("rejoin-begun");
 }
 
-void hf_consensus_claim_granted(struct hf_consensus *c, const struct hf_identity *admitted, const char *text)
+void hf_members_claim_granted(struct hf_consensus *c, const struct hf_identity *admitted, const char *text)
 {
-    struct hf_identity *id = &c->claim.identity;
+    struct hf_identity *id = &c->membership->claim.identity;
     struct hf_hello self = hf_consensus_hello(c);
     char role[16];
     uint64_t old_id;
     uint32_t at;
 
-    if (c->claim.is_granted || sscanf(text, HF_CLAIM_GRANTED "%15s %" SCNu64, role, &old_id) != 2)
+    if (c->membership->claim.is_granted || sscanf(text, HF_CLAIM_GRANTED "%15s %" SCNu64, role, &old_id) != 2)
         return;
     *id = *admitted;
-    choose_name(c, id, c->claim.old_id);
+    choose_name(c, id, c->membership->claim.old_id);
     id->is_joining = true;
     id->level = 0;
     id->unfinished = HF_UNFINISHED_REJOIN;
-    id->wants_vote |= strcmp(role, "voter") == 0 || (!c->claim.is_lost && !c->config.join_as_learner);
+    id->wants_vote |= strcmp(role, "voter") == 0 || (!c->membership->claim.is_lost && !c->config.join_as_learner);
     if (strcmp(role, "voter") == 0 || !id->replaces[0]) /* else the old one had yet to replace a voter */
         snprintf(id->replaces, sizeof id->replaces, "%" PRIu64, old_id);
     /* Its own entry has the address to announce until the configuration arrives. */
@@ -234,39 +236,39 @@ void hf_consensus_claim_granted(struct hf_consensus *c, const struct hf_identity
         id->members[at] = (struct hf_member){.id = id->node_id, .store_id = id->store_id};
         memcpy(id->members[at].address, self.address, sizeof self.address);
     }
-    c->claim.is_granted = true;
-    hf_repairs_add(c->config.repairs, HF_REPAIR_REJOIN, c->env->wall_ms(c->env), c->damage.cause);
-    c->claim.repairs = *c->config.repairs;
+    c->membership->claim.is_granted = true;
+    hf_repairs_add(c->config.repairs, HF_REPAIR_REJOIN, c->env->wall_ms(c->env), c->membership->damage.cause);
+    c->membership->claim.repairs = *c->config.repairs;
     HF_LOG_WARN("consensus", "this node joins again and gets its data from the other members",
-                "old_id=%" PRIu64 " id=%" PRIu64 " reason=\"%s\"", old_id, id->node_id, c->damage.cause);
+                "old_id=%" PRIu64 " id=%" PRIu64 " reason=\"%s\"", old_id, id->node_id, c->membership->damage.cause);
     show(c, "the cluster has admitted this node with a new id: it restarts and gets the data from the other members");
-    hf_consensus_write_and_restart(c, write_grant);
+    hf_members_write_and_restart(c, write_grant);
 }
 
-void hf_consensus_claim_denied(struct hf_consensus *c, const char *text)
+void hf_members_claim_denied(struct hf_consensus *c, const char *text)
 {
     bool is_alive = starts_with(text, HF_NAME_TAKEN), is_unknown = starts_with(text, HF_CLAIM_UNKNOWN);
     uint64_t now = hf_consensus_now(c);
     char line[256];
 
-    if (is_alive && c->claim.alive_ms == 0)
-        c->claim.alive_ms = now + ALIVE_MS;
+    if (is_alive && c->membership->claim.alive_ms == 0)
+        c->membership->claim.alive_ms = now + ALIVE_MS;
     if (starts_with(text, "NOLEADER") || starts_with(text, "UNKNOWN") || starts_with(text, "ERR no quorum")) {
         show_waiting(c);
         return;
     }
-    c->claim.has_answer = true;
+    c->membership->claim.has_answer = true;
     snprintf(line, sizeof line, "joining: %.240s", text);
     show(c, line);
-    if (!is_unknown && !(is_alive && now >= c->claim.alive_ms))
+    if (!is_unknown && !(is_alive && now >= c->membership->claim.alive_ms))
         return;
     /* This process is not that member, and must not take its place the next time that it is down. */
-    c->claim.is_abandoned = true;
-    c->claim.is_active = false;
+    c->membership->claim.is_abandoned = true;
+    c->membership->claim.is_active = false;
     HF_LOG_WARN("consensus", "this node does not claim a member's place any more", "reason=\"%s\"", text);
-    if (c->claim.is_lost)
+    if (c->membership->claim.is_lost)
         hf_consensus_fail(c, HF_E_CORRUPT, "%.250s. The cluster does not admit this node again: %.200s",
-                          c->damage.cause, text);
+                          c->membership->damage.cause, text);
     else if (!c->identity.is_joining)
         hf_peers_dial_join(c->peers, NULL);
 }

@@ -14,7 +14,7 @@
  * was, and stops. */
 #include "audit/audit.h"
 #include "base/crashpoint.h"
-#include "consensus/internal.h"
+#include "members/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -77,16 +77,16 @@ static void dial_next(struct hf_consensus *c)
 {
     char address[256];
 
-    c->join_since_ms = hf_consensus_now(c);
-    if (!address_at(c, c->join_at, address)) {
-        c->join_at = 0;
+    c->membership->join_since_ms = hf_consensus_now(c);
+    if (!address_at(c, c->membership->join_at, address)) {
+        c->membership->join_at = 0;
         if (!address_at(c, 0, address)) {
             snprintf(c->problem, sizeof c->problem, "no member to join by is known: start with --join HOST:PORT");
             HF_LOG_WARN("consensus", "cannot join", "reason=\"%s\"", c->problem);
             return;
         }
     }
-    if (!hf_consensus_is_claiming(c)) {
+    if (!hf_members_is_claiming(c)) {
         snprintf(c->problem, sizeof c->problem, "joining by way of %.200s", address);
         HF_LOG_INFO("consensus", "joining", "by=%s", address);
     }
@@ -110,11 +110,11 @@ static void ask(struct hf_consensus *c, struct hf_link *link)
     struct hf_slice bytes;
 
     hf_buf_put_u64(&buf, c->identity.store_id);
-    if (!hf_consensus_is_claiming(c)) {
+    if (!hf_members_is_claiming(c)) {
         hf_buf_put_slice(&buf, hf_slice_str(c->identity.name));
         hf_buf_put_slice(&buf,
                          hf_slice_str(is_at_home(c, hf_link_hello(link)->cluster_id) ? c->identity.replaces : ""));
-    } else if (!hf_consensus_put_claim(c, &buf)) {
+    } else if (!hf_members_put_claim(c, &buf)) {
         hf_buf_free(&buf);
         return;
     }
@@ -127,7 +127,7 @@ static void ask(struct hf_consensus *c, struct hf_link *link)
 
 static bool is_asking(const struct hf_consensus *c)
 {
-    return ((c->identity.is_joining && c->identity_next.node_id == 0) || hf_consensus_is_claiming(c)) &&
+    return ((c->identity.is_joining && c->membership->identity_next.node_id == 0) || hf_members_is_claiming(c)) &&
            !c->is_closing && !c->has_failed;
 }
 
@@ -137,7 +137,7 @@ static void tell_unreached(struct hf_consensus *c)
     const char *why = hf_peers_join_why(c->peers);
     char address[256];
 
-    if (*why && address_at(c, c->join_at, address))
+    if (*why && address_at(c, c->membership->join_at, address))
         snprintf(c->problem, sizeof c->problem,
                  "cannot join by way of %.60s: %.90s; it must be a member's address for its peers (its --peer-listen)",
                  address, why);
@@ -151,13 +151,14 @@ static void on_join_timer(struct hf_timer *timer)
     if (!is_asking(c))
         return;
     is_unreached = !hf_peers_join_link(c->peers) && *hf_peers_join_why(c->peers);
-    if (hf_consensus_is_claiming(c))
-        hf_consensus_claim_tick(c, count_addresses(c));
+    if (hf_members_is_claiming(c))
+        hf_members_claim_tick(c, count_addresses(c));
     else if (is_unreached)
         tell_unreached(c);
     /* The addresses of a claim were right before, so one that fails is a member that is down. */
-    if (hf_consensus_now(c) - c->join_since_ms > JOIN_PATIENCE_MS || (is_unreached && hf_consensus_is_claiming(c))) {
-        c->join_at++;
+    if (hf_consensus_now(c) - c->membership->join_since_ms > JOIN_PATIENCE_MS ||
+        (is_unreached && hf_members_is_claiming(c))) {
+        c->membership->join_at++;
         dial_next(c);
     }
     if (hf_peers_join_link(c->peers))
@@ -165,18 +166,18 @@ static void on_join_timer(struct hf_timer *timer)
     c->env->timer_start(c->env, timer, JOIN_INTERVAL_MS * 2);
 }
 
-void hf_consensus_join_begin(struct hf_consensus *c)
+void hf_members_join_begin(struct hf_consensus *c)
 {
-    c->join_timer.data = c;
-    c->join_timer.cb = on_join_timer;
+    c->membership->join_timer.data = c;
+    c->membership->join_timer.cb = on_join_timer;
     dial_next(c);
-    c->env->timer_start(c->env, &c->join_timer, JOIN_INTERVAL_MS);
+    c->env->timer_start(c->env, &c->membership->join_timer, JOIN_INTERVAL_MS);
 }
 
 /* The leader let us in. */
 static void become_member(struct hf_consensus *c, struct hf_reader *r, const char *answer)
 {
-    struct hf_identity id = c->identity_next;
+    struct hf_identity id = c->membership->identity_next;
     const uint8_t *cluster_id, *incarnation;
     uint64_t previous = 0;
     char text[HF_MEMBER_TEXT_BYTES];
@@ -208,17 +209,18 @@ static void become_member(struct hf_consensus *c, struct hf_reader *r, const cha
     }
     if (!hf_reader_done(r) || id.n_members == 0)
         return;
-    if (hf_consensus_is_claiming(c) && (c->claim.is_lost || !id.is_joining || strstr(answer, HF_CLAIM_GRANTED))) {
-        hf_consensus_claim_granted(c, &id, answer);
+    if (hf_members_is_claiming(c) &&
+        (c->membership->claim.is_lost || !id.is_joining || strstr(answer, HF_CLAIM_GRANTED))) {
+        hf_members_claim_granted(c, &id, answer);
         return;
     }
-    c->claim.is_active = false;
-    c->identity_next = id;
-    hf_consensus_save_identity(c);
+    c->membership->claim.is_active = false;
+    c->membership->identity_next = id;
+    hf_members_save_identity(c);
 }
 
 /* Only now: the others count on a member that knows its id after a crash. */
-void hf_consensus_joined(struct hf_consensus *c)
+void hf_members_joined(struct hf_consensus *c)
 {
     struct hf_hello hello;
     char why[512];
@@ -228,7 +230,7 @@ void hf_consensus_joined(struct hf_consensus *c)
     c->config.node_id = c->identity.node_id;
     c->problem[0] = 0;
     HF_LOG_INFO("consensus", "joined", "id=%" PRIu64 " members=%" PRIu32, c->identity.node_id, c->identity.n_members);
-    c->env->timer_stop(c->env, &c->join_timer);
+    c->env->timer_stop(c->env, &c->membership->join_timer);
     hf_peers_dial_join(c->peers, NULL);
     hello = hf_consensus_hello(c);
     hf_peers_update_self(c->peers, &hello);
@@ -238,7 +240,7 @@ void hf_consensus_joined(struct hf_consensus *c)
     if (rc < 0)
         hf_consensus_fail(c, rc, "%s", why);
     else
-        hf_consensus_ask_for_vote_soon(c);
+        hf_members_ask_for_vote_soon(c);
 }
 
 static void on_joined(struct hf_consensus *c, struct hf_slice payload)
@@ -247,23 +249,23 @@ static void on_joined(struct hf_consensus *c, struct hf_slice payload)
     uint8_t code = hf_read_u8(&r);
     char text[512];
 
-    if (!hf_consensus_take_text(&r, text, sizeof text) || !is_asking(c))
+    if (!hf_members_take_text(&r, text, sizeof text) || !is_asking(c))
         return;
     /* Who knows no leader may be cut off, or removed without knowing: that does not count as an answer. */
     if (strstr(text, "NOLEADER") != text)
-        c->join_since_ms = hf_consensus_now(c);
+        c->membership->join_since_ms = hf_consensus_now(c);
     if (code == JOINED_YES) {
         become_member(c, &r, text);
         return;
     }
     HF_LOG_WARN("consensus", "not let in yet", "reason=\"%.200s\"", text);
-    if (hf_consensus_is_claiming(c)) {
-        hf_consensus_claim_denied(c, text);
+    if (hf_members_is_claiming(c)) {
+        hf_members_claim_denied(c, text);
         return;
     }
     snprintf(c->problem, sizeof c->problem, "joining: %.200s", text);
     if (strstr(text, HF_NAME_TAKEN) == text && !c->identity.replaces[0])
-        hf_consensus_claim_empty(c);
+        hf_members_claim_empty(c);
 }
 
 /* ---- the member that is asked ------------------------------------------------------------------------- */
@@ -306,7 +308,7 @@ static void on_request_done(struct hf_member_request *req, int rc, const char *t
 
     if (!c->is_closing)
         answer(c, j, rc == 0 ? JOINED_YES : rc == HF_E_TIMEOUT ? JOINED_AGAIN : JOINED_REFUSED, text, req->result_id);
-    for (struct hf_join **at = &c->joins; *at; at = &(*at)->next)
+    for (struct hf_join **at = &c->membership->joins; *at; at = &(*at)->next)
         if (*at == j) {
             *at = j->next;
             break;
@@ -321,7 +323,7 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
     char text[256];
     unsigned n = 0;
 
-    for (j = c->joins; j; j = j->next) {
+    for (j = c->membership->joins; j; j = j->next) {
         n++;
         if (j->link == link)
             return; /* it asks again while its request is under way */
@@ -336,9 +338,9 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
     j->request.op = HF_MEMBER_JOIN;
     j->request.timeout_ms = JOIN_PATIENCE_MS / 2;
     j->request.store_id = hf_read_u64(&r);
-    if (!hf_consensus_take_text(&r, j->request.node, sizeof j->request.node) ||
-        !hf_consensus_take_text(&r, j->request.other, sizeof j->request.other) ||
-        !hf_consensus_take_text(&r, j->request.address, sizeof j->request.address) || !hf_reader_done(&r)) {
+    if (!hf_members_take_text(&r, j->request.node, sizeof j->request.node) ||
+        !hf_members_take_text(&r, j->request.other, sizeof j->request.other) ||
+        !hf_members_take_text(&r, j->request.address, sizeof j->request.address) || !hf_reader_done(&r)) {
         hf_free(j);
         return;
     }
@@ -351,25 +353,25 @@ static void on_join(struct hf_consensus *c, struct hf_link *link, struct hf_slic
         hf_free(j);
         return;
     }
-    j->next = c->joins;
-    c->joins = j;
-    hf_consensus_operate(c, &j->request);
+    j->next = c->membership->joins;
+    c->membership->joins = j;
+    hf_members_operate(c, &j->request);
 }
 
-void hf_consensus_on_join_link(struct hf_consensus *c, struct hf_link *link, bool is_up)
+void hf_members_on_join_link(struct hf_consensus *c, struct hf_link *link, bool is_up)
 {
     if (is_up && hf_link_is_dialed(link) && is_asking(c)) {
-        hf_consensus_claim_heard(c, true);
+        hf_members_claim_heard(c, true);
         ask(c, link);
     }
     if (is_up)
         return;
-    for (struct hf_join *j = c->joins; j; j = j->next)
+    for (struct hf_join *j = c->membership->joins; j; j = j->next)
         if (j->link == link)
             j->link = NULL;
 }
 
-void hf_consensus_on_join_message(struct hf_consensus *c, struct hf_link *link, uint8_t type, struct hf_slice payload)
+void hf_members_on_join_message(struct hf_consensus *c, struct hf_link *link, uint8_t type, struct hf_slice payload)
 {
     if (type == HF_MSG_JOIN && !hf_link_is_dialed(link))
         on_join(c, link, payload);
@@ -377,10 +379,10 @@ void hf_consensus_on_join_message(struct hf_consensus *c, struct hf_link *link, 
         on_joined(c, payload);
 }
 
-void hf_consensus_join_close(struct hf_consensus *c)
+void hf_members_join_close(struct hf_consensus *c)
 {
-    c->env->timer_stop(c->env, &c->join_timer);
-    c->env->timer_stop(c->env, &c->vote_timer);
+    c->env->timer_stop(c->env, &c->membership->join_timer);
+    c->env->timer_stop(c->env, &c->membership->vote_timer);
 }
 
 /* ---- the vote ------------------------------------------------------------------------------------------ */
@@ -389,7 +391,7 @@ static void on_self_answer(struct hf_member_request *req, int rc, const char *te
 {
     struct hf_consensus *c = req->data;
 
-    c->is_self_asking = false;
+    c->membership->is_self_asking = false;
     if (rc == 0) {
         struct hf_slice objects[] = {hf_slice_str(req->node), hf_slice_str(req->other)};
 
@@ -405,26 +407,26 @@ static void on_self_answer(struct hf_member_request *req, int rc, const char *te
         return;
     }
     HF_LOG_DEBUG("consensus", "not promoted yet", "reason=\"%s\"", text);
-    if (c->is_closing || c->vote_wait_ms == 0 || c->vote_wait_ms >= HF_STATUS_INTERVAL_MS)
+    if (c->is_closing || c->membership->vote_wait_ms == 0 || c->membership->vote_wait_ms >= HF_STATUS_INTERVAL_MS)
         return; /* the status timer asks */
-    c->env->timer_start(c->env, &c->vote_timer, c->vote_wait_ms);
-    c->vote_wait_ms *= 2;
+    c->env->timer_start(c->env, &c->membership->vote_timer, c->membership->vote_wait_ms);
+    c->membership->vote_wait_ms *= 2;
 }
 
 static void on_vote_timer(struct hf_timer *timer)
 {
     struct hf_consensus *c = timer->data;
 
-    c->env->post(c->env, &c->request_task);
+    c->env->post(c->env, &c->membership->request_task);
 }
 
 /* It may have caught up just now: not only when the status timer comes. */
-void hf_consensus_ask_for_vote_soon(struct hf_consensus *c)
+void hf_members_ask_for_vote_soon(struct hf_consensus *c)
 {
-    c->vote_timer.data = c;
-    c->vote_timer.cb = on_vote_timer;
-    c->vote_wait_ms = HF_VOTE_WAIT_MS;
-    c->env->post(c->env, &c->request_task);
+    c->membership->vote_timer.data = c;
+    c->membership->vote_timer.cb = on_vote_timer;
+    c->membership->vote_wait_ms = HF_VOTE_WAIT_MS;
+    c->env->post(c->env, &c->membership->request_task);
 }
 
 /* R74: only the setting `replaces` takes the place of a member that is running. */
@@ -437,13 +439,14 @@ static bool is_replaced_alive(const struct hf_consensus *c)
 }
 
 /* A node that joined to vote asks for its vote until it has it. */
-void hf_consensus_ask_for_vote(struct hf_consensus *c)
+void hf_members_ask_for_vote(struct hf_consensus *c)
 {
-    struct hf_member_request *req = &c->self_request;
+    struct hf_member_request *req = &c->membership->self_request;
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
 
-    if (!c->identity.wants_vote || c->identity.is_joining || c->is_self_asking || c->is_removed_told || !self ||
-        self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0 || c->damage.is_found)
+    if (!c->identity.wants_vote || c->identity.is_joining || c->membership->is_self_asking ||
+        c->membership->is_removed_told || !self || self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0 ||
+        c->membership->damage.is_found)
         return;
     memset(req, 0, sizeof *req);
     req->data = c;
@@ -462,39 +465,39 @@ void hf_consensus_ask_for_vote(struct hf_consensus *c)
         req->op = HF_MEMBER_PROMOTE;
         snprintf(req->node, sizeof req->node, "%" PRIu64, c->config.node_id);
     }
-    c->is_self_asking = true;
-    hf_consensus_operate(c, req);
+    c->membership->is_self_asking = true;
+    hf_members_operate(c, req);
 }
 
 /* ---- member or not ------------------------------------------------------------------------------------ */
 
-void hf_consensus_on_removed(struct hf_consensus *c, uint64_t index, const char *by)
+void hf_members_on_removed(struct hf_consensus *c, uint64_t index, const char *by)
 {
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
     uint64_t known = c->raft.configuration_uncommitted_index ? c->raft.configuration_uncommitted_index
                                                              : c->raft.configuration_committed_index;
 
-    if (c->is_removed_told || !c->is_raft_open || c->identity.node_id == 0)
+    if (c->membership->is_removed_told || !c->is_raft_open || c->identity.node_id == 0)
         return;
     /* Whoever says so may know less than we do: we may have been added since. */
     if (self && self->role != RAFT_SPARE && index <= known)
         return;
-    c->is_removed_told = true;
-    c->removed_index = index;
-    c->identity_next.is_removed = true;
+    c->membership->is_removed_told = true;
+    c->membership->removed_index = index;
+    c->membership->identity_next.is_removed = true;
     HF_LOG_WARN("consensus", "removed", "index=%" PRIu64 " by=\"%s\"", index, by);
-    hf_consensus_save_identity(c);
+    hf_members_save_identity(c);
 }
 
 /* Only now it may stop: started again it refuses. */
-void hf_consensus_removal_saved(struct hf_consensus *c)
+void hf_members_removal_saved(struct hf_consensus *c)
 {
     char text[256];
 
     snprintf(text, sizeof text, "node %" PRIu64 " was removed from its cluster (configuration at index %" PRIu64 ")",
-             c->config.node_id, c->removed_index);
+             c->config.node_id, c->membership->removed_index);
     snprintf(c->problem, sizeof c->problem, "%.250s", text);
-    hf_consensus_operate_removed(c);
+    hf_members_operate_removed(c);
     if (c->events.on_removed)
         c->events.on_removed(c->events.data, text);
 }
@@ -523,17 +526,17 @@ static bool note_members(const struct hf_consensus *c, struct hf_identity *id)
     return true;
 }
 
-void hf_consensus_check_self(struct hf_consensus *c)
+void hf_members_check_self(struct hf_consensus *c)
 {
     const struct raft_server *self = hf_consensus_server(c, c->config.node_id);
-    struct hf_identity *next = &c->identity_next;
+    struct hf_identity *next = &c->membership->identity_next;
     bool is_changed = false;
 
     if (c->raft.configuration.n == 0 || c->raft.configuration_uncommitted_index != 0)
         return;
     if (!self || self->role == RAFT_SPARE) {
-        if (c->identity_next.is_formed)
-            hf_consensus_on_removed(c, c->raft.configuration_committed_index, "the log");
+        if (c->membership->identity_next.is_formed)
+            hf_members_on_removed(c, c->raft.configuration_committed_index, "the log");
         return;
     }
     if (next->is_joining) {
@@ -542,11 +545,12 @@ void hf_consensus_check_self(struct hf_consensus *c)
         is_changed = true;
     }
     /* Without a leader the role may be outdated: a demotion that the node asked for may have succeeded (damage.c). */
-    if (next->wants_vote && self->role == RAFT_VOTER && !c->damage.is_found && hf_consensus_leader(c) != 0) {
+    if (next->wants_vote && self->role == RAFT_VOTER && !c->membership->damage.is_found &&
+        hf_consensus_leader(c) != 0) {
         next->wants_vote = false;
         next->replaces[0] = 0;
         is_changed = true;
     }
     if (note_members(c, next) || is_changed)
-        hf_consensus_save_identity(c);
+        hf_members_save_identity(c);
 }

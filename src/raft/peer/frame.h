@@ -41,12 +41,13 @@
  * HELLO payload: u16 protocol_min, u16 protocol_max, u8 channel, u8 flags (1 = formed), 16 cluster id, 16 incarnation,
  * u64 node id, u64 target id, u64 store id, u8 length + address, u8 length + client address; from protocol 2 on, u8
  * length + cluster address, u8 abilities (1 = encrypted links), u8 length + nonce (0 or 16); from protocol 3 on, u8
- * length + Sentinel address; from protocol 4 on, u8 count (at most 32) + u32 hash of each probe. A sender of a newer
- * protocol may append fields, which an older one skips; nothing may follow otherwise. On the channel JOIN the dialer's
- * target id is 0, its node id may be 0 (no member yet) and its cluster id may be all zero (not known yet); on the
- * others both ids are those of members. REFUSE payload: a reason of at most 255 printable ASCII characters. KEEPALIVE
- * payload: empty. PROOF payload: of the dialer, one proof (proof.h) by each secret that it knows; of the listener, one
- * by the secret that they share, and then the reason of a refusal, if it is one. */
+ * length + Sentinel address; from protocol 4 on, u8 count (at most 32) + u32 hash of each probe; from protocol 5 on, u8
+ * count + (u8 protocol, u8 length + address) of each further endpoint. A sender of a newer protocol may append fields,
+ * which an older one skips; nothing may follow otherwise. On the channel JOIN the dialer's target id is 0, its node id
+ * may be 0 (no member yet) and its cluster id may be all zero (not known yet); on the others both ids are those of
+ * members. REFUSE payload: a reason of at most 255 printable ASCII characters. KEEPALIVE payload: empty. PROOF payload:
+ * of the dialer, one proof (proof.h) by each secret that it knows; of the listener, one by the secret that they share,
+ * and then the reason of a refusal, if it is one. */
 #ifndef HF_PEER_FRAME_H
 #define HF_PEER_FRAME_H
 

@@ -10,6 +10,24 @@
 #define PROTOCOL_CLUSTER_ADDRESS  2u
 #define PROTOCOL_SENTINEL_ADDRESS 3u
 #define PROTOCOL_PROBES           4u
+#define PROTOCOL_ENDPOINTS        5u
+
+const char *hf_endpoints_find(const struct hf_endpoints *list, uint8_t protocol)
+{
+    for (unsigned i = 0; i < list->n; i++)
+        if (list->items[i].protocol == protocol)
+            return list->items[i].address;
+    return "";
+}
+
+void hf_endpoints_add(struct hf_endpoints *list, uint8_t protocol, const char *address)
+{
+    if (!*address || list->n == HF_ENDPOINTS_MAX || *hf_endpoints_find(list, protocol))
+        return;
+    list->items[list->n].protocol = protocol;
+    snprintf(list->items[list->n].address, sizeof list->items[0].address, "%s", address);
+    list->n++;
+}
 
 static void put_string(struct hf_buf *out, const char *s)
 {
@@ -19,9 +37,26 @@ static void put_string(struct hf_buf *out, const char *s)
     hf_buf_put(out, s, len);
 }
 
+/* Older releases expect the addresses of the first three protocols in fields of their own, so the list has the rest. An
+ * endpoint that would make the hello longer than `end` is left out. */
+static void put_list(struct hf_buf *out, const struct hf_endpoints *list, size_t end)
+{
+    size_t count_at = out->len;
+
+    hf_buf_put_u8(out, 0);
+    for (const struct hf_endpoint *e = list->items; e < list->items + list->n; e++) {
+        if (e->protocol <= HF_PROTOCOL_SENTINEL || out->len + 2 + strlen(e->address) > end)
+            continue;
+        hf_buf_put_u8(out, e->protocol);
+        put_string(out, e->address);
+        out->data[count_at]++;
+    }
+}
+
 void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
 {
     size_t start = out->len, probes_bytes = h->protocol_max < PROTOCOL_PROBES ? 0 : 1 + 4 * (size_t)h->probes.n, len;
+    const char *sentinel = hf_endpoints_find(&h->endpoints, HF_PROTOCOL_SENTINEL);
 
     hf_buf_put_u16(out, h->protocol_min);
     hf_buf_put_u16(out, h->protocol_max);
@@ -33,10 +68,10 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
     hf_buf_put_u64(out, h->target_id);
     hf_buf_put_u64(out, h->store_id);
     put_string(out, h->address);
-    put_string(out, h->client_address);
+    put_string(out, hf_endpoints_find(&h->endpoints, HF_PROTOCOL_REDIS));
     if (h->protocol_max < PROTOCOL_CLUSTER_ADDRESS)
         return;
-    put_string(out, h->cluster_address);
+    put_string(out, hf_endpoints_find(&h->endpoints, HF_PROTOCOL_REDIS_CLUSTER));
     hf_buf_put_u8(out, h->has_tls ? ABLE_TO_ENCRYPT : 0);
     hf_buf_put_u8(out, h->has_secret ? sizeof(h->nonce) : 0);
     if (h->has_secret)
@@ -44,13 +79,15 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
     if (h->protocol_max < PROTOCOL_SENTINEL_ADDRESS)
         return;
     /* Four addresses of the greatest length exceed what older releases accept. Clients can do without this one. */
-    len = out->len - start + 1 + strlen(h->sentinel_address) + probes_bytes;
-    put_string(out, len <= HF_HELLO_BYTES_MAX ? h->sentinel_address : "");
+    len = out->len - start + 1 + strlen(sentinel) + probes_bytes + (h->protocol_max >= PROTOCOL_ENDPOINTS);
+    put_string(out, len <= HF_HELLO_BYTES_MAX ? sentinel : "");
     if (h->protocol_max < PROTOCOL_PROBES)
         return;
     hf_buf_put_u8(out, (uint8_t)h->probes.n);
     for (unsigned i = 0; i < h->probes.n; i++)
         hf_buf_put_u32(out, h->probes.hashes[i]);
+    if (h->protocol_max >= PROTOCOL_ENDPOINTS)
+        put_list(out, &h->endpoints, start + HF_HELLO_BYTES_MAX);
 }
 
 /* Addresses end up in logs and in replies to clients: printable or nothing. */
@@ -66,6 +103,27 @@ static bool read_string(struct hf_reader *in, char out[256])
         memcpy(out, s.ptr, s.len);
     out[s.len] = '\0';
     return !in->failed;
+}
+
+static bool read_endpoint(struct hf_reader *in, uint8_t protocol, struct hf_endpoints *list)
+{
+    char address[256];
+
+    if (!read_string(in, address))
+        return false;
+    hf_endpoints_add(list, protocol, address);
+    return true;
+}
+
+static bool read_list(struct hf_reader *in, struct hf_endpoints *list)
+{
+    for (unsigned n = hf_read_u8(in); n > 0; n--) {
+        uint8_t protocol = hf_read_u8(in);
+
+        if (protocol <= HF_PROTOCOL_SENTINEL || !read_endpoint(in, protocol, list))
+            return false;
+    }
+    return true;
 }
 
 static bool read_abilities(struct hf_reader *in, struct hf_hello *h)
@@ -125,11 +183,12 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     h.node_id = hf_read_u64(&in);
     h.target_id = hf_read_u64(&in);
     h.store_id = hf_read_u64(&in);
-    is_good = read_string(&in, h.address) && read_string(&in, h.client_address) &&
+    is_good = read_string(&in, h.address) && read_endpoint(&in, HF_PROTOCOL_REDIS, &h.endpoints) &&
               (h.protocol_max < PROTOCOL_CLUSTER_ADDRESS ||
-               (read_string(&in, h.cluster_address) && read_abilities(&in, &h))) &&
-              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_string(&in, h.sentinel_address)) &&
-              (h.protocol_max < PROTOCOL_PROBES || read_probes(&in, &h.probes)) && !in.failed;
+               (read_endpoint(&in, HF_PROTOCOL_REDIS_CLUSTER, &h.endpoints) && read_abilities(&in, &h))) &&
+              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_endpoint(&in, HF_PROTOCOL_SENTINEL, &h.endpoints)) &&
+              (h.protocol_max < PROTOCOL_PROBES || read_probes(&in, &h.probes)) &&
+              (h.protocol_max < PROTOCOL_ENDPOINTS || read_list(&in, &h.endpoints)) && !in.failed;
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
     /* Whoever has no id yet may ask to join; everything else is between members. */

@@ -149,15 +149,14 @@ static void redial_cb(struct hf_timer *timer)
 /* Only where the address may lead nowhere: a plain number is right, or its member says so. */
 static void note_origin(struct member *m, const struct hf_link *link)
 {
-    const char *port = strrchr(m->address, ':'), *end;
+    int port = hf_address_port(m->address);
     char from[sizeof(m->origin)] = "";
 
     hf_stream_name(link->stream, true, from, sizeof(from));
-    end = strrchr(from, ':');
-    if (end == NULL || port == NULL || hf_address_is_name(from))
+    if (hf_address_port(from) < 0 || port < 0 || hf_address_is_name(from))
         return;
     if (hf_address_is_name(m->address) || (leads_home(m->address) && !leads_home(from)))
-        snprintf(m->origin, sizeof(m->origin), "%.*s%.8s", (int)(end - from), from, port);
+        hf_address_with_port(m->origin, sizeof(m->origin), from, (unsigned)port);
 }
 
 /* It has come to us, so it is there: what waits to dial it need not wait longer. Not the optional channels: it may not

@@ -30,7 +30,7 @@ enum hf_channel {
 };
 
 #define HF_PEER_PROTOCOL_MIN 1
-#define HF_PEER_PROTOCOL_MAX 4 /* the versions differ only in the fields of a hello (frame.h) */
+#define HF_PEER_PROTOCOL_MAX 5 /* the versions differ only in the fields of a hello (frame.h) */
 #define HF_PEER_SECRETS      2 /* the present one and a former one */
 #define HF_PEER_SEED_BYTES   32
 #define HF_PEER_FRAME_BYTES  (256u << 10) /* a longer message travels in several frames */
@@ -53,20 +53,36 @@ struct hf_peer_probes {
     uint32_t hashes[HF_PEER_PROBES_MAX];
 };
 
+/* The protocols in which a node serves clients. The numbers are on the wire. */
+enum hf_protocol { HF_PROTOCOL_REDIS = 1, HF_PROTOCOL_REDIS_CLUSTER = 2, HF_PROTOCOL_SENTINEL = 3 };
+
+/* Where a node serves clients: at most one address per protocol. */
+#define HF_ENDPOINTS_MAX 6u
+struct hf_endpoint {
+    uint8_t protocol;  /* enum hf_protocol, or a number that a later release defines */
+    char address[256]; /* host:port */
+};
+struct hf_endpoints {
+    unsigned n;
+    struct hf_endpoint items[HF_ENDPOINTS_MAX];
+};
+/* Does nothing if the address is empty, the protocol already has one, or the list is full. */
+void hf_endpoints_add(struct hf_endpoints *list, uint8_t protocol, const char *address);
+/* Returns "" if the list has no address for the protocol. */
+const char *hf_endpoints_find(const struct hf_endpoints *list, uint8_t protocol);
+
 /* What each side says first. Fixed size on the wire but for the texts (addresses have at most 255 bytes each). */
 struct hf_hello {
     uint16_t protocol_min, protocol_max;
     enum hf_channel channel;
     uint8_t cluster_id[16];
-    uint8_t incarnation[16];    /* all zero until a recovery gives the cluster a new one (R20) */
-    uint64_t node_id;           /* JOIN: may be 0, no member yet */
-    uint64_t target_id;         /* whom the dialer means to reach; 0 in the answer and on JOIN */
-    uint64_t store_id;          /* random, of this data directory (R19) */
-    bool is_formed;             /* false: the directory is empty and waits for the cluster to form */
-    char address[256];          /* peer address of the sender as the cluster's configuration spells it */
-    char client_address[256];   /* where the sender serves clients */
-    char cluster_address[256];  /* and those that speak Redis Cluster's protocol; "" = nowhere */
-    char sentinel_address[256]; /* its Sentinel port; "" = none */
+    uint8_t incarnation[16]; /* all zero until a recovery gives the cluster a new one (R20) */
+    uint64_t node_id;        /* JOIN: may be 0, no member yet */
+    uint64_t target_id;      /* whom the dialer means to reach; 0 in the answer and on JOIN */
+    uint64_t store_id;       /* random, of this data directory (R19) */
+    bool is_formed;          /* false: the directory is empty and waits for the cluster to form */
+    char address[256];       /* peer address of the sender as the cluster's configuration spells it */
+    struct hf_endpoints endpoints;
     struct hf_peer_probes probes;
     /* Set by peer itself: its links can be encrypted; it knows the cluster's secret and will prove it, for this number
      * that is used once. */

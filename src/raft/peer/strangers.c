@@ -1,4 +1,5 @@
 /* strangers.c: which strangers the log tells of. A node that was set up wrongly comes again each second, for days. */
+#include "base/address.h"
 #include "peer/internal.h"
 
 #include <string.h>
@@ -21,9 +22,8 @@ static struct stranger *find(struct hf_peers *p, uint32_t key)
 
 bool hf_peers_tells_stranger(struct hf_peers *p, const char *name, const char *why, uint32_t *n_untold)
 {
-    const char *colon = strrchr(name, ':'); /* the port is another one each time */
-    uint32_t key =
-        hf_crc32c(hf_crc32c(0, name, colon != NULL ? (size_t)(colon - name) : strlen(name)), why, strlen(why));
+    struct hf_slice host = hf_address_host(name); /* the port differs each time */
+    uint32_t key = hf_crc32c(hf_crc32c(0, host.ptr, host.len), why, strlen(why));
     struct stranger *s = find(p, key);
     uint64_t now = p->env->boot_ms(p->env);
     bool is_known = s->told_ms != 0 && s->key == key;

@@ -31,7 +31,7 @@ struct hf_scrub_events {
 struct hf_scrub *hf_scrub_open(struct hf_env *env, const struct hf_scrub_config *config,
                                const struct hf_scrub_events *events, struct hf_consensus *consensus,
                                struct hf_integrity *integrity, struct hf_stats *stats);
-/* After hf_consensus_close. Cancels the reading and waits for the thread. */
+/* After hf_members_close. Cancels the reading and waits for the thread. */
 void hf_scrub_close(struct hf_scrub *s);
 void hf_scrub_set_policy(struct hf_scrub *s, struct hf_scrub_policy policy);
 

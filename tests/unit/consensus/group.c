@@ -123,10 +123,10 @@ int open_member(struct group *g, unsigned i, const char *join, const char *repla
     if (rc < 0 && g->may_fail) {
         m->has_failed = true;
     } else if (rc < 0) {
-        hf_consensus_close(m->c);
+        hf_members_close(m->c);
         m->c = NULL;
     } else if (!g->is_new) {
-        hf_consensus_set_level(m->c, HF_LEVEL_MAX);
+        hf_members_set_level(m->c, HF_LEVEL_MAX);
     }
     return rc;
 }
@@ -174,8 +174,7 @@ void group_new(struct group *g, unsigned n, uint64_t seed)
     g->w = hf_sim_world_new(seed);
     g->n = n;
     g->holds_copies = g->holds_commits = true;
-    g->config = (struct hf_consensus_config){.client_address = "",
-                                             .cluster_id = "",
+    g->config = (struct hf_consensus_config){.cluster_id = "",
                                              .election_timeout_ms = 600,
                                              .heartbeat_ms = 100,
                                              .message_bytes_max = 8u << 20,
@@ -223,7 +222,7 @@ void members_open(struct group *g, uint64_t seed)
 {
     group_new(g, LISTED, seed);
     use_small_journals(g);
-    g->config.client_address = "0.0.0.0:9";
+    g->config.endpoints = (struct hf_endpoints){1, {{HF_PROTOCOL_REDIS, "0.0.0.0:9"}}};
     g->holds_copies = g->holds_commits = false;
     group_start(g);
 }
@@ -443,7 +442,7 @@ void begin_change(struct member *by, int op, const char *node, const char *other
     a->req = (struct hf_member_request){.data = a, .cb = on_answer, .op = op, .timeout_ms = 5000};
     snprintf(a->req.node, sizeof a->req.node, "%s", node);
     snprintf(a->req.other, sizeof a->req.other, "%s", other);
-    hf_consensus_operate(by->c, &a->req);
+    hf_members_operate(by->c, &a->req);
 }
 
 int ask(struct group *g, unsigned by, int op, const char *node, const char *other, struct asked *a)

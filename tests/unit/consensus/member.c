@@ -219,7 +219,7 @@ int member_start(struct member *m, const struct hf_consensus_config *config, con
     own.dir = dir;
     if (!own.listen_address)
         own.listen_address = address;
-    rc = hf_consensus_open(hf_sim_node_env(m->fake), &own, events, m->stats, &m->c, m->why, sizeof m->why);
+    rc = hf_members_open(hf_sim_node_env(m->fake), &own, events, m->stats, &m->c, m->why, sizeof m->why);
     if (rc < 0) {
         m->c = NULL;
         return rc;
@@ -227,7 +227,7 @@ int member_start(struct member *m, const struct hf_consensus_config *config, con
     rc = open_state(m);
     if (rc < 0)
         snprintf(m->why, sizeof m->why, "cannot read the state (%d)", rc);
-    return rc < 0 ? rc : hf_consensus_start(m->c, m->state.index, m->state.index, m->why, sizeof m->why);
+    return rc < 0 ? rc : hf_members_start(m->c, m->state.index, m->state.index, m->why, sizeof m->why);
 }
 
 void member_stop(struct member *m, enum member_end how)
@@ -239,7 +239,7 @@ void member_stop(struct member *m, enum member_end how)
     if (how == MEMBER_ENDED)
         hf_sim_node_exit(m->fake, &m->disk);
     hf_sim_node_env(m->fake)->unpost(hf_sim_node_env(m->fake), &m->install_task);
-    hf_consensus_close(m->c);
+    hf_members_close(m->c);
     m->c = NULL;
     if (how == MEMBER_CLOSED)
         m->disk = hf_sim_node_take_fs(m->fake);

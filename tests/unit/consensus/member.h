@@ -5,6 +5,7 @@
 #define HF_TEST_CONSENSUS_MEMBER_H
 
 #include "consensus/internal.h"
+#include "members/internal.h"
 #include "sim/world.h"
 
 struct member_state { /* the file state-<generation>.db */

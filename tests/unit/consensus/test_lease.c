@@ -242,7 +242,7 @@ START_TEST(test_no_lease_below_its_feature_level)
     read_for(&g, l, 20);
     ck_assert(hf_consensus_has_lease(l->c));
     run(&g, 1000);
-    hf_consensus_set_level(l->c, HF_LEVEL_READS - 1);
+    hf_members_set_level(l->c, HF_LEVEL_READS - 1);
     for (unsigned i = 0; i < 3; i++)
         g.m[i].c->lease.promised_until_ms = 0;
     read_for(&g, l, 100);

@@ -797,7 +797,7 @@ START_TEST(test_dead_member_is_removed_before_the_level_rises)
     l = leader(&g, 5000)->number;
     dead = (l + 1) % LISTED;
     for (unsigned i = 0; i < LISTED; i++)
-        hf_consensus_set_level(g.m[i].c, 1);
+        hf_members_set_level(g.m[i].c, 1);
     run(&g, 1500);
     ck_assert_uint_eq(hf_consensus_members_level(g.m[l].c), HF_LEVEL_MAX);
     stop(&g, dead, true);
@@ -999,7 +999,7 @@ START_TEST(test_member_moves_to_another_address)
     m = status_of(leader(&g, 5000), moved + 1, &st);
     ck_assert_ptr_nonnull(m);
     ck_assert_str_eq(m->address, "elsewhere:7");
-    ck_assert_str_eq(m->client_address, "elsewhere:9");
+    ck_assert_str_eq(hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS), "elsewhere:9");
     ck_assert(m->is_connected);
     /* It need not be said again, but where it listens says nothing. */
     stop(&g, moved, false);
@@ -1033,7 +1033,7 @@ START_TEST(test_single_node_grows)
 
     group_new(&g, 1, (uint64_t)_i + 800);
     use_small_journals(&g);
-    g.config.client_address = "0.0.0.0:9";
+    g.config.endpoints = (struct hf_endpoints){1, {{HF_PROTOCOL_REDIS, "0.0.0.0:9"}}};
     g.holds_copies = g.holds_commits = false;
     g.listed = ""; /* node 1 alone, by no list */
     g.places[0].listen = address;

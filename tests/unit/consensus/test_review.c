@@ -517,7 +517,7 @@ START_TEST(test_answer_to_an_earlier_process)
         hf_buf_put_u8(&answer, 0);
         hf_buf_put_slice(&answer, hf_slice_str("OK of another request"));
         hf_buf_put_u64(&answer, 7);
-        hf_consensus_on_operated(f->c, l->number + 1, hf_buf_slice(&answer));
+        hf_members_on_operated(f->c, l->number + 1, hf_buf_slice(&answer));
         hf_buf_free(&answer);
     }
     ck_assert(!a.is_done);

@@ -323,7 +323,6 @@ int offline_open_node(struct offline_place *p, struct offline_node *n, uint64_t 
     struct hf_consensus_config config = {.dir = p->dir,
                                          .node_id = id,
                                          .listen_address = p->world ? "b:1" : "127.0.0.1:0",
-                                         .client_address = "",
                                          .members = "",
                                          .cluster_id = "",
                                          .name = "",
@@ -345,7 +344,7 @@ int offline_open_node(struct offline_place *p, struct offline_node *n, uint64_t 
     memset(n, 0, sizeof *n);
     n->place = p;
     n->stats = hf_stats_new();
-    rc = hf_consensus_open(p->env, &config, &events, n->stats, &n->c, p->why, sizeof p->why);
+    rc = hf_members_open(p->env, &config, &events, n->stats, &n->c, p->why, sizeof p->why);
     if (rc != 0)
         hf_stats_free(n->stats);
     return rc;
@@ -353,7 +352,7 @@ int offline_open_node(struct offline_place *p, struct offline_node *n, uint64_t 
 
 void offline_close_node(struct offline_node *n)
 {
-    hf_consensus_close(n->c);
+    hf_members_close(n->c);
     hf_stats_free(n->stats);
 }
 
@@ -373,7 +372,7 @@ void offline_check_leads_alone(struct offline_place *p, uint64_t id, uint64_t ap
 
     ck_assert_msg(offline_open_node(p, &n, id) == 0, "%s", p->why);
     n.delivered = applied;
-    ck_assert_msg(hf_consensus_start(n.c, applied, applied, p->why, sizeof p->why) == 0, "%s", p->why);
+    ck_assert_msg(hf_members_start(n.c, applied, applied, p->why, sizeof p->why) == 0, "%s", p->why);
     ck_assert(offline_run_ms(p, 5000, leads_and_delivered, &n));
     ck_assert_uint_ge(n.delivered, at_least);
     hf_consensus_status(n.c, &s);

@@ -5,11 +5,11 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "consensus/consensus.h"
 #include "datadir/configuration.h"
 #include "datadir/identity.h"
 #include "datadir/offline.h"
 #include "journal/journal.h"
+#include "members/members.h"
 #include "sim/world.h"
 
 #include <check.h>

@@ -136,7 +136,8 @@ struct node *boot(unsigned number)
     n->config.self.node_id = id_of(number);
     n->config.self.store_id = 1000 + number;
     snprintf(n->config.self.address, sizeof(n->config.self.address), "%s", address_of(number));
-    snprintf(n->config.self.client_address, sizeof(n->config.self.client_address), "client%u:1", number);
+    n->config.self.endpoints = (struct hf_endpoints){1, {{.protocol = HF_PROTOCOL_REDIS}}};
+    snprintf(n->config.self.endpoints.items[0].address, sizeof(n->config.self.address), "client%u:1", number);
     return n;
 }
 

@@ -311,8 +311,8 @@ static struct hf_hello sample_hello(void)
     memset(h.cluster_id, 3, 16);
     memset(h.incarnation, 4, 16);
     memset(h.address, 'a', 255);
-    memcpy(h.client_address, "c:1", 4);
-    memcpy(h.cluster_address, "d:2", 4);
+    hf_endpoints_add(&h.endpoints, HF_PROTOCOL_REDIS, "c:1");
+    hf_endpoints_add(&h.endpoints, HF_PROTOCOL_REDIS_CLUSTER, "d:2");
     return h;
 }
 
@@ -333,8 +333,9 @@ START_TEST(test_hello_comes_back_and_no_cut_of_it_does)
     ck_assert_mem_eq(back.cluster_id, h.cluster_id, 16);
     ck_assert_mem_eq(back.incarnation, h.incarnation, 16);
     ck_assert_str_eq(back.address, h.address);
-    ck_assert_str_eq(back.client_address, h.client_address);
-    ck_assert_str_eq(back.cluster_address, ""); /* the first protocol has none */
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER),
+                     ""); /* the first protocol has none */
     for (size_t n = 0; n < b.len; n++) {
         uint8_t *cut = hf_memdup(b.data, n);
 
@@ -429,17 +430,25 @@ START_TEST(test_hello_with_a_cluster_address_and_a_nonce)
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &newer, &back, why, sizeof(why)), 0);
-    ck_assert_str_eq(back.cluster_address, "d:2");
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER), "d:2");
     ck_assert(back.has_secret);
     ck_assert_mem_eq(back.nonce, h.nonce, sizeof(h.nonce));
     ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &newer, &back, why, sizeof(why)), HF_E_INVALID);
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
-    ck_assert_str_eq(back.client_address, "c:1");
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
     b.data[b.len - sizeof(h.nonce) - 1] = sizeof(h.nonce) - 1; /* a shorter nonce */
     ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &newer, &back, why, sizeof(why)), HF_E_INVALID);
     hf_buf_free(&b);
 }
 END_TEST
+
+static void add_long(struct hf_hello *h, uint8_t protocol, size_t len)
+{
+    char address[256] = "";
+
+    memset(address, 'x', len);
+    hf_endpoints_add(&h->endpoints, protocol, address);
+}
 
 /* A node of the second protocol skips it, and accepts no hello above HF_HELLO_BYTES_MAX. */
 START_TEST(test_hello_with_a_sentinel_address)
@@ -449,16 +458,17 @@ START_TEST(test_hello_with_a_sentinel_address)
     char why[256];
 
     reader.protocol_max = h.protocol_max = 3;
-    memcpy(h.sentinel_address, "s:3", 4);
+    hf_endpoints_add(&h.endpoints, HF_PROTOCOL_SENTINEL, "s:3");
     hf_hello_put(&b, &h);
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
-    ck_assert_str_eq(back.sentinel_address, "s:3");
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_SENTINEL), "s:3");
     reader.protocol_max = 2;
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
-    ck_assert_str_eq(back.cluster_address, "d:2");
-    memset(h.client_address, 'c', 255);
-    memset(h.cluster_address, 'd', 255);
-    memset(h.sentinel_address, 's', 255);
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER), "d:2");
+    h.endpoints.n = 0;
+    add_long(&h, HF_PROTOCOL_REDIS, 255);
+    add_long(&h, HF_PROTOCOL_REDIS_CLUSTER, 255);
+    add_long(&h, HF_PROTOCOL_SENTINEL, 255);
     b.len = 0;
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
@@ -476,9 +486,10 @@ START_TEST(test_hello_with_probes)
 
     reader.protocol_max = h.protocol_max = 4;
     memset(h.address, 'a', 255);
-    memset(h.client_address, 'c', 255);
-    memset(h.cluster_address, 'd', 255);
-    memset(h.sentinel_address, 's', 100);
+    h.endpoints.n = 0;
+    add_long(&h, HF_PROTOCOL_REDIS, 255);
+    add_long(&h, HF_PROTOCOL_REDIS_CLUSTER, 255);
+    add_long(&h, HF_PROTOCOL_SENTINEL, 100);
     h.has_secret = true;
     h.probes = (struct hf_peer_probes){HF_PEER_PROBES_MAX, {1, [HF_PEER_PROBES_MAX - 1] = 0xfedcba98}};
     hf_hello_put(&b, &h);
@@ -490,6 +501,35 @@ START_TEST(test_hello_with_probes)
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
     b.data[b.len - sizeof h.probes.hashes - 1]++;
     hf_buf_put_u32(&b, 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    hf_buf_free(&b);
+}
+END_TEST
+
+/* Endpoints of further protocols follow the fields that older releases know, within their size limit. */
+START_TEST(test_hello_with_further_endpoints)
+{
+    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_buf b = {0};
+    char why[256];
+
+    h.protocol_max = 5;
+    hf_endpoints_add(&h.endpoints, 9, "k:9092");
+    hf_endpoints_add(&h.endpoints, 9, "second:1");
+    for (uint8_t protocol = 10; protocol < 20; protocol++)
+        add_long(&h, protocol, 255);
+    ck_assert_uint_eq(h.endpoints.n, HF_ENDPOINTS_MAX);
+    hf_hello_put(&b, &h);
+    ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
+    for (reader.protocol_max = 1; reader.protocol_max <= 5; reader.protocol_max++) {
+        ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+        ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
+    }
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, 9), "k:9092");
+    ck_assert_uint_eq(strlen(hf_endpoints_find(&back.endpoints, 11)), 255);
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, 12), ""); /* it did not fit */
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    b.data[b.len - 257] = HF_PROTOCOL_SENTINEL; /* which has a field of its own */
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), HF_E_INVALID);
     hf_buf_free(&b);
 }
@@ -545,6 +585,7 @@ Suite *frame_suite(void)
     tcase_add_test(t, test_hello_of_a_member_has_the_bytes_of_the_first_release);
     tcase_add_test(t, test_hello_with_a_cluster_address_and_a_nonce);
     tcase_add_test(t, test_hello_with_a_sentinel_address);
+    tcase_add_test(t, test_hello_with_further_endpoints);
     tcase_add_test(t, test_hello_with_probes);
     tcase_add_test(t, test_hello_of_other_versions);
     tcase_add_test(t, test_refusal_text_is_made_printable);

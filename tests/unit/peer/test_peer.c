@@ -23,7 +23,7 @@ START_TEST(test_both_channels_come_up_and_carry_messages_both_ways)
         ck_assert_int_eq(hf_link_channel(link), c);
         ck_assert_uint_eq(hf_link_node_id(link), id_of(1));
         ck_assert(hf_link_is_dialed(link));
-        ck_assert_str_eq(hf_link_hello(link)->client_address, "client1:1");
+        ck_assert_str_eq(hf_endpoints_find(&hf_link_hello(link)->endpoints, HF_PROTOCOL_REDIS), "client1:1");
         ck_assert_uint_eq(hf_link_hello(link)->store_id, 1001);
     }
     ck_assert(!hf_link_is_dialed(b->last_up));
@@ -152,14 +152,14 @@ START_TEST(test_no_common_protocol_version_is_refused_naming_both)
 {
     struct node *a = boot(0), *b = start(1);
 
-    a->config.self.protocol_min = 5;
-    a->config.self.protocol_max = 6;
+    a->config.self.protocol_min = 6;
+    a->config.self.protocol_max = 7;
     open_peers(a);
     add(a, 1);
     run(100);
     ck_assert_int_eq(a->ups + b->ups, 0);
     ck_assert_int_eq(b->hellos, 0);
-    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 5 to 6, this node 1 to 4");
+    ck_assert_str_eq(a->refused_why, "no protocol version in common: you speak 6 to 7, this node 1 to 5");
 }
 END_TEST
 

@@ -1,0 +1,127 @@
+/* report.c: what the members report to each other once a second and on every new link: feature level, disk space, the
+ * oldest entry that is still needed, and the index that the receiver has acknowledged. The layouts are in codec.h. */
+#include "consensus/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static void send_level(struct hf_consensus *c, uint64_t to)
+{
+    struct hf_buf buf = {0};
+
+    hf_buf_put_u32(&buf, HF_LEVEL_MAX);
+    if (hf_peers_link(c->peers, to, HF_CHANNEL_RAFT))
+        hf_consensus_send_simple(c, to, HF_MSG_LEVEL, hf_buf_slice(&buf));
+    hf_buf_free(&buf);
+}
+
+void hf_consensus_on_level(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
+{
+    struct hf_reader r = hf_reader(payload);
+    uint32_t level = hf_read_u32(&r);
+    struct hf_other *o = hf_consensus_other(c, from);
+
+    if (!r.failed && o)
+        o->level = level;
+}
+
+static void send_match(struct hf_consensus *c, uint64_t to)
+{
+    raft_index match = 0;
+    struct hf_buf *buf;
+
+    if (!c->is_raft_open || c->is_held || !hf_consensus_is_leader(c) || !hf_peers_link(c->peers, to, HF_CHANNEL_RAFT) ||
+        raft_match_index(&c->raft, to, &match) != 0 || match == 0)
+        return;
+    buf = hf_consensus_message(c);
+    hf_buf_put_u64(buf, raft_current_term(&c->raft));
+    hf_buf_put_u64(buf, match);
+    hf_consensus_send_simple(c, to, HF_MSG_MATCH, hf_buf_slice(buf));
+}
+
+/* R75: within a term no entry is cut that its leader has counted. This finds what the disk cannot show, such as a
+ * directory that was put back from an older copy. */
+void hf_consensus_on_match(struct hf_consensus *c, struct hf_slice payload)
+{
+    struct hf_reader r = hf_reader(payload);
+    uint64_t term = hf_read_u64(&r), match = hf_read_u64(&r), last = hf_journal_next_index(c->journal) - 1;
+    char why[HF_DAMAGED_WHY_BYTES];
+
+    if (r.failed || term != raft_current_term(&c->raft) || match <= last)
+        return;
+    snprintf(why, sizeof why,
+             "the journal in %s ends at index %" PRIu64 ", but this node has acknowledged entries up to %" PRIu64
+             "; run holdfast repair --dir %s --from-peers",
+             c->dir, last, match, c->dir);
+    c->hooks->on_fatal_damage(c, HF_E_CORRUPT, why);
+}
+
+void hf_consensus_send_reports(struct hf_consensus *c, uint64_t to)
+{
+    hf_consensus_send_clock(c, to);
+    send_level(c, to);
+    hf_consensus_send_pace(c, to);
+    send_match(c, to);
+}
+
+void hf_consensus_on_status(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
+{
+    struct hf_reader r = hf_reader(payload);
+    int64_t wall = (int64_t)hf_read_u64(&r);
+    uint64_t needs = hf_read_u64(&r), term = hf_read_u64(&r);
+    uint8_t flags = hf_read_u8(&r);
+    struct hf_other *o = hf_consensus_other(c, from);
+
+    if (!hf_reader_done(&r) || !o)
+        return;
+    if (o->level < HF_LEVEL_CLOCK) /* otherwise it sends HF_MSG_CLOCK */
+        hf_consensus_hear_wall(c, o, wall, true);
+    o->is_space_low = flags & 1;
+    if (needs != 0) {
+        o->needs_from = needs;
+        o->needs_term = term;
+    }
+}
+
+void hf_consensus_send_status(struct hf_consensus *c)
+{
+    struct hf_buf buf = {0};
+
+    if (!c->is_raft_open || c->is_held)
+        return;
+    hf_buf_put_u64(&buf, (uint64_t)c->env->wall_ms(c->env));
+    hf_buf_put_u64(&buf, hf_consensus_is_leader(c) ? hf_consensus_needed_from(c) : 0);
+    hf_buf_put_u64(&buf, raft_current_term(&c->raft));
+    hf_buf_put_u8(&buf, c->is_space_low ? 1 : 0);
+    for (uint32_t i = 0; i < c->n_others; i++)
+        if (hf_peers_link(c->peers, c->others[i].id, HF_CHANNEL_RAFT))
+            hf_consensus_send_simple(c, c->others[i].id, HF_MSG_STATUS, hf_buf_slice(&buf));
+    hf_buf_free(&buf);
+    for (uint32_t i = 0; i < c->n_others; i++)
+        hf_consensus_send_reports(c, c->others[i].id);
+    hf_consensus_watch_clocks(c);
+}
+
+void hf_consensus_set_space_low(struct hf_consensus *c, bool is_low)
+{
+    if (c->is_space_low == is_low)
+        return;
+    c->is_space_low = is_low;
+    hf_consensus_send_status(c); /* at once: a disk fills faster than the next interval comes */
+}
+
+/* R15: what a voter said lately; one that is not heard of is down, and its disk does not fill. */
+uint64_t hf_consensus_space_low_on(const struct hf_consensus *c)
+{
+    uint64_t now = hf_consensus_now(c);
+
+    if (c->is_space_low)
+        return c->config.node_id;
+    for (uint32_t i = 0; i < c->n_others; i++) {
+        const struct hf_other *o = &c->others[i];
+
+        if (o->is_space_low && now - o->wall_heard_ms <= 10ull * HF_STATUS_INTERVAL_MS)
+            return o->id;
+    }
+    return 0;
+}

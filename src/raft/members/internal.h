@@ -1,0 +1,172 @@
+/* internal.h: the state and the functions that the files of members share. docs/internals/consensus.md lists the files.
+ */
+#ifndef HF_MEMBERS_INTERNAL_H
+#define HF_MEMBERS_INTERNAL_H
+
+#include "consensus/core.h"
+#include "members/members.h"
+
+/* A learner may be promoted when it lacks at most this much of the log. */
+#define HF_PROMOTE_LAG_BYTES (4u << 20)
+/* Membership requests that may wait on one node. */
+#define HF_REQUESTS_MAX 64u
+/* The first retry interval of a learner that asks for promotion. It doubles each time. */
+#define HF_VOTE_WAIT_MS 50u
+
+/* An identity that is being written. */
+struct hf_saving {
+    struct hf_job job;
+    struct hf_identity identity;
+    bool is_running, is_stale; /* stale: a newer one is already waiting */
+    int rc;
+};
+
+/* See claim.c. */
+struct hf_claim {
+    bool is_lost; /* the directory is damaged, and the identity in memory differs from the file */
+    bool is_active, has_answer, is_granted, is_abandoned;
+    uint64_t old_id;      /* 0 = unknown */
+    uint64_t alive_ms;    /* after this time, a connected member with this name ends the claim; 0 = none was reported */
+    uint64_t without_log; /* bit k: the node at the k-th join address has no log either */
+    uint64_t hopeless_ms; /* when this node stops if all of them still have none; 0 = not all have none */
+    struct hf_identity identity; /* being written, like `repairs` */
+    struct hf_repairs repairs;
+};
+
+/* See damage.c. */
+struct hf_damage {
+    bool is_found, is_asking, is_restarting;
+    char cause[HF_DAMAGED_WHY_BYTES];
+    struct hf_timer timer;
+    struct hf_member_request request;
+    uint64_t unreadable_index; /* a member that lacks this entry cannot catch up from this leader */
+    uint64_t handover_ms, pause_ms;
+    struct hf_job job;
+    int rc;
+};
+
+/* An operation that the leader starts itself when a member announces a new address. */
+#define HF_MEMBER_MOVE 100
+
+/* The membership change that this node is carrying out as leader. There is one at a time. */
+struct hf_operation_state {
+    bool is_active;
+    int op; /* enum hf_member_op, or HF_MEMBER_MOVE */
+    uint64_t target, other;
+    uint64_t index, term;           /* of the configuration entry that awaits its commit; 0 = none */
+    uint64_t done_index, done_term; /* of the last one that was committed; 0 = none */
+    int step;
+    bool awaits_member; /* continues when the learner has the newest configuration */
+    bool is_forwarded;  /* requested by the member `from`, with the number `request` */
+    uint64_t from, request;
+    struct hf_member_request *own; /* otherwise requested on this node; NULL = started by the leader itself */
+    uint64_t deadline_ms;
+    char text[320];
+};
+
+struct hf_membership {
+    struct hf_identity identity_next; /* the identity to be stored; see hf_members_save_identity */
+    struct hf_saving saving;
+    uint32_t level_next;                     /* the cluster's feature level, before the identity records it */
+    struct hf_member listed[HF_MEMBERS_MAX]; /* from the setting, or this node alone */
+    uint32_t n_listed;
+    struct hf_peers_events peers_events;
+    bool is_shut_out; /* this node is not a member, and a formed member has refused it */
+    struct hf_claim claim;
+    struct hf_damage damage;
+
+    /* changes */
+    struct hf_operation_state operation;
+    struct hf_member_request *requests; /* made on this node and not answered yet */
+    uint32_t n_requests;
+    uint64_t next_request;
+    struct hf_task request_task;
+
+    /* joining and leaving */
+    struct hf_timer join_timer;
+    uint32_t join_at; /* the index of the address being tried */
+    uint64_t join_since_ms;
+    struct hf_join *joins;                 /* nodes that ask to join through this one */
+    struct hf_member_request self_request; /* this node's request for promotion */
+    struct hf_timer vote_timer;            /* repeats that request */
+    uint32_t vote_wait_ms;
+    bool is_self_asking, is_removed_told;
+    uint64_t removed_index; /* of the configuration without this node */
+};
+
+/* self.c */
+/* Loads the identity and checks it against the settings, or creates one in a new directory. */
+HF_MUST_CHECK int hf_members_open_identity(struct hf_consensus *c, char *why, size_t why_size);
+/* Writes `identity_next`. It becomes `identity` when it is durable. */
+void hf_members_save_identity(struct hf_consensus *c);
+void hf_members_level_saved(struct hf_consensus *c);
+
+/* admit.c */
+HF_MUST_CHECK int hf_members_listen(struct hf_consensus *c, char *why, size_t why_size);
+
+/* form.c */
+void hf_members_try_form(struct hf_consensus *c);
+/* While the cluster is forming: records in `problem` which member this node is waiting for. */
+void hf_members_look_for_members(struct hf_consensus *c);
+void hf_members_formed(struct hf_consensus *c);
+
+/* change.c */
+void hf_members_operate_init(struct hf_consensus *c);
+void hf_members_operate_close(struct hf_consensus *c);
+/* Continues whatever waits for a commit, a leader or a deadline. Runs after each step and every second. */
+void hf_members_operate_progress(struct hf_consensus *c);
+void hf_members_operate_removed(struct hf_consensus *c);
+void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id);
+void hf_members_on_operate(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+void hf_members_on_operated(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+/* Reads a u32 length and that many printable characters. */
+bool hf_members_take_text(struct hf_reader *r, char *out, size_t size);
+
+/* claim.c */
+#define HF_CLAIM_MARK '=' /* not valid in a name, so leaders of older releases refuse a claim */
+/* Prefixes of the leader's replies. */
+#define HF_CLAIM_GRANTED "OK replaces " /* followed by "voter" or "learner", and the id */
+#define HF_CLAIM_UNKNOWN "ERR this node is not a former member"
+#define HF_NAME_TAKEN    "ERR there is a member called "
+/* Handles the damage to the directory that `why` describes. 0: the node starts as lost. HF_E_CORRUPT: it cannot. */
+HF_MUST_CHECK int hf_members_lose(struct hf_consensus *c, char *why, size_t why_size);
+void hf_members_claim_start(struct hf_consensus *c);
+/* Begins a claim for a node whose directory is new, but which the cluster may know. */
+void hf_members_claim_empty(struct hf_consensus *c);
+bool hf_members_is_claiming(const struct hf_consensus *c);
+/* Appends the name and the member to replace to a JOIN request. Returns false if no request may be sent now. */
+bool hf_members_put_claim(struct hf_consensus *c, struct hf_buf *out);
+/* The node at the dialed address accepted the link, or refused it. */
+void hf_members_claim_heard(struct hf_consensus *c, bool has_log);
+void hf_members_claim_refused(struct hf_consensus *c, const char *why);
+void hf_members_claim_tick(struct hf_consensus *c, uint32_t n_addresses);
+void hf_members_claim_granted(struct hf_consensus *c, const struct hf_identity *admitted, const char *text);
+void hf_members_claim_denied(struct hf_consensus *c, const char *text);
+
+/* damage.c */
+bool hf_members_is_repair_enabled(const struct hf_consensus *c);
+bool hf_members_may_repair(const struct hf_consensus *c, char *why, size_t why_size);
+void hf_members_set_cause(struct hf_consensus *c, const char *why);
+void hf_members_show_damage(struct hf_consensus *c, const char *action);
+/* `write` runs on a thread and sets damage.rc. */
+void hf_members_write_and_restart(struct hf_consensus *c, void (*write)(struct hf_job *job));
+/* Like hf_consensus_fail, except that with HF_E_CORRUPT the node restarts and rejoins if repair is enabled. */
+void hf_members_fail_damaged(struct hf_consensus *c, int err, const char *why);
+void hf_members_on_unreadable(struct hf_consensus *c, uint64_t index, int err, const char *why);
+
+/* join.c */
+void hf_members_join_begin(struct hf_consensus *c);
+void hf_members_join_close(struct hf_consensus *c);
+/* A learner asks to be promoted. The second form retries quickly for a while, for one that may have just caught up. */
+void hf_members_ask_for_vote(struct hf_consensus *c);
+void hf_members_ask_for_vote_soon(struct hf_consensus *c);
+void hf_members_on_join_link(struct hf_consensus *c, struct hf_link *link, bool is_up);
+void hf_members_on_join_message(struct hf_consensus *c, struct hf_link *link, uint8_t type, struct hf_slice payload);
+void hf_members_on_removed(struct hf_consensus *c, uint64_t index, const char *by);
+/* Called once the stored identity has this node's id, or records its removal. */
+void hf_members_joined(struct hf_consensus *c);
+void hf_members_removal_saved(struct hf_consensus *c);
+/* Updates the identity from the committed configuration, which may have added or removed this node. */
+void hf_members_check_self(struct hf_consensus *c);
+
+#endif

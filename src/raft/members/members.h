@@ -1,0 +1,35 @@
+/* members.h: a node's membership in the Raft group: its identity, forming a cluster, joining, changing the members and
+ * rejoining after damage. Loop thread only.
+ *
+ * The life cycle is: hf_members_open recovers identity, marker and journal, and starts nothing; the owner opens the
+ * state with the file number hf_consensus_generation; hf_members_start; hf_members_close. A node with a new data
+ * directory first forms the cluster, for which every listed member must be reachable and empty once (R19). */
+#ifndef HF_MEMBERS_MEMBERS_H
+#define HF_MEMBERS_MEMBERS_H
+
+#include "consensus/consensus.h"
+
+/* On an error, `why` receives a message for the operator that names the file and what to do. */
+HF_MUST_CHECK int hf_members_open(struct hf_env *env, const struct hf_consensus_config *config,
+                                  const struct hf_consensus_events *events, struct hf_stats *stats,
+                                  struct hf_consensus **out, char *why, size_t why_size);
+/* Starts listening and dialing, and starts Raft once this node is a member. The opened state is durable up to
+ * durable_index and has applied the entries up to applied_index, which the log must contain too. */
+HF_MUST_CHECK int hf_members_start(struct hf_consensus *c, uint64_t durable_index, uint64_t applied_index, char *why,
+                                   size_t why_size);
+void hf_members_close(struct hf_consensus *c);
+
+/* Requests one membership change, on any member. The request is forwarded to the leader, and waits up to timeout_ms for
+ * one. cb is called once, never from inside this call, and the struct must remain valid until then. It receives 0 and a
+ * description of the result, or an error and the full text of the RESP error: "UNKNOWN ..." if the change may have
+ * happened, and any other if it did not. */
+void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
+
+/* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
+void hf_members_set_level(struct hf_consensus *c, uint32_t level);
+
+/* Reports that the journal of this running node is damaged. The node rejoins when the other voters can do without it.
+ */
+void hf_members_damaged(struct hf_consensus *c, const char *why);
+
+#endif
