@@ -75,8 +75,6 @@ struct hf_other {
     struct raft_append_entries waiting;
     uint64_t large_index;    /* the last large entry sent to it, unless it has reported that missing; 0 = none */
     uint64_t append_sent_ms; /* when the last AppendEntries was sent */
-    uint64_t asked_ms;       /* when it last requested a read index; 0 = never */
-    bool is_put_off;         /* the waiting entries are delayed briefly (thrift.c) */
     bool is_reading;
     struct hf_journal_read read;
 };
@@ -143,15 +141,6 @@ struct hf_pace {
     uint64_t yields_timer_ms, yields_ms; /* a further extension, which lets other members campaign first */
     uint64_t asked_ms, asked_term;       /* our last request for votes */
     uint64_t told_ms, probed_ms;         /* the vote time last logged (0 = none); when the disk was last probed */
-};
-
-/* See thrift.c. */
-struct hf_thrift {
-    struct hf_timer timer; /* runs while entries are delayed */
-    uint64_t begun_ms;     /* when it was started */
-    uint64_t bytes;        /* of the entries since then; 0 = none is delayed */
-    uint64_t submitted_ms; /* when the last entry was submitted */
-    bool is_quiet;         /* no entry followed the last commit */
 };
 
 /* Calls from consensus to members. None is NULL. */
@@ -230,7 +219,6 @@ struct hf_consensus {
     struct hf_task delivery_task;
     struct hf_task tell_task; /* sends the commit index to the other members */
     unsigned tell_rounds;     /* how often that task still reposts itself first */
-    struct hf_thrift thrift;
 
     enum hf_role role; /* as last reported to the owner, like the next two */
     uint64_t told_term, told_leader;

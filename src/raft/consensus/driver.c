@@ -680,7 +680,6 @@ int hf_consensus_submit_entry(struct hf_consensus *c, struct hf_log_entry *e, ui
     e->term = raft_current_term(&c->raft);
     *index = hf_journal_next_index(c->journal);
     *term = e->term;
-    hf_consensus_thrift_submit(c, e);
     rv = step_submit(c, hf_log_entry_ref(e));
     if (rv != 0) {
         e->term = 0;
@@ -727,7 +726,6 @@ void hf_consensus_init_callbacks(struct hf_consensus *c)
     c->delivery_task.data = c;
     c->delivery_task.cb = on_delivery_task;
     c->tell_task = (struct hf_task){.data = c, .cb = on_tell_task};
-    hf_consensus_thrift_init(c);
     c->journal_events.data = c;
     c->journal_events.on_durable = on_durable;
     c->journal_events.on_vote_durable = on_vote_durable;

@@ -88,13 +88,6 @@ void hf_consensus_send_held(struct hf_consensus *c);
 /* Sends the commit index to the other members, unless an entry will carry it soon. */
 void hf_consensus_tell_commit(struct hf_consensus *c);
 
-/* thrift.c */
-void hf_consensus_thrift_init(struct hf_consensus *c);
-/* Decides, before the core gets this entry, for which members it is delayed. */
-void hf_consensus_thrift_submit(struct hf_consensus *c, const struct hf_log_entry *e);
-/* Sends the delayed entries now. */
-void hf_consensus_thrift_end(struct hf_consensus *c);
-
 /* receive.c */
 void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, struct hf_slice payload);
 

@@ -399,7 +399,6 @@ void hf_consensus_free(struct hf_consensus *c)
     c->env->timer_stop(c->env, &c->gate_timer);
     c->env->unpost(c->env, &c->delivery_task);
     c->env->unpost(c->env, &c->gate_task);
-    c->env->timer_stop(c->env, &c->thrift.timer);
     c->env->unpost(c->env, &c->tell_task);
     for (uint32_t i = 0; i < c->n_others; i++)
         hf_consensus_drop_sends(&c->others[i]);

@@ -300,7 +300,6 @@ void hf_consensus_on_read_index(struct hf_consensus *c, uint64_t from, struct hf
 {
     struct hf_reader r = hf_reader(payload);
     uint64_t sequence = hf_read_u64(&r);
-    struct hf_other *o = hf_consensus_other(c, from);
     struct hf_question *q;
     uint32_t n = 0;
 
@@ -310,10 +309,6 @@ void hf_consensus_on_read_index(struct hf_consensus *c, uint64_t from, struct hf
         answer(c, from, sequence, false, 0);
         return;
     }
-    if (o)
-        o->asked_ms = hf_consensus_now(c);
-    if (o && o->is_put_off)
-        hf_consensus_thrift_end(c);
     for (q = c->reads.questions_open; q; q = q->next)
         n += q->from == from;
     if (n >= HF_QUESTIONS_PER_MEMBER_MAX)

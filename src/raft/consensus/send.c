@@ -207,7 +207,7 @@ static void pump(struct hf_consensus *c, struct hf_other *o)
 {
     bool goes_on = true;
 
-    while (goes_on && o->waiting.n_entries > 0 && !o->is_reading && !o->is_put_off) {
+    while (goes_on && o->waiting.n_entries > 0 && !o->is_reading) {
         uint64_t first = o->waiting.prev_log_index + 1;
         struct hf_link *link = link_to(c, o);
         struct hf_log_entry *entries[HF_INFLIGHT_ENTRIES_MAX];
@@ -328,11 +328,9 @@ static void send_entries(struct hf_consensus *c, struct hf_other *o, const struc
  * wake every member twice for each entry. */
 void hf_consensus_tell_commit(struct hf_consensus *c)
 {
-    c->thrift.is_quiet = c->commit_index == hf_journal_next_index(c->journal) - 1 &&
-                         !(c->events.has_next_entry && c->events.has_next_entry(c->events.data));
-    if (!hf_consensus_is_leader(c) || !c->thrift.is_quiet)
+    if (!hf_consensus_is_leader(c) || c->commit_index != hf_journal_next_index(c->journal) - 1 ||
+        (c->events.has_next_entry && c->events.has_next_entry(c->events.data)))
         return;
-    hf_consensus_thrift_end(c);
     for (uint32_t i = 0; i < c->n_others; i++) {
         struct raft_append_entries *w = &c->others[i].waiting;
         struct hf_link *link = link_to(c, &c->others[i]);

@@ -19,7 +19,6 @@ int main(void)
     srunner_add_suite(runner, readindex_suite());
     srunner_add_suite(runner, operate_suite());
     srunner_add_suite(runner, review_suite());
-    srunner_add_suite(runner, thrift_suite());
     srunner_add_suite(runner, pressure_suite());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);

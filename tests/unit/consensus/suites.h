@@ -15,7 +15,6 @@ Suite *operate_suite(void);
 Suite *readindex_suite(void);
 Suite *review_suite(void);
 Suite *rules_suite(void);
-Suite *thrift_suite(void);
 Suite *pressure_suite(void);
 Suite *trouble_suite(void);
 
