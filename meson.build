@@ -44,7 +44,7 @@ check_dep = dependency('check', required: get_option('tests'))
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
   'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'trace'],
-  'raft': ['journal', 'peer', 'datadir', 'consensus'],
+  'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['store'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'script', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'replica'],

@@ -1,9 +1,10 @@
 """Members: forming, joining, changes, removal, recovery."""
 from defects import defect
 
-OPERATE = "src/raft/consensus/change.c"
+OPERATE = "src/raft/members/change.c"
 RECEIVE = "src/raft/consensus/receive.c"
-JOIN = "src/raft/consensus/join.c"
+ADMIT = "src/raft/members/admit.c"
+JOIN = "src/raft/members/join.c"
 
 defect("id-given-out-again", "R19", "the id of a removed member is given out again",
        (OPERATE, "if (edit->kind == EDIT_DROP && s->id != max && (",
@@ -11,13 +12,14 @@ defect("id-given-out-again", "R19", "the id of a removed member is given out aga
        case="schedules test_r19_a_removed_member_is_gone_and_its_id_with_it")
 
 defect("wiped-voter-let-in", "R19", "a wiped voter takes part as what it was",
-       (RECEIVE, "o->member.store_id != theirs->store_id && !meet_another(c, o, theirs)) {",
+       (ADMIT, "o->member.store_id != theirs->store_id && !meet_another(c, o, theirs)) {",
         "o->member.store_id != theirs->store_id && !$wiped-voter-let-in &&\n"
         "        !meet_another(c, o, theirs)) {"),
        case="schedules test_r19_a_wiped_voter_neither_forms_nor_votes")
 
 defect("forms-without-all", "R19", "a node forms the cluster before it has met all that are listed",
-       (RECEIVE, "        if (misses_a_member(c))\n", "        if (!$forms-without-all && misses_a_member(c))\n"),
+       ("src/raft/members/form.c",
+        "        if (misses_a_member(c))\n", "        if (!$forms-without-all && misses_a_member(c))\n"),
        case="schedules test_r19_a_cluster_is_formed_by_all_who_are_listed")
 
 defect("recovery-keeps-the-incarnation", "R20", "holdfast recover keeps the incarnation of the cluster",
@@ -28,8 +30,8 @@ defect("recovery-keeps-the-incarnation", "R20", "holdfast recover keeps the inca
        case="schedules test_r20_nodes_of_another_incarnation_are_refused")
 
 defect("other-incarnation-let-in", "R20", "nodes of another incarnation are let in",
-       (RECEIVE, "    if (is_member_of_something(c) && theirs->is_formed &&\n        memcmp(",
-        "    if (is_member_of_something(c) && theirs->is_formed && !$other-incarnation-let-in &&\n        memcmp("),
+       (ADMIT, "    if (hf_consensus_was_member(c) && theirs->is_formed &&\n        memcmp(",
+        "    if (hf_consensus_was_member(c) && theirs->is_formed && !$other-incarnation-let-in &&\n        memcmp("),
        case="schedules test_r20_nodes_of_another_incarnation_are_refused")
 
 defect("change-before-own-term-entry", "R6", "a change of the members before an entry of the own term is committed",
@@ -52,7 +54,8 @@ defect("joined-before-its-commit", "R19", "a node hears that it was let in befor
         "        finish(c, CODE_REFUSED, why, 0);\n",
         " : \"a node\", edit.id);\n    if (!submit_edit(c, &edit, why, sizeof why))\n"
         "        finish(c, CODE_REFUSED, why, 0);\n"
-        "    else if ($joined-before-its-commit)\n        finish(c, CODE_DONE, c->operation.text, edit.id);\n"),
+        "    else if ($joined-before-its-commit)\n"
+        "        finish(c, CODE_DONE, c->membership->operation.text, edit.id);\n"),
        case="schedules test_r19_who_joins_is_told_when_that_is_committed")
 
 defect("removed-node-goes-on", "R19", "a removed node does not stop",
@@ -60,8 +63,8 @@ defect("removed-node-goes-on", "R19", "a removed node does not stop",
        case="schedules test_r19_a_removed_member_is_gone_and_its_id_with_it")
 
 defect("removal-not-written-down", "R19", "a removed node starts again as what it was",
-       (JOIN, "    c->identity_next.is_removed = true;\n",
-        "    c->identity_next.is_removed = !$removal-not-written-down;\n"),
+       (JOIN, "    c->membership->identity_next.is_removed = true;\n",
+        "    c->membership->identity_next.is_removed = !$removal-not-written-down;\n"),
        case="schedules test_r19_a_removed_member_is_gone_and_its_id_with_it")
 
 defect("vote-before-the-log", "R32", "a node that joins votes before it has the log",
@@ -82,7 +85,7 @@ defect("learner-does-not-vote", "R32", "a learner that a candidate counts as a v
 
 defect("member-forgotten-at-a-restart", "R9", "a member that an uncommitted change leaves out is forgotten "
        "at a restart",
-       (RECEIVE, "    if (c->raft.configuration_uncommitted_index != 0)\n        n = add_members",
+       ("src/raft/consensus/others.c", "    if (c->raft.configuration_uncommitted_index != 0)\n        n = add_members",
         "    if (c->raft.configuration_uncommitted_index != 0 && !$member-forgotten-at-a-restart)\n"
         "        n = add_members"),
        case="schedules test_r09_who_was_not_removed_after_all_is_heard")

@@ -1,20 +1,20 @@
 """Nodes that lose their log and join again without an operator."""
 from defects import defect
 
-CLAIM = "src/raft/consensus/claim.c"
-CHANGE = "src/raft/consensus/change.c"
+CLAIM = "src/raft/members/claim.c"
+CHANGE = "src/raft/members/change.c"
 
 SECOND_PROCESS = "schedules test_r74_a_second_process_evicts_nobody"
 
 defect("lost-node-deletes-at-once", "R74", "a damaged node deletes its files before the cluster has admitted it",
-       (CLAIM, "    c->identity = c->identity_next = id;\n",
+       (CLAIM, "    c->identity = c->membership->identity_next = id;\n",
         "    if ($lost-node-deletes-at-once) {\n"
         "        struct hf_identity begun = id;\n\n"
         "        begun.unfinished = HF_UNFINISHED_REJOIN;\n"
         "        if (hf_identity_save(c->env->fs, c->dir, &begun) == 0)\n"
         "            (void)!hf_damaged_finish_rejoin(c->env->fs, c->dir, why, why_size);\n"
         "    }\n"
-        "    c->identity = c->identity_next = id;\n"),
+        "    c->identity = c->membership->identity_next = id;\n"),
        case="schedules test_r74_a_damaged_node_waits_for_a_majority_of_others")
 
 defect("scratch-state-is-read", "R74", "a node without its log answers reads from its empty state",
@@ -42,7 +42,7 @@ defect("damaged-end-is-cut", "R75", "damage in the last synced batch is taken fo
        case="schedules test_r75_a_node_without_its_last_batch_does_not_vote")
 
 defect("lost-entries-go-unnoticed", "R75", "a member ignores that its log ends before what it has acknowledged",
-       ("src/raft/consensus/damage.c", " || match <= last)\n", " || match <= last || $lost-entries-go-unnoticed)\n"),
+       ("src/raft/consensus/report.c", " || match <= last)\n", " || match <= last || $lost-entries-go-unnoticed)\n"),
        case="schedules test_r75_the_leader_finds_entries_that_a_member_has_lost")
 
 defect("damaged-voters-leave-together", "R76", "the leader demotes a damaged voter although only two are left",

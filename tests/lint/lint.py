@@ -34,7 +34,8 @@ LAYERS = {
         "journal": "entry",
         "peer": "tls",
         "datadir": "journal entry",
-        "consensus": "audit datadir journal peer entry trace",
+        "consensus": "datadir journal peer entry trace",
+        "members": "audit consensus",
     },
     "storage": {
         "store": "",
@@ -57,7 +58,8 @@ LAYERS = {
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
         "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
-        "replica": "apply command consensus datadir dispatch integrity operate propose proxy resp snapshot store",
+        "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
+                   "store",
     },
     "front": {
         "local": "script coord dump stream types command store resp entry",
@@ -85,6 +87,7 @@ PUBLIC = {
     "uv": "uv_env",
     "tls": "pem",
 
+    "consensus": "core",
     "datadir": "configuration damaged identity offline repairs",
 
     "store": "items long pause redo rewrite scrub show subscribers",

@@ -5,8 +5,8 @@
 /* Lets the push through, and then keeps from the leader that the others have stored the entry behind it: there the
  * element is taken. */
 struct holding {
-    uint64_t leader, other; /* raft ids */
-    unsigned n_entries;     /* that the other one was sent */
+    unsigned sent[4];   /* messages with entries, by raft id of the receiver */
+    unsigned n_entries; /* the most that a follower was sent */
 };
 
 #define EMPTY_BYTES 80u /* no message without entries is longer */
@@ -15,8 +15,8 @@ static enum story_fate hold_acknowledgements(void *data, const struct story_mess
 {
     struct holding *h = data;
 
-    h->n_entries +=
-        m->type == HF_MSG_APPEND_ENTRIES && m->from == h->leader && m->to == h->other && m->payload.len > EMPTY_BYTES;
+    if (m->type == HF_MSG_APPEND_ENTRIES && m->payload.len > EMPTY_BYTES && ++h->sent[m->to] > h->n_entries)
+        h->n_entries = h->sent[m->to];
     return m->type == HF_MSG_APPEND_ENTRIES_RESULT && h->n_entries > 1 ? STORY_HOLD : STORY_PASS;
 }
 
@@ -24,7 +24,7 @@ static enum story_fate hold_acknowledgements(void *data, const struct story_mess
 static void take_and_lose_the_leader(struct sim *s, struct story_answer *waiting, bool client_leaves)
 {
     struct node *l = story_leader(s, NULL, 1000), *f = story_other(s, l, NULL);
-    struct holding h = {l->number + 1, f->number + 1, 0};
+    struct holding h = {0};
     struct story_answer pushed;
 
     story_connect(s, 0, l);
@@ -118,8 +118,8 @@ END_TEST
 START_TEST(test_who_comes_while_others_are_served_stands_behind_those_who_wait)
 {
     struct sim *s = story_of(3, 4405);
-    struct node *l = story_leader(s, NULL, 1000), *f = story_other(s, l, NULL);
-    struct holding h = {l->number + 1, f->number + 1, 0};
+    struct node *l = story_leader(s, NULL, 1000);
+    struct holding h = {0};
     struct story_answer waiting[3], pushed[2];
 
     for (unsigned i = 0; i < 4; i++)

@@ -228,7 +228,7 @@ static void submit(struct sim *s, struct node *by, const struct hf_member_reques
     s->ask.timeout_ms = 5000;
     s->is_asking = true;
     s->asked_ms = hf_sim_now_ms(s);
-    hf_consensus_operate(hf_replica_consensus(by->node), &s->ask);
+    hf_members_operate(hf_replica_consensus(by->node), &s->ask);
 }
 
 static void ask(struct sim *s, struct node *by)

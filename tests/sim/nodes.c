@@ -181,7 +181,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     c.consensus.dir = dir;
     c.consensus.node_id = n->is_joiner ? 0 : n->number + 1;
     c.consensus.listen_address = listen;
-    c.consensus.client_address = client;
+    hf_endpoints_add(&c.consensus.endpoints, HF_PROTOCOL_REDIS, client);
     c.consensus.members = n->is_joiner ? "" : members;
     c.consensus.cluster_id = "";
     c.consensus.name = n->name;

@@ -139,12 +139,9 @@ struct hf_state {
     struct hf_buf users;    /* of open, until they are told, as in hf_feed */
 
     struct hf_task task;
-    struct state_job *open; /* collects this turn's items */
-    uint32_t n_out;         /* jobs with items that are under way */
-    bool is_held;           /* the open one waits for these */
-    bool is_awaited;        /* somebody waits for an item of the open one */
-    uint64_t linger_ms, linger_until_ms;
-    struct hf_timer linger_timer;
+    struct state_job *open;     /* collects this turn's items */
+    uint32_t n_out;             /* jobs with items that are under way */
+    bool is_held;               /* the open one waits for these */
     struct state_job *expected; /* collects this turn's keys of commands that are not committed yet */
     uint32_t n_to_expect;       /* so many more of those are worth looking for */
     struct state_job *pool;     /* finished jobs, for reuse */

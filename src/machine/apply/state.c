@@ -28,8 +28,6 @@
 #define REPLY_BYTES_MAX  (4ull << 30)
 #define MANY_BYTES       (1ull << 20) /* of entries: they had better come together */
 #define QUEUE_JOBS       4u           /* a full queue has so many */
-#define LINGER_MS        4u           /* between two jobs for which nobody waits */
-#define LINGER_BYTES     (64u << 10)  /* so much is worth waking the thread */
 #define SETTLE_ROWS      4096u        /* taken over by one job: less than a millisecond */
 #define FREE_ROWS        16384u       /* likewise */
 #define CLOSE_SCRIPTS_MS 1000u        /* scripts may delay hf_state_close for this long */
@@ -588,11 +586,9 @@ static void submit_open(struct hf_state *st)
     struct state_job *j = st->open;
 
     st->open = NULL;
-    st->is_held = st->is_awaited = false;
+    st->is_held = false;
     if (!j)
         return;
-    st->env->timer_stop(st->env, &st->linger_timer);
-    st->linger_until_ms = st->env->boot_ms(st->env) + st->linger_ms;
     st->n_out++;
     state_submit(st, j);
 }
@@ -604,31 +600,13 @@ static bool should_hold(const struct hf_state *st)
            st->open->entry_bytes < queue_limit(st) / QUEUE_JOBS;
 }
 
-/* On a busy follower nobody waits for most entries, and to wake the thread costs more than to apply one. A read that
- * comes stands behind them in the same job and takes them along. */
-static bool should_linger(const struct hf_state *st)
-{
-    return st->open && !st->is_awaited && !st->commits.is_asked && st->open->entry_bytes < LINGER_BYTES &&
-           !(atomic_load(&st->feed_wants) & (HF_FEED_READY | HF_FEED_SOON)) &&
-           st->env->boot_ms(st->env) < st->linger_until_ms;
-}
-
-static void on_linger_timer(struct hf_timer *timer)
-{
-    struct hf_state *st = timer->data;
-
-    st->env->post(st->env, &st->task);
-}
-
 static void on_task(struct hf_task *task)
 {
     struct hf_state *st = task->data;
 
     st->is_held = should_hold(st);
-    if (!st->is_held && !should_linger(st))
+    if (!st->is_held)
         submit_open(st);
-    else if (!st->is_held && !hf_timer_is_active(&st->linger_timer))
-        st->env->timer_start(st->env, &st->linger_timer, st->linger_ms);
     state_submit_expected(st); /* behind the items, for which clients wait */
     tell_first_settings(st);
     if (st->first_due_ms != 0) {
@@ -639,11 +617,10 @@ static void on_task(struct hf_task *task)
     commit_on_turn(st);
 }
 
-static struct state_job *open_job(struct hf_state *st, bool is_awaited)
+static struct state_job *open_job(struct hf_state *st)
 {
     if (!st->open)
         st->open = state_job_new(st, JOB_ITEMS);
-    st->is_awaited |= is_awaited;
     st->env->post(st->env, &st->task);
     return st->open;
 }
@@ -654,7 +631,7 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
 
     HF_ASSERT(!st->is_closing);
     HF_ASSERT(req->entry->index != 0);
-    j = open_job(st, req->cb != NULL);
+    j = open_job(st);
     memset(&req->result, 0, sizeof req->result);
     req->next = NULL;
     req->given_ns = st->env->boot_ns(st->env);
@@ -670,7 +647,7 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
 void state_queue_read(struct hf_state *st, struct hf_state_read *req)
 {
     req->is_queued = true;
-    job_push(open_job(st, true), (uintptr_t)req | ITEM_IS_READ);
+    job_push(open_job(st), (uintptr_t)req | ITEM_IS_READ);
 }
 
 void hf_state_read(struct hf_state *st, struct hf_state_read *req)
@@ -882,8 +859,6 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->reads_take_long = config->reads_take_long;
     hf_state_set_reply_bytes(st, config->reply_bytes_max ? config->reply_bytes_max : REPLY_BYTES_MAX);
     st->task = (struct hf_task){.data = st, .cb = on_task};
-    st->linger_ms = LINGER_MS;
-    st->linger_timer = (struct hf_timer){.data = st, .cb = on_linger_timer};
     commit_start(st, config);
     room_init(&st->room, st->commits.memory_max, config->queue_bytes_max ? config->queue_bytes_max : QUEUE_BYTES_MAX);
     register_stats(st, stats);

@@ -171,6 +171,18 @@ static void excuse_stall(struct hf_consensus *c, uint64_t now)
         c->raft.election_timer_start = c->excused_ms = now;
 }
 
+static void check_invariants(const struct hf_consensus *c)
+{
+#ifdef HF_CHECK_INVARIANTS
+    const char *broken = hf_consensus_broken_invariant(c);
+
+    if (broken)
+        hf_assert_failed(__FILE__, __LINE__, broken);
+#else
+    (void)c;
+#endif
+}
+
 /* Feed the core; the update is carried out at once, or after term and vote are durable (R13). */
 int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
 {
@@ -196,6 +208,7 @@ int hf_consensus_step(struct hf_consensus *c, struct raft_event *event)
         c->is_held = true;
         c->is_stepping = false;
         hf_journal_set_vote(c->journal, raft_current_term(&c->raft), raft_voted_for(&c->raft));
+        check_invariants(c);
         return 0;
     }
     carry_out(c);
@@ -333,6 +346,7 @@ void hf_consensus_after_step(struct hf_consensus *c)
     if (c->reads.fresh.first)
         c->env->post(c->env, &c->reads.task);
     hf_consensus_arm(c);
+    check_invariants(c);
 }
 
 static void release_held(struct hf_consensus *c)

@@ -178,7 +178,6 @@ void hf_consensus_drop_unused_copy(struct hf_consensus *c)
 
     if (!c->install.from || is_wanted || c->switching.is_active || c->has_failed || c->is_closing)
         return;
-    HF_ASSERT(!c->install.dropping); /* see hf_consensus_may_receive */
     c->install.dropping = c->install.from;
     c->install.from = NULL;
     c->install.drop_job = (struct hf_job){.data = c, .run = run_drop, .done = on_dropped};
@@ -340,7 +339,6 @@ static void on_final(struct hf_job *job)
 /* The journal is empty and starts behind the copy. */
 void hf_consensus_install_journal_done(struct hf_consensus *c)
 {
-    HF_ASSERT(c->install.phase == HF_INSTALL_JOURNAL);
     c->install.phase = HF_INSTALL_CURRENT;
     c->install.marker.install_pending = false;
     submit(c, finish_files, on_final);

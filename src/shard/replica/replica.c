@@ -323,7 +323,7 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
 
     if (node->is_closing)
         return;
-    hf_consensus_set_level(node->consensus, hf_state_level(node->state));
+    hf_members_set_level(node->consensus, hf_state_level(node->state));
     if (node->operator)
         hf_operator_on_setting(node->operator, name, value);
     tell_leader(node); /* what may be sent to it depends on the feature level */
@@ -444,7 +444,7 @@ static void on_fault(void *data)
     const struct hf_fault *fault = hf_integrity_journal_fault(node->integrity);
 
     if (fault->kind == HF_FAULT_JOURNAL && node->consensus && !node->is_closing)
-        hf_consensus_damaged(node->consensus, fault->why);
+        hf_members_damaged(node->consensus, fault->why);
     if (node->healer)
         hf_healer_on_fault(node->healer);
 }
@@ -601,7 +601,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     hf_integrity_use_repairs(node->integrity, &node->repairs);
     node->config.consensus.repair = &node->config.repair;
     node->config.consensus.repairs = &node->repairs;
-    rc = hf_consensus_open(env, &node->config.consensus, &ce, stats, &node->consensus, why, why_size);
+    rc = hf_members_open(env, &node->config.consensus, &ce, stats, &node->consensus, why, why_size);
     if (rc < 0)
         goto fail;
     node->compare = hf_compare_open(env, node->dir, node->integrity, &cme, stats);
@@ -653,9 +653,9 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     }
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
-    rc = hf_consensus_start(
-        node->consensus, meta.applied_index,
-        hf_state_is_suspended(node->state) ? meta.applied_index : hf_state_applied_index(node->state), why, why_size);
+    rc = hf_members_start(node->consensus, meta.applied_index,
+                          hf_state_is_suspended(node->state) ? meta.applied_index : hf_state_applied_index(node->state),
+                          why, why_size);
     if (rc == 0)
         rc = hf_healer_start(node->healer, why, why_size);
     if (rc < 0)
@@ -736,7 +736,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_dispatcher_stop(node->dispatcher);
     hf_space_close(node->space);
     if (node->consensus)
-        hf_consensus_close(node->consensus);
+        hf_members_close(node->consensus);
     hf_scrub_close(node->scrub);
     if (node->snapshots)
         hf_snapshots_close(node->snapshots);
@@ -901,26 +901,27 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
 
         if (m->id == s->leader_id) {
             s->leader_address = m->address;
-            s->leader_client_address = m->client_address;
+            s->leader_client_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS);
         }
         if (m->id == s->node_id) {
-            s->client_address = m->client_address;
-            s->cluster_address = m->cluster_address;
+            s->client_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS);
+            s->cluster_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS_CLUSTER);
             s->self_role = m->role;
             s->peer_address = m->address;
             continue;
         }
-        b->peers[s->n_peers++] = (struct hf_node_peer_status){.id = m->id,
-                                                              .address = m->address,
-                                                              .client_address = m->client_address,
-                                                              .cluster_address = m->cluster_address,
-                                                              .sentinel_address = m->sentinel_address,
-                                                              .role = m->role,
-                                                              .name = m->name,
-                                                              .level = m->level,
-                                                              .is_connected = m->is_connected,
-                                                              .match_index = m->match_index,
-                                                              .last_contact_ms = m->silence_ms};
+        b->peers[s->n_peers++] =
+            (struct hf_node_peer_status){.id = m->id,
+                                         .address = m->address,
+                                         .client_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS),
+                                         .cluster_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS_CLUSTER),
+                                         .sentinel_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_SENTINEL),
+                                         .role = m->role,
+                                         .name = m->name,
+                                         .level = m->level,
+                                         .is_connected = m->is_connected,
+                                         .match_index = m->match_index,
+                                         .last_contact_ms = m->silence_ms};
     }
     s->journal_bytes = b->consensus.journal_bytes;
     s->journal_tail_bytes = b->consensus.journal_tail_bytes;

@@ -14,6 +14,7 @@
 #include "dispatch/dispatch.h"
 #include "integrity/integrity.h"
 #include "integrity/scrub.h"
+#include "members/members.h"
 #include "operate/operate.h"
 #include "propose/propose.h"
 #include "proxy/proxy.h"

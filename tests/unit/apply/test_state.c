@@ -213,17 +213,6 @@ static bool reply_is_bulk(const struct hf_reply *r, const char *text)
            memcmp(r->buf.data + 5, text, strlen(text)) == 0;
 }
 
-static bool is_applied(struct world *w)
-{
-    return hf_state_applied_index(w->st) >= w->wanted;
-}
-
-static bool is_lingering(struct world *w)
-{
-    return hf_timer_is_active(&w->st->linger_timer);
-}
-
-/* As on a follower: nobody waits for it. */
 static void feed_entry(struct world *w, uint64_t index, const char *value)
 {
     struct hf_log_entry *e = entry_put(index, 1, "k", value, 0);
@@ -232,37 +221,6 @@ static void feed_entry(struct world *w, uint64_t index, const char *value)
     hf_log_entry_unref(e);
     w->wanted = index;
 }
-
-START_TEST(test_entries_linger_until_somebody_needs_them)
-{
-    struct world w;
-    struct request it;
-
-    world_open(&w, 100 * (uint64_t)LIMIT_MS);
-    w.st->linger_ms = 100 * (uint64_t)LIMIT_MS;
-    feed_entry(&w, 1, "one"); /* the first after a quiet time does not */
-    run_until(&w, is_applied);
-    feed_entry(&w, 2, "two");
-    run_until(&w, is_lingering);
-    ck_assert_uint_eq(hf_state_applied_index(w.st), 1);
-    give_read(&w, &it, 'a', &fake_get, "k");
-    run_until(&w, is_applied);
-    ck_assert(reply_is_bulk(&it.read.reply, "two"));
-    hf_state_want_feed(w.st, HF_FEED_SOON);
-    feed_entry(&w, 3, "three");
-    run_until(&w, is_applied);
-    hf_state_want_feed(w.st, 0);
-    feed_entry(&w, 4, "four");
-    hf_state_commit(w.st);
-    run_until(&w, is_durable);
-    w.st->linger_ms = 50;
-    w.st->linger_until_ms = w.env->boot_ms(w.env) + 50;
-    feed_entry(&w, 5, "five"); /* nobody ever does */
-    run_until(&w, is_applied);
-    free_item(&it);
-    world_close(&w);
-}
-END_TEST
 
 /* A read sees exactly the entries that were given before it, in one turn and across turns. */
 START_TEST(test_entries_and_reads_keep_their_order)
@@ -1180,7 +1138,6 @@ TCase *state_case(void)
     tcase_add_checked_fixture(tc, make_test_dir, remove_test_dir);
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_entries_and_reads_keep_their_order);
-    tcase_add_test(tc, test_entries_linger_until_somebody_needs_them);
     tcase_add_test(tc, test_read_that_needs_a_tick_has_no_reply);
     tcase_add_test(tc, test_time_goes_on_for_reads_that_do_not_know_the_leaders_clock);
     tcase_add_test(tc, test_idle_node_commits_after_its_last_change);
