@@ -1,12 +1,12 @@
-/* dispatch.c: lanes, and the run that moves them; see internal.h for the files of this folder.
+/* dispatch.c: lanes, and the run that advances them. internal.h lists the other files.
  *
- * A lane's commands wait in order. The first one starts when nothing of the lane is in flight, or only its like with
- * the same destination; then the next one looks. A lane whose first command can't start for a reason outside the
- * lane joins the list of that reason: no leader, no way to it, no room. Each list is woken by what may end its reason,
- * and all of them by a change of role and every POLL_MS (a link that opened or drained tells nobody).
+ * The commands of a lane wait in order. The first starts when the lane has nothing in flight, or only commands of the
+ * same kind and destination. If it cannot start for a reason outside the lane (no leader, no link, no room), the lane
+ * joins the list for that reason. Each list is woken by the events that may end its reason. All are woken by a change
+ * of role and every POLL_MS, because a link does not report that it has opened or drained.
  *
- * A command that comes back because it did not happen (refused by another node, a gate that failed, a batch that was
- * never submitted) returns to its place by its number, before all that never started. */
+ * A command that returns unexecuted (refused by another node, a failed gate, a batch that was never submitted) is put
+ * back by its sequence number, ahead of all commands that have never started. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,8 +1,8 @@
-/* memory.c: memory for the copy that a large command needs, as a log entry or as a message to the leader.
+/* memory.c: prepares the memory for the copy of a large command, as a log entry or as a message to the leader.
  *
- * To copy 64 MiB takes 5 ms, but the kernel takes ten to thirty times as long to give out the pages, and on a busy
- * machine a loop that waits for that misses its heartbeats. So the pages are touched first, a few in each turn, for one
- * lane at a time. */
+ * Copying 64 MiB takes 5 ms, but the kernel needs ten to thirty times as long to provide the pages, and on a busy
+ * machine a loop that waits for that misses its heartbeats. So the pages are touched first, a few per loop turn and for
+ * one lane at a time. */
 #include "dispatch/internal.h"
 
 #define STEP_BYTES (2u << 20)

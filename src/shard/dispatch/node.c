@@ -1,9 +1,9 @@
-/* node.c: HF.NODE, with which a client asks any member what that tells about itself, through the node that it is
- * connected to. The words go over the proxy, beside the lanes and whoever leads: behind HF_COMMAND_NODE and, like those
- * for the leader, behind the name of the user (rights.c). They change nothing, so no answer means just that.
+/* node.c: HF.NODE, which lets a client query any member about itself through the node to which it is connected. The
+ * query uses the proxy (hf_proxy_ask), independently of lanes and of the leader. It changes nothing, so a missing reply
+ * is a plain error.
  *
- * A node of a release before this one calls the word unknown, and is told apart by that. Both nodes look at the user's
- * rights; one that has not applied what the client's node has leaves it at what that one said. */
+ * Both nodes check the user's permissions. A node that has applied less than the client's node relies on that node's
+ * check. */
 #include "base/mem.h"
 #include "dispatch/internal.h"
 

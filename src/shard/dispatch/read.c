@@ -1,32 +1,38 @@
-/* read.c: reads: which node's state may answer them, and when it is new enough.
+/* read.c: decides which node's state may answer a read, and when that state is recent enough.
  *
- * On the leader, LINEARIZABLE reads pass the gate (KIND_READ); all that are started in one run share one.
+ * On the leader, LINEARIZABLE reads pass the gate (KIND_READ). All that start in one run share a gate.
  *
- * Elsewhere they ask the leader for a read index, one question for those of a run, and are answered here once the state
- * has it (KIND_INDEXED). Behind commands that are forwarded already they are forwarded too, so that a pipeline need not
- * stop at each change between reads and writes.
+ * On a follower they share one request for a read index per run, and are answered locally once the state has that index
+ * (KIND_INDEXED). After a forwarded command they are forwarded too, so that a pipeline need not stop whenever it
+ * alternates between reads and writes.
  *
- * Anywhere (all KIND_LOCAL, one level at a time) run SESSION reads once the state has the lane's token; BOUNDED once it
- * has the read index of a question that was asked at most so long ago (R25), a new one if need be; EVENTUAL at once;
- * HF.WAIT once it has the token given; NOGATE at once, about this node. In a cluster with users a node that has not
- * heard from the leader for users_age_ms takes all levels for linearizable (R47).
+ * The other reads run on any node (KIND_LOCAL, one level at a time):
  *
- * "The state has index N" means that N was given to the state thread: a read that follows runs after it. A read that
- * waits longer than read_wait_ms returns to its lane as one for the leader, with those behind it that wait too. A read
- * that ran while an earlier command of its lane is waiting again runs again too, after it: its answer may not be older
- * than that one's.
+ *   SESSION    once the state has the lane's token
+ *   BOUNDED    once it has a read index that was requested within the bound (R25); a new one is requested if necessary
+ *   EVENTUAL   immediately
+ *   HF.WAIT    once it has the given token
+ *   NOGATE     immediately; these are about the node
  *
- * While the state is bypassed (R70), only NOGATE reads run here. All others go to the leader, also those whose answer
- * was already on its way back from the state. HF.WAIT then needs the index only to be committed.
+ * In a cluster with users, a node that has not heard from the leader for users_age_ms treats every level as
+ * linearizable (R47).
  *
- * EVALSHA and FCALL of what only reads run as reads too. Whether that is so may have changed: one that has to write
- * after all returns to its place in its lane, and reads behind it that have run already run again after it. To the
- * leader they go as writes, since others may follow at once.
+ * "The state has index N" means that entry N was passed to the state thread, so a later read runs after it. A read that
+ * waits longer than read_wait_ms returns to its lane to be forwarded, as do the waiting reads after it. A read that ran
+ * while an earlier command of its lane had returned is repeated after that command, because its reply must not reflect
+ * an older state.
  *
- * A linearizable read that meets a key which is due by the leader's clock but not by log time must wait for log time to
- * move on (R4): the leader proposes a tick for it; elsewhere it waits for the one that the leader proposes by itself.
- * Then it runs again, and so do the later reads of its lane that ran meanwhile: else they would show an older state
- * than it. No second gate: the state has only moved on. */
+ * While the state is bypassed (R70), only NOGATE reads run here. All others are forwarded, including those whose reply
+ * was already on its way from the state thread. HF.WAIT then only needs its index to be committed.
+ *
+ * EVALSHA and FCALL of read-only code run as reads. The code may have changed: a command that has to write after all
+ * returns to its lane, and the reads after it are repeated. These commands are always forwarded as writes, because
+ * other commands may follow immediately.
+ *
+ * A linearizable read that finds a key due by the leader's clock but not by log time must wait for log time to advance
+ * (R4). The leader proposes a tick for it; a follower waits for the tick that the leader proposes on its own. The read
+ * then runs again, as do the later reads of its lane that ran meanwhile and would otherwise show an older state. No
+ * second gate is needed, because the state has only advanced. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"

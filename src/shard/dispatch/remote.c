@@ -1,6 +1,6 @@
-/* remote.c: clients of other nodes. Each has a lane here like any other; its commands arrive over the proxy, are
- * copied or given their message's buffer, and are never forwarded again: a command that is not for this node in this
- * term goes back as refused, which means that it did not happen. */
+/* remote.c: the clients of other nodes, each of which has an ordinary lane here. Their commands arrive through the
+ * proxy and are copied, or keep the buffer of their message. They are never forwarded again: a command that is not
+ * meant for this node in this term is refused, which means that it was not executed. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "dispatch/internal.h"

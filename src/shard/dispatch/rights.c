@@ -1,16 +1,16 @@
-/* rights.c: users' rights where a command takes effect. The node of a client looks first (src/front/redis), with the
- * users as it knows them; here the same is looked at again if they have changed since then.
+/* rights.c: checks a user's permissions where a command takes effect. The front of the client's node checks first, with
+ * the users that it knows. The check is repeated here if they have changed since.
  *
- * Writes (R47). The leader decides with the rights as they are at the command's place in the log. For that it must know
- * every change before that place: while a change is under way, and after an election until everything from before it is
- * applied, no client's write starts (hf_dispatch_is_barred). Both take about as long as one write. So nothing of this
- * stands in the log, and a right that was revoked stays revoked, whoever leads.
+ * Writes (R47). The leader decides with the permissions in effect at the command's position in the log, so it must know
+ * every earlier change. No client's write starts while a change is in progress, or after an election until all earlier
+ * entries are applied (hf_dispatch_is_barred). Each takes about as long as one write. The decision is therefore not
+ * logged, and a revoked permission stays revoked under any leader.
  *
- * Reads. They are judged when they are answered, by the node that has run them: the loop hears of a change before it
- * hears of anything that was read behind it.
+ * Reads are checked when they are answered, by the node that ran them. The loop learns of a change before it receives
+ * the reply to any read that ran after it.
  *
- * A command for the leader takes the name of its user along, and the index that its node has applied: a leader that is
- * behind waits until it knows as much. */
+ * A forwarded command carries the name of its user and the index that its node has applied. A leader that lags waits
+ * until it has applied that index. */
 #include "dispatch/internal.h"
 
 #include <string.h>

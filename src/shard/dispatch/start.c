@@ -1,13 +1,16 @@
-/* start.c: one command's run, from the moment its lane lets it start: WRITE here when this node leads, forwarded when
- * another does, OPERATE here in any case, READ as read.c says. And what each way of ending means:
+/* start.c: starts one command and handles its result. A WRITE is proposed on the leader and forwarded elsewhere, an
+ * OPERATE command always runs on this node, and read.c handles a READ.
  *
- *   proposed   applied: answered; refused: did not happen, back to the lane; unknown: an UNKNOWN error
- *   forwarded  answered; refused: did not happen, back to the lane; lost: UNKNOWN for a write; a read goes back, unless
- *              a later write of the lane was sent after it, which may have happened: the read would see the future (R2)
- *   operate    answered, by whoever took it
+ *   proposed    applied   the reply is delivered
+ *               refused   not executed; returns to its lane
+ *               unknown   HF_OUTCOME_UNKNOWN
+ *   forwarded   answered  the reply is delivered
+ *               refused   not executed; returns to its lane
+ *               lost      HF_OUTCOME_UNKNOWN for a write. A read returns to its lane, unless a later write of the lane
+ *                         was sent: that may have been executed, and the read must not see it (R2)
  *
- * A former leader has a while to answer what it was sent (it may hang, and its kernel would keep the stream alive for
- * ever); then its stream is closed, which makes the rest lost. */
+ * A former leader has FORMER_LEADER_MS to answer the commands sent to it. Then its stream is closed and they are lost,
+ * because the kernel of a hung process would keep the stream alive indefinitely. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

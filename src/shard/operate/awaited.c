@@ -1,7 +1,7 @@
-/* awaited.c: the one setting of the cluster that a node must know before it serves clients: whether they need a
- * password. Its own state may be old, since the node was away when that was set, or is new. So it asks the leader, by a
- * linearizable read like any client's, as soon as there is one. The answer holds until the own state has come as far;
- * what that says on its way there may be a password long given up. */
+/* awaited.c: the one cluster setting that a node must know before it serves clients, namely whether they need a
+ * password. The node's own state may be outdated, because the node was down or is new. So it reads the setting from the
+ * leader with an ordinary linearizable read. That value holds until the node's state has caught up, since the values
+ * applied on the way may be passwords that were replaced long ago. */
 #include "base/log.h"
 #include "command/hidden.h"
 #include "operate/internal.h"

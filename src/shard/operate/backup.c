@@ -1,16 +1,15 @@
-/* backup.c: HF.BACKUP. START makes (or shares) a local copy of the state, READ gives chunks of that file, END lets go
- * of it.
+/* backup.c: HF.BACKUP. START makes or shares a local copy of the state, READ returns chunks of that file, and END
+ * releases it.
  *
- * A copy holds everything that was acknowledged before START, on a follower that lags too: START asks for a read index,
- * waits until the state here has come as far, and has the state committed to the file that copies are made of. START
- * STALE takes what this node has, for when there is no leader to ask.
+ * A copy contains every write acknowledged before START, even on a lagging follower: START requests a read index, waits
+ * until this node's state has it, and has the state committed to the file from which copies are made. START STALE uses
+ * whatever this node has, for when there is no leader.
  *
- * The copy is verified and has live rows only (snapshot.h). Keys that have expired or were flushed are rows until log
- * entries delete them, so START waits for that for a while.
+ * The copy is verified and contains live rows only (snapshot.h). Expired or flushed keys remain as rows until log
+ * entries delete them, so START waits a limited time for that.
  *
- * A client that forgot END, or is gone, is noticed by its silence: a backup that nobody reads from for
- * backup_idle_ms is closed, so that its file does not fill the disk. The numbers of backups begin at the wall clock's
- * milliseconds, so that one of an earlier process is not taken for one of this. */
+ * A backup that is not read for backup_idle_ms is closed, so that a client that has gone or forgot END does not fill
+ * the disk. Backup ids start at the wall clock's milliseconds, so that they differ from those of an earlier process. */
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"

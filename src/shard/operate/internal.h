@@ -1,20 +1,21 @@
-/* internal.h: the operator's state, shared by the files of this folder and by nobody else.
+/* internal.h: the operator's state, private to this folder.
  *
- *   operate.c   the seam; members and leadership (consensus answers); the feature level
- *   backup.c    backups: local copies that a client reads in chunks
- *   check.c     HF.CHECK
- *   setting.c   CONFIG SET: what each setting's way is, and what it does when it is applied
- *   awaited.c   the setting that is asked of the leader before clients are served
- *   password.c  this node's requirepass in the replicated state
- *   users.c     ACL files, and the users with which a cluster begins
- *   rescue.c    a way back in when nobody can log in */
+ *   operate.c    opening and closing; membership and leadership; the feature level
+ *   submit.c     the operator's own commands
+ *   backup.c     backups: local copies that a client reads in chunks
+ *   check.c      HF.CHECK
+ *   setting.c    CONFIG SET, and the effect of applied settings
+ *   awaited.c    the setting that is read from the leader before clients are served
+ *   password.c   this node's requirepass in the replicated state
+ *   users.c      ACL files, and the first users of a cluster
+ *   rescue.c     restoring access when nobody can log in */
 #ifndef HF_OPERATE_INTERNAL_H
 #define HF_OPERATE_INTERNAL_H
 
 #include "command/operation.h"
 #include "operate/operate.h"
 
-/* Settings of the configuration have this before their name in the state. */
+/* The prefix of configuration settings in the state. */
 #define HF_SETTING_CONFIG "config."
 
 struct member_call;
@@ -22,7 +23,7 @@ struct file_call;
 struct backup;
 struct change;
 
-/* A replicated setting as it is here now, config. ones only. */
+/* The value of a "config." setting as applied on this node. */
 struct known_setting {
     struct known_setting *next;
     char *name, *value; /* name without "config." */
@@ -38,7 +39,7 @@ struct hf_operator {
     const struct hf_settings_ops *settings;
     struct hf_operator_ops ops;
 
-    struct member_call *members; /* with consensus */
+    struct member_call *members; /* in progress in consensus */
 
     uint64_t durable_index;
     struct backup *backups;
@@ -48,15 +49,15 @@ struct hf_operator {
     struct hf_gauge *backups_gauge, *backup_last;
     struct hf_counter *backup_bytes, *backups_total;
 
-    struct hf_lane *lane; /* for writes of our own, NULL = none yet */
+    struct hf_lane *lane; /* for the operator's own commands; NULL = not open yet */
     struct change *changes;
     struct known_setting *known;
     struct hf_timer change_timer;
 
     struct hf_timer awaited_timer;
-    bool is_awaited_known;  /* the leader has said what it is */
-    uint64_t awaited_index; /* its answer reflects so much of the log, which the own state does not yet; 0 = it does */
-    uint64_t leader_index;  /* the index of that answer; 0 = none yet */
+    bool is_awaited_known;  /* the leader has reported its value */
+    uint64_t awaited_index; /* the index of that reply, while this node's state lacks it; else 0 */
+    uint64_t leader_index;  /* the index of that reply; 0 = none yet */
 
     struct {
         struct hf_timer timer;
@@ -83,7 +84,7 @@ struct hf_operator {
     struct hf_plan plan;
 };
 
-/* One flat error, with the text as it is. */
+/* Completes the operation with this error message. */
 void hf_operation_fail(struct hf_operation *op, const char *text);
 
 /* submit.c */
@@ -108,13 +109,13 @@ void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const stru
                                  const struct hf_slice *values, uint32_t n);
 void hf_operate_settings_open(struct hf_operator *o);
 void hf_operate_settings_close(struct hf_operator *o);
-/* What this node's state has for a setting of the cluster; empty = none. */
+/* Returns a cluster setting as applied on this node; empty = unset. */
 struct hf_slice hf_operate_known_value(struct hf_operator *o, const char *name);
 
 /* users.c */
 void hf_operate_users_load(void *data, struct hf_operation *op);
 void hf_operate_users_save(void *data, struct hf_operation *op);
-/* Everything else is known: clients are served as soon as the cluster has the users of the ACL file, or others. */
+/* Called when the awaited setting is known. Clients are served once the cluster has users, from the ACL file or not. */
 void hf_operate_users_ready(struct hf_operator *o);
 void hf_operate_users_open(struct hf_operator *o);
 void hf_operate_users_close(struct hf_operator *o); /* after the lane */
@@ -122,21 +123,21 @@ void hf_operate_users_close(struct hf_operator *o); /* after the lane */
 /* password.c */
 void hf_operate_password_open(struct hf_operator *o);
 void hf_operate_password_close(struct hf_operator *o);
-void hf_operate_password_look(struct hf_operator *o); /* something that it depends on may have changed */
+void hf_operate_password_look(struct hf_operator *o); /* call when one of its inputs may have changed */
 void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value);
 void hf_operate_password_was_set(struct hf_operator *o);
-/* The state does not have this node's requirepass yet, and is about to. */
+/* Reports whether this node's requirepass is about to be registered in the state. */
 bool hf_operate_password_is_pending(const struct hf_operator *o);
 
 /* rescue.c */
-/* Once there is a leader: what the node was started with. */
+/* Sets the rescue password, if one is configured. Called once there is a leader. */
 void hf_operate_rescue(struct hf_operator *o);
 
 /* awaited.c */
 void hf_operate_awaited_open(struct hf_operator *o);
 void hf_operate_awaited_ask(struct hf_operator *o); /* once there is a lane */
 void hf_operate_awaited_close(struct hf_operator *o);
-/* The leader's answer holds, not what the own state says on its way there. */
+/* Reports whether the leader's value overrides the older ones that this node applies while it catches up. */
 bool hf_operate_is_overruled(const struct hf_operator *o, struct hf_slice name);
 
 #endif

@@ -1,9 +1,8 @@
-/* operate.c: the operator: its life, members and leadership, and raising the cluster's feature level. See operate.h,
- * and internal.h for the other files.
+/* operate.c: opening and closing the operator, membership and leadership, and raising the cluster's feature level.
+ * internal.h lists the other files.
  *
- * The level (R26): a leader looks once a second, and when it begins to lead, whether every member has announced a
- * higher level than the cluster has; then it submits one entry that raises it. Nobody waits for the answer: whatever
- * became of it, the next look sees. */
+ * The level (R26): after its election and once a second, the leader checks whether every member has announced a level
+ * above the cluster's. If so, it proposes an entry that raises the level. If that fails, the next check repeats it. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

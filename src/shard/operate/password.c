@@ -1,5 +1,5 @@
 /* password.c: this node's requirepass in the replicated state (acl/passwords.h). The node registers its hash, so that
- * the ACL commands of any node can list and revoke it, and finds out whether it is revoked. The leader deletes the
+ * ACL commands on any node can list and revoke it, and checks whether it has been revoked. The leader deletes the
  * registrations of former members. */
 #include "operate/internal.h"
 

@@ -1,6 +1,6 @@
-/* rescue.c: a way back in when nobody can log in any more. A node that was started with a rescue password gives the
- * user `default` all rights and this password, by a write like any ACL SETUSER. Whoever can start a node with other
- * settings could read its data anyway. */
+/* rescue.c: restores access when nobody can log in. A node started with a rescue password gives the user `default` all
+ * permissions and this password, with an ordinary ACL SETUSER. Anyone who can start a node with other settings could
+ * read its data anyway. */
 #include "operate/internal.h"
 
 #include "base/log.h"

@@ -1,15 +1,13 @@
-/* setting.c: CONFIG SET, and what replicated settings do when they are applied here.
+/* setting.c: CONFIG SET, and the effect of replicated settings when this node applies them.
  *
- * All pairs are checked first. Then those of this node alone are written to its data directory and take effect,
- * together; then those of the cluster go as one write each, in order, down a lane of our own, so that they find the
- * leader like any client's write and fail like one. A change has these steps:
+ * All pairs are checked first. A change then has these steps:
  *
- *   keeping   the pairs of this node are on their way to the disk
- *   writing   a write is under way; its answer starts the next one
- *   waiting   all are in the state of the leader; the client is answered when this node has applied them too, so that
- * it finds them in CONFIG GET (or after APPLY_WAIT_MS: a node that lags so far has other troubles)
+ *   keeping   the settings of this node are written to its data directory and take effect, together
+ *   writing   the cluster settings are submitted in order, one write each, and can fail like any client's write
+ *   waiting   the leader has applied them. The reply waits until this node has too, so that CONFIG GET shows them, but
+ *             at most for APPLY_WAIT_MS
  *
- * Nothing is rolled back: a change that failed after a part of it took effect is answered with UNKNOWN and says so. */
+ * Nothing is rolled back. A change that fails after a part has taken effect returns UNKNOWN and reports that part. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/hidden.h"

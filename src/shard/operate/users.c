@@ -1,8 +1,8 @@
-/* users.c: ACL files. ACL LOAD reads this node's file and writes all of it into the log at once; ACL SAVE writes what
- * the leader's state has. Files are read and written on a thread.
+/* users.c: ACL files. ACL LOAD reads this node's file and logs all of it in one command. ACL SAVE writes the users of
+ * the leader's state. A separate thread reads and writes the file.
  *
- * With the first start of a cluster, and whenever it has no users yet, those of the file that a node was started with
- * become the cluster's. No client is served before that, so there is no moment at which `default` may do everything. */
+ * A cluster that has no users yet, as at its first start, takes those of the file with which a node was started. No
+ * client is served before that, so `default` never has all permissions in between. */
 #include "operate/internal.h"
 
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* clock.c: see clock.h. In microseconds, like the boot clock's readings, so that none of them is rounded twice. */
+/* clock.c: see clock.h. Computes in microseconds, like the boot clock, so that no reading is rounded twice. */
 #include "propose/clock.h"
 
 #include "base/assert.h"

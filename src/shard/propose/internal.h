@@ -24,7 +24,7 @@ struct hf_proposer {
     struct hf_prng prng;
 
     bool leads, is_stalled, is_closed;
-    bool is_pausing; /* the state cannot be written as fast as it changes: the open batch collects more meanwhile */
+    bool is_pausing; /* members cannot write their state fast enough; the open batch keeps collecting */
     uint64_t term;
 
     struct batch *open;
@@ -34,23 +34,23 @@ struct hf_proposer {
     struct hf_gather gather;
     uint64_t queued_bytes;
 
-    /* The cluster's clock, on every node. A leader that is the first one after all nodes were down can't read it before
-     * it has the whole log (is_clock_open): what was the last moment in it? */
+    /* The cluster's clock, kept on every node. The first leader after all nodes were down needs the last time in the
+     * log, so it cannot read the clock until it has the whole log (is_clock_open). */
     struct hf_clock clock;
-    uint64_t clock_term; /* of the leader that it is from */
-    uint64_t log_term;   /* of the latest committed entry; at the start, the one that this node was in */
+    uint64_t clock_term; /* of the leader from which the clock was taken */
+    uint64_t log_term;   /* of the latest committed entry; initially this node's term */
     bool is_clock_open;
-    int64_t wall_offset_ms; /* what the wall clock is ahead of it, as the log says so far */
+    int64_t wall_offset_ms; /* the wall clock minus this clock, according to the log */
     bool has_wall_offset;
     struct hf_timer wall_timer;
     struct hf_propose_req wall_tick;
     bool is_wall_tick_pending;
 
-    /* Below HF_LEVEL_CLOCK: the rules of the releases that are still in the cluster, for as long as they are. */
+    /* Below HF_LEVEL_CLOCK: the clock of the older releases that are still in the cluster. */
     struct hf_logclock old_clock;
     int64_t old_offset_ms;
     uint64_t old_offset_read_us;
-    int64_t log_time_ms; /* of what was committed */
+    int64_t log_time_ms; /* of the committed entries */
 
     int64_t due_ms;
     struct hf_propose_req tick;

@@ -1,5 +1,5 @@
-/* logclock.c: the leader's log clock; see logclock.h. Works in microseconds, because the clock is asked thousands of
- * times a second and a tenth of a millisecond would round to nothing each time. */
+/* logclock.c: see logclock.h. Computes in microseconds, because the clock is read thousands of times a second and a
+ * correction of a tenth of a millisecond would round to zero each time. */
 #include "propose/logclock.h"
 
 #include "base/assert.h"

@@ -1,10 +1,10 @@
-/* logclock.h: the clock that a leader stamps its entries with (R4). Pure arithmetic over the readings it is given, so
- * that every jump of every clock can be tried in a test.
+/* logclock.h: the clock with which a leader stamps entries below HF_LEVEL_CLOCK (R4). The functions only compute with
+ * the readings that they are given, so tests can simulate any jump of any clock.
  *
- * It starts at the larger of the stored log time and the wall clock, advances by the boot clock (which no one sets),
- * and is steered towards the wall clock by making each second at most 10 % longer or shorter. So it never goes back,
- * never stands still, and no jump of a wall clock moves it. The wall clock here is the median of the voters' ones;
- * where this node's own differs from that by more than HF_LOGCLOCK_OFF_MS it is not believed at the start. */
+ * It starts at the greater of the stored log time and the wall clock, and advances with the boot clock, which cannot be
+ * set. It approaches the wall clock by making each second at most 10 % longer or shorter. So it never goes back, never
+ * stops, and never jumps with a wall clock. The wall clock is the median of the voters'. At the start, this node's own
+ * is ignored if it differs from that by more than HF_LOGCLOCK_OFF_MS. */
 #ifndef HF_PROPOSE_LOGCLOCK_H
 #define HF_PROPOSE_LOGCLOCK_H
 
@@ -16,17 +16,17 @@
 struct hf_logclock {
     int64_t base_us; /* the clock at base_boot_us */
     uint64_t base_boot_us;
-    int64_t told_us; /* the latest reading given out */
+    int64_t told_us; /* the latest reading returned */
 };
 
-/* offset_ms: median of the voters' wall clocks less ours. stored_ms: latest stamp in the log as far as known here; 0
- * or less: an empty log, which takes the wall clock as it is. */
+/* offset_ms is the median of the voters' wall clocks minus ours. stored_ms is the latest known stamp in the log; 0 or
+ * less means an empty log, for which the wall clock is used as it is. */
 void hf_logclock_start(struct hf_logclock *c, int64_t stored_ms, int64_t wall_ms, int64_t offset_ms, uint64_t boot_us);
-/* The clock now, ms. boot_us must not go back. */
+/* Returns the current reading in milliseconds. boot_us must not decrease. */
 int64_t hf_logclock_now(struct hf_logclock *c, int64_t wall_ms, int64_t offset_ms, uint64_t boot_us);
-/* An entry with this stamp was committed: the clock is not behind it from now on. */
+/* Advances the clock to at least this stamp, which is committed. */
 void hf_logclock_raise(struct hf_logclock *c, int64_t stamp_ms);
-/* This node's wall clock is too far off the others' to be believed. */
+/* Reports whether this node's wall clock differs too much from the others' to be trusted. */
 bool hf_logclock_is_off(int64_t offset_ms);
 
 #endif

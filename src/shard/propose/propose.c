@@ -1,19 +1,18 @@
-/* propose.c: the leader's side of a write: between the plan of a command and its place in the log, and from there back
- * to whoever waits for it.
+/* propose.c: packs planned commands into log entries on the leader, and reports the result to each caller.
  *
- * A batch is one entry on its walk:
+ * A batch is one entry, and has these states:
  *
- *   open       commands are being added to it; at the end of the loop turn it goes out, if the window has room
- *   queued     full before its turn came; goes out first
- *   pending    submitted: has an index and a term; waits to be committed
- *   applying   committed: lies in the queue of the state thread
+ *   open       commands are being added; it is submitted at the end of the loop turn if the window has room
+ *   queued     it became full earlier, and is submitted first
+ *   pending    submitted, with an index and a term, and not committed yet
+ *   applying   committed, and in the queue of the state thread
  *
- * Until it is submitted a batch can be refused: it did not happen. A pending one is decided by what is committed at
- * its index: the entry itself (same term and nonce), or another (R21: refused for good). When neither comes in time its
- * clients hear UNKNOWN and it is forgotten. It does not time out while it is committed and waits for room in the queue
- * of a busy state. An applying one always ends well; it never times out.
+ * A batch that has not been submitted can be refused: it was not executed. The entry committed at its index decides a
+ * pending batch: either it is the batch itself (same term and nonce), or the batch is refused for good (R21). If
+ * neither happens in time, its fate is UNKNOWN and it is forgotten. It does not time out while it is committed and
+ * waits for room in the queue of a busy state, nor while it is applying.
  *
- * Batches and their memory are used again and again. */
+ * Batches and their buffers are reused. */
 #include "propose/internal.h"
 
 #include "base/assert.h"
