@@ -72,7 +72,7 @@ class Operator:
 
     def back_up_by_cron(self, machine):
         """Leaves a copy in backup.zst."""
-        path, entry = re.search(r"```\n(.*?)```", section("operations.md", "Scheduled backups"), re.S)[1].splitlines()
+        path, entry = re.search(r"```\n(.*?)```", section("backups.md", "Scheduled backups"), re.S)[1].splitlines()
         user, command = entry.replace("\\%", "%").split(None, 6)[5:]
         mail = self.on(machine, f"runuser -u {user} -- env -i {path} sh -c {shlex.quote(command)}")
         assert mail == "", mail
