@@ -1,6 +1,7 @@
-/* acl.h: users and their rights, in the language of Redis' ACL. Says what a rule means, how a user reads as text, and
- * whether a user may run a command; it keeps no list of users and knows neither state nor network. Pure functions of
- * their arguments and the command table: the same on every node. Any thread. */
+/* acl.h: users and their rights, in the ACL language of Redis. This module defines what a rule means, how a user is
+ * represented as text, and whether a user may run a command. It keeps no list of users and uses neither the state nor
+ * the network. The functions depend only on their arguments and the command table, so they return the same results on
+ * every node. Any thread. */
 #ifndef HF_ACL_ACL_H
 #define HF_ACL_ACL_H
 
@@ -18,60 +19,59 @@
 
 struct hf_acl_user;
 
-/* As Redis makes one: off, without passwords, keys, channels or commands. */
+/* Returns a user as Redis creates it: off, with no passwords, keys, channels or commands. */
 struct hf_acl_user *hf_acl_user_new(void);
-/* The user `default` while nobody has changed it: on, nopass, everything allowed. */
+/* Returns the initial user `default`: on, nopass, everything allowed. */
 struct hf_acl_user *hf_acl_user_default(void);
-/* From the text of hf_acl_user_describe. Words that this release does not know grant nothing. */
+/* Parses the text of hf_acl_user_describe. Words that this release does not know grant nothing. */
 struct hf_acl_user *hf_acl_user_parse(struct hf_slice text);
 void hf_acl_user_free(struct hf_acl_user *u); /* NULL is allowed */
-/* Applies the words of ACL SETUSER in their order, all or none. False: *error holds Redis' text, "Error in ACL SETUSER
- * modifier '...': ..." without a word in front. */
+/* Applies the words of ACL SETUSER in order, atomically. On failure, returns false and sets *error to the Redis message
+ * "Error in ACL SETUSER modifier '...': ...", without an error code. */
 bool hf_acl_user_change(struct hf_acl_user *u, const struct hf_slice *words, uint32_t n, struct hf_buf *error);
-/* Both steps of that by themselves. First the words in their plain form, each as hf_buf_put_slice writes it: checked by
- * the command table, and without clear passwords. Then what plain words change, which is the same in every release: so
- * the log has these. */
+/* The two steps of hf_acl_user_change. The first converts the words to their plain form, each encoded by
+ * hf_buf_put_slice: validated against the command table, and without cleartext passwords. The second applies plain
+ * words. Their effect is the same in every release, so the log contains plain words. */
 bool hf_acl_plain(const struct hf_slice *words, uint32_t n, struct hf_buf *out, struct hf_buf *error);
 bool hf_acl_user_change_plain(struct hf_acl_user *u, struct hf_slice plain, struct hf_buf *error);
-/* SHA-256 in hexadecimal and a final 0, as behind '#'. */
+/* Writes the zero-terminated hexadecimal SHA-256, as it follows '#' in a rule. */
 void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1]);
 bool hf_acl_is_hash(struct hf_slice text);
-/* What stands behind "user NAME " in ACL LIST. Equal users have equal texts, whatever made them so. */
+/* Appends the text that follows "user NAME " in ACL LIST. Equal users have equal texts, however they were defined. */
 void hf_acl_user_describe(const struct hf_acl_user *u, struct hf_buf *out);
-/* The answer of ACL GETUSER. */
+/* Appends the reply to ACL GETUSER. */
 void hf_acl_user_show(const struct hf_acl_user *u, struct hf_reply *out);
 
-/* An ACL file. `users` gets the name and the text of each as hf_buf_put_slice writes them, in byte order of the names.
- * False: *error names the line and the cause. */
+/* Parses an ACL file. `users` receives the name and text of each user, encoded by hf_buf_put_slice and sorted by name
+ * in byte order. On failure, returns false with the line and the cause in *error. */
 bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf *error);
-/* The user `default` as these users define it. */
+/* Returns the user `default` as this list of users defines it. */
 struct hf_acl_user *hf_acl_default_among(struct hf_slice users);
 
 bool hf_acl_user_is_on(const struct hf_acl_user *u);
 bool hf_acl_user_needs_password(const struct hf_acl_user *u); /* false: nopass */
-/* In time that does not depend on the password. False for a user that is off. */
+/* Checks a password in constant time. Returns false for a user that is off. */
 bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password);
-/* All commands with all keys and channels: nothing needs to be checked. */
+/* Reports whether the user may run all commands on all keys and channels, so that no check is needed. */
 bool hf_acl_user_may_all(const struct hf_acl_user *u);
 
 enum hf_acl_verdict { HF_ACL_ALLOWED = 0, HF_ACL_COMMAND, HF_ACL_KEY, HF_ACL_CHANNEL };
 struct hf_acl_refusal {
     enum hf_acl_verdict what;
-    const struct hf_command *command; /* the one that is refused, perhaps inside another */
+    const struct hf_command *command; /* the denied command, possibly a nested one */
     struct hf_slice object;           /* name of the command, key or channel; borrowed from the arguments */
 };
-/* May this user run the command? args as given to dispatch: what stands inside EXEC (_exec), HF.TXN, HF.ONCE,
- * HF.FENCED, HF.READ and the carriers (_in, _in-read, _wait) is judged by itself, with its own keys. Of scripts only
- * the keys that are declared; what they call is checked when they call it. Rows that only nodes submit and that carry
- * nothing are allowed. `refusal` is filled in unless the answer is ALLOWED. */
+/* Checks whether the user may run the command, with args as passed to dispatch. Commands nested in EXEC (_exec),
+ * HF.TXN, HF.ONCE, HF.FENCED, HF.READ and the carriers (_in, _in-read, _wait) are checked individually, with their own
+ * keys. For a script, only the declared keys are checked here; its commands are checked when it calls them. Internal
+ * rows that contain no other command are allowed. Fills in `refusal` unless the result is HF_ACL_ALLOWED. */
 enum hf_acl_verdict hf_acl_check(const struct hf_acl_user *u, const struct hf_command *command,
                                  const struct hf_args *args, struct hf_acl_refusal *refusal);
-/* Redis' text: "NOPERM User alice has no permissions to run the 'get' command", "NOPERM No permissions to access a
- * key", ... */
+/* Appends the Redis error, such as "NOPERM No permissions to access a key". */
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out);
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key);
-/* A subscription that exists: may the user (still) have it? For HF_SUBSCRIPTION_KEY and _PREFIX: may it read these
- * keys (of a prefix, all of them)? */
+/* Reports whether the user may keep an existing subscription. For HF_SUBSCRIPTION_KEY and _PREFIX, this requires read
+ * access to the key, or to all keys with the prefix. */
 bool hf_acl_may_listen(const struct hf_acl_user *u, enum hf_subscription kind, struct hf_slice name);
 
 #endif

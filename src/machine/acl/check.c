@@ -1,5 +1,5 @@
-/* check.c: may a user run this command, or listen to that. A selector allows a command with all of its keys and
- * channels or not at all; one that does is enough. */
+/* check.c: permission checks for commands and subscriptions. A selector allows a command only if it allows all of the
+ * command's keys and channels. The user needs one such selector. */
 #include "acl/internal.h"
 
 #include "base/util.h"

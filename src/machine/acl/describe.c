@@ -1,4 +1,5 @@
-/* describe.c: users as text, as ACL LIST and ACL files have them. The state keeps this text, so it may not change. */
+/* describe.c: formats a user as in ACL LIST and ACL files. The state stores this text, so the format must not
+ * change. */
 #include "acl/internal.h"
 
 static void put_str(struct hf_buf *out, const char *text)

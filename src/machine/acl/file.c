@@ -1,4 +1,4 @@
-/* file.c: ACL files as Redis writes them: a line "user NAME RULE..." for each user. Comments are allowed. */
+/* file.c: parses ACL files in the Redis format: one line "user NAME RULE..." per user. Comments are allowed. */
 #include "acl/internal.h"
 
 #include "base/mem.h"

@@ -1,14 +1,14 @@
-/* internal.h: what the files of this folder share and nobody else sees.
+/* internal.h: declarations private to this folder.
  *
- *   words.c     one word of a rule: is it right, and what is its plain form
- *   user.c      users, and what plain words change in them
- *   rules.c     the commands that rules allow, by the command table
- *   describe.c  users as text
- *   check.c     may a user run this
+ *   words.c     validates a rule word and converts it to its plain form
+ *   user.c      users, and the effect of plain words on them
+ *   rules.c     compiles rules into a set of commands
+ *   describe.c  formats users as text
+ *   check.c     permission checks
  *   file.c      ACL files
  *   passwords.c the passwords of `default` that come from settings
- *   revoke.c    their revocation, in the state
- *   list.c      lists of texts */
+ *   revoke.c    their revocation in the state
+ *   list.c      lists of strings */
 #ifndef HF_ACL_INTERNAL_H
 #define HF_ACL_INTERNAL_H
 
@@ -20,30 +20,30 @@ struct acl_text {
     uint8_t *ptr; /* owned */
     uint32_t len;
     uint8_t access; /* of a key pattern: enum hf_access */
-    bool is_prefix; /* a pattern of plain bytes and one '*' at the end */
+    bool is_prefix; /* literal bytes followed by a single '*' */
 };
 struct acl_list {
     struct acl_text *at;
     uint32_t n, cap;
 };
-/* Of one list: what a check looks at for each key has to stay short. These limits decide what becomes of a user, so
- * they are part of the replicated semantics, as those in acl.h are. */
+/* Bounds a list, which a check scans for each key. The limits here and in acl.h decide whether a change of a user
+ * succeeds, so they are part of the replicated semantics. */
 #define ACL_LIST_MAX 4096u
 
 static inline struct hf_slice acl_slice(const struct acl_text *t)
 {
     return hf_slice(t->ptr, t->len);
 }
-struct acl_text *acl_list_find(const struct acl_list *l, struct hf_slice text); /* NULL when it is not there */
-/* False: ACL_LIST_MAX are there. */
+struct acl_text *acl_list_find(const struct acl_list *l, struct hf_slice text); /* NULL if not found */
+/* Returns false if the list already has ACL_LIST_MAX elements. */
 bool acl_list_add(struct acl_list *l, struct hf_slice text, uint8_t access);
 void acl_list_remove(struct acl_list *l, struct acl_text *t);
 void acl_list_clear(struct acl_list *l);
 
-#define ACL_SELECTORS_MAX 256u  /* of one user */
+#define ACL_SELECTORS_MAX 256u  /* per user */
 #define ACL_COMMANDS_MAX  1024u /* ids in the command table */
 
-/* A first argument with which a command is allowed that is not allowed otherwise: "+select|0". */
+/* Allows an otherwise denied command with a specific first argument, as in "+select|0". */
 struct acl_first {
     uint16_t id;
     struct hf_slice arg; /* borrowed from the rule */
@@ -57,9 +57,9 @@ struct acl_grant {
 
 struct acl_selector {
     struct acl_grant grants[HF_RESOURCE_KINDS];
-    bool begins_with_all; /* the rules take away from "+@all"; else they add to "-@all" */
+    bool begins_with_all; /* the rules start from "+@all" instead of "-@all" */
     struct acl_list rules;
-    /* rules.c: what the rules come to. */
+    /* Compiled from the rules by rules.c. */
     bool has_all_commands;
     uint64_t commands[ACL_COMMANDS_MAX / 64];
     struct acl_first *firsts;
@@ -69,7 +69,7 @@ struct acl_selector {
 struct hf_acl_user {
     bool is_on, is_without_password, skips_sanitizing;
     struct acl_list passwords;
-    struct acl_selector *selectors; /* the first one is the user's own; the others stand in parentheses */
+    struct acl_selector *selectors; /* the root selector, then those written in parentheses */
     uint32_t n;
 };
 
@@ -86,21 +86,21 @@ enum acl_problem {
 };
 const char *acl_problem_text(enum acl_problem problem);
 
-/* words.c. Appends the plain form of a word, in which it goes into the log: without a clear password, with the full
- * lower-case names of commands, and each thing said in one way only. */
+/* words.c. Appends the plain form of a word, which is what the log contains: no cleartext password, full lower-case
+ * command names, and one spelling for each meaning. */
 enum acl_problem acl_word_plain(struct hf_slice word, struct hf_buf *out);
 void acl_put_error(struct hf_buf *error, struct hf_slice word, enum acl_problem problem);
-/* The next word of *left, which loses it; spaces separate them. False: there is none. */
+/* Removes the next space-separated word from *left. Returns false if there is none. */
 bool acl_next_word(struct hf_slice *left, struct hf_slice *word);
 
-/* user.c. Changes the user by a plain word; some of it may be done when there is a problem. */
+/* user.c. Applies a plain word. On failure, the user may be partly changed. */
 enum acl_problem acl_user_apply(struct hf_acl_user *u, struct hf_slice plain);
 
-/* passwords.c. Of a hash only HF_PASSWORDS_REVOKED_CHARS characters are read. */
+/* passwords.c. Only the first HF_PASSWORDS_REVOKED_CHARS characters of a hash are read. */
 struct hf_passwords;
 bool acl_is_registered(const struct hf_passwords *p, const char *hash);
 uint32_t acl_find_revoked(const struct hf_passwords *p, const char *hash); /* p->n_revoked if it is not revoked */
-/* A plain word that removes all passwords. */
+/* Reports whether a plain word removes all passwords. */
 bool acl_is_password_reset(struct hf_slice word);
 
 /* rules.c */

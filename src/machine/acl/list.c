@@ -1,4 +1,4 @@
-/* list.c: short lists of texts, each once, in the order in which they came. */
+/* list.c: short lists of unique strings, in insertion order. */
 #include "acl/internal.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* passwords.c: see passwords.h. */
+/* passwords.c: parses and queries the password settings that passwords.h describes. */
 #include "acl/passwords.h"
 
 #include "acl/internal.h"

@@ -21,10 +21,10 @@
 #define HF_PASSWORDS_CHANGED "passwords.changed"
 
 #define HF_PASSWORDS_NODES_MAX     64u  /* members, and former members that the leader has yet to delete */
-#define HF_PASSWORDS_REVOKED_MAX   256u /* beyond it, the oldest that no node is configured with is forgotten */
+#define HF_PASSWORDS_REVOKED_MAX   256u /* above this, the oldest that no node uses is dropped */
 #define HF_PASSWORDS_REVOKED_CHARS 16u
 
-/* ---- passwords.c: what the settings say. Hashes are C strings; "" = none. ------------------------------ */
+/* ---- passwords.c: reading the settings. Hashes are C strings; "" = none -------------------------------- */
 
 struct hf_passwords {
     char cluster[HF_ACL_HASH_CHARS + 1];
@@ -37,34 +37,36 @@ struct hf_passwords {
     uint64_t reset_index, changed_index;
 };
 
-/* A replicated setting has this value now. Settings other than those above are ignored. */
+/* Records the new value of a replicated setting. Settings other than those above are ignored. */
 void hf_passwords_take(struct hf_passwords *p, struct hf_slice name, struct hf_slice value);
 const char *hf_passwords_of_node(const struct hf_passwords *p, uint64_t id);
 bool hf_passwords_is_revoked(const struct hf_passwords *p, const char *hash);
-/* A node has had this password since the log index `since`: did a reset revoke it before it was registered? */
+/* Reports whether a reset revoked this password before it was registered. The node has had the password since the log
+ * index `since`. */
 bool hf_passwords_missed_reset(const struct hf_passwords *p, const char *hash, uint64_t since);
-/* Adds the valid ones to the user `default`, as ACL LIST shows it. */
+/* Adds the valid passwords to the user `default`, as ACL LIST shows it. */
 void hf_passwords_add_to(const struct hf_passwords *p, struct hf_acl_user *u);
 
-/* Would these plain words of ACL SETUSER, or this user as a replacement, take the password from `default`? */
+/* Report whether these plain words of ACL SETUSER, or this user as a replacement, would remove the password from
+ * `default`. */
 bool hf_passwords_words_revoke(struct hf_slice plain, const char *hash);
 bool hf_passwords_user_revokes(const struct hf_acl_user *u, const char *hash);
 #define HF_ERR_REVOCATION_LEVEL                                                                                        \
     "ERR this would revoke the password of requirepass or cluster-requirepass, which needs feature level 5: upgrade "  \
     "all members, or change the setting with CONFIG SET"
 
-/* ---- revoke.c: changes of the state, for apply handlers ------------------------------------------------ */
+/* ---- revoke.c: state changes, for apply handlers ------------------------------------------------------- */
 
 void hf_passwords_read(struct hf_store *s, struct hf_passwords *out);
-/* ACL SETUSER: changes `u`, and stores it and what it revokes. False: nothing has changed; `error` has the reason, or
- * nothing if there is no room for the user. */
+/* ACL SETUSER: changes `u`, and stores it and its revocations. On failure, returns false and changes nothing; `error`
+ * has the reason, or is empty if there is no room for the user. */
 bool hf_passwords_change_user(struct hf_apply_ctx *cx, struct hf_slice name, struct hf_acl_user *u,
                               struct hf_slice plain, struct hf_buf *error);
-/* ACL LOAD is about to replace `default`. False: it must not; `error` has the reason. */
+/* Called before ACL LOAD replaces `default`. Returns false, with the reason in `error`, if that is not allowed. */
 bool hf_passwords_replace_default(struct hf_apply_ctx *cx, const struct hf_acl_user *before,
                                   const struct hf_acl_user *after, struct hf_buf *error);
-/* The requirepass of a node. since: as for hf_passwords_missed_reset, or HF_PASSWORDS_SET_NOW for CONFIG SET, which
- * also reinstates a revoked password. False: there are too many nodes. */
+/* Registers the requirepass of a node. `since` is as in hf_passwords_missed_reset, or HF_PASSWORDS_SET_NOW for CONFIG
+ * SET, which also reinstates a revoked password. Returns false if there are too many nodes. */
 #define HF_PASSWORDS_SET_NOW ((uint64_t)INT64_MAX)
 bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *hash, uint64_t since);
 

@@ -1,4 +1,5 @@
-/* revoke.c: what ACL SETUSER, ACL LOAD and the registration of a requirepass change in the state. See passwords.h. */
+/* revoke.c: the state changes by which ACL SETUSER, ACL LOAD and the registration of a requirepass revoke passwords.
+ * See passwords.h. */
 #include "acl/internal.h"
 #include "acl/passwords.h"
 #include "command/feed.h"

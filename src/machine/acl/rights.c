@@ -1,4 +1,4 @@
-/* rights.c: the table of users of this node's loop thread. */
+/* rights.c: the loop thread's table of users. */
 #include "acl/rights.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* rules.c: which commands the rules of a selector come to, by the command table of this release. */
+/* rules.c: compiles the rules of a selector into a set of commands, using the command table of this release. */
 #include "acl/internal.h"
 
 #include "base/assert.h"

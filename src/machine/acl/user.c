@@ -1,5 +1,5 @@
-/* user.c: users, and what the plain words of words.c change in them. Nothing here looks at the command table, so that
- * nodes of two releases make the same text of the same words. */
+/* user.c: users, and the effect of plain words (words.c) on them. This file does not use the command table, so nodes of
+ * different releases derive the same text from the same words. */
 #include "acl/internal.h"
 
 #include "base/mem.h"

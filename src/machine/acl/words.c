@@ -1,5 +1,5 @@
-/* words.c: the words of ACL SETUSER, each by itself: whether it is right, and its plain form. Only this looks at the
- * command table; what plain words do to a user is the same in every release. */
+/* words.c: validates each word of ACL SETUSER and converts it to its plain (normalized) form. This step uses the
+ * command table; the effect of a plain word is the same in every release. */
 #include "acl/internal.h"
 
 #include "base/assert.h"

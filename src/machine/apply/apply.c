@@ -1,9 +1,8 @@
-/* apply.c: the state machine, synchronous: one committed log entry in, changed state and replies out. The last step
- * of a write's walk: every node runs these lines for the same entries in the same order, so nothing here may depend
- * on anything but the store and the entry.
+/* apply.c: the synchronous state machine: applies one committed log entry to the store and produces its replies. Every
+ * node runs this code on the same entries in the same order, so it may depend only on the store and the entry.
  *
- * An entry is understood completely before any of it is applied. What still goes wrong afterwards (a payload that its
- * handler cannot read, an error of the store) leaves a store that refuses to commit: the node stops and replays. */
+ * An entry is decoded completely before any of it is applied. After a later failure (a payload that its handler cannot
+ * read, or a store error) the store refuses to commit, and the node stops and replays the journal. */
 #include "apply/apply.h"
 
 #include "apply/internal.h"

@@ -1,17 +1,16 @@
-/* commit.c: when changes go into the database, and the thread that writes them. All changes stay in memory; from time
- * to time the state's thread freezes them, the executor "hf-writer" puts that generation into SQLite in short steps,
- * and the state's thread takes it over. Meanwhile it goes on applying entries.
+/* commit.c: schedules writes to the database and drives the writer thread. Changes accumulate in memory. Periodically
+ * the state thread freezes them into a generation, the executor "hf-writer" writes it to SQLite in short steps, and the
+ * state thread takes it over. Entries continue to be applied meanwhile.
  *
- * The journal has every entry that the database lacks (I4), so there is no hurry, and the more changes come together,
- * the less is written for each: rows that change often are written once, and rows that lie side by side share a page.
- * A generation begins when
+ * The journal has every entry that the database lacks (I4), so writing is not urgent. Larger generations cost less per
+ * change: a row that changes often is written once, and adjacent rows share a page. A generation begins when
  *
- *   commit-interval has passed, and writing the last one took no more than a thirtieth of the time since, or
- *   changes fill their part of the memory, or
- *   the entries since the last one would take long to apply again after a crash, or
- *   somebody asks, as a backup does.
+ *   - commit-interval has passed, and writing the last one took at most a thirtieth of the time since, or
+ *   - changes fill their share of the memory, or
+ *   - the entries since the last one would take long to replay after a crash, or
+ *   - a caller requests it, as a backup does.
  *
- * Between generations the writer's thread works on the rewrite of the database, if there is one (rewrite.c). */
+ * Between generations, the writer thread advances the rewrite of the database, if there is one (rewrite.c). */
 #include "apply/internal.h"
 
 #include "apply/pressure.h"

@@ -1,4 +1,4 @@
-/* feed.c: the way of committed entries into the state, the same on every node. */
+/* feed.c: submits committed entries to the state. Every node uses this path. */
 #include "apply/apply.h"
 
 #include "base/mem.h"

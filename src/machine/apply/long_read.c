@@ -1,17 +1,17 @@
-/* long_read.c: reads that take long: all elements of a large collection, all keys, a union of millions.
+/* long_read.c: long-running reads, such as all elements of a large collection, all keys, or a very large union.
  *
- * Each read begins on the state's thread, like any. One that takes longer than TRIAL_NS there is given up, and done
- * again from the start on a thread of its own, which uses the store in turns with the state's: when that one waits, the
- * read pauses after SLICE_NS (store/pause.h). So others wait for a slice at most, however long the answer is. When
- * something changes under a read that pauses, it begins again; after RESTARTS_MAX times it runs without pauses, and
- * holds up the others, since it would never end where its keys are written all the time.
+ * Every read starts on the state thread. A read that exceeds TRIAL_NS is abandoned and restarted on a separate thread,
+ * which shares the store with the state thread in turns: if the state thread is waiting, the read pauses after SLICE_NS
+ * (store/pause.h). Other work is therefore delayed by at most one slice. If its data changes during a pause, the read
+ * restarts. After RESTARTS_MAX restarts it runs without pauses and blocks other work, because it would never finish on
+ * keys that are written continuously.
  *
- * There is one at a time, so that the memory for answers under way is that of one. The answers of a lane keep their
- * order: what came back from the state's thread behind a long read is done again behind it, because it may have seen an
- * older state than that. For the same reason a long read that is done goes once more through the queue of the state's
- * thread, which brings back all that was there before it.
+ * Only one long read runs at a time, which bounds the memory for unfinished replies. The replies of a lane stay in
+ * order: a read that follows a long read in its lane is repeated after it, because it may have seen an older state. For
+ * the same reason, a finished long read passes through the queue of the state thread once more, so that everything
+ * queued before it returns first.
  *
- *     state's thread --(takes long)--> list --> own thread --(done)--> queue of the state's thread --> answered */
+ *     state thread --(too long)--> list --> reader thread --(done)--> queue of the state thread --> reply */
 #include "apply/internal.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* pressure.c: see pressure.h. All amounts here are permille of the memory. */
+/* pressure.c: computes the write pressure (pressure.h). All amounts are in permille of the memory limit. */
 #include "apply/pressure.h"
 
 #define FREE_TO    500 /* while the tables and both generations have less, nobody waits */

@@ -1,4 +1,4 @@
-/* redo.c: see redo.h. */
+/* redo.c: writes, restores and deletes redo files. See redo.h. */
 #include "apply/redo.h"
 
 #include "base/fs.h"

@@ -1,6 +1,7 @@
-/* rewrite.c: see rewrite.h. Steps of the rewrite and generations take turns on the writer's thread, and generations go
- * first. One has to wait only while the rewrite makes up for the one before, and from the last step until both
- * connections use the new file (R62). Commands never wait: their changes stay in memory, as during any commit. */
+/* rewrite.c: drives the online rewrite of the database (rewrite.h). Rewrite steps and generations share the writer
+ * thread, and generations have priority. A generation waits only while the rewrite catches up with the previous one,
+ * and from the last step until both connections use the new file (R62). Commands never wait: their changes stay in
+ * memory, as during any commit. */
 #include "apply/rewrite.h"
 #include "apply/rewriter.h"
 

@@ -1,4 +1,4 @@
-/* room.c: see room.h. */
+/* room.c: computes the size limit of the apply queue. See room.h. */
 #include "apply/room.h"
 
 #define QUEUE_SHARE     16u          /* of the memory, for the entries themselves ... */

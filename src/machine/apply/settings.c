@@ -1,4 +1,4 @@
-/* settings.c: the replicated settings as the loop hears of them, and the feature level among them (R26). */
+/* settings.c: reports the replicated settings, including the feature level (R26), to the loop thread. */
 #include "apply/internal.h"
 
 #include "base/util.h"

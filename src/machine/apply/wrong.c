@@ -1,4 +1,4 @@
-/* wrong.c: see wrong.h. */
+/* wrong.c: injects a wrong apply in test builds. See wrong.h. */
 #include "apply/wrong.h"
 
 #ifdef HF_CRASH_POINTS

@@ -1,6 +1,6 @@
-/* wrong.h: a wrong apply on request, for tests of the comparison of replicas. In a build with the option crash_points,
- * a node with HOLDFAST_WRONG_APPLY=TEXT in its environment applies each command that contains TEXT as if the lowest bit
- * of the last byte of TEXT were inverted. Its journal is not affected. Other builds contain nothing of it. */
+/* wrong.h: injects a wrong apply, for tests of replica comparison. In a build with the option crash_points, a node with
+ * HOLDFAST_WRONG_APPLY=TEXT in its environment applies each command that contains TEXT as if the lowest bit of the last
+ * byte of TEXT were inverted. The journal is not affected. Other builds omit this code. */
 #ifndef HF_APPLY_WRONG_H
 #define HF_APPLY_WRONG_H
 

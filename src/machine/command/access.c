@@ -1,4 +1,4 @@
-/* access.c: what commands do to their keys: in Redis' words, and as the rights that a user needs for it. */
+/* access.c: how commands access their keys, as Redis key flags and as the rights that a user needs. */
 #include "command/args.h"
 #include "command/category.h"
 #include "command/ops.h"

@@ -1,4 +1,4 @@
-/* args.c: see args.h. */
+/* args.c: helpers for arguments, plans, payloads and expiry times. See args.h. */
 #include "command/args.h"
 
 #include "base/assert.h"

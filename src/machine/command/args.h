@@ -1,59 +1,60 @@
-/* args.h: what plan, read and apply handlers share: looking at arguments, refusing a plan, decoding a payload,
- * and the rules for expiry times. Pure; for the folders with commands. */
+/* args.h: helpers for plan, read and apply handlers: parsing arguments, refusing a plan, decoding a payload, and the
+ * rules for expiry times. */
 #ifndef HF_COMMAND_ARGS_H
 #define HF_COMMAND_ARGS_H
 
 #include "command/command.h"
 
-/* Largest string a key may hold. Part of the replicated semantics, so a constant and not a setting. */
+/* Maximum length of a string value. This is part of the replicated semantics and therefore not a setting. */
 #define HF_STRING_BYTES_MAX (512ull << 20)
 #define HF_ERR_STRING_SIZE  "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 #define HF_ERR_OFFSET       "ERR offset is out of range"
 #define HF_ERR_OVERFLOW     "ERR increment or decrement would overflow"
 
-/* How long sessions, leases and locks live, and how long the name of a lock's owner is: constants for the same reason.
- * A payload that holds anything else is malformed. */
+/* Bounds on the lifetime of sessions, leases and locks and on the name of a lock's owner; constants for the same
+ * reason. A payload outside these bounds is malformed. */
 #define HF_SESSION_TTL_MS_MIN     1000
 #define HF_SESSION_TTL_MS_DEFAULT 3600000
 #define HF_SESSION_TTL_MS_MAX     (30ll * 24 * 3600000)
 #define HF_LEASE_TTL_MS_MIN       1
-#define HF_LEASE_TTL_MS_MAX       (30ll * 24 * 3600000) /* locks too */
+#define HF_LEASE_TTL_MS_MAX       (30ll * 24 * 3600000) /* also for locks */
 #define HF_LOCK_OWNER_BYTES_MAX   1024u
 
-/* What a string command says of a key that holds a lock, and a command that would change the version or the end of a
- * lock, or put something else in its place, says of that. */
+/* The error of a string command on a lock, and of any command that would replace a lock or change its version or
+ * expiry. */
 #define HF_ERR_IS_LOCK                                                                                                 \
     "WRONGTYPE The key holds a lock: HF.LOCK changes its end, HF.UNLOCK releases it, DEL takes it away from its "      \
     "holder"
 #define HF_ERR_LEASE_EXPIRED "LEASEEXPIRED there is no such lease, or it has ended: nothing was done"
 
-/* Argument i as strict decimal. i < args->n. */
+/* Parses argument i as a strict decimal integer. Requires i < args->n. */
 bool hf_arg_int64(const struct hf_args *args, uint32_t i, int64_t *out);
-/* Argument i as the cursor of SCAN and its kin: up to 64 bits in decimal. i < args->n. */
+/* Parses argument i as a SCAN cursor: an unsigned 64-bit decimal. Requires i < args->n. */
 bool hf_arg_cursor(const struct hf_args *args, uint32_t i, uint64_t *out);
 #define HF_ERR_CURSOR "ERR invalid cursor"
-/* Argument i exists and is this word, in any case. */
+/* Reports whether argument i exists and equals this word, ignoring case. */
 bool hf_arg_is(const struct hf_args *args, uint32_t i, const char *word);
-/* 1 for yes/on, 0 for no/off as given, -1 for anything else. */
+/* Returns 1 if argument i is the word `on`, 0 if it is `off`, and -1 otherwise. */
 int hf_arg_switch(const struct hf_args *args, uint32_t i, const char *on, const char *off);
 
-/* The level of reads and, for bounded, its milliseconds from argument `at` on; *next is the argument behind them. NULL,
- * or the error. */
+/* Parses a read level at argument `at`, followed by milliseconds for BOUNDED. Sets *next to the following argument.
+ * Returns NULL or an error message. */
 const char *hf_arg_read_level(const struct hf_args *args, uint32_t at, enum hf_read_level *level, uint64_t *bound_ms,
                               uint32_t *next);
 const char *hf_read_level_word(enum hf_read_level level);
 
-/* As TYPE shows it; "none" for NONE. */
+/* Returns the name that TYPE reports; "none" for HF_TYPE_NONE. */
 const char *hf_type_name(enum hf_type type);
 
-/* Argument i as the id of a session or lease, a lock's token or a sequence number: 1 to 2^63 - 1. i < args->n. */
+/* Parses argument i as a session or lease id, a lock token or a sequence number: 1 to 2^63 - 1. Requires i <
+ * args->n. */
 bool hf_arg_id(const struct hf_args *args, uint32_t i, uint64_t *out);
 
-/* Set the refusal and return a non-zero code, for `return hf_plan_refuse(...)`. */
+/* Sets the refusal and returns non-zero, for use in `return hf_plan_refuse(...)`. */
 int hf_plan_refuse(struct hf_plan *plan, const char *text);
-/* "ERR wrong number of arguments for 'x' command", x being the command that is planned. */
+/* Refuses with "ERR wrong number of arguments for 'x' command", where x is the command being planned. */
 int hf_plan_refuse_arity(struct hf_plan *plan);
-/* "ERR invalid expire time in 'x' command". */
+/* Refuses with "ERR invalid expire time in 'x' command". */
 int hf_plan_refuse_expire(struct hf_plan *plan);
 
 static inline void hf_plan_put_bytes(struct hf_plan *plan, struct hf_slice s)
@@ -66,72 +67,73 @@ static inline void hf_plan_put_int64(struct hf_plan *plan, int64_t v)
     hf_buf_put_u64(&plan->payload, (uint64_t)v);
 }
 
-/* How an expiry was written by the client. */
+/* The unit in which the client specified an expiry. */
 struct hf_expiry_unit {
     const char *word; /* EX PX EXAT PXAT */
     bool is_seconds;
     bool is_absolute;
 };
-/* The unit named by argument i, NULL when it names none. */
+/* Returns the unit that argument i names, or NULL. */
 const struct hf_expiry_unit *hf_arg_expiry_unit(const struct hf_args *args, uint32_t i);
-/* Turn argument i into milliseconds. The value must be positive, and, when relative, small enough that no log time
- * before the year 10000 overflows with it. 0, or the plan was refused with Redis' words. */
+/* Converts argument i to milliseconds. The value must be positive and, if relative, must not overflow when added to any
+ * log time before the year 10000. Returns 0, or refuses the plan with the Redis error. */
 int hf_plan_expiry(struct hf_plan *plan, const struct hf_args *args, uint32_t i, const struct hf_expiry_unit *unit,
                    int64_t *ms);
-/* As above for EXPIRE and its kin: zero and negative values are allowed (they delete). */
+/* The same for the EXPIRE family, where zero and negative values are allowed and delete the key. */
 int hf_plan_expiry_signed(struct hf_plan *plan, const struct hf_args *args, uint32_t i, bool is_seconds,
                           bool is_absolute, int64_t *ms);
 
-/* Argument i as a time to live in milliseconds within these bounds. 0, or the plan was refused. */
+/* Parses argument i as a time to live in milliseconds within these bounds. Returns 0, or refuses the plan. */
 int hf_plan_ttl(struct hf_plan *plan, const struct hf_args *args, uint32_t i, int64_t min, int64_t max, int64_t *ms);
 
-/* Whether hf_expire_flags allow this change, from and to a log time. What has no expiry (old 0) counts as expiring
- * never: GT is never met by it, LT always. */
+/* Reports whether hf_expire_flags allow a change from `old` to `expiry`, both log times. No expiry (old = 0) counts as
+ * infinite: GT always fails and LT always succeeds. */
 bool hf_expiry_may_change(unsigned flags, int64_t old, int64_t expiry);
 
-/* now + relative, never past INT64_MAX. */
+/* Returns now + relative, saturating at INT64_MAX. */
 int64_t hf_expiry_from_now(int64_t now_ms, int64_t relative_ms);
-/* The log time at which the wall clock will show (or showed) wall_ms, as far as the log knows; never 0. And back. */
+/* Convert between wall-clock time and log time, using the offset recorded in the log. The log time is never 0. */
 int64_t hf_expiry_from_wall(struct hf_store *s, int64_t wall_ms);
 int64_t hf_expiry_to_wall(struct hf_store *s, int64_t expires_at_ms);
 
-/* After the last field of a payload was read: a payload that does not fit its op was written by a node of another
- * kind or is damaged, and the node stops before any of it takes effect. */
+/* Call after reading the last field of a payload. A payload that does not match its op is damaged or comes from an
+ * incompatible node; this node then stops before any of it takes effect. */
 void hf_apply_payload_end(const struct hf_reader *in, const char *command);
 
-/* For reads of what expires (a key, a lease, a session) and is alive by log time: due by the leader's clock, so that
- * the reply is of no use and a tick is asked for? */
+/* Reports whether an object (key, lease or session) that is live by log time has expired by the leader's clock. If so,
+ * a tick is requested and the reply is discarded. */
 bool hf_read_is_due(struct hf_read_ctx *cx, int64_t expires_at_ms);
-/* What is left until then, by log time or the leader's clock, whichever is further on; at least 0. */
+/* Returns the remaining time, at least 0, by log time or the leader's clock, whichever is later. */
 int64_t hf_read_left_ms(const struct hf_read_ctx *cx, int64_t expires_at_ms);
-/* For replies of many values, asked before each: is what was appended to out from `start` on longer than cx->bytes_max?
- * Then the handler ends. */
+/* Call before each value of a multi-value reply. Reports whether `out` has grown by more than cx->bytes_max since
+ * `start`, in which case the handler must return. */
 bool hf_read_is_too_long(struct hf_read_ctx *cx, const struct hf_reply *out, size_t start);
-/* The handler has all that it needs of the store, and works on for about n_steps (comparisons, elements of the reply).
- * From here on it may not use the store any more, and cx->store is NULL, unless it is part of a write. False: it is to
- * return at once, whatever is in its reply. */
+/* Declares that the handler is done with the store and has about n_steps of work left (comparisons, reply elements). It
+ * must not use the store afterwards; cx->store becomes NULL unless the read is part of a write. If the result is false,
+ * the handler must return at once, and its reply is discarded. */
 bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps);
 
-/* A token of a lock and the id of a lease is the revision of what grants it, which all commands of one transaction
- * share (R1). So each revision is given away once: false when it has been. */
+/* A lock token or lease id is the revision of the granting command, and all commands of a transaction share one
+ * revision (R1). Each revision can therefore be claimed only once; returns false if it already was. */
 bool hf_apply_give_revision(struct hf_apply_ctx *cx);
 #define HF_ERR_REVISION_GIVEN "ERR a transaction can grant one lock or lease only"
 
-/* From a plan handler: these arguments need a higher feature level than the command's row says. */
+/* For plan handlers: declares that these arguments need a higher feature level than the command's row. */
 static inline void hf_plan_needs(struct hf_plan *plan, uint32_t level)
 {
     if (plan->level < level)
         plan->level = level;
 }
 
-/* From a plan handler: whether a check or an encoding that was corrected at this level applies. The leader's plan is
- * the only one, so it always does there. A script plans on every node, and all must agree with the oldest release. */
+/* For plan handlers: reports whether a check or encoding that was corrected at this level applies. It always applies to
+ * a plan of the leader, since no other node repeats it. A script plans on every node, and all nodes must agree with the
+ * oldest release. */
 static inline bool hf_plan_is_at(const struct hf_plan *plan, uint32_t level)
 {
     return plan->level_max == 0 || plan->level_max >= level;
 }
 
-/* i64 of a payload. */
+/* Reads an i64 from a payload. */
 static inline int64_t hf_payload_int64(struct hf_reader *in)
 {
     return (int64_t)hf_read_u64(in);

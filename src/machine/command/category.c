@@ -1,8 +1,8 @@
-/* category.c: the categories of commands, by which ACL rules name many at once. Those of Redis' commands are Redis' own
- * (redis.c); those of others follow from their flags and group.
+/* category.c: the ACL categories of commands. Redis commands have the categories that Redis gives them (redis.c); those
+ * of other commands are derived from their flags and group.
  *
- * What a rule allows must be the same on all nodes, also of two releases, since scripts are checked while the log is
- * applied: tests/golden/acl/commands.txt keeps what was released. */
+ * Scripts are checked while the log is applied, so a rule must allow the same commands on all nodes, even across
+ * releases. tests/golden/acl/commands.txt records the released categories. */
 #include "command/category.h"
 
 #include "command/redis.h"

@@ -1,4 +1,4 @@
-/* doc.c: the argument notation (doc.h), HELP of the containers, and docs/reference/commands.md. */
+/* doc.c: parses the argument notation (doc.h), and generates HELP replies and docs/reference/commands.md. */
 #include "command/doc.h"
 
 #include "base/assert.h"
@@ -285,11 +285,11 @@ void hf_command_docs_markdown(struct hf_buf *out)
              "This page is generated from the command table of the server (`src/machine/command`); do not edit it.\n"
              "[redis-compatibility.md](../use/redis-compatibility.md) lists the differences from Redis.\n\n"
              "| Kind | Meaning |\n| --- | --- |\n"
-             "| write | goes through the log; the answer means that a majority has stored it |\n"
+             "| write | goes through the log; the reply means that a majority has stored it |\n"
              "| read | is linearizable, unless the connection or `HF.READ` asks for a lower "
              "[level](../use/consistency.md) |\n"
-             "| node | is answered by the node that the client is connected to, and is about that node |\n"
-             "| cluster | is for operators; any node takes it and answers when it is done |\n\n"
+             "| node | is answered by the node that the client is connected to, and concerns that node |\n"
+             "| cluster | is for operators; any node accepts it and replies when it has completed |\n\n"
              "\"Since\" is the version of Redis that introduced the command, or of Holdfast for its own commands.\n");
     for (size_t c = 0; c < sizeof(chapters) / sizeof(chapters[0]); c++) {
         hf_buf_printf(out,

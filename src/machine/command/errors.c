@@ -1,4 +1,4 @@
-/* errors.c: error replies counted by their first word, for INFO errorstats. */
+/* errors.c: counts error replies by their first word, for INFO errorstats. */
 #include "command/command.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* feed.c: see feed.h. */
+/* feed.c: encodes and decodes the records of the feed. See feed.h. */
 #include "command/feed.h"
 
 #include "base/util.h"

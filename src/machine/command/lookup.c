@@ -1,6 +1,7 @@
-/* lookup.c: how read handlers reach a key, and judge whatever else expires. What is due by the leader's clock but still
- * alive by log time may be shown neither alive (it is past its time) nor dead (after a failover to a node with a slower
- * clock it would rise again): the read asks for a tick, which moves log time on, and runs again after it. */
+/* lookup.c: key lookups and expiry checks for read handlers. An object that has expired by the leader's clock but not
+ * by log time can be reported neither as live (its time has passed) nor as absent (it would reappear after a failover
+ * to a node with a slower clock). The read therefore requests a tick, which advances log time, and runs again
+ * afterwards. */
 #include "command/args.h"
 
 #include "store/items.h"

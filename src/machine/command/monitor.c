@@ -1,4 +1,4 @@
-/* monitor.c: see monitor.h. */
+/* monitor.c: observes and interrupts running scripts. See monitor.h. */
 #include "command/monitor.h"
 
 #include "base/log.h"

@@ -25,9 +25,9 @@ struct hf_monitor {
 };
 
 void hf_monitor_init(struct hf_monitor *m, struct hf_env *env, struct hf_stats *stats);
-/* Select the monitor for the scripts that the calling thread runs. NULL, the default, means none. */
+/* Selects the monitor for the scripts that the calling thread runs. The default is NULL, for none. */
 void hf_monitor_attach(struct hf_monitor *m);
-/* Interrupt all scripts that are running after this delay, or start later. Any thread. */
+/* Interrupts all scripts that are running after this delay or start later. Any thread. */
 void hf_monitor_interrupt(struct hf_monitor *m, uint64_t delay_ms);
 
 /* One run of a script. The fields are private. */
@@ -39,7 +39,7 @@ struct hf_monitored {
 };
 
 void hf_monitored_begin(struct hf_monitored *run, const char *name);
-/* Call this regularly during the run. False: the script must stop. */
+/* Must be called regularly during the run. Returns false if the script must stop. */
 bool hf_monitored_poll(struct hf_monitored *run);
 /* limit: the name of the setting that the script exceeded, or NULL. */
 void hf_monitored_end(struct hf_monitored *run, uint64_t steps, const char *limit);

@@ -1,4 +1,4 @@
-/* nest.c: commands inside other commands: planned into the outer one's payload, run by its apply. See nest.h. */
+/* nest.c: plans nested commands into the payload of the outer command, and applies them. See nest.h. */
 #include "command/nest.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* operation.h: the interface between OPERATE commands and the folders that carry them out. */
+/* operation.h: the interface between OPERATE commands and the folders that implement them. */
 #ifndef HF_COMMAND_OPERATION_H
 #define HF_COMMAND_OPERATION_H
 
@@ -8,37 +8,38 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* One operator's request on its way. The provider of hf_operator_ops fills `reply` and calls hf_operation_done, now or
- * later, exactly once. */
+/* An operator's request in progress. The provider of hf_operator_ops fills in `reply` and calls hf_operation_done
+ * exactly once, immediately or later. */
 struct hf_operation {
     void *data;
-    void (*cb)(struct hf_operation *op); /* whoever started it (dispatch) */
+    void (*cb)(struct hf_operation *op); /* set by the caller (dispatch) */
     struct hf_reply reply;               /* out: one flat value, possibly an error */
-    uint64_t index, term;                /* out: the last entry of the log that it has made or copied; 0 = none */
-    void *impl;                          /* the provider's */
+    uint64_t index, term;                /* out: the last log entry that it created or copied; 0 = none */
+    void *impl;                          /* for the provider's use */
 };
 void hf_operation_done(struct hf_operation *op);
 
-/* What OPERATE commands may ask; the arguments are borrowed for the call. */
+/* The services for OPERATE commands. Arguments are borrowed for the duration of the call. */
 struct hf_operator_ops {
     void *data;
-    /* nodes are named by name or id; replies "+OK ..." with what was done, or an error that says why not. */
+    /* Nodes are identified by name or id. The reply is "+OK ..." with what was done, or an error with the reason. */
     void (*member)(void *data, struct hf_operation *op, enum hf_member_op what, struct hf_slice node,
                    struct hf_slice other);
-    /* START: a map with id, index, term, bytes, digest (hex), level, read-index, live-only. READ: a bulk. */
+    /* START returns a map of id, index, term, bytes, digest (hex), level, read-index and live-only. READ returns a bulk
+     * string. */
     void (*backup_start)(void *data, struct hf_operation *op, bool is_stale);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
-    /* HF.CHECK START: the number of the check. STATUS: a map. */
+    /* HF.CHECK START returns the number of the check. STATUS returns a map. */
     void (*check_start)(void *data, struct hf_operation *op);
     void (*check_status)(void *data, struct hf_operation *op);
-    /* CONFIG SET: n pairs, all or nothing. */
+    /* CONFIG SET with n pairs. All are validated before any takes effect. */
     void (*config_set)(void *data, struct hf_operation *op, const struct hf_slice *names, const struct hf_slice *values,
                        uint32_t n);
-    /* ACL LOAD and SAVE: from and to this node's `aclfile`. */
+    /* ACL LOAD and ACL SAVE, using this node's `aclfile`. */
     void (*users_load)(void *data, struct hf_operation *op);
     void (*users_save)(void *data, struct hf_operation *op);
-    /* HF.COMPACT, which has a provider of its own. */
+    /* HF.COMPACT, which has a separate provider. */
     void *compaction;
     void (*compact_start)(void *compaction, struct hf_operation *op);
     void (*compact_status)(void *compaction, struct hf_operation *op);

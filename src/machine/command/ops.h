@@ -1,9 +1,9 @@
-/* ops.h: the wire numbers of the WRITE commands and what their payloads hold. The numbers stand in the log for
- * ever: append only, never reuse or change one. New behaviour is a new op.
+/* ops.h: the op numbers of the WRITE commands and their payload formats. The numbers are stored in the log, so they are
+ * never changed or reused; new ones are appended. New behaviour needs a new op.
  *
- * Payload notation: `bytes` = u32 length and that many bytes; u8, u16, u32, i64 little-endian; x* = u32 count, then
- * that many x. A relative expiry is milliseconds from the log time of the entry, an absolute one is milliseconds
- * since 1970. */
+ * Payload notation: `bytes` = a u32 length and that many bytes; u8, u16, u32 and i64 are little-endian; x* = a u32
+ * count and that many x. A relative expiry is in milliseconds from the log time of the entry, an absolute one in
+ * milliseconds since 1970. */
 #ifndef HF_COMMAND_OPS_H
 #define HF_COMMAND_OPS_H
 
@@ -39,17 +39,17 @@ enum hf_op {
     HF_OP_HF_CAS = 29,      /* u8 hf_cas_kind, bytes key, i64 version | bytes old, bytes new */
     HF_OP_SETTING = 30,     /* bytes name, bytes value ("" deletes); level 2 */
     HF_OP_LEVEL = 31,       /* u32 level: raises setting "level" to it, never lowers it */
-    /* level 3 from here on, and level 4 from 48 on. `command` = u16 op, bytes payload: a command inside another, see
-       nest.h */
-    HF_OP_READ = 32,              /* (bytes word)*: a READ command; only inside others */
-    HF_OP_REFUSED = 33,           /* bytes flat reply: what its plan said; only inside EXEC */
-    HF_OP_EXEC = 34,              /* (bytes key, u64 version)* watched, command*; all of them at its one revision */
+    /* Ops from here on need level 3, and from 48 on level 4. `command` = u16 op, bytes payload: a nested command
+     * (nest.h). */
+    HF_OP_READ = 32,              /* (bytes word)*: a READ command; nested only */
+    HF_OP_REFUSED = 33,           /* bytes flat reply: the refusal of a plan; only inside EXEC */
+    HF_OP_EXEC = 34,              /* (bytes key, u64 version)* watched, command*; all at one revision */
     HF_OP_TXN = 35,               /* compare*, command* then, command* else; compare: see txn.c */
     HF_OP_SESSION_OPEN = 36,      /* i64 ttl */
     HF_OP_SESSION_KEEPALIVE = 37, /* u64 session */
     HF_OP_SESSION_CLOSE = 38,     /* u64 session */
-    HF_OP_ONCE = 39,             /* u64 session, u64 seq, u64 lowest unacknowledged seq (0 = as before), u64 u64 hash of
-                                  * the words, command */
+    HF_OP_ONCE = 39,             /* u64 session, u64 seq, u64 lowest unacknowledged seq (0 = unchanged), u64 u64 hash of
+                                  * the arguments, command */
     HF_OP_LEASE_GRANT = 40,      /* i64 ttl */
     HF_OP_LEASE_KEEPALIVE = 41,  /* u64 lease */
     HF_OP_LEASE_REVOKE = 42,     /* u64 lease */
@@ -71,7 +71,7 @@ enum hf_op {
     HF_OP_HPERSIST = 58,         /* bytes key, (bytes field)* */
     HF_OP_HGETEX = 59,           /* u8 hf_expiry_kind, bytes key, i64 expiry, (bytes field)* */
     HF_OP_HGETDEL = 60,          /* bytes key, (bytes field)* */
-    HF_OP_HSETEX = 61,           /* u8 hf_set_flags (NX: no field is there, XX: all are), u8 hf_expiry_kind, bytes key,
+    HF_OP_HSETEX = 61,           /* u8 hf_set_flags (NX: no field exists, XX: all exist), u8 hf_expiry_kind, bytes key,
                                   * i64 expiry, (bytes field, bytes value)* */
     HF_OP_LPUSH = 62,            /* bytes key, (bytes element)* */
     HF_OP_RPUSH = 63,            /* as LPUSH */
@@ -82,7 +82,7 @@ enum hf_op {
     HF_OP_LREM = 68,             /* bytes key, i64 count, bytes element */
     HF_OP_LTRIM = 69,            /* bytes key, i64 first, i64 last */
     HF_OP_LSET = 70,             /* bytes key, i64 index, bytes element */
-    HF_OP_LINSERT = 71,          /* u8 behind, bytes key, bytes pivot, bytes element */
+    HF_OP_LINSERT = 71,          /* u8 after, bytes key, bytes pivot, bytes element */
     HF_OP_LMOVE = 72,            /* u8 from the right, u8 to the right, bytes from, bytes to */
     HF_OP_RPOPLPUSH = 73,        /* as LMOVE */
     HF_OP_LMPOP = 74,            /* u8 from the right, i64 count, (bytes key)* */
@@ -118,8 +118,8 @@ enum hf_op {
     HF_OP_SORT = 104,              /* bytes to, bytes key, order: see sort.c */
     HF_OP_DELEX = 105,             /* u16 hf_set_flags, bytes key, bytes value or digest to compare with */
     HF_OP_MSETEX = 106,            /* u8 hf_set_flags, u8 hf_expiry_kind, i64 expiry, (bytes key, bytes value)* */
-    HF_OP_INCREX = 107,            /* u8 hf_increx_flags, u8 hf_expiry_kind, i64 expiry, bytes key, then the
-                                    * increment and both bounds: i64, or bytes decimal text, also of "inf" */
+    HF_OP_INCREX = 107,            /* u8 hf_increx_flags, u8 hf_expiry_kind, i64 expiry, bytes key, then the increment
+                                    * and both bounds, each i64 or bytes decimal text (may be "inf") */
     HF_OP_LMOVEM = 108,            /* u8 from the right, u8 to the right, u8 hf_lmovem_flags, i64 count, bytes from,
                                     * bytes to */
     HF_OP_HREPLACE = 109,          /* as HSET */
@@ -134,21 +134,21 @@ enum hf_op {
     HF_OP_XDELEX = 117,            /* as XDEL */
     HF_OP_XACK = 118,              /* as XDEL */
     HF_OP_XACKDEL = 119,           /* as XDEL */
-    HF_OP_XSETID = 120,            /* bytes key, u64 u64 last id, i64 entries added (-1 = as before), u64 u64 deleted id
-                                    * (0 0 = as before) */
-    HF_OP_XCFGSET = 121,           /* bytes key, u32 seconds, u32 ids; 0 = as before */
-    HF_OP_XGROUP_CREATE = 122,     /* u8 hf_xgroup_flags, bytes key, bytes group, u64 u64 id, i64 entries read (-1 = not
-                                    * known) */
+    HF_OP_XSETID = 120,            /* bytes key, u64 u64 last id, i64 entries added (-1 = unchanged), u64 u64 deleted id
+                                    * (0 0 = unchanged) */
+    HF_OP_XCFGSET = 121,           /* bytes key, u32 seconds, u32 ids; 0 = unchanged */
+    HF_OP_XGROUP_CREATE = 122,     /* u8 hf_xgroup_flags, bytes key, bytes group, u64 u64 id, i64 entries read (-1 =
+                                    * unknown) */
     HF_OP_XGROUP_SETID = 123,      /* as XGROUP_CREATE */
     HF_OP_XGROUP_DESTROY = 124,    /* bytes key, bytes group */
     HF_OP_XGROUP_CREATECONSUMER = 125, /* bytes key, bytes group, bytes consumer */
     HF_OP_XGROUP_DELCONSUMER = 126,    /* as XGROUP_CREATECONSUMER */
-    HF_OP_XREADGROUP = 127,       /* u8 no acknowledgement, i64 count (-1 = all), i64 claim idle for (-1 = none), bytes
-                                   * group, bytes consumer, u32 n, n of (u8 new ones, bytes key, u64 u64 id) */
-    HF_OP_XCLAIM = 128,           /* u8 hf_xclaim_flags, bytes key, bytes group, bytes consumer, i64 idle for, i64 time,
-                                   * i64 count (-1 = as usual), u64 u64 last id, u32 n, n of u64 u64 id */
-    HF_OP_XAUTOCLAIM = 129,       /* u8 ids only, bytes key, bytes group, bytes consumer, i64 idle for, u64 u64 start,
-                                   * i64 count */
+    HF_OP_XREADGROUP = 127,       /* u8 NOACK, i64 count (-1 = all), i64 idle time for CLAIM (-1 = none), bytes group,
+                                   * bytes consumer, u32 n, n of (u8 new entries, bytes key, u64 u64 id) */
+    HF_OP_XCLAIM = 128,           /* u8 hf_xclaim_flags, bytes key, bytes group, bytes consumer, i64 minimum idle time,
+                                   * i64 time, i64 count (-1 = default), u64 u64 last id, u32 n, n of u64 u64 id */
+    HF_OP_XAUTOCLAIM = 129,       /* u8 JUSTID, bytes key, bytes group, bytes consumer, i64 minimum idle time, u64 u64
+                                   * start, i64 count */
     HF_OP_XNACK = 130,            /* u8 hf_xnack_mode, u8 force, bytes key, bytes group, i64 count (-1 = by the mode),
                                    * u32 n, n of u64 u64 id */
     HF_OP_BLPOP = 131,            /* (bytes key)* */
@@ -159,7 +159,7 @@ enum hf_op {
     HF_OP_BZPOPMIN = 136,         /* as BLPOP */
     HF_OP_BZPOPMAX = 137,         /* as BLPOP */
     HF_OP_BZMPOP = 138,           /* as ZMPOP */
-    HF_OP_TAKE = 139,             /* u64 session, u64 seq, bytes seqs that are known, each as u64, command */
+    HF_OP_TAKE = 139,             /* u64 session, u64 seq, bytes acknowledged seqs, each as u64, command */
     HF_OP_GIVE_BACK = 140,        /* u64 session, u64 seq, command */
     HF_OP_PUBLISH = 141,          /* bytes channel, bytes message */
     HF_OP_SPUBLISH = 142,         /* as PUBLISH */
@@ -174,13 +174,13 @@ enum hf_op {
     HF_OP_FUNCTION_RESTORE = 151, /* u8 policy, (bytes)* libraries */
     HF_OP_ACL_SETUSER = 152,      /* bytes user, bytes (bytes plain word of acl.h)... */
     HF_OP_ACL_DELUSER = 153,      /* (bytes user)* */
-    HF_OP_USERS = 154,            /* u8 only if there are none, (bytes user, bytes text)... in order of the names */
+    HF_OP_USERS = 154,            /* u8 only if no user exists, (bytes user, bytes text)... sorted by name */
     HF_OP_SUBSCRIBERS = 155,      /* u64 node, u64 session, u64 number, (u8 kind, u32 count, bytes name)... */
     HF_OP_NODE_PASSWORD = 156,    /* u64 node, bytes hash ("" = none), u64 since; level 5 */
     HF_OP_MAX = 156,
 };
 
-/* Part of the payloads above. */
+/* Flags and enums in the payloads above. */
 enum hf_set_flags {
     HF_SET_NX = 1 << 0,
     HF_SET_XX = 1 << 1,
@@ -189,15 +189,15 @@ enum hf_set_flags {
     HF_SET_RELATIVE = 1 << 4, /* an expiry follows: relative */
     HF_SET_ABSOLUTE = 1 << 5, /* an expiry follows: absolute */
     HF_SET_IFEQ = 1 << 6,     /* a value to compare with follows */
-    HF_SET_COUNT = 1 << 7,    /* reply 1 or 0 (SETNX) in place of OK or nil */
-    HF_SET_IFNE = 1 << 8,     /* as IFEQ, and the other way round; level 4 */
+    HF_SET_COUNT = 1 << 7,    /* reply 1 or 0 (SETNX) instead of OK or nil */
+    HF_SET_IFNE = 1 << 8,     /* the negation of IFEQ; level 4 */
     HF_SET_IFDEQ = 1 << 9,    /* as IFEQ, but a digest in 16 hexadecimal digits follows; level 4 */
-    HF_SET_IFDNE = 1 << 10,   /* as IFDEQ, and the other way round; level 4 */
+    HF_SET_IFDNE = 1 << 10,   /* the negation of IFDEQ; level 4 */
 };
 
 enum hf_lmovem_flags {
-    HF_LMOVEM_EXACTLY = 1 << 0, /* all of the count or none */
-    HF_LMOVEM_BULK = 1 << 1,    /* they keep their order */
+    HF_LMOVEM_EXACTLY = 1 << 0, /* move exactly `count` elements or none */
+    HF_LMOVEM_BULK = 1 << 1,    /* the elements keep their order */
 };
 
 enum hf_xadd_flags {
@@ -209,30 +209,30 @@ enum hf_xadd_flags {
 
 enum hf_xgroup_flags {
     HF_XGROUP_MKSTREAM = 1 << 0,
-    HF_XGROUP_LAST = 1 << 1, /* in place of the id: the stream's last one */
+    HF_XGROUP_LAST = 1 << 1, /* use the stream's last id instead of the given one */
 };
 
 enum hf_xclaim_flags {
     HF_XCLAIM_FORCE = 1 << 0,
     HF_XCLAIM_JUSTID = 1 << 1,
-    HF_XCLAIM_IDLE = 1 << 2, /* the time is milliseconds before the entry's */
-    HF_XCLAIM_TIME = 1 << 3, /* the time is milliseconds since 1970 */
+    HF_XCLAIM_IDLE = 1 << 2, /* the time is in milliseconds before the entry's log time */
+    HF_XCLAIM_TIME = 1 << 3, /* the time is in milliseconds since 1970 */
 };
 
 enum hf_xnack_mode {
     HF_XNACK_SILENT = 0, /* as if it had not been delivered */
     HF_XNACK_FAIL = 1,
-    HF_XNACK_FATAL = 2, /* it counts as delivered as often as can be */
+    HF_XNACK_FATAL = 2, /* sets the delivery count to the maximum */
 };
 
 enum hf_increx_flags {
     HF_INCREX_FLOAT = 1 << 0, /* the numbers are decimal */
     HF_INCREX_SATURATE = 1 << 1,
-    HF_INCREX_ENX = 1 << 2, /* the expiry is for a key that has none */
+    HF_INCREX_ENX = 1 << 2, /* set the expiry only if the key has none */
 };
 
 enum hf_expiry_kind {
-    HF_EXPIRY_UNCHANGED = 0, /* of HSETEX and MSETEX: KEEPTTL */
+    HF_EXPIRY_UNCHANGED = 0, /* KEEPTTL in HSETEX and MSETEX */
     HF_EXPIRY_RELATIVE = 1,
     HF_EXPIRY_ABSOLUTE = 2,
     HF_EXPIRY_PERSIST = 3,

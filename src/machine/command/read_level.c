@@ -1,4 +1,4 @@
-/* read_level.c: the levels of reads as clients write them, and HF.READ, which gives one to a single command. */
+/* read_level.c: parses read consistency levels, and HF.READ, which sets the level of a single command. */
 #include "command/args.h"
 
 static const struct {

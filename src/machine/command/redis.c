@@ -1,7 +1,7 @@
-/* redis.c: what Redis says of the commands that it has too, word for word: clients and proxies decide by that where a
- * command may go. tests/cluster/test_redis.py compares it with a real server.
+/* redis.c: the exact COMMAND INFO metadata that Redis reports for the commands that Holdfast shares with it. Clients
+ * and proxies route commands by it. tests/cluster/test_redis.py compares it with a real server.
  *
- * In the order of the names, in bytes. */
+ * The rows are sorted by name, in byte order. */
 #include "command/redis.h"
 
 #include "base/assert.h"

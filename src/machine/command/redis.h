@@ -1,4 +1,4 @@
-/* redis.h: the words of COMMAND INFO for commands that Redis has too: of the table itself, and of COMMAND. */
+/* redis.h: the COMMAND INFO metadata of the commands that Redis also has. The command table and COMMAND use it. */
 #ifndef HF_COMMAND_REDIS_H
 #define HF_COMMAND_REDIS_H
 
@@ -8,23 +8,23 @@
 
 struct hf_redis_row {
     const char *name;       /* "get", "client|list" */
-    const char *flags;      /* words with a space between them */
-    const char *categories; /* of ACLs, without the @ */
-    /* What happens to keys; several where some have a part of their own; NULL = none. Before it "? " when the data tell
-     * which key that is, or the word that it stands behind. */
+    const char *flags;      /* separated by spaces */
+    const char *categories; /* ACL categories, without the @ */
+    /* The key flags, one string for each role that keys have in the command; NULL = none. A string may begin with "? "
+     * if the data determines the key, or with the keyword that precedes the key. */
     const char *keys[HF_REDIS_KEYS_MAX];
 };
 
-/* All commands of Redis 8 by topic, with a space between the names; ended by a group without a title. */
+/* All Redis 8 commands by topic, with the names separated by spaces. A group without a title ends the array. */
 struct hf_redis_group {
     const char *title, *names;
 };
 extern const struct hf_redis_group hf_redis_groups[];
-/* In any case. Categories: only those that Holdfast does not have. */
+/* Both ignore case. hf_redis_has_category knows only the categories that Holdfast lacks. */
 bool hf_redis_has_command(struct hf_slice name);
 bool hf_redis_has_category(struct hf_slice name);
 
-/* NULL when Redis does not have it. */
+/* Returns NULL if Redis does not have the command. */
 const struct hf_redis_row *hf_redis_row_of(const char *name);
 
 #endif

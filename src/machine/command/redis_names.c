@@ -1,5 +1,5 @@
-/* redis_names.c: the names of all commands of Redis 8, whether Holdfast has them or not: for the page that compares
- * both, and for rules about users, which people bring from there. */
+/* redis_names.c: the names of all Redis 8 commands, including those that Holdfast lacks. They are used for the
+ * comparison page and to accept ACL rules that were written for Redis. */
 #include "command/redis.h"
 
 #include <string.h>

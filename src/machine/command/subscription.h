@@ -9,18 +9,18 @@ enum hf_subscription {
     HF_SUBSCRIPTION_CHANNEL,
     HF_SUBSCRIPTION_PATTERN,
     HF_SUBSCRIPTION_SHARD,
-    HF_SUBSCRIPTION_KEY,    /* HF.WATCH: the number of the database as a byte, and a key ... */
-    HF_SUBSCRIPTION_PREFIX, /* ... or the begin of keys */
+    HF_SUBSCRIPTION_KEY,    /* HF.WATCH: the database number as one byte, and a key */
+    HF_SUBSCRIPTION_PREFIX, /* the same with a key prefix */
     HF_SUBSCRIPTION_KINDS,
 };
-/* Other nodes are told how many listen to a channel, not who watches a key. */
+/* Subscriber counts are reported to other nodes for channels, but not for watched keys. */
 static inline bool hf_subscription_is_told(enum hf_subscription kind)
 {
     return kind < HF_SUBSCRIPTION_KEY;
 }
-/* Of one client. */
+/* Limits per client. */
 #define HF_SUBSCRIPTIONS_MAX       65536u
-#define HF_SUBSCRIPTIONS_BYTES_MAX (16u << 20) /* of names */
+#define HF_SUBSCRIPTIONS_BYTES_MAX (16u << 20) /* total length of the names */
 #define HF_ERR_SUBSCRIPTIONS       "ERR a client can have %u subscriptions, of %u bytes"
 
 #endif

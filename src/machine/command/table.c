@@ -1,8 +1,7 @@
-/* table.c: joins the rows that it is given into one table, once per process, and answers: which row has this name,
- * which row runs for these words, which row has this op. Step (3) of a command's walk.
+/* table.c: builds the command table once per process, and looks up rows by name, by arguments and by op.
  *
- * The rows are written as constants beside their handlers; here they are copied, so that every row and subcommand
- * gets its id. After hf_command_table_init the table is only read, from any thread. */
+ * Rows are defined as constants beside their handlers. They are copied here so that each row and subcommand can be
+ * given an id. After hf_command_table_init the table is read-only and may be used from any thread. */
 #include "command/category.h"
 #include "command/command.h"
 
@@ -492,7 +491,7 @@ struct hf_command_stats hf_command_stats(struct hf_stats *st, uint16_t id)
     snprintf(label, sizeof(label), "cmd=\"%s\"", hf_command_at(id)->name);
     s.calls = hf_stats_counter(st, "command_calls_total", label, "Commands that ran.");
     s.rejected = hf_stats_counter(st, "command_rejected_total", label, "Commands refused before they ran.");
-    s.failed = hf_stats_counter(st, "command_failed_total", label, "Commands that ran and gave an error.");
-    s.duration_us = hf_stats_histogram(st, "command_duration_us", label, "From request to reply.");
+    s.failed = hf_stats_counter(st, "command_failed_total", label, "Commands that ran and returned an error.");
+    s.duration_us = hf_stats_histogram(st, "command_duration_us", label, "Time from request to reply.");
     return s;
 }

@@ -1,9 +1,8 @@
-/* lease.c: leases (HF.LEASE): a common end of life of many keys. A client grants itself one, attaches keys and locks to
- * it, and keeps it alive; when it stops to (or revokes it), all of them are gone at once.
+/* lease.c: leases (HF.LEASE), which give many keys a common lifetime. A client obtains a lease, attaches keys and locks
+ * to it, and keeps it alive. When the lease expires or is revoked, all of them are deleted at once.
  *
- * When a lease ends is judged by log time and in apply alone. So a leader that was replaced and does not know it can
- * end nothing, for its entries are not committed; and a new leader goes on with the clock of the log and gives no lease
- * a new start. */
+ * Expiry is decided only during apply, by log time. A deposed leader therefore cannot end a lease, because its entries
+ * are not committed. A new leader continues the clock of the log and does not restart any lease. */
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -248,7 +247,7 @@ static const struct hf_command lease_subcommands[] = {
         .plan = plan_attach,
         .apply = apply_attach,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Makes keys live as long as a lease, replacing their expiry. Returns the number of keys "
+                .summary = "Attaches keys to a lease, replacing their expiry. Returns the number of the given keys "
                            "that now have the lease.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of keys",
@@ -260,9 +259,8 @@ static const struct hf_command lease_subcommands[] = {
         .flags = HF_CMD_READ,
         .read = read_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary =
-                    "Returns a map of a lease (id, ttl-ms, remaining-ms, keys: up to count of them, 1000), nil when "
-                    "it has ended.",
+                .summary = "Returns a map that describes a lease (id, ttl-ms, remaining-ms, and up to count keys, "
+                           "default 1000), or nil if it has ended.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of keys returned",
                 .args = "lease:integer [COUNT count:integer]"},
@@ -288,7 +286,7 @@ const struct hf_command hf_commands_lease[] = {
         .arity = -2,
         .subcommands = lease_subcommands,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Grants, keeps, ends and shows leases, with which keys and locks live and vanish together.",
+                .summary = "Manages leases, which give keys and locks a common lifetime.",
                 .since = "0.1.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

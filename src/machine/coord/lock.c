@@ -1,13 +1,13 @@
 /* lock.c: locks with fencing tokens (HF.LOCK, HF.UNLOCK, HF.FENCED).
  *
- * A lock is a key of type HF_TYPE_LOCK: its value is the owner's name, its expiry the lock's end (or its lease the
- * lock's), and its version the token: the revision of the grant, larger than that of any grant before. The version
- * stays while the lock is held, also when its holder extends it; no other command changes it or makes a second row of
- * it (HF_ERR_IS_LOCK).
+ * A lock is a key of type HF_TYPE_LOCK. Its value is the owner's name, its expiry or lease determines its end, and its
+ * version is the token: the revision of the grant, which is greater than that of any earlier grant. The version does
+ * not change while the lock is held, even if the holder extends it. No other command changes or copies a lock
+ * (HF_ERR_IS_LOCK).
  *
- * Who holds a lock is judged where a command is applied, by log time. A holder can't know that: its own clock, or its
- * process, may have stood still. HF.FENCED therefore brings the token along with a write, and the write is executed
- * only when at that place of the log the lock is held under this token. */
+ * Ownership is decided during apply, by log time. A client cannot know whether it still holds a lock, because its clock
+ * or its process may have been paused. HF.FENCED therefore sends the token with a write, which is executed only if the
+ * lock is held with this token at that position in the log. */
 #include "command/args.h"
 #include "command/nest.h"
 #include "command/ops.h"
@@ -187,9 +187,9 @@ const struct hf_command hf_commands_lock[] = {
         .plan = plan_lock,
         .apply = apply_lock,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Takes a lock until it is released, or ttl-ms (1 ms to 30 days) or a lease ends. Returns "
-                           "its fencing token, which is higher than all earlier ones, or nil if somebody else holds "
-                           "the lock. The present owner extends the lock and keeps the token.",
+                .summary = "Acquires a lock until it is released, ttl-ms (1 ms to 30 days) elapses, or a lease ends. "
+                           "Returns a fencing token that is higher than all earlier ones, or nil if another owner "
+                           "holds the lock. If the current owner calls it, the lock is extended and keeps its token.",
                 .since = "0.1.0",
                 .complexity = "O(1)",
                 .args = "lock:key (ttl-ms:integer | LEASE lease:integer) [OWNER owner:string]"},

@@ -1,15 +1,14 @@
-/* once.c: sessions (HF.SESSION) and writes that are executed exactly once in them (HF.ONCE), after the Raft
- * dissertation, section 6.3.
+/* once.c: sessions (HF.SESSION) and exactly-once writes (HF.ONCE), following section 6.3 of the Raft dissertation.
  *
- * A session and the replies of its writes are replicated state, so a write that is tried again, on whatever node and
- * after whatever failover, finds what became of it the first time. Everything here is judged in apply, by log time: a
- * session that has expired is gone on all nodes at the same place of the log, and then nothing is executed in its name
- * any more (R24). The client numbers its writes from 1 on and says with ACK up to where it has the replies; those are
- * forgotten, and a number below is never executed again. What a node refuses before it proposes (wrong arguments, no
- * leader, a full disk) uses no number: there is no trace of it.
+ * A session and the replies to its writes are replicated state, so a retried write finds the result of the first
+ * attempt on any node and after any failover. All decisions are made during apply, by log time: a session expires at
+ * the same log position on all nodes, and nothing is executed in it afterwards (R24). The client numbers its writes
+ * from 1 and acknowledges received replies with ACK. Acknowledged replies are deleted, and their numbers are never
+ * executed again. A write that is rejected before it is proposed (wrong arguments, no leader, a full disk) does not
+ * consume its number.
  *
- * How long a session lives is counted anew by its writes. To save that work for most of them, only when less than 7/8
- * of the time to live is left. */
+ * A write renews its session, but only if less than 7/8 of the time to live remains, which saves most writes that
+ * work. */
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/nest.h"
@@ -350,9 +349,8 @@ static const struct hf_command session_subcommands[] = {
         .flags = HF_CMD_READ | HF_CMD_FAST,
         .read = read_info,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary =
-                    "Returns a map of a session (id, ttl-ms, remaining-ms, lowest-seq, results), nil when it has "
-                    "ended.",
+                .summary = "Returns a map that describes a session (id, ttl-ms, remaining-ms, lowest-seq, results), or "
+                           "nil if it has ended.",
                 .since = "0.1.0",
                 .complexity = "O(1)",
                 .args = "session:integer"},
@@ -380,7 +378,7 @@ const struct hf_command hf_commands_once[] = {
         .arity = -2,
         .subcommands = session_subcommands,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Opens, keeps, ends and shows the sessions in which HF.ONCE works.",
+                .summary = "Manages the sessions that HF.ONCE uses.",
                 .since = "0.1.0",
                 .complexity = "Depends on the subcommand",
                 .args = ""},
@@ -396,7 +394,7 @@ const struct hf_command hf_commands_once[] = {
         .visit = visit_once,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Executes a write as number seq of a session. If that number was executed before, returns "
-                           "the earlier reply instead. ACK tells which replies can be deleted: those below lowest.",
+                           "the earlier reply instead. ACK allows the replies below lowest to be deleted.",
                 .since = "0.1.0",
                 .complexity = "O(1) and that of the command",
                 .args = "session:integer seq:integer [ACK lowest:integer] command:string..."},

@@ -1,18 +1,18 @@
-/* txn.c: transactions. MULTI, EXEC, DISCARD, WATCH and UNWATCH are about the connection and net carries them out; what
- * EXEC sends into the log is the internal command `_exec`, and what WATCH asks is `_versions`. HF.TXN is a transaction
- * in one command: compare, then, else.
+/* txn.c: transactions. MULTI, EXEC, DISCARD, WATCH and UNWATCH belong to the connection and are executed by the Redis
+ * front end. EXEC submits the internal command `_exec`, and WATCH reads `_versions`. HF.TXN is a transaction in a
+ * single command: compare, then, else.
  *
- * A transaction is one command of one entry: all its writes have one revision, all its commands see the same log time,
- * and no other command runs in between on any node. A command of it that fails does not undo the others, as in Redis.
+ * A transaction is one command of one entry. All its writes have the same revision, all its commands see the same log
+ * time, and no other command runs in between on any node. As in Redis, a failing command does not undo the others.
  *
- * A version names what a transaction left of a key. Inside, after a write to it, a key has the transaction's own
- * revision, which no client can know before; so a version that was learned earlier never matches a key that the
- * transaction has written itself, and version 0 matches one that it has deleted.
+ * A version identifies the state in which a transaction left a key. Within a transaction, a written key has the
+ * transaction's own revision, which no client can know in advance. A version obtained earlier therefore never matches a
+ * key that the transaction has written, and version 0 matches a key that it has deleted.
  *
  * Payload of HF_OP_EXEC: (bytes key, u64 version)* watched, command*.
- * Payload of HF_OP_TXN: compare*, command* then, command* else. A compare is
+ * Payload of HF_OP_TXN: compare*, command* then, command* else. A compare is one of
  *   u8 COMPARE_VERSION, u8 sign, bytes key, i64 version    absent keys have version 0
- *   u8 COMPARE_VALUE, u8 sign, bytes key, bytes value      never true of a key that is absent or not a string
+ *   u8 COMPARE_VALUE, u8 sign, bytes key, bytes value      false if the key is absent or not a string
  *   u8 COMPARE_EXISTS or COMPARE_ABSENT, bytes key
  *   u8 COMPARE_LOCK, bytes key, u64 token
  * where sign is '=', '!', '<' or '>'. */
@@ -498,7 +498,7 @@ const struct hf_command hf_commands_txn[] = {
         .flags = HF_CMD_FAST | HF_CMD_LOADING,
         .special = HF_SPECIAL_DISCARD,
         .doc = {.group = HF_GROUP_TRANSACTIONS,
-                .summary = "Forgets the queued commands and the watched keys.",
+                .summary = "Discards the queued commands and unwatches all keys.",
                 .since = "2.0.0",
                 .complexity = "O(N) with N the number of queued commands",
                 .args = ""},
@@ -521,7 +521,7 @@ const struct hf_command hf_commands_txn[] = {
         .flags = HF_CMD_FAST | HF_CMD_LOADING,
         .special = HF_SPECIAL_UNWATCH,
         .doc = {.group = HF_GROUP_TRANSACTIONS,
-                .summary = "Forgets the watched keys.",
+                .summary = "Unwatches all keys.",
                 .since = "2.2.0",
                 .complexity = "O(1)",
                 .args = ""},
@@ -537,10 +537,10 @@ const struct hf_command hf_commands_txn[] = {
         .visit = visit_txn,
         .doc = {.group = HF_GROUP_TRANSACTIONS,
                 .summary = "Runs the commands after THEN if all conditions are true, otherwise those after ELSE, as "
-                           "one transaction. Returns 1 or 0 (which of them), the answers, and the revision, "
-                           "which is the version of every key it wrote. A condition is VERSION key sign integer, VALUE "
-                           "key sign value, EXISTS key, ABSENT key or LOCK key token; a sign is =, !=, < or >. Each "
-                           "command follows the number of its words.",
+                           "one transaction. Returns 1 (THEN) or 0 (ELSE), the replies, and the revision, which is the "
+                           "version of every key it wrote. A condition is VERSION key sign integer, VALUE key sign "
+                           "value, EXISTS key, ABSENT key or LOCK key token; a sign is =, !=, < or >. Each command is "
+                           "preceded by its number of words.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of conditions, and that of the commands",
                 .args = "[IF (conditions:integer condition:string...)] THEN (commands:integer (words:integer "

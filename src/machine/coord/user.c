@@ -1,8 +1,8 @@
-/* user.c: the ACL commands. Users are texts in the state, so they are the same on all nodes, in backups, and after any
- * failover; acl/acl.h says what the texts mean. What is written into the log has no clear password: the words are
- * brought into their plain form when the command is planned.
+/* user.c: the ACL commands. Users are stored in the state as text (acl/acl.h), so they are the same on all nodes, in
+ * backups and after a failover. The log contains no cleartext passwords, because planning converts the words to their
+ * plain form.
  *
- * The user `default` is there from the beginning. It has no text of its own until somebody changes it. */
+ * The user `default` always exists. It has no stored text until it is first changed. */
 #include "acl/passwords.h"
 #include "command/args.h"
 #include "command/feed.h"
@@ -581,7 +581,7 @@ static const struct hf_command acl_subcommands[] = {
      .apply = apply_setuser,
      .audit = {.kind = HF_AUDIT_USERS, .first = 2, .n = 1},
      DOC("6.0.0", "O(N) with N the length of the user's rules", "username:string [rule:string...]",
-         "Creates a user, or changes one by rules, on all nodes. All of the rules take effect or none.")},
+         "Creates or modifies a user on all nodes. The rules are applied atomically.")},
     {.name = "acl|deluser",
      .op = HF_OP_ACL_DELUSER,
      .level = HF_LEVEL_RIGHTS,
@@ -591,7 +591,7 @@ static const struct hf_command acl_subcommands[] = {
      .apply = apply_deluser,
      .audit = {.kind = HF_AUDIT_USERS, .first = 2},
      DOC("6.0.0", "O(N) with N the number of users", "username:string...",
-         "Deletes users and closes their connections, on all nodes. Returns how many there were.")},
+         "Deletes users and closes their connections on all nodes. Returns the number of users deleted.")},
     {.name = "acl|getuser",
      .arity = 3,
      .flags = READS,
@@ -612,19 +612,20 @@ static const struct hf_command acl_subcommands[] = {
      .flags = READS,
      .read = read_dryrun,
      DOC("7.0.0", "O(N) with N the number of arguments", "username:string command:string [arg:string...]",
-         "Tells whether a user may run a command, without running it.")},
+         "Reports whether a user may run a command, without running it.")},
     {.name = "acl|load",
      .arity = 2,
      .flags = HF_CMD_OPERATE | HF_CMD_ADMIN,
      .operate = operate_load,
      .audit = {.kind = HF_AUDIT_USERS},
      DOC("6.0.0", "O(N) with N the number of users", "",
-         "Replaces all users, on all nodes, by those in this node's ACL file, or none if a line of it is wrong.")},
+         "Replaces all users on all nodes with those in this node's ACL file. Nothing changes if the file has an "
+         "error.")},
     {.name = "acl|save",
      .arity = 2,
      .flags = HF_CMD_OPERATE | HF_CMD_ADMIN,
      .operate = operate_save,
-     DOC("6.0.0", "O(N) with N the number of users", "", "Writes all users into this node's ACL file.")},
+     DOC("6.0.0", "O(N) with N the number of users", "", "Writes all users to this node's ACL file.")},
     {.name = "acl|whoami",
      .arity = 2,
      .flags = ANSWER,
@@ -635,18 +636,18 @@ static const struct hf_command acl_subcommands[] = {
      .flags = ANSWER,
      .local = local_cat,
      DOC("6.0.0", "O(N) with N the number of commands", "[category:string]",
-         "Returns the categories of commands, or the commands of one.")},
+         "Returns the command categories, or the commands in one category.")},
     {.name = "acl|genpass",
      .arity = -2,
      .flags = ANSWER,
      .local = local_genpass,
-     DOC("6.0.0", "O(1)", "[bits:integer]", "Returns a random password of 256 bits or as many as asked for.")},
+     DOC("6.0.0", "O(1)", "[bits:integer]", "Returns a random password with the given number of bits (default 256).")},
     {.name = "acl|log",
      .arity = -2,
      .flags = ANSWER | HF_CMD_ADMIN,
      .local = local_log,
      DOC("6.0.0", "O(N) with N the number of entries returned", "[count:integer | RESET]",
-         "Returns what this node has refused to users lately, or forgets it.")},
+         "Returns or clears this node's log of recently denied requests.")},
     HF_ROW_HELP("acl", HF_GROUP_SERVER),
     {.name = NULL},
 };
@@ -655,7 +656,7 @@ const struct hf_command hf_commands_user[] = {
     {.name = "acl",
      .arity = -2,
      .subcommands = acl_subcommands,
-     DOC("6.0.0", "Depends on the subcommand", "", "Shows and changes users and their rights.")},
+     DOC("6.0.0", "Depends on the subcommand", "", "Manages users and their permissions.")},
     {.name = NULL},
 };
 

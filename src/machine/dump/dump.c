@@ -1,7 +1,7 @@
-/* dump.c: DUMP and RESTORE: keys in the form in which Redis dumps them (rdb/rdb.h).
+/* dump.c: DUMP and RESTORE, which use the serialization format of Redis (rdb/rdb.h).
  *
- * The payload of RESTORE is checked where it is planned, so that a damaged one stays out of the log. What the log has
- * is the dump without its version and checksum: an entry has a checksum of its own. */
+ * The payload of RESTORE is validated during planning, so a damaged one never enters the log. The log contains the dump
+ * without its version and checksum, because an entry has its own checksum. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -293,7 +293,7 @@ const struct hf_command hf_commands_dump[] = {
         .keys = HF_ONE_KEY,
         .read = read_dump,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns what a key holds in the format of Redis, for RESTORE.",
+                .summary = "Serializes the value of a key in the Redis format, for RESTORE.",
                 .since = "2.6.0",
                 .complexity = "O(N) with N the size of the value",
                 .args = "key:key"},
@@ -310,7 +310,7 @@ const struct hf_command hf_commands_dump[] = {
         HF_PLANNED(KEY, 9),
         HF_EVENT(GENERIC, "restore"),
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Creates a key from what DUMP has returned, here or in Redis.",
+                .summary = "Creates a key from the output of DUMP in Holdfast or Redis.",
                 .since = "2.6.0",
                 .complexity = "O(N log N) with N the number of elements",
                 .args = "key:key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "

@@ -1,4 +1,4 @@
-/* stream.c: streams for DUMP and RESTORE: all that the store has of one, as the parts of rdb/rdb.h, and back. */
+/* stream.c: converts between a stream in the store and its RDB representation (rdb/rdb.h). */
 #include "dump/stream.h"
 
 #include "command/args.h"

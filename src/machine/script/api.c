@@ -1,4 +1,4 @@
-/* api.c: the table `redis`. */
+/* api.c: the Lua table `redis`. */
 #include "script/internal.h"
 
 #include "base/assert.h"

@@ -1,8 +1,8 @@
-/* call.c: what a script may do to the state. See call.h.
+/* call.c: executes the commands that a script calls. See call.h.
  *
- * Its commands run like those of a transaction: at the revision of the entry, at its time, and with random numbers from
- * its seed. They are planned here and not at the leader, which cannot know them. Whatever that could depend on is the
- * same on all nodes: words, database, and the feature level of the cluster. */
+ * They run like the commands of a transaction: with the revision and the time of the entry, and with random numbers
+ * derived from its seed. They are planned here, because the leader cannot know them in advance. All inputs of planning
+ * are the same on every node: the arguments, the database and the cluster's feature level. */
 #include "script/call.h"
 
 #include "base/assert.h"

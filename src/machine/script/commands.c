@@ -1,13 +1,13 @@
 /* commands.c: EVAL, EVALSHA and SCRIPT.
  *
- * A script that writes, or might, stands in the log as it was sent, and every node runs it. Scripts that were loaded or
- * run are part of the state (store/scripts.c), so that all nodes know them, after any failover and from any backup:
+ * For a script that may write, the log contains the command, not its effects, and every node runs it. Scripts that were
+ * loaded or run are part of the state (store/scripts.c), so they survive failovers and are included in backups:
  *
- *   name   's' and the 20 bytes of the SHA-1     text   u8 1 when it was loaded, the script
- *   name   'e'                                   text   u32 place of the next one, the SHA-1s of those that only ran
+ *   name   's' and the 20 bytes of the SHA-1     text   u8 1 if it was loaded, the script
+ *   name   'e'                                   text   u32 next position, the SHA-1s of scripts that only ran
  *
- * There are EVALUATED_MAX of the latter at most, the oldest goes first: programs that put values into the text have a
- * new one for each call. */
+ * At most EVALUATED_MAX scripts of the latter kind are kept, and the oldest is evicted first: a program that embeds
+ * values in the script text creates a new script with each call. */
 #include "command/args.h"
 #include "command/monitor.h"
 #include "command/ops.h"
@@ -482,7 +482,7 @@ static const struct hf_command script_subcommands[] = {
      .apply = apply_load,
      .audit = {.kind = HF_AUDIT_SCRIPTS, .is_named_by_answer = true},
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Loads a script, which all nodes know from then on, and returns its SHA-1 for EVALSHA.",
+             .summary = "Loads a script on all nodes and returns its SHA-1 for EVALSHA.",
              .since = "2.6.0",
              .complexity = "O(N) with N the length of the script",
              .args = "script:string"}},
@@ -492,7 +492,7 @@ static const struct hf_command script_subcommands[] = {
      .flags = HF_CMD_READ,
      .read = read_exists,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Tells for each SHA-1 whether EVALSHA knows the script.",
+             .summary = "Reports for each SHA-1 whether the script is loaded.",
              .since = "2.6.0",
              .complexity = "O(N) with N the number of scripts",
              .args = "sha1:string..."}},
@@ -505,7 +505,7 @@ static const struct hf_command script_subcommands[] = {
      .apply = apply_flush,
      .audit = {.kind = HF_AUDIT_SCRIPTS},
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Forgets all scripts, on all nodes.",
+             .summary = "Removes all scripts on all nodes.",
              .since = "2.6.0",
              .complexity = "O(N) with N the number of scripts",
              .args = "[ASYNC | SYNC]"}},
@@ -523,7 +523,7 @@ static const struct hf_command script_subcommands[] = {
      .flags = HF_CMD_LOCAL,
      .local = local_debug,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Takes NO. There is no debugger.",
+             .summary = "Accepts only NO; there is no debugger.",
              .since = "3.2.0",
              .complexity = "O(1)",
              .args = "(YES | SYNC | NO)"}},
@@ -544,7 +544,7 @@ const struct hf_command hf_commands_script[] = {
      .only_reads = only_reads,
      .read = read_eval,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Runs a Lua script, as one transaction. If it ends with an error, nothing has happened.",
+             .summary = "Runs a Lua script as one transaction. If it ends with an error, its writes are undone.",
              .since = "2.6.0",
              .complexity = COMPLEXITY,
              .args = EVAL_ARGS}},
@@ -571,7 +571,7 @@ const struct hf_command hf_commands_script[] = {
      .keys = HF_COUNTED_KEYS(2),
      .read = read_eval,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Runs a script that only reads, on any node.",
+             .summary = "Runs a read-only script on any node.",
              .since = "7.0.0",
              .complexity = COMPLEXITY,
              .args = EVAL_ARGS}},
@@ -582,7 +582,7 @@ const struct hf_command hf_commands_script[] = {
      .keys = HF_COUNTED_KEYS(2),
      .read = read_evalsha_ro,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Runs a script that only reads, by its SHA-1.",
+             .summary = "Runs a read-only script by its SHA-1.",
              .since = "7.0.0",
              .complexity = COMPLEXITY,
              .args = EVALSHA_ARGS}},
@@ -590,7 +590,7 @@ const struct hf_command hf_commands_script[] = {
      .arity = -2,
      .subcommands = script_subcommands,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Loads scripts, and tells which there are.",
+             .summary = "Manages the script cache.",
              .since = "2.6.0",
              .complexity = "Depends on the subcommand",
              .args = ""}},

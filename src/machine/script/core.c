@@ -3,8 +3,8 @@
  *
  * - Strings are hashed over all bytes. Lua samples at most 32, so that documents of one length that differ only in an
  *   id collide, and loading n of them takes n * n comparisons. Redis hashes all bytes too.
- * - Hashing, and the empty slots that `next` skips, count as steps.
- * - The tables of the sandbox are read-only. A metatable cannot protect fields that exist. */
+ * - Hashing, and the empty table positions that `next` skips, count as steps.
+ * - The tables of the sandbox are read-only. A metatable cannot protect existing fields. */
 #include "script/core.h"
 
 #include "base/assert.h"

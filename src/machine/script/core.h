@@ -113,7 +113,7 @@ static inline struct core_state *state_of(lua_State *L)
 
 /* TMS */
 enum core_event { EVENT_ADD = 5, EVENT_LENGTH = 12, EVENT_LESS, EVENT_LESS_OR_EQUAL };
-/* What luaD_precall has done. */
+/* The results of luaD_precall. */
 enum core_call { CALL_ENTERED_LUA = 0, CALL_RAN_C, CALL_YIELDED };
 
 extern const struct core_value luaO_nilobject_;

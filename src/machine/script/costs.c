@@ -1,5 +1,5 @@
-/* costs.c: functions of Lua's own libraries that work long for one instruction, or could do harm: here they count what
- * they do. Those of strings with patterns are in pattern.c. */
+/* costs.c: wraps the Lua library functions that do much work in one instruction or are unsafe, and charges steps for
+ * their work. The string pattern functions are in pattern.c. */
 #include "script/internal.h"
 
 #include <math.h>

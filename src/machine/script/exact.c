@@ -1,5 +1,6 @@
-/* exact.c: see exact.h. Numbers are pairs of doubles here, of which the second is what the first lacks: about 106 bits.
- * Their sums and products are those of Dekker (1971). Nothing may be fused or reordered (-ffp-contract=off). */
+/* exact.c: reproducible exp, log and pow (exact.h). Numbers are double-doubles: the second double holds the rounding
+ * error of the first, for about 106 bits. Sums and products follow Dekker (1971). Operations must not be fused or
+ * reordered (-ffp-contract=off). */
 #include "script/exact.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
-/* exact.h: exponential functions and logarithms that give the same bits on every node. C libraries choose between
- * versions by what the processor can do, which differ in the last bit; and a script may store what it has calculated.
- * These are rounded correctly, but where the exact result is very near the middle between two numbers. Pure; private to
- * the folder. */
+/* exact.h: exponentials and logarithms that return the same bits on every node. C libraries select an implementation by
+ * processor features, the implementations differ in the last bit, and a script may store the result. These functions
+ * round correctly unless the exact result is very close to the midpoint between two doubles. Pure; private to the
+ * folder. */
 #ifndef HF_SCRIPT_EXACT_H
 #define HF_SCRIPT_EXACT_H
 

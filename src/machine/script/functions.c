@@ -1,10 +1,11 @@
-/* functions.c: FUNCTION and FCALL. A library is a text that registers functions; like scripts it is part of the state:
+/* functions.c: FUNCTION and FCALL. A library is Lua source that registers functions. Like scripts, libraries are part
+ * of the state:
  *
  *   name  'l' and the library's name   text  u32 n functions: (bytes name, u8 flags, u8 1 and bytes description, or u8
  *                                            0)*, then the library
  *   name  'f' and a function's name    text  the name of its library
  *
- * Each call begins with the library as it was loaded: its variables do not outlive the call. */
+ * Each call starts from the freshly loaded library, so its variables do not persist between calls. */
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -830,13 +831,13 @@ static const struct hf_command function_subcommands[] = {
      .apply = apply_restore,
      .audit = {.kind = HF_AUDIT_SCRIPTS},
      DOC("7.0.0", "O(N) with N the number of functions", "serialized-value:string [FLUSH | APPEND | REPLACE]",
-         "Loads the libraries of FUNCTION DUMP, all or none; also those of Redis.")},
+         "Atomically restores libraries from the output of FUNCTION DUMP in Holdfast or Redis.")},
     {.name = "function|dump",
      .level = HF_LEVEL_SCRIPTS,
      .arity = 2,
      .flags = HF_CMD_READ,
      .read = read_dump,
-     DOC("7.0.0", "O(N) with N the number of functions", "", "Returns all libraries in the format of Redis.")},
+     DOC("7.0.0", "O(N) with N the number of functions", "", "Serializes all libraries in the Redis format.")},
     {.name = "function|list",
      .level = HF_LEVEL_SCRIPTS,
      .arity = -2,
@@ -849,7 +850,7 @@ static const struct hf_command function_subcommands[] = {
      .arity = 2,
      .flags = HF_CMD_READ,
      .read = read_stats,
-     DOC("7.0.0", "O(N) with N the number of libraries", "", "Returns how many libraries and functions there are.")},
+     DOC("7.0.0", "O(N) with N the number of libraries", "", "Returns the number of libraries and functions.")},
     {.name = "function|kill",
      .arity = 2,
      .flags = HF_CMD_LOCAL,
@@ -873,14 +874,14 @@ const struct hf_command hf_commands_function[] = {
      .learn = learn,
      .read = read_fcall,
      DOC("7.0.0", "Depends on the function", FCALL_ARGS,
-         "Calls a function of a library, as one transaction. If it ends with an error, nothing has happened.")},
+         "Calls a library function as one transaction. If it ends with an error, its writes are undone.")},
     {.name = "fcall_ro",
      .level = HF_LEVEL_SCRIPTS,
      .arity = -3,
      .flags = HF_CMD_READ,
      .keys = HF_COUNTED_KEYS(2),
      .read = read_fcall_ro,
-     DOC("7.0.0", "Depends on the function", FCALL_ARGS, "Calls a function that only reads, on any node.")},
+     DOC("7.0.0", "Depends on the function", FCALL_ARGS, "Calls a read-only function on any node.")},
     {.name = "function",
      .arity = -2,
      .subcommands = function_subcommands,

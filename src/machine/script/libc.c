@@ -1,6 +1,6 @@
-/* libc.c: what Lua gets in place of functions of the C library, by the linker's option --wrap (meson.build). Those that
- * calculate would not give the same bits on every node, and those that read long strings take time that no instruction
- * counts. Only while a script runs on this thread: everybody else gets the library's own. */
+/* libc.c: replaces C library functions for Lua, using the linker option --wrap (meson.build). The math functions would
+ * not return the same bits on every node, and the string functions take time that no instruction accounts for. The
+ * replacements apply only while a script runs on the calling thread; other callers get the originals. */
 #include "script/internal.h"
 
 #include "script/exact.h"

@@ -1,9 +1,9 @@
 /* machine.c: runs scripts. See machine.h.
  *
- * A machine is a heap with a state of Lua in it. Before each run the heap gets the image of the compiled script, in
- * which no run has left anything; then the keys and arguments are added, and the script is called. A run ends when the
- * script returns, fails, or has used up its steps or its memory. In the last two cases it cannot go on, whatever errors
- * it catches: from then on each instruction raises the next one. */
+ * A machine is a heap that contains a Lua state. Before each run, the heap is reset to the pristine image of the
+ * compiled script; then the keys and arguments are added and the script is called. A run ends when the script returns,
+ * fails, or exhausts its steps or memory. A script cannot recover from exhaustion by catching the error, because every
+ * further instruction raises it again. */
 #include "script/internal.h"
 #include "script/script.h"
 

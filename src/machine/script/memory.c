@@ -1,5 +1,5 @@
-/* memory.c: see memory.h. Free memory is kept in lists by size, four sizes to each doubling, so what a run gets depends
- * on nothing but what it has asked for before. */
+/* memory.c: the deterministic allocator for scripts (memory.h). Free blocks are kept in lists by size class, four
+ * classes per power of two, so an address depends only on the earlier requests of the run. */
 #include "script/memory.h"
 
 #include "base/assert.h"

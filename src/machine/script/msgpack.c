@@ -1,5 +1,5 @@
-/* msgpack.c: cmsgpack, which turns values into MessagePack and back. The forms are those of Redis' own library: the
- * shortest one for each value, a float where that says all of a double, and nil for what has no form. */
+/* msgpack.c: cmsgpack, which converts values to and from MessagePack. The encoding matches the library in Redis: the
+ * shortest form for each value, a float if it represents a double exactly, and nil for unsupported values. */
 #include "script/internal.h"
 
 #include <limits.h>

@@ -1,5 +1,5 @@
-/* numbers.c: the parts of Lua's compiler, API and libraries whose results depend on the processor or the compiler, on
- * top of numbers.h. A legacy machine gets the library's own, as release 0.2.0 does. */
+/* numbers.c: replaces the parts of Lua's compiler, API and libraries whose results depend on the processor or the C
+ * compiler, using numbers.h. A legacy machine uses the originals, as release 0.2.0 does. */
 #include "script/internal.h"
 
 #include <ctype.h>

@@ -1,5 +1,5 @@
-/* numbers.h: the operations on doubles whose result IEEE 754 or C leaves to the processor or the compiler. These return
- * on every machine what amd64 returns. Pure; private to the folder. */
+/* numbers.h: the operations on doubles whose result IEEE 754 or C leaves to the processor or the compiler. On every
+ * platform, these functions return what amd64 returns. Pure; private to the folder. */
 #ifndef HF_SCRIPT_NUMBERS_H
 #define HF_SCRIPT_NUMBERS_H
 
@@ -12,12 +12,12 @@
 #error "replicated results need IEEE 754 arithmetic in double precision: remove -ffast-math and similar flags"
 #endif
 
-/* Numbers from the first one up to the second fit 64 bits. */
+/* Numbers in [INTEGER_MIN, INTEGER_END) fit in an int64_t. */
 #define INTEGER_MIN (-9223372036854775808.0)
 #define INTEGER_END 9223372036854775808.0
 
-/* The result of an operation on a and b. A NaN is the first operand that is one, made quiet, or else the negative
- * default NaN. On arm64 the default is positive, and compilers may swap the operands of + and *. */
+/* Normalizes the result of an operation on a and b. A NaN result becomes the first NaN operand, made quiet, or else the
+ * negative default NaN. On arm64 the default is positive, and compilers may swap the operands of + and *. */
 static inline double fix_nan(double result, double a, double b)
 {
     uint64_t bits = UINT64_C(1) << 63;

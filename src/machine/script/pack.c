@@ -1,12 +1,12 @@
-/* pack.c: struct, which turns values into bytes of a fixed layout and back, as a format tells:
+/* pack.c: the struct library, which converts values to and from a binary layout described by a format string:
  *
- *   > < !n      big or little endian (the latter at first), and align to at most n
- *   b h l i i<n> and B H L T I I<n>   integers of 1, 2, 8, 4 and n bytes, with a sign and without
+ *   > < !n      big endian, little endian (the default), alignment of at most n
+ *   b h l i i<n> and B H L T I I<n>   signed and unsigned integers of 1, 2, 8, 4 and n bytes
  *   f d         floating point        x   a zero byte
- *   c<n>        n characters; c0: all of the string, or as many as the number before says
- *   s           a string and a zero byte
+ *   c<n>        n characters; c0: the whole string, or as many as the preceding number specifies
+ *   s           a zero-terminated string
  *
- * Sizes are the same on every machine. */
+ * The sizes are the same on every platform. */
 #include "script/internal.h"
 
 #include <ctype.h>

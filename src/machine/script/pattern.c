@@ -1,6 +1,6 @@
-/* pattern.c: string.find, match, gmatch and gsub. They do what those of Lua 5.1 do; but a pattern can take time that
- * grows with a power of the text's length, which no instruction counts, or nest until the stack is full. So here each
- * step of a search is counted, and its depth is limited. */
+/* pattern.c: string.find, match, gmatch and gsub, with the semantics of Lua 5.1. Matching can take time polynomial in
+ * the length of the text within a single instruction, or recurse until the stack overflows. These versions therefore
+ * count each step of a search and limit its depth. */
 #include "script/internal.h"
 
 #include <ctype.h>

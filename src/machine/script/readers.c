@@ -1,8 +1,8 @@
-/* readers.c: which scripts and functions have said that they only read (no-writes), as far as this process knows. The
- * loop asks before it sends EVALSHA or FCALL the way of reads, and the state's thread, which notes what it meets, is
- * the one to know: so this may be out of date, or forget one. Then the command goes the way of writes.
+/* readers.c: a per-process cache of the scripts and functions that are declared read-only (no-writes). The state thread
+ * fills it, and the loop consults it before it routes EVALSHA or FCALL as a read. The cache may be stale or lose an
+ * entry; the command then runs as a write.
  *
- * A name is kept as 8 bytes of hash, in one of the places of its bucket. */
+ * A name is stored as an 8-byte hash in one of the positions of its bucket. */
 #include "script/call.h"
 #include "script/script.h"
 

@@ -1,5 +1,5 @@
-/* rights.c: a script may do what its user may do. Who that is stands in the entry, and the user in the state, so every
- * node judges alike. */
+/* rights.c: checks a script's commands against the rights of its user. The entry names the user and the state defines
+ * it, so every node reaches the same decision. */
 #include "script/call.h"
 
 #include "acl/acl.h"

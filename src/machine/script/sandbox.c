@@ -1,5 +1,5 @@
-/* sandbox.c: the globals that a script finds: those of Redis, without what could reach out of the script. All of it is
- * new for each run, so what a script changes there is seen by nobody else. */
+/* sandbox.c: the globals of a script: those that Redis provides, except any that could reach outside the script. They
+ * are reset for each run, so no other run sees a change to them. */
 #include "script/internal.h"
 
 #define PCALL_STEPS 50u          /* with an error that it catches */

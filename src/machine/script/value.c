@@ -1,4 +1,4 @@
-/* value.c: replies of commands as Lua's values, and what a script returns as a reply, by the rules that Redis has. */
+/* value.c: converts command replies to Lua values, and a script's result to a reply, by the rules of Redis. */
 #include "script/internal.h"
 
 #include "types/collection.h"

@@ -1,4 +1,4 @@
-/* admin.c: XGROUP: making, changing and deleting consumer groups and their consumers. */
+/* admin.c: XGROUP: creates, changes and deletes consumer groups and their consumers. */
 #include "stream/stream.h"
 
 #include "command/args.h"
@@ -199,22 +199,22 @@ static const struct hf_command xgroup_subcommands[] = {
     {WRITE("xgroup|create", HF_OP_XGROUP_CREATE, -5, HF_CMD_DENYOOM, plan_create, apply_create), .keys = HF_KEY_AT_2,
      HF_EVENT(STREAM, "xgroup-create"),
      DOC("5.0.0", "O(log N)", "key:key group:string (id:string | $) [MKSTREAM] [ENTRIESREAD entriesread:integer]",
-         "Creates a consumer group that begins behind the given id.")},
+         "Creates a consumer group that starts after the given id.")},
     {WRITE("xgroup|setid", HF_OP_XGROUP_SETID, -5, 0, plan_setid, apply_setid), .keys = HF_KEY_AT_2,
      HF_EVENT(STREAM, "xgroup-setid"),
      DOC("5.0.0", "O(log N)", "key:key group:string (id:string | $) [ENTRIESREAD entriesread:integer]",
-         "Sets the id behind which a group goes on.")},
+         "Sets the last delivered id of a consumer group.")},
     {WRITE("xgroup|destroy", HF_OP_XGROUP_DESTROY, 4, 0, plan_names, apply_destroy), .keys = HF_KEY_AT_2,
      HF_EVENT(STREAM, "xgroup-destroy"),
-     DOC("5.0.0", "O(log N)", "key:key group:string", "Deletes a consumer group, and returns 1 if it was there.")},
+     DOC("5.0.0", "O(log N)", "key:key group:string", "Deletes a consumer group. Returns 1 if it existed.")},
     {WRITE("xgroup|createconsumer", HF_OP_XGROUP_CREATECONSUMER, 5, HF_CMD_DENYOOM, plan_names, apply_createconsumer),
      .keys = HF_KEY_AT_2, HF_EVENT(STREAM, "xgroup-createconsumer"),
      DOC("6.2.0", "O(log N)", "key:key group:string consumer:string",
-         "Creates a consumer, and returns 1 if it was not there.")},
+         "Creates a consumer. Returns 1 if it did not exist.")},
     {WRITE("xgroup|delconsumer", HF_OP_XGROUP_DELCONSUMER, 5, 0, plan_names, apply_delconsumer), .keys = HF_KEY_AT_2,
      HF_EVENT(STREAM, "xgroup-delconsumer"),
      DOC("5.0.0", "O(N) with N the number of pending entries of the group", "key:key group:string consumer:string",
-         "Deletes a consumer with its pending entries, and returns how many these were.")},
+         "Deletes a consumer and its pending entries. Returns the number of those entries.")},
     HF_ROW_HELP("xgroup", HF_GROUP_STREAM),
     {.name = NULL},
 };
@@ -223,6 +223,6 @@ const struct hf_command hf_commands_stream_admin[] = {
     {.name = "xgroup",
      .arity = -2,
      .subcommands = xgroup_subcommands,
-     DOC("5.0.0", "depends on the subcommand", "", "Commands for consumer groups.")},
+     DOC("5.0.0", "Depends on the subcommand", "", "Manages consumer groups.")},
     {.name = NULL},
 };

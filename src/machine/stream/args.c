@@ -1,4 +1,4 @@
-/* args.c: arguments and payloads that several commands on streams share. */
+/* args.c: arguments and payloads that several stream commands share. */
 #include "stream/stream.h"
 
 #include "command/args.h"

@@ -1,5 +1,4 @@
-/* group.c: consumer groups of a stream in the store: groups, consumers, and what is pending. stream.h has the
- * layout. */
+/* group.c: stores consumer groups, consumers and pending entries. See stream.h for the layout. */
 #include "stream/stream.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* hand.c: a consumer is given entries: they are pending with it from then on, until it acknowledges them. */
+/* hand.c: delivers entries to a consumer. They remain pending until the consumer acknowledges them. */
 #include "stream/stream.h"
 
 #include "base/mem.h"

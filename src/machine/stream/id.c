@@ -1,4 +1,4 @@
-/* id.c: the ids of a stream's entries as numbers, bytes and text. */
+/* id.c: converts stream entry ids between numbers, bytes and text. */
 #include "stream/stream.h"
 
 #include "base/util.h"

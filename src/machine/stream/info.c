@@ -1,4 +1,4 @@
-/* info.c: XINFO: what a stream, its groups and their consumers are like. */
+/* info.c: XINFO: reports on a stream, its groups and their consumers. */
 #include "stream/stream.h"
 
 #include "command/args.h"
@@ -310,7 +310,7 @@ static void read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, s
 static const struct hf_command xinfo_subcommands[] = {
     {READ("xinfo|stream", -3, read_stream),
      DOC("5.0.0", "O(log N), with FULL O(M) with M the number of entries shown", "key:key [FULL [COUNT count:integer]]",
-         "Returns what a stream is like.")},
+         "Returns information about a stream.")},
     {READ("xinfo|groups", 3, read_groups), DOC("5.0.0", "O(G)", "key:key", "Returns the consumer groups of a stream.")},
     {READ("xinfo|consumers", 4, read_consumers),
      DOC("5.0.0", "O(C)", "key:key group:string", "Returns the consumers of a group.")},
@@ -322,6 +322,6 @@ const struct hf_command hf_commands_stream_info[] = {
     {.name = "xinfo",
      .arity = -2,
      .subcommands = xinfo_subcommands,
-     DOC("5.0.0", "Depends on the subcommand", "", "Looks into streams.")},
+     DOC("5.0.0", "Depends on the subcommand", "", "Inspects streams.")},
     {.name = NULL},
 };

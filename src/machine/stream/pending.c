@@ -1,4 +1,4 @@
-/* pending.c: the commands on entries that consumers have had and not acknowledged. */
+/* pending.c: the commands on pending entries, which were delivered but not yet acknowledged. */
 #include "stream/stream.h"
 
 #include "command/args.h"
@@ -526,16 +526,16 @@ const struct hf_command hf_commands_stream_pending[] = {
      DOC("8.8.0", "O(M log N) with M the number of ids",
          "key:key group:string (SILENT | FAIL | FATAL) IDS numids:integer id:string... [RETRYCOUNT count:integer] "
          "[FORCE]",
-         "Gives pending entries back to the group, for other consumers to claim.")},
+         "Releases pending entries, so that other consumers can claim them.")},
     {WRITE("xclaim", HF_OP_XCLAIM, -6, HF_CMD_FAST, plan_xclaim, apply_xclaim), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 1),
      DOC("5.0.0", "O(M log N) with M the number of ids",
          "key:key group:string consumer:string min-idle-time:string id:string... [IDLE ms:integer] [TIME "
          "unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid:string]",
-         "Makes pending entries those of another consumer.")},
+         "Transfers pending entries to a consumer.")},
     {WRITE("xautoclaim", HF_OP_XAUTOCLAIM, -6, HF_CMD_FAST, plan_xautoclaim, apply_xautoclaim), .keys = HF_ONE_KEY,
      DOC("6.2.0", "O(M log N) with M the count",
          "key:key group:string consumer:string min-idle-time:string start:string [COUNT count:integer] [JUSTID]",
-         "Makes pending entries that were idle for a time those of another consumer.")},
+         "Transfers pending entries that have been idle for a minimum time to a consumer.")},
     {.name = "xpending",
      .level = HF_LEVEL_COLLECTIONS,
      .arity = -3,
@@ -544,6 +544,6 @@ const struct hf_command hf_commands_stream_pending[] = {
      .keys = HF_ONE_KEY,
      DOC("5.0.0", "O(log N + M) with M the number of pending entries looked at",
          "key:key group:string [[IDLE min-idle-time:integer] start:string end:string count:integer [consumer:string]]",
-         "Returns the entries that consumers have had and not acknowledged.")},
+         "Returns the entries that were delivered to consumers and not acknowledged.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* read.c: XREADGROUP: a consumer reads what no other of its group has had, or what it had itself. */
+/* read.c: XREADGROUP: reads entries that are new to the group, or the consumer's own pending entries. */
 #include "stream/stream.h"
 
 #include "command/args.h"
@@ -378,6 +378,6 @@ const struct hf_command hf_commands_stream_read[] = {
      DOC("5.0.0", "O(M log N) with M the number of entries returned; with CLAIM also O(P) with P those pending",
          "GROUP group:string consumer:string [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM "
          "min-idle-time:integer] [NOACK] STREAMS key:key... id:string...",
-         "Returns entries that no consumer of the group has had (id >), or those that this one has not acknowledged.")},
+         "Returns entries that were not yet delivered to the group (id >), or the consumer's own pending entries.")},
     {.name = NULL},
 };

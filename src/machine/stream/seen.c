@@ -1,6 +1,5 @@
-/* seen.c: ids that producers give their entries (XADD IDMP), remembered for a while, so that an entry that is
- * sent again is not added again. stream.h has the layout: each id has an item by which it is found, and one by which it
- * is the oldest of its producer at some time. */
+/* seen.c: remembers producer-assigned ids (XADD IDMP) for a limited time, so that a resent entry is not added twice.
+ * Each id has two items (stream.h): one for lookup, and one that orders the producer's ids by age. */
 #include "stream/stream.h"
 
 #include "command/args.h"

@@ -1,4 +1,4 @@
-/* state.c: a stream's facts and entries in the store; stream.h has the layout. */
+/* state.c: stores the metadata ("facts") and the entries of a stream. See stream.h for the layout. */
 #include "stream/stream.h"
 
 #include "base/assert.h"

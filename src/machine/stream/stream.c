@@ -1,5 +1,5 @@
-/* stream.c: the commands on the entries of a stream. stream.h tells how they are stored; read.c has the commands
- * of consumer groups. */
+/* stream.c: the commands on stream entries. stream.h describes their storage; admin.c, read.c and pending.c have the
+ * consumer group commands. */
 #include "stream/stream.h"
 
 #include "command/args.h"
@@ -596,20 +596,21 @@ const struct hf_command hf_commands_stream[] = {
          "Deletes entries from the start of a stream.")},
     {WRITE("xdel", HF_OP_XDEL, -3, HF_CMD_FAST, plan_xdel, apply_xdel), HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
      DOC("5.0.0", "O(M log N) with M the number of ids", "key:key id:string...",
-         "Deletes entries, and returns how many there were.")},
+         "Deletes entries and returns the number deleted.")},
     {WRITE("xdelex", HF_OP_XDELEX, -5, HF_CMD_FAST, plan_xdelex, apply_xdelex), HF_PLANNED(KEY, 1),
      HF_EVENT(STREAM, "xdel"),
      DOC("8.2.0", "O(M log N) with M the number of ids",
          "key:key [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
-         "Deletes entries, also where they are pending, or only those that all groups have acknowledged.")},
+         "Deletes entries. Optionally removes them from pending lists too, or deletes only those that all groups have "
+         "acknowledged.")},
     {WRITE("xsetid", HF_OP_XSETID, -3, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xsetid, apply_xsetid),
      HF_EVENT(STREAM, "xsetid"),
      DOC("5.0.0", "O(log N)",
          "key:key last-id:string [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id:string]",
-         "Sets the id after which new ones follow.")},
+         "Sets the last id of a stream.")},
     {WRITE("xcfgset", HF_OP_XCFGSET, -2, HF_CMD_FAST, plan_xcfgset, apply_xcfgset),
      DOC("8.6.0", "O(log N)", "key:key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
-         "Sets how long, and how many of, the ids of each producer are remembered (XADD IDMP).")},
+         "Sets how long producer ids are remembered, and how many per producer (XADD IDMP).")},
     {READ("xlen", 2, HF_CMD_FAST, read_xlen), .keys = HF_ONE_KEY,
      DOC("5.0.0", "O(log N)", "key:key", "Returns the number of entries of a stream.")},
     {READ("xrange", -4, 0, read_xrange), .keys = HF_ONE_KEY,
@@ -618,7 +619,7 @@ const struct hf_command hf_commands_stream[] = {
     {READ("xrevrange", -4, 0, read_xrevrange), .keys = HF_ONE_KEY,
      DOC("5.0.0", "O(log N + M) with M the number of entries returned",
          "key:key end:string start:string [COUNT count:integer]",
-         "Returns the entries between two ids, the last first.")},
+         "Returns the entries between two ids, in reverse order.")},
     {READ("xread", -4, 0, read_xread), .waits = waits_to_read, .find_ready = find_ready,
      .keys = HF_KEYS_BEHIND_STREAMS(1),
      DOC("5.0.0", "O(log N + M) with M the number of entries returned",

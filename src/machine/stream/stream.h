@@ -1,18 +1,18 @@
-/* stream.h: what the items of a stream mean, and the functions on them that its commands share. Private to the folder.
+/* stream.h: the storage layout of a stream, and the functions that the stream commands and DUMP share.
  *
- * All that a stream has is in one tree of the store, in the order of (place, name), so any part of it is found, counted
- * or cut in O(log n):
+ * All data of a stream is in one tree of the store, ordered by (place, name), so any part can be found, counted or
+ * removed in O(log n):
  *
  *   place          name
- *   0              the facts, once
- *   1              a group: u32 length of its name with the highest byte first, name, data
- *   2              an id of a producer that is remembered (XADD IDMP): lengths and names of both, data
- *   3              the same, in the order in which they came: producer, number
- *   4 + 2g         a consumer of group number g: as a group
- *   5 + 2g         an entry that is pending in it: id, data, name of the consumer
- *   2^63 and more  an entry: id, fields. The lower bits are the first half of the id, or all ones where that is larger
+ *   0              the metadata (struct stream_facts)
+ *   1              a group: big-endian u32 length of its name, name, data
+ *   2              a remembered producer id (XADD IDMP): lengths and names of producer and id, data
+ *   3              the same ids in order of arrival: producer, number
+ *   4 + 2g         a consumer of group number g, encoded like a group
+ *   5 + 2g         a pending entry of that group: id, data, name of the consumer
+ *   2^63 and up    an entry: id, fields. The low bits are the first half of the id, or all ones if it does not fit
  *
- * An id is two u64 with the highest byte first. Where functions take a name, the store must not have lent it. */
+ * An id is two big-endian u64. A name passed to these functions must not point into memory borrowed from the store. */
 #ifndef HF_STREAM_STREAM_H
 #define HF_STREAM_STREAM_H
 
@@ -23,7 +23,7 @@ struct stream_id {
     uint64_t ms, seq;
 };
 #define STREAM_ID_BYTES    16u
-#define STREAM_ID_TEXT_MAX 42u /* with a final 0 */
+#define STREAM_ID_TEXT_MAX 42u /* including the terminating zero */
 #define STREAM_ID_LAST     ((struct stream_id){UINT64_MAX, UINT64_MAX})
 
 #define STREAM_READ_IS_UNKNOWN UINT64_MAX
@@ -35,17 +35,17 @@ struct stream_id {
 #define STREAM_IDMP_IDS_MAX     10000u
 
 struct stream_facts {
-    struct stream_id last, deleted; /* the greatest id that was ever used, and that XDEL has deleted */
+    struct stream_id last, deleted; /* the greatest id ever used, and the greatest that XDEL has deleted */
     uint64_t added;                 /* entries ever added */
     uint64_t next_group;
-    uint32_t idmp_seconds, idmp_ids; /* how long, and how many ids of a producer, are remembered */
+    uint32_t idmp_seconds, idmp_ids; /* how long ids are remembered, and how many per producer */
     uint64_t next_seen, n_seen, n_repeated;
 };
 
 struct stream {
     struct hf_store *store;
     struct hf_slice key;
-    uint64_t version; /* that changes give the key */
+    uint64_t version; /* the version that a change gives the key */
     int64_t now_ms;   /* log time */
     bool is_there;
     struct stream_facts facts;
@@ -53,13 +53,13 @@ struct stream {
 
 struct stream_group {
     uint64_t number;
-    struct stream_id last; /* delivered to a consumer */
-    uint64_t read;         /* entries that were added up to that, or STREAM_READ_IS_UNKNOWN */
-    uint64_t n_released;   /* pending entries that no consumer has (XNACK) */
+    struct stream_id last; /* the last id delivered to a consumer */
+    uint64_t read;         /* entries added up to `last`, or STREAM_READ_IS_UNKNOWN */
+    uint64_t n_released;   /* pending entries without a consumer (XNACK) */
 };
 
 struct stream_consumer {
-    int64_t seen_ms, active_ms; /* log time; the latter -1 = it never got anything */
+    int64_t seen_ms, active_ms; /* log time; active_ms is -1 before the first delivery */
     uint64_t n_pending;
 };
 
@@ -67,7 +67,7 @@ struct stream_pending {
     struct stream_id id;
     bool is_released;
     int64_t delivered_ms; /* log time */
-    uint64_t count;       /* of deliveries */
+    uint64_t count;       /* number of deliveries */
 };
 
 struct stream_entry {
@@ -78,49 +78,49 @@ struct stream_entry {
 /* ---- ids (id.c) --------------------------------------------------------------------------- */
 
 int stream_id_cmp(struct stream_id a, struct stream_id b);
-/* The one behind it or before it; false: there is none. */
+/* Advance to the next or previous id. Return false if there is none. */
 bool stream_id_next(struct stream_id *id);
 bool stream_id_previous(struct stream_id *id);
 size_t stream_id_text(char text[STREAM_ID_TEXT_MAX], struct stream_id id);
 void stream_reply_id(struct hf_reply *out, struct stream_id id);
-void stream_put_id(struct hf_buf *to, struct stream_id id); /* the highest byte first */
+void stream_put_id(struct hf_buf *to, struct stream_id id); /* big-endian */
 struct stream_id stream_load_id(const uint8_t *p);
-/* "ms-seq", or "ms" alone with this seq. */
+/* Parses "ms-seq", or "ms" with `seq` as the default. */
 bool stream_parse_id(struct hf_slice text, uint64_t seq, struct stream_id *out);
-/* The end of a range: also "-", "+" and "(id". False with the error in *error. */
+/* Parses a range bound, which may also be "-", "+" or "(id". On failure, returns false and sets *error. */
 bool stream_parse_end(struct hf_slice text, bool is_first, struct stream_id *out, const char **error);
 #define STREAM_ERR_ID "ERR Invalid stream ID specified as stream command argument"
 
 /* ---- the stream (state.c) ----------------------------------------------------------------- */
 
-/* False with an error in out: the key holds something else. */
+/* Return false with an error in out if the key has another type. */
 bool stream_open_to_write(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
 bool stream_open_to_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
-/* Makes it when it is not there, and keeps its facts. */
+/* Stores the metadata, creating the stream if it does not exist. */
 void stream_save(struct stream *st);
 
 uint64_t stream_length(const struct stream *st);
-/* Number of entries before this id. */
+/* Returns the number of entries before this id. */
 uint64_t stream_rank(const struct stream *st, struct stream_id id);
-/* By rank among the entries; fields borrowed until the next call on the store. */
+/* Gets an entry by rank. Its fields are borrowed until the next call on the store. */
 bool stream_entry_at(const struct stream *st, uint64_t rank, struct stream_entry *out);
 bool stream_has(const struct stream *st, struct stream_id id);
-/* Visits entries from this rank on, at most n. */
+/* Visits at most n entries, starting at this rank. */
 typedef bool (*stream_entry_cb)(void *data, const struct stream_entry *entry);
 void stream_walk(const struct stream *st, uint64_t rank, uint64_t n, bool is_back, stream_entry_cb cb, void *data);
 void stream_add(struct stream *st, struct stream_id id, struct hf_slice fields);
 void stream_cut(struct stream *st, uint64_t rank, uint64_t n);
-/* The fields of an entry, as they are stored: number of words, then each with its length. */
+/* Encodes the fields of an entry for storage: the number of words, then each word with its length. */
 void stream_put_words(struct hf_buf *to, const struct hf_slice *words, uint32_t n);
-/* The other way: appends each word with its length (hf_buf_put_slice), and returns how many. */
+/* Decodes stored fields: appends each word with hf_buf_put_slice and returns their number. */
 uint32_t stream_read_words(struct hf_slice fields, struct hf_buf *to);
 void stream_reply_fields(struct hf_reply *out, struct hf_slice fields);
 void stream_reply_entry(struct hf_reply *out, const struct stream_entry *entry);
-/* The same for stream_walk, until the answer is too long. */
+/* State for stream_list_entry, a stream_walk callback that appends entries until the reply is too long. */
 struct stream_listing {
     struct hf_read_ctx *cx;
     struct hf_reply *out;
-    size_t start; /* of the answer in out */
+    size_t start; /* offset of the reply in out */
     uint32_t n;   /* entries so far */
 };
 bool stream_list_entry(void *listing, const struct stream_entry *entry);
@@ -136,7 +136,7 @@ void stream_save_consumer(struct stream *st, const struct stream_group *group, s
                           const struct stream_consumer *consumer);
 void stream_drop_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name);
 
-/* All of them in the order of their names, which are copies: free with stream_free_names. */
+/* All group or consumer names, sorted. They are copies; free them with stream_free_names. */
 struct stream_names {
     struct hf_slice *at;
     uint32_t n, cap;
@@ -145,19 +145,19 @@ struct stream_names {
 void stream_list_groups(const struct stream *st, struct stream_names *out);
 void stream_list_consumers(const struct stream *st, const struct stream_group *group, struct stream_names *out);
 void stream_free_names(struct stream_names *names);
-/* The number of this name; false: it is not there. */
+/* Finds the index of a name. Returns false if it is not in the list. */
 bool stream_find_name(const struct stream_names *names, struct hf_slice name, uint32_t *i);
 
-/* Pending entries, by rank among those of the group. `consumer` is borrowed until the next call on the store. */
+/* Pending entries, by rank within the group. `consumer` is borrowed until the next call on the store. */
 uint64_t stream_count_pending(const struct stream *st, const struct stream_group *group);
 uint64_t stream_rank_pending(const struct stream *st, const struct stream_group *group, struct stream_id id);
 bool stream_pending_at(const struct stream *st, const struct stream_group *group, uint64_t rank,
                        struct stream_pending *out, struct hf_slice *consumer);
-/* False: it is not pending, and *out is as it was. */
+/* Returns false, leaving *out unchanged, if the entry is not pending. */
 bool stream_find_pending(const struct stream *st, const struct stream_group *group, struct stream_id id,
                          struct stream_pending *out, struct hf_buf *consumer);
-/* Visits those from this rank on, at most n: much faster than by rank. False: cb has stopped it. It must not call the
- * store. */
+/* Visits at most n pending entries, starting at this rank; much faster than repeated lookups by rank. Returns false if
+ * cb stopped the walk. cb must not call the store. */
 typedef bool (*stream_pending_cb)(void *data, const struct stream_pending *pending, struct hf_slice consumer);
 bool stream_walk_pending(const struct stream *st, const struct stream_group *group, uint64_t rank, uint64_t n,
                          stream_pending_cb cb, void *data);
@@ -165,34 +165,34 @@ bool stream_walk_pending(const struct stream *st, const struct stream_group *gro
 void stream_save_pending(struct stream *st, const struct stream_group *group, const struct stream_pending *pending,
                          struct hf_slice consumer);
 bool stream_drop_pending(struct stream *st, const struct stream_group *group, struct stream_id id);
-/* The same, and the counts of the group and the consumer with it. False: it is not pending. */
+/* Drops a pending entry and updates the counts of its group and consumer. Returns false if it is not pending. */
 bool stream_acknowledge(struct stream *st, struct hf_slice name, struct stream_group *group, struct stream_id id);
 
-/* ---- handing out (hand.c) ----------------------------------------------------------------- */
+/* ---- delivery (hand.c) -------------------------------------------------------------------- */
 
-/* A growing array. */
+/* A growable array. */
 struct stream_pendings {
-    struct stream_pending *at; /* hf_free it */
+    struct stream_pending *at; /* release with hf_free */
     uint64_t n, cap;
 };
 void stream_keep_pending(struct stream_pendings *all, const struct stream_pending *p);
-/* Those of the consumer's n_owned that are behind an id, at most n. */
+/* Finds at most n of the consumer's n_owned pending entries that follow the id `after`. */
 void stream_find_owned(const struct stream *st, const struct stream_group *group, struct hf_slice who, uint64_t n_owned,
                        struct stream_id after, uint64_t n, struct stream_pendings *out);
 
-/* A consumer at work: what it is given is noted here, and kept at the end. */
+/* A delivery in progress. Changes to the group and the consumer accumulate here and are stored at the end. */
 struct stream_handing {
     struct stream *st;
-    struct hf_slice name, who; /* of the group, the consumer */
+    struct hf_slice name, who; /* names of the group and the consumer */
     struct stream_group group;
     struct stream_consumer consumer;
 };
-/* Also for a consumer that is not there yet. False: the group is not. */
+/* The consumer need not exist yet. Returns false if the group does not exist. */
 bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf_slice name, struct hf_slice who);
 void stream_end_handing(struct stream_handing *h);
-/* The entry is pending at this consumer from now on, whoever had it. */
+/* Assigns the pending entry to this consumer, regardless of its previous owner. */
 void stream_hand_over(struct stream_handing *h, const struct stream_pending *pending);
-/* An entry that is not in the stream any more is not pending either. */
+/* Drops the pending entry of an id that was deleted from the stream. */
 void stream_forget(struct stream_handing *h, struct stream_id id);
 static inline uint64_t stream_one_more(uint64_t count)
 {
@@ -201,20 +201,20 @@ static inline uint64_t stream_one_more(uint64_t count)
 
 /* ---- deleting (trim.c) -------------------------------------------------------------------- */
 
-/* What happens to groups in which a deleted entry is pending. */
+/* How a deletion treats the groups in which the entry is pending. */
 enum stream_refs { STREAM_KEEP_REFS, STREAM_DELETE_REFS, STREAM_ACKED_ONLY };
-/* KEEPREF, DELREF or ACKED at argument i. */
+/* Parses KEEPREF, DELREF or ACKED at argument i. */
 bool stream_arg_refs(const struct hf_args *args, uint32_t i, enum stream_refs *out);
 
 struct stream_trim {
     enum { STREAM_TRIM_NOT, STREAM_TRIM_LENGTH, STREAM_TRIM_ID } kind;
     uint64_t length;
     struct stream_id id;
-    uint64_t limit; /* of entries, 0 = none */
+    uint64_t limit; /* maximum number of entries to delete, 0 = no limit */
     enum stream_refs refs;
 };
-/* [MAXLEN|MINID [=|~] threshold [LIMIT count]] with KEEPREF and the like, from *i on, which goes behind what was
- * understood. 0, or the plan was refused. */
+/* Parses [MAXLEN|MINID [=|~] threshold [LIMIT count]] and KEEPREF, DELREF or ACKED, starting at *i, and advances *i
+ * past them. Returns 0, or refuses the plan. */
 int stream_plan_trim(struct hf_plan *plan, const struct hf_args *args, uint32_t *i, struct stream_trim *out);
 void stream_put_trim(struct hf_buf *to, const struct stream_trim *trim);
 struct stream_trim stream_read_trim(struct hf_reader *in);
@@ -225,38 +225,39 @@ enum stream_deleted stream_delete(struct stream *st, struct stream_id id, enum s
 
 /* ---- producers (seen.c) ------------------------------------------------------------------- */
 
-/* Whether the producer's id is remembered, and the entry that it stands for. */
+/* Reports whether the producer's id is remembered, and if so sets *entry to the id of its stream entry. */
 bool stream_is_seen(struct stream *st, struct hf_slice producer, struct hf_slice id, struct stream_id *entry);
 void stream_remember(struct stream *st, struct hf_slice producer, struct hf_slice id, struct stream_id entry);
 void stream_forget_all(struct stream *st);
-/* Those that are remembered, producer by producer, the oldest first. cb returns false to stop. */
+/* Visits the remembered ids by producer, oldest first. cb returns false to stop. */
 typedef bool (*stream_seen_cb)(void *data, struct hf_slice producer, struct hf_slice id, struct stream_id entry);
 void stream_walk_seen(const struct stream *st, stream_seen_cb cb, void *data);
-/* For RESTORE: as long as the entry's id says, and not counted. The id must not be remembered. */
+/* For RESTORE: remembers an id for a period based on the entry's id, without counting it in the statistics. The id must
+ * not be remembered already. */
 void stream_remember_again(struct stream *st, struct hf_slice producer, struct hf_slice id, struct stream_id entry);
-/* How many are remembered, and of how many producers. */
+/* Counts the remembered ids and their producers. */
 void stream_count_seen(const struct stream *st, uint64_t *producers, uint64_t *ids);
 
 /* ---- arguments (args.c) ------------------------------------------------------------------- */
 
-/* Of XREAD and XREADGROUP. */
+/* The options of XREAD and XREADGROUP. */
 struct stream_options {
-    uint32_t first, n; /* the keys; as many ids follow */
-    uint64_t count;    /* of entries from each stream */
-    int64_t block_ms;  /* 0 = for ever, -1 = not at all */
-    int64_t claim_ms;  /* -1 = pending entries are not wanted */
-    uint32_t group;    /* its argument; the consumer follows */
+    uint32_t first, n; /* position and number of the keys; as many ids follow */
+    uint64_t count;    /* maximum entries per stream */
+    int64_t block_ms;  /* 0 = no timeout, -1 = do not block */
+    int64_t claim_ms;  /* -1 = do not claim pending entries */
+    uint32_t group;    /* position of the group's name; the consumer's follows */
     bool is_not_pending;
 };
-/* False with the error in out. */
+/* On failure, returns false with the error in out. */
 bool stream_read_options(const struct hf_args *args, bool is_group, struct stream_options *o, struct hf_reply *out);
-/* Whether, and for how long, they wait for entries (hf_command.waits). */
+/* Implements hf_command.waits for both commands. */
 bool stream_read_waits(const struct hf_args *args, bool is_group, struct hf_waits *out);
 
-/* Ids in arguments: [KEEPREF|DELREF|ACKED] IDS n id..., from argument `at` on. 0, or the plan was refused. */
+/* Parses [KEEPREF|DELREF|ACKED] IDS n id..., starting at argument `at`. Returns 0, or refuses the plan. */
 int stream_plan_counted_ids(struct hf_plan *plan, const struct hf_args *args, uint32_t at, enum stream_refs *refs,
                             uint32_t *from, uint32_t *n);
-/* The payload of XDEL and the like (ops.h), with the ids of these arguments. */
+/* Writes the payload of XDEL and related ops (ops.h) with the ids in these arguments. */
 int stream_plan_ids(struct hf_plan *plan, const struct hf_args *args, struct hf_slice group, enum stream_refs refs,
                     uint32_t from, uint32_t n);
 /* Appends u32 n and the ids. */
@@ -268,13 +269,13 @@ struct stream_ids {
     uint32_t n;
 };
 struct stream_ids stream_read_ids(struct hf_reader *in);
-/* u32 n and that many ids: only `at` and `n` are set. */
+/* Reads u32 n and that many ids. Sets only `at` and `n`. */
 void stream_read_id_list(struct hf_reader *in, struct stream_ids *out);
 
-/* "NOGROUP No such key 'x' or consumer group 'y'", and what follows. */
+/* Appends the error "NOGROUP No such key 'x' or consumer group 'y'", followed by `more`. */
 void stream_reply_no_group(struct hf_reply *out, struct hf_slice key, struct hf_slice group, const char *more);
 
-/* Entries that were ever added up to this id, or STREAM_READ_IS_UNKNOWN, as Redis reckons. */
+/* Returns the number of entries ever added up to this id, as Redis estimates it, or STREAM_READ_IS_UNKNOWN. */
 uint64_t stream_added_upto(const struct stream *st, struct stream_id id);
 
 #endif

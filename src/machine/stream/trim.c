@@ -1,5 +1,4 @@
-/* trim.c: deleting entries of a stream, one by one or from its start, and what becomes of groups in which they
- * are pending. */
+/* trim.c: deletes stream entries, individually or from the start, and updates the groups in which they are pending. */
 #include "stream/stream.h"
 
 #include "command/args.h"

@@ -1,6 +1,6 @@
-/* bitfield.c: strings as rows of integers of any width. A command is a list of steps, which see what those before them
- * have written. In the payload each has 20 bytes: u8 kind, u8 overflow, u8 1 = signed, u8 width, u64 offset, i64 value.
- */
+/* bitfield.c: BITFIELD: strings as arrays of integers of any width. A command is a list of steps, each of which sees
+ * the writes of the earlier ones. A step has 20 bytes in the payload: u8 kind, u8 overflow, u8 1 = signed, u8 width,
+ * u64 offset, i64 value. */
 #include "types/bitmap.h"
 
 #include "command/ops.h"
@@ -347,7 +347,7 @@ const struct hf_command hf_commands_bitfield[] = {
         .read = read_bitfield,
         HF_EVENT(STRING, "setbit"),
         .doc = {.group = HF_GROUP_BITMAP,
-                .summary = "Reads, sets and increments integers of any width in a string, all at once.",
+                .summary = "Atomically reads, sets and increments integers of any width in a string.",
                 .since = "3.2.0",
                 .complexity = "O(N log L) with N the number of integers and L the length of the string",
                 .args = "key:key [GET encoding:string offset:integer | [OVERFLOW (WRAP | SAT | FAIL)] (SET "

@@ -1,5 +1,5 @@
-/* bitmap.c: strings as rows of bits. Long ones are read and written in parts, so that a bit costs no more than its
- * part, and a whole string no more memory than one. */
+/* bitmap.c: strings as arrays of bits. Long strings are read and written in chunks, so accessing a bit costs one chunk,
+ * and scanning a whole string needs memory for only one. */
 #include "types/bitmap.h"
 
 #include "command/ops.h"
@@ -525,7 +525,8 @@ const struct hf_command hf_commands_bitmap[] = {
         .apply = apply_setbit,
         HF_EVENT(STRING, "setbit"),
         .doc = {.group = HF_GROUP_BITMAP,
-                .summary = "Sets or clears a bit of a string, which gets longer if need be, and returns what it was.",
+                .summary =
+                    "Sets or clears a bit of a string, extending the string if necessary. Returns the previous bit.",
                 .since = "2.2.0",
                 .complexity = "O(log N) with N the length of the string",
                 .args = "key:key offset:integer value:integer"},
@@ -538,7 +539,7 @@ const struct hf_command hf_commands_bitmap[] = {
         .keys = HF_ONE_KEY,
         .read = read_getbit,
         .doc = {.group = HF_GROUP_BITMAP,
-                .summary = "Returns a bit of a string, 0 behind its end.",
+                .summary = "Returns a bit of a string, or 0 beyond its end.",
                 .since = "2.2.0",
                 .complexity = "O(log N) with N the length of the string",
                 .args = "key:key offset:integer"},
@@ -551,7 +552,7 @@ const struct hf_command hf_commands_bitmap[] = {
         .keys = HF_ONE_KEY,
         .read = read_bitcount,
         .doc = {.group = HF_GROUP_BITMAP,
-                .summary = "Counts the bits that are set in a string or a part of it, given in bytes or bits.",
+                .summary = "Counts the set bits in a string, or in a range of bytes or bits.",
                 .since = "2.6.0",
                 .complexity = "O(N) with N the length of the part",
                 .args = "key:key [start:integer end:integer [BYTE | BIT]]"},
@@ -564,8 +565,8 @@ const struct hf_command hf_commands_bitmap[] = {
         .keys = HF_ONE_KEY,
         .read = read_bitpos,
         .doc = {.group = HF_GROUP_BITMAP,
-                .summary = "Returns the place of the first bit that is set, or clear, in a string or a part of it, -1 "
-                           "when there is none.",
+                .summary = "Returns the position of the first set or clear bit in a string or a range of it, or -1 if "
+                           "there is none.",
                 .since = "2.8.7",
                 .complexity = "O(N) with N the length of the part",
                 .args = "key:key bit:integer [start:integer [end:integer [BYTE | BIT]]]"},

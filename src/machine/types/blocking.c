@@ -1,6 +1,6 @@
-/* blocking.c: commands that wait until a list or a sorted set has something for them. What is here takes it when it is
- * there and else answers that there is nothing, which is all that they do in a transaction; the waiting is done by the
- * dispatcher (dispatch/wait.c). */
+/* blocking.c: the blocking commands on lists and sorted sets. These handlers take an element if there is one and
+ * otherwise return nil, which is also their complete behaviour in a transaction. The dispatcher does the waiting
+ * (dispatch/wait.c). */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -204,46 +204,42 @@ static void apply_bzmpop(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 const struct hf_command hf_commands_blocking[] = {
     {WAITS("blpop", HF_OP_BLPOP, -3, 0, plan_keys, apply_blpop, waits_last), .keys = HF_ALL_KEYS_BUT_LAST,
      HF_EVENT(LIST, "lpop"),
-     HF_DOC(
-         HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
-         "Removes the first element of the first list that has one, and returns its key and it; waits for one if need "
-         "be.")},
+     HF_DOC(HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+            "Removes the first element of the first non-empty list and returns the key and the element. Blocks until "
+            "one is available.")},
     {WAITS("brpop", HF_OP_BRPOP, -3, 0, plan_keys, apply_brpop, waits_last), .keys = HF_ALL_KEYS_BUT_LAST,
      HF_EVENT(LIST, "rpop"),
-     HF_DOC(
-         HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
-         "Removes the last element of the first list that has one, and returns its key and it; waits for one if need "
-         "be.")},
+     HF_DOC(HF_GROUP_LIST, "2.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+            "Removes the last element of the first non-empty list and returns the key and the element. Blocks until "
+            "one is available.")},
     {WAITS("blmove", HF_OP_BLMOVE, 6, HF_CMD_DENYOOM, plan_blmove, apply_blmove, waits_for_source), .keys = HF_TWO_KEYS,
      .events.refine = hf_events_of_lmove,
      HF_DOC(HF_GROUP_LIST, "6.2.0", "O(log N)",
             "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
-            "LMOVE that waits for an element.")},
+            "Like LMOVE, but blocks until an element is available.")},
     {WAITS("brpoplpush", HF_OP_BRPOPLPUSH, 4, HF_CMD_DENYOOM, plan_brpoplpush, apply_blmove, waits_for_source),
      .keys = HF_TWO_KEYS, .events.refine = hf_events_of_lmove,
      HF_DOC(HF_GROUP_LIST, "2.2.0", "O(log N)", "source:key destination:key timeout:double",
-            "RPOPLPUSH that waits for an element.")},
+            "Like RPOPLPUSH, but blocks until an element is available.")},
     {WAITS("blmpop", HF_OP_BLMPOP, -5, 0, plan_blmpop, apply_blmpop, waits_first), .keys = HF_COUNTED_KEYS(2),
      .events.refine = hf_events_of_lmpop,
      HF_DOC(HF_GROUP_LIST, "7.0.0", "O(K + log N + M) with K the number of keys and M that of the elements returned",
             "timeout:double numkeys:integer key:key... (LEFT | RIGHT) [COUNT count:integer]",
-            "LMPOP that waits for an element.")},
+            "Like LMPOP, but blocks until an element is available.")},
     {WAITS("bzpopmin", HF_OP_BZPOPMIN, -3, HF_CMD_FAST, plan_keys, apply_bzpopmin, waits_last),
      .keys = HF_ALL_KEYS_BUT_LAST, HF_EVENT(ZSET, "zpopmin"),
-     HF_DOC(
-         HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
-         "Removes the member with the lowest score from the first sorted set that has one, and returns key, member and "
-         "score; waits for one if need be.")},
+     HF_DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
+            "Removes the member with the lowest score from the first non-empty sorted set and returns the key, member "
+            "and score. Blocks until one is available.")},
     {WAITS("bzpopmax", HF_OP_BZPOPMAX, -3, HF_CMD_FAST, plan_keys, apply_bzpopmax, waits_last),
      .keys = HF_ALL_KEYS_BUT_LAST, HF_EVENT(ZSET, "zpopmax"),
      HF_DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) with K the number of keys", "key:key... timeout:double",
-            "Removes the member with the highest score from the first sorted set that has one, and returns key, member "
-            "and "
-            "score; waits for one if need be.")},
+            "Removes the member with the highest score from the first non-empty sorted set and returns the key, member "
+            "and score. Blocks until one is available.")},
     {WAITS("bzmpop", HF_OP_BZMPOP, -5, 0, plan_bzmpop, apply_bzmpop, waits_first), .keys = HF_COUNTED_KEYS(2),
      .events.refine = hf_events_of_zmpop,
      HF_DOC(HF_GROUP_SORTED_SET, "7.0.0", "O(K + M log N) with K the number of keys and M that of the members returned",
             "timeout:double numkeys:integer key:key... (MIN | MAX) [COUNT count:integer]",
-            "ZMPOP that waits for a member.")},
+            "Like ZMPOP, but blocks until a member is available.")},
     {.name = NULL},
 };

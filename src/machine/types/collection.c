@@ -1,4 +1,4 @@
-/* collection.c: see collection.h. */
+/* collection.c: helpers that the commands on hashes, lists, sets and sorted sets share. See collection.h. */
 #include "types/collection.h"
 
 #include "command/args.h"

@@ -1,50 +1,51 @@
-/* collection.h: what the commands on hashes, lists, sets and sorted sets share. Private to the folder.
+/* collection.h: helpers for the commands on hashes, lists, sets and sorted sets.
  *
- * A collection's items are in the store (store/items.h). Every write that changes one gives the key the version
- * cx->revision; one whose condition is not met, or that has nothing to change, does not. */
+ * The items of a collection are in the store (store/items.h). A write that changes a collection sets the version of the
+ * key to cx->revision; a write that changes nothing does not. */
 #ifndef HF_TYPES_COLLECTION_H
 #define HF_TYPES_COLLECTION_H
 
 #include "command/command.h"
 #include "store/items.h"
 
-/* Part of the replicated semantics, so constants and not settings. */
-#define HF_ITEMS_MAX         131072u      /* elements that one command names */
-#define HF_ITEMS_WORK_MAX    1048576u     /* elements that one command copies, stores, moves or takes out one by one */
-#define HF_COPY_BYTES_MAX    (512u << 20) /* of these together */
-#define HF_REPLY_BYTES_MAX   (64u << 20)  /* of elements that one write returns; one always fits */
-#define HF_RANDOM_COUNT_MAX  1048576u     /* of random elements that may repeat */
+/* These limits are part of the replicated semantics and therefore not settings. */
+#define HF_ITEMS_MAX         131072u      /* elements in the arguments of one command */
+#define HF_ITEMS_WORK_MAX    1048576u     /* elements that one command copies, stores, moves or removes singly */
+#define HF_COPY_BYTES_MAX    (512u << 20) /* their total size */
+#define HF_REPLY_BYTES_MAX   (64u << 20)  /* total size of the elements that one write returns; one always fits */
+#define HF_RANDOM_COUNT_MAX  1048576u     /* random elements, if repetition is allowed */
 #define HF_ERR_TOO_MUCH_WORK "ERR nothing was done: one command can change 1048576 elements at most"
 _Static_assert(HF_ITEMS_WORK_MAX == 1048576, "the text above names the limit");
 
-/* False with an error in out: the key holds something else. *is_there: there is such a collection. */
+/* Return false with an error in out if the key has another type. *is_there reports whether the collection exists. */
 bool hf_items_may_apply(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice key, struct hf_reply *out,
                         bool *is_there);
 bool hf_items_may_read(struct hf_read_ctx *cx, enum hf_type type, struct hf_slice key, struct hf_reply *out,
                        bool *is_there);
 
-/* Puts arguments from..from+n-1 into the payload, as u32 count / per and that many bytes each. per: 1 for names, 2 for
- * names with values. 0, or the plan was refused: too many, or one that is too long. */
+/* Appends arguments from..from+n-1 to the payload: u32 n / per, then each argument as `bytes`. `per` is 1 for names and
+ * 2 for name-value pairs. Returns 0, or refuses the plan if there are too many or one is too long. */
 int hf_plan_items(struct hf_plan *plan, const struct hf_args *args, uint32_t from, uint32_t n, uint32_t per);
-/* The reader of those, while `in` goes on behind them. *n: how many. */
+/* Returns a reader for those items, sets *n to their number, and advances `in` past them. */
 struct hf_reader hf_payload_items(struct hf_reader *in, uint32_t per, uint32_t *n);
 
-/* Keys whose number is argument `at`, for commands like SINTERCARD: 0 and *n, or the plan was refused. */
+/* Parses the key count at argument `at`, as in SINTERCARD. Returns 0 and sets *n, or refuses the plan. */
 int hf_plan_counted_keys(struct hf_plan *plan, const struct hf_args *args, uint32_t at, uint32_t *n);
-/* The same for reads: false with the error in out. */
+/* The same for reads. On failure, returns false with the error in out. */
 bool hf_read_counted_keys(const struct hf_args *args, uint32_t at, uint32_t *n, struct hf_reply *out);
 
-/* All zero when there is no collection. Items dead by log time and not yet removed are counted, as keys are by DBSIZE.
- */
+/* Returns zeros if the collection does not exist. Expired items that are not yet removed are counted, as DBSIZE counts
+ * keys. */
 struct hf_items_info hf_read_items_info(struct hf_read_ctx *cx, struct hf_slice key);
-/* What OBJECT ENCODING says of a collection. */
+/* Returns the encoding that OBJECT ENCODING reports for a collection. */
 const char *hf_items_encoding(struct hf_read_ctx *cx, enum hf_type type, struct hf_slice key);
 
-/* For COPY: `to` becomes a copy of the collection at `from`, row being what peek says of it. What `to` holds goes.
- * False with the reply in out and nothing changed: it is too large for one command, or all its items have expired. */
+/* For COPY: replaces `to` with a copy of the collection at `from`; `row` is the result of peeking at `from`. Returns
+ * false, with the reply in out and nothing changed, if the collection is too large for one command or all its items
+ * have expired. */
 bool hf_items_copy(struct hf_apply_ctx *cx, struct hf_slice from, const struct hf_row *row, struct hf_slice to,
                    struct hf_reply *out);
-/* Appends an item of `from` to `to`, a key of the same type: what a walk or item_at has given. */
+/* Appends an item, as returned by a walk or hf_store_item_at, to `to`, a key of the same type as its source. */
 void hf_items_add(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice to, const struct hf_item *item);
 
 /* hf_op_events.refine of LMOVE, LMPOP and ZMPOP, shared with their blocking forms. */
@@ -52,32 +53,33 @@ void hf_events_of_lmove(const struct hf_feed_record *r, struct hf_event events[2
 void hf_events_of_lmpop(const struct hf_feed_record *r, struct hf_event events[2]);
 void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2]);
 
-/* ---- commands that store what they find ----------------------------------------------------------- */
+/* ---- commands that store their result ------------------------------------------------------------- */
 
-/* What such a command makes is not in the log, so nothing else bounds the memory that one entry needs for it: a
- * transaction, or many clients at once, may store a large result again and again. Notes so many bytes more, or says in
- * out that the entry has too many. */
+/* Charges bytes against the copy limit of the entry; returns false with an error in out if it is exceeded. Stored
+ * results are not in the log, so nothing else bounds the memory of an entry: a transaction, or many clients at once,
+ * can store a large result repeatedly. */
 bool hf_apply_may_copy(struct hf_apply_ctx *cx, uint64_t bytes, struct hf_reply *out);
-/* Whether a result may take the place of what the key holds: of all but a lock. If not, out has the error. */
+/* Reports whether a result may replace the key, which it may unless the key is a lock. If not, out has the error. */
 bool hf_apply_may_replace(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out);
 
-/* The ends of a range of ranks within 0..n-1; negative ones count from the end. False: nothing is in it. */
+/* Clamps a range of ranks to 0..n-1; negative ranks count from the end. Returns false if the range is empty. */
 bool hf_find_range(int64_t first, int64_t last, uint64_t n, uint64_t *from, uint64_t *count);
 
 /* ---- walks and random elements (walk.c, random.c) ------------------------------------------------- */
 
-/* What follows an element's name in a reply, at this feature level. */
+/* Appends the value that follows an element's name in a reply, formatted for this feature level. */
 typedef void (*hf_show_item)(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 
-/* Makes room for a reply with n items of the key: a long one that grows bit by bit has to move. */
+/* Reserves space for a reply with n items of the key, to avoid repeated reallocation. */
 void hf_expect_items(struct hf_read_ctx *cx, struct hf_slice key, uint64_t n, struct hf_reply *out);
-/* HGETALL, SMEMBERS and the like: names if has_names, and values if show is not NULL. */
+/* Implements HGETALL, SMEMBERS and similar commands. Returns names if has_names, and values if show is not NULL. */
 void hf_read_all_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
                        enum hf_reply_tag tag, bool has_names, hf_show_item show);
-/* HSCAN, SSCAN, ZSCAN. may_omit: NOVALUES is an option. */
+/* Implements HSCAN, SSCAN and ZSCAN. may_omit: the NOVALUES option is accepted. */
 void hf_scan_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
                    hf_show_item show, bool may_omit);
-/* HRANDFIELD, SRANDMEMBER, ZRANDMEMBER: key [count [option]]; option NULL = there is none. */
+/* Implements HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: key [count [option]]. `option` is NULL if the command has
+ * none. */
 void hf_read_random_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
                           const char *option, hf_show_item show);
 
@@ -85,13 +87,13 @@ void hf_read_random_items(struct hf_read_ctx *cx, const struct hf_args *args, st
 
 #define HF_SCORE_TEXT_MAX 32u
 
-/* Any number that Redis takes, also "inf" and "-inf"; not NaN. */
+/* Parses any number that Redis accepts, including "inf" and "-inf", but not NaN. */
 bool hf_parse_score(struct hf_slice text, double *score);
-/* The end of a range of scores. Unlike a score it may be empty, which is 0, or beyond the range of a double. */
+/* Parses a bound of a score range. Unlike a score, it may be empty (meaning 0) or outside the range of a double. */
 bool hf_parse_bound(struct hf_slice text, double *score);
-/* A whole number up to 2^62 (2^52 below HF_LEVEL_CORRECTIONS) with all its digits; any other as the shortest text that
- * reads back as the same number. Not NaN. Returns the length; ends with a zero byte. */
+/* Formats an integer up to 2^62 (2^52 below HF_LEVEL_CORRECTIONS) with all its digits, and any other number as the
+ * shortest text that parses back to it. v must not be NaN. Returns the length of the zero-terminated text. */
 size_t hf_format_double(char text[HF_SCORE_TEXT_MAX], double v, uint32_t level);
-void hf_reply_double(struct hf_reply *out, double v, uint32_t level); /* a double of RESP3 */
+void hf_reply_double(struct hf_reply *out, double v, uint32_t level); /* as a RESP3 double */
 
 #endif

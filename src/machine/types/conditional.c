@@ -1,5 +1,5 @@
-/* conditional.c: writes of strings that look at what is there first: DELEX, MSETEX and INCREX, the comparisons of SET,
- * and DIGEST, which gives something short to compare with. A condition that is not met changes nothing at all. */
+/* conditional.c: conditional string writes: DELEX, MSETEX, INCREX and the comparisons of SET. Also DIGEST, which
+ * returns a short value to compare with. If a condition is not met, nothing changes. */
 #include "types/conditional.h"
 
 #include "command/args.h"
@@ -547,8 +547,8 @@ const struct hf_command hf_commands_conditional[] = {
         .plan = plan_delex,
         .apply = apply_delex,
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Deletes a key, if a condition is given only when its string or the digest of it equals "
-                           "(IFEQ, IFDEQ) or differs (IFNE, IFDNE). Returns 1 when it did, else 0.",
+                .summary = "Deletes a key, optionally only if its value or digest equals (IFEQ, IFDEQ) or differs from "
+                           "(IFNE, IFDNE) the argument. Returns 1 if it was deleted, otherwise 0.",
                 .since = "8.4.0",
                 .complexity = "O(1), with a digest O(N) with N the length of the string",
                 .args = "key:key [IFEQ ifeq-value:string | IFNE ifne-value:string | IFDEQ ifdeq-digest:string | "
@@ -579,8 +579,8 @@ const struct hf_command hf_commands_conditional[] = {
         HF_EVENT(STRING, "set"),
         .events.refine = events_of_msetex,
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Sets the string values of several keys with one expiry, when all of them exist (XX), none "
-                           "does (NX), or always. Returns 1, or 0 when nothing was set.",
+                .summary = "Sets several string keys with one expiry, optionally only if all of them exist (XX) or "
+                           "none does (NX). Returns 1, or 0 if nothing was set.",
                 .since = "8.4.0",
                 .complexity = "O(N) with N the number of keys",
                 .args = "numkeys:integer (key:key value:string)... [NX | XX] [" EXPIRIES " | KEEPTTL]"},
@@ -596,9 +596,9 @@ const struct hf_command hf_commands_conditional[] = {
         .apply = apply_increx,
         HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Adds to the number kept at a key, 1 unless told otherwise, and returns the new number and "
-                           "what was added. Outside the bounds nothing happens, and 0 was added; with SATURATE it "
-                           "stops at the bound. ENX sets the expiry only when the key has none.",
+                .summary = "Increments the number at a key (by 1 by default) and returns the new value and the "
+                           "increment applied. If the result is out of bounds, nothing changes and the increment is 0; "
+                           "with SATURATE, it is clamped to the bound. ENX sets the expiry only if the key has none.",
                 .since = "8.8.0",
                 .complexity = "O(1)",
                 .args = "key:key [BYFLOAT float:double | BYINT integer:integer] [LBOUND lowerbound:string] [UBOUND "

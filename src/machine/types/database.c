@@ -1,8 +1,8 @@
-/* database.c: commands in other databases than number 0, and between two of them.
+/* database.c: commands in databases other than 0, and commands that involve two databases.
  *
- * What a client selects belongs to its connection, so what it sends is carried in one of two internal commands that
- * name the database: `_in` writes, `_in-read` reads. Commands in database 0 travel as they are, unless the client
- * tracks keys: then `_in` says whose changes they are, and both can return the keys that scripts read. */
+ * The selected database belongs to the connection, so a command is wrapped in an internal command that names it: `_in`
+ * for writes, `_in-read` for reads. Commands in database 0 are not wrapped unless the client tracks keys. In that case
+ * `_in` identifies the origin of the changes, and both wrappers can return the keys that scripts read. */
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/feed.h"
@@ -210,7 +210,7 @@ const struct hf_command hf_commands_database[] = {
         HF_EVENT(GENERIC, "move_from"),
         .events.destination = "move_to",
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Moves a key to another database, unless that has one of this name.",
+                .summary = "Moves a key to another database, unless the key already exists there.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key db:integer"},

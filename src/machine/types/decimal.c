@@ -1,4 +1,4 @@
-/* decimal.c: see decimal.h. */
+/* decimal.c: exact decimal arithmetic. See decimal.h. */
 #include "types/decimal.h"
 
 #include "base/assert.h"

@@ -1,8 +1,8 @@
-/* geo.c: places on the earth, kept in sorted sets: each member's score says where it is (geohash.h).
+/* geo.c: the geospatial commands. Positions are stored in sorted sets, encoded as scores (geohash.h).
  *
- * In the payload of a write a search is: u8 flags (1: around a member, 2: a box, 4: any members will do, 8: distances
- * are stored in place of places), u8 enum order, i64 count (0 = all), bytes member, and doubles for longitude,
- * latitude, width, height and the metres of a unit. */
+ * In the payload of a write, a search is: u8 flags (1: around a member, 2: a box, 4: ANY, 8: store distances instead of
+ * positions), u8 enum order, i64 count (0 = all), bytes member, and doubles for longitude, latitude, width, height and
+ * metres per unit. */
 #include "types/zset.h"
 
 #include "command/args.h"
@@ -688,11 +688,12 @@ const struct hf_command hf_commands_geo[] = {
     {ROW("geoadd", -5, HF_CMD_WRITE | HF_CMD_DENYOOM, HF_ONE_KEY), .op = HF_OP_GEOADD, .plan = plan_geoadd,
      .apply = hf_apply_zadd, HF_EVENT(ZSET, "zadd"),
      DOC("3.2.0", NAMED, "key:key [NX | XX] [CH] (longitude:double latitude:double member:string)...",
-         "Adds places to a sorted set or moves them, and returns how many are new.")},
+         "Adds or updates positions in a geospatial index. Returns the number of new members.")},
     {ROW("geopos", -2, HF_CMD_READ, HF_ONE_KEY), .read = read_geopos,
      DOC("3.2.0", NAMED, "key:key [member:string...]", "Returns the longitude and latitude of members.")},
     {ROW("geohash", -2, HF_CMD_READ, HF_ONE_KEY), .read = read_geohash,
-     DOC("3.2.0", NAMED, "key:key [member:string...]", "Returns where members are as geohashes of eleven letters.")},
+     DOC("3.2.0", NAMED, "key:key [member:string...]",
+         "Returns the positions of members as geohashes of eleven characters.")},
     {ROW("geodist", -4, HF_CMD_READ, HF_ONE_KEY), .read = read_geodist,
      DOC("3.2.0", "O(log N)", "key:key member1:string member2:string [M | KM | FT | MI]",
          "Returns the distance between two members, in metres or another unit.")},
@@ -701,18 +702,18 @@ const struct hf_command hf_commands_geo[] = {
     {ROW("geosearchstore", -8, HF_CMD_WRITE | HF_CMD_DENYOOM, HF_TWO_KEYS), .op = HF_OP_GEOSEARCHSTORE,
      .plan = plan_geosearchstore, .apply = apply_search, HF_EVENT(ZSET, "geosearchstore"), .events.is_del_only = true,
      DOC("6.2.0", NEAR, "destination:key source:key " AREA " " SOME " [STOREDIST]",
-         "Stores the members within a circle or a box, with their places or distances, and returns how many.")},
+         "Stores the members within a circle or a box, with their positions or distances, and returns their number.")},
     {ROW("georadius", -6, HF_CMD_WRITE | HF_CMD_DENYOOM, KEY_AND_STORE(6)), .op = HF_OP_GEORADIUS,
      .plan = plan_georadius, .apply = apply_search, .read = read_georadius, .only_reads = only_reads,
      HF_EVENT(ZSET, "georadiusstore"), .events.is_del_only = true,
-     DOC("3.2.0", NEAR, BY_PLACE STORE, "Returns or stores the members within a circle around a place.")},
+     DOC("3.2.0", NEAR, BY_PLACE STORE, "Returns or stores the members within a radius of a position.")},
     {ROW("georadius_ro", -6, HF_CMD_READ, HF_ONE_KEY), .read = read_georadius,
-     DOC("3.2.10", NEAR, BY_PLACE, "Returns the members within a circle around a place.")},
+     DOC("3.2.10", NEAR, BY_PLACE, "Returns the members within a radius of a position.")},
     {ROW("georadiusbymember", -5, HF_CMD_WRITE | HF_CMD_DENYOOM, KEY_AND_STORE(5)), .op = HF_OP_GEORADIUSBYMEMBER,
      .plan = plan_georadiusbymember, .apply = apply_search, .read = read_georadiusbymember, .only_reads = only_reads,
      HF_EVENT(ZSET, "georadiusstore"), .events.is_del_only = true,
-     DOC("3.2.0", NEAR, BY_MEMBER STORE, "Returns or stores the members within a circle around another one.")},
+     DOC("3.2.0", NEAR, BY_MEMBER STORE, "Returns or stores the members within a radius of a member.")},
     {ROW("georadiusbymember_ro", -5, HF_CMD_READ, HF_ONE_KEY), .read = read_georadiusbymember,
-     DOC("3.2.10", NEAR, BY_MEMBER, "Returns the members within a circle around another one.")},
+     DOC("3.2.10", NEAR, BY_MEMBER, "Returns the members within a radius of a member.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* geohash.c: see geohash.h. */
+/* geohash.c: geohash encoding, distances and search cells. See geohash.h. */
 #include "types/geohash.h"
 
 #include "types/trig.h"

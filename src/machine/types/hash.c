@@ -1,7 +1,6 @@
-/* hash.c: what the commands on hashes mean, but for the expiry of fields (hash_expiry.c). Plan encodes as ops.h says,
- * apply sees state and entry only, read runs behind the read gate.
+/* hash.c: the hash commands, except those for field expiry (hash_expiry.c).
  *
- * HSET takes a field's expiry away, HINCRBY and HINCRBYFLOAT leave it, as in Redis. */
+ * As in Redis, HSET removes the expiry of a field, whereas HINCRBY and HINCRBYFLOAT keep it. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -333,8 +332,7 @@ const struct hf_command hf_commands_hash[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(HASH, "hset"),
         .doc = {.group = HF_GROUP_HASH,
-                .summary =
-                    "Sets fields of a hash, and returns how many are new. A field that is set has no expiry any more.",
+                .summary = "Sets fields of a hash and removes their expiry. Returns the number of new fields.",
                 .since = "2.0.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key (field:string value:string)..."},
@@ -369,7 +367,7 @@ const struct hf_command hf_commands_hash[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(HASH, "hset"),
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Puts a hash with these fields at a key, in place of the hash and the expiry that it has.",
+                .summary = "Replaces a hash and its expiry with a hash of the given fields.",
                 .since = "0.2.0",
                 .complexity = "O(M log N) with M the number of fields named",
                 .args = "key:key (field:string value:string)..."},
@@ -468,7 +466,8 @@ const struct hf_command hf_commands_hash[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(HASH, "hdel"),
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Deletes fields of a hash, and the key with the last one. Returns how many there were.",
+                .summary =
+                    "Deletes fields of a hash, and the key if no field remains. Returns the number of fields deleted.",
                 .since = "2.0.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key field:string..."},
@@ -481,7 +480,7 @@ const struct hf_command hf_commands_hash[] = {
         .keys = HF_ONE_KEY,
         .read = read_hexists,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Tells whether a field of a hash exists.",
+                .summary = "Reports whether a field of a hash exists.",
                 .since = "2.0.0",
                 .complexity = "O(log N) with N the number of fields",
                 .args = "key:key field:string"},
@@ -554,8 +553,8 @@ const struct hf_command hf_commands_hash[] = {
         .keys = HF_ONE_KEY,
         .read = read_hrandfield,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns random fields of a hash: one, count different ones, or with a negative count that "
-                           "many, which may repeat.",
+                .summary = "Returns one random field of a hash, or count distinct fields. With a negative count, "
+                           "fields may repeat.",
                 .since = "6.2.0",
                 .complexity = "O(M log N) with M the number of fields returned and N that of the hash",
                 .args = "key:key [count:integer [WITHVALUES]]"},
@@ -568,10 +567,10 @@ const struct hf_command hf_commands_hash[] = {
         .keys = HF_ONE_KEY,
         .read = read_hscan,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Walks over the fields of a hash in steps; a field present throughout is returned at least "
-                           "once, also when the walk goes on at another node.",
+                .summary = "Iterates over the fields of a hash. A field that exists throughout is returned at least "
+                           "once, even if the iteration continues on another node.",
                 .since = "2.8.0",
-                .complexity = "O(log N) a call, O(N) for a whole walk with N the number of fields",
+                .complexity = "O(log N) per call, O(N) for a full iteration with N the number of fields",
                 .args = "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]"},
     },
     {.name = NULL},

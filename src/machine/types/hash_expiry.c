@@ -1,5 +1,5 @@
-/* hash_expiry.c: fields of hashes that expire. A field's end is a log time, as a key's is, and hf_store_expire removes
- * it; the key goes with its last field. */
+/* hash_expiry.c: expiry of hash fields. Like a key, a field expires at a log time and is removed by hf_store_expire.
+ * The key is deleted with its last field. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -601,7 +601,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_httl,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the seconds until fields of a hash expire: -1 without expiry, -2 without field.",
+                .summary = "Returns the seconds until fields of a hash expire: -1 if a field has no expiry, -2 if it "
+                           "does not exist.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -614,8 +615,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hpttl,
         .doc = {.group = HF_GROUP_HASH,
-                .summary =
-                    "Returns the milliseconds until fields of a hash expire: -1 without expiry, -2 without field.",
+                .summary = "Returns the milliseconds until fields of a hash expire: -1 if a field has no expiry, -2 if "
+                           "it does not exist.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -628,8 +629,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hexpiretime,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the Unix times in seconds at which fields of a hash expire: -1 without expiry, -2 "
-                           "without field.",
+                .summary = "Returns the Unix times in seconds at which fields of a hash expire: -1 if a field has no "
+                           "expiry, -2 if it does not exist.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -642,8 +643,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hpexpiretime,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the Unix times in milliseconds at which fields of a hash expire: -1 without "
-                           "expiry, -2 without field.",
+                .summary = "Returns the Unix times in milliseconds at which fields of a hash expire: -1 if a field has "
+                           "no expiry, -2 if it does not exist.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -710,8 +711,8 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .apply = apply_hsetex,
         HF_EVENT(HASH, "hset"),
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Sets fields of a hash with an expiry, when all of them exist (FXX), none does (FNX), or "
-                           "always. Returns 1, or 0 when nothing was set.",
+                .summary = "Sets fields of a hash with an expiry, optionally only if all of them exist (FXX) or none "
+                           "does (FNX). Returns 1, or 0 if nothing was set.",
                 .since = "8.0.0",
                 .complexity = "O(M log N) with M the number of fields named and N that of the hash",
                 .args = "key:key [FNX | FXX] [EX seconds:integer | PX milliseconds:integer | EXAT "

@@ -1,8 +1,8 @@
-/* holdfast.c: the commands that only Holdfast has: versions of keys, and compare-and-swap on them.
+/* holdfast.c: Holdfast's own commands for key versions and compare-and-swap.
  *
- * A key's version is the revision of the command that changed it last: the place of that command in the log. No two
- * writes share one, and later writes have larger ones, so a version also serves as a fencing token. HF.GETV shows a
- * lock too: the owner's name, and the token. */
+ * The version of a key is the revision, that is, the log position, of the command that last changed it. Versions are
+ * unique to a write and increase, so they also serve as fencing tokens. For a lock, HF.GETV returns the owner's name
+ * and the token. */
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"

@@ -1,21 +1,21 @@
-/* hyperlog.c: approximate numbers of different elements, in the form of Redis, so that strings copied from there go on
- * working. A HyperLogLog is a string:
+/* hyperlog.c: HyperLogLog cardinality estimates. The format is that of Redis, so values copied from Redis remain
+ * usable. A HyperLogLog is a string:
  *
  *   0   "HYLL"
- *   4   u8 form: 0 = dense, 1 = sparse
- *   5   3 bytes without a meaning
- *   8   u64 the number when it was last computed; the highest bit tells that it is out of date
+ *   4   u8 encoding: 0 = dense, 1 = sparse
+ *   5   3 unused bytes
+ *   8   u64 cached cardinality; the highest bit is set if it is stale
  *   16  16384 registers of 6 bits
  *
- * Dense: the registers one after the other, from the lowest bit of the first byte on. Sparse: runs of equal ones, which
- * cover all of them:
+ * The dense encoding packs the registers in order, starting at the lowest bit of the first byte. The sparse encoding is
+ * a sequence of runs that covers all registers:
  *
  *   00nnnnnn            n + 1 zeros
  *   01nnnnnn nnnnnnnn   n + 1 zeros
  *   1vvvvvnn            n + 1 times v + 1
  *
- * An element's hash chooses a register and a value; the register keeps the highest one. Any string may claim to be a
- * HyperLogLog, so nothing of it is trusted. */
+ * The hash of an element selects a register and a value; the register keeps the maximum. A client can store any string
+ * under a key, so the contents are never trusted. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -487,8 +487,8 @@ const struct hf_command hf_commands_hyperlog[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "pfadd"),
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
-                .summary = "Adds elements to a HyperLogLog, creating it when it is absent: 1 when it has changed, else "
-                           "0.",
+                .summary =
+                    "Adds elements to a HyperLogLog, creating it if necessary. Returns 1 if it changed, otherwise 0.",
                 .since = "2.8.9",
                 .complexity = "O(N) with N the number of elements",
                 .args = "key:key [element:string...]"},
@@ -501,8 +501,8 @@ const struct hf_command hf_commands_hyperlog[] = {
         .keys = HF_ALL_KEYS,
         .read = read_pfcount,
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
-                .summary = "Returns about how many different elements these HyperLogLogs have together, with a "
-                           "standard error of 0.81 %.",
+                .summary = "Estimates the number of distinct elements in the union of HyperLogLogs, with a standard "
+                           "error of 0.81 %.",
                 .since = "2.8.9",
                 .complexity = "O(N) with N the number of keys",
                 .args = "key:key..."},
@@ -518,7 +518,7 @@ const struct hf_command hf_commands_hyperlog[] = {
         .apply = apply_pfmerge,
         HF_EVENT(STRING, "pfadd"),
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
-                .summary = "Adds the elements of HyperLogLogs to the first one, creating it when it is absent.",
+                .summary = "Merges HyperLogLogs into the first one, creating it if necessary.",
                 .since = "2.8.9",
                 .complexity = "O(N) with N the number of keys",
                 .args = "destkey:key [sourcekey:key...]"},

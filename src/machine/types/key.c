@@ -1,5 +1,4 @@
-/* key.c: what the commands on keys of any type mean: existence, expiry, names, the walk over all keys.
- * Plan encodes as ops.h says, apply sees state and entry only, read runs behind the read gate. */
+/* key.c: the commands on keys of any type: existence, expiry, renaming, copying and scanning. */
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -602,7 +601,7 @@ static const struct hf_command object_subcommands[] = {
         .keys = HF_KEY_AT_2,
         .read = read_object_freq,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Access frequencies are not kept: an error for a key that exists.",
+                .summary = "Returns an error for an existing key, because access frequencies are not tracked.",
                 .since = "4.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -614,7 +613,7 @@ static const struct hf_command object_subcommands[] = {
         .keys = HF_KEY_AT_2,
         .read = read_object_idletime,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Access times are not kept: 0 for a key that exists.",
+                .summary = "Returns 0 for an existing key, because access times are not tracked.",
                 .since = "2.2.3",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -685,7 +684,7 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ALL_KEYS,
         .read = read_exists,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Counts how many of the named keys exist; access times are not kept.",
+                .summary = "Counts how many of the named keys exist. Access times are not tracked.",
                 .since = "3.2.1",
                 .complexity = "O(N) with N the number of keys",
                 .args = "key:key..."},
@@ -793,7 +792,7 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_ttl,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns the seconds until a key expires: -1 without expiry, -2 without key.",
+                .summary = "Returns the seconds until a key expires: -1 if it has no expiry, -2 if it does not exist.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -805,7 +804,8 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_pttl,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns the milliseconds until a key expires: -1 without expiry, -2 without key.",
+                .summary =
+                    "Returns the milliseconds until a key expires: -1 if it has no expiry, -2 if it does not exist.",
                 .since = "2.6.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -817,8 +817,8 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_expiretime,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary =
-                    "Returns the Unix time in seconds at which a key expires: -1 without expiry, -2 without key.",
+                .summary = "Returns the Unix time in seconds at which a key expires: -1 if it has no expiry, -2 if it "
+                           "does not exist.",
                 .since = "7.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -830,8 +830,8 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_pexpiretime,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary =
-                    "Returns the Unix time in milliseconds at which a key expires: -1 without expiry, -2 without key.",
+                .summary = "Returns the Unix time in milliseconds at which a key expires: -1 if it has no expiry, -2 "
+                           "if it does not exist.",
                 .since = "7.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -853,10 +853,10 @@ const struct hf_command hf_commands_key[] = {
         .flags = HF_CMD_READ | HF_CMD_SLOW_READ,
         .read = read_scan,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Walks over the keys in steps; a key present throughout is returned at least once, also "
-                           "when the walk goes on at another node.",
+                .summary = "Iterates over the keys. A key that exists throughout is returned at least once, even if "
+                           "the iteration continues on another node.",
                 .since = "2.8.0",
-                .complexity = "O(1) a call, O(N) for a whole walk with N the number of keys in the database",
+                .complexity = "O(1) per call, O(N) for a full iteration with N the number of keys in the database",
                 .args = "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type:string]"},
     },
     {
@@ -892,7 +892,7 @@ const struct hf_command hf_commands_key[] = {
         HF_EVENT(GENERIC, "rename_from"),
         .events.destination = "rename_to",
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Renames a key, replacing the destination; the expiry goes along.",
+                .summary = "Renames a key, replacing the destination. The key keeps its expiry.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key newkey:key"},
@@ -962,7 +962,7 @@ const struct hf_command hf_commands_key[] = {
         .flags = 0,
         .subcommands = object_subcommands,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Looks into how a value is kept.",
+                .summary = "Inspects the internal properties of a value.",
                 .since = "2.2.3",
                 .complexity = "Depends on the subcommand",
                 .args = ""},

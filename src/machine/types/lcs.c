@@ -1,8 +1,9 @@
 /* lcs.c: the longest common subsequence of two strings.
  *
- * L(i, j) is its length for the first i bytes of one and the first j of the other. Along a row, L grows by 0 or 1 from
- * one column to the next, so one bit says it all, and an addition computes 64 of them (Hyyrö, "Bit-parallel LCS-length
- * computation revisited", 2004). Of several subsequences of this length, the one that Redis finds is returned. */
+ * L(i, j) is its length for the first i bytes of one string and the first j bytes of the other. Along a row, L grows by
+ * 0 or 1 per column, so one bit represents a column and one addition computes 64 columns (Hyyrö, "Bit-parallel
+ * LCS-length computation revisited", 2004). If several subsequences have this length, the result is the one that Redis
+ * returns. */
 #include "command/args.h"
 #include "command/rows.h"
 #include "store/long.h"
@@ -222,7 +223,8 @@ const struct hf_command hf_commands_lcs[] = {
         .keys = HF_TWO_KEYS,
         .read = read_lcs,
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Returns the longest common subsequence of two strings, its length or where it is in both.",
+                .summary =
+                    "Returns the longest common subsequence of two strings, its length, or its positions in both.",
                 .since = "7.0.0",
                 .complexity = "O(N M) with N and M the lengths of the strings, whose product has a limit",
                 .args = "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]"},

@@ -1,4 +1,4 @@
-/* list.c: lists. Each element has a number from 0 on; negative ones count from the end. */
+/* list.c: the list commands. Indexes start at 0; negative indexes count from the end. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -699,7 +699,7 @@ const struct hf_command hf_commands_list[] = {
     {WRITE("lpush", HF_OP_LPUSH, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_lpush), .keys = HF_ONE_KEY,
      HF_PLANNED(KEY, 0), HF_EVENT(LIST, "lpush"),
      DOC("1.0.0", "O(M log N) with M the number of elements named", "key:key element:string...",
-         "Inserts elements at the start of a list, one after the other, and returns its length.")},
+         "Prepends elements to a list, one at a time, and returns its length.")},
     {WRITE("rpush", HF_OP_RPUSH, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_rpush), .keys = HF_ONE_KEY,
      HF_PLANNED(KEY, 0), HF_EVENT(LIST, "rpush"),
      DOC("1.0.0", "O(M log N) with M the number of elements named", "key:key element:string...",
@@ -707,27 +707,28 @@ const struct hf_command hf_commands_list[] = {
     {WRITE("lpushx", HF_OP_LPUSHX, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_lpushx), .keys = HF_ONE_KEY,
      HF_EVENT(LIST, "lpush"),
      DOC("2.2.0", "O(M log N) with M the number of elements named", "key:key element:string...",
-         "As LPUSH, but only when the list exists.")},
+         "Like LPUSH, but only if the list exists.")},
     {WRITE("rpushx", HF_OP_RPUSHX, -3, HF_CMD_DENYOOM | HF_CMD_FAST, plan_push, apply_rpushx), .keys = HF_ONE_KEY,
      HF_EVENT(LIST, "rpush"),
      DOC("2.2.0", "O(M log N) with M the number of elements named", "key:key element:string...",
-         "As RPUSH, but only when the list exists.")},
+         "Like RPUSH, but only if the list exists.")},
     {WRITE("lpop", HF_OP_LPOP, -2, HF_CMD_FAST, plan_pop, apply_lpop), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 0),
      HF_EVENT(LIST, "lpop"),
      DOC("1.0.0", "O(log N + M) with M the number of elements returned", "key:key [count:integer]",
-         "Removes the first element of a list, or as many as count says, and returns them.")},
+         "Removes and returns the first element of a list, or the first count elements.")},
     {WRITE("rpop", HF_OP_RPOP, -2, HF_CMD_FAST, plan_pop, apply_rpop), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 0),
      HF_EVENT(LIST, "rpop"),
      DOC("1.0.0", "O(log N + M) with M the number of elements returned", "key:key [count:integer]",
-         "Removes the last element of a list, or as many as count says, and returns them, the last one first.")},
+         "Removes and returns the last element of a list, or the last count elements in reverse order.")},
     {WRITE("lmpop", HF_OP_LMPOP, -4, 0, plan_lmpop, apply_lmpop), .keys = HF_COUNTED_KEYS(1),
      .events.refine = hf_events_of_lmpop,
      DOC("7.0.0", "O(K + log N + M) with K the number of keys and M that of the elements returned",
          "numkeys:integer key:key... (LEFT | RIGHT) [COUNT count:integer]",
-         "Removes elements from an end of the first list that exists, and returns its key and them.")},
+         "Removes elements from one end of the first non-empty list and returns the key and the elements.")},
     {WRITE("lrem", HF_OP_LREM, 4, 0, plan_lrem, apply_lrem), .keys = HF_ONE_KEY, HF_EVENT(LIST, "lrem"),
      DOC("1.0.0", "O(N)", "key:key count:integer element:string",
-         "Removes the first count elements with this value, with a negative count the last ones, with 0 all.")},
+         "Removes the first count elements that equal a value; the last ones if count is negative, and all if it is "
+         "0.")},
     {WRITE("ltrim", HF_OP_LTRIM, 4, 0, plan_ltrim, apply_ltrim), .keys = HF_ONE_KEY, HF_EVENT(LIST, "ltrim"),
      DOC("1.0.0", "O(log N)", "key:key start:integer stop:integer", "Removes all elements of a list outside a range.")},
     {WRITE("lset", HF_OP_LSET, 4, HF_CMD_DENYOOM, plan_lset, apply_lset), .keys = HF_ONE_KEY, HF_EVENT(LIST, "lset"),
@@ -735,23 +736,24 @@ const struct hf_command hf_commands_list[] = {
     {WRITE("linsert", HF_OP_LINSERT, 5, HF_CMD_DENYOOM, plan_linsert, apply_linsert), .keys = HF_ONE_KEY,
      HF_EVENT(LIST, "linsert"),
      DOC("2.2.0", "O(N) to find the pivot, O(log N) to insert", "key:key (BEFORE | AFTER) pivot:string element:string",
-         "Inserts an element before or after the first one that equals the pivot, and returns the length of the "
-         "list: 0 without list, -1 without pivot.")},
+         "Inserts an element before or after the first occurrence of the pivot. Returns the length of the list, 0 if "
+         "the list does not exist, or -1 if the pivot is not found.")},
     {WRITE("lmove", HF_OP_LMOVE, 5, HF_CMD_DENYOOM, plan_lmove, apply_lmove), .keys = HF_TWO_KEYS,
      .events.refine = hf_events_of_lmove,
      DOC("6.2.0", "O(log N)", "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT)",
-         "Moves an element from an end of a list to an end of another one, or of the same, and returns it.")},
+         "Moves an element from one end of a list to one end of the same or another list, and returns it.")},
     {WRITE("lmovem", HF_OP_LMOVEM, -5, HF_CMD_DENYOOM, plan_lmovem, apply_lmovem), .keys = HF_TWO_KEYS,
      .events.refine = hf_events_of_lmove,
      DOC("8.10.0", "O(M log N) with M the number of elements moved",
          "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) [(COUNT count:integer | EXACTLY exactly:integer) "
          "(OBO | BULK)]",
-         "Moves up to count elements from an end of a list to an end of another one, or of the same, and returns them "
-         "as they stand there. EXACTLY moves all of them or none. OBO moves one by one, BULK keeps their order.")},
+         "Moves up to count elements from one end of a list to one end of the same or another list, and returns them "
+         "in destination order. EXACTLY moves all of them or none. OBO moves them one by one; BULK keeps their "
+         "order.")},
     {WRITE("rpoplpush", HF_OP_RPOPLPUSH, 3, HF_CMD_DENYOOM, plan_rpoplpush, apply_lmove), .keys = HF_TWO_KEYS,
      .events.refine = hf_events_of_lmove,
      DOC("1.2.0", "O(log N)", "source:key destination:key",
-         "Moves the last element of a list to the start of another one, or of the same, and returns it.")},
+         "Moves the last element of a list to the start of the same or another list, and returns it.")},
     {READ("llen", 2, HF_CMD_FAST, read_llen), DOC("1.0.0", "O(1)", "key:key", "Returns the length of a list.")},
     {READ("lindex", 3, 0, read_lindex),
      DOC("1.0.0", "O(log N)", "key:key index:integer", "Returns an element of a list by its index.")},
@@ -760,6 +762,6 @@ const struct hf_command hf_commands_list[] = {
          "Returns a range of elements of a list.")},
     {READ("lpos", -3, 0, read_lpos),
      DOC("6.0.6", "O(N)", "key:key element:string [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
-         "Returns the index of an element with this value, or of several.")},
+         "Returns the indexes of matching elements in a list.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* merge.c: reads sources a batch at a time. See merge.h. */
+/* merge.c: merges sets and sorted sets, reading each source in batches. See merge.h. */
 #include "types/merge.h"
 
 #include "base/heap.h"

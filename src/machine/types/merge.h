@@ -1,5 +1,5 @@
-/* merge.h: the members of several sets and sorted sets together. All of them are ordered alike, by the position that a
- * member's name has everywhere, so it takes one pass over each, and no memory for what was seen. */
+/* merge.h: iterates over several sets and sorted sets together. All are ordered by a position that depends only on the
+ * member's name, so a merge needs one pass over each source and no record of the members already seen. */
 #ifndef HF_TYPES_MERGE_H
 #define HF_TYPES_MERGE_H
 
@@ -12,13 +12,13 @@
 struct hf_merge_member;
 
 struct hf_merge_source {
-    struct hf_slice key; /* borrowed; of a set, a sorted set or nothing */
+    struct hf_slice key; /* borrowed; names a set or a sorted set, or is absent */
     bool has_scores;
-    uint64_t n; /* members; 0 = none is looked for */
+    uint64_t n; /* number of members; 0 = the source is not read */
     /* private */
     uint64_t cursor;
-    uint32_t n_known, n_skip;  /* members at the cursor that came before; those of them still to be passed */
-    bool is_passed, is_at_end; /* passed: read on beside the walked one, not searched */
+    uint32_t n_known, n_skip;  /* members at the cursor that were already read; how many of them remain to skip */
+    bool is_passed, is_at_end; /* is_passed: scanned alongside the base source instead of searched */
     struct hf_buf bytes;
     struct hf_merge_member *at;
     uint32_t i, n_at, cap;
@@ -27,21 +27,21 @@ struct hf_merge_source {
 
 struct hf_merge {
     struct hf_store *store;
-    struct hf_merge_source *sources; /* the caller's, all zero but for the first fields */
+    struct hf_merge_source *sources; /* owned by the caller; the private fields must be zero */
     uint32_t n_sources;
     /* private */
     struct hf_buf name;
     uint64_t position;
 };
 
-/* Each member that any source has: `add` (may be NULL) for each source that has it, in their order, and then `end`,
- * which returns false to stop. */
+/* Visits each member of the union. Calls `add` (may be NULL) for each source that has the member, in source order, and
+ * then `end`, which returns false to stop. */
 void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source, double score),
                     bool (*end)(void *data, struct hf_slice name), void *data);
-/* Each member of source `base`. Within cb hf_merge_find tells whether another source has it. */
+/* Visits each member of source `base`. Within cb, hf_merge_find reports whether another source has that member. */
 void hf_merge_walk(struct hf_merge *m, uint32_t base, bool (*cb)(void *data, struct hf_slice name, double score),
                    void *data);
 bool hf_merge_find(struct hf_merge *m, uint32_t source, double *score);
-void hf_merge_free(struct hf_merge *m); /* not the sources themselves */
+void hf_merge_free(struct hf_merge *m); /* does not free the array of sources */
 
 #endif

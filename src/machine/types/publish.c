@@ -1,9 +1,9 @@
-/* publish.c: PUBLISH, and the subscriber counts that it returns. A message is an entry of the log like any write, so
- * every node has it at the same place among the changes of keys; it leaves nothing in the state.
+/* publish.c: PUBLISH, and the subscriber counts that it returns. A message is a log entry like any write, so every node
+ * sees it at the same position among the key changes. It leaves nothing in the state.
  *
- * From HF_LEVEL_SUBSCRIBERS on, each node reports the counts of its own clients (redis/report.c). Reports belong to a
- * session and are numbered from 1, so one that is repeated or delayed has no effect. Report 1 begins the session and
- * replaces all earlier counts of the node; number 0 ends the session and deletes its counts. */
+ * From HF_LEVEL_SUBSCRIBERS on, each node reports the counts of its own clients (notify/report.c). Reports belong to a
+ * session and are numbered from 1, so a repeated or delayed report has no effect. Report 1 begins the session and
+ * replaces all earlier counts of the node; report 0 ends the session and deletes its counts. */
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/ops.h"
@@ -207,12 +207,11 @@ static void apply_spublish(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 
 const struct hf_command hf_commands_publish[] = {
     {ROW("publish", HF_OP_PUBLISH, apply_publish),
-     DOC("2.0.0", "O(N + M) with N the number of clients that listen to the channel and M that of patterns",
+     DOC("2.0.0", "O(N + M) with N the number of subscribers and M the number of patterns",
          "channel:string message:string",
-         "Sends a message to all clients of the cluster that listen to the channel, and returns how many there are.")},
+         "Sends a message to all subscribers of a channel in the cluster and returns their number.")},
     {ROW("spublish", HF_OP_SPUBLISH, apply_spublish), .keys = HF_ONE_KEY,
-     DOC("7.0.0", "O(N) with N the number of clients that listen to the channel", "shardchannel:string message:string",
-         "Sends a message to all clients of the cluster that listen to the shard channel, and returns how many there "
-         "are.")},
+     DOC("7.0.0", "O(N) with N the number of subscribers", "shardchannel:string message:string",
+         "Sends a message to all subscribers of a shard channel in the cluster and returns their number.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* random.c: HRANDFIELD, SRANDMEMBER, ZRANDMEMBER. Each element is as likely as any other. */
+/* random.c: HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. All elements are equally likely. */
 #include "types/collection.h"
 #include "types/sample.h"
 

@@ -1,5 +1,6 @@
-/* score.c: scores as text. All nodes and releases must write a number in the same way, since replies may be stored: the
- * digits are those of the correctly rounded decimal number, which C defines for any library that follows IEEE 754. */
+/* score.c: parses and formats scores. Replies may be stored, so all nodes and releases must format a number
+ * identically. The digits are those of the correctly rounded decimal number, which C defines for any library that
+ * follows IEEE 754. */
 #include "types/collection.h"
 
 #include <errno.h>

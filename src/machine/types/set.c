@@ -1,5 +1,5 @@
-/* set.c: sets, but for what is made of several (set_algebra.c). Members are in an order of the store's own, the same on
- * all nodes. */
+/* set.c: the set commands, except intersections, unions and differences (set_algebra.c). The store determines the order
+ * of the members, which is the same on all nodes. */
 #include "types/collection.h"
 
 #include "command/args.h"
@@ -214,31 +214,30 @@ const struct hf_command hf_commands_set[] = {
     {ROW("srem", -3, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_SREM, .plan = plan_members,
      .apply = apply_srem, HF_PLANNED(KEY, 0), HF_EVENT(SET, "srem"),
      DOC("1.0.0", "O(M log N) with M the number of members named", "key:key member:string...",
-         "Removes members from a set, and returns how many there were.")},
+         "Removes members from a set and returns the number removed.")},
     {ROW("smove", 4, HF_CMD_WRITE | HF_CMD_FAST, HF_TWO_KEYS), .op = HF_OP_SMOVE, .plan = plan_smove,
      .apply = apply_smove, HF_EVENT(SET, "srem"), .events.destination = "sadd",
      DOC("1.0.0", "O(log N)", "source:key destination:key member:string", "Moves a member from one set to another.")},
     {ROW("spop", -2, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_SPOP, .plan = plan_spop, .apply = apply_spop,
      HF_EVENT(SET, "spop"),
      DOC("1.0.0", "O(M log N) with M the number of members returned", "key:key [count:integer]",
-         "Removes random members from a set, one or as many as count says, and returns them.")},
+         "Removes and returns one random member of a set, or count members.")},
     {ROW("scard", 2, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_scard,
      DOC("1.0.0", "O(1)", "key:key", "Returns the number of members of a set.")},
     {ROW("sismember", 3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_sismember,
-     DOC("1.0.0", "O(log N)", "key:key member:string", "Tells whether a member is in a set.")},
+     DOC("1.0.0", "O(log N)", "key:key member:string", "Reports whether a member is in a set.")},
     {ROW("smismember", -3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_smismember,
      DOC("6.2.0", "O(M log N) with M the number of members named", "key:key member:string...",
-         "Tells for each member named whether it is in a set.")},
+         "Reports for each given member whether it is in a set.")},
     {ROW("smembers", 2, HF_CMD_READ, HF_ONE_KEY), .read = read_smembers,
      DOC("1.0.0", "O(N)", "key:key", "Returns all members of a set.")},
     {ROW("srandmember", -2, HF_CMD_READ, HF_ONE_KEY), .read = read_srandmember,
      DOC("1.0.0", "O(M log N) with M the number of members returned", "key:key [count:integer]",
-         "Returns random members of a set: one, count different ones, or with a negative count that many, which may "
-         "repeat.")},
+         "Returns one random member of a set, or count distinct members. With a negative count, members may repeat.")},
     {ROW("sscan", -3, HF_CMD_READ, HF_ONE_KEY), .read = read_sscan,
-     DOC("2.8.0", "O(log N) a call, O(N) for a whole walk",
+     DOC("2.8.0", "O(log N) per call, O(N) for a full iteration",
          "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
-         "Walks over the members of a set in steps; a member present throughout is returned at least once, also when "
-         "the walk goes on at another node.")},
+         "Iterates over the members of a set. A member that exists throughout is returned at least once, even if the "
+         "iteration continues on another node.")},
     {.name = NULL},
 };

@@ -232,9 +232,9 @@ static void apply_sdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     }
 
 const struct hf_command hf_commands_set_algebra[] = {
-    READ("sinter", read_sinter, "Returns the members that all of these sets have."),
-    READ("sunion", read_sunion, "Returns the members that any of these sets has."),
-    READ("sdiff", read_sdiff, "Returns the members of the first set that none of the others has."),
+    READ("sinter", read_sinter, "Returns the intersection of sets."),
+    READ("sunion", read_sunion, "Returns the union of sets."),
+    READ("sdiff", read_sdiff, "Returns the members of the first set that are in none of the others."),
     {.name = "sintercard",
      .level = HF_LEVEL_COLLECTIONS,
      .arity = -3,
@@ -242,12 +242,12 @@ const struct hf_command hf_commands_set_algebra[] = {
      .keys = HF_COUNTED_KEYS(1),
      .read = read_sintercard,
      .doc = {.group = HF_GROUP_SET,
-             .summary = "Returns how many members all of these sets have; counts up to the limit.",
+             .summary = "Returns the size of the intersection of sets, up to an optional limit.",
              .since = "7.0.0",
              .complexity = "O(N K log N) with N the members of the smallest set and K the number of sets",
              .args = "numkeys:integer key:key... [LIMIT limit:integer]"}},
-    STORE("sinterstore", HF_OP_SINTERSTORE, apply_sinterstore, "Stores what SINTER returns, and returns how many."),
-    STORE("sunionstore", HF_OP_SUNIONSTORE, apply_sunionstore, "Stores what SUNION returns, and returns how many."),
-    STORE("sdiffstore", HF_OP_SDIFFSTORE, apply_sdiffstore, "Stores what SDIFF returns, and returns how many."),
+    STORE("sinterstore", HF_OP_SINTERSTORE, apply_sinterstore, "Stores the result of SINTER and returns its size."),
+    STORE("sunionstore", HF_OP_SUNIONSTORE, apply_sunionstore, "Stores the result of SUNION and returns its size."),
+    STORE("sdiffstore", HF_OP_SDIFFSTORE, apply_sdiffstore, "Stores the result of SDIFF and returns its size."),
     {.name = NULL},
 };

@@ -1,8 +1,8 @@
-/* setting.c: the writes that nodes themselves submit: replicated settings, and the cluster's feature level (R26). Their
- * rows have an op like any write, so that the log and the leader treat them as such, but no name that a client can use.
+/* setting.c: the internal writes that change replicated settings and the cluster's feature level (R26). Their rows have
+ * an op like any write, but no name that a client can use.
  *
- * A setting's name is a short word of lower-case letters, digits, '.', '-' and '_'; what stands for it is text. The
- * level is the setting "level", written as decimal digits, and only ever rises. */
+ * The name of a setting is a short word of lower-case letters, digits, '.', '-' and '_'; its value is text. The feature
+ * level is the setting "level", in decimal, and never decreases. */
 #include "base/util.h"
 #include "command/args.h"
 #include "command/hidden.h"

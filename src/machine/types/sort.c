@@ -1,7 +1,8 @@
-/* sort.c: SORT and SORT_RO: the elements of a list, set or sorted set in an order, or what other keys hold for them.
+/* sort.c: SORT and SORT_RO: sort the elements of a list, set or sorted set, and optionally look up values in other
+ * keys.
  *
- * BY and GET take patterns. The element stands in place of the first star, which names a key with a string, or a hash
- * where "->field" follows.
+ * BY and GET take patterns. The element replaces the first '*', and the result names a string key, or a hash if
+ * "->field" follows.
  *
  * Payload of HF_OP_SORT: bytes to, bytes key, u8 order_flags, i64 offset, i64 count, bytes by, (bytes get)*. */
 #include "types/collection.h"
@@ -506,10 +507,12 @@ const struct hf_command hf_commands_sort[] = {
      .only_reads = only_reads,
      .read = read_sort,
      .visit = visit_sort,
-     HF_EVENT(LIST, "sortstore"), .events.is_del_only = true,
-.doc = {.group = HF_GROUP_GENERIC,
-             .summary = "Returns the elements of a list, set or sorted set in order, or what other keys hold for them; "
-                        "with STORE, makes a list of them and returns how many. Without STORE it is a read.",
+     HF_EVENT(LIST, "sortstore"),
+     .events.is_del_only = true,
+     .doc = {.group = HF_GROUP_GENERIC,
+             .summary = "Sorts the elements of a list, set or sorted set and returns them, or values looked up in "
+                        "other keys. With STORE, stores the result as a list and returns its length; "
+                        "without STORE, it is a read.",
              .since = "1.0.0",
              .complexity = COMPLEXITY,
              .args = ORDER_ARGS " [STORE destination:key]"}},
@@ -522,7 +525,7 @@ const struct hf_command hf_commands_sort[] = {
      .read = read_sort_ro,
      .visit = visit_sort,
      .doc = {.group = HF_GROUP_GENERIC,
-             .summary = "Returns what SORT returns without STORE.",
+             .summary = "Like SORT, but without STORE.",
              .since = "7.0.0",
              .complexity = COMPLEXITY,
              .args = ORDER_ARGS}},

@@ -1,9 +1,9 @@
-/* string.c: what the string commands mean. Plan encodes the arguments as ops.h says; apply runs on every node and
- * sees the state, the entry's log time and its revision, nothing else; read runs behind the read gate.
+/* string.c: the string commands. A plan handler encodes the arguments as ops.h specifies. An apply handler runs on
+ * every node and sees only the state and the entry's log time and revision. A read handler runs after the read gate.
  *
- * Every write gives its key the version cx->revision. A condition that is not met changes nothing at all. A key that
- * holds something else than a string is refused with WRONGTYPE, but SET and MSET replace it, unless it is a lock: that
- * is never overwritten silently. What keeps the expiry of a key keeps its lease. */
+ * Every write sets the version of its key to cx->revision. If a condition is not met, nothing changes. A key of another
+ * type causes a WRONGTYPE error, except that SET and MSET replace any type but a lock. A command that keeps the expiry
+ * of a key also keeps its lease. */
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/ops.h"
@@ -687,17 +687,16 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 2),
         HF_EVENT(STRING, "set"),
         .events.refine = events_of_set,
-        .doc =
-            {.group = HF_GROUP_STRING,
-             .summary =
-                 "Sets the string value of a key, replacing whatever it held and its expiry. With a "
-                 "condition (absent, present, value or digest equal or not equal) nothing changes when it is not met.",
-             .since = "1.0.0",
-             .complexity = "O(1)",
-             .args = "key:key value:string [NX | XX | IFEQ comparison-value:string | IFNE comparison-value:string | "
-                     "IFDEQ comparison-digest:string | IFDNE comparison-digest:string] [GET] [EX seconds:integer | PX "
-                     "milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT "
-                     "unix-time-milliseconds:unix-time | KEEPTTL]"},
+        .doc = {.group = HF_GROUP_STRING,
+                .summary = "Sets the string value of a key, replacing any previous value and expiry. If a condition "
+                           "(absent, present, value or digest equal or not equal) is not met, nothing changes.",
+                .since = "1.0.0",
+                .complexity = "O(1)",
+                .args =
+                    "key:key value:string [NX | XX | IFEQ comparison-value:string | IFNE comparison-value:string | "
+                    "IFDEQ comparison-digest:string | IFDNE comparison-digest:string] [GET] [EX seconds:integer | PX "
+                    "milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT "
+                    "unix-time-milliseconds:unix-time | KEEPTTL]"},
     },
     {
         .name = "setnx",
@@ -803,7 +802,8 @@ const struct hf_command hf_commands_string[] = {
         .apply = apply_delifeq,
         HF_PLANNED(KEY, 0),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Deletes a key when it holds this string: 1, else 0. Releases a lock that SET NX took.",
+                .summary = "Deletes a key if its value equals the argument. Returns 1 if it was deleted, otherwise 0. "
+                           "Use it to release a lock acquired with SET NX.",
                 .since = "9.0.0",
                 .complexity = "O(1)",
                 .args = "key:key value:string"},
@@ -850,7 +850,7 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(PAIRS, 0),
         HF_EVENT(STRING, "set"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Sets the string values of one or more keys, all at once.",
+                .summary = "Atomically sets the string values of one or more keys.",
                 .since = "1.0.1",
                 .complexity = "O(N) with N the number of keys",
                 .args = "(key:key value:string)..."},
@@ -951,7 +951,7 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Adds one to the integer kept at a key, starting from 0.",
+                .summary = "Increments the integer value of a key by one. An absent key counts as 0.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -967,7 +967,7 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Subtracts one from the integer kept at a key, starting from 0.",
+                .summary = "Decrements the integer value of a key by one. An absent key counts as 0.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -983,7 +983,7 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Adds a number to the integer kept at a key, starting from 0.",
+                .summary = "Increments the integer value of a key by a number. An absent key counts as 0.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key increment:integer"},
@@ -999,7 +999,7 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "incrby"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary = "Subtracts a number from the integer kept at a key, starting from 0.",
+                .summary = "Decrements the integer value of a key by a number. An absent key counts as 0.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "key:key decrement:integer"},
@@ -1015,8 +1015,8 @@ const struct hf_command hf_commands_string[] = {
         HF_PLANNED(KEY, 0),
         HF_EVENT(STRING, "incrbyfloat"),
         .doc = {.group = HF_GROUP_STRING,
-                .summary =
-                    "Adds a decimal number to the number kept at a key, starting from 0, in exact decimal arithmetic.",
+                .summary = "Increments the value of a key by a decimal number, in exact decimal arithmetic. An absent "
+                           "key counts as 0.",
                 .since = "2.6.0",
                 .complexity = "O(1)",
                 .args = "key:key increment:double"},

@@ -1,10 +1,10 @@
-/* take.c: how commands that wait are given something, exactly once. They wait in a line at the leader, which runs them
- * when a key has something for them (dispatch/wait.c). What they took is replicated state for a while, as with HF.ONCE:
- * a node that lost its leader asks the next one under the same number, and finds what was taken for it. What nobody can
- * be given any more, since the client is gone, goes back to where it was.
+/* take.c: exactly-once delivery for blocking commands. They are queued at the leader, which runs them when a key
+ * becomes ready (dispatch/wait.c). As with HF.ONCE, the result is kept in the replicated state for a while: a node that
+ * loses its leader retries at the next one with the same sequence number and finds the result. If the client has
+ * disconnected, the elements are returned to their key.
  *
- * Each node has a session for this, whose id it has chosen by chance and which is made at the first use. Only what was
- * taken is kept; that there was nothing is forgotten, and the command may try again under its number. */
+ * Each node uses one session with a random id, which is created on first use. An empty result is not kept, so the
+ * command can retry with the same number. */
 #include "command/args.h"
 #include "command/nest.h"
 #include "command/ops.h"

@@ -1,5 +1,5 @@
-/* trig.c: see trig.h. Angles and results are whole numbers of 2^-64 or 2^-124, and all functions are their series of
- * powers, cut off where the terms are less than that. */
+/* trig.c: reproducible trigonometry (trig.h). Angles and results are fixed-point numbers in units of 2^-64 or 2^-124.
+ * Each function is a power series, truncated where the terms fall below that unit. */
 #include "types/trig.h"
 
 #include <math.h>

@@ -1,6 +1,6 @@
-/* trig.h: sine, cosine and arc sine that give the same bits on every node. C libraries differ in the last bit, and so
- * would what is stored of them. These calculate with integers, and are rounded correctly but where the exact result is
- * within a hundredth of the last bit of the middle between two numbers. Pure. */
+/* trig.h: sine, cosine and arc sine that return the same bits on every node. C libraries differ in the last bit, which
+ * would reach stored results. These functions use integer arithmetic and round correctly unless the exact result is
+ * within 0.01 ulp of the midpoint between two doubles. Pure. */
 #ifndef HF_TYPES_TRIG_H
 #define HF_TYPES_TRIG_H
 

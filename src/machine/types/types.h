@@ -1,5 +1,5 @@
-/* types.h: what commands mean on the replicated state. Each file has one topic: its plan, apply and read handlers, and
- * the array of its rows, which ends with a row without a name. */
+/* types.h: the commands on the Redis data types. Each file covers one topic and contains its plan, apply and read
+ * handlers and its array of rows, which ends with a row without a name. */
 #ifndef HF_TYPES_TYPES_H
 #define HF_TYPES_TYPES_H
 
@@ -29,7 +29,7 @@ extern const struct hf_command hf_commands_watch[];
 extern const struct hf_command hf_commands_conditional[];
 extern const struct hf_command hf_commands_holdfast[];
 
-/* Without names for clients (hf_command_internal). */
+/* Rows that clients cannot name (hf_command_internal). */
 extern const struct hf_command hf_commands_internal[];
 extern const struct hf_command hf_commands_internal_database[];
 extern const struct hf_command hf_commands_internal_take[];
@@ -39,7 +39,7 @@ extern const struct hf_command hf_commands_internal_publish[];
 void hf_subscribers_list(struct hf_store *store, enum hf_subscription kind,
                          void (*cb)(void *data, struct hf_slice name), void *data);
 
-/* What the elements of a collection cost, roughly, for MEMORY USAGE. */
+/* Estimates the memory that the elements of a collection use, for MEMORY USAGE. */
 uint64_t hf_items_memory(struct hf_read_ctx *cx, struct hf_slice key);
 
 #endif

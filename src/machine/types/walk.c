@@ -1,4 +1,4 @@
-/* walk.c: replies with all elements of a collection, or as many as a call of HSCAN, SSCAN or ZSCAN returns. */
+/* walk.c: replies that list a whole collection, or one batch of it for HSCAN, SSCAN and ZSCAN. */
 #include "types/collection.h"
 
 #include "command/args.h"

@@ -1,5 +1,5 @@
-/* watch.c: HF.WATCH as the state sees it: the index behind which the client is told every change, and the keys that
- * exist at it. The rest is done by the client's node, which keeps the changes of late (redis/watch.c). */
+/* watch.c: the part of HF.WATCH that reads the state: the index after which the client receives every change, and the
+ * keys that exist at that index. The client's node does the rest, using its backlog of changes (notify/watch.c). */
 #include "command/args.h"
 #include "command/rows.h"
 #include "types/types.h"
@@ -87,9 +87,9 @@ const struct hf_command hf_commands_watch[] = {
         .read = read_watch,
         .visit = visit_watch,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Sends a message for each change of a key, or of all keys that begin with a prefix. Returns "
-                           "the log index behind which nothing is left out: with LIST beside the keys that exist at "
-                           "it, with FROM as given.",
+                .summary = "Sends a message for each change of a key, or of all keys with a prefix. Returns the log "
+                           "index after which every change is reported. With LIST, also returns the keys that exist at "
+                           "that index; FROM specifies the index.",
                 .since = "1.0.0",
                 .complexity = "O(1), with LIST O(N) with N the number of keys in the database, with FROM O(M) with M "
                               "the changes since then",

@@ -1,4 +1,4 @@
-/* zset.c: sorted sets, but for ranges (zset_range.c) and what is made of several (zset_algebra.c). */
+/* zset.c: the sorted set commands, except ranges (zset_range.c) and set operations (zset_algebra.c). */
 #include "types/zset.h"
 
 #include "command/args.h"
@@ -475,7 +475,7 @@ const struct hf_command hf_commands_zset[] = {
     {ROW("zrem", -3, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZREM, .plan = plan_zrem, .apply = apply_zrem,
      HF_PLANNED(KEY, 0), HF_EVENT(ZSET, "zrem"),
      DOC("1.2.0", NAMED, "key:key member:string...",
-         "Removes members from a sorted set, and returns how many there were.")},
+         "Removes members from a sorted set and returns the number removed.")},
     {ROW("zpopmin", -2, HF_CMD_WRITE | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZPOPMIN, .plan = plan_pop,
      .apply = apply_zpopmin, HF_EVENT(ZSET, "zpopmin"),
      DOC("5.0.0", TAKEN, "key:key [count:integer]", "Removes the members with the lowest scores and returns them.")},
@@ -485,27 +485,28 @@ const struct hf_command hf_commands_zset[] = {
     {ROW("zmpop", -4, HF_CMD_WRITE, HF_COUNTED_KEYS(1)), .op = HF_OP_ZMPOP, .plan = plan_zmpop, .apply = apply_zmpop,
      .events.refine = hf_events_of_zmpop,
      DOC("7.0.0", TAKEN, "numkeys:integer key:key... (MIN | MAX) [COUNT count:integer]",
-         "Removes members from an end of the first sorted set that exists, and returns its key and them.")},
+         "Removes members from one end of the first non-empty sorted set and returns the key and the members.")},
     {ROW("zcard", 2, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zcard,
      DOC("1.2.0", "O(1)", "key:key", "Returns the number of members of a sorted set.")},
     {ROW("zscore", 3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zscore,
      DOC("1.2.0", "O(log N)", "key:key member:string", "Returns the score of a member.")},
     {ROW("zmscore", -3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zmscore,
-     DOC("6.2.0", NAMED, "key:key member:string...", "Returns the scores of several members, nil for those absent.")},
+     DOC("6.2.0", NAMED, "key:key member:string...",
+         "Returns the scores of several members, nil for those that do not exist.")},
     {ROW("zrank", -3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zrank,
      DOC("2.0.0", "O(log N)", "key:key member:string [WITHSCORE]",
-         "Returns how many members come before this one, by ascending scores.")},
+         "Returns the rank of a member, by ascending score.")},
     {ROW("zrevrank", -3, HF_CMD_READ | HF_CMD_FAST, HF_ONE_KEY), .read = read_zrevrank,
      DOC("2.0.0", "O(log N)", "key:key member:string [WITHSCORE]",
-         "Returns how many members come before this one, by descending scores.")},
+         "Returns the rank of a member, by descending score.")},
     {ROW("zrandmember", -2, HF_CMD_READ, HF_ONE_KEY), .read = read_zrandmember,
      DOC("6.2.0", TAKEN, "key:key [count:integer [WITHSCORES]]",
-         "Returns random members of a sorted set: one, count different ones, or with a negative count that many, which "
-         "may repeat.")},
+         "Returns one random member of a sorted set, or count distinct members. With a negative count, members may "
+         "repeat.")},
     {ROW("zscan", -3, HF_CMD_READ, HF_ONE_KEY), .read = read_zscan,
-     DOC("2.8.0", "O(log N) a call, O(N) for a whole walk",
+     DOC("2.8.0", "O(log N) per call, O(N) for a full iteration",
          "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
-         "Walks over the members of a sorted set and their scores in steps; a member present throughout is returned at "
-         "least once, also when the walk goes on at another node.")},
+         "Iterates over the members and scores of a sorted set. A member that exists throughout is returned at least "
+         "once, even if the iteration continues on another node.")},
     {.name = NULL},
 };

@@ -1,4 +1,4 @@
-/* zset.h: what the commands on sorted sets share. Private to the folder. */
+/* zset.h: helpers for the sorted set commands. Private to the folder. */
 #ifndef HF_TYPES_ZSET_H
 #define HF_TYPES_ZSET_H
 
@@ -24,27 +24,27 @@ static inline double hf_payload_double(struct hf_reader *in)
     return v;
 }
 
-/* ZADD, and GEOADD, which makes the scores of places. */
+/* The apply handler of ZADD, and of GEOADD, whose plan converts positions to scores. */
 void hf_apply_zadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
-/* Members in the order of their ranks or back, as they stand in a reply. */
+/* State for hf_show_member, which appends members to a reply in ascending or descending rank order. */
 struct hf_members {
-    struct hf_read_ctx *cx; /* NULL: of a write */
+    struct hf_read_ctx *cx; /* NULL in a write */
     struct hf_reply *out;
     size_t start;
     uint32_t level;
-    bool has_scores, is_nested; /* nested: an array for each member, in any protocol */
+    bool has_scores, is_nested; /* is_nested: one array per member, in either protocol */
     uint32_t n;
 };
 bool hf_show_member(void *data, const struct hf_item *item);
-/* The score of an item as hf_show_item has it: a double, or a text. */
+/* hf_show_item callbacks that append an item's score, as a double or as text. */
 void hf_show_score(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 void hf_show_score_text(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 
-/* Members with scores that are to be sorted or stored. */
+/* Members with scores, collected for sorting or storing. */
 struct hf_scored {
     double score;
-    struct hf_slice name; /* in names, from when it is complete */
+    struct hf_slice name; /* points into `names`; valid only after the last addition */
     size_t name_at;
 };
 struct hf_scores {
@@ -52,12 +52,13 @@ struct hf_scores {
     struct hf_scored *at;
     uint32_t n, cap;
 };
-/* False: they are more than HF_ITEMS_WORK_MAX, or longer than HF_COPY_BYTES_MAX together. */
+/* Returns false if there are more than HF_ITEMS_WORK_MAX members or more than HF_COPY_BYTES_MAX bytes. */
 bool hf_scores_add(struct hf_scores *s, struct hf_slice name, double score);
-/* In the order of a sorted set. */
+/* Sorts in the order of a sorted set. */
 void hf_scores_sort(struct hf_scores *s);
 void hf_scores_free(struct hf_scores *s);
-/* `to` becomes a sorted set of these, or vanishes when there are none. The reply is their number, or an error. */
+/* Replaces `to` with a sorted set of these members, or deletes it if there are none. The reply is their number, or an
+ * error. */
 void hf_scores_store(struct hf_apply_ctx *cx, struct hf_slice to, struct hf_scores *s, struct hf_reply *out);
 
 #endif

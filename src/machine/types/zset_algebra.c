@@ -1,5 +1,5 @@
-/* zset_algebra.c: unions, intersections and differences of sorted sets. Plain sets may stand among them; their members
- * have the score 1. */
+/* zset_algebra.c: unions, intersections and differences of sorted sets. Plain sets are accepted as sources; their
+ * members have the score 1. */
 #include "types/zset.h"
 
 #include "command/args.h"
@@ -425,12 +425,11 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 #define HOW " [WEIGHTS weight:double...] [AGGREGATE (SUM | MIN | MAX)]"
 
 const struct hf_command hf_commands_zset_algebra[] = {
-    READ("zunion", read_zunion, HOW " [WITHSCORES]",
-         "Returns the members that any of these sorted sets has, with the sum of their scores."),
+    READ("zunion", read_zunion, HOW " [WITHSCORES]", "Returns the union of sorted sets. Scores are summed by default."),
     READ("zinter", read_zinter, HOW " [WITHSCORES]",
-         "Returns the members that all of these sorted sets have, with the sum of their scores."),
+         "Returns the intersection of sorted sets. Scores are summed by default."),
     READ("zdiff", read_zdiff, " [WITHSCORES]",
-         "Returns the members of the first sorted set that none of the others has."),
+         "Returns the members of the first sorted set that are in none of the others."),
     {.name = "zintercard",
      .level = HF_LEVEL_COLLECTIONS,
      .arity = -3,
@@ -438,15 +437,15 @@ const struct hf_command hf_commands_zset_algebra[] = {
      .keys = HF_COUNTED_KEYS(1),
      .read = read_zintercard,
      .doc = {.group = HF_GROUP_SORTED_SET,
-             .summary = "Returns how many members all of these sorted sets have; counts up to the limit.",
+             .summary = "Returns the size of the intersection of sorted sets, up to an optional limit.",
              .since = "7.0.0",
              .complexity = "O(N K log N) with N the members of the smallest set and K the number of sets",
              .args = "numkeys:integer key:key... [LIMIT limit:integer]"}},
     STORE("zunionstore", HF_OP_ZUNIONSTORE, plan_zunionstore, apply_zunionstore, "2.0.0", HOW,
-          "Stores what ZUNION returns, and returns how many."),
+          "Stores the result of ZUNION and returns its size."),
     STORE("zinterstore", HF_OP_ZINTERSTORE, plan_zinterstore, apply_zinterstore, "2.0.0", HOW,
-          "Stores what ZINTER returns, and returns how many."),
+          "Stores the result of ZINTER and returns its size."),
     STORE("zdiffstore", HF_OP_ZDIFFSTORE, plan_zdiffstore, apply_zdiffstore, "6.2.0", "",
-          "Stores what ZDIFF returns, and returns how many."),
+          "Stores the result of ZDIFF and returns its size."),
     {.name = NULL},
 };

@@ -1,9 +1,9 @@
-/* zset_range.c: members of a sorted set by rank, by score, and by name among equal scores. Each range comes down to
+/* zset_range.c: ranges of a sorted set by rank, by score, or by name among equal scores. Every range is reduced to
  * ranks, which the store finds in O(log n).
  *
- * In the payload of a write a range is: u8 enum by, u8 flags (bit 0: the least is left out, 1: the greatest, 2: from
- * the greatest to the least), i64 offset, i64 count (-1 = all), and then by rank i64 first, i64 last; by score two
- * doubles; by name two of u8 enum end, bytes. */
+ * In the payload of a write, a range is: u8 enum by, u8 flags (bit 0: the minimum is exclusive, 1: the maximum is
+ * exclusive, 2: descending), i64 offset, i64 count (-1 = all), and then the bounds: by rank, i64 first and i64 last; by
+ * score, two doubles; by name, twice u8 enum end and bytes. */
 #include "types/zset.h"
 
 #include "command/args.h"
@@ -442,29 +442,29 @@ const struct hf_command hf_commands_zset_range[] = {
          "key:key start:string stop:string [BYSCORE | BYLEX] [REV] [LIMIT offset:integer count:integer] [WITHSCORES]",
          "Returns members of a sorted set within a range of ranks, scores or, with equal scores, names."),
     READ("zrevrange", -4, 0, read_zrevrange, "1.2.0", FOUND, "key:key start:integer stop:integer [WITHSCORES]",
-         "Returns members by rank, from the highest score on."),
+         "Returns the members in a range of ranks, by descending score."),
     READ("zrangebyscore", -4, 0, read_zrangebyscore, "1.0.5", FOUND,
          "key:key min:double max:double [WITHSCORES] [LIMIT offset:integer count:integer]",
-         "Returns members with scores between two others."),
+         "Returns the members in a range of scores."),
     READ("zrevrangebyscore", -4, 0, read_zrevrangebyscore, "2.2.0", FOUND,
          "key:key max:double min:double [WITHSCORES] [LIMIT offset:integer count:integer]",
-         "Returns members with scores between two others, from the highest on."),
+         "Returns the members in a range of scores, in descending order."),
     READ("zrangebylex", -4, 0, read_zrangebylex, "2.8.9", FOUND,
          "key:key min:string max:string [LIMIT offset:integer count:integer]",
-         "Returns members with names between two others, when all scores are equal."),
+         "Returns the members in a lexicographic range. All scores must be equal."),
     READ("zrevrangebylex", -4, 0, read_zrevrangebylex, "2.8.9", FOUND,
          "key:key max:string min:string [LIMIT offset:integer count:integer]",
-         "Returns members with names between two others, from the last on, when all scores are equal."),
+         "Returns the members in a lexicographic range, in descending order. All scores must be equal."),
     READ("zcount", 4, HF_CMD_FAST, read_zcount, "2.0.0", "O(log N)", "key:key min:double max:double",
-         "Returns how many members have scores between two others."),
+         "Counts the members in a range of scores."),
     READ("zlexcount", 4, HF_CMD_FAST, read_zlexcount, "2.8.9", "O(log N)", "key:key min:string max:string",
-         "Returns how many members have names between two others, when all scores are equal."),
+         "Counts the members in a lexicographic range. All scores must be equal."),
     REMOVE("zremrangebyrank", HF_OP_ZREMRANGEBYRANK, plan_zremrangebyrank, "2.0.0",
-           "key:key start:integer stop:integer", "Removes members by rank, and returns how many."),
+           "key:key start:integer stop:integer", "Removes the members in a range of ranks and returns their number."),
     REMOVE("zremrangebyscore", HF_OP_ZREMRANGEBYSCORE, plan_zremrangebyscore, "1.2.0", "key:key min:double max:double",
-           "Removes members with scores between two others, and returns how many."),
+           "Removes the members in a range of scores and returns their number."),
     REMOVE("zremrangebylex", HF_OP_ZREMRANGEBYLEX, plan_zremrangebylex, "2.8.9", "key:key min:string max:string",
-           "Removes members with names between two others, when all scores are equal, and returns how many."),
+           "Removes the members in a lexicographic range and returns their number. All scores must be equal."),
     {.name = "zrangestore",
      .op = HF_OP_ZRANGESTORE,
      .level = HF_LEVEL_COLLECTIONS,
@@ -476,7 +476,7 @@ const struct hf_command hf_commands_zset_range[] = {
      HF_EVENT(ZSET, "zrangestore"),
      .events.is_del_only = true,
      .doc = {.group = HF_GROUP_SORTED_SET,
-             .summary = "Stores what ZRANGE returns, and returns how many.",
+             .summary = "Stores the result of ZRANGE and returns its size.",
              .since = "6.2.0",
              .complexity = "O(log N + M log M) with M the number of members stored",
              .args = "dst:key src:key min:string max:string [BYSCORE | BYLEX] [REV] [LIMIT offset:integer "
