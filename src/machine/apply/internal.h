@@ -1,13 +1,13 @@
-/* internal.h: what the files of this folder share and nobody else sees.
+/* internal.h: declarations private to this folder.
  *
- *   apply.c      one entry, synchronous
- *   settings.c   replicated settings: lists of them, their differences, the feature level
- *   state.c      the state thread
- *   long_read.c  reads that take long, on another thread
- *   ahead.c      reading the rows that commands will need
- *   redo.c       the files that spare a start most of the entries
- *   rewrite.c    when the database is rewritten, and on which threads
- *   commit.c     when changes go into the database: the writer's thread */
+ *   apply.c     applies one entry, synchronously
+ *   settings.c  lists and compares replicated settings; the feature level
+ *   state.c     the state thread
+ *   long_read.c long-running reads, on a separate thread
+ *   ahead.c     reads ahead the rows that commands will need
+ *   redo.c      redo files, which let a restart skip most entries
+ *   rewrite.c   schedules the rewrite of the database
+ *   commit.c    schedules writes to the database; the writer thread */
 #ifndef HF_APPLY_INTERNAL_H
 #define HF_APPLY_INTERNAL_H
 
@@ -21,26 +21,25 @@
 
 #include <stdatomic.h>
 
-/* As hf_apply_entry; the changes are told to `feed`, which may be NULL; *are_settings_changed becomes true (never
- * false) when the entry may have changed settings. */
+/* Like hf_apply_entry, but records the changes in `feed`, which may be NULL, and sets *are_settings_changed (never
+ * clears it) if the entry may have changed settings. */
 HF_MUST_CHECK int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e,
                                         struct hf_apply_result *result, struct hf_feed *feed,
                                         bool *are_settings_changed, char *why, size_t why_size);
 
-/* All settings of a store in byte order of their names, as (u32 length, bytes) name, then value; *level is the feature
- * level among them. Replaces what was in out. */
+/* Replaces `out` with all settings of the store, sorted by name in byte order; each name and value is a u32 length and
+ * bytes. Sets *level to the feature level. */
 void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
-/* Tells what is in `now` and not, or with another value, in `before` (is_all: all of `now`), and "" for what is gone.
- */
+/* Calls cb for each setting in `now` that is new or changed since `before` (for all of them if is_all), and with "" for
+ * each deleted setting. */
 void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, bool is_all,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice value), void *data);
-/* Before a store that was just opened is used. Refuses a state of a feature level above this release's: HF_E_VERSION.
- */
+/* Checks a newly opened store. Returns HF_E_VERSION if its feature level is higher than this release supports. */
 HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
 enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
-/* An entry or a read, by the lowest bit of its address. */
+/* An item is an entry or a read; the lowest bit of its address distinguishes them. */
 #define ITEM_IS_READ ((uintptr_t)1)
 
 struct state_job {
@@ -51,59 +50,60 @@ struct state_job {
     uint32_t n, cap;
     uint64_t entry_bytes;
     struct hf_buf keys; /* KEYS: n of them, each as u8 database, u32 length, bytes */
-    uint64_t database;  /* which one it was meant for when it was given in: counts swaps */
+    uint64_t database;  /* the database that it was submitted for; counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
-    /* what the run found */
+    /* Results. */
     uint32_t n_done;
     int err;
     bool has_all_users; /* feed.users is a complete list */
-    bool is_damaged;    /* err is about the database */
+    bool is_damaged;    /* err concerns the database */
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, frozen_bytes, held_bytes;
-    uint64_t n_loaded;            /* rows of keys that have come from the database */
-    uint64_t grown_bytes;         /* ITEMS: what they have added to the changes */
-    bool has_changes;             /* that the database does not have */
-    bool has_old;                 /* memory of before a FLUSHALL is still to be freed */
-    bool is_frozen;               /* FREEZE: there was something */
-    bool is_unfinished;           /* SETTLE: another job goes on */
-    bool is_swapped;              /* SWAP: it was done ... */
-    struct hf_writer *writer;     /* ... this is the new writer ... */
-    struct hf_writer *old_writer; /* ... and that the one before, which may be at work */
+    uint64_t n_loaded;            /* key rows loaded from the database */
+    uint64_t grown_bytes;         /* ITEMS: bytes added to the changes */
+    bool has_changes;             /* not yet in the database */
+    bool has_old;                 /* memory from before a FLUSHALL remains to be freed */
+    bool is_frozen;               /* FREEZE: there were changes to freeze */
+    bool is_unfinished;           /* SETTLE: another job must continue */
+    bool is_swapped;              /* SWAP: it succeeded */
+    struct hf_writer *writer;     /* SWAP: the new writer */
+    struct hf_writer *old_writer; /* SWAP: the previous writer, which may still be busy */
     bool has_settings;            /* ITEMS, SWAP: `settings` and `level` are filled in */
-    struct hf_buf settings;       /* as hf_settings_list writes them */
+    struct hf_buf settings;       /* in the format of hf_settings_list */
     uint32_t level;
-    struct hf_redo_piece piece; /* without bytes: none was made */
-    struct hf_feed feed;        /* ITEMS: what the entries have changed */
-    struct hf_store_meta meta;  /* SETTLE: what is durable; SWAP: of the new database. Its configuration is in ... */
+    struct hf_redo_piece piece; /* empty if none was created */
+    struct hf_feed feed;        /* ITEMS: the changes of the entries */
+    struct hf_store_meta meta;  /* SETTLE: what is durable; SWAP: of the new database. Its configuration points into the
+                                 * next field */
     struct hf_buf configuration;
     struct state_job *next; /* in the pool */
 };
 
-/* The way of changes into the database; see commit.c. The loop's. */
+/* The state of writing to the database; see commit.c. Loop thread only. */
 struct commits {
     uint64_t interval_ms, bytes_max, log_bytes_max, step_rows;
     struct hf_timer timer, retry_timer;
-    struct hf_job job;            /* the writer's */
-    struct hf_writer *writer;     /* of the present database */
-    struct hf_writer *job_writer; /* what the job works on */
+    struct hf_job job;            /* the writer's job */
+    struct hf_writer *writer;     /* of the current database */
+    struct hf_writer *job_writer; /* the writer that the job uses */
     enum hf_written written;      /* by the last job */
-    uint64_t database;            /* that it was for */
-    bool is_maintaining;          /* a FREEZE, SETTLE or FREE job is under way */
-    bool is_writing;              /* from FREEZE on, until all is written */
-    bool is_job_out;              /* the writer's thread has the job */
-    bool is_committed;            /* while it is writing: only the checkpoint is left */
-    bool is_unsettled;            /* committed, and not taken over by the store */
-    bool awaits_reader;           /* the checkpoint waits until the state's thread sees that commit */
+    uint64_t database;            /* the database that the job was for */
+    bool is_maintaining;          /* a FREEZE, SETTLE or FREE job is in progress */
+    bool is_writing;              /* from FREEZE until everything is written */
+    bool is_job_out;              /* the writer thread has the job */
+    bool is_committed;            /* while writing: only the checkpoint remains */
+    bool is_unsettled;            /* committed, but not yet taken over by the store */
+    bool awaits_reader;           /* the checkpoint waits until the state thread sees that commit */
     bool is_retrying;             /* the last attempt to write failed */
-    bool is_asked;                /* the next generation shall begin as soon as it can */
+    bool is_asked;                /* the next generation should begin as soon as possible */
     uint64_t begun_ms, written_ms, pause_ms;
     uint64_t log_bytes_seen;       /* when the timer was started */
-    uint64_t stepped_ms, progress; /* when the writer's thread was last seen to do something, and how far it was */
-    uint64_t generation_bytes;     /* memory of the last one that was frozen */
-    uint64_t log_bytes;            /* of entries since the last freezing */
-    /* as the last job of the state's thread has seen it */
+    uint64_t stepped_ms, progress; /* when the writer last made progress, and how far it was */
+    uint64_t generation_bytes;     /* memory of the last frozen generation */
+    uint64_t log_bytes;            /* of entries since the last freeze */
+    /* As reported by the last job of the state thread. */
     uint64_t changed_bytes, frozen_bytes, held_bytes, memory_max;
     bool has_changes, has_old;
 };
@@ -116,32 +116,32 @@ struct hf_state {
     bool ends_with_process, reads_take_long;
     _Atomic uint64_t reply_bytes_max;
     _Atomic unsigned feed_wants; /* hf_feed_wants */
-    atomic_bool is_in_hurry;     /* closing with many entries: the journal has them for the next start */
+    atomic_bool is_in_hurry;     /* closing with many queued entries, which the next start replays */
 
     struct hf_monitor monitor;
 
-    /* the executor's thread, in its turn */
-    struct hf_store_config store_config; /* but for the path */
+    /* Owned by the thread that has the turn (long_read.h). */
+    struct hf_store_config store_config; /* except for the path */
     struct hf_stats *registry;
-    struct hf_store *store; /* NULL after a swap that failed */
-    bool is_blank;          /* the store stands in for a suspended one: its error is none */
-    bool is_noting;         /* the store notes changes */
-    bool is_stopped;        /* something failed, or the node is in a hurry to end: nothing more is run */
+    struct hf_store *store; /* NULL after a failed swap */
+    bool is_blank;          /* the store is a placeholder during a suspension; its error is ignored */
+    bool is_noting;         /* the store records changes */
+    bool is_stopped;        /* after a failure or a hurried close, nothing more runs */
     int64_t log_time_ms;    /* as last seen */
-    uint64_t log_moved_ms;  /* boot clock then */
+    uint64_t log_moved_ms;  /* boot clock when it last advanced */
 
-    /* the loop's */
+    /* Loop thread only. */
     char *path, *vfs;
-    uint64_t database; /* counts swaps asked for */
+    uint64_t database; /* counts requested swaps */
     uint32_t level, level_before;
-    struct hf_buf settings; /* as told, in the form of hf_settings_list */
-    bool are_settings_told; /* false: those of open are not yet */
-    struct hf_buf users;    /* of open, until they are told, as in hf_feed */
+    struct hf_buf settings; /* as reported, in the format of hf_settings_list */
+    bool are_settings_told; /* false until the initial settings are reported */
+    struct hf_buf users;    /* the initial users until they are reported, as in hf_feed */
 
     struct hf_task task;
-    struct state_job *open;     /* collects this turn's items */
-    uint32_t n_out;             /* jobs with items that are under way */
-    bool is_held;               /* the open one waits for these */
+    struct state_job *open;     /* collects the items of this loop iteration */
+    uint32_t n_out;             /* item jobs in progress */
+    bool is_held;               /* the open job waits for those */
     struct state_job *expected; /* collects this turn's keys of commands that are not committed yet */
     uint32_t n_to_expect;       /* so many more of those are worth looking for */
     struct state_job *pool;     /* finished jobs, for reuse */
@@ -149,15 +149,15 @@ struct hf_state {
     struct rewriter *rewriter;
     struct redo_files *redo;
     struct long_reads longs;
-    bool is_failed, is_closing; /* is_failed: also while it is suspended */
+    bool is_failed, is_closing; /* is_failed is also set during a suspension */
     bool is_suspended;
     uint64_t borrowed_index;     /* 0 = settings and users are those of the database */
-    uint64_t suspended_database; /* the last blank one: what jobs for earlier ones have found is void */
-    bool wants_room;             /* on_room is owed */
+    uint64_t suspended_database; /* the last blank database; results of jobs for earlier ones are void */
+    bool wants_room;             /* on_room is pending */
     int64_t time_ms;
     int64_t reported_due_ms, first_due_ms;
     uint64_t applied_index, queued_index, queued_bytes;
-    struct hf_buf configuration; /* as of open: hf_state_open's meta points here */
+    struct hf_buf configuration; /* as of open; the meta of hf_state_open points here */
 
     struct {
         struct hf_counter *entries, *commands, *reads, *hits, *misses, *long_reads, *restarts;
@@ -168,18 +168,18 @@ struct hf_state {
 
 struct state_job *state_job_new(struct hf_state *st, enum job_kind kind);
 void state_job_recycle(struct state_job *j);
-/* Log time, and what has passed since it moved here: about what the leader's clock is now. */
+/* Estimates the leader's clock: log time plus the time since it last advanced on this node. */
 int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms);
-/* With the items of this turn of the loop. */
+/* Queues a read with the items of this loop iteration. */
 void state_queue_read(struct hf_state *st, struct hf_state_read *req);
 void state_submit(struct hf_state *st, struct state_job *j);
-/* The node must stop; told once. HF_E_CORRUPT suspends the state instead. */
+/* Reports once that the node must stop. HF_E_CORRUPT suspends the state instead. */
 void state_fail(struct hf_state *st, int err, const char *why);
-/* Tells that more entries may come, if somebody waits for it and there is room. */
+/* Calls on_room if it is pending and there is room. */
 void state_give_room(struct hf_state *st);
 
-/* On the state's thread, with many entries in a job: reads the rows that its items from this one on will need, as many
- * as the memory has room for. The item to do it again at. */
+/* On the state thread, for a job with many entries: reads ahead the rows for the items starting at `from`, as far as
+ * memory allows. Returns the item at which to call it again. */
 uint32_t state_read_ahead(struct state_job *j, uint32_t from);
 /* On the state's thread: a job of kind KEYS. */
 void state_read_expected(struct state_job *j);
@@ -189,17 +189,17 @@ void state_submit_expected(struct hf_state *st);
 void state_note_loaded(struct hf_state *st, uint64_t n_rows);
 
 void commit_start(struct hf_state *st, const struct hf_state_config *config);
-/* Nothing more is begun. */
+/* Stops starting new work. */
 void commit_stop(struct hf_state *st);
-/* After both threads have ended: commits what is left, as far as that is possible in a short time, and closes the
- * store. */
+/* Called after both threads have ended: commits what remains, as far as a short time allows, and closes the store. */
 void commit_end(struct hf_state *st);
-/* `next` writes from now on; NULL when the new database did not open. `old` may be at work: it ends behind that, on its
- * own thread. */
+/* Switches to the writer `next`, which is NULL if the new database failed to open. `old` may be busy; it is closed
+ * afterwards, on its own thread. */
 void commit_change_writer(struct hf_state *st, struct hf_writer *old, struct hf_writer *next);
-void commit_on_job(struct hf_state *st, struct state_job *j); /* of the state's thread, is done */
-void commit_on_turn(struct hf_state *st);                     /* of the loop */
-/* Changes take as much memory as they may: no entry should come until some are written. */
+void commit_on_job(struct hf_state *st, struct state_job *j); /* a job of the state thread is done */
+void commit_on_turn(struct hf_state *st);                     /* once per loop iteration */
+/* Reports whether changes have reached their memory limit, so that no entry should be applied until some are
+ * written. */
 bool commit_is_memory_full(const struct hf_state *st);
 
 #endif

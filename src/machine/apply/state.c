@@ -1,16 +1,16 @@
-/* state.c: the state thread. The loop collects committed entries and reads in one queue; once a turn they go to the
- * executor "hf-state" as one job; its answers come back together. Between jobs of that kind stand short maintenance
- * jobs for the writer, which puts the changes into the database on a thread of its own (commit.c).
+/* state.c: the state thread. The loop collects committed entries and reads in one queue and submits them to the
+ * executor "hf-state" as one job per iteration; the replies return together. Short maintenance jobs for the writer,
+ * which stores the changes on its own thread (commit.c), run between those jobs.
  *
- * A swap is a job of its own, so its place in the queue is the moment when one database ends and the other begins. From
- * the call on the loop counts itself to the new one: a commit of the old one that is still under way is told to nobody,
- * because its index means nothing for the new database's log.
+ * A swap is a separate job, so its position in the queue separates the old database from the new one. The loop switches
+ * to the new database when the swap is requested: a commit of the old one that is still in progress is not reported,
+ * because its index has no meaning for the new database's log.
  *
- * Replicated settings travel as a list of all of them, made by a job that changed any; the loop compares it with the
- * list before and tells the differences, before the answers of that job go out.
+ * A job that changes replicated settings returns a list of all of them. The loop compares it with the previous list and
+ * reports the differences before it delivers the replies of that job.
  *
- * Who touches what: `store` and what the run functions use belong to the executor's thread between open and the end of
- * executor_close; all else is the loop's. A job carries everything between the two. */
+ * Ownership: `store` and the fields that the run functions use belong to the executor's thread from open until
+ * executor_close returns. Everything else belongs to the loop. Only jobs carry data between the two. */
 #include "apply/apply.h"
 
 #include "apply/internal.h"
