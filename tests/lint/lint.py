@@ -57,7 +57,7 @@ LAYERS = {
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
-        "operate": "acl command apply consensus propose dispatch snapshot store resp entry integrity",
+        "operate": "acl command apply consensus members propose dispatch snapshot store resp entry integrity",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store",
     },

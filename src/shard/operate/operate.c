@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "command/hidden.h"
 #include "command/operation.h"
+#include "members/members.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -100,7 +101,7 @@ static void operate_member(void *data, struct hf_operation *op, enum hf_member_o
     request->cb = on_member_answer;
     request->op = (int)what;
     request->timeout_ms = o->config.member_timeout_ms;
-    hf_consensus_operate(o->consensus, request);
+    hf_members_operate(o->consensus, request);
 }
 
 /* ---- the feature level ----------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/operation.h"
+#include "members/members.h"
 #include "operate/operate.h"
 #include "proxy/wire.h"
 
@@ -26,7 +27,7 @@ static const struct hf_operator_ops *ops;
 static struct hf_member_request *asked[8];
 static uint32_t n_asked;
 
-void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req)
+void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req)
 {
     ck_assert_ptr_eq(c, &consensus);
     asked[n_asked++] = req;
