@@ -5,7 +5,7 @@
 #include "base/diskwait.h"
 #include "base/log.h"
 #include "server/memory.h"
-#include "server/secure.h"
+#include "client/certificates.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>

@@ -5,7 +5,7 @@ server_files = files(
   'main.c',
   'memory.c',
   'peer_port.c',
-  'secure.c',
+  '../../front/client/certificates.c',
   'settings.c',
   'site.c',
   'start.c',

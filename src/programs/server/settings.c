@@ -6,7 +6,7 @@
 #include "config/keep.h"
 #include "replica/space.h"
 #include "server/descriptors.h"
-#include "server/secure.h"
+#include "client/certificates.h"
 #include "server/site.h"
 
 #include <inttypes.h>

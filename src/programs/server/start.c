@@ -14,7 +14,7 @@
 #include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
-#include "server/secure.h"
+#include "client/certificates.h"
 #include "server/site.h"
 #include "store/store.h"
 #include "trace/trace.h"

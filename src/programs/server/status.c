@@ -7,7 +7,7 @@
 #include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
-#include "server/secure.h"
+#include "client/certificates.h"
 
 #include <time.h>
 #include <unistd.h>

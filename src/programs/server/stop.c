@@ -11,7 +11,7 @@
 #include "http/https.h"
 #include "http/pages.h"
 #include "server/history.h"
-#include "server/secure.h"
+#include "client/certificates.h"
 #include "server/site.h"
 #include "trace/trace.h"
 #include "uv/uv_env.h"

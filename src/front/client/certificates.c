@@ -1,8 +1,8 @@
-/* secure.c: see secure.h.
+/* certificates.c: see certificates.h.
  *
  * Certificates are read by a thread, as a trial: of the settings as they are, when the files may have changed, or as
  * CONFIG SET wants them. A trial that was begun before other settings took effect means nothing any more. */
-#include "server/secure.h"
+#include "client/certificates.h"
 
 #include "base/log.h"
 #include "base/mem.h"

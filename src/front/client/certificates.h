@@ -1,7 +1,7 @@
-/* secure.h: the ports of a node that speak TLS, and its certificate: read at the start, looked at each minute and at
+/* certificates.h: the ports of a node that speak TLS, and its certificate: read at the start, looked at each minute and at
  * SIGHUP, tried before CONFIG SET changes it. Connections that are there keep the one that they have. */
-#ifndef HF_SERVER_SECURE_H
-#define HF_SERVER_SECURE_H
+#ifndef HF_CLIENT_CERTIFICATES_H
+#define HF_CLIENT_CERTIFICATES_H
 
 #include "base/env.h"
 #include "base/stats.h"
