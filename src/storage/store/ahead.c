@@ -7,7 +7,7 @@
  * A key whose page has to come from the disk is passed over while that page is on its way (warm.h). So the disk reads
  * many at once, where lookups in their turn would wait for one after the other. */
 #include "store/internal.h"
-#include "store/warm.h"
+#include "disk/warm.h"
 
 #include "base/mem.h"
 

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "base/heap.h"
 #include "base/util.h"
-#include "store/node.h"
+#include "disk/tree_node.h"
 #include "store/store.h"
 
 #include <stdbool.h>

@@ -6,7 +6,7 @@
  * generation is taken over; until then the cache has them. Deleted rows stay. So when a filter is full another one
  * begins, and the old one answers where that has not come yet. */
 #include "store/internal.h"
-#include "store/warm.h"
+#include "disk/warm.h"
 
 #include "base/mem.h"
 

@@ -5,7 +5,7 @@
  *   cache.c        the rows in memory: tables, changes, eviction
  *   heap.c         those of them that expire
  *   undo.c         taking back what a command has done
- *   db.c           one connection to SQLite: statements and errors
+ *   disk/connection.c           one connection to SQLite: statements and errors
  *   read.c         what the store reads of the database
  *   ahead.c        reading many keys before their turn, in the order of the database
  *   filter.c       which keys the database does not have
@@ -26,7 +26,7 @@
  *   visit.c        scan order, random keys, the full digest
  *   pause.c        reads that let others use the store meanwhile
  *   expiry.c       what is due
- *   node.c         the bytes of collections; node.h describes them
+ *   disk/tree_node.c         the bytes of collections; disk/tree_node.h describes them
  *   tree.c         B+trees of nodes: finding; tree_change.c changes them
  *   patch.c        small changes of leaves, kept without the leaf
  *   items.c        collections: what items.h promises
@@ -35,7 +35,7 @@
  *   tree_check.c   the trees of a file, verified
  *   rewrite.c      a new file in place of the open one; rewrite_copy.c copies the rows
  *   hold.c         online copies
- *   closed_file.c  files that nobody has open: looking, verifying, another configuration
+ *   verify.c  files that nobody has open: looking, verifying, another configuration
  *
  * Two threads work here. The state's thread applies entries and reads; all changes stay in memory. From time to time it
  * freezes them, and the writer's thread puts that generation into the database while the next one is made (R33). The
@@ -51,12 +51,12 @@
 #include "base/table.h"
 #include "store/cache.h"
 #include "store/items.h"
-#include "store/node.h"
+#include "disk/tree_node.h"
 #include "store/pause.h"
 #include "store/store.h"
 #include "store/subscribers.h"
 #include "store/tree.h"
-#include "store/writer.h"
+#include "disk/writer.h"
 
 #include <sqlite3.h>
 #include <stdbool.h>

@@ -7,9 +7,9 @@
  * Deleted collections are not copied: the rewrite waits until the writer has freed those that were in table `dropped`
  * at its start. */
 #include "store/rewrite.h"
-#include "store/closed_file.h"
-#include "store/pace.h"
-#include "store/rewrite_copy.h"
+#include "store/verify.h"
+#include "disk/pace.h"
+#include "disk/rewrite_copy.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"

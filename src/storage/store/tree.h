@@ -1,4 +1,4 @@
-/* tree.h: counted B+trees. node.h has the layout; the nodes are rows of the cache. Private to the folder.
+/* tree.h: counted B+trees. disk/tree_node.h has the layout; the nodes are rows of the cache. Private to the folder.
  *
  *   tree.c         nodes in the cache, and finding
  *   tree_change.c  inserting, replacing and removing
@@ -9,7 +9,7 @@
 #define HF_STORE_TREE_H
 
 #include "store/items.h"
-#include "store/node.h"
+#include "disk/tree_node.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -35,7 +35,7 @@ struct path {
 
 uint64_t tree_position(const struct hf_store *s, struct hf_slice name);
 bool tree_find(struct hf_store *s, struct row *root, uint64_t position, struct hf_slice name, struct path *out);
-/* The item whose number stands at this position (node.h). */
+/* The item whose number stands at this position (disk/tree_node.h). */
 bool tree_find_number(struct hf_store *s, struct row *root, uint64_t position, struct path *out);
 /* The first item at this position or after it. */
 bool tree_find_from(struct hf_store *s, struct row *root, uint64_t position, struct path *out);

@@ -5,7 +5,7 @@
 #include "base/util.h"
 #include "store/internal.h"
 #include "store/long.h"
-#include "store/show.h"
+#include "inspect/show.h"
 
 #include <check.h>
 #include <stdio.h>

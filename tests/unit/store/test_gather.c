@@ -2,7 +2,7 @@
 #include "fixture.h"
 
 #include "base/util.h"
-#include "store/gather.h"
+#include "disk/gather.h"
 #include "store/internal.h"
 
 #include <string.h>

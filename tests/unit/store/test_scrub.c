@@ -2,7 +2,7 @@
 #include "fixture.h"
 
 #include "store/internal.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 
 #include <stdio.h>
 #include <string.h>

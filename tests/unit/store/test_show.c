@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "store/internal.h"
 #include "store/long.h"
-#include "store/show.h"
+#include "inspect/show.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #include "base/util.h"
 #include "sim/disk.h"
 #include "sim/vfs.h"
-#include "store/vfs_file.h"
+#include "disk/vfs_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

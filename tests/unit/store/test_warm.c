@@ -4,7 +4,7 @@
 
 #include "base/util.h"
 #include "store/internal.h"
-#include "store/warm.h"
+#include "disk/warm.h"
 
 #include <errno.h>
 #include <fcntl.h>

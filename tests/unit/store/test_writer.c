@@ -3,7 +3,7 @@
 #include "fixture.h"
 
 #include "store/internal.h"
-#include "store/pace.h"
+#include "disk/pace.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,0 +1,107 @@
+/* pace.c: see pace.h; docs/internals/decisions/0013 has the measurements. This only spreads the work: what makes a
+ * commit durable is SQLite's own sync at its end. */
+#include "disk/pace.h"
+#include "disk/writer.h"
+
+#include "base/sync_steps.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <time.h>
+
+/* Pages here and there, as a checkpoint writes them, take the disk much longer. In a hurry that does not count: many at
+ * once are written faster. */
+#define STEP_JUMPS  128u
+#define REST_MAX_US 50000u
+#define PAGE_BYTES  4096
+
+struct pace {
+    _Atomic uint64_t *n_writes; /* NULL: writes are not paced now */
+    atomic_bool *is_in_hurry;   /* ... unless there is no time for that */
+    atomic_bool *is_ending;
+    size_t ending_bytes; /* written since that was seen */
+    off_t next;          /* behind the last write */
+    struct hf_sync_steps steps;
+    unsigned n_jumps;
+};
+
+static _Thread_local struct pace pace;
+
+static bool is_in_hurry(const struct pace *p)
+{
+    return atomic_load_explicit(p->is_in_hurry, memory_order_relaxed);
+}
+
+static bool is_step(struct pace *p, size_t weight)
+{
+    return hf_sync_steps_add(&p->steps, weight) || (p->n_jumps >= STEP_JUMPS << p->steps.doublings && !is_in_hurry(p));
+}
+
+/* Others sync their journals on the same disk: they get half of the time. */
+void pace_rest(uint64_t step_us)
+{
+    uint64_t us = step_us < REST_MAX_US ? step_us : REST_MAX_US;
+    struct timespec t = {.tv_nsec = (long)us * 1000};
+
+    if (!is_in_hurry(&pace))
+        nanosleep(&t, NULL);
+}
+
+/* False: the disk has lost pages of the file. Linux reports that once, so SQLite's own sync would succeed. */
+static bool send_off(struct pace *p, pace_sync_fn *sync, void *file)
+{
+    uint64_t took_us = 0;
+
+    if (!sync(file, &took_us))
+        return false;
+    hf_sync_steps_done(&p->steps, took_us / 1000);
+    p->n_jumps = 0;
+    pace_rest(took_us);
+    return true;
+}
+
+/* What the disk will write because of n bytes there. When SQLite renews the checksums in its log it writes a few bytes
+ * into one page after the other. */
+static size_t weigh(const struct pace *p, size_t n, off_t at)
+{
+    return n < PAGE_BYTES && at == p->next + PAGE_BYTES ? n + PAGE_BYTES : n;
+}
+
+bool pace_wrote(off_t at, size_t n, pace_sync_fn *sync, void *file)
+{
+    struct pace *p = &pace;
+    size_t weight = weigh(p, n, at);
+
+    if (p->n_writes == NULL)
+        return true;
+    atomic_fetch_add_explicit(p->n_writes, 1, memory_order_relaxed);
+    p->n_jumps += at != p->next && weight == n;
+    if (atomic_load_explicit(p->is_ending, memory_order_relaxed))
+        p->ending_bytes += weight;
+    p->next = at + (off_t)n;
+    if (is_step(p, weight) && !send_off(p, sync, file))
+        return false;
+    return true;
+}
+
+bool pace_is_refusing(void)
+{
+    return pace.ending_bytes > PACE_ENDING_BYTES;
+}
+
+void pace_begin(_Atomic uint64_t *n_writes, atomic_bool *is_in_hurry, atomic_bool *is_ending)
+{
+    pace.n_writes = n_writes;
+    pace.is_in_hurry = is_in_hurry;
+    pace.is_ending = is_ending;
+}
+
+/* What is not sent yet counts on: a step of the writer may be shorter than one of these. */
+bool pace_end(void)
+{
+    bool has_refused = pace_is_refusing();
+
+    pace.ending_bytes = 0;
+    pace.n_writes = NULL;
+    return has_refused;
+}

@@ -1,0 +1,634 @@
+/* writer.c: the writer: puts a frozen generation into SQLite in one transaction, commits, and checkpoints. It has a
+ * connection of its own and, in a node, a thread (apply/commit.c), where it works in small steps. Until its commit the
+ * database is what it was; a crash at any moment leaves one of the two, and the journal has the rest (I3, I4).
+ *
+ * Durability: WAL with synchronous=FULL, so that a commit is one sync of the WAL (R14 a). Checkpoints run right after a
+ * commit, before the next transaction begins: then nothing of ours pins the WAL and it restarts from its beginning. The
+ * WAL is bounded by the largest generation; while a copy is open (hold.c) it holds all that is committed meanwhile. */
+#include "store/internal.h"
+#include "disk/pace.h"
+
+#include "base/crashpoint.h"
+#include "base/mem.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#define CHECKPOINT_PAGES     4096   /* 16 MiB of WAL */
+#define END_CHECKPOINT_PAGES 16384u /* a longer one is left to the next start */
+#define RUN_ROWS_MAX         256u
+#define TOUCH_ROWS           512u  /* change far fewer pages than SQLite's cache has */
+#define TOUCH_PAGES          8192u /* fewer than are below any page two levels above the leaves ... */
+#define TOUCH_REACH          24u   /* ... and so many times that are more than are below two of them */
+#define CUT_BYTES            (4u << 20)
+#define RESTART_WAIT_MS      100
+#define FREED_FOR_ONE_MADE   2u      /* by each commit, as long as there is garbage ... */
+#define FREED_MIN            20000u  /* ... and this many at least: so garbage ends, however fast it is made (R36) */
+#define FREED_ALONE          100000u /* by a commit with nothing else to do */
+
+/* ---- order --------------------------------------------------------------------------------------- */
+
+static int compare_refs(const void *a, const void *b)
+{
+    uint64_t x = ((const struct row_ref *)a)->hash, y = ((const struct row_ref *)b)->hash;
+
+    return x < y ? -1 : x > y;
+}
+
+/* By the 32 upper bits of the hash, which decide the place in the table file: two passes of 16 bits, or four of 8 where
+ * counting to 65536 would take longer than the rows. A radix sort, because its time does not depend on what keys
+ * clients choose. A few rows are left to qsort. */
+void sort_refs(struct row_ref *at, uint32_t n)
+{
+    unsigned bits = n < 20000 ? 8 : 16;
+    uint32_t digits = 1u << bits;
+    struct row_ref *tmp, *from = at, *to;
+    uint32_t *count;
+
+    if (n < 50) {
+        if (n > 1)
+            qsort(at, n, sizeof at[0], compare_refs);
+        return;
+    }
+    to = tmp = hf_malloc(n * sizeof at[0]);
+    count = hf_malloc(digits * sizeof count[0]);
+    for (unsigned shift = 32; shift < 64; shift += bits) {
+        uint32_t sum = 0;
+        struct row_ref *sorted = to;
+
+        memset(count, 0, digits * sizeof count[0]);
+        for (uint32_t i = 0; i < n; i++)
+            count[from[i].hash >> shift & (digits - 1)]++;
+        for (uint32_t i = 0; i < digits; i++) {
+            uint32_t k = count[i];
+            count[i] = sum;
+            sum += k;
+        }
+        for (uint32_t i = 0; i < n; i++)
+            to[count[from[i].hash >> shift & (digits - 1)]++] = from[i];
+        to = from;
+        from = sorted;
+    }
+    HF_ASSERT(from == at); /* an even number of passes */
+    hf_free(tmp);
+    hf_free(count);
+}
+
+/* ---- rows ---------------------------------------------------------------------------------------- */
+
+static void run(struct hf_writer *w, enum stmt which)
+{
+    if (connection_stmt(&w->c, which))
+        connection_step(&w->c, which);
+}
+
+/* The first free number of a scan position, where the plain one is taken by another key. */
+static int64_t find_free_slot(struct hf_writer *w, unsigned database, uint64_t group)
+{
+    int64_t first = slot_at(database, group, 0), last = slot_at(database, group, STORE_ORDINAL_MAX), slot = first;
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_SLOT);
+
+    if (!st)
+        return 0;
+    sqlite3_bind_int64(st, 1, first);
+    sqlite3_bind_int64(st, 2, last);
+    if (connection_step(&w->c, STMT_LAST_SLOT)) {
+        slot = sqlite3_column_int64(st, 0);
+        connection_done(&w->c, STMT_LAST_SLOT);
+    }
+    if (slot < last)
+        return slot + 1;
+    /* The end was reached by keys that came and went: look for a gap. */
+    st = connection_stmt(&w->c, STMT_SLOTS);
+    if (!st)
+        return 0;
+    sqlite3_bind_int64(st, 1, first);
+    sqlite3_bind_int64(st, 2, last);
+    for (slot = first; connection_step(&w->c, STMT_SLOTS); slot++) {
+        if (sqlite3_column_int64(st, 0) != slot)
+            break;
+        if (slot == last) {
+            connection_fail(&w->c, SQLITE_FULL, "a million keys share one scan position");
+            return 0;
+        }
+    }
+    connection_done(&w->c, STMT_SLOTS);
+    return slot;
+}
+
+static void insert_row(struct hf_writer *w, struct row *r, int64_t slot)
+{
+    sqlite3_bind_int64(w->c.stmt[STMT_INSERT], 1, slot);
+    run(w, STMT_INSERT);
+    r->slot = slot;
+}
+
+static void bind_columns(struct hf_writer *w, enum stmt which, const struct row *r)
+{
+    sqlite3_stmt *st = w->c.stmt[which];
+
+    if (which == STMT_INSERT)
+        bind_slice(st, 2, row_key(r));
+    sqlite3_bind_int(st, 3, r->canon[20]);
+    sqlite3_bind_int64(st, 4, (int64_t)row_version(r));
+    sqlite3_bind_int64(st, 5, row_expires(r));
+    bind_slice(st, 6, row_value(r));
+}
+
+static void change_due(struct hf_writer *w, enum stmt which, int64_t due_at, const struct row *r)
+{
+    sqlite3_stmt *st = connection_stmt(&w->c, which);
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, due_at);
+    bind_slice(st, 2, row_key(r));
+    sqlite3_bind_int64(st, 3, hash_database(r->hash));
+    connection_step(&w->c, which);
+}
+
+/* Makes table `due` right for a row. */
+static void write_due(struct hf_writer *w, const struct row *r)
+{
+    int64_t due = row_due(r);
+
+    if (r->due_at == due)
+        return;
+    if (r->due_at != 0)
+        change_due(w, STMT_DUE_DELETE, r->due_at, r);
+    if (due != 0)
+        change_due(w, STMT_DUE_PUT, due, r);
+}
+
+static void write_node(struct hf_writer *w, const struct row *r, struct hf_slice bytes)
+{
+    enum stmt which = r->present ? STMT_NODE_PUT : STMT_NODE_DELETE;
+    sqlite3_stmt *st = connection_stmt(&w->c, which);
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, r->slot);
+    if (r->present)
+        bind_slice(st, 2, bytes);
+    connection_step(&w->c, which);
+}
+
+static void write_patch(struct hf_writer *w, const struct row *r)
+{
+    sqlite3_stmt *st = r->present ? connection_stmt(&w->c, STMT_NODE_GET) : NULL;
+    bool is_right;
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, r->slot);
+    is_right = connection_step(&w->c, STMT_NODE_GET) &&
+               patch_apply(r, hf_slice(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0)),
+                           w->gen.key_seed, &w->leaf);
+    connection_done(&w->c, STMT_NODE_GET);
+    if (is_right)
+        write_node(w, r, hf_buf_slice(&w->leaf));
+    else
+        connection_fail_damaged(&w->c, "a node of a collection is not what it was");
+}
+
+/* 0 when the database does not have the key. */
+static int64_t find_slot(struct hf_writer *w, const struct row *r)
+{
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_FIND);
+    unsigned database = hash_database(r->hash);
+    uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
+    int64_t slot = 0;
+
+    if (!st)
+        return 0;
+    sqlite3_bind_int64(st, 1, slot_at(database, group, 0));
+    sqlite3_bind_int64(st, 2, slot_at(database, group, STORE_ORDINAL_MAX));
+    bind_slice(st, 3, row_key(r));
+    if (connection_step(&w->c, STMT_FIND)) {
+        slot = sqlite3_column_int64(st, 0);
+        connection_done(&w->c, STMT_FIND);
+    }
+    return slot;
+}
+
+/* In the database, and in none of its indexes before or after. Most rows never expire: leaving that column alone spares
+ * SQLite the two indexes of those that do, half of the work. */
+static bool has_new_content_only(const struct row *r)
+{
+    return r->present && r->slot != 0 && r->slot != SLOT_UNKNOWN && !r->is_indexed && row_expires(r) == 0 &&
+           !r->is_node && r->due_at == row_due(r);
+}
+
+static void replace_content(struct hf_writer *w, const struct row *r)
+{
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_REPLACE);
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, r->slot);
+    sqlite3_bind_int(st, 2, r->canon[20]);
+    sqlite3_bind_int64(st, 3, (int64_t)row_version(r));
+    bind_slice(st, 4, row_value(r));
+    connection_step(&w->c, STMT_REPLACE);
+}
+
+static void insert_new(struct hf_writer *w, struct row *r)
+{
+    unsigned database = hash_database(r->hash);
+    uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
+
+    bind_columns(w, STMT_INSERT, r);
+    insert_row(w, r, slot_at(database, group, 0));
+    if (w->c.err == 0 && sqlite3_changes(w->c.db) == 0)
+        insert_row(w, r, find_free_slot(w, database, group));
+}
+
+static void write_row(struct hf_writer *w, struct row *r)
+{
+    hf_counter_add(w->stats.rows_written, 1);
+    if (row_is_patch(r)) {
+        write_patch(w, r);
+        return;
+    }
+    if (r->is_node) {
+        write_node(w, r, row_value(r));
+        return;
+    }
+    write_due(w, r);
+    if (r->slot == SLOT_UNKNOWN || w->is_retry)
+        r->slot = find_slot(w, r);
+    if (!r->present) {
+        if (r->slot != 0 && connection_stmt(&w->c, STMT_DELETE)) {
+            sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->slot);
+            connection_step(&w->c, STMT_DELETE);
+        }
+    } else if (r->slot == 0) {
+        insert_new(w, r);
+    } else if (has_new_content_only(r)) {
+        replace_content(w, r);
+    } else {
+        bind_columns(w, STMT_UPDATE, r);
+        sqlite3_bind_int64(w->c.stmt[STMT_UPDATE], 1, r->slot);
+        run(w, STMT_UPDATE);
+    }
+}
+
+/* A page that changes again after it has left SQLite's cache is overwritten in the WAL. Then the commit computes the
+ * checksums of all frames behind it anew, and the disk takes nearly the whole generation a second time. Rows come in
+ * order, so only the top of a large tree changes twice, when pages are spread over their neighbours. Looking for some
+ * places around this row keeps those in the cache. */
+static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
+{
+    uint64_t n_places = w->database_pages / TOUCH_PAGES + 1, span = UINT64_MAX / n_places, here = r->hash / span;
+    unsigned database = hash_database(r->hash);
+    sqlite3_stmt *st = n_places > 1 && !r->is_node ? connection_stmt(&w->c, STMT_LAST_SLOT) : NULL;
+
+    if (!st)
+        return;
+    for (uint64_t i = here > TOUCH_REACH ? here - TOUCH_REACH : 0; i <= here + TOUCH_REACH && i <= n_places; i++) {
+        int64_t slot = slot_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
+
+        sqlite3_bind_int64(st, 1, slot);
+        sqlite3_bind_int64(st, 2, slot);
+        if (connection_step(&w->c, STMT_LAST_SLOT))
+            connection_done(&w->c, STMT_LAST_SLOT);
+    }
+}
+
+/* Runs are for generations with a row for each page of the database or more. */
+static void write_rows(struct hf_writer *w, uint64_t n_max)
+{
+    const struct row_vec *rows = &w->gen.rows;
+    uint32_t run_max = rows->n >= w->database_pages && !w->is_retry ? RUN_ROWS_MAX : 0;
+    uint64_t started = store_now_us();
+
+    while (w->next < rows->n && n_max != 0 && w->c.err == 0) {
+        if (w->next >= w->next_touch) {
+            touch_top_of_tree(w, rows->at[w->next].row);
+            w->next_touch = w->next + TOUCH_ROWS;
+            w->n_writes++; /* a writer that gets little processor time, as beside a long script, is not hung */
+            w->rows_permille = (uint32_t)(1000ull * w->next / rows->n);
+        }
+        for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {
+            row_vec_prefetch(rows, w->run_end);
+            if (!has_new_content_only(rows->at[w->run_end].row))
+                break;
+            n_max--;
+        }
+        if (w->run_end > w->next) {
+            run(w, STMT_RUN);
+            hf_counter_add(w->stats.rows_written, w->run_end - w->next);
+            w->next = w->run_end;
+            continue;
+        }
+        row_vec_prefetch(rows, w->next);
+        write_row(w, rows->at[w->next++].row);
+        n_max--;
+    }
+    hf_histogram_record(w->stats.writeback_us, store_now_us() - started);
+}
+
+/* ---- transactions -------------------------------------------------------------------------------- */
+
+static void begin(struct hf_writer *w)
+{
+    vfs_gather_begin(w->c.db);
+    w->started_us = store_now_us();
+    w->next = w->run_end = w->next_touch = 0;
+    sort_refs(w->gen.rows.at, w->gen.rows.n);
+    run(w, STMT_BEGIN);
+    if (w->gen.is_cleared) {
+        run(w, STMT_CLEAR);
+        run(w, STMT_DUE_CLEAR);
+        run(w, STMT_DROPPED_CLEAR); /* theirs are among the nodes that go now */
+    }
+    steps_run(&w->c, &w->gen.steps);
+    w->n_free = w->gen.rows.n == 0 ? FREED_ALONE : FREED_FOR_ONE_MADE * w->gen.nodes_made + FREED_MIN;
+    if (!w->has_garbage)
+        w->n_free = 0;
+}
+
+void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed)
+{
+    sqlite3_stmt *st = connection_stmt(c, STMT_META);
+
+    if (!st)
+        return;
+    sqlite3_bind_int64(st, 1, (int64_t)meta->applied_index);
+    sqlite3_bind_int64(st, 2, (int64_t)meta->applied_term);
+    sqlite3_bind_int64(st, 3, meta->log_time_ms);
+    sqlite3_bind_int64(st, 4, (int64_t)meta->configuration_index);
+    bind_slice(st, 5, meta->configuration);
+    bind_slice(st, 6, hf_slice(meta->digest, sizeof meta->digest));
+    bind_slice(st, 7, hf_slice(meta->history, sizeof meta->history));
+    sqlite3_bind_int64(st, 8, (int64_t)meta->keys);
+    sqlite3_bind_int64(st, 9, (int64_t)keys_expiring);
+    sqlite3_bind_int64(st, 10, (int64_t)key_seed);
+    connection_step(c, STMT_META);
+}
+
+static void write_meta(struct hf_writer *w)
+{
+    writer_put_meta(&w->c, &w->gen.meta, w->gen.keys_expiring, w->gen.key_seed);
+    if (connection_stmt(&w->c, STMT_PAGES) && connection_step(&w->c, STMT_PAGES)) {
+        w->database_pages = (uint64_t)sqlite3_column_int64(w->c.stmt[STMT_PAGES], 0);
+        connection_done(&w->c, STMT_PAGES);
+    }
+}
+
+static void show_wal_bytes(struct hf_writer *w)
+{
+    hf_gauge_set(w->stats.wal_bytes, (int64_t)w->wal_pages * (STORE_PAGE_BYTES + WAL_FRAME_HEADER_BYTES));
+}
+
+static void commit(struct hf_writer *w)
+{
+    bool has_discarded;
+
+    write_meta(w);
+    hf_crash_point("state-before-commit");
+    run(w, STMT_COMMIT);
+    if (w->c.err != 0)
+        return;
+    has_discarded = vfs_gather_end(w->c.db); /* a commit that changes no page has no sync */
+    HF_ASSERT(!has_discarded);
+    synced_write(w);
+    hf_crash_point("state-committed");
+    w->has_garbage = w->has_garbage || w->committed_dropped != w->gen.last_dropped;
+    w->committed_dropped = w->gen.last_dropped;
+    w->is_committed = true;
+    w->is_retry = false;
+    w->committed_writes = w->n_writes;
+    w->committed_pages = (uint64_t)w->wal_pages;
+    hf_histogram_record(w->stats.commit_us, store_now_us() - w->started_us);
+    hf_gauge_set(w->stats.database_bytes, (int64_t)(w->database_pages * STORE_PAGE_BYTES));
+    show_wal_bytes(w);
+}
+
+sqlite3_file *writer_wal_file(struct hf_writer *w)
+{
+    sqlite3_file *wal = NULL;
+
+    if (sqlite3_file_control(w->c.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK)
+        return NULL;
+    return wal && wal->pMethods ? wal : NULL;
+}
+
+uint64_t writer_measure_wal(struct hf_writer *w)
+{
+    sqlite3_file *wal = writer_wal_file(w);
+    sqlite3_int64 size = 0;
+
+    return wal && wal->pMethods->xFileSize(wal, &size) == SQLITE_OK ? (uint64_t)size : 0;
+}
+
+/* All of the WAL is in the database. A small transaction makes SQLite begin it again now, not with the next generation:
+ * so a start after a crash need not read and write all of the old one again. */
+static void begin_wal_again(struct hf_writer *w)
+{
+    run(w, STMT_BEGIN);
+    run(w, STMT_TOUCH);
+    run(w, STMT_COMMIT);
+    if (w->c.err == HF_E_NOSPC) /* the generation is committed: the next one waits for room */
+        w->c.err = 0;
+}
+
+/* The WAL is a good part of what the disk has left: that space is missed elsewhere. */
+static bool is_disk_short(const struct hf_writer *w)
+{
+    uint64_t pages_bytes = (uint64_t)w->wal_pages * STORE_PAGE_BYTES;
+    uint64_t wal_bytes = w->wal_file_bytes > pages_bytes ? w->wal_file_bytes : pages_bytes;
+    struct statvfs st;
+
+    return statvfs(w->path, &st) == 0 && wal_bytes > (uint64_t)st.f_bavail * st.f_frsize / 4;
+}
+
+/* The WAL's file keeps its size from one large generation to the next: to cut it off and let it grow again holds up all
+ * who sync on the same disk (docs/internals/decisions/0013). When there is less to write or little space, it is cut. */
+static bool is_wal_too_large(const struct hf_writer *w, uint64_t n_pages)
+{
+    if (w->is_disk_short)
+        return true;
+    return w->wal_file_bytes > STORE_WAL_KEEP_BYTES && n_pages * STORE_PAGE_BYTES * 4 < w->wal_file_bytes;
+}
+
+static bool is_checkpoint_due(const struct hf_writer *w)
+{
+    return w->wal_pages >= CHECKPOINT_PAGES || is_wal_too_large(w, (uint64_t)w->wal_pages);
+}
+
+/* Cut a piece off the end of the WAL's file, and report whether to go on. A file system may tell the disk of each freed
+ * block, and all syncs wait for that: a second for a GiB. Only after a commit that began the WAL again: its header is
+ * synced, so the old frames count for nothing. With the old header a start would take a part of them for all. */
+static bool cut_wal(struct hf_writer *w)
+{
+    uint64_t used = WAL_HEADER_BYTES + (uint64_t)w->wal_pages * (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES);
+    uint64_t kept = used > STORE_WAL_KEEP_BYTES ? used : STORE_WAL_KEEP_BYTES, started_us = store_now_us();
+    uint64_t size = w->wal_file_bytes > kept + CUT_BYTES ? w->wal_file_bytes - CUT_BYTES : kept;
+    sqlite3_file *wal = writer_wal_file(w);
+
+    HF_ASSERT(w->wal_pages != 0);
+    if (!wal || size >= w->wal_file_bytes || wal->pMethods->xTruncate(wal, (sqlite3_int64)size) != SQLITE_OK)
+        return false;
+    w->wal_file_bytes = size;
+    pace_rest(store_now_us() - started_us);
+    return size > kept && !atomic_load(&w->is_in_hurry); /* or the next checkpoint comes back to it */
+}
+
+/* Report whether cut_wal is to follow. */
+static bool checkpoint(struct hf_writer *w)
+{
+    uint64_t started = store_now_us();
+    bool is_cut_due = false;
+    int rc = SQLITE_INTERRUPT, n_log = 0, n_done = 0;
+
+    atomic_store(&w->is_checkpointing, true);
+    /* PASSIVE: another reader of the file makes it incomplete, which costs space and nothing else. */
+    if (!atomic_load(&w->is_ending) || (unsigned)w->wal_pages < END_CHECKPOINT_PAGES)
+        rc = sqlite3_wal_checkpoint_v2(w->c.db, NULL, SQLITE_CHECKPOINT_PASSIVE, &n_log, &n_done);
+    atomic_store(&w->is_checkpointing, false);
+    if (rc == SQLITE_OK && n_log == n_done) {
+        int mode = w->is_disk_short ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART;
+
+        /* The next transaction begins at the start of the WAL, if no read of ours that is older goes on (R38): they are
+         * short. */
+        sqlite3_busy_timeout(w->c.db, RESTART_WAIT_MS);
+        rc = sqlite3_wal_checkpoint_v2(w->c.db, NULL, mode, NULL, NULL);
+        sqlite3_busy_timeout(w->c.db, STORE_BUSY_TIMEOUT_MS);
+        w->wal_pages = 0;
+        if (rc == SQLITE_OK && !w->is_disk_short)
+            begin_wal_again(w);
+        is_cut_due = w->wal_pages != 0 && is_wal_too_large(w, (uint64_t)n_log);
+    }
+    w->wal_file_bytes = writer_measure_wal(w);
+    /* Without room for the table file all stays in the WAL, and the next commit comes back to it. */
+    if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY && (rc & 0xff) != SQLITE_LOCKED && (rc & 0xff) != SQLITE_FULL &&
+        rc != SQLITE_INTERRUPT)
+        connection_fail(&w->c, rc, "checkpoint failed");
+    hf_crash_point("state-checkpointed");
+    hf_histogram_record(w->stats.checkpoint_us, store_now_us() - started);
+    return is_cut_due;
+}
+
+void hf_writer_end_soon(struct hf_writer *w)
+{
+    atomic_store(&w->is_ending, true);
+    atomic_store(&w->is_in_hurry, true);
+    if (atomic_load(&w->is_checkpointing) && w->c.db)
+        sqlite3_interrupt(w->c.db);
+}
+
+/* ---- the seam ------------------------------------------------------------------------------------ */
+
+static enum hf_written work(struct hf_writer *w, uint64_t n_max)
+{
+    switch (w->phase) {
+    case PHASE_IDLE:
+        break;
+    case PHASE_BEGIN:
+        begin(w);
+        w->phase = PHASE_ROWS;
+        break;
+    case PHASE_ROWS:
+        write_rows(w, n_max);
+        if (w->next == w->gen.rows.n)
+            w->phase = PHASE_FREE;
+        break;
+    case PHASE_FREE:
+        if (n_max > w->n_free)
+            n_max = w->n_free;
+        w->n_free -= n_max;
+        dropped_free(w, n_max);
+        if (w->n_free == 0 || !w->has_garbage)
+            w->phase = PHASE_COMMIT;
+        break;
+    case PHASE_COMMIT:
+        commit(w);
+        w->phase = PHASE_CHECKPOINT;
+        if (w->c.err == 0)
+            return HF_WRITTEN_COMMIT;
+        break;
+    case PHASE_CHECKPOINT:
+        w->is_disk_short = is_disk_short(w);
+        w->phase = is_checkpoint_due(w) && checkpoint(w) ? PHASE_CUT : PHASE_IDLE;
+        show_wal_bytes(w);
+        break;
+    case PHASE_CUT:
+        if (!cut_wal(w))
+            w->phase = PHASE_IDLE;
+        break;
+    }
+    if (w->c.err != 0) {
+        vfs_gather_end(w->c.db);
+        return HF_WRITE_FAILED;
+    }
+    return w->phase == PHASE_IDLE ? HF_WRITTEN : HF_WRITTEN_PART;
+}
+
+enum hf_written hf_writer_work(struct hf_writer *w, uint64_t n_max)
+{
+    enum hf_written written;
+
+    pace_begin(&w->n_writes, &w->is_in_hurry, &w->is_ending);
+    written = work(w, n_max);
+    if (pace_end() && w->c.err != 0)
+        w->c.err = HF_E_CANCELED;
+    return written;
+}
+
+void hf_writer_hurry(struct hf_writer *w, bool is_in_hurry)
+{
+    atomic_store_explicit(&w->is_in_hurry, is_in_hurry || atomic_load(&w->is_ending), memory_order_relaxed);
+}
+
+bool hf_writer_is_disk_short(const struct hf_writer *w)
+{
+    return w->is_disk_short;
+}
+
+uint64_t hf_writer_progress(const struct hf_writer *w)
+{
+    return atomic_load_explicit(&w->n_writes, memory_order_relaxed);
+}
+
+uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint)
+{
+    uint64_t before = w->committed_writes, permille = 1000 * (w->n_writes - before) / (w->committed_pages + 1);
+
+    if (!of_checkpoint)
+        return w->rows_permille;
+    return permille < 1000 ? (uint32_t)permille : 1000;
+}
+
+int hf_writer_error(const struct hf_writer *w, const char **text)
+{
+    *text = w->c.err_text;
+    return w->c.err;
+}
+
+/* The transaction is gone, with what it has told of slots. */
+bool hf_writer_retry(struct hf_writer *w)
+{
+    if (w->c.err != HF_E_NOSPC || w->is_committed)
+        return false;
+    w->c.err = 0;
+    w->is_retry = true;
+    w->phase = PHASE_BEGIN;
+    return true;
+}
+
+void hf_writer_free(struct hf_writer *w)
+{
+    if (!w)
+        return;
+    connection_reset(&w->c);
+    vfs_gather_end(w->c.db);
+    if ((unsigned)w->wal_pages >= END_CHECKPOINT_PAGES)
+        sqlite3_db_config(w->c.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    connection_close(&w->c);
+    generation_free(&w->gen);
+    hf_buf_free(&w->leaf);
+    hf_free(w->path);
+    hf_free(w);
+}

@@ -1,0 +1,304 @@
+/* hold.c: the main file of the live database held still, so that it can be read as it is.
+ *
+ * In WAL mode only a checkpoint writes the main file. A read transaction that begins when the whole WAL is in the main
+ * file already keeps every checkpoint from going further: the frames behind its mark may not be copied, and when it
+ * needs no frame at all (SQLite's read lock 0) no checkpoint may write at all. So from then on the main file is the
+ * state of one commit, byte for byte, until that transaction ends (R28); the store goes on, and commits into the WAL.
+ *
+ * To get there: the read transaction, then a checkpoint, which brings in what this transaction sees, and tells how many
+ * frames the WAL has and how many of them are in the main file. Both the same: nothing can come behind it any more. Not
+ * the same: the store has committed in between, or someone else reads; the transaction ends and it is tried again.
+ *
+ * No checkpoint is run here without a read transaction of ours. SQLite before 3.51.3 looks at the WAL's header and
+ * then, a moment later, at how much of it is in the main file; when the store starts the WAL again from its beginning
+ * in between (all of it being in the main file), the checkpoint counts frames as done that are yet to be written, and
+ * they never get into the main file. The store can not do that while we read: either we need frames of the WAL, which
+ * keep it from starting again, or we hold read lock 0, which keeps the checkpoint from going on.
+ *
+ * The bytes are read through SQLite's own handle: to open the file once more and to close that would drop the locks
+ * that SQLite has on it (they belong to the process and go with any handle). The two bytes that say "WAL" (18 and 19
+ * of the header) are read as "rollback journal", so that what is read stands alone.
+ *
+ * The price is the WAL, which cannot start again from its beginning and grows by all that is committed meanwhile
+ * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
+ * hundreds of MiB at once would hold up the store for a second and more. */
+#include "inspect/hold.h"
+#include "store/verify.h"
+#include "disk/pace.h"
+
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define HOLD_CACHE_KIB  512
+#define HOLD_ATTEMPTS   20 /* with a pause before each but the first few */
+#define HOLD_QUICK      3
+#define HOLD_PAUSE_MS   10
+#define HOLD_WAIT_MS    60000 /* for a checkpoint of the store, which may write a GiB */
+#define HEADER_BYTES    100u
+#define HEADER_VERSIONS 18u /* two bytes: 1 = rollback journal, 2 = WAL */
+
+struct hf_store_hold {
+    char *path, *vfs;
+    sqlite3 *db;        /* its read transaction is the hold */
+    sqlite3 *writer;    /* checkpoints */
+    sqlite3_file *main; /* of db */
+    struct hf_store_info info;
+    char *why;
+    size_t why_size;
+};
+
+static int execute(sqlite3 *db, const char *sql)
+{
+    return sqlite3_exec(db, sql, NULL, NULL, NULL);
+}
+
+static int fail(const struct hf_store_hold *h, sqlite3 *db, int sqlite_rc, const char *doing)
+{
+    struct refusal r = {h->path, db, false, h->why, h->why_size};
+
+    return store_refuse_sqlite(&r, sqlite_rc, doing);
+}
+
+static int fail_source(const struct hf_store_hold *h, int err, const char *what)
+{
+    struct refusal r = {h->path, h->db, false, h->why, h->why_size};
+
+    return store_refuse(&r, err, what);
+}
+
+/* Never checkpoints by itself, also not when it is closed. */
+static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
+{
+    int rc = vfs_connect(h->path, out, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, h->vfs);
+    char sql[200];
+
+    if (rc != SQLITE_OK) {
+        sqlite3_vfs *vfs = sqlite3_vfs_find(h->vfs);
+        int is_there = 1, err = fail(h, *out, rc, "cannot open the state database");
+
+        if (vfs && vfs->xAccess(vfs, h->path, SQLITE_ACCESS_EXISTS, &is_there) == SQLITE_OK && !is_there)
+            err = HF_E_NOENT;
+        return err;
+    }
+    sqlite3_busy_timeout(*out, STORE_BUSY_TIMEOUT_MS);
+    sqlite3_db_config(*out, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    snprintf(sql, sizeof sql,
+             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA mmap_size = 0; PRAGMA cache_size = -%d;"
+             "PRAGMA cell_size_check = ON",
+             HOLD_CACHE_KIB);
+    rc = execute(*out, sql);
+    return rc == SQLITE_OK ? 0 : fail(h, *out, rc, "cannot read the state database");
+}
+
+/* In steps like the writer's, but without rests: the writer cannot begin the WAL again meanwhile. */
+static int run_checkpoint(struct hf_store_hold *h, int *n_log, int *n_done)
+{
+    _Atomic uint64_t n_writes = 0;
+    atomic_bool is_in_hurry = true, is_ending = false;
+    int rc;
+
+    pace_begin(&n_writes, &is_in_hurry, &is_ending);
+    rc = sqlite3_wal_checkpoint_v2(h->writer, NULL, SQLITE_CHECKPOINT_PASSIVE, n_log, n_done);
+    pace_end();
+    return rc;
+}
+
+/* *is_whole: all of the WAL is in the main file. *is_busy: another checkpoint goes on; like anything else in the way
+ * that is no error. */
+static int checkpoint(struct hf_store_hold *h, bool *is_whole, bool *is_busy)
+{
+    int n_log = -1, n_done = -1;
+    int rc = run_checkpoint(h, &n_log, &n_done);
+
+    *is_whole = rc == SQLITE_OK && n_log >= 0 && n_log == n_done;
+    *is_busy = (rc & 0xff) == SQLITE_BUSY;
+    return rc == SQLITE_OK || *is_busy || (rc & 0xff) == SQLITE_LOCKED ? SQLITE_OK : rc;
+}
+
+/* The first read takes the snapshot. */
+static int begin(struct hf_store_hold *h, int64_t *pages)
+{
+    int rc = execute(h->db, "BEGIN");
+
+    return rc == SQLITE_OK ? store_query_int(h->db, "PRAGMA page_count", pages) : rc;
+}
+
+static int hold(struct hf_store_hold *h, int64_t *pages)
+{
+    bool is_whole = false, is_busy = false;
+    unsigned waited_ms = 0;
+    int rc = store_query_int(h->writer, "PRAGMA page_count", pages); /* now it knows that there is a WAL */
+
+    for (unsigned i = 0; rc == SQLITE_OK && i < HOLD_ATTEMPTS; i++) {
+        if (i > HOLD_QUICK)
+            sqlite3_sleep(HOLD_PAUSE_MS);
+        rc = begin(h, pages);
+        if (rc == SQLITE_OK)
+            rc = checkpoint(h, &is_whole, &is_busy);
+        if (rc == SQLITE_OK && is_whole)
+            return 0;
+        if (rc == SQLITE_OK)
+            rc = execute(h->db, "ROLLBACK");
+        if (is_busy && waited_ms < HOLD_WAIT_MS) {
+            waited_ms += HOLD_PAUSE_MS;
+            i = HOLD_QUICK; /* the attempts count from its end */
+        }
+    }
+    if (rc != SQLITE_OK)
+        return fail(h, sqlite3_errcode(h->writer) != SQLITE_OK ? h->writer : h->db, rc,
+                    "cannot hold the state database still");
+    return fail_source(h, HF_E_AGAIN,
+                       "cannot be held still now: another program has it open and reads it (close that, and look at a "
+                       "backup instead), or it is written too fast");
+}
+
+/* Is the main file what the transaction sees? Its first page must be, then. */
+static int check_header(struct hf_store_hold *h, int64_t pages, int64_t page_bytes)
+{
+    uint8_t header[HEADER_BYTES];
+    sqlite3_int64 size = 0;
+    int rc = sqlite3_file_control(h->db, "main", SQLITE_FCNTL_FILE_POINTER, &h->main);
+
+    if (rc == SQLITE_OK)
+        rc = h->main->pMethods->xFileSize(h->main, &size);
+    if (rc == SQLITE_OK)
+        rc = h->main->pMethods->xRead(h->main, header, sizeof header, 0);
+    if (rc != SQLITE_OK)
+        return fail(h, h->db, rc, "cannot read the state database");
+    if (memcmp(header, "SQLite format 3", 16) != 0 || header[HEADER_VERSIONS] != 2 ||
+        header[HEADER_VERSIONS + 1] != 2 || size < pages * page_bytes ||
+        ((int64_t)header[28] << 24 | header[29] << 16 | header[30] << 8 | header[31]) != pages)
+        return fail_source(h, HF_E_CORRUPT, "its first page is not that of a database in WAL mode of its size");
+    return 0;
+}
+
+static int read_info(struct hf_store_hold *h)
+{
+    struct refusal r = {h->path, h->db, false, h->why, h->why_size};
+    int err = store_identify(&r, NULL);
+
+    return err == 0 ? store_read_info(&r, &h->info) : err;
+}
+
+int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold **out, char *why, size_t why_size)
+{
+    struct hf_store_hold *h = hf_calloc(1, sizeof *h);
+    int64_t pages = 0, page_bytes = 0;
+    int rc, err;
+
+    *out = NULL;
+    h->path = hf_strdup(path);
+    h->vfs = vfs ? hf_strdup(vfs) : NULL;
+    h->why = why;
+    h->why_size = why_size;
+    err = open_connection(h, SQLITE_OPEN_READWRITE, &h->writer);
+    if (err == 0)
+        err = open_connection(h, SQLITE_OPEN_READONLY, &h->db);
+    if (err == 0)
+        err = hold(h, &pages);
+    if (err == 0) {
+        rc = store_query_int(h->db, "PRAGMA page_size", &page_bytes);
+        if (rc != SQLITE_OK)
+            err = fail(h, h->db, rc, "cannot read the state database");
+    }
+    if (err == 0)
+        err = check_header(h, pages, page_bytes);
+    if (err == 0)
+        err = read_info(h);
+    if (err != 0) {
+        hf_store_hold_close(h);
+        return err;
+    }
+    HF_ASSERT(sqlite3_txn_state(h->db, "main") == SQLITE_TXN_READ);
+    h->why = NULL;
+    *out = h;
+    return 0;
+}
+
+const struct hf_store_info *hf_store_hold_info(const struct hf_store_hold *h)
+{
+    return &h->info;
+}
+
+int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size_t n)
+{
+    int rc;
+
+    HF_ASSERT(n <= INT32_MAX && offset + n <= h->info.file_bytes);
+    rc = h->main->pMethods->xRead(h->main, buf, (int)n, (sqlite3_int64)offset);
+    if (rc != SQLITE_OK)
+        return rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS ? HF_E_CORRUPT : store_translate(rc);
+    for (uint64_t at = HEADER_VERSIONS; at < HEADER_VERSIONS + 2; at++)
+        if (at >= offset && at < offset + n)
+            ((uint8_t *)buf)[at - offset] = 1;
+    return 0;
+}
+
+uint64_t hf_store_hold_wal_bytes(struct hf_store_hold *h)
+{
+    sqlite3_file *wal = NULL;
+    sqlite3_int64 size = 0;
+
+    if (!h->writer || sqlite3_file_control(h->writer, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+        !wal || !wal->pMethods || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
+        return 0;
+    return (uint64_t)size;
+}
+
+struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t why_size)
+{
+    return (struct refusal){h->path, h->db, false, why, why_size};
+}
+
+static void release(struct hf_store_hold *h)
+{
+    bool was_held = h->writer && h->main;
+    int64_t pages;
+
+    if (h->db && !sqlite3_get_autocommit(h->db))
+        execute(h->db, "ROLLBACK");
+    /* Brings the WAL's content into the database, as far as no reader is in the way, while the store goes on; its own
+     * next checkpoint finds little left and starts the WAL again. A failure changes nothing: SQLite counts nothing as
+     * done, so the store writes all of it again, and meets the trouble itself if it lasts. */
+    if (was_held && begin(h, &pages) == SQLITE_OK)
+        run_checkpoint(h, NULL, NULL);
+    if (h->db && !sqlite3_get_autocommit(h->db))
+        execute(h->db, "ROLLBACK");
+    sqlite3_close(h->db);
+    sqlite3_close(h->writer);
+    h->db = h->writer = NULL;
+    h->main = NULL;
+}
+
+int hold_switch_to_file(struct hf_store_hold *h, const char *path, char *why, size_t why_size)
+{
+    struct refusal r;
+    int err;
+
+    release(h);
+    hf_store_info_free(&h->info);
+    hf_free(h->path);
+    h->path = hf_strdup(path);
+    r = hold_connection(h, why, why_size);
+    err = store_open_closed(&r, h->vfs);
+    h->db = r.db;
+    if (err == 0)
+        err = store_read_info(&r, &h->info);
+    if (err == 0 && sqlite3_file_control(h->db, "main", SQLITE_FCNTL_FILE_POINTER, &h->main) != SQLITE_OK)
+        err = store_refuse(&r, HF_E_IO, "cannot read the file");
+    return err;
+}
+
+void hf_store_hold_close(struct hf_store_hold *h)
+{
+    if (!h)
+        return;
+    release(h);
+    hf_store_info_free(&h->info);
+    hf_free(h->path);
+    hf_free(h->vfs);
+    hf_free(h);
+}
