@@ -103,22 +103,22 @@ defect("durable-before-commit", "R14 I4", "the state claims to be durable before
        case="schedules test_r15_a_commit_waits_for_room_on_the_disk")
 
 defect("commit-error-ignored", "R15 R14", "a commit that failed counts as durable",
-       ("src/storage/store/db.c", "    if (rc == SQLITE_DONE)\n        sqlite3_reset(c->stmt[which]);\n",
+       ("src/storage/disk/connection.c", "    if (rc == SQLITE_DONE)\n        sqlite3_reset(c->stmt[which]);\n",
         "    if (rc == SQLITE_DONE || ($commit-error-ignored && which == STMT_COMMIT))\n"
         "        sqlite3_reset(c->stmt[which]);\n"),
        case="schedules test_r15_a_failed_commit_stops_the_node")
 
 defect("sqlite-does-not-sync", "R14", "SQLite's commits are not synced (synchronous = NORMAL)",
-       ("src/storage/store/open.c",
+       ("src/storage/disk/open.c",
         "\"PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = "
         "-1;\"",
         "\"PRAGMA synchronous = %s; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = -1;\""),
-       ("src/storage/store/open.c", "PRAGMA secure_delete = OFF\",\n",
+       ("src/storage/disk/open.c", "PRAGMA secure_delete = OFF\",\n",
         "PRAGMA secure_delete = OFF\",\n             $sqlite-does-not-sync ? \"NORMAL\" : \"FULL\",\n"),
        case="schedules test_r14_the_journal_is_cut_behind_what_sqlite_has_for_good")
 
 defect("store-locks-others-out", "R27", "the state database is opened with locking_mode = EXCLUSIVE",
-       ("src/storage/store/open.c", "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)",
+       ("src/storage/disk/open.c", "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)",
         "    if ($store-locks-others-out)\n"
         "        sqlite3_exec(w->c.db, \"PRAGMA locking_mode = EXCLUSIVE\", NULL, NULL, NULL);\n"
         "    rc = set_wal(w->c.db, &is_wal);\n    if (rc == SQLITE_OK && !is_wal)"),
@@ -140,13 +140,13 @@ defect("digest-ignores-expiry", "I2", "the digest does not cover when a key expi
         "    h = XXH3_128bits(r->canon, CANON_HEADER + (size_t)row_key_len(r) + "
         "type_digest_len(row_type(r), r->value_len));\n"
         "    memcpy(r->canon + 8, expiry, sizeof expiry);\n"),
-       ("src/storage/store/closed_file.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
+       ("src/storage/store/verify.c", "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n",
         "    if ($digest-ignores-expiry)\n        memset(p + 8, 0, 8);\n"
         "    h = XXH3_128bits(p, CANON_HEADER + key.len + value.len);\n"),
        case="schedules test_i2_the_digest_covers_when_a_key_expires")
 
 defect("digest-has-shape", "I2", "the digest of a hash depends on how its fields are spread over nodes of the tree",
-       ("src/storage/store/cache.h", "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ?",
+       ("src/storage/disk/row.h", "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ?",
         "    return type_has_items(type) && value_len > SUM_DIGEST_BYTES && !$digest-has-shape ?"),
        case="schedules test_s09_no_answer_tells_the_shape_of_a_tree, "
             "test_store test_random_entries_match_sorted_arrays")
@@ -165,7 +165,7 @@ defect("chunks-before-their-level", "R26", "long strings are kept in chunks whil
             "test_store test_a_stored_string_changes_its_form_when_it_is_written")
 
 defect("chunks-change-places", "I2", "verification does not see where the parts of a long string stand",
-       ("src/storage/store/node.c", "    hf_store_u64(bytes + 8, position);\n",
+       ("src/storage/disk/tree_node.c", "    hf_store_u64(bytes + 8, position);\n",
         "    hf_store_u64(bytes + 8, $chunks-change-places ? 0 : position);\n"),
        case="test_store test_verify_finds_a_damaged_string")
 

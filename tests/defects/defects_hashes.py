@@ -3,7 +3,7 @@ from defects import defect
 
 ITEMS = "src/storage/store/items.c"
 TREE = "src/storage/store/tree_change.c"
-NODE = "src/storage/store/node.c"
+NODE = "src/storage/disk/tree_node.c"
 
 MODEL = "test_store test_random_entries_match_sorted_arrays"
 

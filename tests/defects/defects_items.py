@@ -28,8 +28,8 @@ defect("random-members-by-node", "I2", "each node chooses the member that SPOP r
 defect("least-is-greatest-after-a-restart", "I3", "a node that was started again takes ZPOPMIN's member from the end",
        ("src/storage/store/internal.h", "struct hf_store {\n    uint64_t key_seed;",
         "struct hf_store {\n    bool was_there;\n    uint64_t key_seed;"),
-       ("src/storage/store/open.c", "        err = configure(r, w, config, is_new);\n",
-        "        err = configure(r, w, config, is_new);\n    s->was_there = !is_new;\n"),
+       ("src/storage/store/open.c", "    redo_next_file(s, 0, false);\n",
+        "    redo_next_file(s, 0, false);\n    s->was_there = s->meta.applied_index != 0;\n"),
        (ITEMS, "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item(",
         "    if ($least-is-greatest-after-a-restart && s->was_there && root && row_type(root) == HF_TYPE_ZSET &&\n"
         "        rank == 0) {\n"

@@ -1,8 +1,8 @@
 """The VFS: page checksums, and the recovery of a damaged write-ahead log."""
 from defects import defect
 
-PAGES = "src/storage/store/vfs_pages.c"
-SYNCED = "src/storage/store/synced.c"
+PAGES = "src/storage/disk/vfs_pages.c"
+SYNCED = "src/storage/disk/synced.c"
 
 EVERY_PAGE = "test_store test_r58_every_damaged_page_is_reported"
 FRAMES = "test_store test_r59_damaged_frames_are_neither_read_nor_copied"
@@ -24,7 +24,7 @@ defect("header-turns-checksums-off", "R58", "a zeroed byte in the header turns v
        case="test_store test_r58_no_damage_of_the_first_page_turns_verification_off")
 
 defect("wal-index-in-a-file", "R59", "the index of the write-ahead log is mapped from a file without verification",
-       ("src/storage/store/vfs.c", "below ? below : SYSTEM_VFS", "below || $wal-index-in-a-file ? below : SYSTEM_VFS"),
+       ("src/storage/disk/vfs.c", "below ? below : SYSTEM_VFS", "below || $wal-index-in-a-file ? below : SYSTEM_VFS"),
        case="test_store test_r59_the_index_of_the_wal_is_not_read_from_a_file")
 
 defect("frame-of-any-place", "R59", "a frame at the wrong place or of an earlier log passes verification",
@@ -58,7 +58,7 @@ defect("fingerprints-not-saved", "R78", "a restart forgets which version of a pa
        case=LOST)
 
 defect("rewrite-drops-fingerprints", "R78", "a write to the new file of a rewrite is lost unnoticed",
-       ("src/storage/store/open.c", "        vfs_use_prints(w->c.db, prints);\n",
+       ("src/storage/disk/open.c", "        vfs_use_prints(w->c.db, prints);\n",
         "        if (!$rewrite-drops-fingerprints)\n            vfs_use_prints(w->c.db, prints);\n"),
        case="test_store test_r78_a_lost_write_of_the_last_step_is_reported")
 

@@ -4,14 +4,14 @@ from defects import defect
 CACHE = "src/storage/store/cache.c"
 EXPIRY = "src/storage/store/expiry.c"
 GENERATION = "src/storage/store/generation.c"
-WRITER = "src/storage/store/writer.c"
+WRITER = "src/storage/disk/writer.c"
 
 CHANGES = "test_store test_r33_changes_hold_while_older_ones_are_written"
 ONCE = "test_store test_r34_a_write_runs_once_though_its_result_came_after_the_freezing"
 
 defect("deletion-leaves-no-trace", "R33", "a key that only the writer has leaves no trace when it is deleted",
-       (CACHE, "        copy->slot = SLOT_UNKNOWN;",
-        "        copy->slot = $deletion-leaves-no-trace ? 0 : SLOT_UNKNOWN;"),
+       (CACHE, "        copy->rowid = ROWID_UNKNOWN;",
+        "        copy->rowid = $deletion-leaves-no-trace ? 0 : ROWID_UNKNOWN;"),
        case="schedules test_s01_keys_change_while_the_writer_has_them, " + CHANGES)
 
 defect("cleared-keys-show-again", "R33", "after FLUSHALL the database counts again as soon as an older commit is done",
@@ -94,19 +94,19 @@ defect("digest-is-settled-late", "R51", "the digest of a node is renewed only wh
        case="schedules test_s06_digests_agree_wherever_nodes_freeze")
 
 defect("copy-waits-for-the-writer", "R52", "no copy of the state is begun while the writer has a transaction open",
-       ("src/storage/store/hold.c", "        err = hold(h, &pages);\n",
+       ("src/storage/inspect/hold.c", "        err = hold(h, &pages);\n",
         "        err = $copy-waits-for-the-writer && execute(h->writer, \"BEGIN IMMEDIATE; ROLLBACK\") != SQLITE_OK\n"
         "                  ? fail_source(h, HF_E_AGAIN, \"it is written\")\n                  : hold(h, &pages);\n"),
        case="schedules test_s16_a_copy_is_made_beside_a_writer_at_work")
 
 defect("one-large-sync", "R53", "all pages of a generation wait for the sync at its end",
-       ("src/storage/store/pace.c",
+       ("src/storage/disk/pace.c",
         "    if (is_step(p, weight) && ", "    if (!$one-large-sync && is_step(p, weight) && "),
        case="schedules test_s17_a_large_generation_does_not_hold_up_the_journal, "
             "test_store test_pages_are_sent_however_small_the_steps_of_the_writer")
 
 defect("synced-log-is-written-again", "R54", "a start writes all of SQLite's log again, though it was synced",
-       ("src/storage/store/open.c", "    bool is_known = synced->end > 0 && ",
+       ("src/storage/disk/recover.c", "    bool is_known = synced->end > 0 && ",
         "    bool is_known = !$synced-log-is-written-again && synced->end > 0 && "),
        case="schedules test_s18_a_start_does_not_write_a_synced_log_again")
 
@@ -148,7 +148,7 @@ PATCH = "src/storage/store/patch.c"
 EACH_ONCE = "test_store test_r49_a_leaf_has_each_change_once_whenever_it_is_read"
 
 defect("patch-applied-twice", "R49", "a leaf gets all changes of its patch, also those that are committed",
-       (PATCH, "    bool is_lacking = hash == stored_hash;",
+       ("src/storage/disk/row.c", "    bool is_lacking = hash == stored_hash;",
         "    bool is_lacking = hash == stored_hash || $patch-applied-twice;"),
        case=EACH_ONCE)
 

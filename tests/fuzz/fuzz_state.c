@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "inspect/inspect.h"
 
 #include <fcntl.h>
 #include <stdio.h>

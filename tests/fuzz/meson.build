@@ -34,7 +34,7 @@ fuzz_targets = {
   'resp': {'deps': [resp_dep]},
   'script': {'deps': [script_dep, resp_dep]},
   'snapshot': {'deps': [snapshot_dep, sim_world_dep]},
-  'state': {'deps': [entry_dep, resp_dep, store_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
+  'state': {'deps': [entry_dep, resp_dep, inspect_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
     'sources': fuzz_harness},
   'ui': {'deps': [ui_dep, jansson_dep]},
 }

@@ -38,7 +38,9 @@ LAYERS = {
         "members": "audit consensus",
     },
     "storage": {
-        "store": "",
+        "disk": "",
+        "store": "disk",
+        "inspect": "disk store",
     },
     "machine": {
         "rdb": "",
@@ -52,8 +54,8 @@ LAYERS = {
         "apply": "command store entry trace",
     },
     "shard": {
-        "snapshot": "peer store",
-        "integrity": "acl apply consensus datadir entry peer snapshot store",
+        "snapshot": "peer inspect store",
+        "integrity": "acl apply consensus datadir entry peer snapshot inspect store",
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
@@ -72,7 +74,7 @@ LAYERS = {
         "config": "consensus datadir entry",
         "server": "acl audit command config datadir http local peer redis replica resp script store tls trace ui uv",
         "tool": "command config local resp tls uv",
-        "data": "tool command datadir rdb resp store uv",
+        "data": "tool command datadir rdb resp inspect store uv",
         "bench": "tool",
         "dev": "tool data",
         "setup": "tool data datadir tls",
@@ -90,7 +92,9 @@ PUBLIC = {
     "consensus": "core",
     "datadir": "configuration damaged identity offline repairs",
 
-    "store": "items long pause redo rewrite scrub show subscribers",
+    "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
+    "store": "items long pause redo rewrite settings subscribers verify",
+    "inspect": "scrub show",
 
     "command": "args carrier client doc events feed hidden local_ops metrics monitor nest operation ops redis resource "
                "rows status subscription",
@@ -119,7 +123,7 @@ LIBRARIES = {
     "lualib.h": "script",
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
-    "sqlite3.h": "store",
+    "sqlite3.h": "storage",
     "xxhash.h": "storage snapshot types stream coord redis notify data",
     "zstd.h": "data",
     "microhttpd.h": "http",
@@ -154,9 +158,9 @@ ALLOWED_CALLS = {
     ("src/common/base/mem.c", "malloc"): "this is hf_malloc",
     ("src/common/base/mem.c", "calloc"): "this is hf_calloc",
     ("src/common/base/mem.c", "realloc"): "this is hf_realloc",
-    ("src/storage/store/db.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
-    ("src/storage/store/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
-    ("src/storage/store/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
+    ("src/storage/disk/file.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
+    ("src/storage/disk/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
+    ("src/storage/disk/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
     ("src/front/http/pages.c", "clock_gettime"): "the deadline of an HTTP thread that waits for the loop",
     ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",

@@ -47,7 +47,7 @@ int64_t writer_query(const struct node *n, const char *sql)
 {
     int64_t number = 0;
 
-    ck_assert_int_eq(store_query_int(store_of(n)->c.db, sql, &number), SQLITE_OK);
+    ck_assert_int_eq(disk_query_int(store_of(n)->c.db, sql, &number), SQLITE_OK);
     return number;
 }
 

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "store/pace.h"
+#include "disk/pace.h"
 
 #include <sqlite3.h>
 

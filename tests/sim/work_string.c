@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #define STRINGS 3u
-#define CHUNK   8192u /* as in src/storage/store/node.h; wrong answers do not depend on it */
+#define CHUNK   8192u /* as in src/storage/disk/tree_node.h; wrong answers do not depend on it */
 #define CHUNKS  12u
 
 static unsigned below(struct sim *s, unsigned n)

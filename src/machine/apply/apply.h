@@ -201,9 +201,6 @@ int64_t hf_state_time_ms(const struct hf_state *st);
  * submitted in one loop iteration becomes one job. */
 void hf_state_apply(struct hf_state *st, struct hf_state_entry *req);
 void hf_state_read(struct hf_state *st, struct hf_state_read *req);
-/* Loop thread: this planned command is on its way into the log, and the rows of its keys may be read meanwhile. The
- * payload is not kept. */
-void hf_state_expect(struct hf_state *st, uint16_t op, struct hf_slice payload);
 /* Requests a commit soon (before a marker snapshot); on_durable follows. */
 void hf_state_commit(struct hf_state *st);
 

@@ -37,7 +37,7 @@ void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, 
 /* Checks a newly opened store. Returns HF_E_VERSION if its feature level is higher than this release supports. */
 HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
-enum job_kind { JOB_ITEMS, JOB_KEYS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
+enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 
 /* An item is an entry or a read; the lowest bit of its address distinguishes them. */
 #define ITEM_IS_READ ((uintptr_t)1)
@@ -49,8 +49,7 @@ struct state_job {
     uintptr_t *items;
     uint32_t n, cap;
     uint64_t entry_bytes;
-    struct hf_buf keys; /* KEYS: n of them, each as u8 database, u32 length, bytes */
-    uint64_t database;  /* the database that it was submitted for; counts swaps */
+    uint64_t database; /* the database that it was submitted for; counts swaps */
     struct hf_state_swap *swap;
     uint64_t submitted_ns;
     /* Results. */
@@ -61,7 +60,6 @@ struct state_job {
     char why[512];
     int64_t next_due_ms, log_time_ms;
     uint64_t changed_bytes, frozen_bytes, held_bytes;
-    uint64_t n_loaded;            /* key rows loaded from the database */
     uint64_t grown_bytes;         /* ITEMS: bytes added to the changes */
     bool has_changes;             /* not yet in the database */
     bool has_old;                 /* memory from before a FLUSHALL remains to be freed */
@@ -139,12 +137,10 @@ struct hf_state {
     struct hf_buf users;    /* the initial users until they are reported, as in hf_feed */
 
     struct hf_task task;
-    struct state_job *open;     /* collects the items of this loop iteration */
-    uint32_t n_out;             /* item jobs in progress */
-    bool is_held;               /* the open job waits for those */
-    struct state_job *expected; /* collects this turn's keys of commands that are not committed yet */
-    uint32_t n_to_expect;       /* so many more of those are worth looking for */
-    struct state_job *pool;     /* finished jobs, for reuse */
+    struct state_job *open; /* collects the items of this loop iteration */
+    uint32_t n_out;         /* item jobs in progress */
+    bool is_held;           /* the open job waits for those */
+    struct state_job *pool; /* finished jobs, for reuse */
     struct commits commits;
     struct rewriter *rewriter;
     struct redo_files *redo;
@@ -181,12 +177,6 @@ void state_give_room(struct hf_state *st);
 /* On the state thread, for a job with many entries: reads ahead the rows for the items starting at `from`, as far as
  * memory allows. Returns the item at which to call it again. */
 uint32_t state_read_ahead(struct state_job *j, uint32_t from);
-/* On the state's thread: a job of kind KEYS. */
-void state_read_expected(struct state_job *j);
-/* At the end of the loop's turn. */
-void state_submit_expected(struct hf_state *st);
-/* A job that is done has read so many rows from the database. */
-void state_note_loaded(struct hf_state *st, uint64_t n_rows);
 
 void commit_start(struct hf_state *st, const struct hf_state_config *config);
 /* Stops starting new work. */

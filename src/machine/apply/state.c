@@ -50,12 +50,12 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
     j->job = (struct hf_job){.data = j, .run = run_job, .done = finish_job};
     j->kind = kind;
     j->n = j->n_done = 0;
-    j->entry_bytes = j->grown_bytes = j->n_loaded = 0;
+    j->entry_bytes = j->grown_bytes = 0;
     j->err = 0;
     j->is_damaged = j->has_all_users = j->is_unfinished = j->is_swapped = j->has_settings = false;
     j->swap = NULL;
     j->writer = j->old_writer = NULL;
-    j->settings.len = j->keys.len = 0;
+    j->settings.len = 0;
     j->feed.index = j->feed.begun = 0;
     if (j->feed.records.cap > FEED_KEPT_BYTES)
         hf_buf_free(&j->feed.records);
@@ -274,9 +274,6 @@ static void run_in_turn(struct state_job *j)
     case JOB_ITEMS:
         run_items(j);
         break;
-    case JOB_KEYS:
-        state_read_expected(j);
-        break;
     case JOB_FREEZE:
         if (hf_store_redo_is_behind(st->store))
             hf_store_redo_piece(st->store, true, &j->piece);
@@ -314,7 +311,6 @@ static void run_in_turn(struct state_job *j)
     hf_store_rest(st->store);
     if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
-    j->n_loaded = hf_store_take_loaded(st->store);
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
@@ -547,7 +543,6 @@ static void finish_job(struct hf_job *job)
         finish_void_job(j);
         return;
     }
-    state_note_loaded(st, j->n_loaded);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
     if (j->kind == JOB_REPORT)
@@ -607,7 +602,6 @@ static void on_task(struct hf_task *task)
     st->is_held = should_hold(st);
     if (!st->is_held)
         submit_open(st);
-    state_submit_expected(st); /* behind the items, for which clients wait */
     tell_first_settings(st);
     if (st->first_due_ms != 0) {
         int64_t due_ms = st->first_due_ms;
@@ -680,11 +674,9 @@ void hf_state_suspend(struct hf_state *st)
     if (is_blank(st) || st->is_closing)
         return;
     submit_open(st);
-    state_submit_expected(st);
     st->is_suspended = st->is_failed = true;
     commit_stop(st);
     st->first_due_ms = 0;
-    st->n_to_expect = 0;
     st->suspended_database = ++st->database;
     state_submit(st, state_job_new(st, JOB_SUSPEND));
 }
@@ -913,7 +905,6 @@ void hf_state_close(struct hf_state *st)
     st->env->unpost(st->env, &st->task);
     atomic_store(&st->is_in_hurry, st->queued_bytes >= MANY_BYTES);
     submit_open(st);
-    state_submit_expected(st);
     st->env->executor_close(st->env, st->executor);
     st->env->executor_close(st->env, st->write_executor);
     commit_end(st);
@@ -923,7 +914,6 @@ void hf_state_close(struct hf_state *st)
         struct state_job *j = st->pool;
         st->pool = j->next;
         hf_free(j->items);
-        hf_buf_free(&j->keys);
         hf_buf_free(&j->configuration);
         hf_buf_free(&j->settings);
         hf_buf_free(&j->feed.records);

@@ -2,7 +2,7 @@
 #include "data/backup_save.h"
 
 #include "base/mem.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 
 #include <errno.h>
 #include <fcntl.h>

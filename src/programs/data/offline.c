@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>

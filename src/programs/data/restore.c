@@ -9,7 +9,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "datadir/identity.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 #include "uv/uv_env.h"
 
 #include <errno.h>

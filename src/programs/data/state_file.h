@@ -3,7 +3,7 @@
 #ifndef HF_DATA_STATE_FILE_H
 #define HF_DATA_STATE_FILE_H
 
-#include "store/show.h"
+#include "inspect/show.h"
 #include "tool/tools.h"
 
 /* NULL: said why on stderr. A backup is unpacked beside `path`, or into `tmp` (NULL = none), under a name that is gone

@@ -1,12 +1,12 @@
 /* scrub.c: the schedule of the scrub and its steps. The journal is read by its own thread, a piece at a time; every
- * other step is one job. A step that reads the database holds it (store/scrub.h) for its own duration only, so an
+ * other step is one job. A step that reads the database holds it (inspect/scrub.h) for its own duration only, so an
  * interruption costs one step and not the whole scrub. */
 #include "integrity/scrub.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 
 #include <inttypes.h>
 #include <stdio.h>

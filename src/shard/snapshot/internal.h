@@ -19,10 +19,10 @@
 #include "base/mem.h"
 #include "base/sync_steps.h"
 #include "base/util.h"
+#include "inspect/scrub.h"
 #include "snapshot/hash.h"
 #include "snapshot/snapshot.h"
 #include "snapshot/wire.h"
-#include "store/scrub.h"
 
 #include <stdatomic.h>
 

@@ -4,7 +4,7 @@
  *
  * Until such a statement ends SQLite keeps a copy of each page that it changes, which is why runs are short, and why
  * rows that are spread thinly over many pages gain nothing (see write_rows). */
-#include "store/internal.h"
+#include "disk/writer.h"
 
 #include "base/mem.h"
 
@@ -18,7 +18,7 @@ struct cursor {
     uint32_t at;
 };
 
-enum column { COLUMN_SLOT, COLUMN_KEY, COLUMN_TYPE, COLUMN_VERSION, COLUMN_VALUE };
+enum column { COLUMN_ROWID, COLUMN_KEY, COLUMN_TYPE, COLUMN_VERSION, COLUMN_VALUE };
 
 static int connect_table(sqlite3 *db, void *writer, int argc, const char *const *argv, sqlite3_vtab **out, char **why)
 {
@@ -107,8 +107,8 @@ static int show_column(sqlite3_vtab_cursor *c, sqlite3_context *out, int which)
     const struct row *r = writer_of(c)->gen.rows.at[((struct cursor *)(void *)c)->at].row;
 
     switch ((enum column)which) {
-    case COLUMN_SLOT:
-        sqlite3_result_int64(out, r->slot);
+    case COLUMN_ROWID:
+        sqlite3_result_int64(out, r->rowid);
         break;
     case COLUMN_KEY:
         show_slice(out, row_key(r));

@@ -1,13 +1,12 @@
-/* connection.c: a connection to SQLite: its statements, its errors, and the form in which the state's thread hands statements
- * to the writer's. The schema is in open.c. */
-#include "store/internal.h"
+/* connection.c: a connection to SQLite: its statements, its errors, and the form in which the state's thread hands
+ * statements to the writer's. The schema is in open.c. */
+#include "disk/connection.h"
 
 #include "base/log.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 static const char *const stmt_sql[STMT_N] = {
     [STMT_GET] = "SELECT slot, type, version, expires_at, value FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
@@ -23,7 +22,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_NEXT_DUE] = "SELECT expires_at FROM keys WHERE expires_at > ?1 AND expires_at > 0 "
                       "ORDER BY expires_at LIMIT 1",
     [STMT_ITEMS_DUE] = "SELECT database, due_at, key FROM due WHERE due_at <= ?1 AND (due_at, key) >= (?2, ?3) "
-                       "ORDER BY due_at, key, database = 0, database", /* as by slots */
+                       "ORDER BY due_at, key, database = 0, database", /* as by rowids */
     [STMT_ITEMS_NEXT] = "SELECT due_at FROM due WHERE due_at > ?1 ORDER BY due_at LIMIT 1",
     [STMT_NODE] = "SELECT bytes FROM nodes WHERE id = ?1",
     [STMT_READ] = "BEGIN",
@@ -39,8 +38,8 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_RUN] = "REPLACE INTO keys (slot, key, type, version, expires_at, value) "
                  "SELECT slot, key, type, version, 0, value FROM run",
     [STMT_DELETE] = "DELETE FROM keys WHERE slot = ?1",
-    [STMT_LAST_SLOT] = "SELECT max(slot) FROM keys WHERE slot BETWEEN ?1 AND ?2",
-    [STMT_SLOTS] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
+    [STMT_LAST_ROWID] = "SELECT max(slot) FROM keys WHERE slot BETWEEN ?1 AND ?2",
+    [STMT_ROWIDS] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
     [STMT_CLEAR] = "DELETE FROM keys",
     [STMT_META] = "UPDATE meta SET applied_index = ?1, applied_term = ?2, log_time_ms = ?3, configuration_index = ?4, "
                   "configuration = ?5, digest = ?6, history = ?7, key_count = ?8, expiring_count = ?9, key_seed = ?10 "
@@ -76,45 +75,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DROPPED_CLEAR] = "DELETE FROM dropped",
 };
 
-uint64_t store_now_us(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000u + (uint64_t)t.tv_nsec / 1000u;
-}
-
 /* ---- errors -------------------------------------------------------------------------------------- */
-
-int store_translate(int sqlite_rc)
-{
-    if (sqlite_rc == SQLITE_IOERR_SHORT_READ) /* the WAL lacks a committed frame */
-        return HF_E_CORRUPT;
-    switch (sqlite_rc & 0xff) {
-    case SQLITE_FULL:
-        return HF_E_NOSPC;
-    case SQLITE_NOMEM:
-        return HF_E_NOMEM;
-    case SQLITE_CORRUPT:
-    case SQLITE_NOTADB:
-    case SQLITE_FORMAT:
-        return HF_E_CORRUPT;
-    case SQLITE_BUSY:
-    case SQLITE_LOCKED:
-        return HF_E_LOCKED;
-    case SQLITE_PERM:
-    case SQLITE_READONLY:
-    case SQLITE_AUTH:
-        return HF_E_PERM;
-    case SQLITE_TOOBIG:
-        return HF_E_LIMIT;
-    case SQLITE_CONSTRAINT:
-    case SQLITE_MISMATCH:
-        return HF_E_CORRUPT;
-    default:
-        return HF_E_IO;
-    }
-}
 
 void connection_reset(struct connection *c)
 {
@@ -132,8 +93,8 @@ void connection_fail(struct connection *c, int sqlite_rc, const char *doing)
         return;
     if (sqlite_rc == SQLITE_ERROR && strncmp(sqlite3_errmsg(c->db), "no such ", 8) == 0) /* an outdated schema page */
         sqlite_rc = SQLITE_CORRUPT;
-    store_refuse_sqlite(&r, sqlite_rc, doing);
-    c->err = store_translate(sqlite_rc);
+    disk_refuse_sqlite(&r, sqlite_rc, doing);
+    c->err = disk_translate(sqlite_rc);
     connection_reset(c);
 }
 
@@ -145,7 +106,7 @@ void connection_fail_damaged(struct connection *c, const char *what)
     if (c->err != 0)
         return;
     snprintf(text, sizeof text, "damaged: %s", what);
-    c->err = store_refuse(&r, HF_E_CORRUPT, text);
+    c->err = disk_refuse(&r, HF_E_CORRUPT, text);
     connection_reset(c);
 }
 

@@ -1,6 +1,6 @@
 /* gather.c: see gather.h. */
 #include "disk/gather.h"
-#include "store/internal.h"
+#include "disk/wal.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* pace.c: see pace.h; docs/internals/decisions/0013 has the measurements. This only spreads the work: what makes a
  * commit durable is SQLite's own sync at its end. */
 #include "disk/pace.h"
-#include "disk/writer.h"
+#include "disk/file.h"
 
 #include "base/sync_steps.h"
 

@@ -1,12 +1,14 @@
 /* rewrite_copy.c: see rewrite_copy.h.
  *
  * Every large B-tree is read and written in its own order, so each page of the new file is written about once. That
- * includes the two indexes of table `keys`, which SQLite would fill in the order of the slots, with a random write for
+ * includes the two indexes of table `keys`, which SQLite would fill in the order of the rowids, with a random write for
  * each key that expires. They are created as tables WITHOUT ROWID, which have the same format, and become indexes at
  * the end (https://sqlite.org/imposter.html).
  *
  * The new file has no journal and is written in one transaction: an unfinished file is deleted, never recovered. */
 #include "disk/rewrite_copy.h"
+#include "disk/connection.h"
+#include "disk/row.h"
 
 #include "base/mem.h"
 
@@ -105,12 +107,12 @@ static int check_read(struct copier *c, int sqlite_rc)
     if (is_ok(sqlite_rc))
         return 0;
     c->is_source_error = true;
-    return store_refuse_sqlite(&c->from, sqlite_rc, "cannot read the state database");
+    return disk_refuse_sqlite(&c->from, sqlite_rc, "cannot read the state database");
 }
 
 static int check_write(const struct copier *c, int sqlite_rc)
 {
-    return is_ok(sqlite_rc) ? 0 : store_refuse_sqlite(&c->to, sqlite_rc, "cannot write the new database");
+    return is_ok(sqlite_rc) ? 0 : disk_refuse_sqlite(&c->to, sqlite_rc, "cannot write the new database");
 }
 
 /* Runs a text from sqlite3_mprintf on the new file, and frees it. */
@@ -384,7 +386,7 @@ int copier_open(struct copier *c, const struct refusal *from, const char *to_pat
                          .first_node = INT64_MIN};
     err = open_new_file(c, SQLITE_OPEN_CREATE);
     if (err == 0 && !vfs && chmod(to_path, 0640) != 0)
-        err = store_refuse(&c->to, HF_E_PERM, "cannot set the file's mode");
+        err = disk_refuse(&c->to, HF_E_PERM, "cannot set the file's mode");
     if (err == 0)
         err = with_checksums ? check_write(c, vfs_add_checksums(c->to.db))
                              : execute(c, sqlite3_mprintf("PRAGMA page_size = %u", STORE_PAGE_BYTES));

@@ -1,10 +1,10 @@
 /* rewrite_copy.h: copies the rows of a database to a new file, a few at a time. The new file has no free pages, and
- * so nothing that was deleted. Rows keep their slots and ids. Only src/storage/store and its unit tests include this.
+ * so nothing that was deleted. Rows keep their rowids and ids. Only src/storage/store and its unit tests include this.
  */
 #ifndef HF_DISK_REWRITE_COPY_H
 #define HF_DISK_REWRITE_COPY_H
 
-#include "store/internal.h"
+#include "disk/file.h"
 
 /* Copies the live rows of a connection that is in a read transaction; trees that wait in table `dropped` are left out.
  * to_path must not exist. On success it is a synced file without a WAL; after an error the caller deletes it. */

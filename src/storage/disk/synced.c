@@ -10,6 +10,7 @@
  * state only until a checkpoint has begun; afterwards it yields a mixture of two states in which every page is valid.
  * So this record is synced before a checkpoint writes, and again before the WAL can be reset (R60). */
 #include "disk/vfs_file.h"
+#include "disk/writer.h"
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -149,7 +150,7 @@ int synced_prepare(const struct refusal *r, const char *vfs_name)
         rc = sqlite3_file_control(r->db, "main", SQLITE_FCNTL_FILE_POINTER, &db);
     if (rc == SQLITE_OK) /* those of a rewrite */
         rc = prints_save((struct vfs_file *)db);
-    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot create its " SYNCED_SUFFIX " file");
+    return rc == SQLITE_OK ? 0 : disk_refuse(r, disk_translate(rc), "cannot create its " SYNCED_SUFFIX " file");
 }
 
 /* ---- the check before recovery ------------------------------------------------------------------- */
@@ -193,21 +194,19 @@ static int count_valid_frames(sqlite3_file *wal, const struct wal_extent *extent
 }
 
 /* The WAL was lost, or another program has completed the checkpoint and deleted it. Only the rows show which. */
-static int verify_without_wal(const struct refusal *r, const char *vfs_name)
+static int verify_without_wal(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify)
 {
-    struct hf_store_info info;
     int rc, err;
 
     HF_LOG_WARN("store", "the write-ahead log of an interrupted checkpoint is gone; verifying the database", "path=%s",
                 r->path);
-    err = hf_store_verify(r->path, vfs_name, &info, NULL, NULL, r->why, r->why_size);
+    err = verify(r, vfs_name);
     if (err == HF_E_CORRUPT)
-        return store_refuse(r, err, "damaged: the write-ahead log of an interrupted checkpoint is missing");
+        return disk_refuse(r, err, "damaged: the write-ahead log of an interrupted checkpoint is missing");
     if (err != 0 && err != HF_E_NOENT)
         return err;
-    hf_store_info_free(&info);
     rc = synced_delete(r->path, vfs_name); /* the fingerprints are older than the pages of that checkpoint */
-    return rc == SQLITE_OK ? 0 : store_refuse(r, store_translate(rc), "cannot delete its " SYNCED_SUFFIX " file");
+    return rc == SQLITE_OK ? 0 : disk_refuse(r, disk_translate(rc), "cannot delete its " SYNCED_SUFFIX " file");
 }
 
 static int refuse_wal(const struct refusal *r, int64_t n_valid)
@@ -218,10 +217,10 @@ static int refuse_wal(const struct refusal *r, int64_t n_valid)
         snprintf(part, sizeof part, "frame %" PRId64, n_valid + 1);
     snprintf(what, sizeof what, "damaged: %s of the write-ahead log is invalid, and a checkpoint of it has begun",
              part);
-    return store_refuse(r, HF_E_CORRUPT, what);
+    return disk_refuse(r, HF_E_CORRUPT, what);
 }
 
-int synced_check_wal(const struct refusal *r, const char *vfs_name)
+int synced_check_wal(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify)
 {
     struct wal_extent extent = {0};
     sqlite3_file *note, *wal = NULL;
@@ -239,8 +238,8 @@ int synced_check_wal(const struct refusal *r, const char *vfs_name)
     vfs_close_beside(wal);
     vfs_close_beside(note);
     if (rc != SQLITE_OK)
-        return store_refuse(r, store_translate(rc), "cannot read the write-ahead log or the " SYNCED_SUFFIX " file");
+        return disk_refuse(r, disk_translate(rc), "cannot read the write-ahead log or the " SYNCED_SUFFIX " file");
     if (n_valid < 0 ? is_complete : n_valid >= extent.n_frames)
         return 0;
-    return has_wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name);
+    return has_wal ? refuse_wal(r, n_valid) : verify_without_wal(r, vfs_name, verify);
 }

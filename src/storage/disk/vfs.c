@@ -319,7 +319,7 @@ int vfs_add_checksums(sqlite3 *db)
     HF_ASSERT(f != NULL);
     rc = sqlite3_exec(db, "PRAGMA main.page_size = 4096; PRAGMA main.secure_delete = ON", NULL, NULL, NULL);
     if (rc == SQLITE_OK)
-        rc = store_query_int(db, "PRAGMA main.page_count", &pages);
+        rc = disk_query_int(db, "PRAGMA main.page_count", &pages);
     if (rc == SQLITE_OK)
         rc = pages == 0 ? sqlite3_file_control(db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved) : SQLITE_MISUSE;
     if (rc != SQLITE_OK)
@@ -335,7 +335,7 @@ bool vfs_has_checksums(sqlite3 *db)
     int64_t version;
 
     if (f && f->checksums == CHECKSUMS_UNKNOWN)
-        (void)store_query_int(db, "PRAGMA main.schema_version", &version); /* reads the first page */
+        (void)disk_query_int(db, "PRAGMA main.schema_version", &version); /* reads the first page */
     return f && f->checksums == CHECKSUMS_ON;
 }
 

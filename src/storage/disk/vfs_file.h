@@ -3,8 +3,8 @@
 #define HF_DISK_VFS_FILE_H
 
 #include "disk/gather.h"
-#include "store/internal.h"
 #include "disk/vfs.h"
+#include "disk/wal.h"
 
 #define WAL_FRAME_BYTES (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES)
 

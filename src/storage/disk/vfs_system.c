@@ -146,10 +146,10 @@ int system_read(struct vfs_file *f, void *bytes, int n, sqlite3_int64 at)
 
 static bool sync_step(void *file, uint64_t *took_us)
 {
-    uint64_t started_us = store_now_us();
+    uint64_t started_us = disk_now_us();
     int rc = system_sync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
 
-    *took_us = store_now_us() - started_us;
+    *took_us = disk_now_us() - started_us;
     return rc == SQLITE_OK;
 }
 

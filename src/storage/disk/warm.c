@@ -2,7 +2,7 @@
  * is told to fetch the piece of the file around it too. That is advice only: the bytes that SQLite gets are those of
  * a plain read. */
 #include "disk/warm.h"
-#include "disk/writer.h"
+#include "disk/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,7 +28,7 @@ static _Thread_local struct {
 static void ask_for_piece(int fd, off_t at)
 {
     uint64_t piece = (uint64_t)at / WARM_PIECE_BYTES;
-    uint32_t now_s = (uint32_t)(store_now_us() / 1000000);
+    uint32_t now_s = (uint32_t)(disk_now_us() / 1000000);
     _Atomic uint32_t *mark;
     struct stat st;
 

@@ -5,8 +5,9 @@
  * Durability: WAL with synchronous=FULL, so that a commit is one sync of the WAL (R14 a). Checkpoints run right after a
  * commit, before the next transaction begins: then nothing of ours pins the WAL and it restarts from its beginning. The
  * WAL is bounded by the largest generation; while a copy is open (hold.c) it holds all that is committed meanwhile. */
-#include "store/internal.h"
+#include "disk/writer.h"
 #include "disk/pace.h"
+#include "disk/wal.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
@@ -27,54 +28,6 @@
 #define FREED_MIN            20000u  /* ... and this many at least: so garbage ends, however fast it is made (R36) */
 #define FREED_ALONE          100000u /* by a commit with nothing else to do */
 
-/* ---- order --------------------------------------------------------------------------------------- */
-
-static int compare_refs(const void *a, const void *b)
-{
-    uint64_t x = ((const struct row_ref *)a)->hash, y = ((const struct row_ref *)b)->hash;
-
-    return x < y ? -1 : x > y;
-}
-
-/* By the 32 upper bits of the hash, which decide the place in the table file: two passes of 16 bits, or four of 8 where
- * counting to 65536 would take longer than the rows. A radix sort, because its time does not depend on what keys
- * clients choose. A few rows are left to qsort. */
-void sort_refs(struct row_ref *at, uint32_t n)
-{
-    unsigned bits = n < 20000 ? 8 : 16;
-    uint32_t digits = 1u << bits;
-    struct row_ref *tmp, *from = at, *to;
-    uint32_t *count;
-
-    if (n < 50) {
-        if (n > 1)
-            qsort(at, n, sizeof at[0], compare_refs);
-        return;
-    }
-    to = tmp = hf_malloc(n * sizeof at[0]);
-    count = hf_malloc(digits * sizeof count[0]);
-    for (unsigned shift = 32; shift < 64; shift += bits) {
-        uint32_t sum = 0;
-        struct row_ref *sorted = to;
-
-        memset(count, 0, digits * sizeof count[0]);
-        for (uint32_t i = 0; i < n; i++)
-            count[from[i].hash >> shift & (digits - 1)]++;
-        for (uint32_t i = 0; i < digits; i++) {
-            uint32_t k = count[i];
-            count[i] = sum;
-            sum += k;
-        }
-        for (uint32_t i = 0; i < n; i++)
-            to[count[from[i].hash >> shift & (digits - 1)]++] = from[i];
-        to = from;
-        from = sorted;
-    }
-    HF_ASSERT(from == at); /* an even number of passes */
-    hf_free(tmp);
-    hf_free(count);
-}
-
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 static void run(struct hf_writer *w, enum stmt which)
@@ -84,44 +37,44 @@ static void run(struct hf_writer *w, enum stmt which)
 }
 
 /* The first free number of a scan position, where the plain one is taken by another key. */
-static int64_t find_free_slot(struct hf_writer *w, unsigned database, uint64_t group)
+static int64_t find_free_rowid(struct hf_writer *w, unsigned database, uint64_t group)
 {
-    int64_t first = slot_at(database, group, 0), last = slot_at(database, group, STORE_ORDINAL_MAX), slot = first;
-    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_SLOT);
+    int64_t first = rowid_at(database, group, 0), last = rowid_at(database, group, STORE_ORDINAL_MAX), rowid = first;
+    sqlite3_stmt *st = connection_stmt(&w->c, STMT_LAST_ROWID);
 
     if (!st)
         return 0;
     sqlite3_bind_int64(st, 1, first);
     sqlite3_bind_int64(st, 2, last);
-    if (connection_step(&w->c, STMT_LAST_SLOT)) {
-        slot = sqlite3_column_int64(st, 0);
-        connection_done(&w->c, STMT_LAST_SLOT);
+    if (connection_step(&w->c, STMT_LAST_ROWID)) {
+        rowid = sqlite3_column_int64(st, 0);
+        connection_done(&w->c, STMT_LAST_ROWID);
     }
-    if (slot < last)
-        return slot + 1;
+    if (rowid < last)
+        return rowid + 1;
     /* The end was reached by keys that came and went: look for a gap. */
-    st = connection_stmt(&w->c, STMT_SLOTS);
+    st = connection_stmt(&w->c, STMT_ROWIDS);
     if (!st)
         return 0;
     sqlite3_bind_int64(st, 1, first);
     sqlite3_bind_int64(st, 2, last);
-    for (slot = first; connection_step(&w->c, STMT_SLOTS); slot++) {
-        if (sqlite3_column_int64(st, 0) != slot)
+    for (rowid = first; connection_step(&w->c, STMT_ROWIDS); rowid++) {
+        if (sqlite3_column_int64(st, 0) != rowid)
             break;
-        if (slot == last) {
+        if (rowid == last) {
             connection_fail(&w->c, SQLITE_FULL, "a million keys share one scan position");
             return 0;
         }
     }
-    connection_done(&w->c, STMT_SLOTS);
-    return slot;
+    connection_done(&w->c, STMT_ROWIDS);
+    return rowid;
 }
 
-static void insert_row(struct hf_writer *w, struct row *r, int64_t slot)
+static void insert_row(struct hf_writer *w, struct row *r, int64_t rowid)
 {
-    sqlite3_bind_int64(w->c.stmt[STMT_INSERT], 1, slot);
+    sqlite3_bind_int64(w->c.stmt[STMT_INSERT], 1, rowid);
     run(w, STMT_INSERT);
-    r->slot = slot;
+    r->rowid = rowid;
 }
 
 static void bind_columns(struct hf_writer *w, enum stmt which, const struct row *r)
@@ -168,7 +121,7 @@ static void write_node(struct hf_writer *w, const struct row *r, struct hf_slice
 
     if (!st)
         return;
-    sqlite3_bind_int64(st, 1, r->slot);
+    sqlite3_bind_int64(st, 1, r->rowid);
     if (r->present)
         bind_slice(st, 2, bytes);
     connection_step(&w->c, which);
@@ -181,7 +134,7 @@ static void write_patch(struct hf_writer *w, const struct row *r)
 
     if (!st)
         return;
-    sqlite3_bind_int64(st, 1, r->slot);
+    sqlite3_bind_int64(st, 1, r->rowid);
     is_right = connection_step(&w->c, STMT_NODE_GET) &&
                patch_apply(r, hf_slice(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0)),
                            w->gen.key_seed, &w->leaf);
@@ -193,30 +146,30 @@ static void write_patch(struct hf_writer *w, const struct row *r)
 }
 
 /* 0 when the database does not have the key. */
-static int64_t find_slot(struct hf_writer *w, const struct row *r)
+static int64_t find_rowid(struct hf_writer *w, const struct row *r)
 {
     sqlite3_stmt *st = connection_stmt(&w->c, STMT_FIND);
     unsigned database = hash_database(r->hash);
     uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
-    int64_t slot = 0;
+    int64_t rowid = 0;
 
     if (!st)
         return 0;
-    sqlite3_bind_int64(st, 1, slot_at(database, group, 0));
-    sqlite3_bind_int64(st, 2, slot_at(database, group, STORE_ORDINAL_MAX));
+    sqlite3_bind_int64(st, 1, rowid_at(database, group, 0));
+    sqlite3_bind_int64(st, 2, rowid_at(database, group, STORE_ORDINAL_MAX));
     bind_slice(st, 3, row_key(r));
     if (connection_step(&w->c, STMT_FIND)) {
-        slot = sqlite3_column_int64(st, 0);
+        rowid = sqlite3_column_int64(st, 0);
         connection_done(&w->c, STMT_FIND);
     }
-    return slot;
+    return rowid;
 }
 
 /* In the database, and in none of its indexes before or after. Most rows never expire: leaving that column alone spares
  * SQLite the two indexes of those that do, half of the work. */
 static bool has_new_content_only(const struct row *r)
 {
-    return r->present && r->slot != 0 && r->slot != SLOT_UNKNOWN && !r->is_indexed && row_expires(r) == 0 &&
+    return r->present && r->rowid != 0 && r->rowid != ROWID_UNKNOWN && !r->is_indexed && row_expires(r) == 0 &&
            !r->is_node && r->due_at == row_due(r);
 }
 
@@ -226,7 +179,7 @@ static void replace_content(struct hf_writer *w, const struct row *r)
 
     if (!st)
         return;
-    sqlite3_bind_int64(st, 1, r->slot);
+    sqlite3_bind_int64(st, 1, r->rowid);
     sqlite3_bind_int(st, 2, r->canon[20]);
     sqlite3_bind_int64(st, 3, (int64_t)row_version(r));
     bind_slice(st, 4, row_value(r));
@@ -239,9 +192,9 @@ static void insert_new(struct hf_writer *w, struct row *r)
     uint64_t group = hash_group(r->hash, group_bits_in(w->group_bits, database));
 
     bind_columns(w, STMT_INSERT, r);
-    insert_row(w, r, slot_at(database, group, 0));
+    insert_row(w, r, rowid_at(database, group, 0));
     if (w->c.err == 0 && sqlite3_changes(w->c.db) == 0)
-        insert_row(w, r, find_free_slot(w, database, group));
+        insert_row(w, r, find_free_rowid(w, database, group));
 }
 
 static void write_row(struct hf_writer *w, struct row *r)
@@ -256,20 +209,20 @@ static void write_row(struct hf_writer *w, struct row *r)
         return;
     }
     write_due(w, r);
-    if (r->slot == SLOT_UNKNOWN || w->is_retry)
-        r->slot = find_slot(w, r);
+    if (r->rowid == ROWID_UNKNOWN || w->is_retry)
+        r->rowid = find_rowid(w, r);
     if (!r->present) {
-        if (r->slot != 0 && connection_stmt(&w->c, STMT_DELETE)) {
-            sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->slot);
+        if (r->rowid != 0 && connection_stmt(&w->c, STMT_DELETE)) {
+            sqlite3_bind_int64(w->c.stmt[STMT_DELETE], 1, r->rowid);
             connection_step(&w->c, STMT_DELETE);
         }
-    } else if (r->slot == 0) {
+    } else if (r->rowid == 0) {
         insert_new(w, r);
     } else if (has_new_content_only(r)) {
         replace_content(w, r);
     } else {
         bind_columns(w, STMT_UPDATE, r);
-        sqlite3_bind_int64(w->c.stmt[STMT_UPDATE], 1, r->slot);
+        sqlite3_bind_int64(w->c.stmt[STMT_UPDATE], 1, r->rowid);
         run(w, STMT_UPDATE);
     }
 }
@@ -282,17 +235,17 @@ static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
 {
     uint64_t n_places = w->database_pages / TOUCH_PAGES + 1, span = UINT64_MAX / n_places, here = r->hash / span;
     unsigned database = hash_database(r->hash);
-    sqlite3_stmt *st = n_places > 1 && !r->is_node ? connection_stmt(&w->c, STMT_LAST_SLOT) : NULL;
+    sqlite3_stmt *st = n_places > 1 && !r->is_node ? connection_stmt(&w->c, STMT_LAST_ROWID) : NULL;
 
     if (!st)
         return;
     for (uint64_t i = here > TOUCH_REACH ? here - TOUCH_REACH : 0; i <= here + TOUCH_REACH && i <= n_places; i++) {
-        int64_t slot = slot_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
+        int64_t rowid = rowid_at(database, hash_group(i * span, group_bits_in(w->group_bits, database)), 0);
 
-        sqlite3_bind_int64(st, 1, slot);
-        sqlite3_bind_int64(st, 2, slot);
-        if (connection_step(&w->c, STMT_LAST_SLOT))
-            connection_done(&w->c, STMT_LAST_SLOT);
+        sqlite3_bind_int64(st, 1, rowid);
+        sqlite3_bind_int64(st, 2, rowid);
+        if (connection_step(&w->c, STMT_LAST_ROWID))
+            connection_done(&w->c, STMT_LAST_ROWID);
     }
 }
 
@@ -301,7 +254,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 {
     const struct row_vec *rows = &w->gen.rows;
     uint32_t run_max = rows->n >= w->database_pages && !w->is_retry ? RUN_ROWS_MAX : 0;
-    uint64_t started = store_now_us();
+    uint64_t started = disk_now_us();
 
     while (w->next < rows->n && n_max != 0 && w->c.err == 0) {
         if (w->next >= w->next_touch) {
@@ -326,7 +279,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
         write_row(w, rows->at[w->next++].row);
         n_max--;
     }
-    hf_histogram_record(w->stats.writeback_us, store_now_us() - started);
+    hf_histogram_record(w->stats.writeback_us, disk_now_us() - started);
 }
 
 /* ---- transactions -------------------------------------------------------------------------------- */
@@ -334,7 +287,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 static void begin(struct hf_writer *w)
 {
     vfs_gather_begin(w->c.db);
-    w->started_us = store_now_us();
+    w->started_us = disk_now_us();
     w->next = w->run_end = w->next_touch = 0;
     sort_refs(w->gen.rows.at, w->gen.rows.n);
     run(w, STMT_BEGIN);
@@ -401,7 +354,7 @@ static void commit(struct hf_writer *w)
     w->is_retry = false;
     w->committed_writes = w->n_writes;
     w->committed_pages = (uint64_t)w->wal_pages;
-    hf_histogram_record(w->stats.commit_us, store_now_us() - w->started_us);
+    hf_histogram_record(w->stats.commit_us, disk_now_us() - w->started_us);
     hf_gauge_set(w->stats.database_bytes, (int64_t)(w->database_pages * STORE_PAGE_BYTES));
     show_wal_bytes(w);
 }
@@ -464,7 +417,7 @@ static bool is_checkpoint_due(const struct hf_writer *w)
 static bool cut_wal(struct hf_writer *w)
 {
     uint64_t used = WAL_HEADER_BYTES + (uint64_t)w->wal_pages * (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES);
-    uint64_t kept = used > STORE_WAL_KEEP_BYTES ? used : STORE_WAL_KEEP_BYTES, started_us = store_now_us();
+    uint64_t kept = used > STORE_WAL_KEEP_BYTES ? used : STORE_WAL_KEEP_BYTES, started_us = disk_now_us();
     uint64_t size = w->wal_file_bytes > kept + CUT_BYTES ? w->wal_file_bytes - CUT_BYTES : kept;
     sqlite3_file *wal = writer_wal_file(w);
 
@@ -472,14 +425,14 @@ static bool cut_wal(struct hf_writer *w)
     if (!wal || size >= w->wal_file_bytes || wal->pMethods->xTruncate(wal, (sqlite3_int64)size) != SQLITE_OK)
         return false;
     w->wal_file_bytes = size;
-    pace_rest(store_now_us() - started_us);
+    pace_rest(disk_now_us() - started_us);
     return size > kept && !atomic_load(&w->is_in_hurry); /* or the next checkpoint comes back to it */
 }
 
 /* Report whether cut_wal is to follow. */
 static bool checkpoint(struct hf_writer *w)
 {
-    uint64_t started = store_now_us();
+    uint64_t started = disk_now_us();
     bool is_cut_due = false;
     int rc = SQLITE_INTERRUPT, n_log = 0, n_done = 0;
 
@@ -507,7 +460,7 @@ static bool checkpoint(struct hf_writer *w)
         rc != SQLITE_INTERRUPT)
         connection_fail(&w->c, rc, "checkpoint failed");
     hf_crash_point("state-checkpointed");
-    hf_histogram_record(w->stats.checkpoint_us, store_now_us() - started);
+    hf_histogram_record(w->stats.checkpoint_us, disk_now_us() - started);
     return is_cut_due;
 }
 
@@ -607,7 +560,7 @@ int hf_writer_error(const struct hf_writer *w, const char **text)
     return w->c.err;
 }
 
-/* The transaction is gone, with what it has told of slots. */
+/* The transaction is gone, with what it has told of rowids. */
 bool hf_writer_retry(struct hf_writer *w)
 {
     if (w->c.err != HF_E_NOSPC || w->is_committed)
@@ -616,6 +569,16 @@ bool hf_writer_retry(struct hf_writer *w)
     w->is_retry = true;
     w->phase = PHASE_BEGIN;
     return true;
+}
+
+void generation_free(struct generation *g)
+{
+    for (uint32_t i = g->n_settled; i < g->rows.n; i++)
+        row_free(g->rows.at[i].row);
+    hf_free(g->rows.at);
+    hf_buf_free(&g->steps);
+    hf_buf_free(&g->configuration);
+    memset(g, 0, sizeof *g);
 }
 
 void hf_writer_free(struct hf_writer *w)

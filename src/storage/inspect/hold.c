@@ -23,8 +23,8 @@
  * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
  * hundreds of MiB at once would hold up the store for a second and more. */
 #include "inspect/hold.h"
-#include "store/verify.h"
 #include "disk/pace.h"
+#include "store/verify.h"
 
 #include "base/mem.h"
 
@@ -59,14 +59,14 @@ static int fail(const struct hf_store_hold *h, sqlite3 *db, int sqlite_rc, const
 {
     struct refusal r = {h->path, db, false, h->why, h->why_size};
 
-    return store_refuse_sqlite(&r, sqlite_rc, doing);
+    return disk_refuse_sqlite(&r, sqlite_rc, doing);
 }
 
 static int fail_source(const struct hf_store_hold *h, int err, const char *what)
 {
     struct refusal r = {h->path, h->db, false, h->why, h->why_size};
 
-    return store_refuse(&r, err, what);
+    return disk_refuse(&r, err, what);
 }
 
 /* Never checkpoints by itself, also not when it is closed. */
@@ -123,14 +123,14 @@ static int begin(struct hf_store_hold *h, int64_t *pages)
 {
     int rc = execute(h->db, "BEGIN");
 
-    return rc == SQLITE_OK ? store_query_int(h->db, "PRAGMA page_count", pages) : rc;
+    return rc == SQLITE_OK ? disk_query_int(h->db, "PRAGMA page_count", pages) : rc;
 }
 
 static int hold(struct hf_store_hold *h, int64_t *pages)
 {
     bool is_whole = false, is_busy = false;
     unsigned waited_ms = 0;
-    int rc = store_query_int(h->writer, "PRAGMA page_count", pages); /* now it knows that there is a WAL */
+    int rc = disk_query_int(h->writer, "PRAGMA page_count", pages); /* now it knows that there is a WAL */
 
     for (unsigned i = 0; rc == SQLITE_OK && i < HOLD_ATTEMPTS; i++) {
         if (i > HOLD_QUICK)
@@ -178,7 +178,7 @@ static int check_header(struct hf_store_hold *h, int64_t pages, int64_t page_byt
 static int read_info(struct hf_store_hold *h)
 {
     struct refusal r = {h->path, h->db, false, h->why, h->why_size};
-    int err = store_identify(&r, NULL);
+    int err = disk_identify(&r, NULL);
 
     return err == 0 ? store_read_info(&r, &h->info) : err;
 }
@@ -200,7 +200,7 @@ int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold *
     if (err == 0)
         err = hold(h, &pages);
     if (err == 0) {
-        rc = store_query_int(h->db, "PRAGMA page_size", &page_bytes);
+        rc = disk_query_int(h->db, "PRAGMA page_size", &page_bytes);
         if (rc != SQLITE_OK)
             err = fail(h, h->db, rc, "cannot read the state database");
     }
@@ -230,7 +230,7 @@ int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size
     HF_ASSERT(n <= INT32_MAX && offset + n <= h->info.file_bytes);
     rc = h->main->pMethods->xRead(h->main, buf, (int)n, (sqlite3_int64)offset);
     if (rc != SQLITE_OK)
-        return rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS ? HF_E_CORRUPT : store_translate(rc);
+        return rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS ? HF_E_CORRUPT : disk_translate(rc);
     for (uint64_t at = HEADER_VERSIONS; at < HEADER_VERSIONS + 2; at++)
         if (at >= offset && at < offset + n)
             ((uint8_t *)buf)[at - offset] = 1;
@@ -283,12 +283,12 @@ int hold_switch_to_file(struct hf_store_hold *h, const char *path, char *why, si
     hf_free(h->path);
     h->path = hf_strdup(path);
     r = hold_connection(h, why, why_size);
-    err = store_open_closed(&r, h->vfs);
+    err = disk_open_closed(&r, h->vfs);
     h->db = r.db;
     if (err == 0)
         err = store_read_info(&r, &h->info);
     if (err == 0 && sqlite3_file_control(h->db, "main", SQLITE_FCNTL_FILE_POINTER, &h->main) != SQLITE_OK)
-        err = store_refuse(&r, HF_E_IO, "cannot read the file");
+        err = disk_refuse(&r, HF_E_IO, "cannot read the file");
     return err;
 }
 

@@ -2,7 +2,8 @@
 #ifndef HF_INSPECT_HOLD_H
 #define HF_INSPECT_HOLD_H
 
-#include "store/internal.h"
+#include "disk/file.h"
+#include "inspect/inspect.h"
 
 /* The connection whose read transaction is the hold. */
 struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t why_size);

@@ -4,11 +4,11 @@
 #include "inspect/scrub.h"
 
 #include "base/mem.h"
-#include "store/verify.h"
-#include "inspect/hold.h"
 #include "disk/pace.h"
 #include "disk/rewrite_copy.h"
-#include "inspect/show_internal.h"
+#include "disk/wal.h"
+#include "inspect/hold.h"
+#include "store/verify.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -113,9 +113,9 @@ static int end_reading(struct reading *g, int err)
 {
     vfs_watch_reads(g->r.db, NULL, NULL);
     if (g->stop == HF_E_AGAIN && err != 0)
-        return store_refuse(&g->r, g->stop, "the write-ahead log has grown too much while the database was read");
+        return disk_refuse(&g->r, g->stop, "the write-ahead log has grown too much while the database was read");
     if (g->stop != 0 && err != 0)
-        return store_refuse(&g->r, g->stop, "reading it was canceled");
+        return disk_refuse(&g->r, g->stop, "reading it was canceled");
     return err;
 }
 
@@ -136,13 +136,13 @@ static int check_pages(struct reading *g, uint64_t *offset, uint64_t file_bytes)
     }
     hf_free(piece);
     if (rc == SQLITE_IOERR_SHORT_READ || rc == SQLITE_IOERR_CORRUPTFS)
-        return store_refuse(&g->r, HF_E_CORRUPT, "damaged: a part of the file is missing or cannot be read");
-    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(&g->r, rc, "cannot read the state database");
+        return disk_refuse(&g->r, HF_E_CORRUPT, "damaged: a part of the file is missing or cannot be read");
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(&g->r, rc, "cannot read the state database");
 }
 
 static int check_content(const struct refusal *r)
 {
-    int err = store_quick_check(r);
+    int err = disk_quick_check(r);
 
     return err == 0 ? store_verify_rows(r) : err;
 }
@@ -158,8 +158,8 @@ static struct usage measure(sqlite3 *db)
 {
     int64_t n_pages = 0, n_free = 0;
 
-    if (store_query_int(db, "PRAGMA page_count", &n_pages) != SQLITE_OK ||
-        store_query_int(db, "PRAGMA freelist_count", &n_free) != SQLITE_OK || n_free < 0 || n_free > n_pages)
+    if (disk_query_int(db, "PRAGMA page_count", &n_pages) != SQLITE_OK ||
+        disk_query_int(db, "PRAGMA freelist_count", &n_free) != SQLITE_OK || n_free < 0 || n_free > n_pages)
         n_free = 0;
     return (struct usage){(uint64_t)(n_pages - n_free) * STORE_PAGE_BYTES, (uint64_t)n_free * STORE_PAGE_BYTES};
 }
@@ -211,7 +211,7 @@ int hf_store_check_structure(struct hf_store_hold *h, struct hf_throttle *t, cha
     struct reading g;
 
     begin_held(&g, h, t, STRUCTURE_READS, why, why_size);
-    return end_reading(&g, store_quick_check(&g.r));
+    return end_reading(&g, disk_quick_check(&g.r));
 }
 
 int hf_store_check_rows(struct hf_store_hold *h, struct hf_throttle *t, char *why, size_t why_size)
@@ -308,8 +308,8 @@ int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struc
 /* As in show.c: without locks, with the index of the WAL in memory, and without a checkpoint at the end. */
 static int open_with_wal(struct refusal *r)
 {
-    char *uri = show_make_uri(r->path, "mode=ro");
-    int rc, err = synced_check_wal(r, NULL);
+    char *uri = disk_make_uri(r->path, "mode=ro");
+    int rc, err = synced_check_wal(r, NULL, store_verify_closed);
 
     if (err == 0) {
         rc = vfs_connect(uri, &r->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE, "unix-none");
@@ -317,7 +317,7 @@ static int open_with_wal(struct refusal *r)
             rc = sqlite3_db_config(r->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         if (rc == SQLITE_OK)
             rc = sqlite3_exec(r->db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA cell_size_check = ON", NULL, NULL, NULL);
-        err = rc == SQLITE_OK ? store_identify(r, NULL) : store_refuse_sqlite(r, rc, "cannot open the state database");
+        err = rc == SQLITE_OK ? disk_identify(r, NULL) : disk_refuse_sqlite(r, rc, "cannot open the state database");
     }
     hf_free(uri);
     return err;
@@ -328,7 +328,7 @@ int hf_store_scrub_stopped(const char *path, bool is_quick, struct hf_store_info
 {
     struct reading g = {.r = {path, NULL, false, why, why_size}, .progress = progress, .data = data};
     uint64_t offset = 0;
-    int err = store_open_closed(&g.r, NULL);
+    int err = disk_open_closed(&g.r, NULL);
     bool has_wal = err == HF_E_LOCKED;
 
     memset(info, 0, sizeof *info);
@@ -352,7 +352,7 @@ bool hf_store_is_mostly_free(const char *path)
 {
     char why[400];
     struct refusal r = {path, NULL, false, why, sizeof why};
-    bool is_free = store_open_closed(&r, NULL) == 0 && is_mostly_free(r.db);
+    bool is_free = disk_open_closed(&r, NULL) == 0 && is_mostly_free(r.db);
 
     sqlite3_close(r.db);
     return is_free;
@@ -363,7 +363,7 @@ static int copy_closed(const struct refusal *r, const char *to_path)
 {
     int64_t has_nodes = 0;
     char *sql;
-    int rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'nodes'", &has_nodes);
+    int rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'nodes'", &has_nodes);
 
     if (rc == SQLITE_OK && has_nodes)
         return copy_live_rows(r, to_path, NULL);
@@ -371,7 +371,7 @@ static int copy_closed(const struct refusal *r, const char *to_path)
     if (rc == SQLITE_OK)
         rc = sql ? sqlite3_exec(r->db, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
     sqlite3_free(sql);
-    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(r, rc, "cannot copy the state database");
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot copy the state database");
 }
 
 int hf_store_clean(const char *path, const char *clean_path, hf_store_progress_cb *progress, void *data, char *why,
@@ -379,7 +379,7 @@ int hf_store_clean(const char *path, const char *clean_path, hf_store_progress_c
 {
     struct reading g = {.r = {path, NULL, false, why, why_size}, .progress = progress, .data = data};
     struct hf_store_info info = {0};
-    int err = store_open_closed(&g.r, NULL);
+    int err = disk_open_closed(&g.r, NULL);
 
     if (err == 0)
         err = store_read_info(&g.r, &info);
@@ -392,7 +392,7 @@ int hf_store_clean(const char *path, const char *clean_path, hf_store_progress_c
     if (err == 0) {
         sqlite3_close(g.r.db);
         g.r = (struct refusal){clean_path, NULL, false, why, why_size};
-        err = store_open_closed(&g.r, NULL);
+        err = disk_open_closed(&g.r, NULL);
     }
     if (err == 0) {
         vfs_watch_reads(g.r.db, on_read, &g);

@@ -7,7 +7,7 @@
 #define HF_INSPECT_SCRUB_H
 
 #include "base/fs.h"
-#include "store/store.h"
+#include "inspect/inspect.h"
 
 #include <stdatomic.h>
 

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/open.h"
+#include "store/settings.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -55,11 +56,11 @@ static int open_files(struct hf_show *s, const struct refusal *r)
 
     s->fd = hf_open(s->path, O_RDONLY | O_CLOEXEC, 0);
     if (s->fd < 0 || fstat(s->fd, &s->as_of) != 0)
-        return store_refuse(r, hf_err_from_errno(errno), strerror_r(errno, reason, sizeof reason));
+        return disk_refuse(r, hf_err_from_errno(errno), strerror_r(errno, reason, sizeof reason));
     if (!S_ISREG(s->as_of.st_mode))
-        return store_refuse(r, HF_E_INVALID, "this is no file");
+        return disk_refuse(r, HF_E_INVALID, "this is no file");
     if (s->as_of.st_size == 0)
-        return store_refuse(r, HF_E_INVALID, "the file is empty");
+        return disk_refuse(r, HF_E_INVALID, "the file is empty");
     if (is_in_use(s->fd)) {
         snprintf(r->why, r->why_size,
                  "%s: a running node, or another program, has this database open; look into a backup of it: "
@@ -70,9 +71,9 @@ static int open_files(struct hf_show *s, const struct refusal *r)
     fd = open_beside(s->path, "-journal", &journal);
     if (fd >= 0) {
         close(fd);
-        return store_refuse(r, HF_E_INVALID,
-                            "a -journal file stands beside it: a program was stopped while it wrote this copy; make "
-                            "another one");
+        return disk_refuse(r, HF_E_INVALID,
+                           "a -journal file stands beside it: a program was stopped while it wrote this copy; make "
+                           "another one");
     }
     s->wal_fd = open_beside(s->path, "-wal", &s->wal_as_of);
     return 0;
@@ -96,24 +97,12 @@ int show_check_unchanged(const struct hf_show *s, char *why, size_t why_size)
     return HF_E_AGAIN;
 }
 
-char *show_make_uri(const char *path, const char *parameters)
-{
-    struct hf_buf uri = {0};
-
-    hf_buf_printf(&uri, "file:");
-    for (const char *p = path; *p; p++)
-        hf_buf_printf(&uri, strchr("%?#", *p) ? "%%%02X" : "%c", (unsigned)(uint8_t)*p);
-    hf_buf_printf(&uri, "?%s", parameters);
-    hf_buf_put_u8(&uri, 0);
-    return (char *)uri.data;
-}
-
 static int open_database(struct hf_show *s, struct refusal *r)
 {
     /* Writing is for an export, which attaches its file: this one is opened with mode=ro. */
     int flags =
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
-    char *uri = show_make_uri(s->path, s->wal_fd < 0 ? "mode=ro&immutable=1" : "mode=ro"), sql[200];
+    char *uri = disk_make_uri(s->path, s->wal_fd < 0 ? "mode=ro&immutable=1" : "mode=ro"), sql[200];
     int rc = vfs_connect(uri, &s->db, flags, s->wal_fd < 0 ? NULL : "unix-none");
 
     hf_free(uri);
@@ -127,10 +116,10 @@ static int open_database(struct hf_show *s, struct refusal *r)
     if (rc == SQLITE_OK)
         rc = sqlite3_exec(s->db, sql, NULL, NULL, NULL);
     if ((rc & 0xff) == SQLITE_NOTADB)
-        return store_refuse(r, HF_E_INVALID, "this is neither a state database nor a backup");
+        return disk_refuse(r, HF_E_INVALID, "this is neither a state database nor a backup");
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, rc, "cannot open the state database");
-    return store_identify(r, NULL);
+        return disk_refuse_sqlite(r, rc, "cannot open the state database");
+    return disk_identify(r, NULL);
 }
 
 static int read_offset(struct hf_show *s)
@@ -156,32 +145,32 @@ static int read_facts(struct hf_show *s, const struct refusal *r, uint32_t level
     struct settings settings = {0};
     struct places places;
     int64_t has_settings = 0, has_leases = 0, pages = 0, page_bytes = 0;
-    int rc = SQLITE_OK, err = store_read_facts(r, &facts);
+    int rc = SQLITE_OK, err = disk_read_facts(r, &facts);
 
     if (err == 0)
         err = settings_load(r, &settings);
     if (err == 0)
         err = settings_level(r, &settings, &s->info.level);
     if (err == 0 && !places_read(&settings, &places))
-        err = store_refuse(r, HF_E_CORRUPT, "setting \"databases\" is none that a release writes");
+        err = disk_refuse(r, HF_E_CORRUPT, "setting \"databases\" is none that a release writes");
     for (unsigned i = 0; err == 0 && i < HF_DATABASES_MAX; i++)
         s->numbers[places.of[i]] = places.emptying >> i & 1 ? -1 : (int)i;
     has_settings = settings.n;
     settings_free(&settings);
     if (err == 0) {
-        store_copy_meta(&s->info.meta, &s->info.configuration, &facts.meta);
+        disk_copy_meta(&s->info.meta, &s->info.configuration, &facts.meta);
         s->key_seed = facts.key_seed;
-        rc = store_query_int(s->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'leases'", &has_leases);
+        rc = disk_query_int(s->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'leases'", &has_leases);
         if (rc == SQLITE_OK && has_settings)
             rc = read_offset(s);
         if (rc == SQLITE_OK)
-            rc = store_query_int(s->db, "PRAGMA page_count", &pages);
+            rc = disk_query_int(s->db, "PRAGMA page_count", &pages);
         if (rc == SQLITE_OK)
-            rc = store_query_int(s->db, "PRAGMA page_size", &page_bytes);
+            rc = disk_query_int(s->db, "PRAGMA page_size", &page_bytes);
         s->has_leases = has_leases != 0;
         s->info.file_bytes = (uint64_t)(pages * page_bytes);
     }
-    store_free_facts(&facts);
+    disk_free_facts(&facts);
     if (err != 0)
         return err;
     if (s->info.level > level_max) {
@@ -191,11 +180,11 @@ static int read_facts(struct hf_show *s, const struct refusal *r, uint32_t level
                  "its state is of feature level %" PRIu32 ", this release knows up to %" PRIu32
                  "; use the program of the newer release",
                  s->info.level, level_max);
-        return store_refuse(r, HF_E_VERSION, what);
+        return disk_refuse(r, HF_E_VERSION, what);
     }
     if (rc == SQLITE_OK)
         rc = show_create_tables(s);
-    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(r, rc, "cannot read the state database");
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
 }
 
 int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size)
@@ -293,7 +282,7 @@ int show_fail(const struct hf_show *s, int sqlite_rc, char *why, size_t why_size
         return HF_E_CANCELED;
     }
     snprintf(why, why_size, "%s", sqlite3_errmsg(s->db));
-    return primary == SQLITE_ERROR ? HF_E_INVALID : store_translate(sqlite_rc);
+    return primary == SQLITE_ERROR ? HF_E_INVALID : disk_translate(sqlite_rc);
 }
 
 struct real_text {

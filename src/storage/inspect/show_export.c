@@ -39,7 +39,7 @@ static int run(struct hf_show *s, const char *sql)
 
 static int attach(struct hf_show *s, const char *path)
 {
-    char *uri = show_make_uri(path, "mode=rwc");
+    char *uri = disk_make_uri(path, "mode=rwc");
     sqlite3_stmt *st = NULL;
     int rc = sqlite3_prepare_v2(s->db, "ATTACH ?1 AS plain", -1, &st, NULL);
 

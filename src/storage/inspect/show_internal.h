@@ -8,8 +8,10 @@
 #ifndef HF_INSPECT_SHOW_INTERNAL_H
 #define HF_INSPECT_SHOW_INTERNAL_H
 
-#include "store/internal.h"
+#include "disk/file.h"
+#include "disk/row.h"
 #include "inspect/show.h"
+#include "store/items.h"
 
 #include <sys/stat.h>
 
@@ -135,8 +137,6 @@ bool show_is_text(struct hf_slice bytes);
 
 /* ---- the rest ------------------------------------------------------------------------------------------- */
 
-/* file:PATH?PARAMETERS with what would end the path written as %XX; for hf_free. */
-char *show_make_uri(const char *path, const char *parameters);
 /* Tells what went wrong in SQLite; the hf_err. */
 int show_fail(const struct hf_show *s, int sqlite_rc, char *why, size_t why_size);
 /* HF_E_AGAIN when the file is not any more what it was. */

@@ -1,5 +1,5 @@
-/* show_items.c: the items of one collection in the order of their positions, read node by node from the file. disk/tree_node.h
- * has the layout. Each level of the tree has one node in memory. */
+/* show_items.c: the items of one collection in the order of their positions, read node by node from the file.
+ * disk/tree_node.h has the layout. Each level of the tree has one node in memory. */
 #include "inspect/show_internal.h"
 
 #include <string.h>

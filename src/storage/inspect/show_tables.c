@@ -545,13 +545,12 @@ static int prepare_rows(struct show_cursor *c, int plan)
 static void look_for_key(struct show_cursor *c, unsigned database)
 {
     struct hf_slice key = hf_buf_slice(&c->key);
-    uint64_t group =
-        hash_group(store_hash(c->show->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
+    uint64_t group = hash_group(key_hash(c->show->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
 
     c->database = database;
     sqlite3_reset(c->rows);
-    sqlite3_bind_int64(c->rows, 1, slot_at(database, group, 0));
-    sqlite3_bind_int64(c->rows, 2, slot_at(database, group, STORE_ORDINAL_MAX));
+    sqlite3_bind_int64(c->rows, 1, rowid_at(database, group, 0));
+    sqlite3_bind_int64(c->rows, 2, rowid_at(database, group, STORE_ORDINAL_MAX));
     sqlite3_bind_blob64(c->rows, 3, key.len != 0 ? (const void *)key.ptr : "", key.len, SQLITE_TRANSIENT);
 }
 

@@ -6,8 +6,8 @@
  *
  * A key whose page has to come from the disk is passed over while that page is on its way (warm.h). So the disk reads
  * many at once, where lookups in their turn would wait for one after the other. */
-#include "store/internal.h"
 #include "disk/warm.h"
+#include "store/internal.h"
 
 #include "base/mem.h"
 
@@ -21,8 +21,8 @@
 struct place {
     struct hf_store *s;
     sqlite3_stmt *st;
-    int64_t from, slot;
-    unsigned steps_max; /* towards a slot, before it is looked for from the root */
+    int64_t from, rowid;
+    unsigned steps_max; /* towards a rowid, before it is looked for from the root */
     bool is_open, is_end;
     bool is_lost; /* a page was not there: nothing is known */
 };
@@ -30,19 +30,19 @@ struct place {
 /* ---- notes ---------------------------------------------------------------------------------------- */
 
 /* The cell that has this position, or an empty one. */
-static int64_t *find_note(const struct ahead *a, int64_t slot)
+static int64_t *find_note(const struct ahead *a, int64_t rowid)
 {
     uint64_t mask = (1ull << a->absent_bits) - 1;
-    uint64_t i = (uint64_t)slot * 0x9e3779b97f4a7c15ull >> (64u - a->absent_bits);
+    uint64_t i = (uint64_t)rowid * 0x9e3779b97f4a7c15ull >> (64u - a->absent_bits);
 
-    while (a->absent[i] != 0 && a->absent[i] != slot)
+    while (a->absent[i] != 0 && a->absent[i] != rowid)
         i = (i + 1) & mask;
     return &a->absent[i];
 }
 
 bool ahead_is_absent(const struct hf_store *s, uint64_t hash)
 {
-    return s->ahead.absent_bits != 0 && *find_note(&s->ahead, store_first_slot(s, hash)) != 0;
+    return s->ahead.absent_bits != 0 && *find_note(&s->ahead, store_first_rowid(s, hash)) != 0;
 }
 
 void ahead_forget(struct hf_store *s)
@@ -73,7 +73,7 @@ void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key)
         a->keys = hf_realloc(a->keys, a->cap * sizeof a->keys[0]);
         a->refs = hf_realloc(a->refs, a->cap * sizeof a->refs[0]);
     }
-    a->refs[a->n] = (struct row_ref){.hash = store_hash(s->key_seed, s->places.of[database], key), .at = a->n};
+    a->refs[a->n] = (struct row_ref){.hash = key_hash(s->key_seed, s->places.of[database], key), .at = a->n};
     a->keys[a->n++] = key;
 }
 
@@ -89,14 +89,6 @@ bool hf_store_is_cold(struct hf_store *s)
     return a->cold_turns != 0;
 }
 
-uint64_t hf_store_take_loaded(struct hf_store *s)
-{
-    uint64_t n = s->ahead.n_loaded;
-
-    s->ahead.n_loaded = 0;
-    return n;
-}
-
 static void step(struct place *p)
 {
     bool is_usable = store_stmt(p->s, STMT_AHEAD) != NULL; /* begins the transaction again */
@@ -106,7 +98,7 @@ static void step(struct place *p)
     rc = is_usable ? sqlite3_step(p->st) : SQLITE_DONE;
     p->is_lost = warm_wait_again() && rc != SQLITE_ROW;
     p->is_end = rc != SQLITE_ROW;
-    p->slot = p->is_end ? INT64_MAX : sqlite3_column_int64(p->st, 0);
+    p->rowid = p->is_end ? INT64_MAX : sqlite3_column_int64(p->st, 0);
     if (p->is_end && rc != SQLITE_DONE && !p->is_lost)
         store_poison(p->s, rc, sqlite3_sql(p->st));
     if (p->is_end)
@@ -122,21 +114,21 @@ static void end(struct place *p)
     p->is_open = false;
 }
 
-/* To the first row from this slot on. */
-static void go_to(struct place *p, int64_t slot)
+/* To the first row from this rowid on. */
+static void go_to(struct place *p, int64_t rowid)
 {
-    if (p->is_open && !p->is_lost && slot >= p->from) {
-        for (unsigned i = 0; p->slot < slot && i < p->steps_max; i++) {
-            p->from = p->slot + 1;
+    if (p->is_open && !p->is_lost && rowid >= p->from) {
+        for (unsigned i = 0; p->rowid < rowid && i < p->steps_max; i++) {
+            p->from = p->rowid + 1;
             step(p);
         }
-        if (p->slot >= slot)
+        if (p->rowid >= rowid)
             return;
     }
     end(p);
     p->is_open = true;
-    p->from = slot;
-    sqlite3_bind_int64(p->st, 1, slot);
+    p->from = rowid;
+    sqlite3_bind_int64(p->st, 1, rowid);
     step(p);
 }
 
@@ -145,7 +137,7 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
 {
     struct row *r;
 
-    while (p->slot <= last && !p->is_end) {
+    while (p->rowid <= last && !p->is_end) {
         if (hf_slice_eq(hf_slice(sqlite3_column_blob(p->st, 5), (size_t)sqlite3_column_bytes(p->st, 5)), key)) {
             r = store_row_from_columns(p->st, hash, key);
             if (r->size > STORE_CLEAN_ROW_MAX && !type_has_items(row_type(r))) {
@@ -153,12 +145,11 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
                 return;
             }
             hf_counter_add(p->s->stats.misses, 1);
-            p->s->ahead.n_loaded++;
             cache_insert(&p->s->cache, r);
             store_make_room(p->s, r);
             return;
         }
-        p->from = p->slot + 1;
+        p->from = p->rowid + 1;
         step(p);
     }
 }
@@ -182,7 +173,7 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
     for (uint32_t i = 0; i < n && s->err == 0; i++) {
         uint64_t hash = a->refs[i].hash;
         struct hf_slice key = a->keys[a->refs[i].at];
-        int64_t first = store_first_slot(s, hash);
+        int64_t first = store_first_rowid(s, hash);
 
         if (is_ending && atomic_load_explicit(is_ending, memory_order_relaxed))
             break;
@@ -191,7 +182,7 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
         go_to(&place, first);
         if (place.is_lost)
             continue;
-        if (place.slot > (first | (int64_t)STORE_ORDINAL_MAX) && s->err == 0)
+        if (place.rowid > (first | (int64_t)STORE_ORDINAL_MAX) && s->err == 0)
             *find_note(a, first) = first;
         else
             take(&place, hash, key, first | (int64_t)STORE_ORDINAL_MAX);

@@ -54,11 +54,6 @@ struct row *row_new(uint64_t hash, struct hf_slice key, uint32_t value_len)
     return r;
 }
 
-void row_free(struct row *r)
-{
-    hf_free(r);
-}
-
 /* Nodes are sorted by their ids when they are written. */
 static uint64_t hash_node(uint64_t id)
 {
@@ -72,7 +67,7 @@ static struct row *new_by_id(uint64_t id, size_t key_len, uint32_t value_len)
 
     hf_store_u64(key, id);
     r = row_new(hash_node(id), hf_slice(key, key_len), value_len);
-    r->slot = (int64_t)id;
+    r->rowid = (int64_t)id;
     r->value_len = value_len;
     r->present = r->is_node = true;
     return r;
@@ -419,11 +414,11 @@ struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t va
     copy->referenced = true;
     copy->is_node = r->is_node;
     if (!row_is_frozen(c, r) || r->is_node) {
-        copy->slot = r->is_node ? (int64_t)hf_load_u64(r->canon + CANON_HEADER) : r->slot;
+        copy->rowid = r->is_node ? (int64_t)hf_load_u64(r->canon + CANON_HEADER) : r->rowid;
         copy->is_indexed = !r->is_node && r->is_indexed;
         copy->due_at = r->is_node ? 0 : r->due_at;
     } else {
-        copy->slot = SLOT_UNKNOWN; /* also of a deleted one: the database has it until that is written */
+        copy->rowid = ROWID_UNKNOWN; /* also of a deleted one: the database has it until that is written */
         copy->is_indexed = r->present && row_expires(r) != 0;
         copy->due_at = row_due(r);
     }
@@ -532,7 +527,7 @@ void cache_erase(struct row_cache *c, struct cell *cell)
 
     heaps_remove(c, r);
     r = own(c, cell, 0, false);
-    if (r->slot == 0) {
+    if (r->rowid == 0) {
         cache_remove(c, cell);
         return;
     }
@@ -664,7 +659,7 @@ static void check_table(const struct row_cache *c, const struct table *t, uint64
         HF_ASSERT(find(t, r->hash, row_key(r), r->is_node) == &t->cells[i]);
         HF_ASSERT(needed_size(row_key_len(r), r->value_len) <= r->size);
         if (row_is_clean(r))
-            HF_ASSERT(r->present && r->slot != 0 && !row_is_patch(r));
+            HF_ASSERT(r->present && r->rowid != 0 && !row_is_patch(r));
         if (row_is_patch(r) && r->present) {
             const struct cell *leaf = find_by_id(c, hf_load_u64(row_key(r).ptr), NODE_KEY_BYTES);
 
@@ -674,7 +669,7 @@ static void check_table(const struct row_cache *c, const struct table *t, uint64
             *bytes += r->size;
         if (r->generation == c->generation) {
             *changed += r->size;
-            HF_ASSERT(r->present || r->slot != 0);
+            HF_ASSERT(r->present || r->rowid != 0);
             HF_ASSERT(r->list_pos < c->changed.n);
             HF_ASSERT(c->changed.at[r->list_pos].row == r);
         }

@@ -6,148 +6,12 @@
 #include "base/buf.h"
 #include "base/heap.h"
 #include "base/util.h"
-#include "disk/tree_node.h"
-#include "store/store.h"
+#include "disk/row.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct leases;
-
-/* ---- rows ---------------------------------------------------------------------------------------- */
-
-/* One cached row. What follows the fixed part is the row's canonical encoding, in one piece, so that its hash
- * (the summand of the digest, algorithm version 1) is one pass over memory:
- *
- *   u64 version, i64 expires_at_ms, u32 key length, u8 type (little-endian), key bytes, value bytes
- *
- * The upper four bits of the type's byte are the number of the key's database. Of a collection only the first
- * SUM_DIGEST_BYTES of the value are hashed, which do not depend on the tree's shape.
- *
- * The nodes of collections are rows as well: they have no type, their id is their slot and (8 bytes) their key, and
- * their value is the node. The patch of a leaf (patch.c) is a node with the same id and one more byte in its key.
- *
- * A row that is frozen belongs to the writer: its bytes do not change any more, and what the database has of it (slot,
- * is_indexed, due_at) is not known to the state's thread until it is taken over. */
-struct row {
-    uint64_t hash; /* of the key; see store_hash */
-    int64_t slot;  /* primary key in table `keys`; 0 = the database does not have it, or SLOT_UNKNOWN */
-    uint32_t size; /* bytes allocated, fixed part included */
-    uint32_t value_len;
-    uint32_t list_pos;  /* where it is in the list of changed rows */
-    uint32_t heap_pos;  /* 1-based place in the heap of its expiry or lease, 0 = not in one */
-    uint32_t due_pos;   /* 1-based place in the heap of collections with items that expire, 0 = not in it */
-    uint32_t undo_mark; /* the command that has saved it as it was */
-    int64_t due_at;     /* what table `due` has of it, 0 = nothing */
-    uint8_t generation; /* 0 = clean: the same as in the database; that of the cache = changed; else frozen */
-    bool present;       /* false: deleted, and the database does not know it yet */
-    bool referenced;    /* the clock hand spares it once */
-    bool is_indexed;    /* the database has it with an expiry or a lease, and so in an index */
-    bool is_node;
-    uint8_t canon[];
-};
-
-#define CANON_HEADER    21u
-#define TYPE_MASK       15u /* of the type's byte */
-#define SLOT_UNKNOWN    1   /* the database may have it */
-#define NODE_KEY_BYTES  8u
-#define PATCH_KEY_BYTES 9u
-
-static inline uint64_t row_version(const struct row *r)
-{
-    return hf_load_u64(r->canon);
-}
-/* < 0: the row has a lease, whose id this is with the sign changed */
-static inline int64_t row_expires(const struct row *r)
-{
-    return (int64_t)hf_load_u64(r->canon + 8);
-}
-static inline uint32_t row_key_len(const struct row *r)
-{
-    return hf_load_u32(r->canon + 16);
-}
-static inline enum hf_type row_type(const struct row *r)
-{
-    return (enum hf_type)(r->canon[20] & TYPE_MASK);
-}
-static inline struct hf_slice row_key(const struct row *r)
-{
-    return hf_slice(r->canon + CANON_HEADER, row_key_len(r));
-}
-static inline struct hf_slice row_value(const struct row *r)
-{
-    return hf_slice(r->canon + CANON_HEADER + row_key_len(r), r->value_len);
-}
-static inline bool row_is_patch(const struct row *r)
-{
-    return r->is_node && row_key_len(r) == PATCH_KEY_BYTES;
-}
-static inline bool type_has_items(enum hf_type type)
-{
-    return type >= HF_TYPE_HASH;
-}
-/* What commands see. */
-static inline enum hf_type type_shown(enum hf_type type)
-{
-    return type == HF_TYPE_LONG ? HF_TYPE_STRING : type;
-}
-/* What the digest has of a value. */
-static inline size_t type_digest_len(enum hf_type type, size_t value_len)
-{
-    return type_has_items(type) && value_len > SUM_DIGEST_BYTES ? SUM_DIGEST_BYTES : value_len;
-}
-/* Earliest expiry of its items, 0 = none expires. */
-static inline int64_t row_due(const struct row *r)
-{
-    struct item_sum sum;
-
-    if (!r->present || !type_has_items(row_type(r)) || r->value_len < SUM_BYTES)
-        return 0;
-    sum_read(row_value(r).ptr, &sum);
-    return sum.due;
-}
-
-/* ---- places in the database ---------------------------------------------------------------------- */
-
-/* Rows are in the order of their keys' hashes. Database 0 has the positive slots: 43 upper bits of the hash, then 20
- * bits that tell the keys of one position apart. The others share the negative ones: 4 bits for the database, 39 bits
- * of the hash, and the same 20. The lowest four bits of a hash are replaced by the number of the database, so that
- * equal keys of two databases have two hashes. */
-#define DATABASE_BITS       4u
-#define STORE_CLEAN_ROW_MAX (64u << 10)
-#define STORE_GROUP_BITS    43u
-#define STORE_ORDINAL_BITS  20u
-#define OTHER_GROUP_BITS    (STORE_GROUP_BITS - DATABASE_BITS)
-
-/* Number of bits of a scan position in this database, when those of database 0 have so many. */
-static inline unsigned group_bits_in(unsigned bits, unsigned database)
-{
-    return database != 0 && bits > OTHER_GROUP_BITS ? OTHER_GROUP_BITS : bits;
-}
-static inline unsigned hash_database(uint64_t hash)
-{
-    return (unsigned)(hash & (HF_DATABASES_MAX - 1));
-}
-static inline unsigned slot_database(int64_t slot)
-{
-    return slot >= 0 ? 0 : 1 + (unsigned)(((uint64_t)slot & INT64_MAX) >> (OTHER_GROUP_BITS + STORE_ORDINAL_BITS));
-}
-/* Scan position: 1 .. 2^bits - 1; 0 becomes 1. */
-static inline uint64_t hash_group(uint64_t hash, unsigned bits)
-{
-    uint64_t group = hash >> (64u - bits);
-
-    return group ? group : 1;
-}
-static inline int64_t slot_at(unsigned database, uint64_t group, uint32_t ordinal)
-{
-    uint64_t place = group << STORE_ORDINAL_BITS | ordinal;
-
-    if (database != 0)
-        place |= 1ull << 63 | (uint64_t)(database - 1) << (OTHER_GROUP_BITS + STORE_ORDINAL_BITS);
-    return (int64_t)place;
-}
-#define STORE_ORDINAL_MAX ((1u << STORE_ORDINAL_BITS) - 1)
 
 /* ---- the cache ----------------------------------------------------------------------------------- */
 
@@ -163,30 +27,6 @@ struct table {
     unsigned bits;
     uint64_t n;
 };
-
-struct row_ref {
-    uint64_t hash;
-    union {
-        struct row *row;
-        size_t at; /* ahead.c: which of the expected keys */
-    };
-};
-
-struct row_vec {
-    struct row_ref *at;
-    uint32_t n, cap;
-};
-
-/* For a walk that is at row i: rows lie anywhere in memory. */
-static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
-{
-    const uint32_t ahead = 12;
-
-    if (i + ahead >= v->n)
-        return;
-    __builtin_prefetch(v->at[i + ahead].row);
-    __builtin_prefetch(v->at[i + ahead].row->canon + CANON_HEADER);
-}
 
 /* Rows as they were before a command that may be undone, in the order in which they changed first; see undo.c. */
 struct undo {
@@ -250,9 +90,8 @@ struct cell *cache_cell_of(struct row_cache *c, const struct row *r);
 struct row *node_new(uint64_t id, uint32_t value_len);
 /* The same for the patch of that node, without a value. */
 struct row *patch_new(uint64_t id);
-/* A detached row: not present, slot 0, room for value_len bytes of value. */
+/* A detached row: not present, rowid 0, room for value_len bytes of value. */
 struct row *row_new(uint64_t hash, struct hf_slice key, uint32_t value_len);
-void row_free(struct row *r);
 /* With room for so many bytes of value, and the old ones as far as they fit, or not at all. In no list or heap, but it
  * knows the places of the one that it was made of. */
 struct row *row_copy(const struct row_cache *c, const struct row *r, uint64_t value_len, bool keeps_value);

@@ -15,7 +15,7 @@
 
 static uint64_t hash_in(const struct hf_store *s, unsigned database, struct hf_slice key)
 {
-    return store_hash(s->key_seed, database, key);
+    return key_hash(s->key_seed, database, key);
 }
 
 static bool is_covered(struct hf_store *s, unsigned database, struct hf_slice key)
@@ -59,7 +59,7 @@ static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what)
     while (x->n < DUE_AHEAD && store_step(s, x->rows)) {
         int64_t place = sqlite3_column_int64(st, 0), at = sqlite3_column_int64(st, 1);
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
-        unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % HF_DATABASES_MAX : slot_database(place);
+        unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % HF_DATABASES_MAX : rowid_database(place);
 
         if (!is_covered(s, database, key)) {
             x->ahead[x->n++] = (struct due){at, database, x->keys.len, key.len};
@@ -405,7 +405,7 @@ void hf_store_lease_keys(struct hf_store *s, uint64_t id, uint32_t n_max, void (
     }
     while (st && i < n_max && store_step(s, STMT_DUE_LEASE)) {
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
-        unsigned database = slot_database(sqlite3_column_int64(st, 0));
+        unsigned database = rowid_database(sqlite3_column_int64(st, 0));
 
         if (is_covered(s, database, key))
             continue;

@@ -1,12 +1,12 @@
 /* filter.c: a Bloom filter of the scan positions that have rows in the database. To look for a key that is not there
  * costs a page of the database, ten times as much as to make the key, and new keys are nothing but such lookups.
  *
- * Nobody reads a table just to have a filter: each absent key adds the next few rows in the order of their slots, and
- * the filter answers for the slots that it has passed. Rows that the writer adds, anywhere, join it when their
+ * Nobody reads a table just to have a filter: each absent key adds the next few rows in the order of their rowids, and
+ * the filter answers for the rowids that it has passed. Rows that the writer adds, anywhere, join it when their
  * generation is taken over; until then the cache has them. Deleted rows stay. So when a filter is full another one
  * begins, and the old one answers where that has not come yet. */
-#include "store/internal.h"
 #include "disk/warm.h"
+#include "store/internal.h"
 
 #include "base/mem.h"
 
@@ -19,29 +19,29 @@
 
 /* Words are in the order of the positions, as rows are when they come. Three bits of a word stand for one: with a byte
  * for each row 4 % of the absent keys are looked for all the same. */
-static uint64_t *word_of(const struct bloom *b, int64_t slot, uint64_t *bits)
+static uint64_t *word_of(const struct bloom *b, int64_t rowid, uint64_t *bits)
 {
-    uint64_t position = (uint64_t)slot >> STORE_ORDINAL_BITS, mixed = position * 0x9e3779b97f4a7c15ull;
+    uint64_t position = (uint64_t)rowid >> STORE_ORDINAL_BITS, mixed = position * 0x9e3779b97f4a7c15ull;
     uint32_t share = (uint32_t)(position >> (OTHER_GROUP_BITS - 32));
 
     *bits = 1ull << (mixed >> 58) | 1ull << (mixed >> 52 & 63) | 1ull << (mixed >> 46 & 63);
     return &b->words[(uint64_t)share * b->n_words >> 32];
 }
 
-static void add(struct bloom *b, int64_t slot)
+static void add(struct bloom *b, int64_t rowid)
 {
     uint64_t bits, *word;
 
     if (!b->words)
         return;
-    word = word_of(b, slot, &bits);
+    word = word_of(b, rowid, &bits);
     b->n_rows += (*word & bits) != bits;
     *word |= bits;
 }
 
-static bool has_passed(const struct bloom *b, int64_t slot)
+static bool has_passed(const struct bloom *b, int64_t rowid)
 {
-    return b->words && (slot | (int64_t)STORE_ORDINAL_MAX) <= b->last_slot;
+    return b->words && (rowid | (int64_t)STORE_ORDINAL_MAX) <= b->last_rowid;
 }
 
 static uint64_t bytes_of(const struct bloom *b)
@@ -70,14 +70,14 @@ void filter_free(struct filter *f)
 
 bool filter_is_absent(const struct hf_store *s, uint64_t hash)
 {
-    int64_t slot = store_first_slot(s, hash);
-    const struct bloom *b = has_passed(&s->filter.present, slot) ? &s->filter.present : &s->filter.old;
+    int64_t rowid = store_first_rowid(s, hash);
+    const struct bloom *b = has_passed(&s->filter.present, rowid) ? &s->filter.present : &s->filter.old;
     uint64_t bits;
     const uint64_t *word;
 
-    if (!has_passed(b, slot))
+    if (!has_passed(b, rowid))
         return false;
-    word = word_of(b, slot, &bits);
+    word = word_of(b, rowid, &bits);
     return (*word & bits) != bits;
 }
 
@@ -87,8 +87,8 @@ void filter_note_settled(struct hf_store *s, const struct row *r)
 
     if (r->is_node || !r->present)
         return;
-    add(&f->present, store_first_slot(s, r->hash));
-    add(&f->old, store_first_slot(s, r->hash));
+    add(&f->present, store_first_rowid(s, r->hash));
+    add(&f->old, store_first_rowid(s, r->hash));
     if (f->present.n_rows > bytes_of(&f->present)) {
         drop(&f->old);
         f->old = f->present;
@@ -108,7 +108,7 @@ static bool begin(struct hf_store *s)
         return false;
     }
     f->present = (struct bloom){
-        .words = hf_calloc_table(n_words, sizeof(uint64_t)), .n_words = (uint32_t)n_words, .last_slot = INT64_MIN};
+        .words = hf_calloc_table(n_words, sizeof(uint64_t)), .n_words = (uint32_t)n_words, .last_rowid = INT64_MIN};
     return true;
 }
 
@@ -119,16 +119,16 @@ static void step(struct hf_store *s, struct filter *f)
 
     if (!st)
         return;
-    sqlite3_bind_int64(st, 1, f->present.last_slot);
+    sqlite3_bind_int64(st, 1, f->present.last_rowid);
     for (unsigned i = 0; i < STEP_ROWS && warm_count_misses() == n_misses; i++) {
         if (!store_step(s, STMT_FILTER)) {
             if (s->err == 0)
-                f->present.last_slot = INT64_MAX;
+                f->present.last_rowid = INT64_MAX;
             drop(&f->old);
             return;
         }
-        f->present.last_slot = sqlite3_column_int64(st, 0);
-        add(&f->present, f->present.last_slot);
+        f->present.last_rowid = sqlite3_column_int64(st, 0);
+        add(&f->present, f->present.last_rowid);
     }
     store_done(s, STMT_FILTER);
     f->rest = warm_count_misses() != n_misses ? COLD_REST : f->old.words ? OLD_REST : 0;
@@ -138,7 +138,7 @@ void filter_learn(struct hf_store *s)
 {
     struct filter *f = &s->filter;
 
-    if (f->present.words ? f->present.last_slot == INT64_MAX : !begin(s))
+    if (f->present.words ? f->present.last_rowid == INT64_MAX : !begin(s))
         return;
     if (f->rest != 0)
         f->rest--;

@@ -12,16 +12,6 @@
 
 #include <string.h>
 
-void generation_free(struct generation *g)
-{
-    for (uint32_t i = g->n_settled; i < g->rows.n; i++)
-        row_free(g->rows.at[i].row);
-    hf_free(g->rows.at);
-    hf_buf_free(&g->steps);
-    hf_buf_free(&g->configuration);
-    memset(g, 0, sizeof *g);
-}
-
 uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
     return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->dropped_steps.len + s->table_steps.len;
@@ -106,7 +96,7 @@ bool hf_store_freeze(struct hf_store *s)
     g->nodes_made = s->nodes_made;
     s->nodes_made = 0;
     g->last_dropped = s->next_dropped - 1;
-    store_copy_meta(&g->meta, &g->configuration, &s->meta);
+    disk_copy_meta(&g->meta, &g->configuration, &s->meta);
     g->keys_expiring = s->keys_expiring;
     g->key_seed = s->key_seed;
     w->rows_permille = 0;
@@ -129,7 +119,7 @@ bool hf_store_settle(struct hf_store *s, uint64_t n_max)
         return false;
     }
     if (s->durable_meta.applied_index != g->meta.applied_index || g->n_settled == 0) {
-        store_copy_meta(&s->durable_meta, &s->durable_configuration, &g->meta);
+        disk_copy_meta(&s->durable_meta, &s->durable_configuration, &g->meta);
         s->hides_below = s->is_cleared;
         s->has_garbage = w->has_garbage;
     }

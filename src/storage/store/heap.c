@@ -3,7 +3,7 @@
  * heap. */
 #include "store/internal.h"
 
-/* Rows of one key in several databases are in the order of their slots: those of database 0 come last. */
+/* Rows of one key in several databases are in the order of their rowids: those of database 0 come last. */
 int row_compare_place(int64_t at_a, struct hf_slice key_a, unsigned database_a, int64_t at_b, struct hf_slice key_b,
                       unsigned database_b)
 {

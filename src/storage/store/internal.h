@@ -48,151 +48,22 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/stats.h"
-#include "base/table.h"
-#include "store/cache.h"
-#include "store/items.h"
 #include "disk/tree_node.h"
+#include "disk/wal.h"
+#include "disk/writer.h"
+#include "store/cache.h"
+#include "store/grants.h"
+#include "store/items.h"
 #include "store/pause.h"
+#include "store/settings.h"
 #include "store/store.h"
 #include "store/subscribers.h"
 #include "store/tree.h"
-#include "disk/writer.h"
 
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-/* Table `settings`, all of it, in byte order of the names. Summand of the digest: XXH3-128 with seed
- * STORE_SETTING_SEED of (u32 length of the name, name, value). */
-struct setting {
-    struct hf_slice name, value; /* one block, which name.ptr owns */
-    uint64_t digest[2];
-};
-
-#define STORE_USER_LETTER 'u' /* begins the names of users, and no others */
-struct script_room {
-    uint32_t n;
-    uint64_t bytes; /* names and texts */
-};
-
-/* Scripts and users; see scripts.c. Summand of the digest: as of a setting, with seed STORE_SCRIPT_SEED. */
-struct script;
-struct scripts {
-    struct script **at; /* in byte order of the names */
-    uint32_t n, cap;
-    struct script_room room, users_room; /* what is taken, by scripts and by users */
-    struct hf_buf removed;               /* names, since the last freezing */
-    bool is_changed;                     /* likewise */
-};
-
-/* See subscribers.c. */
-struct subscriber_row;
-struct subscribers {
-    struct hf_table table;
-    struct subscriber_row *first[HF_SUBSCRIBER_KINDS];
-};
-
-struct settings {
-    struct setting *at;
-    unsigned n;
-    uint64_t digest[2]; /* sum of the summands, those of scripts and subscribers included */
-    bool is_changed;    /* since the last freezing */
-    struct scripts scripts;
-    struct subscribers subscribers;
-};
-
-/* A lease or a session: something that a client was granted for a time. It is alive until log time reaches its expiry;
- * from then on it has ended, and waits to be removed. */
-struct grant {
-    struct hf_table_link link;
-    uint64_t id;
-    int64_t ttl_ms, expires_at_ms;
-    uint64_t digest[2];
-    struct grant *before, *after; /* in order of id */
-    uint32_t heap_pos;            /* 1-based place in `due` or `ended` */
-    uint32_t dirty_pos;           /* 1-based place among those changed since the last freezing, 0 = is not */
-    bool is_ended;
-    bool is_stored; /* the database has something of it, or will have */
-};
-
-struct grant_vec {
-    struct grant **at;
-    uint32_t n, cap;
-};
-
-/* All leases, or all sessions. */
-struct grants {
-    struct hf_table table;
-    uint32_t n; /* ended ones included */
-    struct grant *first, *last;
-    struct hf_heap due;   /* heap of those alive, least (expiry, id) first; at[0] unused, as in `ended` */
-    struct hf_heap ended; /* heap of those ended, least id first */
-    struct grant_vec dirty;
-    uint64_t n_ends;   /* how often one has ended */
-    uint64_t *removed; /* ids that are to go from the database */
-    uint32_t n_removed, removed_cap;
-    uint64_t digest[2]; /* sum of the summands */
-};
-
-/* Summand of the digest: XXH3-128 with seed STORE_LEASE_SEED of (u64 id, i64 ttl, i64 expiry). The number of its keys
- * is not part of it: they are, one by one. */
-struct lease {
-    struct grant g;
-    uint64_t n_keys;     /* rows present that have it */
-    struct hf_heap rows; /* the changed ones among them */
-    bool is_undone;      /* to be removed with the last of its keys, while a command is undone */
-};
-
-struct leases {
-    struct grants t;
-};
-
-/* A kept result. Summand of the digest: XXH3-128 with seed STORE_RESULT_SEED of (u64 session, u64 seq, u64 hash[0], u64
- * hash[1], u8 1 when the reply is dropped, reply). */
-struct result {
-    struct result *before, *after; /* of those since the last freezing */
-    struct session *session;
-    uint64_t seq, hash[2], digest[2];
-    uint32_t reply_len;
-    bool is_dropped, is_stored;
-    uint8_t reply[];
-};
-
-/* Summand of the digest: XXH3-128 with seed STORE_SESSION_SEED of (u64 id, i64 ttl, i64 expiry, u64 lowest). */
-struct session {
-    struct grant g;
-    uint64_t lowest_seq;
-    struct result **cells; /* open addressing by seq, at most half full; NULL until there is a result */
-    uint32_t mask, n_results;
-    uint64_t bytes;         /* as they count against HF_SESSIONS_RESULT_BYTES_MAX */
-    bool has_stored;        /* the database has results of it ... */
-    bool has_stored_behind; /* ... and may have some below lowest_seq */
-};
-
-struct sessions {
-    struct grants t; /* its digest has the results in it */
-    uint64_t bytes, live_bytes;
-    struct result *unsaved_first, *unsaved_last;
-    uint64_t unsaved_bytes;
-};
-
-/* The row of table meta. */
-struct facts {
-    struct hf_store_meta meta; /* its configuration points into `configuration` */
-    struct hf_buf configuration;
-    uint64_t keys_expiring;
-    uint64_t key_seed;
-};
-
-/* Where a refusal to open a file goes. */
-struct refusal {
-    const char *path;
-    sqlite3 *db;
-    bool is_node; /* the file is a node's state: damage is repaired with a command, which the text ends with */
-    char *why;
-    size_t why_size;
-};
 
 /* A row of the database that is due. */
 struct due {
@@ -211,18 +82,6 @@ struct due_index {
     struct due ahead[DUE_AHEAD];
     unsigned n, used;
     struct hf_buf keys;
-};
-
-/* The keys of one place. Number 0 has what is left of the sums over all. */
-struct database {
-    uint64_t keys, expiring, digest[2];
-    bool is_changed; /* since the last freezing */
-};
-
-/* Where the keys of each database are; see databases.c. */
-struct places {
-    uint8_t of[HF_DATABASES_MAX];
-    uint16_t emptying; /* bits by number */
 };
 
 /* What hf_store_undo has to put back beside rows. */
@@ -251,15 +110,14 @@ struct ahead {
     unsigned absent_bits; /* 0 = nothing is known */
     uint64_t n_misses;    /* of the page cache, when hf_store_is_cold was last asked */
     unsigned cold_turns;
-    uint64_t n_loaded; /* see hf_store_take_loaded */
 };
 
 /* See filter.c. */
 struct bloom {
     uint64_t *words; /* NULL: there is none */
     uint32_t n_words;
-    uint64_t n_rows;   /* about so many were added; it has room for one a byte */
-    int64_t last_slot; /* it has all rows up to here */
+    uint64_t n_rows;    /* about so many were added; it has room for one a byte */
+    int64_t last_rowid; /* it has all rows up to here */
 };
 struct filter {
     struct bloom present, old;
@@ -374,23 +232,12 @@ struct hf_store {
     } stats;
 };
 
-#define STORE_SETTING_SEED   0x73657474696e6773ull
-#define STORE_SCRIPT_SEED    0x73637269707473ull
-#define STORE_LEASE_SEED     0x6c6561736573ull
-#define STORE_SESSION_SEED   0x73657373696f6e73ull
-#define STORE_RESULT_SEED    0x726573756c7473ull
-#define STORE_KEY_SEED       0x486f6c6466617374ull /* until the first entry brings the cluster's own */
-#define STORE_PAGE_BYTES     4096u
-#define NODE_BYTES_MAX       4000u /* one node fills a page */
-#define NODE_BYTES_MIN       400u
-#define REDO_ROWS_MIN        (128u << 10) /* fewer are applied again in under a second */
-#define FILTER_ROWS_MIN      (128u << 10) /* fewer are in SQLite's cache of pages */
-#define STORE_SCHEMA_VERSION 1
-#define STORE_DIGEST_VERSION 1
-#define STORE_APPLICATION_ID 0x48467374 /* "HFst" */
+#define STORE_KEY_SEED  0x486f6c6466617374ull /* until the first entry brings the cluster's own */
+#define NODE_BYTES_MAX  4000u                 /* one node fills a page */
+#define NODE_BYTES_MIN  400u
+#define REDO_ROWS_MIN   (128u << 10) /* fewer are applied again in under a second */
+#define FILTER_ROWS_MIN (128u << 10) /* fewer are in SQLite's cache of pages */
 
-/* XXH3-64 under the cluster's own seed, with the number of the database in the lowest bits. */
-uint64_t store_hash(uint64_t key_seed, unsigned database, struct hf_slice key);
 /* In the selected database. */
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key);
 /* Number of bits of a scan position. */
@@ -400,11 +247,11 @@ static inline unsigned store_group_bits(const struct hf_store *s, unsigned datab
 }
 
 /* Where the rows of this hash's scan position begin. */
-static inline int64_t store_first_slot(const struct hf_store *s, uint64_t hash)
+static inline int64_t store_first_rowid(const struct hf_store *s, uint64_t hash)
 {
     unsigned database = hash_database(hash);
 
-    return slot_at(database, hash_group(hash, store_group_bits(s, database)), 0);
+    return rowid_at(database, hash_group(hash, store_group_bits(s, database)), 0);
 }
 
 /* read.c. The first error counts, and poisons the store. */
@@ -435,9 +282,6 @@ struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_sl
 /* Evicts clean rows until the cache is within its bound, as far as there are any. */
 void store_make_room(struct hf_store *s, const struct row *keep);
 void store_update_gauges(struct hf_store *s);
-void store_copy_meta(struct hf_store_meta *to, struct hf_buf *bytes, const struct hf_store_meta *from);
-/* The hf_err for an SQLite code. */
-int store_translate(int sqlite_rc);
 
 /* ---- generations and redo files --------------------------------------------------------------------------- */
 
@@ -491,80 +335,11 @@ bool scan_has_touched(const struct scan *scan, uint64_t hash, struct hf_slice ke
 /* Visits what was there at the begin and is visited by nobody else. False: cb said stop. */
 bool scan_show_touched(struct scan *scan, hf_store_visit_cb cb, void *data);
 
-/* ---- SQLite's log --------------------------------------------------------------------------------------- */
-
-#define WAL_HEADER_BYTES       32
-#define WAL_SALTS_AT           16
-#define WAL_FRAME_SALTS_AT     8
-#define WAL_SALTS_BYTES        8
-#define WAL_FRAME_HEADER_BYTES 24
-
-/* synced.c: of the log with these salts all up to `end` is on the disk; 0 = nothing is known. */
-struct synced {
-    uint8_t salts[WAL_SALTS_BYTES];
-    int64_t end;
-};
-struct synced synced_read(const char *db_path, const char *vfs_name);
-/* After a commit has succeeded. */
-void synced_write(struct hf_writer *w);
-/* Before SQLite opens the database: refuse it if recovery would drop frames that a checkpoint has copied (R60). */
-int synced_check_wal(const struct refusal *r, const char *vfs_name);
-/* Once r->db is open: create the file in which checkpoints are recorded. */
-int synced_prepare(const struct refusal *r, const char *vfs_name);
-
-/* writer.c: by the 32 upper bits of the hash. */
-void sort_refs(struct row_ref *at, uint32_t n);
-
-/* ---- looking at a database that is being opened ------------------------------------------------------ */
-
-#define STORE_WAL_KEEP_BYTES  (32u << 20) /* a WAL file that is larger than needed is cut to this */
-#define STORE_BUSY_TIMEOUT_MS 2000        /* someone looks at the live file, against advice */
-
-/* Write the text, return err. */
-int store_refuse(const struct refusal *r, int err, const char *what);
-int store_refuse_sqlite(const struct refusal *r, int sqlite_rc, const char *doing);
-/* "; repair it with: ..." for a node's database, with the folder that it is in. */
-void store_repair_advice(const char *path, char *out, size_t size);
-/* The first column of the first row, unchanged when there is none. SQLite's code. */
-int store_query_int(sqlite3 *db, const char *sql, int64_t *out);
-/* Is it ours, and of a schema that we know? is_new (may be NULL: then it may not be) = nothing is in it yet. */
-int store_identify(const struct refusal *r, bool *is_new);
-int store_read_facts(const struct refusal *r, struct facts *out);
-void store_free_facts(struct facts *f);
-/* Replaces all that the store has in memory of table meta and of the small tables. */
+/* open.c: reloads table `meta` and the small tables into memory. */
 int store_read_tables(const struct refusal *r, struct hf_store *s);
-struct vfs_prints;
-/* The writer, which has no connection, goes on with config->path, which has the rows of its last commit and no WAL.
- * *reader, to be closed also after an error, is a connection for the store. */
-int store_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,
-                    struct connection *reader, char *why, size_t why_size);
-/* PRAGMA quick_check. */
-int store_quick_check(const struct refusal *r);
 
-/* ---- settings ---------------------------------------------------------------------------------------- */
+/* ---- databases.c ---------------------------------------------------------------------------------------- */
 
-/* All of the table; none when a file of the first release has no such table. */
-int settings_load(const struct refusal *r, struct settings *out);
-void settings_free(struct settings *t);
-/* The feature level: setting "level" (decimal), 1 when it is absent. */
-int settings_level(const struct refusal *r, const struct settings *t, uint32_t *out);
-
-/* "" when there is none. */
-struct hf_slice settings_find(const struct settings *t, struct hf_slice name);
-void settings_put(struct hf_store *s, struct hf_slice name, struct hf_slice value);
-
-/* scripts.c: the rest of the settings. */
-int scripts_load(const struct refusal *r, struct settings *out);
-void scripts_free(struct scripts *t);
-void scripts_freeze(struct hf_store *s);
-
-/* subscribers.c: loaded and freed with the settings. */
-int subscribers_load(const struct refusal *r, struct settings *out);
-void subscribers_free(struct subscribers *t);
-
-/* databases.c */
-/* False when the setting is not one that a release writes. */
-bool places_read(const struct settings *t, struct places *out);
 /* With each entry: deletes some keys of a database that was emptied. */
 void databases_empty_some(struct hf_store *s);
 /* At the end of an entry. */
@@ -574,62 +349,6 @@ void databases_cleared(struct hf_store *s);
 void databases_put_back(struct hf_store *s, const struct places *before);
 /* As hf_store_scan, with the rows that have expired. */
 uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data);
-
-/* ---- leases and sessions ------------------------------------------------------------------------------ */
-
-/* grants.c: the part that is the same for both. The grant is the owner's, embedded in what it grants. */
-void grants_free(struct grants *t);
-struct grant *grants_find(const struct grants *t, uint64_t id);
-/* The first one with an id >= from. */
-struct grant *grants_from(const struct grants *t, uint64_t from);
-/* Alive and changed; its digest is to be set. None of this id may be there. */
-void grants_insert(struct grants *t, struct grant *g);
-/* Another ttl and expiry, for one that is alive. */
-void grants_renew(struct grants *t, struct grant *g, int64_t ttl_ms, int64_t expires_at_ms);
-void grants_set_digest(struct grants *t, struct grant *g, uint64_t low, uint64_t high);
-void grants_mark(struct grants *t, struct grant *g); /* changed */
-void grants_end(struct grants *t, struct grant *g);
-/* Alive again: undo. */
-void grants_revive(struct grants *t, struct grant *g, int64_t ttl_ms, int64_t expires_at_ms);
-/* Ends the first one alive whose expiry is not after now; NULL when there is none. */
-struct grant *grants_end_due(struct grants *t, int64_t now_ms);
-/* Out of everything; to be freed by the caller. */
-void grants_remove(struct grants *t, struct grant *g);
-/* What was changed or removed is the writer's. */
-void grants_written(struct grants *t);
-void grants_check(const struct grants *t, int64_t now_ms);
-
-static inline struct grant *grants_first_ended(const struct grants *t)
-{
-    return hf_heap_first(&t->ended);
-}
-
-/* Of all tables; none when the file is of a release that has no such table. With out NULL only the sums are made. */
-int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2]);
-int sessions_load(const struct refusal *r, struct sessions *out, uint64_t sum[2]);
-void leases_free(struct leases *t);
-void sessions_free(struct sessions *t);
-/* Log time has moved. */
-void leases_advance(struct leases *t, int64_t now_ms);
-void sessions_advance(struct sessions *t, int64_t now_ms);
-/* Changes since the last freezing become steps for the writer. */
-void settings_freeze(struct hf_store *s);
-void leases_freeze(struct hf_store *s);
-void sessions_freeze(struct hf_store *s);
-void leases_check(const struct hf_store *s);
-void sessions_check(const struct hf_store *s);
-/* The heap of the changed rows that have this lease, which must be there. */
-struct hf_heap *leases_heap(const struct leases *t, uint64_t id);
-bool leases_is_live(const struct leases *t, uint64_t id);
-/* A row with this expiry (< 0) comes or goes. */
-void leases_count(struct hf_store *s, int64_t expires_at_ms, bool is_new);
-void leases_forget_keys(struct leases *t);
-/* The number of keys of every lease, against the index of the keys. */
-int leases_check_counts(const struct refusal *r);
-void lease_remove(struct hf_store *s, struct lease *l);
-/* Alive, with this ttl and expiry, whatever has become of it: undo. */
-struct lease *lease_put_back(struct leases *t, uint64_t id, int64_t ttl_ms, int64_t expires_at_ms);
-void session_remove(struct sessions *t, struct session *session);
 
 /* ---- collections --------------------------------------------------------------------------------------- */
 
@@ -667,8 +386,6 @@ void expiry_free(struct hf_store *s);
 struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint32_t n_old, struct hf_slice bytes);
 /* Before a row is changed as a whole, or freed. */
 void patch_drop(struct hf_store *s, const struct row *node);
-/* Replace *out with what the leaf is now. `stored` is what the database has of it. False: that is damaged. */
-bool patch_apply(const struct row *patch, struct hf_slice stored, uint64_t key_seed, struct hf_buf *out);
 /* Take all its changes for those of the present generation: no commit has any of them. */
 void patch_claim_all(struct row *patch);
 
@@ -678,32 +395,6 @@ void undo_save(struct row_cache *c, const struct row *r); /* before it changes; 
 void undo_save_all(struct hf_store *s, struct row_cache *cleared);
 void undo_save_lease(struct hf_store *s, uint64_t id); /* before it is granted, renewed or ended */
 void undo_free(struct hf_store *s);
-
-/* tree_check.c: sums over what a file has of collections. Threads add up theirs; all zero at the end when it is right.
- */
-struct tree_sums {
-    uint64_t nodes; /* those there are, minus those that something refers to */
-    uint64_t check; /* likewise */
-    uint64_t due;   /* expiries that rows state, minus those in table `due` */
-};
-struct tree_check {
-    sqlite3 *db;
-    uint64_t key_seed;
-    struct tree_sums sums;
-    bool has_tables;
-    int64_t first_node; /* those below are to be freed, whatever they are */
-    int64_t last_node;
-    uint64_t position_mask;
-};
-int trees_start(const struct refusal *r, uint64_t key_seed, struct tree_check *out);
-/* False when the collection's value is damaged. */
-bool trees_add_row(struct tree_check *t, unsigned database, enum hf_type type, struct hf_slice key,
-                   struct hf_slice value);
-/* At most n_max nodes with *next <= id <= last; *next becomes the id to go on from, > last at the end. last may not be
- * the greatest number there is. */
-int trees_add_nodes(const struct refusal *r, struct tree_check *t, int64_t *next, int64_t last, unsigned n_max);
-/* The other two tables, and the end. */
-int trees_finish(const struct refusal *r, struct tree_check *t);
 
 /* ---- work --------------------------------------------------------------------------------------------- */
 

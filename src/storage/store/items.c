@@ -521,7 +521,7 @@ void hf_store_rename(struct hf_store *s, struct hf_slice from, struct hf_slice t
 
 void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, struct hf_slice to, uint64_t version)
 {
-    uint64_t hash = store_hash(s->key_seed, s->places.of[database], to);
+    uint64_t hash = key_hash(s->key_seed, s->places.of[database], to);
     struct cell *cell, *old;
     struct hf_buf value = {0};
     enum hf_type type;

@@ -139,7 +139,7 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
     uint64_t n = 0;
-    int err = 0, rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'leases'", &is_there);
+    int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'leases'", &is_there);
 
     sum[0] = sum[1] = 0;
     if (out)
@@ -150,12 +150,12 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
         rc = sqlite3_prepare_v2(r->db, "SELECT id, ttl_ms, expires_at, key_count FROM leases ORDER BY id", -1, &st,
                                 NULL);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table leases");
+        return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table leases");
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         int64_t id = sqlite3_column_int64(st, 0), n_keys = sqlite3_column_int64(st, 3);
 
         if (id <= 0 || n_keys < 0 || ++n > HF_LEASES_MAX) {
-            err = store_refuse(r, HF_E_CORRUPT, "table leases holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table leases holds what no release writes");
         } else {
             struct lease *l = insert(out ? out : &one, (uint64_t)id, sqlite3_column_int64(st, 1),
                                      sqlite3_column_int64(st, 2), (uint64_t)n_keys);
@@ -167,7 +167,7 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
         }
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(r, rc, "cannot read table leases");
+        err = disk_refuse_sqlite(r, rc, "cannot read table leases");
     sqlite3_finalize(st);
     if (out)
         grants_written(&out->t);
@@ -177,22 +177,22 @@ int leases_load(const struct refusal *r, struct leases *out, uint64_t sum[2])
 int leases_check_counts(const struct refusal *r)
 {
     int64_t n_indexes = 0, n_wrong = 0;
-    int rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('leases', 'keys_by_lease')",
-                             &n_indexes);
+    int rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('leases', 'keys_by_lease')",
+                            &n_indexes);
 
     if (rc == SQLITE_OK && n_indexes == 0)
-        rc = store_query_int(r->db, "SELECT count(*) FROM keys WHERE expires_at < 0", &n_wrong);
+        rc = disk_query_int(r->db, "SELECT count(*) FROM keys WHERE expires_at < 0", &n_wrong);
     else if (rc == SQLITE_OK)
-        rc = store_query_int(
+        rc = disk_query_int(
             r->db,
             "SELECT count(*) FROM (SELECT -expires_at AS lease, count(*) AS n FROM keys INDEXED BY keys_by_lease "
             "WHERE expires_at < 0 GROUP BY expires_at) AS k FULL JOIN leases ON id = lease "
             "WHERE coalesce(n, 0) IS NOT key_count",
             &n_wrong);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table leases");
+        return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table leases");
     if (n_wrong != 0)
-        return store_refuse(r, HF_E_CORRUPT, "damaged: the number of a lease's keys is not what table leases says");
+        return disk_refuse(r, HF_E_CORRUPT, "damaged: the number of a lease's keys is not what table leases says");
     return 0;
 }
 

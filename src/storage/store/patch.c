@@ -13,19 +13,10 @@
 
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #define HASH_BYTES     8u
 #define SPLICE_BYTES   6u
 #define LEAF_BYTES_MAX 32768u /* only items that share one position make a leaf larger than a node should be */
 #define MEMORY_SHARE   2u     /* a patch that would be larger than this part of a node gives way to its leaf */
-
-/* The seed is secret: clients cannot make two contents of a leaf look alike. */
-static uint64_t hash_leaf(struct hf_slice leaf, uint64_t key_seed)
-{
-    return XXH3_64bits_withSeed(leaf.ptr, leaf.len, key_seed);
-}
 
 static uint8_t *value_of(struct row *r)
 {
@@ -42,8 +33,6 @@ void patch_claim_all(struct row *patch)
 {
     hf_store_u64(patch->canon, 0);
 }
-
-/* ---- making ---------------------------------------------------------------------------------------- */
 
 /* Return the length of the patch that the next change is appended to. `old` may be NULL. */
 static uint32_t kept_bytes(const struct row_cache *c, const struct row *old)
@@ -63,12 +52,12 @@ static struct row *extend(struct hf_store *s, const struct row *leaf, struct cel
     struct row *patch;
 
     if (!cell)
-        cell = cache_insert(c, patch_new((uint64_t)leaf->slot));
+        cell = cache_insert(c, patch_new((uint64_t)leaf->rowid));
     patch = cache_resize(c, cell->row, kept + n);
     if (is_new) {
         patch->present = true;
         patch_claim_all(patch);
-        hf_store_u64(value_of(patch), hash_leaf(row_value(leaf), s->key_seed));
+        hf_store_u64(value_of(patch), patch_hash_leaf(row_value(leaf), s->key_seed));
     } else if (is_frozen) { /* what is older than the frozen generation is committed */
         memcpy(value_of(patch), row_value(old).ptr + older_bytes(old), kept);
         hf_store_u64(patch->canon, kept - HASH_BYTES);
@@ -94,7 +83,7 @@ struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint
 
     if (!is_patchable(s, leaf))
         return NULL;
-    cell = cache_find_patch(c, (uint64_t)leaf->slot);
+    cell = cache_find_patch(c, (uint64_t)leaf->rowid);
     if (kept_bytes(c, cell ? cell->row : NULL) + n > s->node_bytes_max / MEMORY_SHARE)
         return NULL;
     patch = extend(s, leaf, cell, (uint32_t)n);
@@ -110,14 +99,14 @@ struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint
     }
     if (new_len < len)
         leaf = cache_resize_clean(c, leaf, new_len);
-    hf_store_u64(p + SPLICE_BYTES + bytes.len, hash_leaf(row_value(leaf), s->key_seed));
+    hf_store_u64(p + SPLICE_BYTES + bytes.len, patch_hash_leaf(row_value(leaf), s->key_seed));
     return leaf;
 }
 
 void patch_drop(struct hf_store *s, const struct row *node)
 {
     struct row_cache *c = &s->cache;
-    struct cell *cell = node->is_node && row_is_clean(node) ? cache_find_patch(c, (uint64_t)node->slot) : NULL;
+    struct cell *cell = node->is_node && row_is_clean(node) ? cache_find_patch(c, (uint64_t)node->rowid) : NULL;
     bool is_open = c->undo.is_open;
 
     if (!cell || !cell->row->present)
@@ -125,40 +114,4 @@ void patch_drop(struct hf_store *s, const struct row *node)
     c->undo.is_open = false; /* an undone command leaves the leaf a changed row */
     cache_erase(c, cell);
     c->undo.is_open = is_open;
-}
-
-/* ---- applying -------------------------------------------------------------------------------------- */
-
-static bool apply_splice(struct hf_buf *leaf, size_t at, size_t n_old, struct hf_slice bytes)
-{
-    if (at + n_old > leaf->len)
-        return false;
-    hf_buf_reserve(leaf, bytes.len);
-    memmove(leaf->data + at + bytes.len, leaf->data + at + n_old, leaf->len - at - n_old);
-    if (bytes.len != 0)
-        memcpy(leaf->data + at, bytes.ptr, bytes.len);
-    leaf->len = leaf->len - n_old + bytes.len;
-    return true;
-}
-
-bool patch_apply(const struct row *patch, struct hf_slice stored, uint64_t key_seed, struct hf_buf *out)
-{
-    struct hf_reader in = hf_reader(row_value(patch));
-    uint64_t stored_hash = hash_leaf(stored, key_seed), hash = hf_read_u64(&in);
-    bool is_lacking = hash == stored_hash; /* the changes from here on */
-
-    if (stored.len == 0)
-        return false;
-    out->len = 0;
-    hf_buf_put(out, stored.ptr, stored.len);
-    while (hf_reader_left(&in) != 0) {
-        size_t at = hf_read_u16(&in), n_old = hf_read_u16(&in);
-        struct hf_slice bytes = hf_read_bytes(&in, hf_read_u16(&in));
-
-        hash = hf_read_u64(&in);
-        if (in.failed || (is_lacking && !apply_splice(out, at, n_old, bytes)))
-            return false;
-        is_lacking = is_lacking || hash == stored_hash;
-    }
-    return !in.failed && hash == hash_leaf(hf_buf_slice(out), key_seed);
 }

@@ -88,7 +88,7 @@ struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_sl
     uint32_t value_len = (uint32_t)sqlite3_column_bytes(st, 4);
     struct row *r = row_new(hash, key, value_len);
 
-    r->slot = sqlite3_column_int64(st, 0);
+    r->rowid = sqlite3_column_int64(st, 0);
     r->is_indexed = sqlite3_column_int64(st, 3) != 0;
     hf_store_u64(r->canon, (uint64_t)sqlite3_column_int64(st, 2));
     hf_store_u64(r->canon + 8, (uint64_t)sqlite3_column_int64(st, 3));
@@ -104,7 +104,7 @@ struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_sl
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
     sqlite3_stmt *st = store_stmt(s, STMT_GET);
-    int64_t first = store_first_slot(s, hash);
+    int64_t first = store_first_rowid(s, hash);
     struct row *r = NULL;
 
     if (!st)
@@ -115,7 +115,6 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
     if (store_step(s, STMT_GET)) {
         r = store_row_from_columns(st, hash, key);
         store_done(s, STMT_GET);
-        s->ahead.n_loaded += r->size <= STORE_CLEAN_ROW_MAX;
     } else {
         filter_learn(s);
     }
@@ -139,14 +138,6 @@ void store_make_room(struct hf_store *s, const struct row *keep)
     }
     while (cache_is_crowded(c, bytes_max) && cache_evict_one(c, keep, true))
         continue;
-}
-
-void store_copy_meta(struct hf_store_meta *to, struct hf_buf *bytes, const struct hf_store_meta *from)
-{
-    bytes->len = 0;
-    hf_buf_put(bytes, from->configuration.ptr, from->configuration.len);
-    *to = *from;
-    to->configuration = hf_buf_slice(bytes);
 }
 
 void store_update_gauges(struct hf_store *s)

@@ -52,7 +52,7 @@ void redo_read_facts(struct hf_reader *in, struct facts *out)
     read_16(in, meta.digest);
     read_16(in, meta.history);
     meta.keys = hf_read_u64(in);
-    store_copy_meta(&out->meta, &out->configuration, &meta);
+    disk_copy_meta(&out->meta, &out->configuration, &meta);
     out->keys_expiring = hf_read_u64(in);
     out->key_seed = hf_read_u64(in);
 }
@@ -159,7 +159,7 @@ static void put_row(struct hf_buf *out, const struct row *r)
     hf_buf_put_u8(out, (uint8_t)((r->present ? REDO_ROW_PRESENT : 0) | (r->is_indexed ? REDO_ROW_INDEXED : 0) |
                                  (r->is_node ? REDO_ROW_NODE : 0)));
     hf_buf_put_u64(out, r->hash);
-    hf_buf_put_u64(out, (uint64_t)r->slot);
+    hf_buf_put_u64(out, (uint64_t)r->rowid);
     hf_buf_put_u64(out, (uint64_t)r->due_at);
     hf_buf_put_u32(out, r->value_len);
     hf_buf_put(out, r->canon, CANON_HEADER + (size_t)row_key_len(r) + r->value_len);

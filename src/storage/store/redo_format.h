@@ -4,14 +4,14 @@
  *   piece    u32 length of the body, u64 checksum of the body, body
  *   body     u8 flags, u64 link, bytes removed, u32 number of rows, the rows, and in a point: the rest
  *   removed  for each row that left the memory without a trace: u64 hash, u8 1 = it is a node, bytes key
- *   row      u8 flags, u64 hash, i64 slot, i64 due_at, u32 length of the value, the canonical encoding (cache.h)
+ *   row      u8 flags, u64 hash, i64 rowid, i64 due_at, u32 length of the value, the canonical encoding (cache.h)
  *   rest     the facts (redo_put_facts), u64 next node, u64 next row of `dropped`, u64 nodes made, u64 memory held,
  *            u64 redo_tables_sum, bytes steps for table `dropped`, bytes steps for the other small tables
  *
  * The checksum is XXH3-64. Its seed is the checksum of the piece before, or for the first one a hash of the format and
  * of the facts at the base. So a file counts for one state only, and as far as all its pieces are from one writing.
  *
- * Ids of nodes and slots are local: the same entries may lead to others when they are applied again. A file therefore
+ * Ids of nodes and rowids are local: the same entries may lead to others when they are applied again. A file therefore
  * counts only on top of the very state that it was written on (R48). Either `link` is the checksum of the point that
  * the state was restored to, or a piece has REDO_BASE_IS_COMMITTED. */
 #ifndef HF_STORE_REDO_FORMAT_H

@@ -71,7 +71,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
 {
     uint8_t flags = hf_read_u8(in);
     uint64_t hash = hf_read_u64(in);
-    int64_t slot = (int64_t)hf_read_u64(in), due_at = (int64_t)hf_read_u64(in);
+    int64_t rowid = (int64_t)hf_read_u64(in), due_at = (int64_t)hf_read_u64(in);
     uint32_t value_len = hf_read_u32(in);
     const uint8_t *header = hf_reader_take(in, CANON_HEADER);
     struct hf_slice key = hf_read_bytes(in, header ? hf_load_u32(header + 16) : 0);
@@ -85,7 +85,7 @@ static bool read_row(struct restore *t, struct hf_reader *in)
     if (value_len != 0)
         memcpy(r->canon + CANON_HEADER + key.len, value.ptr, value_len);
     r->value_len = value_len;
-    r->slot = slot;
+    r->rowid = rowid;
     r->due_at = due_at;
     r->present = (flags & REDO_ROW_PRESENT) != 0;
     r->is_indexed = (flags & REDO_ROW_INDEXED) != 0;
@@ -102,14 +102,14 @@ static void take_row(struct row_cache *c, struct row *r)
 {
     struct cell *cell = cache_find_like(c, r);
 
-    if (!r->present && r->slot == 0) {
+    if (!r->present && r->rowid == 0) {
         if (cell)
             cache_remove(c, cell);
         row_free(r);
         return;
     }
     if (cell) {
-        r->slot = cell->row->slot == 0 && !r->present ? SLOT_UNKNOWN : cell->row->slot;
+        r->rowid = cell->row->rowid == 0 && !r->present ? ROWID_UNKNOWN : cell->row->rowid;
         r->is_indexed = cell->row->is_indexed;
         r->due_at = cell->row->due_at;
     }
@@ -146,7 +146,7 @@ static void reach_point(struct restore *t)
         take_row(&s->cache, t->waiting[i]);
     }
     t->n_waiting = 0;
-    store_copy_meta(&s->meta, &s->configuration, &r->facts.meta);
+    disk_copy_meta(&s->meta, &s->configuration, &r->facts.meta);
     s->keys_expiring = r->facts.keys_expiring;
     s->key_seed = r->facts.key_seed;
     t->tables_sum = r->tables_sum;
@@ -263,7 +263,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
         continue;
     hf_free(t.waiting);
     hf_buf_free(&t.body);
-    store_free_facts(&t.rest.facts);
+    disk_free_facts(&t.rest.facts);
     if (t.link == 0)
         return 0;
     next_node = s->next_node;

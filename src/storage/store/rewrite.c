@@ -7,9 +7,11 @@
  * Deleted collections are not copied: the rewrite waits until the writer has freed those that were in table `dropped`
  * at its start. */
 #include "store/rewrite.h"
-#include "store/verify.h"
 #include "disk/pace.h"
 #include "disk/rewrite_copy.h"
+#include "store/internal.h"
+#include "store/tree_check.h"
+#include "store/verify.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
@@ -63,10 +65,10 @@ struct hf_store_usage hf_writer_usage(struct hf_writer *w)
 {
     int64_t pages = 0, free_pages = 0, level = 1, index = 0;
 
-    if (w->c.err != 0 || store_query_int(w->c.db, "PRAGMA page_count", &pages) != SQLITE_OK ||
-        store_query_int(w->c.db, "PRAGMA freelist_count", &free_pages) != SQLITE_OK ||
-        store_query_int(w->c.db, "SELECT applied_index FROM meta", &index) != SQLITE_OK ||
-        store_query_int(w->c.db, "SELECT value FROM settings WHERE name = 'level'", &level) != SQLITE_OK)
+    if (w->c.err != 0 || disk_query_int(w->c.db, "PRAGMA page_count", &pages) != SQLITE_OK ||
+        disk_query_int(w->c.db, "PRAGMA freelist_count", &free_pages) != SQLITE_OK ||
+        disk_query_int(w->c.db, "SELECT applied_index FROM meta", &index) != SQLITE_OK ||
+        disk_query_int(w->c.db, "SELECT value FROM settings WHERE name = 'level'", &level) != SQLITE_OK)
         return (struct hf_store_usage){0};
     hf_gauge_set(w->stats.database_bytes, pages * STORE_PAGE_BYTES);
     return (struct hf_store_usage){.index = (uint64_t)index,
@@ -130,8 +132,8 @@ static int watch_disk(struct hf_rewrite *rw)
 
 /* ---- changed rows -------------------------------------------------------------------------------- */
 
-/* Keys are copied again by scan position: a key may move to another slot of its position, and the row of table `due`
- * that is inserted for the new slot must not be deleted afterwards for the old one. */
+/* Keys are copied again by scan position: a key may move to another rowid of its position, and the row of table `due`
+ * that is inserted for the new rowid must not be deleted afterwards for the old one. */
 static void forget_changes(struct changed *c, enum copy_part part)
 {
     hf_free(c->ids.at);
@@ -233,10 +235,10 @@ static struct refusal source_of(struct hf_rewrite *rw)
 static int query_source(struct hf_rewrite *rw, const char *sql, int64_t *out)
 {
     struct refusal r = source_of(rw);
-    int rc = store_query_int(r.db, sql, out);
+    int rc = disk_query_int(r.db, sql, out);
 
     rw->copier.is_source_error = rc != SQLITE_OK;
-    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(&r, rc, "cannot read the state database");
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(&r, rc, "cannot read the state database");
 }
 
 static int start_over(struct hf_rewrite *rw)
@@ -276,7 +278,7 @@ static enum hf_rewrite_next begin_copy(struct hf_rewrite *rw)
     if (has_garbage)
         return HF_REWRITE_COMMIT;
     if (rw->err == 0 && usage.file_bytes == 0)
-        rw->err = store_refuse(&r, HF_E_IO, "cannot determine its size");
+        rw->err = disk_refuse(&r, HF_E_IO, "cannot determine its size");
     if (rw->err == 0)
         rw->err = reserve_disk(rw, &usage);
     if (rw->err == 0)
@@ -305,7 +307,7 @@ static int copy_some(struct hf_rewrite *rw, int64_t *n_left)
     }
     rw->n_owed = c->part != COPY_PARTS && rw->n_owed > c->n_rows ? rw->n_owed - c->n_rows : 0;
     c->n_rows = 0;
-    if (err == 0 && store_query_int(c->to.db, "PRAGMA page_count", &pages) == SQLITE_OK)
+    if (err == 0 && disk_query_int(c->to.db, "PRAGMA page_count", &pages) == SQLITE_OK)
         rw->done_bytes = (uint64_t)pages * STORE_PAGE_BYTES;
     return err;
 }
@@ -351,7 +353,7 @@ static int should_cancel(void *is_canceled)
 int hf_rewrite_verify(const char *path, const char *vfs, atomic_bool *is_canceled, char *why, size_t why_size)
 {
     struct refusal r = {path, NULL, false, why, why_size};
-    int err = store_open_closed(&r, vfs);
+    int err = disk_open_closed(&r, vfs);
 
     if (err == 0) {
         sqlite3_progress_handler(r.db, CANCEL_OPS, should_cancel, is_canceled);
@@ -379,7 +381,7 @@ int hf_rewrite_adopt(struct hf_rewrite *rw, const char *path, struct hf_rewrite_
     config.path = w->path = hf_strdup(path);
     w->c = (struct connection){.path = w->path};
     out->c.path = out->path = hf_strdup(path);
-    rw->err = w->c.err = store_reconnect(w, &config, rw->prints, &out->c, rw->why, sizeof rw->why);
+    rw->err = w->c.err = writer_reconnect(w, &config, rw->prints, &out->c, rw->why, sizeof rw->why);
     vfs_prints_release(rw->prints);
     rw->prints = NULL;
     if (rw->err != 0) {
@@ -461,13 +463,13 @@ static sqlite3_file *old_file(struct hf_rewrite *rw, int which)
 /* Returns whether something was left. */
 static bool cut_file(sqlite3_file *f)
 {
-    uint64_t started_us = store_now_us();
+    uint64_t started_us = disk_now_us();
     sqlite3_int64 size = 0;
 
     if (!f || f->pMethods->xFileSize(f, &size) != SQLITE_OK || size <= CUT_BYTES ||
         f->pMethods->xTruncate(f, size - CUT_BYTES) != SQLITE_OK)
         return false;
-    pace_rest(store_now_us() - started_us);
+    pace_rest(disk_now_us() - started_us);
     return true;
 }
 

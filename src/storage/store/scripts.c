@@ -148,14 +148,14 @@ int scripts_load(const struct refusal *r, struct settings *out)
 {
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
-    int err = 0, rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'scripts'", &is_there);
+    int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'scripts'", &is_there);
 
     if (rc == SQLITE_OK && !is_there)
         return 0;
     if (rc == SQLITE_OK)
         rc = sqlite3_prepare_v2(r->db, "SELECT name, text FROM scripts ORDER BY name", -1, &st, NULL);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table scripts");
+        return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table scripts");
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         const void *name_ptr = sqlite3_column_blob(st, 0), *text_ptr = sqlite3_column_blob(st, 1);
         struct hf_slice name = hf_slice(name_ptr, (size_t)sqlite3_column_bytes(st, 0));
@@ -164,12 +164,12 @@ int scripts_load(const struct refusal *r, struct settings *out)
         uint32_t i = find(&out->scripts, name, &is_known);
 
         if (is_known || !has_room(&out->scripts, NULL, name, text))
-            err = store_refuse(r, HF_E_CORRUPT, "table scripts holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table scripts holds what no release writes");
         else
             insert_at(out, i, make(name, text));
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(r, rc, "cannot read table scripts");
+        err = disk_refuse_sqlite(r, rc, "cannot read table scripts");
     sqlite3_finalize(st);
     return err;
 }

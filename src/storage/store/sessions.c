@@ -267,7 +267,7 @@ void sessions_advance(struct sessions *t, int64_t now_ms)
 
 static int refuse_read(const struct refusal *r, int rc, const char *table)
 {
-    return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, table);
+    return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, table);
 }
 
 static int load_sessions(const struct refusal *r, struct sessions *out, struct sessions *one, uint64_t sum[2])
@@ -286,7 +286,7 @@ static int load_sessions(const struct refusal *r, struct sessions *out, struct s
                                      .lowest_seq = (uint64_t)sqlite3_column_int64(st, 3)};
 
         if (session.id == 0 || session.id > INT64_MAX || ++n > HF_SESSIONS_MAX) {
-            err = store_refuse(r, HF_E_CORRUPT, "table sessions holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table sessions holds what no release writes");
         } else {
             const struct session *in = insert(out ? out : one, &session);
 
@@ -329,7 +329,7 @@ static int load_results(const struct refusal *r, struct sessions *out, struct se
             sqlite3_column_bytes(st, 2) != 16 || result.reply.len > HF_SESSION_RESULT_BYTES_MAX ||
             bytes > HF_SESSIONS_RESULT_BYTES_MAX ||
             (session && session->g.id == id && session->n_results == HF_SESSION_RESULTS_MAX)) {
-            err = store_refuse(r, HF_E_CORRUPT, "table results holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table results holds what no release writes");
             break;
         }
         if (!session || session->g.id != id) {
@@ -358,8 +358,8 @@ int sessions_load(const struct refusal *r, struct sessions *out, uint64_t sum[2]
 {
     struct sessions one = {0};
     int64_t n_tables = 0;
-    int err, rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('sessions', 'results')",
-                                  &n_tables);
+    int err, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('sessions', 'results')",
+                                 &n_tables);
 
     sum[0] = sum[1] = 0;
     if (out)

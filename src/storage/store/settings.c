@@ -88,7 +88,7 @@ int settings_load(const struct refusal *r, struct settings *out)
 {
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
-    int err = 0, rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'settings'", &is_there);
+    int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'settings'", &is_there);
 
     memset(out, 0, sizeof *out);
     if (rc == SQLITE_OK && !is_there)
@@ -96,7 +96,7 @@ int settings_load(const struct refusal *r, struct settings *out)
     if (rc == SQLITE_OK)
         rc = sqlite3_prepare_v2(r->db, "SELECT name, value FROM settings ORDER BY name", -1, &st, NULL);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table settings");
+        return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "cannot read table settings");
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         const void *name_ptr = sqlite3_column_text(st, 0), *value_ptr = sqlite3_column_blob(st, 1);
         struct hf_slice name = hf_slice(name_ptr, (size_t)sqlite3_column_bytes(st, 0));
@@ -109,10 +109,10 @@ int settings_load(const struct refusal *r, struct settings *out)
                 insert_at(out, i, name, value);
         }
         if (is_known)
-            err = store_refuse(r, HF_E_CORRUPT, "table settings holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table settings holds what no release writes");
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(r, rc, "cannot read table settings");
+        err = disk_refuse_sqlite(r, rc, "cannot read table settings");
     sqlite3_finalize(st);
     if (err == 0)
         err = scripts_load(r, out);
@@ -136,7 +136,7 @@ int settings_level(const struct refusal *r, const struct settings *t, uint32_t *
         uint8_t c = t->at[i].value.ptr[at];
 
         if (c < '0' || c > '9' || at >= 9)
-            return store_refuse(r, HF_E_CORRUPT, "setting \"level\" is not a number");
+            return disk_refuse(r, HF_E_CORRUPT, "setting \"level\" is not a number");
         level = level * 10 + (uint64_t)(c - '0');
     }
     *out = (uint32_t)level;

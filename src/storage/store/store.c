@@ -15,16 +15,9 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-uint64_t store_hash(uint64_t key_seed, unsigned database, struct hf_slice key)
-{
-    uint64_t hash = XXH3_64bits_withSeed(key.ptr, key.len, key_seed + database);
-
-    return (hash & ~(uint64_t)(HF_DATABASES_MAX - 1)) | database;
-}
-
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key)
 {
-    return store_hash(s->key_seed, s->selected, key);
+    return key_hash(s->key_seed, s->selected, key);
 }
 
 int hf_store_error(const struct hf_store *s, const char **text)
@@ -115,14 +108,14 @@ void store_check(struct hf_store *s)
 
         if (!r)
             continue;
-        HF_ASSERT(r->hash == store_hash(s->key_seed, hash_database(r->hash), row_key(r)));
+        HF_ASSERT(r->hash == key_hash(s->key_seed, hash_database(r->hash), row_key(r)));
         if (!r->present)
             continue;
         HF_ASSERT(r->canon[20] >> DATABASE_BITS == hash_database(r->hash));
         if (row_is_clean(r))
-            HF_ASSERT(((uint64_t)r->slot & ~(uint64_t)STORE_ORDINAL_MAX) ==
-                      (uint64_t)slot_at(hash_database(r->hash),
-                                        hash_group(r->hash, store_group_bits(s, hash_database(r->hash))), 0));
+            HF_ASSERT(((uint64_t)r->rowid & ~(uint64_t)STORE_ORDINAL_MAX) ==
+                      (uint64_t)rowid_at(hash_database(r->hash),
+                                         hash_group(r->hash, store_group_bits(s, hash_database(r->hash))), 0));
     }
 }
 
@@ -330,8 +323,8 @@ static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct 
     st = store_stmt(s, STMT_PEEK);
     if (!st)
         return false;
-    sqlite3_bind_int64(st, 1, slot_at(s->selected, group, 0));
-    sqlite3_bind_int64(st, 2, slot_at(s->selected, group, STORE_ORDINAL_MAX));
+    sqlite3_bind_int64(st, 1, rowid_at(s->selected, group, 0));
+    sqlite3_bind_int64(st, 2, rowid_at(s->selected, group, STORE_ORDINAL_MAX));
     bind_slice(st, 3, key);
     found = store_step(s, STMT_PEEK);
     if (found) {

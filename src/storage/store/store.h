@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/stats.h"
 #include "base/util.h"
+#include "disk/disk.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -21,51 +22,6 @@
 
 struct hf_store;
 
-/* Stored and digested: numbers are for ever. Those from HF_TYPE_HASH on are collections (items.h). HF_TYPE_LONG never
- * leaves the store: it is how long strings are kept (long.h), and all functions show and take HF_TYPE_STRING. */
-enum hf_type {
-    HF_TYPE_NONE = 0,
-    HF_TYPE_STRING = 1,
-    HF_TYPE_LOCK = 2,
-    HF_TYPE_HASH = 3,
-    HF_TYPE_LONG = 4,
-    HF_TYPE_SET = 5,
-    HF_TYPE_LIST = 6,
-    HF_TYPE_ZSET = 7,
-    HF_TYPE_STREAM = 8,
-};
-
-/* Keys are in numbered databases, as in Redis. */
-#define HF_DATABASES_MAX 16u
-
-struct hf_store_config {
-    const char *path;          /* database file, e.g. DIR/state-1.db; its folder exists. Copied. */
-    const char *vfs;           /* SQLite VFS name or NULL (simulator). Copied. */
-    uint64_t memory_max;       /* for rows: those in use and those changed (default 64 MiB) */
-    uint64_t page_cache_bytes; /* SQLite's (default 16 MiB) */
-    bool is_blank;             /* no file is opened: the store has failed with HF_E_CANCELED, and finds nothing */
-    uint32_t level_max;        /* the feature level this release knows: a state above is refused (0 = no check) */
-    uint32_t redo_rows_min;    /* changed rows from which on they go to a redo file (default 131,072) */
-    uint32_t filter_rows_min;  /* rows from which on a filter spares lookups of absent keys (default 131,072) */
-};
-
-/* Kept in the database itself, in the same transaction as the rows. */
-struct hf_store_meta {
-    uint64_t applied_index;
-    uint64_t applied_term;
-    int64_t log_time_ms;
-    uint64_t configuration_index;  /* last applied configuration entry (R16) ... */
-    struct hf_slice configuration; /* ... and its bytes as consensus encoded them; borrowed until the next begin */
-    uint8_t digest[16];            /* multiset hash over the logical rows, algorithm version 1 */
-    uint8_t history[16];           /* hash(previous history, entry bytes) */
-    uint64_t keys;                 /* rows present, dead but not yet deleted ones included */
-};
-
-/* Once a process, before anything of it uses SQLite; later it does nothing. */
-void hf_store_setup(void);
-/* For the whole process: the page cache has room for a file of this size. Such a database is read from the disk in
- * large pieces, a larger one page by page. 0, as at first: none is. */
-void hf_store_set_warm_bytes(uint64_t bytes);
 /* Opens or creates. HF_E_CORRUPT (quick check of the header and meta failed), HF_E_VERSION (newer schema or feature
  * level), HF_E_IO, HF_E_NOSPC, HF_E_LOCKED; `why` says which file, what is known and what to do. The time it takes
  * depends on the WAL, which is bounded, and not on the size of the state. */
@@ -80,7 +36,6 @@ void hf_store_abandon(struct hf_store *s);
 void hf_store_leave(struct hf_store *s);
 /* As abandon, while the writer is at work: it is returned, and to be freed when hf_writer_work has returned. */
 struct hf_writer *hf_store_abandon_at_work(struct hf_store *s);
-void hf_writer_free(struct hf_writer *w);
 
 /* 0, or the error that poisoned the store; *text (may be NULL) gets a description, static lifetime of s. */
 int hf_store_error(const struct hf_store *s, const char **text);
@@ -187,8 +142,6 @@ void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending);
 /* Report whether lookups have lately waited for the disk: then even a few keys are better read ahead. Once for each
  * group of commands, always by the same thread. */
 bool hf_store_is_cold(struct hf_store *s);
-/* Return how many rows of keys have come from the database since the last call, but for those too large to be kept. */
-uint64_t hf_store_take_loaded(struct hf_store *s);
 
 /* ---- changes of keys ----------------------------------------------------------------------------- */
 
@@ -348,26 +301,6 @@ struct hf_store_info {
 };
 void hf_store_info_free(struct hf_store_info *info);
 
-/* The main file of a database that a running store writes, held still: as long as it is open no checkpoint changes that
- * file, and its bytes are those of one plain file that anyone can open, the state of the store's last commit (R28).
- * It has connections of its own. Any thread, one at a time. What the store commits meanwhile stays in the WAL, which
- * cannot start again from its beginning: callers look at its size and let go in time (R14). Closing then brings the
- * WAL into the database, so that this does not hold up the store. HF_E_AGAIN: not now (another hold, or someone else's
- * reader, is in the way). */
-struct hf_store_hold;
-HF_MUST_CHECK int hf_store_hold_open(const char *path, const char *vfs, struct hf_store_hold **out, char *why,
-                                     size_t why_size);
-const struct hf_store_info *hf_store_hold_info(const struct hf_store_hold *h); /* borrowed until close */
-/* n bytes that all lie within file_bytes. HF_E_CORRUPT: the file is shorter. */
-HF_MUST_CHECK int hf_store_hold_read(struct hf_store_hold *h, uint64_t offset, void *buf, size_t n);
-/* Size of the WAL's file now. */
-uint64_t hf_store_hold_wal_bytes(struct hf_store_hold *h);
-void hf_store_hold_close(struct hf_store_hold *h);
-
-/* Reads what a database file that nobody has open says about itself (nothing is changed, no -wal may stand beside it
- * unless it is empty). HF_E_CORRUPT, HF_E_VERSION, HF_E_NOENT... with `why`. */
-HF_MUST_CHECK int hf_store_inspect(const char *path, const char *vfs, struct hf_store_info *info, char *why,
-                                   size_t why_size);
 /* As inspect, and then everything that can be checked: quick_check, the digest recomputed from the rows and compared,
  * counters. Reads the whole file. progress (may be NULL) gets done and total rows and returns false to give up
  * (HF_E_CANCELED). Any thread. */
@@ -386,10 +319,6 @@ HF_MUST_CHECK int hf_store_digest_work(struct hf_store_digest *d, char *why, siz
 HF_MUST_CHECK int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info, char *why,
                                         size_t why_size);
 void hf_store_digest_free(struct hf_store_digest *d);
-/* Restore into a new cluster: the database at rest gets another configuration, as of its applied index; everything
- * else stays. Durable on return. */
-HF_MUST_CHECK int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, char *why,
-                                  size_t why_size);
 
 /* ---- durability ---------------------------------------------------------------------------------- */
 
@@ -400,33 +329,10 @@ HF_MUST_CHECK int hf_store_rebase(const char *path, const char *vfs, struct hf_s
  *   the writer's         hf_writer_work, in between
  *
  * A synchronous owner calls hf_store_commit alone. */
-struct hf_writer;
 struct hf_writer *hf_store_writer(struct hf_store *s);
 /* Between entries, when the writer has nothing to do and the last generation is taken over. False: there is nothing to
  * write. */
 bool hf_store_freeze(struct hf_store *s);
-enum hf_written {
-    HF_WRITTEN_PART,   /* call again */
-    HF_WRITTEN_COMMIT, /* durable: the store may take it over from now on; call again, too */
-    HF_WRITTEN,        /* all is done */
-    HF_WRITE_FAILED,   /* hf_writer_error tells why */
-};
-/* A step of about n_max rows. */
-enum hf_written hf_writer_work(struct hf_writer *w, uint64_t n_max);
-int hf_writer_error(const struct hf_writer *w, const char **text);
-/* Between steps: space is so short that commits should not wait, because they free some and keep the WAL small. */
-bool hf_writer_is_disk_short(const struct hf_writer *w);
-/* Any thread, as long as it is not freed: the node is about to stop, and waits for no long checkpoint. The next start
- * goes on from the WAL as it is. A step that has much left to write fails with HF_E_CANCELED, as if by a crash. */
-void hf_writer_end_soon(struct hf_writer *w);
-/* Any thread: whether it should leave the disk to others most of the time, as it does by itself, or be done soon. */
-void hf_writer_hurry(struct hf_writer *w, bool is_in_hurry);
-/* Any thread: a number that changes while a long step goes on, unless the disk stands still. */
-uint64_t hf_writer_progress(const struct hf_writer *w);
-/* Any thread: about how much of the generation's rows is written, or of its checkpoint. */
-uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint);
-/* After HF_WRITE_FAILED: nothing was lost, and it begins again with the next step. False: not with this error. */
-bool hf_writer_retry(struct hf_writer *w);
 /* The store reads nothing for now: whoever has the writer calls this a few times a second at least, after reads and
  * entries, so that the database's log can start again from its beginning. What reads have lent is gone then. */
 void hf_store_rest(struct hf_store *s);

@@ -110,16 +110,15 @@ int subscribers_load(const struct refusal *r, struct settings *out)
 {
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
-    int err = 0,
-        rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'subscribers'", &is_there);
+    int err = 0, rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'subscribers'", &is_there);
 
     if (rc == SQLITE_OK && !is_there)
         return 0;
     if (rc == SQLITE_OK)
         rc = sqlite3_prepare_v2(r->db, "SELECT node, kind, name, count FROM subscribers", -1, &st, NULL);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
-                                   "cannot read table subscribers");
+        return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
+                                  "cannot read table subscribers");
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         const void *name = sqlite3_column_blob(st, 2);
         struct hf_subscribers row = {.node = (uint64_t)sqlite3_column_int64(st, 0),
@@ -128,12 +127,12 @@ int subscribers_load(const struct refusal *r, struct settings *out)
                                      .count = (uint64_t)sqlite3_column_int64(st, 3)};
 
         if (row.kind >= HF_SUBSCRIBER_KINDS || row.count == 0)
-            err = store_refuse(r, HF_E_CORRUPT, "table subscribers holds what no release writes");
+            err = disk_refuse(r, HF_E_CORRUPT, "table subscribers holds what no release writes");
         else
             (void)insert(out, hash_of(row.name), &row);
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(r, rc, "cannot read table subscribers");
+        err = disk_refuse_sqlite(r, rc, "cannot read table subscribers");
     sqlite3_finalize(st);
     return err;
 }

@@ -8,8 +8,8 @@
 #ifndef HF_STORE_TREE_H
 #define HF_STORE_TREE_H
 
-#include "store/items.h"
 #include "disk/tree_node.h"
+#include "store/items.h"
 
 #include <stdbool.h>
 #include <stdint.h>

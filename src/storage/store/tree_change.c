@@ -149,7 +149,7 @@ static void sum_node(const struct row *r, struct child *out)
     bool is_right = node_sum(row_value(r), false, out);
 
     HF_ASSERT(is_right);
-    out->id = (uint64_t)r->slot;
+    out->id = (uint64_t)r->rowid;
 }
 
 /* The child gives its right half to a new one. */
@@ -304,7 +304,7 @@ static void settle(struct hf_store *s, struct path *p, const struct changed *cha
         was = child.sum;
         if (len == 1) { /* empty */
             part = (struct part){.was = was};
-            free_node(s, (uint64_t)step->row->slot);
+            free_node(s, (uint64_t)step->row->rowid);
             splice(s, parent, 1 + parent->index * CHILD_BYTES, CHILD_BYTES, NULL, 0);
             continue;
         }
@@ -377,7 +377,7 @@ static uint64_t keep_outside(struct hf_store *s, uint64_t old, const struct hf_i
     if (item->value.len != 0)
         memcpy(p + item->name.len, item->value.ptr, item->value.len);
     item_hash_canon(hf_slice(row_value(r).ptr + 1, len - 1), hash);
-    return (uint64_t)r->slot;
+    return (uint64_t)r->rowid;
 }
 
 void tree_put(struct hf_store *s, struct path *p, const struct hf_item *item)

@@ -5,7 +5,7 @@
  * hashed together with the id. Summed up over all nodes, what they are and what is expected of them are the same
  * exactly when each node has one parent, or waits in table `dropped`, and is what that one expects: items in order,
  * counts, hashes and expiries right from the leaves to the root. The height is part of it, so there are no circles. */
-#include "store/internal.h"
+#include "store/tree_check.h"
 
 #include <string.h>
 
@@ -27,15 +27,15 @@ static int read_first_node(const struct refusal *r, struct tree_check *out)
             out->first_node = (int64_t)ref.id;
     }
     if (rc == SQLITE_ROW || rc == SQLITE_DONE)
-        rc = store_query_int(r->db, "SELECT max(id) FROM nodes", &out->last_node);
+        rc = disk_query_int(r->db, "SELECT max(id) FROM nodes", &out->last_node);
     sqlite3_finalize(st);
-    return rc == SQLITE_OK ? 0 : store_refuse_sqlite(r, rc, "cannot read the tables of collections");
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the tables of collections");
 }
 
 int trees_start(const struct refusal *r, uint64_t key_seed, struct tree_check *out)
 {
     int64_t n = 0;
-    int rc = store_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('nodes', 'dropped', 'due')", &n);
+    int rc = disk_query_int(r->db, "SELECT count(*) FROM sqlite_schema WHERE name IN ('nodes', 'dropped', 'due')", &n);
 
     memset(out, 0, sizeof *out);
     out->db = r->db;
@@ -43,7 +43,7 @@ int trees_start(const struct refusal *r, uint64_t key_seed, struct tree_check *o
     out->position_mask = (1ull << POSITION_BITS) - 1;
     out->first_node = INT64_MIN;
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, rc, "cannot read the state database");
+        return disk_refuse_sqlite(r, rc, "cannot read the state database");
     out->has_tables = n == 3;
     return out->has_tables ? read_first_node(r, out) : 0;
 }
@@ -274,10 +274,10 @@ int trees_add_nodes(const struct refusal *r, struct tree_check *t, int64_t *next
         n++;
         *next = sqlite3_column_int64(st, 0) + 1;
         if (!add_node(t, *next - 1, hf_slice(sqlite3_column_blob(st, 1), (size_t)sqlite3_column_bytes(st, 1))))
-            err = store_refuse(r, HF_E_CORRUPT, "damaged: a node of a collection is not right");
+            err = disk_refuse(r, HF_E_CORRUPT, "damaged: a node of a collection is not right");
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(r, rc, "cannot read table nodes");
+        err = disk_refuse_sqlite(r, rc, "cannot read table nodes");
     sqlite3_finalize(st);
     if (n < n_max)
         *next = last + 1;
@@ -318,7 +318,7 @@ static int read_all(const struct refusal *r, struct tree_check *t, const char *s
         add(t, st);
     }
     sqlite3_finalize(st);
-    return rc == SQLITE_DONE ? 0 : store_refuse_sqlite(r, rc, "cannot read the tables of collections");
+    return rc == SQLITE_DONE ? 0 : disk_refuse_sqlite(r, rc, "cannot read the tables of collections");
 }
 
 int trees_finish(const struct refusal *r, struct tree_check *t)
@@ -331,8 +331,8 @@ int trees_finish(const struct refusal *r, struct tree_check *t)
             err = read_all(r, t, "SELECT due_at, key, database FROM due", add_due);
     }
     if (err == 0 && (t->sums.nodes != 0 || t->sums.check != 0))
-        err = store_refuse(r, HF_E_CORRUPT, "damaged: the nodes of the collections do not belong together");
+        err = disk_refuse(r, HF_E_CORRUPT, "damaged: the nodes of the collections do not belong together");
     if (err == 0 && t->sums.due != 0)
-        err = store_refuse(r, HF_E_CORRUPT, "damaged: table due is not what the collections say");
+        err = disk_refuse(r, HF_E_CORRUPT, "damaged: table due is not what the collections say");
     return err;
 }

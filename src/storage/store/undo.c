@@ -177,9 +177,10 @@ static void remove_undone_leases(struct hf_store *s)
 static void put_back(struct hf_store *s, struct row *was)
 {
     struct row_cache *c = &s->cache;
-    struct cell *cell = was->is_node ? cache_find_node(c, (uint64_t)was->slot) : cache_find(c, was->hash, row_key(was));
+    struct cell *cell =
+        was->is_node ? cache_find_node(c, (uint64_t)was->rowid) : cache_find(c, was->hash, row_key(was));
     /* A node without a value was made since, or not in the cache: the database has it, if it is to be anywhere. */
-    bool was_there = was->is_node ? was->value_len != 0 : was->present || was->slot != 0;
+    bool was_there = was->is_node ? was->value_len != 0 : was->present || was->rowid != 0;
 
     if (cell && !was->is_node && cell->row->present)
         store_subtract(s, cell->row);

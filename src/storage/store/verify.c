@@ -3,8 +3,12 @@
  * Looking opens the file as immutable: no lock, no WAL, nothing is written beside it. That shows the truth only when
  * all of the state is in the main file, so a WAL or a rollback journal with something in it is refused. */
 #include "store/verify.h"
+#include "store/grants.h"
+#include "store/settings.h"
+#include "store/tree_check.h"
 
 #include "base/mem.h"
+#include "disk/row.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -13,7 +17,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define PAGE_CACHE_KIB 4096
 #define ROWS_A_REPORT  65536u
 #define NODES_A_REPORT 8192u
 #define SHARE_BITS     6u
@@ -25,74 +28,7 @@ void hf_store_info_free(struct hf_store_info *info)
     memset(info, 0, sizeof *info);
 }
 
-/* ---- opening ------------------------------------------------------------------------------------- */
-
-static bool has_content(sqlite3_vfs *vfs, const char *path, const char *suffix)
-{
-    char *name = hf_asprintf("%s%s", path, suffix);
-    int is_there = 0;
-
-    if (vfs->xAccess(vfs, name, SQLITE_ACCESS_EXISTS, &is_there) != SQLITE_OK)
-        is_there = 0;
-    hf_free(name);
-    return is_there != 0;
-}
-
-/* file:PATH?immutable=1, with what would end the path written as %XX. */
-static void put_uri(struct hf_buf *out, const char *path)
-{
-    hf_buf_put(out, "file:", 5);
-    for (; *path; path++) {
-        char hex[4];
-
-        if (*path == '%' || *path == '?' || *path == '#') {
-            snprintf(hex, sizeof hex, "%%%02X", (unsigned)(uint8_t)*path);
-            hf_buf_put(out, hex, 3);
-        } else {
-            hf_buf_put(out, path, 1);
-        }
-    }
-    hf_buf_put(out, "?immutable=1", 13);
-}
-
-/* r->db is to be closed, also on an error. */
-static int open_at_rest(struct refusal *r, const char *vfs_name, bool is_immutable)
-{
-    static const char *const beside[] = {"-wal", "-journal"};
-    sqlite3_vfs *vfs = sqlite3_vfs_find(vfs_name);
-    int flags = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
-    char sql[200];
-    int rc;
-
-    if (!vfs)
-        return store_refuse(r, HF_E_INVALID, "no such SQLite VFS");
-    if (!has_content(vfs, r->path, ""))
-        return store_refuse(r, HF_E_NOENT, "there is no such file, or it is empty");
-    for (unsigned i = 0; i < 2; i++)
-        if (has_content(vfs, r->path, beside[i])) {
-            char what[100];
-            snprintf(what, sizeof what, "a %s file with changes stands beside it; start and stop its node first",
-                     beside[i]);
-            return store_refuse(r, HF_E_LOCKED, what);
-        }
-    if (is_immutable) {
-        struct hf_buf uri = {0};
-        put_uri(&uri, r->path);
-        rc = vfs_connect((const char *)uri.data, &r->db, flags | SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, vfs_name);
-        hf_buf_free(&uri);
-    } else {
-        rc = vfs_connect(r->path, &r->db, flags | SQLITE_OPEN_READWRITE, vfs_name);
-    }
-    snprintf(sql, sizeof sql,
-             "PRAGMA cache_size = -%d; PRAGMA mmap_size = 0; PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF;"
-             "PRAGMA temp_store = MEMORY",
-             PAGE_CACHE_KIB);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_exec(r->db, sql, NULL, NULL, NULL);
-    if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, rc, "cannot open the state database");
-    return store_identify(r, NULL);
-}
+/* ---- metadata ------------------------------------------------------------------------------------ */
 
 /* Everything that the file says about itself. */
 struct file_state {
@@ -102,14 +38,14 @@ struct file_state {
 
 static void free_state(struct file_state *f)
 {
-    store_free_facts(&f->facts);
+    disk_free_facts(&f->facts);
     settings_free(&f->settings);
 }
 
 static int read_state(const struct refusal *r, struct file_state *f, struct hf_store_info *info)
 {
     int64_t pages = 0, page_bytes = 0;
-    int rc, err = store_read_facts(r, &f->facts);
+    int rc, err = disk_read_facts(r, &f->facts);
 
     if (err == 0)
         err = settings_load(r, &f->settings);
@@ -117,19 +53,14 @@ static int read_state(const struct refusal *r, struct file_state *f, struct hf_s
         err = settings_level(r, &f->settings, &info->level);
     if (err != 0)
         return err;
-    rc = store_query_int(r->db, "PRAGMA page_count", &pages);
+    rc = disk_query_int(r->db, "PRAGMA page_count", &pages);
     if (rc == SQLITE_OK)
-        rc = store_query_int(r->db, "PRAGMA page_size", &page_bytes);
+        rc = disk_query_int(r->db, "PRAGMA page_size", &page_bytes);
     if (rc != SQLITE_OK)
-        return store_refuse_sqlite(r, rc, "cannot read the state database");
+        return disk_refuse_sqlite(r, rc, "cannot read the state database");
     info->file_bytes = (uint64_t)pages * (uint64_t)page_bytes;
-    store_copy_meta(&info->meta, &info->configuration, &f->facts.meta);
+    disk_copy_meta(&info->meta, &info->configuration, &f->facts.meta);
     return 0;
-}
-
-int store_open_closed(struct refusal *r, const char *vfs)
-{
-    return open_at_rest(r, vfs, true);
 }
 
 int store_read_info(const struct refusal *r, struct hf_store_info *info)
@@ -138,21 +69,6 @@ int store_read_info(const struct refusal *r, struct hf_store_info *info)
     int err = read_state(r, &state, info);
 
     free_state(&state);
-    return err;
-}
-
-int hf_store_inspect(const char *path, const char *vfs, struct hf_store_info *info, char *why, size_t why_size)
-{
-    struct refusal r = {path, NULL, false, why, why_size};
-    int err;
-
-    memset(info, 0, sizeof *info);
-    err = open_at_rest(&r, vfs, true);
-    if (err == 0)
-        err = store_read_info(&r, info);
-    sqlite3_close(r.db);
-    if (err != 0)
-        hf_store_info_free(info);
     return err;
 }
 
@@ -183,7 +99,7 @@ static int report_start(void *data)
 
 static int canceled(const struct verify *v)
 {
-    return store_refuse(v->r, HF_E_CANCELED, "verifying it was given up");
+    return disk_refuse(v->r, HF_E_CANCELED, "verifying it was given up");
 }
 
 static int check_structure(struct verify *v)
@@ -191,14 +107,14 @@ static int check_structure(struct verify *v)
     int err;
 
     sqlite3_progress_handler(v->r->db, 1000000, report_start, v);
-    err = store_quick_check(v->r);
+    err = disk_quick_check(v->r);
     sqlite3_progress_handler(v->r->db, 0, NULL, NULL);
     return v->is_canceled ? canceled(v) : err;
 }
 
-static uint64_t expiry_summand(int64_t slot, int64_t expires_at_ms, struct hf_slice key)
+static uint64_t expiry_summand(int64_t rowid, int64_t expires_at_ms, struct hf_slice key)
 {
-    return XXH3_64bits_withSeed(key.ptr, key.len, (uint64_t)slot ^ (uint64_t)expires_at_ms * 0x9e3779b97f4a7c15ull);
+    return XXH3_64bits_withSeed(key.ptr, key.len, (uint64_t)rowid ^ (uint64_t)expires_at_ms * 0x9e3779b97f4a7c15ull);
 }
 
 static void count_row(struct database *d, const XXH128_hash_t *h, int64_t expires_at_ms)
@@ -213,9 +129,9 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
 {
     struct hf_slice key = hf_slice(sqlite3_column_blob(st, 4), (size_t)sqlite3_column_bytes(st, 4));
     struct hf_slice value = hf_slice(sqlite3_column_blob(st, 5), (size_t)sqlite3_column_bytes(st, 5));
-    int64_t slot = sqlite3_column_int64(st, 0), expires_at_ms = sqlite3_column_int64(st, 3);
-    unsigned database = slot_database(slot), type_byte = (unsigned)sqlite3_column_int(st, 1);
-    uint64_t group = hash_group(store_hash(facts->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
+    int64_t rowid = sqlite3_column_int64(st, 0), expires_at_ms = sqlite3_column_int64(st, 3);
+    unsigned database = rowid_database(rowid), type_byte = (unsigned)sqlite3_column_int(st, 1);
+    uint64_t group = hash_group(key_hash(facts->key_seed, database, key), group_bits_in(STORE_GROUP_BITS, database));
     enum hf_type type = (enum hf_type)(type_byte & TYPE_MASK);
     uint8_t *p;
     XXH128_hash_t h;
@@ -238,13 +154,13 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     if (database != 0)
         count_row(&v->databases[database], &h, expires_at_ms);
     if (expires_at_ms != 0) {
-        v->expiry_sum += expiry_summand(slot, expires_at_ms, key);
+        v->expiry_sum += expiry_summand(rowid, expires_at_ms, key);
     }
     return type_byte >> DATABASE_BITS == database &&
-           ((uint64_t)slot & ~(uint64_t)STORE_ORDINAL_MAX) == (uint64_t)slot_at(database, group, 0);
+           ((uint64_t)rowid & ~(uint64_t)STORE_ORDINAL_MAX) == (uint64_t)rowid_at(database, group, 0);
 }
 
-/* Rows with first <= slot <= last. */
+/* Rows with first <= rowid <= last. */
 static int check_rows(struct verify *v, const struct facts *facts, int64_t first, int64_t last)
 {
     struct hf_buf canon = {0};
@@ -266,13 +182,13 @@ static int check_rows(struct verify *v, const struct facts *facts, int64_t first
             break;
         rc = SQLITE_OK;
         if (!add_row(v, facts, st, &canon))
-            err = store_refuse(v->r, HF_E_CORRUPT,
-                               "damaged: a row stands at the place of another key, or its items are not right");
+            err = disk_refuse(v->r, HF_E_CORRUPT,
+                              "damaged: a row stands at the place of another key, or its items are not right");
         else if (++n % ROWS_A_REPORT == 0 && report(v, v->databases[0].keys))
             err = canceled(v);
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(v->r, rc, "cannot read table keys");
+        err = disk_refuse_sqlite(v->r, rc, "cannot read table keys");
     sqlite3_finalize(st);
     hf_buf_free(&canon);
     return err;
@@ -310,8 +226,8 @@ static int read_index(struct verify *v, const char *sql, uint64_t *n, uint64_t *
             err = canceled(v);
     }
     if (err == 0 && rc != SQLITE_DONE)
-        err = store_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
-                                  "cannot read the indexes of table keys");
+        err = disk_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
+                                 "cannot read the indexes of table keys");
     sqlite3_finalize(st);
     return err;
 }
@@ -321,8 +237,8 @@ static int check_expiry_index(struct verify *v)
 {
     int64_t is_there = 0;
     uint64_t n = 0, sum = 0;
-    int rc = store_query_int(v->r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'keys_by_lease'", &is_there);
-    int err = rc != SQLITE_OK ? store_refuse_sqlite(v->r, rc, "cannot read the state database") : 0;
+    int rc = disk_query_int(v->r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'keys_by_lease'", &is_there);
+    int err = rc != SQLITE_OK ? disk_refuse_sqlite(v->r, rc, "cannot read the state database") : 0;
 
     if (err == 0)
         err = read_index(v, "SELECT slot, expires_at, key FROM keys INDEXED BY keys_by_expiry WHERE expires_at > 0", &n,
@@ -331,8 +247,8 @@ static int check_expiry_index(struct verify *v)
         err = read_index(v, "SELECT slot, expires_at, key FROM keys INDEXED BY keys_by_lease WHERE expires_at < 0", &n,
                          &sum);
     if (err == 0 && (n != v->databases[0].expiring || sum != v->expiry_sum))
-        err = store_refuse(v->r, HF_E_CORRUPT,
-                           "damaged: table keys and its indexes keys_by_expiry and keys_by_lease differ");
+        err = disk_refuse(v->r, HF_E_CORRUPT,
+                          "damaged: table keys and its indexes keys_by_expiry and keys_by_lease differ");
     return err == 0 ? leases_check_counts(v->r) : err;
 }
 
@@ -342,7 +258,7 @@ static int check_databases(struct verify *v)
     sqlite3_stmt *st = NULL;
     int64_t is_there = 0;
     bool is_right = true;
-    int rc = store_query_int(v->r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'databases'", &is_there);
+    int rc = disk_query_int(v->r->db, "SELECT count(*) FROM sqlite_schema WHERE name = 'databases'", &is_there);
 
     if (rc == SQLITE_OK && is_there)
         rc = sqlite3_prepare_v2(v->r->db, "SELECT id, key_count, expiring_count, digest FROM databases", -1, &st, NULL);
@@ -360,13 +276,13 @@ static int check_databases(struct verify *v)
     }
     sqlite3_finalize(st);
     if (is_right && rc != SQLITE_OK && rc != SQLITE_DONE)
-        return store_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
-                                   "cannot read table databases");
+        return disk_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
+                                  "cannot read table databases");
     for (unsigned i = 1; i < HF_DATABASES_MAX; i++) {
         const struct database *d = &v->databases[i];
         is_right = is_right && (d->keys | d->expiring | d->digest[0] | d->digest[1]) == 0;
     }
-    return is_right ? 0 : store_refuse(v->r, HF_E_CORRUPT, "damaged: the keys are not what table databases says");
+    return is_right ? 0 : disk_refuse(v->r, HF_E_CORRUPT, "damaged: the keys are not what table databases says");
 }
 
 static int check_sums(struct verify *v, const struct file_state *f)
@@ -382,9 +298,9 @@ static int check_sums(struct verify *v, const struct file_state *f)
     for (unsigned i = 0; i < 2; i++)
         hf_store_u64(digest + i * 8, v->databases[0].digest[i] + f->settings.digest[i] + leases[i] + sessions[i]);
     if (v->databases[0].keys != f->facts.meta.keys || v->databases[0].expiring != f->facts.keys_expiring)
-        return store_refuse(v->r, HF_E_CORRUPT, "damaged: the number of rows is not what table meta says");
+        return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the number of rows is not what table meta says");
     if (memcmp(digest, f->facts.meta.digest, sizeof digest) != 0)
-        return store_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows is not what table meta says");
+        return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows is not what table meta says");
     err = check_databases(v);
     return err == 0 ? trees_finish(v->r, &v->trees) : err;
 }
@@ -425,7 +341,7 @@ int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *inf
     int err;
 
     memset(info, 0, sizeof *info);
-    err = open_at_rest(&r, vfs, true);
+    err = disk_open_closed(&r, vfs);
     if (err == 0)
         err = read_state(&r, &state, info);
     v.total = info->meta.keys;
@@ -439,6 +355,15 @@ int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *inf
     sqlite3_close(r.db);
     if (err != 0)
         hf_store_info_free(info);
+    return err;
+}
+
+int store_verify_closed(const struct refusal *r, const char *vfs)
+{
+    struct hf_store_info info;
+    int err = hf_store_verify(r->path, vfs, &info, NULL, NULL, r->why, r->why_size);
+
+    hf_store_info_free(&info);
     return err;
 }
 
@@ -486,7 +411,7 @@ static int check_share(struct verify *v, const struct facts *facts, unsigned sha
 
     for (unsigned i = 0; err == 0 && i <= (has_others ? HF_DATABASES_MAX : 0); i++) {
         int64_t n = INT64_C(1) << (STORE_ORDINAL_BITS + (i == 0 ? STORE_GROUP_BITS : OTHER_GROUP_BITS) - SHARE_BITS);
-        int64_t first = slot_at(i, 0, 0) + n * share;
+        int64_t first = rowid_at(i, 0, 0) + n * share;
 
         err = check_rows(v, facts, first, first + (n - 1));
     }
@@ -524,20 +449,20 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
     struct file_state state = {0};
     struct hf_store_info info = {0};
     unsigned share = 0;
-    int64_t least_slot = 0;
-    int err = open_at_rest(&r, d->vfs, true);
+    int64_t least_rowid = 0;
+    int err = disk_open_closed(&r, d->vfs);
 
     if (err == 0)
         err = read_state(&r, &state, &info);
-    if (err == 0 && store_query_int(r.db, "SELECT min(slot) FROM keys", &least_slot) != SQLITE_OK)
-        err = store_refuse_sqlite(&r, sqlite3_errcode(r.db), "cannot read table keys");
+    if (err == 0 && disk_query_int(r.db, "SELECT min(slot) FROM keys", &least_rowid) != SQLITE_OK)
+        err = disk_refuse_sqlite(&r, sqlite3_errcode(r.db), "cannot read table keys");
     while (err == 0 && (share = atomic_fetch_add(&d->next_share, 1)) < SHARES) {
         struct verify v = {.r = &r, .progress = tell, .data = &w, .total = info.meta.keys};
 
         w.told = 0;
         err = trees_start(&r, state.facts.key_seed, &v.trees);
         if (err == 0)
-            err = check_share(&v, &state.facts, share, least_slot < 0);
+            err = check_share(&v, &state.facts, share, least_rowid < 0);
         if (err == 0)
             err = check_nodes(&v, first_node(&v, share), first_node(&v, share + 1) - 1);
         if (err == 0 && report(&v, v.databases[0].keys))
@@ -577,7 +502,7 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
             .expiring = atomic_load(&d->databases[i].expiring),
             .digest = {atomic_load(&d->databases[i].digest[0]), atomic_load(&d->databases[i].digest[1])}};
     memset(info, 0, sizeof *info);
-    err = open_at_rest(&r, d->vfs, true);
+    err = disk_open_closed(&r, d->vfs);
     if (err == 0)
         err = read_state(&r, &state, info);
     if (err == 0)
@@ -589,41 +514,5 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
     sqlite3_close(r.db);
     if (err != 0)
         hf_store_info_free(info);
-    return err;
-}
-
-/* ---- another configuration ----------------------------------------------------------------------- */
-
-int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, char *why, size_t why_size)
-{
-    struct refusal r = {path, NULL, false, why, why_size};
-    struct file_state state = {0};
-    struct hf_store_info info = {0};
-    sqlite3_stmt *st = NULL;
-    int rc, err = open_at_rest(&r, vfs, false);
-
-    if (err == 0)
-        err = read_state(&r, &state, &info);
-    free_state(&state);
-    hf_store_info_free(&info);
-    if (err != 0)
-        goto done;
-    /* A rollback journal, so that all of it is in the one file afterwards; EXTRA: the journal's end is durable too. */
-    rc = sqlite3_exec(r.db, "PRAGMA synchronous = EXTRA; PRAGMA journal_mode = DELETE", NULL, NULL, NULL);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v2(r.db, "UPDATE meta SET configuration = ?1, configuration_index = applied_index", -1,
-                                &st, NULL);
-    if (rc == SQLITE_OK) {
-        sqlite3_bind_blob64(st, 1, configuration.len ? (const void *)configuration.ptr : "", configuration.len,
-                            SQLITE_STATIC);
-        rc = sqlite3_step(st);
-        if (rc == SQLITE_DONE)
-            rc = SQLITE_OK;
-    }
-    sqlite3_finalize(st);
-    if (rc != SQLITE_OK)
-        err = store_refuse_sqlite(&r, rc, "cannot write the configuration");
-done:
-    sqlite3_close(r.db);
     return err;
 }

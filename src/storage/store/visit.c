@@ -3,6 +3,7 @@
  * Scan order is (position, key), the position being the upper 43 bits of the key's hash. It depends on nothing but
  * the key, so a cursor is good on every node and for ever: it is the next position to visit. */
 #include "store/internal.h"
+#include "store/tree_check.h"
 
 #include "base/mem.h"
 #include "base/util.h"
@@ -92,8 +93,8 @@ static void gather(struct hf_store *s, struct range *g)
     g->n = 0;
     g->keys.len = 0;
     if (st) {
-        sqlite3_bind_int64(st, 1, slot_at(s->selected, g->from, 0));
-        sqlite3_bind_int64(st, 2, slot_at(s->selected, g->to - 1, STORE_ORDINAL_MAX));
+        sqlite3_bind_int64(st, 1, rowid_at(s->selected, g->from, 0));
+        sqlite3_bind_int64(st, 2, rowid_at(s->selected, g->to - 1, STORE_ORDINAL_MAX));
     }
     while (st && store_step(s, STMT_SCAN)) {
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 4), (size_t)sqlite3_column_bytes(st, 4));
@@ -334,7 +335,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
         sqlite3_stmt *st = s->c.stmt[STMT_ALL];
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 5), (size_t)sqlite3_column_bytes(st, 5));
         struct row *r =
-            store_row_from_columns(st, store_hash(s->key_seed, slot_database(sqlite3_column_int64(st, 0)), key), key);
+            store_row_from_columns(st, key_hash(s->key_seed, rowid_database(sqlite3_column_int64(st, 0)), key), key);
 
         row_digest(r, digest);
         sum[0] += digest[0];
@@ -363,5 +364,5 @@ int hf_store_check(struct hf_store *s, char *why, size_t why_size)
         snprintf(why, why_size, "%s", s->err_text);
         return s->err;
     }
-    return store_quick_check(&r);
+    return disk_quick_check(&r);
 }

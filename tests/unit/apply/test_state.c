@@ -4,7 +4,7 @@
 
 #include "apply/internal.h"
 #include "base/mem.h"
-#include "store/writer.h"
+#include "disk/writer.h"
 #include "uv/uv_env.h"
 
 #include <stdio.h>
@@ -455,84 +455,6 @@ START_TEST(test_close_finishes_the_queue_and_commits)
     ck_assert_uint_eq(hf_store_meta(s)->applied_index, 20);
     ck_assert_uint_eq(hf_store_count(s), 20);
     hf_store_close(s);
-}
-END_TEST
-
-static void expect_keys(struct world *w, unsigned from, unsigned to)
-{
-    struct hf_buf payload = {0};
-    char key[16];
-
-    for (unsigned i = from; i < to; i++) {
-        snprintf(key, sizeof key, "k%u", i);
-        payload.len = 0;
-        put_payload(&payload, key, "never committed", 0);
-        hf_state_expect(w->st, OP_PUT, hf_buf_slice(&payload));
-    }
-    hf_buf_free(&payload);
-}
-
-/* Read this key behind all that was given so far, and return how many rows have come from the database. */
-static uint64_t count_loads_with(struct world *w, const char *key)
-{
-    struct request read;
-
-    state_submit_expected(w->st);
-    give_read(w, &read, 'r', &fake_get, key);
-    w->wanted = w->n_callbacks + 1;
-    run_until(w, all_called);
-    ck_assert(reply_is_bulk(&read.read.reply, "old"));
-    free_item(&read);
-    return hf_counter_get(hf_stats_counter(w->stats, "store_cache_misses_total", NULL, ""));
-}
-
-START_TEST(test_rows_are_read_before_the_commit_while_memory_lacks_them)
-{
-    enum { N = 200 };
-    struct world w;
-    struct request busy;
-    char key[16];
-
-    world_open(&w, 1000);
-    for (unsigned i = 0; i < N; i++) {
-        struct hf_log_entry *e;
-
-        snprintf(key, sizeof key, "k%u", i);
-        e = entry_put(i + 1, 1, key, "old", 0);
-        (void)hf_state_feed(w.st, e, NULL);
-        hf_log_entry_unref(e);
-    }
-    world_close(&w);
-
-    world_open(&w, 1000);
-    expect_keys(&w, 1, N); /* nothing was missing so far */
-    ck_assert_uint_eq(count_loads_with(&w, "k0"), 1);
-    expect_keys(&w, 1, N); /* one row that was missing is worth eight more */
-    ck_assert_uint_eq(count_loads_with(&w, "k8"), 9);
-    expect_keys(&w, 9, N);
-    ck_assert_uint_eq(count_loads_with(&w, "k72"), 73);
-    expect_keys(&w, 73, 76); /* too few */
-    ck_assert_uint_eq(count_loads_with(&w, "k0"), 73);
-    fake_gate_close();
-    give_entry(&w, &busy, 'a', entry_op(N + 1, OP_GATE, hf_slice(NULL, 0)));
-    run_until(&w, all_called); /* a turn */
-    expect_keys(&w, 73, N);    /* the thread has work */
-    fake_gate_open();
-    w.wanted++;
-    run_until(&w, all_called);
-    free_item(&busy);
-    ck_assert_uint_eq(count_loads_with(&w, "k0"), 73);
-    expect_keys(&w, 73, N); /* more than one job takes */
-    ck_assert_uint_eq(count_loads_with(&w, "k199"), N);
-    for (unsigned i = 0; i < 10; i++) /* all are there: it ends */
-        expect_keys(&w, 0, N);
-    ck_assert_uint_eq(count_loads_with(&w, "k0"), N);
-    expect_keys(&w, 0, N);
-    ck_assert_ptr_null(w.st->expected);
-    ck_assert_uint_eq(hf_state_applied_index(w.st), N + 1);
-    state_note_loaded(w.st, 1);
-    expect_keys(&w, 0, 8); /* closing takes it along */
-    world_close(&w);
 }
 END_TEST
 
@@ -1146,7 +1068,6 @@ TCase *state_case(void)
     tcase_add_test(tc, test_next_due_time_is_reported_when_it_changes_and_after_a_restart);
     tcase_add_test(tc, test_a_long_commit_that_goes_on_is_no_hung_disk);
     tcase_add_test(tc, test_close_finishes_the_queue_and_commits);
-    tcase_add_test(tc, test_rows_are_read_before_the_commit_while_memory_lacks_them);
     tcase_add_test(tc, test_many_entries_come_together);
     tcase_add_test(tc, test_close_leaves_many_entries_to_the_next_start);
     tcase_add_test(tc, test_full_queue_asks_for_a_pause);

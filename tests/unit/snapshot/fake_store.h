@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "base/fs.h"
-#include "store/scrub.h"
+#include "inspect/scrub.h"
 
 #define FAKE_NODES 4
 #define FAKE_PAGE  4096u

@@ -217,7 +217,7 @@ int64_t query(struct hf_store *s, const char *sql)
 {
     int64_t n = -1;
 
-    ck_assert_int_eq(store_query_int(s->c.db, sql, &n), SQLITE_OK);
+    ck_assert_int_eq(disk_query_int(s->c.db, sql, &n), SQLITE_OK);
     return n;
 }
 

@@ -3,7 +3,7 @@
 #ifndef HF_TESTS_STORE_FIXTURE_H
 #define HF_TESTS_STORE_FIXTURE_H
 
-#include "store/store.h"
+#include "inspect/inspect.h"
 
 #include <check.h>
 

@@ -75,7 +75,7 @@ START_TEST(test_rows_on_their_way_join_the_filter)
     add_keys(s, N, N + N / 2);
     ck_assert_int_eq(step_writer(s, 1), WROTE_FROZEN);
     s->filter.rows_min = 1;
-    for (unsigned i = 0; s->filter.present.last_slot != INT64_MAX; i++) {
+    for (unsigned i = 0; s->filter.present.last_rowid != INT64_MAX; i++) {
         ck_assert_uint_lt(i, N);
         ck_assert(!has(s, key_of(10 * N + i)));
     }

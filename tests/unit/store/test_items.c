@@ -512,7 +512,7 @@ START_TEST(test_damaged_nodes_are_read_within_their_bounds)
     struct hf_buf old = {0}, name = {0};
     struct world *w = hf_calloc(1, sizeof *w);
     unsigned n_noticed = 0;
-    int64_t n_nodes, slot;
+    int64_t n_nodes, rowid;
     struct hf_prng p;
 
     hf_prng_seed(&p, 5);
@@ -523,12 +523,12 @@ START_TEST(test_damaged_nodes_are_read_within_their_bounds)
     end(s);
     ck_assert_int_eq(hf_store_commit(s), 0);
     n_nodes = query(s, "SELECT max(id) FROM nodes");
-    slot = query(s, "SELECT slot FROM keys");
+    rowid = query(s, "SELECT slot FROM keys");
     hf_store_close(s);
     for (unsigned round = 0; round < 100; round++) {
         uint64_t rnd = hf_prng_next(&p), sum = 0;
         bool is_root = round % 8 == 0;
-        int64_t id = is_root ? slot : 1 + (int64_t)hf_prng_below(&p, (uint64_t)n_nodes);
+        int64_t id = is_root ? rowid : 1 + (int64_t)hf_prng_below(&p, (uint64_t)n_nodes);
 
         s = open_small(0);
         while (!is_root && !has_node(s, id))

@@ -552,19 +552,19 @@ START_TEST(test_damaged_strings_are_read_within_their_bounds)
     struct hf_store *s = open_small(0);
     struct hf_buf old = {0}, bytes = {0};
     unsigned n_noticed = 0;
-    int64_t slot, last;
+    int64_t rowid, last;
     struct hf_prng p;
 
     hf_prng_seed(&p, 6);
     put_long(s, "k", 300000);
     write_at(s, "k", 310000, "a small chunk");
-    slot = query(s, "SELECT slot FROM keys");
+    rowid = query(s, "SELECT slot FROM keys");
     last = query(s, "SELECT max(id) FROM nodes");
     hf_store_close(s);
     for (unsigned round = 0; round < 150; round++) {
         uint64_t rnd = hf_prng_next(&p);
         bool is_root = round % 4 == 0;
-        int64_t id = is_root ? slot : last - (int64_t)hf_prng_below(&p, 6); /* the leaves are the newest */
+        int64_t id = is_root ? rowid : last - (int64_t)hf_prng_below(&p, 6); /* the leaves are the newest */
         struct hf_string string;
         struct hf_row row;
 

@@ -4,9 +4,9 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "inspect/show.h"
 #include "store/internal.h"
 #include "store/long.h"
-#include "inspect/show.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -570,17 +570,17 @@ START_TEST(test_an_export_has_the_same_tables)
         int64_t n = 0;
 
         snprintf(sql, sizeof sql, "SELECT count(*) FROM %s", tables[i]);
-        ck_assert_int_eq(store_query_int(plain, sql, &n), SQLITE_OK);
+        ck_assert_int_eq(disk_query_int(plain, sql, &n), SQLITE_OK);
         ck_assert_int_eq(strtol(ask(show, sql), NULL, 10), n);
     }
     {
         int64_t is_right = 0;
 
-        ck_assert_int_eq(store_query_int(plain,
-                                         "SELECT (SELECT value FROM hashes WHERE key = 'h' AND field = 'soon') = 'w' "
-                                         "AND (SELECT value FROM strings WHERE key = x'6200ff') = x'0001fe' "
-                                         "AND (SELECT expires_at FROM keys WHERE key = 'it''s') = 1006000",
-                                         &is_right),
+        ck_assert_int_eq(disk_query_int(plain,
+                                        "SELECT (SELECT value FROM hashes WHERE key = 'h' AND field = 'soon') = 'w' "
+                                        "AND (SELECT value FROM strings WHERE key = x'6200ff') = x'0001fe' "
+                                        "AND (SELECT expires_at FROM keys WHERE key = 'it''s') = 1006000",
+                                        &is_right),
                          SQLITE_OK);
         ck_assert_int_eq(is_right, 1);
     }

@@ -344,10 +344,10 @@ START_TEST(test_indexes_follow_a_row_that_expires_and_one_that_no_longer_does)
         end(s);
         ck_assert_int_eq(hf_store_commit(s), 0);
         ck_assert_int_eq(
-            store_query_int(s->c.db, "SELECT count(*) FROM pragma_integrity_check WHERE integrity_check = 'ok'", &rows),
+            disk_query_int(s->c.db, "SELECT count(*) FROM pragma_integrity_check WHERE integrity_check = 'ok'", &rows),
             SQLITE_OK);
         ck_assert_int_eq(rows, 1);
-        ck_assert_int_eq(store_query_int(s->c.db, "SELECT count(*) FROM keys WHERE expires_at > 0", &rows), SQLITE_OK);
+        ck_assert_int_eq(disk_query_int(s->c.db, "SELECT count(*) FROM keys WHERE expires_at > 0", &rows), SQLITE_OK);
         ck_assert_int_eq(rows, expiries[i] ? 2 : 0);
     }
     ck_assert(hf_store_digest_is_right(s));
@@ -817,7 +817,7 @@ START_TEST(test_writer_goes_on_when_there_is_room_again)
         if (i == 100)
             ck_assert_int_eq(hf_store_commit(s), 0);
     }
-    ck_assert_int_eq(store_query_int(s->writer->c.db, "PRAGMA page_count", &pages), SQLITE_OK);
+    ck_assert_int_eq(disk_query_int(s->writer->c.db, "PRAGMA page_count", &pages), SQLITE_OK);
     snprintf(sql, sizeof sql, "PRAGMA max_page_count = %d", (int)pages + 20);
     sqlite3_exec(s->writer->c.db, sql, NULL, NULL, NULL);
     ck_assert(hf_store_freeze(s));

@@ -4,9 +4,10 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "disk/vfs_file.h"
 #include "sim/disk.h"
 #include "sim/vfs.h"
-#include "disk/vfs_file.h"
+#include "store/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -346,7 +347,7 @@ static int check_with_new_connection(void)
     int err;
 
     ck_assert_int_eq(vfs_connect(DB, &r.db, SQLITE_OPEN_READONLY, VFS), SQLITE_OK);
-    err = store_quick_check(&r);
+    err = disk_quick_check(&r);
     sqlite3_close(r.db);
     return err;
 }
@@ -605,7 +606,7 @@ START_TEST(test_plain_sqlite_may_read_the_files_of_a_crashed_store)
     ck_assert_int_eq(vfs_connect(path_of("a.db"), &r.db, SQLITE_OPEN_READONLY, "unix-none"), SQLITE_OK);
     sqlite3_db_config(r.db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     ck_assert_int_eq(sqlite3_exec(r.db, "PRAGMA locking_mode = EXCLUSIVE", NULL, NULL, NULL), SQLITE_OK);
-    ck_assert_msg(store_quick_check(&r) == 0, "%s", why); /* without shared memory, as in show.c */
+    ck_assert_msg(disk_quick_check(&r) == 0, "%s", why); /* without shared memory, as in show.c */
     sqlite3_close(r.db);
     run_sql("PRAGMA integrity_check");
     ck_assert(!file_exists("a.db-wal"));

@@ -3,8 +3,8 @@
 #include "fixture.h"
 
 #include "base/util.h"
-#include "store/internal.h"
 #include "disk/warm.h"
+#include "store/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -119,7 +119,7 @@ static void read_all_once(uint64_t warm_bytes)
 START_TEST(test_a_database_comes_from_the_disk_in_large_pieces)
 {
     uint64_t bytes = file_size("a.db"), n_pieces = (bytes + WARM_PIECE_BYTES - 1) / WARM_PIECE_BYTES;
-    uint64_t began_us = store_now_us();
+    uint64_t began_us = disk_now_us();
 
     read_all_once(bytes - 1); /* too large for the page cache */
     ck_assert_uint_eq(kernel.n_pieces, 0);
@@ -134,7 +134,7 @@ START_TEST(test_a_database_comes_from_the_disk_in_large_pieces)
     memset(&kernel, 0, sizeof kernel);
     kernel.keeps_nothing = true;
     read_all_once(bytes);
-    ck_assert_uint_le(kernel.n_pieces, n_pieces * ((store_now_us() - began_us) / 5000000));
+    ck_assert_uint_le(kernel.n_pieces, n_pieces * ((disk_now_us() - began_us) / 5000000));
 }
 END_TEST
 

@@ -1,0 +1,99 @@
+/* connection.h: a connection of a running store to SQLite, with its prepared statements. */
+#ifndef HF_DISK_CONNECTION_H
+#define HF_DISK_CONNECTION_H
+
+#include "disk/file.h"
+
+enum stmt {
+    /* the state's connection */
+    STMT_GET,        /* rowid range, key -> slot, type, version, expires_at, value */
+    STMT_PEEK,       /* the same without the value */
+    STMT_AHEAD,      /* first rowid -> whole rows from there on, ascending */
+    STMT_SCAN,       /* rowid range -> rows without values, ascending */
+    STMT_FILTER,     /* rowid -> the rowids behind it, ascending */
+    STMT_DUE,        /* time, place to go on from (expiry, key, rowid) -> rows in this order */
+    STMT_DUE_LEASE,  /* -(lease id), place to go on from (key, rowid) -> its rows in this order */
+    STMT_NEXT_DUE,   /* time -> earliest expiry after it */
+    STMT_ITEMS_DUE,  /* time, place to go on from (time, key, database) -> collections in this order */
+    STMT_ITEMS_NEXT, /* time -> the earliest time after it */
+    STMT_NODE,       /* id -> bytes */
+    STMT_READ,       /* begins a transaction */
+    STMT_READ_END,
+    STMT_ALL, /* every row, for the digest check */
+    STMT_READ_N,
+    /* the writer's */
+    STMT_BEGIN = STMT_READ_N,
+    STMT_COMMIT,
+    STMT_FIND,       /* rowid range, key -> rowid */
+    STMT_INSERT,     /* ignored when the rowid is taken */
+    STMT_UPDATE,     /* by rowid */
+    STMT_REPLACE,    /* by slot, type, version and value alone: no index has to be looked at */
+    STMT_RUN,        /* as STMT_REPLACE, for all rows of the run */
+    STMT_DELETE,     /* by rowid */
+    STMT_LAST_ROWID, /* rowid range -> greatest rowid in use */
+    STMT_ROWIDS,     /* rowid range -> rowids in use, ascending */
+    STMT_CLEAR,
+    STMT_META,
+    STMT_TOUCH, /* writes a page and changes nothing */
+    STMT_PAGES,
+    STMT_SETTING_PUT,
+    STMT_SETTINGS_CLEAR,
+    STMT_SCRIPT_PUT,
+    STMT_SCRIPT_DELETE,
+    STMT_SUBSCRIBERS_PUT,    /* node, kind, name, count */
+    STMT_SUBSCRIBERS_DELETE, /* node, kind, name */
+    STMT_SUBSCRIBERS_DROP,   /* node */
+    STMT_DATABASE_PUT,
+    STMT_LEASE_PUT,
+    STMT_LEASE_DELETE,
+    STMT_SESSION_PUT,
+    STMT_SESSION_DELETE,
+    STMT_RESULT_PUT,
+    STMT_RESULT_DELETE, /* session, first and last seq */
+    STMT_NODE_GET,
+    STMT_NODE_PUT,
+    STMT_NODE_DELETE,
+    STMT_NODES_BELOW, /* id, limit: deletes */
+    STMT_DUE_PUT,     /* time, key, database */
+    STMT_DUE_DELETE,
+    STMT_DUE_CLEAR,
+    STMT_DROPPED_GET, /* id -> the first one not after it */
+    STMT_DROPPED_PUT,
+    STMT_DROPPED_DELETE,
+    STMT_DROPPED_CLEAR,
+    STMT_N,
+};
+
+/* A connection, of one thread at a time. After an error nothing more is done on it. */
+struct connection {
+    sqlite3 *db;
+    sqlite3_stmt *stmt[STMT_N];
+    const char *path; /* borrowed */
+    int err;
+    char err_text[512];
+};
+
+/* Prepares the statements first to end - 1. SQLite's code. */
+int connection_prepare(struct connection *c, enum stmt first, enum stmt end);
+void connection_reset(struct connection *c); /* all statements, and a transaction that is open */
+void connection_close(struct connection *c);
+/* The statement to be bound; NULL when the connection has failed. */
+sqlite3_stmt *connection_stmt(struct connection *c, enum stmt which);
+/* One step: true = a row is there. Anything but a row or the end is an error. Not at a row: reset. */
+bool connection_step(struct connection *c, enum stmt which);
+void connection_done(struct connection *c, enum stmt which);
+/* Records the error, rolls back. The first one wins. */
+void connection_fail(struct connection *c, int sqlite_rc, const char *doing);
+void connection_fail_damaged(struct connection *c, const char *what);
+void bind_slice(sqlite3_stmt *st, int i, struct hf_slice v); /* as a blob */
+
+/* Statements for the writer, beside the rows: each with its values, in the order in which they are to be run. */
+void steps_put(struct hf_buf *steps, enum stmt which, const char *types, ...); /* i = int64_t, b = struct hf_slice as a
+                                                                                * blob, t = as text, n = NULL */
+void steps_run(struct connection *c, const struct hf_buf *steps);
+/* Reports whether steps that come from a file may be run. */
+bool steps_are_whole(struct hf_slice steps);
+/* Appends a text that changes when a step gets another number or meaning. */
+void steps_describe(struct hf_buf *out);
+
+#endif

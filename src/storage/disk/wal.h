@@ -1,0 +1,31 @@
+/* wal.h: the layout of SQLite's write-ahead log (WAL), and the checks and repairs that precede SQLite's recovery. */
+#ifndef HF_DISK_WAL_H
+#define HF_DISK_WAL_H
+
+#include "disk/file.h"
+
+#define WAL_HEADER_BYTES       32
+#define WAL_SALTS_AT           16
+#define WAL_FRAME_SALTS_AT     8
+#define WAL_SALTS_BYTES        8
+#define WAL_FRAME_HEADER_BYTES 24
+
+/* synced.c: the WAL with these salts is durable up to the offset `end`; 0 = unknown. */
+struct synced {
+    uint8_t salts[WAL_SALTS_BYTES];
+    int64_t end;
+};
+struct synced synced_read(const char *db_path, const char *vfs_name);
+/* Call after a successful commit. */
+void synced_write(struct hf_writer *w);
+/* Call before SQLite opens the database. Refuses it if recovery would drop frames that a checkpoint has copied (R60).
+ * If the WAL of an interrupted checkpoint is missing, `verify` must check the whole closed file. */
+typedef int wal_verify_fn(const struct refusal *r, const char *vfs_name);
+int synced_check_wal(const struct refusal *r, const char *vfs_name, wal_verify_fn *verify);
+/* Call once r->db is open. Creates the file in which checkpoints are recorded. */
+int synced_prepare(const struct refusal *r, const char *vfs_name);
+
+/* recover.c: makes the committed frames durable, even if an earlier sync of them has failed. */
+int wal_write_again(const struct refusal *r, const char *vfs_name);
+
+#endif
