@@ -48,7 +48,7 @@ layers = {
   'storage': ['disk', 'store', 'inspect'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'script', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'replica'],
-  'front': ['local', 'notify', 'redis', 'http', 'ui'],
+  'front': ['local', 'client', 'notify', 'redis', 'http', 'ui'],
   'programs': ['config', 'server', 'tool', 'data', 'bench', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',

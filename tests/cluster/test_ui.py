@@ -93,6 +93,44 @@ def test_commands_run_on_one_connection_and_replies_lose_nothing():
         assert page.run() == []
 
 
+def test_a_session_is_a_connection_like_any_other():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.nodes[0]
+        page = Page(node).login()
+        assert page.run("MULTI", "CLIENT SETNAME me", "INCR i", "CLIENT GETNAME", "EXEC")[-1] == ["OK", 1, "me"]
+        assert f"laddr=127.0.0.1:{node.http_port} " in page.one("CLIENT INFO")
+        # WATCH lasts between requests, and an invalidation is not taken for a reply.
+        assert page.run("CLIENT TRACKING ON", "WATCH i", "GET i") == ["OK", "OK", "1"]
+        node.call("INCR", "i")
+        assert page.run("MULTI", "INCR i", "EXEC", "GET i") == ["OK", "QUEUED", None, "2"]
+        # Replies whose form differs between RESP2 and RESP3.
+        assert page.run("ZADD z 1 a", "ZRANGE z 0 -1 WITHSCORES", "XADD s 1-1 f v", "XREAD STREAMS s 0")[1::2] == [
+            [["a", {"double": "1"}]], {"map": [["s", [["1-1", ["f", "v"]]]]]}]
+        # More commands and replies than a connection may have in flight.
+        node.call("SET", "long", "x" * 2000000)
+        got = page.run(*["GET long"] * 30, *["INCR n", "PING"] * 485)
+        assert [g["bytes"] for g in got[:30]] == [2000000] * 30 and got[30::2] == list(range(1, 486))
+        node.call("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+        refused, length = page.run(["SET", "long", "x" * 1100000], "STRLEN long")
+        assert "proto-max-bulk-len" in error_of(refused) and length == 2000000
+        conn = node.conn()
+        conn.call("CONFIG", "SET", "maxclients", "1")
+        assert code_of(Page(node).login) == 503
+        conn.call("CONFIG", "SET", "maxclients", "100")
+        got = page.run(["CLIENT", "KILL", "ID", str(page.one("CLIENT ID")), "SKIPME", "no"], "INCR n")
+        assert got[0] == 1 and error_of(got[1]).startswith("UNKNOWN") and code_of(page.one, "PING") == 401
+
+
+def test_a_write_whose_reply_is_too_long_is_not_reported_as_failed():
+    with Cluster(1) as c:
+        wait_level(c)
+        c.nodes[0].call("RPUSH", "list", *["x" * 200000] * 50)
+        read, popped, left = Page(c.nodes[0]).login().run("LRANGE list 0 -1", "LPOP list 50", "LLEN list")
+        assert error_of(read).startswith("ERR the reply is too long"), read
+        assert error_of(popped).startswith("UNKNOWN outcome: the reply is too long") and left == 0, popped
+
+
 def test_commands_that_hold_the_connection_are_refused_at_once():
     with Cluster(1) as c:
         page = Page(c.nodes[0]).login()

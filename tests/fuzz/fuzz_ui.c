@@ -1,11 +1,11 @@
-/* fuzz_ui.c: what a browser sends is read or refused; any bytes get to it and back unchanged; and replies become JSON,
- * the same however they are cut into pieces. The input is used in all three ways. */
+/* fuzz_ui.c: a request of a browser is parsed or refused; any bytes survive the way to the browser and back; and a flat
+ * reply becomes valid JSON. The input is used in all three ways. */
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "resp/resp.h"
 #include "ui/json.h"
 #include "ui/reply.h"
+#include "value/value.h"
 
 #include <jansson.h>
 
@@ -46,37 +46,17 @@ static void send_there_and_back(struct hf_slice bytes)
     hf_buf_free(&back);
 }
 
-/* Appends an array of the replies that are whole, which ends with a null. */
-static void translate(struct hf_slice wire, size_t piece_bytes, struct hf_buf *out)
+static void read_as_reply(struct hf_slice flat)
 {
-    struct hf_ui_reply reply = {0};
-    enum hf_ui_progress progress = HF_UI_MORE;
+    struct hf_buf out = {0};
 
-    hf_buf_put_u8(out, '[');
-    for (size_t at = 0, used = 0; at < wire.len && progress != HF_UI_BROKEN; at += used) {
-        size_t n = wire.len - at < piece_bytes ? wire.len - at : piece_bytes;
+    if (hf_reply_is_valid(flat) && hf_ui_put_reply(&out, flat)) {
+        json_t *reply = json_loadb((const char *)out.data, out.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
 
-        progress = hf_ui_reply_take(&reply, hf_slice(wire.ptr + at, n), &used, out);
-        if (progress == HF_UI_DONE)
-            hf_buf_put_u8(out, ',');
+        HF_ASSERT(reply != NULL);
+        json_decref(reply);
     }
-    hf_ui_reply_give_up(&reply, out);
-    hf_buf_printf(out, "null]");
-}
-
-static void read_as_replies(struct hf_slice wire)
-{
-    struct hf_buf at_once = {0}, in_pieces = {0};
-    json_t *replies;
-
-    translate(wire, SIZE_MAX, &at_once);
-    translate(wire, 1, &in_pieces);
-    HF_ASSERT(hf_slice_eq(hf_buf_slice(&at_once), hf_buf_slice(&in_pieces)));
-    replies = json_loadb((const char *)at_once.data, at_once.len, JSON_ALLOW_NUL, NULL);
-    HF_ASSERT(replies != NULL);
-    json_decref(replies);
-    hf_buf_free(&at_once);
-    hf_buf_free(&in_pieces);
+    hf_buf_free(&out);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -85,6 +65,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     read_as_request(input);
     send_there_and_back(input);
-    read_as_replies(input);
+    read_as_reply(input);
     return 0;
 }

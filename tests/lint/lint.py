@@ -65,14 +65,15 @@ LAYERS = {
     },
     "front": {
         "local": "script coord dump stream types command store resp entry",
+        "client": "acl audit command local tls",
         "notify": "acl command local dispatch",
-        "redis": "acl audit resp command local dispatch notify",
+        "redis": "acl audit client resp command local dispatch notify",
         "http": "audit command local tls uv",
-        "ui": "http command resp uv",
+        "ui": "command http redis uv",
     },
     "programs": {
         "config": "consensus datadir entry",
-        "server": "acl audit command config datadir http local peer redis replica resp script store tls trace ui uv",
+        "server": "audit client command config datadir http local notify redis replica script store trace ui uv",
         "tool": "command config local resp tls uv",
         "data": "tool command datadir rdb resp inspect store uv",
         "bench": "tool",
@@ -107,7 +108,8 @@ PUBLIC = {
     "replica": "space",
 
     "local": "client route",
-    "redis": "net",
+    "client": "certificates",
+    "redis": "net session",
     "http": "admin https pages",
 
     "config": "keep",

@@ -1,12 +1,11 @@
-/* audit.c: what the audit log tells of a client: commands whose rows say so, when they are answered, logins, and that
- * it came or went. */
-#include "redis/internal.h"
+/* audit.c: writes the audit log's lines about a client: its connection and disconnection, its logins, and the commands
+ * whose rows ask for it. */
+#include "client/internal.h"
 
 #include "base/util.h"
-#include "command/local_ops.h"
 
-/* First word of an error, else empty. A client that went before the answer came does not get any; LOCAL commands may
- * have none. */
+/* The first word of an error, else empty. An empty reply means that the client left first, except for LOCAL commands,
+ * which need not reply. */
 static struct hf_slice error_of(const struct hf_command *command, struct hf_slice flat)
 {
     struct hf_reader in = hf_reader(flat);
@@ -24,26 +23,26 @@ static struct hf_slice error_of(const struct hf_command *command, struct hf_slic
     return n != 0 ? hf_slice(text.ptr, n) : hf_slice_str("ERR");
 }
 
-struct hf_audit_client hf_net_audit_client(const struct hf_net_conn *c)
+struct hf_audit_client hf_login_audit_client(const struct hf_login *l)
 {
-    return (struct hf_audit_client){.id = c->client.id,
-                                    .address = c->client.addr,
-                                    .certificate = c->client.certificate_name,
-                                    .user = c->client.authenticated ? c->client.user : hf_slice(NULL, 0)};
+    return (struct hf_audit_client){.id = l->client->id,
+                                    .address = l->client->addr,
+                                    .certificate = l->client->certificate_name,
+                                    .user = l->client->authenticated ? l->client->user : hf_slice(NULL, 0)};
 }
 
-void hf_net_audit_connection(const struct hf_net_conn *c, enum hf_audit_kind kind)
+void hf_login_audit_connection(const struct hf_login *l, enum hf_audit_kind kind)
 {
     if (hf_audit_wants(kind))
-        hf_audit_write(&(struct hf_audit_event){.kind = kind, .client = hf_net_audit_client(c)});
+        hf_audit_write(&(struct hf_audit_event){.kind = kind, .client = hf_login_audit_client(l)});
 }
 
-/* Who mistypes the command may send a password in place of the name: only names of users are told. */
-void hf_net_audit_login(const struct hf_net_conn *c, struct hf_slice user, bool is_user, bool is_in)
+/* A mistyped command may have a password in place of the name, so only the names of existing users are logged. */
+void hf_login_audit_attempt(const struct hf_login *l, struct hf_slice user, bool is_user, bool is_in)
 {
     struct hf_audit_event e = {.kind = HF_AUDIT_LOGIN,
-                               .client = hf_net_audit_client(c),
-                               .command = c->client.last_command,
+                               .client = hf_login_audit_client(l),
+                               .command = l->client->last_command,
                                .reason = is_user ? NULL : "unknown user",
                                .error = hf_slice_str(is_in ? "" : "WRONGPASS")};
 
@@ -90,7 +89,7 @@ static void compare(void *arg, const char *name, const char *value)
     s->is_found |= hf_slice_is(s->name, name);
 }
 
-/* Of a CONFIG SET that failed: whoever leaves out a word may have a value, a password even, in the place of a name. */
+/* If a word is missing from a failed CONFIG SET, a value or even a password may be in the place of a name. */
 static void leave_out_values(struct hf_audit_event *e, const struct hf_local_ops *ops)
 {
     for (uint32_t i = 0; i < e->n_objects; i++) {
@@ -102,7 +101,7 @@ static void leave_out_values(struct hf_audit_event *e, const struct hf_local_ops
     }
 }
 
-/* A command inside another one: whether it ran, the answer does not tell in a form that all of them share. */
+/* A nested command. The replies of the commands that wrap others have no common way to show whether it ran. */
 static bool audit_inside(void *data, const struct hf_args *words)
 {
     struct hf_inside inside = {.data = data, .on_command = audit_inside, .on_key = skip_key};
@@ -119,15 +118,15 @@ static bool audit_inside(void *data, const struct hf_args *words)
     return true;
 }
 
-void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
-                  struct hf_slice answer, uint64_t index, uint64_t term)
+void hf_login_audit(const struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
+                    struct hf_slice answer, uint64_t index, uint64_t term)
 {
     struct hf_audit_event e = {
-        .client = hf_net_audit_client(c), .error = error_of(command, answer), .index = index, .term = term};
+        .client = hf_login_audit_client(l), .error = error_of(command, answer), .index = index, .term = term};
     struct hf_reader in = hf_reader(answer);
     struct hf_slice name;
 
-    /* What was refused for lack of rights is told as just that. */
+    /* A refusal has been logged as such. */
     if (hf_slice_eq(e.error, hf_slice_str("NOPERM")))
         return;
     if (command->flags & HF_CMD_WRAPS && command->visit != NULL) {
@@ -141,7 +140,7 @@ void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const
     }
     name_objects(&e, command, args);
     if (e.kind == HF_AUDIT_SETTINGS && e.error.len != 0)
-        leave_out_values(&e, &c->net->ops);
+        leave_out_values(&e, l->clients->node);
     if (command->audit.is_named_by_answer && hf_reply_first_tag(answer) == HF_REPLY_BULK) {
         (void)hf_read_u8(&in);
         name = hf_read_slice(&in);
@@ -149,18 +148,4 @@ void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const
         e.n_objects = 1;
     }
     hf_audit_write(&e);
-}
-
-void hf_net_audit_request(const struct hf_net_request *request, struct hf_slice answer)
-{
-    const struct hf_dispatch_req *req = &request->req;
-    const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
-    struct hf_args words;
-
-    if (request->txn != NULL) {
-        hf_net_multi_audit(request, answer);
-    } else if (hf_net_is_audited(command)) {
-        words = hf_net_request_words(request);
-        hf_net_audit(request->conn, command, &words, answer, req->entry, req->term);
-    }
 }

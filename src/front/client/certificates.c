@@ -1,12 +1,11 @@
-/* certificates.c: see certificates.h.
+/* certificates.c: builds and replaces the node's TLS contexts.
  *
- * Certificates are read by a thread, as a trial: of the settings as they are, when the files may have changed, or as
- * CONFIG SET wants them. A trial that was begun before other settings took effect means nothing any more. */
+ * The files are read on a worker thread, in a trial: either with the current settings, when the files may have changed,
+ * or with those that CONFIG SET proposes. The result of a trial is discarded if the settings changed meanwhile. */
 #include "client/certificates.h"
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "redis/net.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +13,7 @@
 #include <string.h>
 
 #define LOOK_MS 60000u
-/* So long before its end a certificate is worth a warning, or a quarter of its life if that is shorter. */
+/* A warning begins this long before a certificate expires, or a quarter of its lifetime if that is shorter. */
 #define WARN_S (14 * 86400)
 
 enum {
@@ -55,25 +54,11 @@ static const char *const names_of[N_NAMES] = {
     [SECONDS_] = "tls-session-cache-timeout",
 };
 
-/* Clients may be asked for certificates of their own, HTTP is not, and other nodes must have one. */
-enum { CLIENTS, HTTP, NODES, N_CONTEXTS };
-
-enum { ORDINARY_PORT, CLUSTER_PORT, SENTINEL_PORT, N_PORTS };
-
-struct port {
-    struct hf_secure *secure;
-    struct hf_listener *listener;
-    struct hf_tls_door door;
-    bool is_cluster, is_sentinel;
-};
-
-struct hf_secure {
+struct hf_certificates {
     struct hf_env *env;
-    const struct hf_config *config;
+    struct hf_certificates_config config;
     struct hf_tls *tls; /* NULL: no port speaks TLS */
-    struct hf_tls_context *contexts[N_CONTEXTS];
-    struct port ports[N_PORTS];
-    struct hf_net *net;
+    struct hf_tls_context *contexts[HF_CERTIFICATES_USES];
     struct hf_executor *executor;
     struct hf_job job;
     struct trial *trial; /* that the job is for */
@@ -82,10 +67,6 @@ struct hf_secure {
     struct hf_timer timer;
     char last_refusal[512]; /* that was logged */
     char warning[80];
-    void (*on_http)(void *data, struct hf_tls_context *cx);
-    void *on_http_data;
-    void (*on_nodes)(void *data, struct hf_tls_context *cx);
-    void *on_nodes_data;
     struct hf_counter *reloads, *refused;
     struct hf_stats *stats;
     struct hf_gauge *left_s[HF_TLS_N_DATED]; /* NULL until there is such a certificate */
@@ -94,13 +75,13 @@ struct hf_secure {
 /* ---- trials ------------------------------------------------------------------------------------------- */
 
 struct trial {
-    struct hf_secure *secure;
+    struct hf_certificates *owner;
     uint64_t era;
     char *texts[N_NAMES];
     int64_t now_s;
     bool is_needed; /* without a certificate ports cannot work */
     bool is_for_nodes;
-    struct hf_tls_context *contexts[N_CONTEXTS];
+    struct hf_tls_context *contexts[HF_CERTIFICATES_USES];
     struct hf_tls_context *in_use; /* for clients, when it began; NULL = none */
     char why[512];
 };
@@ -114,14 +95,14 @@ static void take_text(void *arg, const char *name, const char *value)
     *text = hf_strdup(value);
 }
 
-/* The settings, with these pairs over them. */
-static struct trial *trial_new(const struct hf_config *config, const struct hf_slice *names,
+/* A trial of the current settings, overridden by these pairs. */
+static struct trial *trial_new(const struct hf_certificates_config *config, const struct hf_slice *names,
                                const struct hf_slice *values, uint32_t n)
 {
     struct trial *t = hf_calloc(1, sizeof *t);
 
     for (int i = 0; i < N_NAMES; i++) {
-        hf_config_get(config, hf_slice_str(names_of[i]), take_text, &t->texts[i]);
+        config->get(config->data, hf_slice_str(names_of[i]), take_text, &t->texts[i]);
         for (uint32_t k = 0; k < n; k++) {
             if (hf_slice_is(names[k], names_of[i])) {
                 hf_free(t->texts[i]);
@@ -129,8 +110,8 @@ static struct trial *trial_new(const struct hf_config *config, const struct hf_s
             }
         }
     }
-    t->is_needed = hf_config_wants_tls(config);
-    t->is_for_nodes = strcmp(config->tls_replication, "no") != 0;
+    t->is_needed = config->is_needed;
+    t->is_for_nodes = config->is_for_nodes;
     return t;
 }
 
@@ -138,7 +119,7 @@ static void trial_free(struct trial *t)
 {
     for (int i = 0; i < N_NAMES; i++)
         hf_free(t->texts[i]);
-    for (int i = 0; i < N_CONTEXTS; i++)
+    for (int i = 0; i < HF_CERTIFICATES_USES; i++)
         hf_tls_context_drop(t->contexts[i]);
     hf_tls_context_drop(t->in_use);
     hf_free(t);
@@ -174,11 +155,11 @@ static bool make_contexts(struct trial *t)
                                 .now_s = t->now_s,
                                 .replaces = t->in_use};
 
-    for (int i = 0; i < N_CONTEXTS; i++) {
+    for (int i = 0; i < HF_CERTIFICATES_USES; i++) {
         hf_tls_context_drop(t->contexts[i]);
         t->contexts[i] = NULL;
     }
-    if (!t->is_needed && (!*texts[CERT] || !*texts[KEY])) /* one comes after the other */
+    if (!t->is_needed && (!*texts[CERT] || !*texts[KEY])) /* CONFIG SET may set them one at a time */
         return true;
     if (!*texts[CERT] || !*texts[KEY]) {
         snprintf(t->why, sizeof t->why, "TLS needs the node's certificate and its key: tls-cert-file and tls-key-file");
@@ -191,10 +172,10 @@ static bool make_contexts(struct trial *t)
                  texts[AUTH]);
         return false;
     }
-    if (hf_tls_context_new(&s, &t->contexts[CLIENTS], t->why, sizeof t->why) < 0)
+    if (hf_tls_context_new(&s, &t->contexts[HF_CERTIFICATES_CLIENTS], t->why, sizeof t->why) < 0)
         return false;
     s.asking = HF_TLS_ASKS_NOT;
-    if (hf_tls_context_new(&s, &t->contexts[HTTP], t->why, sizeof t->why) < 0)
+    if (hf_tls_context_new(&s, &t->contexts[HF_CERTIFICATES_HTTP], t->why, sizeof t->why) < 0)
         return false;
     s.asking = HF_TLS_REQUIRES;
     s.keeps_no_sessions = true;
@@ -204,10 +185,10 @@ static bool make_contexts(struct trial *t)
                  "tls-ca-cert-dir");
         return false;
     }
-    return !t->is_for_nodes || hf_tls_context_new(&s, &t->contexts[NODES], t->why, sizeof t->why) == 0;
+    return !t->is_for_nodes || hf_tls_context_new(&s, &t->contexts[HF_CERTIFICATES_NODES], t->why, sizeof t->why) == 0;
 }
 
-bool hf_secure_check(const struct hf_config *config, int64_t now_s, char *why, size_t why_size)
+bool hf_certificates_check(const struct hf_certificates_config *config, int64_t now_s, char *why, size_t why_size)
 {
     struct trial *t = trial_new(config, NULL, NULL, 0);
     bool ok;
@@ -222,18 +203,19 @@ bool hf_secure_check(const struct hf_config *config, int64_t now_s, char *why, s
 
 /* ---- the certificate in use --------------------------------------------------------------------------- */
 
-static int64_t left_s(const struct hf_secure *s, enum hf_tls_dated which)
+static int64_t left_s(const struct hf_certificates *s, enum hf_tls_dated which)
 {
-    return hf_tls_context_validity(s->contexts[CLIENTS], which).ends_s - s->env->wall_ms(s->env) / 1000;
+    return hf_tls_context_validity(s->contexts[HF_CERTIFICATES_CLIENTS], which).ends_s - s->env->wall_ms(s->env) / 1000;
 }
 
-static void count_left(struct hf_secure *s)
+static void count_left(struct hf_certificates *s)
 {
     static const char *const labels[] = {
         [HF_TLS_OWN] = "certificate=\"node\"", [HF_TLS_AUTHORITY] = "certificate=\"authority\""};
 
     for (enum hf_tls_dated i = 0; i < HF_TLS_N_DATED; i++) {
-        if (s->left_s[i] == NULL && hf_tls_context_validity(s->contexts[CLIENTS], i).ends_s != INT64_MAX)
+        if (s->left_s[i] == NULL &&
+            hf_tls_context_validity(s->contexts[HF_CERTIFICATES_CLIENTS], i).ends_s != INT64_MAX)
             s->left_s[i] = hf_stats_gauge(s->stats, "tls_certificate_left_seconds", labels[i],
                                           "Time until the certificate expires, to the minute");
         if (s->left_s[i] != NULL)
@@ -242,13 +224,13 @@ static void count_left(struct hf_secure *s)
 }
 
 /* Of the certificates that are near their end, names the one that expires first. */
-const char *hf_secure_warning(struct hf_secure *s)
+const char *hf_certificates_warning(struct hf_certificates *s)
 {
     int64_t least = WARN_S;
 
     s->warning[0] = 0;
-    for (enum hf_tls_dated i = 0; s->contexts[CLIENTS] != NULL && i < HF_TLS_N_DATED; i++) {
-        struct hf_tls_validity v = hf_tls_context_validity(s->contexts[CLIENTS], i);
+    for (enum hf_tls_dated i = 0; s->contexts[HF_CERTIFICATES_CLIENTS] != NULL && i < HF_TLS_N_DATED; i++) {
+        struct hf_tls_validity v = hf_tls_context_validity(s->contexts[HF_CERTIFICATES_CLIENTS], i);
         const char *what = i == HF_TLS_OWN ? "the TLS certificate" : "a TLS certificate authority";
         int64_t left = left_s(s, i);
 
@@ -264,41 +246,47 @@ const char *hf_secure_warning(struct hf_secure *s)
     return s->warning;
 }
 
-/* The files are as they were. */
-static bool is_old(const struct trial *t)
+struct hf_tls *hf_certificates_tls(const struct hf_certificates *s)
 {
-    return hf_slice_eq(hf_tls_context_digest(t->contexts[CLIENTS]), hf_tls_context_digest(t->in_use));
+    return s->tls;
 }
 
-/* From now on for everybody who connects. */
-static void use(struct hf_secure *s, struct trial *t)
+struct hf_tls_context *hf_certificates_context(const struct hf_certificates *s, enum hf_certificates_use use)
 {
-    for (int i = 0; i < N_CONTEXTS; i++) {
+    return s->contexts[use];
+}
+
+/* The files have not changed. */
+static bool is_old(const struct trial *t)
+{
+    return hf_slice_eq(hf_tls_context_digest(t->contexts[HF_CERTIFICATES_CLIENTS]), hf_tls_context_digest(t->in_use));
+}
+
+/* New connections use the contexts of this trial from now on. */
+static void install(struct hf_certificates *s, struct trial *t)
+{
+    for (int i = 0; i < HF_CERTIFICATES_USES; i++) {
         hf_tls_context_drop(s->contexts[i]);
         s->contexts[i] = t->contexts[i];
         t->contexts[i] = NULL;
     }
-    for (int i = 0; i < N_PORTS; i++)
-        s->ports[i].door.context = s->contexts[CLIENTS];
     s->last_refusal[0] = 0;
     count_left(s);
-    if (*hf_tls_context_warning(s->contexts[CLIENTS]))
+    if (*hf_tls_context_warning(s->contexts[HF_CERTIFICATES_CLIENTS]))
         HF_LOG_WARN("tls", "a certificate file is irregular, but can be used", "warning=\"%s\"",
-                    hf_tls_context_warning(s->contexts[CLIENTS]));
-    if (*hf_secure_warning(s))
+                    hf_tls_context_warning(s->contexts[HF_CERTIFICATES_CLIENTS]));
+    if (*hf_certificates_warning(s))
         HF_LOG_WARN("tls", "the certificate needs to be renewed", "warning=\"%s\"", s->warning);
-    if (s->on_http != NULL)
-        s->on_http(s->on_http_data, s->contexts[HTTP]);
-    if (s->on_nodes != NULL && s->contexts[NODES] != NULL)
-        s->on_nodes(s->on_nodes_data, s->contexts[NODES]);
+    if (s->tls != NULL)
+        s->config.on_change(s->config.data);
 }
 
 /* ---- files that change -------------------------------------------------------------------------------- */
 
-/* A certificate that has expired is told when it comes anew, not when it has become so. */
+/* An expired certificate is refused when it is new, but not when the one in use has expired. */
 static void run_look(struct hf_job *job)
 {
-    struct trial *t = ((struct hf_secure *)job->data)->trial;
+    struct trial *t = ((struct hf_certificates *)job->data)->trial;
     int64_t now_s = t->now_s;
 
     t->now_s = 0;
@@ -310,7 +298,7 @@ static void run_look(struct hf_job *job)
 
 static void on_looked(struct hf_job *job)
 {
-    struct hf_secure *s = job->data;
+    struct hf_certificates *s = job->data;
     struct trial *t = s->trial;
 
     s->trial = NULL;
@@ -322,43 +310,43 @@ static void on_looked(struct hf_job *job)
             HF_LOG_WARN("tls", "the certificate was not renewed: the one in use stays", "reason=\"%s\"", t->why);
         snprintf(s->last_refusal, sizeof s->last_refusal, "%s", t->why);
     } else if (!is_old(t)) {
-        use(s, t);
+        install(s, t);
         hf_counter_add(s->reloads, 1);
         HF_LOG_INFO("tls", "a new certificate is in use", "left_s=%" PRId64, left_s(s, HF_TLS_OWN));
     }
     trial_free(t);
     if (s->looks_again)
-        hf_secure_look(s);
+        hf_certificates_reload(s);
 }
 
-void hf_secure_look(struct hf_secure *s)
+void hf_certificates_reload(struct hf_certificates *s)
 {
     if (s == NULL || s->tls == NULL)
         return;
     s->looks_again = s->trial != NULL;
     if (s->looks_again)
         return;
-    s->trial = trial_new(s->config, NULL, NULL, 0);
+    s->trial = trial_new(&s->config, NULL, NULL, 0);
     s->trial->era = s->era;
-    s->trial->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
+    s->trial->in_use = hf_tls_context_share(s->contexts[HF_CERTIFICATES_CLIENTS]);
     s->trial->now_s = s->env->wall_ms(s->env) / 1000;
     s->env->executor_submit(s->env, s->executor, &s->job);
 }
 
 static void on_timer(struct hf_timer *timer)
 {
-    struct hf_secure *s = timer->data;
+    struct hf_certificates *s = timer->data;
 
     count_left(s);
-    hf_secure_look(s);
+    hf_certificates_reload(s);
     s->env->timer_start(s->env, timer, LOOK_MS);
 }
 
 /* ---- CONFIG SET --------------------------------------------------------------------------------------- */
 
-static void *begin_trial(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n)
+void *hf_certificates_begin_trial(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n)
 {
-    struct hf_secure *s = data;
+    struct hf_certificates *s = data;
     struct trial *t;
     bool is_ours = false;
 
@@ -367,15 +355,15 @@ static void *begin_trial(void *data, const struct hf_slice *names, const struct 
             is_ours = is_ours || hf_slice_is(names[i], names_of[k]);
     if (!is_ours)
         return NULL;
-    t = trial_new(s->config, names, values, n);
-    t->secure = s;
-    if (s->contexts[CLIENTS] != NULL)
-        t->in_use = hf_tls_context_share(s->contexts[CLIENTS]);
+    t = trial_new(&s->config, names, values, n);
+    t->owner = s;
+    if (s->contexts[HF_CERTIFICATES_CLIENTS] != NULL)
+        t->in_use = hf_tls_context_share(s->contexts[HF_CERTIFICATES_CLIENTS]);
     t->now_s = s->env->wall_ms(s->env) / 1000;
     return t;
 }
 
-static bool run_trial(void *trial, char *err, size_t err_size)
+bool hf_certificates_run_trial(void *trial, char *err, size_t err_size)
 {
     struct trial *t = trial;
 
@@ -385,125 +373,27 @@ static bool run_trial(void *trial, char *err, size_t err_size)
     return false;
 }
 
-static void end_trial(void *trial, bool is_taken)
+void hf_certificates_end_trial(void *trial, bool is_taken)
 {
     struct trial *t = trial;
 
     if (is_taken) {
-        t->secure->era++;
-        if (t->secure->tls != NULL)
-            use(t->secure, t);
+        t->owner->era++;
+        if (t->owner->tls != NULL)
+            install(t->owner, t);
     }
     trial_free(t);
 }
 
-struct hf_keeper_trial hf_secure_trial(struct hf_secure *s)
-{
-    return (struct hf_keeper_trial){.data = s, .begin = begin_trial, .run = run_trial, .end = end_trial};
-}
-
-/* ---- ports -------------------------------------------------------------------------------------------- */
-
-static void on_connected(void *data, struct hf_stream *stream)
-{
-    struct port *p = data;
-
-    hf_tls_door_take(&p->door, stream, hf_slice(NULL, 0));
-}
-
-static void on_secured(void *data, struct hf_stream *stream)
-{
-    struct port *p = data;
-    const struct hf_tls_certificate *certificate = hf_tls_stream_certificate(stream);
-    struct hf_net_arrival arrival = {.is_cluster = p->is_cluster, .is_sentinel = p->is_sentinel};
-
-    if (certificate != NULL) {
-        arrival.certificate_name = certificate->common_name;
-        arrival.is_certificate_login = strcmp(p->secure->config->tls_auth_user, "CN") == 0;
-    }
-    hf_net_take(p->secure->net, stream, &arrival);
-}
-
-static const struct hf_listener_events connected_events = {on_connected}, secured_events = {on_secured};
-
-static int listen_at(struct hf_secure *s, struct port *p, const char *address, char *why, size_t why_size)
-{
-    int rc;
-
-    p->secure = s;
-    p->door = (struct hf_tls_door){.tls = s->tls,
-                                   .context = s->contexts[CLIENTS],
-                                   .events = &secured_events,
-                                   .data = p,
-                                   .plain_reply = "-ERR this port requires TLS: connect with --tls or rediss://\r\n"};
-    rc = s->env->listen(s->env, address, &connected_events, p, &p->listener);
-    if (rc < 0)
-        snprintf(why, why_size, "cannot listen for clients with TLS on %s: %s", address, hf_strerror(rc));
-    return rc;
-}
-
-int hf_secure_listen(struct hf_secure *s, struct hf_net *net, char *why, size_t why_size)
-{
-    char address[HF_CONFIG_LISTEN_BYTES];
-    int rc = 0;
-
-    s->net = net;
-    hf_config_tls_address(s->config, address, sizeof address);
-    if (*address)
-        rc = listen_at(s, &s->ports[ORDINARY_PORT], address, why, why_size);
-    s->ports[CLUSTER_PORT].is_cluster = true;
-    if (rc == 0 && s->config->cluster_tls && *s->config->cluster_listen)
-        rc = listen_at(s, &s->ports[CLUSTER_PORT], s->config->cluster_listen, why, why_size);
-    s->ports[SENTINEL_PORT].is_sentinel = true;
-    if (rc == 0 && hf_config_advertises_tls(s->config) && *s->config->sentinel_listen)
-        rc = listen_at(s, &s->ports[SENTINEL_PORT], s->config->sentinel_listen, why, why_size);
-    return rc;
-}
-
-void hf_secure_stop_accepting(struct hf_secure *s)
-{
-    for (int i = 0; s != NULL && i < N_PORTS; i++) {
-        if (s->ports[i].listener == NULL)
-            continue;
-        s->env->listener_close(s->env, s->ports[i].listener);
-        s->ports[i].listener = NULL;
-        hf_tls_door_close(&s->ports[i].door);
-    }
-}
-
-struct hf_tls_context *hf_secure_http_context(struct hf_secure *s)
-{
-    return s->config->http_tls ? s->contexts[HTTP] : NULL;
-}
-
-void hf_secure_on_http_context(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx), void *data)
-{
-    if (s == NULL)
-        return;
-    s->on_http = cb;
-    s->on_http_data = data;
-}
-
-struct hf_peers_encryption hf_secure_nodes(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx),
-                                           void *data)
-{
-    s->on_nodes = cb;
-    s->on_nodes_data = data;
-    return (struct hf_peers_encryption){.tls = s->contexts[NODES] != NULL ? s->tls : NULL,
-                                        .context = s->contexts[NODES],
-                                        .domain = s->config->tls_peer_domain,
-                                        .is_optional = strcmp(s->config->tls_replication, "optional") == 0};
-}
-
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-static int start_tls(struct hf_secure *s, struct hf_stats *stats, char *why, size_t why_size)
+static int start_tls(struct hf_certificates *s, struct hf_stats *stats, char *why, size_t why_size)
 {
-    struct trial *t = trial_new(s->config, NULL, NULL, 0);
+    struct trial *t = trial_new(&s->config, NULL, NULL, 0);
     int rc = make_contexts(t) ? 0 : HF_E_INVALID;
 
     if (rc == 0)
-        use(s, t);
+        install(s, t);
     else
         snprintf(why, why_size, "%s", t->why);
     trial_free(t);
@@ -517,19 +407,19 @@ static int start_tls(struct hf_secure *s, struct hf_stats *stats, char *why, siz
     return rc;
 }
 
-int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf_stats *stats, struct hf_secure **out,
-                   char *why, size_t why_size)
+int hf_certificates_open(struct hf_env *env, const struct hf_certificates_config *config, struct hf_stats *stats,
+                         struct hf_certificates **out, char *why, size_t why_size)
 {
-    struct hf_secure *s = hf_calloc(1, sizeof *s);
+    struct hf_certificates *s = hf_calloc(1, sizeof *s);
     int rc;
 
     s->env = env;
-    s->config = config;
+    s->config = *config;
     s->stats = stats;
     s->job = (struct hf_job){.data = s, .run = run_look, .done = on_looked};
     s->timer = (struct hf_timer){.data = s, .cb = on_timer};
     *out = s;
-    if (!hf_config_wants_tls(config))
+    if (!config->is_needed)
         return 0;
     s->reloads = hf_stats_counter(stats, "tls_certificate_renewals_total", NULL, "New certificates that came into use");
     s->refused = hf_stats_counter(stats, "tls_certificate_refusals_total", NULL,
@@ -540,16 +430,15 @@ int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf
     return rc;
 }
 
-void hf_secure_close(struct hf_secure *s)
+void hf_certificates_close(struct hf_certificates *s)
 {
     if (s == NULL)
         return;
-    hf_secure_stop_accepting(s);
     s->env->timer_stop(s->env, &s->timer);
     if (s->executor != NULL)
         s->env->executor_close(s->env, s->executor);
     hf_tls_close(s->tls);
-    for (int i = 0; i < N_CONTEXTS; i++)
+    for (int i = 0; i < HF_CERTIFICATES_USES; i++)
         hf_tls_context_drop(s->contexts[i]);
     hf_free(s);
 }

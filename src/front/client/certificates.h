@@ -1,41 +1,53 @@
-/* certificates.h: the ports of a node that speak TLS, and its certificate: read at the start, looked at each minute and at
- * SIGHUP, tried before CONFIG SET changes it. Connections that are there keep the one that they have. */
+/* certificates.h: the TLS contexts of a node. Their files are read at startup, checked for changes every minute and on
+ * SIGHUP, and validated before CONFIG SET changes a TLS setting. Established connections keep their context. */
 #ifndef HF_CLIENT_CERTIFICATES_H
 #define HF_CLIENT_CERTIFICATES_H
 
 #include "base/env.h"
 #include "base/stats.h"
-#include "config/config.h"
-#include "config/keep.h"
-#include "peer/peer.h"
 #include "tls/tls.h"
 
-struct hf_secure; /* opaque */
-struct hf_net;
+struct hf_certificates;
 
-/* Reads the certificate if a port needs it. Borrowed: config, stats. HF_E_INVALID with a reason. */
-HF_MUST_CHECK int hf_secure_open(struct hf_env *env, const struct hf_config *config, struct hf_stats *stats,
-                                 struct hf_secure **out, char *why, size_t why_size);
-/* For --check: would it open? */
-bool hf_secure_check(const struct hf_config *config, int64_t now_s, char *why, size_t why_size);
-/* Lets clients in by the ports that speak TLS. */
-HF_MUST_CHECK int hf_secure_listen(struct hf_secure *s, struct hf_net *net, char *why, size_t why_size);
-void hf_secure_stop_accepting(struct hf_secure *s); /* NULL allowed, as below */
-/* After the clients are gone. */
-void hf_secure_close(struct hf_secure *s);
+enum hf_certificates_use {
+    HF_CERTIFICATES_CLIENTS, /* asks for the client's certificate as tls-auth-clients says */
+    HF_CERTIFICATES_HTTP,    /* never asks for one */
+    HF_CERTIFICATES_NODES,   /* requires one */
+    HF_CERTIFICATES_USES
+};
 
-/* The files may have changed. */
-void hf_secure_look(struct hf_secure *s);
-/* For the keeper of settings: a certificate that is not right is refused. */
-struct hf_keeper_trial hf_secure_trial(struct hf_secure *s);
-/* "" or what somebody should look at; good until the next call. */
-const char *hf_secure_warning(struct hf_secure *s);
+struct hf_certificates_config {
+    void *data;
+    /* Reads the current settings, as hf_local_ops.config_get does. */
+    void (*get)(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
+                void *arg);
+    /* Called after the contexts have been replaced, but not for the first ones. */
+    void (*on_change)(void *data);
+    bool is_needed;    /* some port uses TLS */
+    bool is_for_nodes; /* the peer port does */
+};
 
-/* For the links to other nodes: tls NULL = they are not encrypted. cb as below. */
-struct hf_peers_encryption hf_secure_nodes(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx),
-                                           void *data);
-/* The context of HTTP: NULL = none. cb(data, context) comes when there is another one, which it may share. */
-struct hf_tls_context *hf_secure_http_context(struct hf_secure *s);
-void hf_secure_on_http_context(struct hf_secure *s, void (*cb)(void *data, struct hf_tls_context *cx), void *data);
+/* Reads the files if is_needed; returns HF_E_INVALID if they cannot be used. Sets *out even then. Borrows `stats`. */
+HF_MUST_CHECK int hf_certificates_open(struct hf_env *env, const struct hf_certificates_config *config,
+                                       struct hf_stats *stats, struct hf_certificates **out, char *why,
+                                       size_t why_size);
+/* For --check: reports whether the files could be used at the time now_s. */
+bool hf_certificates_check(const struct hf_certificates_config *config, int64_t now_s, char *why, size_t why_size);
+/* Call it after all ports are closed. Accepts NULL. */
+void hf_certificates_close(struct hf_certificates *s);
+
+/* Both return NULL if TLS is not used. The context is borrowed until the next on_change. */
+struct hf_tls *hf_certificates_tls(const struct hf_certificates *s);
+struct hf_tls_context *hf_certificates_context(const struct hf_certificates *s, enum hf_certificates_use use);
+/* Checks in the background whether the files have changed. Accepts NULL. */
+void hf_certificates_reload(struct hf_certificates *s);
+/* Returns "" or a warning about a certificate that expires soon, valid until the next call. */
+const char *hf_certificates_warning(struct hf_certificates *s);
+
+/* The members of hf_keeper_trial, with which CONFIG SET refuses settings that yield no usable context. `data` is the
+ * hf_certificates. */
+void *hf_certificates_begin_trial(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n);
+bool hf_certificates_run_trial(void *trial, char *err, size_t err_size);
+void hf_certificates_end_trial(void *trial, bool is_taken);
 
 #endif

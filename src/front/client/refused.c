@@ -1,10 +1,9 @@
-/* refused.c: what was refused to users lately (ACL LOG), at the node that the client is connected to. The same to the
- * same user within a minute is one entry that counts, as in Redis. */
-#include "redis/internal.h"
+/* refused.c: ACL LOG, the recent refusals of this node's clients. As in Redis, identical refusals of one user within a
+ * minute share an entry with a counter. */
+#include "client/internal.h"
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/local_ops.h"
 #include "local/client.h"
 
 #include <string.h>
@@ -13,33 +12,34 @@
 #define NAME_BYTES_MAX  64 /* of a command */
 #define SAME_MS         60000
 
-struct hf_net_refused {
+struct hf_refused_entry {
     struct hf_refused shown; /* its texts follow in this block */
-    struct hf_net_refused *older;
+    struct hf_refused_entry *older;
 };
 
-static void drop_behind(struct hf_net *net, uint32_t n_max)
+static void drop_after(struct hf_clients *clients, uint32_t n_max)
 {
-    struct hf_net_refused **at = &net->refused;
+    struct hf_refused_entry **at = &clients->refused;
 
     for (uint32_t i = 0; i < n_max && *at; i++)
         at = &(*at)->older;
     while (*at) {
-        struct hf_net_refused *gone = *at;
+        struct hf_refused_entry *gone = *at;
 
         *at = gone->older;
         hf_free(gone);
     }
 }
 
-void hf_net_refused_clear(struct hf_net *net)
+void hf_clients_refused_clear(struct hf_clients *clients)
 {
-    drop_behind(net, 0);
+    drop_after(clients, 0);
 }
 
-void hf_net_refused_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg)
+void hf_clients_refused_visit(const struct hf_clients *clients, bool (*cb)(void *arg, const struct hf_refused *refused),
+                              void *arg)
 {
-    for (const struct hf_net_refused *r = net->refused; r && cb(arg, &r->shown); r = r->older)
+    for (const struct hf_refused_entry *r = clients->refused; r && cb(arg, &r->shown); r = r->older)
         ;
 }
 
@@ -49,10 +49,10 @@ static bool is_same(const struct hf_refused *a, const struct hf_refused *b)
            hf_slice_eq(a->user, b->user) && b->updated_ms - a->updated_ms <= SAME_MS;
 }
 
-/* Takes the like of it out of the list, and goes on with its count. */
-static void replace_same(struct hf_net *net, struct hf_refused *new)
+/* Removes an identical entry from the list and continues its count. */
+static void replace_same(struct hf_clients *clients, struct hf_refused *new)
 {
-    struct hf_net_refused **at = &net->refused, *old;
+    struct hf_refused_entry **at = &clients->refused, *old;
 
     while (*at && !is_same(&(*at)->shown, new))
         at = &(*at)->older;
@@ -82,21 +82,21 @@ static void take_limit(void *arg, const char *name, const char *value)
     (void)hf_parse_int64(hf_slice_str(value), arg);
 }
 
-static uint32_t entries_max(const struct hf_net *net)
+static uint32_t entries_max(const struct hf_clients *clients)
 {
     int64_t n = ENTRIES_DEFAULT;
 
-    net->ops.config_get(net->ops.data, hf_slice_str("acllog-max-len"), take_limit, &n);
+    clients->node->config_get(clients->node->data, hf_slice_str("acllog-max-len"), take_limit, &n);
     return (uint32_t)n;
 }
 
 /* The words are static texts. */
-static void keep(struct hf_net_conn *c, const char *reason, const char *context, struct hf_slice object,
+static void keep(const struct hf_login *l, const char *reason, const char *context, struct hf_slice object,
                  struct hf_slice user)
 {
-    struct hf_net *net = c->net;
-    int64_t now_ms = net->ops.wall_ms(net->ops.data);
-    struct hf_refused shown = {.id = net->next_refused_id,
+    struct hf_clients *clients = l->clients;
+    int64_t now_ms = clients->node->wall_ms(clients->node->data);
+    struct hf_refused shown = {.id = clients->next_refused_id,
                                .count = 1,
                                .reason = reason,
                                .context = context,
@@ -104,44 +104,44 @@ static void keep(struct hf_net_conn *c, const char *reason, const char *context,
                                .user = user,
                                .created_ms = now_ms,
                                .updated_ms = now_ms};
-    struct hf_net_refused *r;
+    struct hf_refused_entry *r;
     struct hf_buf line = {0};
     uint8_t *at;
 
-    replace_same(net, &shown);
-    net->next_refused_id += shown.count == 1;
-    hf_client_describe(&line, &c->client, c->active_ms);
+    replace_same(clients, &shown);
+    clients->next_refused_id += shown.count == 1;
+    hf_client_describe(&line, l->client, clients->env->boot_ms(clients->env));
     r = hf_malloc(sizeof *r + object.len + user.len + line.len);
     at = (uint8_t *)(r + 1);
     r->shown = shown;
     r->shown.object = copy_to(&at, object);
     r->shown.user = copy_to(&at, user);
     r->shown.client_info = copy_to(&at, hf_slice(line.data, line.len - 1)); /* without the end of its line */
-    r->older = net->refused;
-    net->refused = r;
-    drop_behind(net, entries_max(net));
+    r->older = clients->refused;
+    clients->refused = r;
+    drop_after(clients, entries_max(clients));
     hf_buf_free(&line);
 }
 
-void hf_net_refused_login(struct hf_net_conn *c, struct hf_slice user)
+void hf_refused_login(const struct hf_login *l, struct hf_slice user)
 {
-    keep(c, "auth", "toplevel", hf_slice_str("AUTH"), user);
+    keep(l, "auth", "toplevel", hf_slice_str("AUTH"), user);
 }
 
-static void note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, const char *context)
+static void note(const struct hf_login *l, const struct hf_acl_refusal *refusal, const char *context)
 {
     static const char *const reasons[] = {
         [HF_ACL_ALLOWED] = "", [HF_ACL_COMMAND] = "command", [HF_ACL_KEY] = "key", [HF_ACL_CHANNEL] = "channel"};
-    struct hf_audit_client who = hf_net_audit_client(c);
+    struct hf_audit_client who = hf_login_audit_client(l);
 
-    keep(c, reasons[refusal->what], context, refusal->object, c->client.user);
+    keep(l, reasons[refusal->what], context, refusal->object, l->client->user);
     if (hf_audit_wants(HF_AUDIT_DENIED))
         hf_audit_denied(&who, refusal->command->name, reasons[refusal->what], refusal->object);
 }
 
-void hf_net_refused_note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, bool is_in_script)
+void hf_refused_command(const struct hf_login *l, const struct hf_acl_refusal *refusal)
 {
-    note(c, refusal, is_in_script ? "lua" : c->client.is_in_multi ? "multi" : "toplevel");
+    note(l, refusal, l->client->is_in_multi ? "multi" : "toplevel");
 }
 
 /* The command that the error names, which may be inside the one that the client sent. */
@@ -157,13 +157,13 @@ static struct hf_slice named_command(struct hf_slice text, struct hf_slice other
     return end != NULL && end - name <= NAME_BYTES_MAX ? hf_slice(name, (size_t)(end - name)) : otherwise;
 }
 
-void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *command, struct hf_slice flat)
+void hf_login_note_reply(struct hf_login *l, const struct hf_command *command, struct hf_slice flat)
 {
     struct hf_acl_refusal refusal = {HF_ACL_COMMAND, command, hf_slice_str(command->name)};
     struct hf_reader in = hf_reader(flat);
     struct hf_slice text;
 
-    if (c->user == NULL || hf_read_u8(&in) != HF_REPLY_ERROR)
+    if (l->user == NULL || hf_read_u8(&in) != HF_REPLY_ERROR)
         return;
     text = hf_read_slice(&in);
     if (text.len < 7 || memcmp(text.ptr, "NOPERM ", 7) != 0)
@@ -175,7 +175,7 @@ void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *comma
     else
         refusal.object = named_command(text, refusal.object);
     if (memmem(text.ptr, text.len, " in script: ", 12) != NULL)
-        note(c, &refusal, "lua");
+        note(l, &refusal, "lua");
     else
-        note(c, &refusal, command->special == HF_SPECIAL_EXEC ? "multi" : "toplevel");
+        note(l, &refusal, command->special == HF_SPECIAL_EXEC ? "multi" : "toplevel");
 }

@@ -32,7 +32,7 @@ struct hf_admin_ops {
 
 /* What a browser asks. Texts are borrowed until the answer; a header that did not come is NULL. */
 struct hf_admin_request {
-    void *data;                                                  /* the site's */
+    struct hf_admin_request *next;                               /* for the site's use */
     const char *url;                                             /* begins with /ui */
     enum { HF_ADMIN_GET, HF_ADMIN_POST, HF_ADMIN_OTHER } method; /* GET: HEAD as well */
     const char *host, *origin, *authorization, *content_type, *if_none_match;

@@ -78,11 +78,6 @@ static void unmark(struct hf_net_conn *c)
 
 /* ---- clients that have yet to say AUTH ------------------------------------------------------------ */
 
-static bool is_stranger(const struct hf_net_conn *c)
-{
-    return !c->client.authenticated && c->net->ops.auth_required(c->net->ops.data);
-}
-
 static uint64_t least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -93,7 +88,7 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 {
     const struct hf_resp_limits *limits = &c->net->config.limits;
 
-    if (!is_stranger(c)) {
+    if (!hf_login_is_needed(&c->login)) {
         if (!c->net->leader.may_be_old || !c->net->config.is_bulk_default)
             return limits;
         /* An old leader closes the link, with the commands of all clients, when it gets a word above its own default.
@@ -117,7 +112,8 @@ static bool can_take(const struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
-    if (config->is_held || (is_stranger(c) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
+    if (c->net->clients->config.is_held ||
+        (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
     if (c->head == NULL)
         return hf_net_conn_unread(c) <= config->output_soft_bytes;
@@ -144,13 +140,9 @@ static bool take_mute(struct hf_client *client)
     return false;
 }
 
-/* Of a client that must have a password. */
 static void refuse_open_user(struct hf_net_conn *c, struct hf_reply *reply)
 {
-    bool is_open = c->user == NULL || hf_rights_is_default(c->user) ? !hf_net_needs_login(c->net)
-                                                                    : !hf_acl_user_needs_password(c->user->acl);
-
-    if (!c->client.authenticated || !is_open || hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
+    if (!hf_login_lacks_password(&c->login) || hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
         return;
     hf_reply_free(reply);
     hf_reply_error(reply, "NOPERM this user has no password, and such users are let in here only from the machine of "
@@ -177,7 +169,7 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
         c->client.is_token_unknown = c->lane != NULL && !hf_lane_is_token_known(c->lane);
     }
     command->local(&cx, args, reply);
-    if (c->must_have_password && command->flags & HF_CMD_NO_AUTH)
+    if (command->flags & HF_CMD_NO_AUTH)
         refuse_open_user(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
@@ -187,26 +179,26 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
     if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
         hf_counter_add(stats->failed, 1);
     if (hf_audit_wants(command->audit.kind))
-        hf_net_audit(c, command, args, hf_buf_slice(&reply->buf), 0, 0);
+        hf_login_audit(&c->login, command, args, hf_buf_slice(&reply->buf), 0, 0);
     if (command->special == HF_SPECIAL_RESET) {
         c->client.read_level = HF_READ_LINEARIZABLE;
         c->client.bound_ms = 0;
         c->client.wants_tokens = false;
         c->client.database = 0;
         hf_client_drop_fieldsets(&c->client);
-        hf_net_login_begin(c);
+        hf_login_reset(&c->login);
         hf_net_multi_forget(c);
         hf_notify_reset(&c->notify);
     }
 }
 
-static void run_local(struct hf_net_conn *c, const struct hf_command *command)
+static void run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     enum hf_client_reply_mode before = c->client.reply_mode;
     struct hf_reply reply = {{NULL, 0, 0}, false};
     bool is_muted = false;
 
-    hf_net_conn_run_local(c, command, &c->parser.args, &reply);
+    hf_net_conn_run_local(c, command, args, &reply);
     /* CLIENT REPLY answers (or keeps silent) by the mode it sets; an empty reply to a client that skips is a second
      * CLIENT REPLY SKIP, which counts anew. Pushes, such as those of SUBSCRIBE, are never dropped. */
     if (before == c->client.reply_mode && reply.buf.len != 0)
@@ -245,34 +237,34 @@ static void answer(struct hf_net_conn *c, struct hf_reply *reply)
 }
 
 /* HF.READ: the command inside of it, at its level. */
-static void submit_inner(struct hf_net_conn *c, const struct hf_command *command)
+static void submit_inner(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     enum hf_read_level level = HF_READ_LINEARIZABLE;
     struct hf_reply error = {{NULL, 0, 0}, false};
     const struct hf_command *inner = NULL;
-    struct hf_args args = c->parser.args;
+    struct hf_args words = *args;
     uint64_t bound_ms = 0;
     uint32_t skip = 0;
 
-    if (hf_command_unwrap_read(&args, &level, &bound_ms, &inner, &skip, &error) != 0) {
+    if (hf_command_unwrap_read(&words, &level, &bound_ms, &inner, &skip, &error) != 0) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
         answer(c, &error);
         return;
     }
-    args.at += skip;
-    args.n -= skip;
-    submit(c, inner, &args, level, bound_ms);
+    words.at += skip;
+    words.n -= skip;
+    submit(c, inner, &words, level, bound_ms);
 }
 
 /* HIMPORT SET: other nodes do not know the connection's fieldsets. In a transaction those count that are there when it
  * is queued. */
-static void run_import(struct hf_net_conn *c, const struct hf_command *command)
+static void run_import(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_reply reply = {{NULL, 0, 0}, false};
     const struct hf_command *row;
     struct hf_args words;
 
-    if (!hf_client_import(&c->client, &c->parser.args, &words, &reply)) {
+    if (!hf_client_import(&c->client, args, &words, &reply)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
@@ -286,17 +278,17 @@ static void run_import(struct hf_net_conn *c, const struct hf_command *command)
     hf_free(words.at);
 }
 
-static void run_special(struct hf_net_conn *c, const struct hf_command *command)
+static void run_special(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_reply reply = {{NULL, 0, 0}, false};
     bool is_muted = take_mute(&c->client);
 
-    if (!hf_net_multi_run(c, command, &c->parser.args, is_muted, &reply))
+    if (!hf_net_multi_run(c, command, args, is_muted, &reply))
         hf_net_request_answer(c, &reply, c->client.protocol, is_muted);
     hf_reply_free(&reply);
 }
 
-static void run(struct hf_net_conn *c, const struct hf_command *command)
+static void run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     switch (command->special) {
     case HF_SPECIAL_MULTI:
@@ -304,13 +296,13 @@ static void run(struct hf_net_conn *c, const struct hf_command *command)
     case HF_SPECIAL_DISCARD:
     case HF_SPECIAL_WATCH:
     case HF_SPECIAL_UNWATCH:
-        run_special(c, command);
+        run_special(c, command, args);
         return;
     case HF_SPECIAL_READ:
-        submit_inner(c, command);
+        submit_inner(c, command, args);
         return;
     case HF_SPECIAL_LISTEN: /* a node that lags may not know the index that it is to go on from */
-        submit(c, command, &c->parser.args, HF_READ_LINEARIZABLE, 0);
+        submit(c, command, args, HF_READ_LINEARIZABLE, 0);
         return;
     case HF_SPECIAL_NONE:
     case HF_SPECIAL_WAIT:
@@ -323,9 +315,9 @@ static void run(struct hf_net_conn *c, const struct hf_command *command)
         break;
     }
     if ((command->flags & HF_CMD_LOCAL) != 0)
-        run_local(c, command);
+        run_local(c, command, args);
     else
-        submit(c, command, &c->parser.args, c->client.read_level, c->client.bound_ms);
+        submit(c, command, args, c->client.read_level, c->client.bound_ms);
 }
 
 /* Redis closes on these words: a browser can be brought to send them here, with commands in the lines behind them. */
@@ -366,12 +358,11 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
     return (command->flags & HF_CMD_FRAMING) != 0 || c->notify.awaited.link != NULL;
 }
 
-/* The command in c->parser.args. False: it must wait until all earlier ones are answered. */
-static bool run_command(struct hf_net_conn *c)
+/* False: the command must wait until all earlier ones are answered. */
+static bool run_command(struct hf_net_conn *c, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
     struct hf_reply reply = {{NULL, 0, 0}, false};
-    const struct hf_args *args = &c->parser.args;
     const struct hf_command *command;
     const char *refusal;
     bool is_sent_away;
@@ -386,8 +377,10 @@ static bool run_command(struct hf_net_conn *c)
         (must_wait_for_answers(c, command) || is_sent_away || hf_net_multi_must_wait(c, command, args)))
         return false;
     if (command != NULL && (!c->client.is_sentinel || command->flags & HF_CMD_NO_AUTH) &&
-        hf_net_login_must_wait(c, command, args))
+        hf_login_must_wait(&c->login, command, args, is_sent_away)) {
+        hf_net_login_ask_leader(c);
         return false;
+    }
 
     c->client.commands++;
     c->client.last_command_ms = c->active_ms;
@@ -403,7 +396,7 @@ static bool run_command(struct hf_net_conn *c)
     hf_reply_free(&reply);
     command = hf_notify_subscribers_row(&c->notify, command);
     c->client.last_command = command->name;
-    refusal = hf_net_login_refusal(c, command, args);
+    refusal = hf_login_refusal(&c->login, command, args, is_sent_away);
     if (refusal != NULL) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, refusal);
@@ -411,14 +404,14 @@ static bool run_command(struct hf_net_conn *c)
         answer(c, &reply);
         return true;
     }
-    if ((command->flags & HF_CMD_NO_AUTH) == 0 && is_stranger(c)) {
+    if ((command->flags & HF_CMD_NO_AUTH) == 0 && hf_login_is_needed(&c->login)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, "NOAUTH Authentication required.");
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (c->client.is_sentinel && hf_sentinel_port_answers(&net->ops, command, args, &reply)) {
         answer(c, &reply);
-    } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && !hf_net_may_run(c, command, args, &reply)) {
+    } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && !hf_login_may_run(&c->login, command, args, &reply)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
@@ -445,11 +438,11 @@ static bool run_command(struct hf_net_conn *c)
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (command->special == HF_SPECIAL_IMPORT) {
-        run_import(c, command);
+        run_import(c, command, args);
     } else if (hf_net_multi_queue(c, command, args, &reply)) {
         answer(c, &reply);
     } else {
-        run(c, command);
+        run(c, command, args);
     }
     return true;
 }
@@ -538,7 +531,7 @@ static size_t take_commands(struct hf_net_conn *c, const uint8_t *bytes, size_t 
         switch (hf_resp_parse(&c->parser, hf_slice(bytes + at, n - at), &used)) {
         case HF_RESP_COMMAND:
             if (c->parser.args.n != 0) {
-                if (!run_command(c)) {
+                if (!run_command(c, &c->parser.args)) {
                     c->waits_for_empty = must_wait = true;
                     used = 0;
                 } else {
@@ -613,14 +606,54 @@ static void drop_input(struct hf_net_conn *c, size_t n)
         hf_resp_parser_free(&c->parser);
 }
 
+static void count_input(struct hf_net_conn *c, size_t bytes)
+{
+    c->client.input_total += bytes;
+    hf_counter_add(c->net->input_bytes, bytes);
+}
+
+bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
+{
+    struct hf_net *net = c->net;
+    struct hf_reply reply = {{NULL, 0, 0}, false};
+    uint64_t bytes;
+
+    if (is_ending(c) || c->is_stopped)
+        return false;
+    c->active_ms = net->env->boot_ms(net->env);
+    if (c->notify.tracker != NULL)
+        hf_notify_tracking_wake(net->notify, c->active_ms);
+    if (!can_take(c)) {
+        set_stopped(c, true);
+        return false;
+    }
+    c->parser.limits = limits_of(c);
+    if (!hf_resp_fits(&c->parser, args, &bytes)) {
+        hf_reply_error(&reply, c->parser.error);
+        hf_net_multi_refused(c, NULL, &reply);
+        answer(c, &reply);
+    } else if (run_command(c, args)) {
+        hf_counter_add(net->commands, 1);
+        if (c->notify.tracker != NULL)
+            hf_notify_tracking_next(&c->notify);
+    } else {
+        c->waits_for_empty = true;
+        set_stopped(c, true);
+        return false;
+    }
+    count_input(c, bytes);
+    if (is_ending(c))
+        hf_net_conn_mark(c);
+    return true;
+}
+
 static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
 {
     struct hf_net_conn *c = s->data;
     struct hf_net *net = c->net;
 
     c->active_ms = net->env->boot_ms(net->env);
-    c->client.input_total += n;
-    hf_counter_add(net->input_bytes, n);
+    count_input(c, n);
     hf_net_taken_look(c);
     if (c->client.input_total == n && n >= 2 && bytes[0] == 0x16 && bytes[1] == 3)
         refuse_tls(c);
@@ -643,13 +676,18 @@ static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
 
 /* ---- output and the end -------------------------------------------------------------------------- */
 
+void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes)
+{
+    c->active_ms = c->net->env->boot_ms(c->net->env);
+    c->client.output_total += bytes;
+    hf_counter_add(c->net->output_bytes, bytes);
+}
+
 static void write_output(struct hf_net_conn *c)
 {
     if (c->out.len == 0)
         return;
-    c->active_ms = c->net->env->boot_ms(c->net->env);
-    c->client.output_total += c->out.len;
-    hf_counter_add(c->net->output_bytes, c->out.len);
+    hf_net_conn_count_output(c, c->out.len);
     /* HF_E_CLOSED: on_close is on its way and ends this connection. */
     (void)hf_stream_write(c->stream, c->out.data, c->out.len);
     c->out.len = 0;
@@ -749,20 +787,13 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
 
     hf_net_taken_look(c);
     look_at_unread(c, now_ms);
-    if (!is_stranger(c))
-        c->stranger_ms = 0;
-    else if (c->stranger_ms == 0)
-        c->stranger_ms = now_ms;
     /* One that is still there may wait for a slow command, such as HF.WAIT; whether one that has ended is there, nobody
      * knows. */
     if (progress != c->progress || !(c->has_ended || (c->client.close_after_reply && c->head == NULL))) {
         c->progress = progress;
         c->progress_ms = now_ms;
     }
-    if (c->stranger_ms != 0 && now_ms - c->stranger_ms >= HF_NET_STRANGER_MS) {
-        HF_LOG_DEBUG("net", "client closed: it did not authenticate", "client=%" PRIu64 " addr=%s", c->client.id,
-                     c->client.addr);
-        hf_counter_add(net->strangers_closed, 1);
+    if (hf_login_is_overdue(&c->login, now_ms)) {
         hf_net_conn_close(c, true);
     } else if (now_ms - c->progress_ms >= HF_NET_LAST_ANSWERS_MS) {
         HF_LOG_DEBUG("net", "client closed: it does not take its last answers", "client=%" PRIu64 " addr=%s",
@@ -786,7 +817,7 @@ static void leave(struct hf_net_conn *c)
 
     unmark(c);
     c->is_closing = true;
-    hf_net_audit_connection(c, HF_AUDIT_DISCONNECT);
+    hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);
     hf_net_taken_end(c, true);
@@ -799,8 +830,6 @@ static void leave(struct hf_net_conn *c)
         c->next->prev = c->prev;
     else
         net->last = c->prev;
-    net->n_clients--;
-    hf_gauge_set(net->connected, net->n_clients);
     hf_net_give_buf(net, &c->in);
     hf_net_give_buf(net, &c->out);
     hf_resp_parser_free(&c->parser);
@@ -828,10 +857,7 @@ static void on_close(struct hf_stream *s, int rc)
     if (!c->is_closing)
         leave(c);
     hf_client_drop_fieldsets(&c->client);
-    hf_net_login_end(c);
-    hf_free(c->client.name);
-    hf_free(c->client.lib_name);
-    hf_free(c->client.lib_ver);
+    hf_login_free(&c->login);
     hf_free(c);
     hf_net_stream_gone(net);
 }
@@ -839,61 +865,20 @@ static void on_close(struct hf_stream *s, int rc)
 static const struct hf_stream_events conn_events = {
     .on_data = on_data, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
 
-/* Those of two nodes differ: one that is given to the wrong node (CLIENT KILL, CLIENT TRACKING REDIRECT) is that of no
- * client there. A node that joins has no id of its own yet. */
-static uint64_t next_id(struct hf_net *net)
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s)
 {
-    if (!net->has_node_id) {
-        uint64_t node = net->ops.status(net->ops.data)->node_id;
+    struct hf_net_conn *c = hf_calloc(1, sizeof *c);
 
-        net->has_node_id = node != 0;
-        net->next_id += node * HF_NET_CLIENTS_OF_NODE;
-    }
-    return ++net->next_id;
-}
-
-void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival)
-{
-    struct hf_env *env = net->env;
-    struct hf_net_conn *c;
-
-    if (net->is_closing || net->n_streams >= net->config.clients_max) {
-        static const char text[] = "-ERR max number of clients reached\r\n";
-
-        s->events = &hf_stream_ignored;
-        s->data = NULL;
-        hf_counter_add(net->rejected, 1);
-        (void)hf_stream_write(s, (const uint8_t *)text, sizeof text - 1);
-        hf_stream_close(s, true);
-        return;
-    }
-
-    c = hf_calloc(1, sizeof *c);
     c->net = net;
     c->stream = s;
     s->events = &conn_events;
     s->data = c;
     c->answer_bytes = net->config.output_soft_bytes / HF_NET_FIRST_COMMANDS;
     hf_resp_parser_init(&c->parser, &net->config.limits);
-    c->client.id = next_id(net);
     c->client.protocol = 2;
-    c->client.is_cluster = arrival->is_cluster;
-    c->client.is_sentinel = arrival->is_sentinel;
-    c->is_of_page = arrival->program != NULL;
-    c->client.certificate_name = arrival->certificate_name;
-    c->client.is_certificate_login = arrival->is_certificate_login;
-    c->client.fd = -1;
     c->watch_era = 1;
-    c->active_ms = c->progress_ms = c->client.connected_ms = c->client.last_command_ms = env->boot_ms(env);
-    hf_stream_name(s, true, c->client.addr, sizeof c->client.addr);
-    hf_stream_name(s, false, c->client.laddr, sizeof c->client.laddr);
-    if (arrival->address != NULL) {
-        snprintf(c->client.addr, sizeof c->client.addr, "%s", arrival->address);
-        snprintf(c->client.laddr, sizeof c->client.laddr, "%s", arrival->own_address);
-    }
-    if (arrival->program != NULL)
-        c->client.lib_name = hf_strdup(arrival->program);
-    c->must_have_password = arrival->must_have_password;
+    hf_login_open(&c->login, net->clients, &c->client, s);
+    c->active_ms = c->progress_ms = c->client.connected_ms;
     hf_notify_attach(net->notify, &c->notify, &c->client);
     c->prev = net->last;
     if (net->last != NULL)
@@ -901,10 +886,6 @@ void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf
     else
         net->first = c;
     net->last = c;
-    net->n_clients++;
     net->n_streams++;
-    hf_gauge_set(net->connected, net->n_clients);
-    hf_counter_add(net->connections, 1);
-    hf_net_audit_connection(c, HF_AUDIT_CONNECT);
-    hf_net_login_begin(c);
+    return c;
 }

@@ -1,17 +1,16 @@
 /* internal.h: the structures shared by the files of this folder.
  *
- * net.c   the listener, limits on the number of clients, the once-a-second look round, what LOCAL commands may ask
+ * net.c   the ports, the once-a-second look round, what LOCAL commands may ask
  * conn.c  one connection: input to commands, back-pressure, output, the end
  * request.c  one command in flight: its memory, and the order of the answers
  * slowlog.c the commands that took long
  * hot.c     the keys that clients use most
- * refused.c what was refused to users
- * audit.c   what the audit log tells of a client
+ * session.c connections inside the process, without RESP (session.h)
  * taken.c   what was taken away for a client that may not get it
  * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
  * leaderless.c closes the connections that need a leader when this node has none
  * oversize.c logs refusals for size
- * login.c who a client is, and what it may do
+ * login.c news queries, and connections whose user has changed
  * multi.c MULTI, EXEC, DISCARD, WATCH, UNWATCH: what a connection has gathered for a transaction
  *
  * What one loop turn does: on_data parses and submits; answers come (from the lane) and are encoded into the output
@@ -37,11 +36,10 @@
 #define HF_NET_ANSWER_DECAY   8u
 
 /* A client that has yet to say AUTH: as in Redis, words of one command and bytes of one word, enough for HELLO with all
- * it takes; answers that it has not read, above which nothing more is read from it; and how long it has. */
+ * it takes; answers that it has not read, above which nothing more is read from it. */
 #define HF_NET_STRANGER_WORDS        10u
 #define HF_NET_STRANGER_WORD_BYTES   (16u << 10)
 #define HF_NET_STRANGER_OUTPUT_BYTES (16u << 10)
-#define HF_NET_STRANGER_MS           60000u
 /* A client that sends nothing more gets the answers to what it sent; closed when it took none of them for so long. */
 #define HF_NET_LAST_ANSWERS_MS 60000u
 /* So long a client's machine has to confirm an answer that took something away for it. */
@@ -79,9 +77,6 @@
 #define HF_NET_PART_BYTES   (256u << 10)
 #define HF_NET_PARTS_A_TURN 4u /* of the loop: the next one may be a millisecond away */
 
-/* Ids of clients have the id of their node in front of so many digits. */
-#define HF_NET_CLIENTS_OF_NODE UINT64_C(1000000000000)
-
 #define HF_NET_OVERSIZE_KINDS 16u
 
 /* What a connection has gathered for a transaction: multi.c's. */
@@ -110,9 +105,11 @@ struct hf_net_request {
 
 struct hf_net_conn {
     struct hf_client client;
+    struct hf_login login;
     struct hf_net *net;
     struct hf_stream *stream;
-    struct hf_lane *lane; /* NULL until the first command that needs it: an idle client has none */
+    struct hf_net_session *session; /* NULL: the client speaks RESP */
+    struct hf_lane *lane;           /* NULL until the first command that needs it: an idle client has none */
     struct hf_resp_parser parser;
     struct hf_buf in;    /* received, not consumed; empty (and no memory) most of the time */
     struct hf_buf out;   /* to be written in this turn */
@@ -125,27 +122,17 @@ struct hf_net_conn {
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
     struct hf_net_taken *taken; /* the newest first */
     struct hf_notify_conn notify;
-    uint32_t watch_era;            /* a new one begins when watched keys are forgotten; never 0 */
-    uint64_t active_ms;            /* last time bytes came or went */
-    struct hf_rights_user *user;   /* held; NULL: nobody keeps rights */
-    uint64_t rights_seen;          /* hf_rights_user.changed when its subscriptions were last looked at */
-    const struct hf_args *allowed; /* the command that was just found to be; only compared */
-    bool has_asked;                /* whether there is news of users, for the command that comes next */
-    uint64_t news_index;           /* of the first answer to that question, 0 = none */
-    uint64_t news_deadline_ms;     /* for users of that index, on a node without a state */
-    bool is_certificate_open;      /* it names no user that this node knows of, but the leader may know one */
-    bool must_have_password;       /* as in struct hf_net_arrival */
-    bool needs_leader;             /* for its latest command about the data */
-    bool is_of_page;               /* of /ui */
-    bool is_stopped;               /* reading is stopped: back-pressure */
-    bool waits_for_empty;          /* a FRAMING command stands first in `in` and waits for all earlier answers */
-    bool waits_for_exec;           /* an EXEC in flight has LOCAL commands, which must run before any later one */
-    bool is_over_limit;            /* does not read its answers: to be closed */
-    bool has_ended;                /* the client sends nothing more; it still reads, for all we know */
+    uint32_t watch_era;   /* a new one begins when watched keys are forgotten; never 0 */
+    uint64_t active_ms;   /* last time bytes came or went */
+    bool needs_leader;    /* for its latest command about the data */
+    bool is_stopped;      /* reading is stopped: back-pressure */
+    bool waits_for_empty; /* a FRAMING command stands first in `in` and waits for all earlier answers */
+    bool waits_for_exec;  /* an EXEC in flight has LOCAL commands, which must run before any later one */
+    bool is_over_limit;   /* does not read its answers: to be closed */
+    bool has_ended;       /* the client sends nothing more; it still reads, for all we know */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
-    uint64_t stranger_ms;      /* since when it is one, 0 = it was none at the last tick */
     uint64_t lasting_since_ms; /* its unread output has been above output_lasting_bytes since then, 0 = it is not */
     uint64_t progress;         /* of a client that sends nothing more, when it was last seen to grow, */
     uint64_t progress_ms;      /* and when that was */
@@ -173,17 +160,14 @@ struct hf_net {
     struct hf_net_local_data ops_data;
     struct hf_resp_limits lowered_limits;
     struct hf_stats *stats;
-    struct hf_listener *listener, *cluster_listener, *sentinel_listener;
+    struct hf_clients *clients;
     struct hf_task task;
     struct hf_timer tick, next_turn;
     struct hf_net_conn *first, *last; /* all that are not closing */
     struct hf_net_conn *dirty_first, *dirty_last;
     uint32_t n_dirty, n_parts;
     size_t held_bytes;  /* of all clients */
-    uint32_t n_clients; /* on the list above */
     uint32_t n_streams; /* connections whose stream still lives */
-    uint64_t next_id;
-    bool has_node_id; /* next_id begins with it */
     uint64_t commands_at_tick;
     struct hf_net_request *free_requests;
     uint32_t n_free_requests;
@@ -194,8 +178,7 @@ struct hf_net {
     bool is_closing;
     void (*done)(void *data);
     void *done_data;
-    struct hf_counter *connections, *rejected, *input_bytes, *output_bytes, *commands, *errors, *output_limit,
-        *protocol_errors, *foreign, *strangers_closed;
+    struct hf_counter *input_bytes, *output_bytes, *commands, *errors, *output_limit, *protocol_errors, *foreign;
     uint64_t tls_logged_ms; /* the last line about TLS on a port without it, 0 = none */
     struct hf_net_oversize {
         uint64_t logged_ms, n_unlogged;
@@ -203,14 +186,10 @@ struct hf_net {
     uint64_t foreign_logged_ms, foreign_logged; /* the last line about them, and their counter then */
     struct hf_error_stats error_words;
     bool have_rights_changed;
-    struct hf_net_refused *refused; /* the newest first */
-    uint64_t next_refused_id;
     struct hf_net_slowlog slowlog;
     struct hf_net_hot *hot;
     uint32_t hot_skip; /* commands until the next one whose keys are counted */
     struct hf_notify *notify;
-    uint64_t news_index;       /* the log index that the latest answer to a question for news reflects */
-    uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
     struct {
         bool is_stale;     /* the next two are to be looked at again */
         bool is_here;      /* clients of the cluster port are right at this node */
@@ -222,7 +201,7 @@ struct hf_net {
         bool may_be_old;   /* a member runs a release below feature level 5 */
         struct hf_timer timer;
     } leader;
-    struct hf_gauge *connected, *commands_per_second;
+    struct hf_gauge *commands_per_second;
 };
 
 /* net.c */
@@ -233,7 +212,10 @@ struct hf_buf hf_net_take_buf(struct hf_net *net);
 void hf_net_give_buf(struct hf_net *net, struct hf_buf *b);
 
 /* conn.c */
-void hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival);
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s);
+/* Runs a command of a session. Returns false if it must be presented again when reading is resumed. */
+bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args);
+void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes);
 void hf_net_conn_close(struct hf_net_conn *c, bool flush);
 /* The connection has something to do at the end of this turn. */
 void hf_net_conn_mark(struct hf_net_conn *c);
@@ -304,30 +286,9 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
 void hf_net_slowlog_clear(struct hf_net *net);
 
-/* refused.c */
-void hf_net_refused_login(struct hf_net_conn *c, struct hf_slice user);
-void hf_net_refused_note(struct hf_net_conn *c, const struct hf_acl_refusal *refusal, bool is_in_script);
-/* An answer that came from elsewhere may say the same. */
-void hf_net_refused_answer(struct hf_net_conn *c, const struct hf_command *command, struct hf_slice flat);
-void hf_net_refused_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
-void hf_net_refused_clear(struct hf_net *net);
-
-/* audit.c */
-struct hf_audit_client hf_net_audit_client(const struct hf_net_conn *c);
-void hf_net_audit_connection(const struct hf_net_conn *c, enum hf_audit_kind kind);
-/* is_user: there is one of this name. */
-void hf_net_audit_login(const struct hf_net_conn *c, struct hf_slice user, bool is_user, bool is_in);
-/* Its row says so, or it may hold such commands. */
-static inline bool hf_net_is_audited(const struct hf_command *command)
-{
-    return hf_audit_wants(command->audit.kind) || (command->flags & HF_CMD_WRAPS) != 0;
-}
-/* The command has this answer, a flat value, and made this entry of the log (0 = none known): told if its row says so.
- */
-void hf_net_audit(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
-                  struct hf_slice answer, uint64_t index, uint64_t term);
-/* The same for what a request holds, a transaction too. An empty answer: the client went before there was one. */
-void hf_net_audit_request(const struct hf_net_request *request, struct hf_slice answer);
+/* session.c */
+/* Moves a reply to the owner of the session, unless it is empty or a push message. */
+void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat);
 
 /* request.c */
 /* A request for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
@@ -337,7 +298,6 @@ struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf
  * request owns that memory (is_input_given). */
 struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
                                            const struct hf_args *args);
-struct hf_args hf_net_request_words(const struct hf_net_request *request);
 /* The number of a database as a word. */
 struct hf_slice hf_net_database_word(unsigned database);
 /* With whose rights this command is to run, if that must stand in the log: of scripts, and what may hold some. */
@@ -362,24 +322,8 @@ void hf_net_requests_free_spare(struct hf_net *net);
 
 /* login.c */
 void hf_net_login_open(struct hf_net *net);
-/* A new connection, or one that begins anew; and its end. */
-void hf_net_login_begin(struct hf_net_conn *c);
-void hf_net_login_end(struct hf_net_conn *c);
-/* What hf_local_ops promises. */
-bool hf_net_needs_login(const struct hf_net *net);
-/* The error for a command that this node does not know enough to admit; NULL = none. */
-const char *hf_net_login_refusal(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
-/* The reply to a request of the connection's own (is_own). */
-void hf_net_login_answered(const struct hf_net_request *request);
-/* hf_net_admit: the connection of `default` begins anew. */
-void hf_net_login_again(struct hf_net_conn *c);
-bool hf_net_login(struct hf_net *net, struct hf_client *client, struct hf_slice name, struct hf_slice password);
-/* This command, or its password, would be refused by what is known here, and the leader is asked for news: it is to be
- * run when all earlier answers have come. */
-bool hf_net_login_must_wait(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
-/* Its user may run this; else `reply` says why not. */
-bool hf_net_may_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
-                    struct hf_reply *reply);
+/* Submits the news query for which hf_login_must_wait has asked. */
+void hf_net_login_ask_leader(struct hf_net_conn *c);
 /* The rights have changed: close who may not stay. */
 void hf_net_login_look(struct hf_net *net);
 

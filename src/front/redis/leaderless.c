@@ -28,7 +28,7 @@ void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req 
 {
     const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
 
-    if (is_for_operators(command) || c->is_of_page)
+    if (is_for_operators(command) || c->session != NULL)
         c->needs_leader = false;
     else if ((req->command->flags & HF_CMD_NOGATE) == 0)
         c->needs_leader = (req->command->flags & HF_CMD_WRITE) != 0 || req->level == HF_READ_LINEARIZABLE;

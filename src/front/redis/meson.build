@@ -1,2 +1,2 @@
-net_lib = static_library('hf_net', files('../client/audit.c', 'conn.c', 'hot.c', 'leader.c', 'leaderless.c', '../client/login.c', 'multi.c', 'net.c', 'oversize.c', '../client/refused.c', 'request.c', 'slowlog.c', 'taken.c'), include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, audit_dep, notify_dep])
-net_dep = declare_dependency(link_with: net_lib, include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, audit_dep, notify_dep])
+net_lib = static_library('hf_net', files('conn.c', 'hot.c', 'leader.c', 'leaderless.c', 'login.c', 'multi.c', 'net.c', 'oversize.c', 'request.c', 'session.c', 'slowlog.c', 'taken.c'), include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, client_dep, notify_dep])
+net_dep = declare_dependency(link_with: net_lib, include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, client_dep, notify_dep])

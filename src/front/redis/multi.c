@@ -511,7 +511,7 @@ static void run_queued_local(struct hf_net_conn *c, const struct hf_net_txn *txn
     } else {
         struct hf_reply reply = {{NULL, 0, 0}, false};
 
-        if (hf_net_may_run(c, q->command, &args, &reply))
+        if (hf_login_may_run(&c->login, q->command, &args, &reply))
             hf_net_conn_run_local(c, q->command, &args, &reply);
         hf_buf_put(&out->buf, reply.buf.data, reply.buf.len);
         hf_reply_free(&reply);
@@ -695,10 +695,10 @@ void hf_net_multi_audit(const struct hf_net_request *request, struct hf_slice an
             hf_reply_skip(&in, 1);
             part = hf_slice(from, (size_t)(in.p - from));
         }
-        if (hf_net_is_audited(q->command)) {
+        if (hf_login_is_audited(q->command)) {
             struct hf_args args = words_of(txn, q);
 
-            hf_net_audit(request->conn, q->command, &args, part, request->req.entry, request->req.term);
+            hf_login_audit(&request->conn->login, q->command, &args, part, request->req.entry, request->req.term);
             hf_free(args.at);
         }
     }

@@ -1,4 +1,4 @@
-/* net.c: the client listener: opening and closing, the limit on clients, idle clients, and what LOCAL commands may
+/* net.c: the Redis front: its ports, opening and closing, idle clients, and what LOCAL commands may
  * ask (the node's answers, plus the list of clients, which is net's own). First on a command's walk. */
 #include "redis/internal.h"
 
@@ -62,22 +62,25 @@ static bool local_auth(void *data, struct hf_slice user, struct hf_slice passwor
     return node_ops(data)->auth(node_ops(data)->data, user, password);
 }
 
+static struct hf_net *net_of(void *data)
+{
+    return ((struct hf_net_local_data *)data)->net;
+}
+
 static bool local_auth_required(void *data)
 {
-    return hf_net_needs_login(((struct hf_net_local_data *)data)->net);
+    return hf_clients_need_login(net_of(data)->clients);
 }
 
 static bool local_login(void *data, struct hf_client *client, struct hf_slice user, struct hf_slice password)
 {
-    return hf_net_login(((struct hf_net_local_data *)data)->net, client, user, password);
+    (void)data;
+    return hf_login_with_password(&HF_CONTAINER_OF(client, struct hf_net_conn, client)->login, user, password);
 }
 
 static bool local_has_user(void *data, struct hf_slice name)
 {
-    const struct hf_net *net = ((struct hf_net_local_data *)data)->net;
-
-    return net->config.rights ? hf_rights_find(net->config.rights, name) != NULL
-                              : hf_slice_eq(name, hf_slice_str("default"));
+    return hf_clients_has_user(net_of(data)->clients, name);
 }
 
 static void local_shutdown(void *data)
@@ -123,14 +126,9 @@ static void local_history(void *data, uint32_t seconds, struct hf_reply *out)
         hf_reply_error(out, "ERR this node keeps no history");
 }
 
-static struct hf_net *net_of(void *data)
-{
-    return ((struct hf_net_local_data *)data)->net;
-}
-
 static void local_refused(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg)
 {
-    hf_net_refused_visit(net_of(data), cb, arg);
+    hf_clients_refused_visit(net_of(data)->clients, cb, arg);
 }
 
 static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
@@ -140,7 +138,7 @@ static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
 
 static void local_forget_refused(void *data)
 {
-    hf_net_refused_clear(net_of(data));
+    hf_clients_refused_clear(net_of(data)->clients);
 }
 
 static struct hf_notify_conn *notify_of(struct hf_client *client)
@@ -261,7 +259,7 @@ static bool notify_has_requests_in_flight(struct hf_notify_conn *c)
 
 static const struct hf_rights_user *notify_user(struct hf_notify_conn *c)
 {
-    return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->user;
+    return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->login.user;
 }
 
 static const struct hf_notify_events notify_events = {notify_push, notify_wake, notify_has_requests_in_flight,
@@ -270,11 +268,6 @@ static const struct hf_notify_events notify_events = {notify_push, notify_wake, 
 void hf_net_want_events(struct hf_net *net, uint32_t classes)
 {
     hf_notify_set_events(net->notify, classes);
-}
-
-uint32_t hf_net_event_classes(const char *letters)
-{
-    return hf_notify_event_classes(letters);
 }
 
 /* ---- shared by the connections ------------------------------------------------------------------- */
@@ -317,7 +310,6 @@ static void finish_close(struct hf_net *net)
     void *data = net->done_data;
 
     HF_ASSERT(net->n_streams == 0);
-    HF_ASSERT(net->n_clients == 0);
     net->env->unpost(net->env, &net->task);
     net->env->timer_stop(net->env, &net->tick);
     net->env->timer_stop(net->env, &net->next_turn);
@@ -326,13 +318,10 @@ static void finish_close(struct hf_net *net)
     hf_notify_free(net->notify);
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
-    hf_net_refused_clear(net);
     hf_free(net->hot);
     while (net->n_spare != 0)
         hf_buf_free(&net->spare[--net->n_spare]);
     hf_free(net->command_stats);
-    hf_free((char *)net->config.address);
-    hf_free((char *)net->config.cluster_address);
     hf_free(net);
     if (done != NULL)
         done(data);
@@ -389,32 +378,40 @@ static void on_tick(struct hf_timer *timer)
 
 static void on_accept(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, &(struct hf_net_arrival){0});
+    (void)hf_net_conn_accept(data, s);
 }
 
 static void on_accept_cluster(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_cluster = true});
+    hf_net_conn_accept(data, s)->client.is_cluster = true;
 }
 
 static void on_accept_sentinel(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, &(struct hf_net_arrival){.is_sentinel = true});
+    hf_net_conn_accept(data, s)->client.is_sentinel = true;
 }
 
-static const struct hf_listener_events listener_events = {on_accept}, cluster_listener_events = {on_accept_cluster},
-                                       sentinel_listener_events = {on_accept_sentinel};
+int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls)
+{
+    struct hf_port_config config = {.address = address,
+                                    .is_tls = is_tls,
+                                    .plain_reply = "-ERR this port requires TLS: connect with --tls or rediss://\r\n",
+                                    .full_reply = "-ERR max number of clients reached\r\n",
+                                    .on_accept = port == HF_NET_PORT_CLUSTER    ? on_accept_cluster
+                                                 : port == HF_NET_PORT_SENTINEL ? on_accept_sentinel
+                                                                                : on_accept,
+                                    .data = net};
+
+    return hf_clients_listen(net->clients, &config);
+}
 
 static void register_metrics(struct hf_net *net)
 {
     struct hf_stats *st = net->stats;
 
-    net->connections = hf_stats_counter(st, HF_METRIC_CONNECTIONS, NULL, "Client connections accepted");
-    net->rejected = hf_stats_counter(st, HF_METRIC_REJECTED, NULL, "Client connections refused over the limit");
     net->input_bytes = hf_stats_counter(st, HF_METRIC_INPUT_BYTES, NULL, "Bytes received from clients");
     net->output_bytes = hf_stats_counter(st, HF_METRIC_OUTPUT_BYTES, NULL, "Bytes sent to clients");
     net->commands_per_second = hf_stats_gauge(st, HF_METRIC_OPS, NULL, "Commands read in the last second");
-    net->connected = hf_stats_gauge(st, "connected_clients", NULL, "Client connections open now");
     net->commands = hf_stats_counter(st, HF_METRIC_COMMANDS, NULL, "Commands read from clients");
     net->errors = hf_stats_counter(st, HF_METRIC_ERRORS, NULL, "Replies to clients that were errors");
     net->error_words = hf_error_stats(st);
@@ -424,22 +421,17 @@ static void register_metrics(struct hf_net *net)
         hf_stats_counter(st, "protocol_errors_total", NULL, "Clients closed because they did not speak RESP");
     net->foreign = hf_stats_counter(st, "foreign_protocol_disconnections_total", NULL,
                                     "Clients closed because they spoke HTTP (POST, Host:)");
-    net->strangers_closed = hf_stats_counter(st, "unauthenticated_disconnections_total", NULL,
-                                             "Clients closed because they did not authenticate in time");
 }
 
-int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct hf_dispatcher *dispatcher,
-                struct hf_local_ops *ops, struct hf_stats *stats, struct hf_net **out)
+struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct hf_clients *clients,
+                           struct hf_dispatcher *dispatcher, struct hf_local_ops *ops, struct hf_stats *stats)
 {
     struct hf_net *net = hf_calloc(1, sizeof *net);
-    int rc = 0;
 
     HF_ASSERT(config->pipeline_max > 0);
     net->env = env;
     net->config = *config;
-    net->config.address = hf_strdup(config->address);
-    net->config.cluster_address = hf_strdup(config->cluster_address ? config->cluster_address : "");
-    net->config.sentinel_address = NULL; /* not needed after this call */
+    net->clients = clients;
     net->dispatcher = dispatcher;
     net->ops = forwarding_ops;
     net->ops_data.node = ops;
@@ -458,45 +450,18 @@ int hf_net_open(struct hf_env *env, const struct hf_net_config *config, struct h
     net->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
     net->versions = hf_command_internal(hf_slice_str(HF_COMMAND_VERSIONS));
     register_metrics(net);
-    if (net->config.address[0] != '\0')
-        rc = env->listen(env, net->config.address, &listener_events, net, &net->listener);
-    if (rc != 0)
-        goto free_net;
-    if (net->config.cluster_address[0] != '\0')
-        rc = env->listen(env, net->config.cluster_address, &cluster_listener_events, net, &net->cluster_listener);
-    if (rc == 0 && config->sentinel_address != NULL && config->sentinel_address[0] != '\0')
-        rc = env->listen(env, config->sentinel_address, &sentinel_listener_events, net, &net->sentinel_listener);
-    if (rc != 0)
-        goto close_listener;
     net->notify = hf_notify_open(&(struct hf_notify_config){.env = env,
                                                             .dispatcher = dispatcher,
                                                             .ops = ops,
                                                             .front = &notify_events,
                                                             .stats = stats,
                                                             .seed = config->seed,
-                                                            .backlog_bytes = config->history_bytes,
-                                                            .events = config->events});
+                                                            .backlog_bytes = config->backlog_bytes});
     hf_dispatcher_set_local_handler(dispatcher, on_asked, net);
     hf_net_leader_open(net);
     hf_net_login_open(net);
     env->timer_start(env, &net->tick, TICK_MS);
-    *out = net;
-    return 0;
-
-close_listener:
-    hf_net_stop_accepting(net);
-free_net:
-    hf_free(net->hot);
-    hf_free(net->command_stats);
-    hf_free((char *)net->config.address);
-    hf_free((char *)net->config.cluster_address);
-    hf_free(net);
-    return rc;
-}
-
-void hf_net_take(struct hf_net *net, struct hf_stream *s, const struct hf_net_arrival *arrival)
-{
-    hf_net_conn_accept(net, s, arrival);
+    return net;
 }
 
 struct hf_net_config *hf_net_config_live(struct hf_net *net)
@@ -504,32 +469,10 @@ struct hf_net_config *hf_net_config_live(struct hf_net *net)
     return &net->config;
 }
 
-void hf_net_admit(struct hf_net *net)
-{
-    net->config.is_held = false;
-    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
-        /* Clients may have been admitted before, without a leader: who has logged in since then stays who it is. */
-        if (c->user == NULL || hf_rights_is_default(c->user))
-            hf_net_login_again(c);
-        hf_net_conn_mark(c);
-    }
-}
-
-void hf_net_stop_accepting(struct hf_net *net)
-{
-    if (net->listener != NULL)
-        net->env->listener_close(net->env, net->listener);
-    if (net->cluster_listener != NULL)
-        net->env->listener_close(net->env, net->cluster_listener);
-    if (net->sentinel_listener != NULL)
-        net->env->listener_close(net->env, net->sentinel_listener);
-    net->listener = net->cluster_listener = net->sentinel_listener = NULL;
-}
-
 void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
 {
     HF_ASSERT(!net->is_closing);
-    hf_net_stop_accepting(net);
+    hf_clients_stop_accepting(net->clients);
     net->is_closing = true;
     hf_notify_stop(net->notify);
     net->done = done;
@@ -537,9 +480,4 @@ void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
     while (net->first != NULL)
         hf_net_conn_close(net->first, true);
     net->env->post(net->env, &net->task); /* done never comes from inside this call */
-}
-
-uint32_t hf_net_clients(const struct hf_net *net)
-{
-    return net->n_clients;
 }

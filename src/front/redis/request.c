@@ -103,7 +103,7 @@ static bool encode_part(struct hf_net_conn *c, struct hf_net_request *request, s
 {
     struct hf_slice flat = hf_buf_slice(&request->req.reply.buf);
 
-    if (flat.len == 0 || c->is_over_limit)
+    if (flat.len == 0 || c->is_over_limit || c->session != NULL)
         return true;
     if (c->out.data == NULL)
         c->out = hf_net_take_buf(c->net);
@@ -137,6 +137,8 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
             hf_net_taken_note(request);
         if (request->reading != NULL)
             hf_notify_tracking_remember(&c->notify, request->reading, &request->req);
+        if (c->session != NULL && !c->is_over_limit)
+            hf_net_session_deliver(c->session, &request->req.reply.buf);
         free_request(c->net, request);
     }
 }
@@ -186,6 +188,18 @@ static void note_duration(const struct hf_net_request *request)
     }
 }
 
+/* An empty answer: the client has left before it arrived. */
+static void audit_request(const struct hf_net_request *request, struct hf_slice answer)
+{
+    const struct hf_dispatch_req *req = &request->req;
+    const struct hf_command *command = req->counts_as != NULL ? req->counts_as : req->command;
+
+    if (request->txn != NULL)
+        hf_net_multi_audit(request, answer);
+    else if (hf_login_is_audited(command))
+        hf_login_audit(&request->conn->login, command, &req->args, answer, req->entry, req->term);
+}
+
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
@@ -201,9 +215,9 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_notify_tracking_answered(&c->notify, &request->reading, req->context.carrier.wants_reads, req);
     note_duration(request);
     if (request->is_own)
-        hf_net_login_answered(request);
+        hf_login_on_news(&c->login, hf_buf_slice(&req->reply.buf));
     if (hf_audit_wanted != 0)
-        hf_net_audit_request(request, hf_buf_slice(&req->reply.buf));
+        audit_request(request, hf_buf_slice(&req->reply.buf));
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
@@ -218,7 +232,7 @@ static void on_answer(struct hf_dispatch_req *req)
     if ((request->watch_era != 0 || request->txn != NULL) && !hf_net_multi_answered(c, request))
         return;
     note_error(c, hf_buf_slice(&req->reply.buf));
-    hf_net_refused_answer(c, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
+    hf_login_note_reply(&c->login, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
     if (request->is_muted || c->is_over_limit)
         hf_reply_free(&req->reply);
     hold(c, held_bytes_of(request));
@@ -240,8 +254,8 @@ struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf
     request->req.cb = on_answer;
     request->req.command = command;
     request->req.is_for_cluster = c->client.is_cluster;
-    request->req.user = c->user;
-    request->req.rights_era = c->user ? hf_rights_era(c->net->config.rights) : 0;
+    request->req.user = c->login.user;
+    request->req.rights_era = c->login.user ? hf_rights_era(c->net->clients->config.rights) : 0;
     request->req.args.at = (struct hf_slice *)(void *)(request + 1);
     request->req.args.n = n_words;
     return request;
@@ -258,10 +272,10 @@ struct hf_slice hf_net_database_word(unsigned database)
 
 struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command)
 {
-    if (c->user == NULL || hf_rights_is_default(c->user) ||
+    if (c->login.user == NULL || hf_rights_is_default(c->login.user) ||
         (command->doc.group != HF_GROUP_SCRIPTING && (command->flags & HF_CMD_WRAPS) == 0))
         return hf_slice(NULL, 0);
-    return hf_rights_name(c->user);
+    return hf_rights_name(c->login.user);
 }
 
 static struct hf_carrier carrier_of(struct hf_net_conn *c, const struct hf_command *command)
@@ -272,11 +286,6 @@ static struct hf_carrier carrier_of(struct hf_net_conn *c, const struct hf_comma
                                .origin = command->flags & HF_CMD_READ ? 0 : hf_notify_origin(&c->notify),
                                .user = hf_net_carried_user(c, command),
                                .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command)};
-}
-
-struct hf_args hf_net_request_words(const struct hf_net_request *request)
-{
-    return request->req.args;
 }
 
 static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)
@@ -384,7 +393,7 @@ void hf_net_requests_drop(struct hf_net_conn *c)
         if (request->is_done)
             free_request(c->net, request);
         else if (hf_audit_wanted != 0)
-            hf_net_audit_request(request, hf_slice(NULL, 0));
+            audit_request(request, hf_slice(NULL, 0));
     }
     c->head = c->tail = NULL;
     c->in_flight = 0;

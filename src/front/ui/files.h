@@ -1,4 +1,4 @@
-/* files.h: the files of the page, which are part of the program. */
+/* files.h: the files of the page, which embed.py compiles into the program. */
 #ifndef HF_UI_FILES_H
 #define HF_UI_FILES_H
 
@@ -10,7 +10,7 @@ struct hf_ui_file {
     size_t n;
 };
 
-/* Ended by a row without a name. */
+/* Terminated by a row without a name. */
 extern const struct hf_ui_file hf_ui_files[];
 
 #endif

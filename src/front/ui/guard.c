@@ -10,31 +10,12 @@
 
 /* ---- where a request comes from ------------------------------------------------------------------ */
 
-/* "https://host:port" and "host:port". A port that goes without saying stands in neither. */
+/* Compares "https://host:port" with "host:port". A default port is omitted from both. */
 static bool is_same_site(const char *origin, const char *host)
 {
     const char *at = strstr(origin, "://");
 
     return at != NULL && host != NULL && strcasecmp(at + 3, host) == 0;
-}
-
-/* Of a Host header: without port and brackets. */
-static bool find_host(const char *header, char out[HF_HOST_MAX])
-{
-    const char *end;
-
-    if (header[0] == '[') {
-        header++;
-        end = strchr(header, ']');
-    } else {
-        end = strrchr(header, ':');
-    }
-    if (end == NULL)
-        end = header + strlen(header);
-    if (end == header || end - header >= HF_HOST_MAX)
-        return false;
-    snprintf(out, HF_HOST_MAX, "%.*s", (int)(end - header), header);
-    return true;
 }
 
 static bool is_address(const char *host)
@@ -46,10 +27,12 @@ static bool is_address(const char *host)
 
 static bool is_own_name(const struct hf_ui_rules *rules, const char *header)
 {
+    struct hf_slice name = hf_address_host(header != NULL ? header : "");
     char host[HF_HOST_MAX];
 
-    if (header == NULL || !find_host(header, host))
+    if (name.len == 0 || name.len >= sizeof host)
         return false;
+    snprintf(host, sizeof host, "%.*s", (int)name.len, (const char *)name.ptr);
     if (is_address(host) || strcasecmp(host, "localhost") == 0)
         return true;
     for (unsigned i = 0; i < HF_UI_NAMES_MAX; i++)
@@ -96,7 +79,7 @@ static void find_key(const char *address, uint8_t key[16])
         key[15] = 4;
 }
 
-/* Its place, or one to take: of who was wrong least. */
+/* Returns the entry of this address, or reuses the one with the fewest recent failures. */
 static struct hf_ui_wrong *find(struct hf_ui_guard *g, const char *address)
 {
     struct hf_ui_wrong *least = &g->wrong[0];

@@ -1,125 +1,43 @@
-/* json.c: see json.h. Reading is the library's; what is written is simple enough to go straight into the answer. */
+/* json.c: the page's JSON. Requests are parsed with jansson; replies are written straight into the response. */
 #include "ui/json.h"
 
+#include "base/json.h"
 #include "base/mem.h"
-#include "resp/resp.h"
+#include "base/utf8.h"
+#include "value/value.h"
 
 #include <jansson.h>
+#include <openssl/evp.h>
 #include <stdio.h>
-
-static const char base64_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /* ---- writing ------------------------------------------------------------------------------------- */
 
-/* Length of the character that begins here, 0 = none does. */
-static size_t character_len(const uint8_t *p, size_t n)
-{
-    size_t len = p[0] < 0x80 ? 1 : p[0] >= 0xC2 && p[0] < 0xE0 ? 2 : p[0] >= 0xE0 && p[0] < 0xF0 ? 3 : 4;
-
-    if (len == 1)
-        return 1;
-    if (p[0] < 0xC2 || p[0] > 0xF4 || n < len)
-        return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xC0) != 0x80)
-            return 0;
-    /* Longer than needed, surrogates, beyond U+10FFFF. */
-    if ((p[0] == 0xE0 && p[1] < 0xA0) || (p[0] == 0xED && p[1] > 0x9F) || (p[0] == 0xF0 && p[1] < 0x90) ||
-        (p[0] == 0xF4 && p[1] > 0x8F))
-        return 0;
-    return len;
-}
-
-size_t hf_json_text_len(struct hf_slice s)
-{
-    size_t at = 0, len;
-
-    while (at < s.len && (len = character_len(s.ptr + at, s.len - at)) != 0)
-        at += len;
-    return at;
-}
-
-/* Of a string, which stands between quotes. */
-static void put_characters(struct hf_buf *out, struct hf_slice text)
-{
-    size_t from = 0;
-
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.ptr[i];
-
-        if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7F)
-            continue;
-        hf_buf_put(out, text.ptr + from, i - from);
-        from = i + 1;
-        if (c == '"' || c == '\\')
-            hf_buf_printf(out, "\\%c", c);
-        else
-            hf_buf_printf(out, "\\u%04x", (unsigned)c);
-    }
-    hf_buf_put(out, text.ptr + from, text.len - from);
-}
-
-void hf_json_put_text(struct hf_buf *out, struct hf_slice text)
-{
-    hf_buf_put_u8(out, '"');
-    if (text.len != 0)
-        put_characters(out, text);
-    hf_buf_put_u8(out, '"');
-}
-
-static void put_base64(struct hf_buf *out, struct hf_slice bytes)
-{
-    const uint8_t *p = bytes.ptr;
-    uint8_t *to = hf_buf_reserve(out, (bytes.len + 2) / 3 * 4);
-    size_t left = bytes.len;
-
-    for (; left > 0; to += 4) {
-        size_t n = left < 3 ? left : 3;
-        uint32_t v = (uint32_t)p[0] << 16 | (n > 1 ? (uint32_t)p[1] << 8 : 0) | (n > 2 ? p[2] : 0);
-
-        to[0] = (uint8_t)base64_digits[v >> 18];
-        to[1] = (uint8_t)base64_digits[v >> 12 & 63];
-        to[2] = n > 1 ? (uint8_t)base64_digits[v >> 6 & 63] : '=';
-        to[3] = n > 2 ? (uint8_t)base64_digits[v & 63] : '=';
-        p += n;
-        left -= n;
-    }
-    out->len = (size_t)(to - out->data);
-}
-
 void hf_json_put_bytes(struct hf_buf *out, struct hf_slice bytes)
 {
-    if (hf_json_text_len(bytes) == bytes.len) {
-        hf_json_put_text(out, bytes);
+    uint8_t *digits;
+
+    if (hf_utf8_valid_len(bytes) == bytes.len) {
+        hf_json_string(out, bytes, HF_JSON_SERVER);
         return;
     }
     hf_buf_printf(out, "{\"base64\":\"");
-    put_base64(out, bytes);
+    digits = hf_buf_reserve(out, (bytes.len + 2) / 3 * 4 + 1);
+    out->len += (size_t)EVP_EncodeBlock(digits, bytes.ptr, (int)bytes.len);
     hf_buf_printf(out, "\"}");
 }
 
 void hf_json_put_error(struct hf_buf *out, struct hf_slice text)
 {
-    hf_buf_printf(out, "{\"error\":\"");
-    while (text.len != 0) {
-        size_t n = hf_json_text_len(text);
-
-        if (n != 0)
-            put_characters(out, hf_slice(text.ptr, n));
-        text = hf_slice(text.ptr + n, text.len - n);
-        if (text.len == 0)
-            break;
-        hf_buf_printf(out, "\\ufffd");
-        text = hf_slice(text.ptr + 1, text.len - 1);
-    }
-    hf_buf_printf(out, "\"}");
+    hf_buf_printf(out, "{\"error\":");
+    hf_json_string(out, text, HF_JSON_SERVER);
+    hf_buf_put_u8(out, '}');
 }
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
 static _Thread_local char why[JSON_ERROR_TEXT_LENGTH + 64];
 
-/* A member that is named twice would be read by one and overlooked by another: the library refuses it. */
+/* Duplicate members are refused, because two parsers could choose different ones. */
 static json_t *read_object(struct hf_slice body)
 {
     json_error_t error;
@@ -176,34 +94,18 @@ void hf_json_free_login(struct hf_json_login *login)
     memset(login, 0, sizeof *login);
 }
 
-static int digit_of(char c)
-{
-    const char *at = c != 0 ? strchr(base64_digits, c) : NULL;
-
-    return at != NULL ? (int)(at - base64_digits) : -1;
-}
-
-/* Appends the bytes. Digits in fours, "=" only at the end. */
+/* Appends the decoded bytes. EVP_DecodeBlock alone would accept blanks and misplaced padding. */
 static bool read_base64(struct hf_buf *out, const char *text, size_t n)
 {
-    if (n % 4 != 0)
+    size_t padding = n - strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
+
+    if (n % 4 != 0 || padding > 2 || strspn(text + n - padding, "=") != padding)
         return false;
-    for (size_t i = 0; i < n; i += 4) {
-        int pad = i + 4 == n ? (text[n - 1] == '=') + (text[n - 1] == '=' && text[n - 2] == '=') : 0;
-        uint32_t v = 0;
+    if (n != 0) {
+        uint8_t *bytes = hf_buf_reserve(out, n / 4 * 3);
 
-        for (int k = 0; k < 4; k++) {
-            int digit = k < 4 - pad ? digit_of(text[i + (size_t)k]) : 0;
-
-            if (digit < 0)
-                return false;
-            v = v << 6 | (uint32_t)digit;
-        }
-        hf_buf_put_u8(out, (uint8_t)(v >> 16));
-        if (pad < 2)
-            hf_buf_put_u8(out, (uint8_t)(v >> 8));
-        if (pad < 1)
-            hf_buf_put_u8(out, (uint8_t)v);
+        (void)EVP_DecodeBlock(bytes, (const uint8_t *)text, (int)n);
+        out->len += n / 4 * 3 - padding;
     }
     return true;
 }
@@ -231,7 +133,7 @@ static bool is_command(const json_t *command)
     return is_right;
 }
 
-static void tell_command(const json_t *command, void (*cb)(void *data, const struct hf_args *words), void *data)
+static void visit_command(const json_t *command, void (*cb)(void *data, const struct hf_args *words), void *data)
 {
     uint32_t n = (uint32_t)json_array_size(command);
     struct hf_slice *at = hf_malloc(n * sizeof *at);
@@ -269,7 +171,7 @@ const char *hf_json_read_commands(struct hf_slice body, uint32_t commands_max,
             snprintf(why, sizeof why, "command %zu must be an array of words: strings, or {\"base64\":\"...\"}", i + 1);
     }
     for (size_t i = 0; is_right && i < json_array_size(commands); i++)
-        tell_command(json_array_get(commands, i), cb, data);
+        visit_command(json_array_get(commands, i), cb, data);
     json_decref(root);
     return is_right ? NULL : why;
 }

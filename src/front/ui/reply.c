@@ -1,253 +1,139 @@
-/* reply.c: see reply.h. The input is trusted to be RESP3 of this very program, but not to make sense: what does not is
- * BROKEN, and the connection is closed. */
+/* reply.c: see reply.h. */
 #include "ui/reply.h"
 
-#include "base/assert.h"
+#include "base/utf8.h"
 #include "base/util.h"
 #include "ui/json.h"
+#include "value/reply.h"
 
 #include <inttypes.h>
 
-#define LINE_BYTES_MAX (1u << 20) /* of an error, a status, a number */
-#define EXACT_MAX      (INT64_C(1) << 53)
+/* JavaScript represents integers up to this magnitude exactly. */
+#define EXACT_MAX (INT64_C(1) << 53)
 
-static bool is_aside(const struct hf_ui_reply *r)
+struct writer {
+    struct hf_reader in;
+    struct hf_buf *out;
+    size_t end; /* the limit on out->len */
+    bool is_too_long;
+};
+
+static void put_value(struct writer *w, unsigned depth);
+
+static void put_tagged(struct hf_buf *out, const char *tag, struct hf_slice text)
 {
-    for (uint32_t i = 0; i < r->depth; i++)
-        if (r->frames[i].is_aside)
-            return true;
-    return false;
-}
-
-/* Nothing is written any more, but the input is read on. */
-static bool is_mute(struct hf_ui_reply *r, const struct hf_buf *out)
-{
-    if (out->len - r->start > HF_UI_REPLY_BYTES_MAX || out->len > HF_UI_REPLIES_BYTES_MAX)
-        r->is_too_long = true;
-    return r->is_too_long || is_aside(r);
-}
-
-/* What stands before a value: it is one of its container. */
-static void begin_value(struct hf_ui_reply *r, struct hf_buf *out)
-{
-    struct hf_ui_frame *f = r->depth != 0 ? &r->frames[r->depth - 1] : NULL;
-    bool is_written = !is_mute(r, out);
-
-    if (f == NULL)
-        return;
-    if (f->n != 0 && is_written)
-        hf_buf_put_u8(out, ',');
-    if (f->is_map && f->n % 2 == 0 && is_written)
-        hf_buf_put_u8(out, '[');
-    f->n++;
-    f->left--;
-}
-
-/* A value has ended, and perhaps all that it stands in. */
-static enum hf_ui_progress end_value(struct hf_ui_reply *r, struct hf_buf *out)
-{
-    while (r->depth != 0) {
-        struct hf_ui_frame *f = &r->frames[r->depth - 1];
-        bool is_written = !is_mute(r, out);
-
-        if (f->is_map && f->n != 0 && f->n % 2 == 0 && is_written)
-            hf_buf_put_u8(out, ']');
-        if (f->left != 0)
-            return HF_UI_MORE;
-        if (is_written)
-            hf_buf_printf(out, f->is_map ? "]}" : "]");
-        r->depth--;
-        if (f->is_aside) {
-            r->is_begun = r->depth != 0;
-            return HF_UI_MORE;
-        }
-    }
-    if (r->is_too_long) {
-        out->len = r->start;
-        hf_json_put_error(out, hf_slice_str("ERR the reply is too long for this page; ask for less of it"));
-    }
-    r->is_begun = false;
-    return HF_UI_DONE;
-}
-
-static enum hf_ui_progress open_container(struct hf_ui_reply *r, uint64_t n, struct hf_buf *out)
-{
-    struct hf_ui_frame *f;
-    bool is_map = r->tag == '%' || r->tag == '|';
-
-    if (r->depth == HF_UI_DEPTH_MAX)
-        return HF_UI_BROKEN;
-    if (r->tag != '|' && r->tag != '>')
-        begin_value(r, out);
-    f = &r->frames[r->depth++];
-    *f = (struct hf_ui_frame){.left = is_map ? 2 * n : n, .is_map = is_map, .is_aside = r->tag == '|' || r->tag == '>'};
-    if (!is_mute(r, out))
-        hf_buf_printf(out, is_map ? "{\"map\":[" : "[");
-    return f->left != 0 ? HF_UI_MORE : end_value(r, out);
-}
-
-static void put_number(struct hf_buf *out, struct hf_slice digits)
-{
-    int64_t v;
-
-    if (hf_parse_int64(digits, &v) && v <= EXACT_MAX && v >= -EXACT_MAX) {
-        hf_buf_put(out, digits.ptr, digits.len);
-        return;
-    }
-    hf_buf_printf(out, "{\"integer\":");
-    hf_json_put_bytes(out, digits);
+    hf_buf_printf(out, "{\"%s\":", tag);
+    hf_json_put_bytes(out, text);
     hf_buf_put_u8(out, '}');
 }
 
-/* The end of a text that was cut may be the begin of a character. */
-static void put_cut(struct hf_buf *out, struct hf_slice kept, uint64_t bytes)
+static void put_integer(struct hf_buf *out, int64_t v)
 {
-    size_t n = hf_json_text_len(kept);
+    hf_buf_printf(out, v <= EXACT_MAX && v >= -EXACT_MAX ? "%" PRId64 : "{\"integer\":\"%" PRId64 "\"}", v);
+}
 
-    if (kept.len - n < 4)
-        kept.len = n;
+static void put_text(struct hf_buf *out, struct hf_slice text)
+{
+    struct hf_slice kept = hf_slice(text.ptr, HF_UI_TEXT_BYTES_MAX);
+    size_t valid;
+
+    if (text.len <= HF_UI_TEXT_BYTES_MAX) {
+        hf_json_put_bytes(out, text);
+        return;
+    }
+    valid = hf_utf8_valid_len(kept);
+    if (kept.len - valid < 4) /* the cut may have split a character */
+        kept.len = valid;
     hf_buf_printf(out, "{\"cut\":");
     hf_json_put_bytes(out, kept);
-    hf_buf_printf(out, ",\"bytes\":%" PRIu64 "}", bytes);
+    hf_buf_printf(out, ",\"bytes\":%zu}", text.len);
 }
 
-static enum hf_ui_progress end_bulk(struct hf_ui_reply *r, struct hf_buf *out)
+/* An array of n values, or of n arrays of two values each. */
+static void put_array(struct writer *w, uint32_t n, bool are_pairs, unsigned depth)
 {
-    struct hf_slice text = hf_buf_slice(&r->text);
-    uint64_t bytes = r->bulk_bytes;
-
-    r->is_in_bulk = false;
-    begin_value(r, out);
-    if (r->tag == '=' && text.len >= 4) { /* "txt:" */
-        text = hf_slice(text.ptr + 4, text.len - 4);
-        bytes -= 4;
-    }
-    if (!is_mute(r, out)) {
-        if (r->tag == '!')
-            hf_json_put_error(out, text);
-        else if (text.len < bytes)
-            put_cut(out, text, bytes);
+    hf_buf_put_u8(w->out, '[');
+    for (uint32_t i = 0; i < n && !w->is_too_long; i++) {
+        if (i != 0)
+            hf_buf_put_u8(w->out, ',');
+        if (are_pairs)
+            put_array(w, 2, false, depth);
         else
-            hf_json_put_bytes(out, text);
+            put_value(w, depth + 1);
     }
-    return end_value(r, out);
+    w->is_too_long |= w->out->len > w->end;
+    hf_buf_put_u8(w->out, ']');
 }
 
-static enum hf_ui_progress take_scalar(struct hf_ui_reply *r, struct hf_slice line, struct hf_buf *out)
+static void put_value(struct writer *w, unsigned depth)
 {
-    begin_value(r, out);
-    if (!is_mute(r, out)) {
-        switch (r->tag) {
-        case '+':
-            hf_json_put_bytes(out, line);
-            break;
-        case '-':
-            hf_json_put_error(out, line);
-            break;
-        case ':':
-        case '(':
-            put_number(out, line);
-            break;
-        case ',':
-            hf_buf_printf(out, "{\"double\":");
-            hf_json_put_bytes(out, line);
-            hf_buf_put_u8(out, '}');
-            break;
-        case '#':
-            hf_buf_printf(out, hf_slice_is(line, "t") ? "true" : "false");
-            break;
-        default: /* '_', and RESP2's ways to say it */
-            hf_buf_printf(out, "null");
-            break;
-        }
+    enum hf_reply_tag tag = (enum hf_reply_tag)hf_read_u8(&w->in);
+    struct hf_buf *out = w->out;
+    struct hf_slice text;
+    int64_t v;
+
+    w->is_too_long |= out->len > w->end || depth > HF_UI_DEPTH_MAX;
+    if (w->is_too_long)
+        return;
+    switch (tag) {
+    case HF_REPLY_STATUS:
+    case HF_REPLY_BULK:
+    case HF_REPLY_VERBATIM:
+        put_text(out, hf_read_slice(&w->in));
+        break;
+    case HF_REPLY_ERROR:
+        text = hf_read_slice(&w->in);
+        hf_json_put_error(out, hf_slice(text.ptr, text.len < HF_UI_TEXT_BYTES_MAX ? text.len : HF_UI_TEXT_BYTES_MAX));
+        break;
+    case HF_REPLY_INT:
+        put_integer(out, (int64_t)hf_read_u64(&w->in));
+        break;
+    case HF_REPLY_BIGNUM:
+    case HF_REPLY_DOUBLE:
+        text = hf_read_slice(&w->in);
+        if (text.len > HF_UI_TEXT_BYTES_MAX) /* a script can return any text as a big number */
+            w->is_too_long = true;
+        else if (tag == HF_REPLY_BIGNUM && hf_parse_int64(text, &v))
+            put_integer(out, v);
+        else
+            put_tagged(out, tag == HF_REPLY_DOUBLE ? "double" : "integer", text);
+        break;
+    case HF_REPLY_BOOL:
+        hf_buf_printf(out, hf_read_u8(&w->in) ? "true" : "false");
+        break;
+    case HF_REPLY_NULL:
+    case HF_REPLY_NULL_ARRAY:
+        hf_buf_printf(out, "null");
+        break;
+    case HF_REPLY_ARRAY:
+    case HF_REPLY_SET:
+    case HF_REPLY_PUSH:
+    case HF_REPLY_PAIRS:
+        put_array(w, hf_read_u32(&w->in), tag == HF_REPLY_PAIRS, depth);
+        break;
+    case HF_REPLY_ROW:
+        put_array(w, 2, false, depth);
+        break;
+    case HF_REPLY_MAP:
+    case HF_REPLY_TABLE:
+        hf_buf_printf(out, "{\"map\":");
+        put_array(w, hf_read_u32(&w->in), tag == HF_REPLY_MAP, depth);
+        hf_buf_put_u8(out, '}');
+        break;
+    case HF_REPLY_ATTRIBUTE:
+        hf_reply_skip(&w->in, 2 * (uint64_t)hf_read_u32(&w->in));
+        put_value(w, depth + 1);
+        break;
     }
-    return end_value(r, out);
 }
 
-static enum hf_ui_progress take_line(struct hf_ui_reply *r, struct hf_buf *out)
+bool hf_ui_put_reply(struct hf_buf *out, struct hf_slice flat)
 {
-    struct hf_slice line = hf_slice(r->text.data + 1, r->text.len - 3);
-    int64_t n;
+    size_t start = out->len, end = start + HF_UI_REPLY_BYTES_MAX;
+    struct writer w = {hf_reader(flat), out, end < HF_UI_REPLIES_BYTES_MAX ? end : HF_UI_REPLIES_BYTES_MAX, false};
 
-    r->tag = r->text.data[0];
-    if (!r->is_begun) {
-        r->is_begun = true;
-        r->is_too_long = false;
-        r->start = out->len;
-        r->is_error = false;
-    }
-    if (r->depth == 0)
-        r->is_error = r->tag == '-' || r->tag == '!';
-    if (strchr("+-:(,#_", r->tag) != NULL)
-        return take_scalar(r, line, out);
-    if (r->tag == 0 || strchr("$=!*%~>|", r->tag) == NULL || !hf_parse_int64(line, &n) || n < -1 || n > UINT32_MAX)
-        return HF_UI_BROKEN;
-    if (n < 0)
-        return take_scalar(r, line, out);
-    if (strchr("$=!", r->tag) == NULL)
-        return open_container(r, (uint64_t)n, out);
-    r->is_in_bulk = true;
-    r->bulk_bytes = (uint64_t)n;
-    r->bulk_left = (uint64_t)n + 2; /* CR LF */
-    return HF_UI_MORE;
-}
-
-/* Returns how many of the bytes belong to it. */
-static size_t take_bulk(struct hf_ui_reply *r, struct hf_slice bytes)
-{
-    size_t n = bytes.len < r->bulk_left ? bytes.len : (size_t)r->bulk_left;
-    uint64_t text_left = r->bulk_left > 2 ? r->bulk_left - 2 : 0;
-    size_t kept = n < text_left ? n : (size_t)text_left;
-
-    if (kept > HF_UI_TEXT_BYTES_MAX - r->text.len)
-        kept = HF_UI_TEXT_BYTES_MAX - r->text.len;
-    hf_buf_put(&r->text, bytes.ptr, kept);
-    r->bulk_left -= n;
-    return n;
-}
-
-enum hf_ui_progress hf_ui_reply_take(struct hf_ui_reply *r, struct hf_slice bytes, size_t *used, struct hf_buf *out)
-{
-    enum hf_ui_progress progress = HF_UI_MORE;
-    size_t at = 0;
-
-    while (progress == HF_UI_MORE && at < bytes.len) {
-        struct hf_slice rest = hf_slice(bytes.ptr + at, bytes.len - at);
-
-        if (r->is_in_bulk) {
-            at += take_bulk(r, rest);
-            if (r->bulk_left != 0)
-                continue;
-            progress = end_bulk(r, out);
-        } else {
-            const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
-            size_t n = end != NULL ? (size_t)(end - rest.ptr) + 1 : rest.len;
-
-            if (r->text.len + n > LINE_BYTES_MAX) {
-                progress = HF_UI_BROKEN;
-                break;
-            }
-            hf_buf_put(&r->text, rest.ptr, n);
-            at += n;
-            if (end == NULL)
-                continue;
-            progress = r->text.len < 3 ? HF_UI_BROKEN : take_line(r, out);
-        }
-        r->text.len = 0;
-    }
-    *used = at;
-    return progress;
-}
-
-void hf_ui_reply_give_up(struct hf_ui_reply *r, struct hf_buf *out)
-{
-    if (r->is_begun)
-        out->len = r->start;
-    hf_ui_reply_free(r);
-}
-
-void hf_ui_reply_free(struct hf_ui_reply *r)
-{
-    hf_buf_free(&r->text);
-    memset(r, 0, sizeof *r);
+    put_value(&w, 0);
+    if (w.is_too_long)
+        out->len = start;
+    return !w.is_too_long;
 }

@@ -1,23 +1,40 @@
-/* session.c: see session.h. Commands go to the node as they come, and replies belong to the first that waits for one.
- */
+/* session.c: passes the commands of a login to its connection, and has their replies converted to JSON.
+ *
+ * A reply belongs to the oldest unanswered command, which then becomes a job of the worker. Jobs complete in order, so
+ * the last job of a run finds all its replies written, and the job that ends the session comes after all others. A
+ * reply counts as unread until it is converted, which applies the connection's back-pressure and output limits. */
 #include "ui/session.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
-#include "resp/resp.h"
+#include "command/command.h"
 #include "ui/json.h"
-#include "uv/uv_env.h"
+#include "ui/reply.h"
 
 static const char lost[] = "UNKNOWN outcome: the connection ended before the answer came; the command may have been "
                            "executed; check before retrying";
 
+struct hf_ui_command {
+    struct hf_ui_command *next; /* in the session; before that, in the run */
+    struct hf_ui_session *session;
+    struct hf_ui_run *run;
+    struct hf_job job;
+    const char *error; /* static text that takes the place of a reply */
+    struct hf_buf reply;
+    size_t reply_bytes;
+    bool is_last; /* of its run */
+    uint32_t n_words;
+    struct hf_slice words[]; /* followed by their bytes */
+};
+
 struct hf_ui_session {
+    struct hf_env *env;
+    struct hf_executor *worker;
+    struct hf_net_session *conn; /* NULL: closed */
     void *data;
     void (*ended)(struct hf_ui_session *s);
-    struct hf_stream *stream;
-    struct hf_ui_reply reply;
-    struct hf_ui_run *first, **last;
-    struct hf_buf unasked; /* messages that belong to no command */
-    bool is_ending;
+    struct hf_ui_command *unanswered, *unsent, *last;
+    struct hf_job end;
 };
 
 /* ---- runs ---------------------------------------------------------------------------------------- */
@@ -34,132 +51,171 @@ struct hf_ui_run *hf_ui_run_new(struct hf_admin_request *request,
 
 void hf_ui_run_add(struct hf_ui_run *run, const struct hf_args *words, const char *refusal)
 {
-    if (run->n == run->cap) {
-        run->cap = run->cap != 0 ? 2 * run->cap : 8;
-        run->items = hf_realloc(run->items, run->cap * sizeof *run->items);
+    size_t size = sizeof(struct hf_ui_command) + words->n * sizeof(struct hf_slice);
+    struct hf_ui_command *c;
+    uint8_t *bytes;
+
+    for (uint32_t i = 0; i < words->n; i++)
+        size += words->at[i].len;
+    c = hf_malloc(size);
+    *c = (struct hf_ui_command){.run = run, .error = refusal, .n_words = words->n};
+    bytes = (uint8_t *)(c->words + words->n);
+    for (uint32_t i = 0; i < words->n; i++) {
+        c->words[i] = hf_slice(bytes, words->at[i].len);
+        if (words->at[i].len != 0)
+            bytes = mempcpy(bytes, words->at[i].ptr, words->at[i].len);
     }
-    run->items[run->n++].refusal = refusal != NULL ? hf_strdup(refusal) : NULL;
-    if (refusal == NULL)
-        hf_resp_encode_request(&run->words, words->at, words->n);
+    *(run->last != NULL ? &run->last->next : &run->first) = c;
+    run->last = c;
 }
 
 void hf_ui_run_free(struct hf_ui_run *run)
 {
-    for (uint32_t i = 0; i < run->n; i++)
-        hf_free(run->items[i].refusal);
-    hf_free(run->items);
-    hf_buf_free(&run->words);
+    for (struct hf_ui_command *c = run->first, *next; c != NULL; c = next) {
+        next = c->next;
+        hf_free(c);
+    }
     hf_buf_free(&run->replies);
     hf_free(run);
 }
 
-static void end_item(struct hf_ui_run *run)
+/* ---- replies ------------------------------------------------------------------------------------- */
+
+/* ERR would promise that the command has had no effect. */
+static const char *too_long_error(struct hf_ui_command *c)
 {
-    if (++run->at < run->n)
-        hf_buf_put_u8(&run->replies, ',');
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *command = hf_command_resolve(&(struct hf_args){c->words, c->n_words}, &none);
+
+    if (command == NULL || (command->flags & HF_CMD_READ) != 0)
+        return "ERR the reply is too long for this page; ask for less of it";
+    return "UNKNOWN outcome: the reply is too long for this page; the command may have been executed; check before "
+           "retrying";
 }
 
-/* Ends the runs that wait for nothing more. */
-static void go_on(struct hf_ui_session *s)
+static void convert(struct hf_job *job)
 {
-    struct hf_ui_run *run;
+    struct hf_ui_command *c = job->data;
+    struct hf_ui_run *run = c->run;
 
-    while ((run = s->first) != NULL) {
-        while (run->at < run->n && run->items[run->at].refusal != NULL) {
-            hf_json_put_error(&run->replies, hf_slice_str(run->items[run->at].refusal));
-            end_item(run);
-        }
-        if (run->at < run->n)
-            return;
-        s->first = run->next;
-        if (s->first == NULL)
-            s->last = &s->first;
-        run->done(s, run);
-        hf_ui_run_free(run);
+    run->is_error = c->error != NULL || hf_reply_first_tag(hf_buf_slice(&c->reply)) == HF_REPLY_ERROR;
+    if (c->error != NULL)
+        hf_json_put_error(&run->replies, hf_slice_str(c->error));
+    else if (!hf_ui_put_reply(&run->replies, hf_buf_slice(&c->reply)))
+        hf_json_put_error(&run->replies, hf_slice_str(too_long_error(c)));
+    if (!c->is_last)
+        hf_buf_put_u8(&run->replies, ',');
+    hf_buf_free(&c->reply);
+}
+
+static void on_converted(struct hf_job *job)
+{
+    struct hf_ui_command *c = job->data;
+    struct hf_ui_session *s = c->session;
+
+    if (s->conn != NULL)
+        hf_net_session_consumed(s->conn, c->reply_bytes);
+    if (c->is_last) {
+        c->run->done(s, c->run);
+        hf_ui_run_free(c->run);
+    }
+    hf_free(c);
+}
+
+/* Gives the worker the oldest commands, as far as they have a reply or an error. */
+static void convert_answered(struct hf_ui_session *s)
+{
+    struct hf_ui_command *c;
+
+    while ((c = s->unanswered) != NULL && (c->error != NULL || c->reply_bytes != 0)) {
+        s->unanswered = c->next;
+        c->session = s;
+        c->job = (struct hf_job){.data = c, .run = convert, .done = on_converted};
+        s->env->executor_submit(s->env, s->worker, &c->job);
     }
 }
 
-void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run)
+static void on_reply(void *data, struct hf_buf flat)
 {
-    *s->last = run;
-    s->last = &run->next;
-    if (run->words.len != 0)
-        (void)hf_stream_write(s->stream, run->words.data, run->words.len); /* closed: on_close is on its way */
-    hf_buf_free(&run->words);
-    go_on(s);
+    struct hf_ui_session *s = data;
+
+    HF_ASSERT(s->unanswered != NULL);
+    s->unanswered->reply = flat;
+    s->unanswered->reply_bytes = flat.len;
+    convert_answered(s);
 }
 
 /* ---- the connection ------------------------------------------------------------------------------ */
 
-static void on_data(struct hf_stream *stream, const uint8_t *bytes, size_t n)
+static void send_commands(void *data)
 {
-    struct hf_ui_session *s = stream->data;
+    struct hf_ui_session *s = data;
+    struct hf_ui_command *c;
 
-    while (n != 0 && !s->is_ending) {
-        struct hf_ui_run *run = s->first;
-        struct hf_buf *out = run != NULL ? &run->replies : &s->unasked;
-        size_t used = 0;
-
-        switch (hf_ui_reply_take(&s->reply, hf_slice(bytes, n), &used, out)) {
-        case HF_UI_MORE:
-            break;
-        case HF_UI_DONE:
-            s->unasked.len = 0;
-            if (run == NULL)
-                break;
-            run->is_error = s->reply.is_error;
-            end_item(run);
-            go_on(s);
-            break;
-        case HF_UI_BROKEN:
-            hf_ui_session_close(s);
-            break;
-        }
-        bytes += used;
-        n -= used;
-    }
+    while ((c = s->unsent) != NULL &&
+           (c->error != NULL || hf_net_session_run(s->conn, &(struct hf_args){c->words, c->n_words})))
+        s->unsent = c->next;
 }
 
-/* What was sent may have been executed. */
-static void lose_runs(struct hf_ui_session *s)
+void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run)
 {
-    if (s->first != NULL)
-        hf_ui_reply_give_up(&s->reply, &s->first->replies);
-    while (s->first != NULL) {
-        struct hf_ui_run *run = s->first;
-
-        run->is_lost = run->is_error = true;
-        for (uint32_t i = run->at; i < run->n; i++)
-            if (run->items[i].refusal == NULL)
-                run->items[i].refusal = hf_strdup(lost);
-        go_on(s);
+    HF_ASSERT(s->conn != NULL);
+    if (run->first == NULL) {
+        run->done(s, run);
+        hf_ui_run_free(run);
+        return;
     }
+    run->last->is_last = true;
+    *(s->unanswered != NULL ? &s->last->next : &s->unanswered) = run->first;
+    if (s->unsent == NULL)
+        s->unsent = run->first;
+    s->last = run->last;
+    run->first = run->last = NULL;
+    convert_answered(s);
+    send_commands(s);
 }
 
-static void on_close(struct hf_stream *stream, int rc)
+static void do_nothing(struct hf_job *job)
 {
-    struct hf_ui_session *s = stream->data;
+    (void)job;
+}
 
-    (void)rc;
-    s->is_ending = true;
-    lose_runs(s);
+static void on_ended(struct hf_job *job)
+{
+    struct hf_ui_session *s = job->data;
+
     s->ended(s);
-    hf_ui_reply_free(&s->reply);
-    hf_buf_free(&s->unasked);
     hf_free(s);
 }
 
-static const struct hf_stream_events events = {.on_data = on_data, .on_close = on_close};
-
-struct hf_ui_session *hf_ui_session_open(struct hf_env *env, int fd, void (*ended)(struct hf_ui_session *s), void *data)
+static void on_close(void *data)
 {
-    struct hf_ui_session *s = hf_calloc(1, sizeof *s);
+    struct hf_ui_session *s = data;
 
-    s->data = data;
-    s->ended = ended;
-    s->last = &s->first;
-    s->stream = hf_uv_adopt(env, fd, &events, s);
-    return s;
+    s->conn = NULL;
+    for (struct hf_ui_command *c = s->unanswered; c != NULL; c = c->next)
+        if (c->error == NULL)
+            c->error = lost;
+    convert_answered(s);
+    s->end = (struct hf_job){.data = s, .run = do_nothing, .done = on_ended};
+    s->env->executor_submit(s->env, s->worker, &s->end);
+}
+
+static const struct hf_net_session_events events = {
+    .on_reply = on_reply, .on_ready = send_commands, .on_close = on_close};
+
+struct hf_ui_session *hf_ui_session_open(struct hf_env *env, struct hf_executor *worker, struct hf_net *net,
+                                         const struct hf_net_session_config *config,
+                                         void (*ended)(struct hf_ui_session *s), void *data)
+{
+    struct hf_ui_session *s = hf_malloc(sizeof *s);
+
+    *s = (struct hf_ui_session){.env = env, .worker = worker, .data = data, .ended = ended};
+    s->conn = hf_net_session_open(net, config, &events, s);
+    if (s->conn != NULL)
+        return s;
+    hf_free(s);
+    return NULL;
 }
 
 void *hf_ui_session_data(const struct hf_ui_session *s)
@@ -167,8 +223,15 @@ void *hf_ui_session_data(const struct hf_ui_session *s)
     return s->data;
 }
 
+bool hf_ui_session_is_open(const struct hf_ui_session *s)
+{
+    return s->conn != NULL;
+}
+
 void hf_ui_session_close(struct hf_ui_session *s)
 {
-    s->is_ending = true;
-    hf_stream_close(s->stream, false);
+    if (s->conn == NULL)
+        return;
+    hf_net_session_close(s->conn);
+    on_close(s);
 }

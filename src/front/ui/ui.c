@@ -1,8 +1,9 @@
-/* ui.c: see ui.h. What a browser asks for comes from the HTTP port's threads; files are answered there, all else goes
- * to the ui's own loop. */
+/* ui.c: the requests below /ui, and the logins of the page.
+ *
+ * Requests arrive on the threads of the HTTP port, which serve the files themselves and queue all else for the loop.
+ * The worker thread hf-ui parses commands and converts replies, because either can take many milliseconds. */
 #include "ui/ui.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/command.h"
@@ -12,19 +13,16 @@
 #include "ui/session.h"
 #include "uv/uv_env.h"
 
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <strings.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #define TOKEN_BYTES 32u
 #define TOKEN_CHARS (2 * TOKEN_BYTES + 1)
-/* How often it is looked whether a session has been idle for too long, while there are some. */
-#define LOOK_MS 60000u
-#define BEARER  "Bearer "
-/* What stands before the replies of a request. */
+/* How often sessions are checked for idleness, while there are any. */
+#define IDLE_CHECK_MS 60000u
+#define BEARER        "Bearer "
+/* Precedes the replies of a request. */
 #define RUN_BEGIN "{\"replies\":["
 
 static const struct hf_admin_header headers[] = {
@@ -37,7 +35,7 @@ static const struct hf_admin_header headers[] = {
     {NULL, NULL},
 };
 
-/* A session, from the moment that somebody tries to log in. */
+/* A session, from the first attempt to log in. */
 struct login {
     struct login *next;
     struct hf_ui *ui;
@@ -46,21 +44,31 @@ struct login {
     char address[HF_ADMIN_ADDRESS_BYTES];
     char *user;
     uint64_t used_ms;
-    bool is_ending, was_tried; /* the latter: it counts as a wrong password until it is right */
+    bool was_tried; /* counts as a wrong password until the login succeeds */
+};
+
+/* A request to /ui/run while the worker parses its body. */
+struct parsing {
+    struct hf_ui *ui;
+    struct hf_admin_request *request;
+    struct hf_job job;
+    struct hf_ui_run *run;
+    struct hf_buf error; /* JSON; empty if the body is valid */
 };
 
 struct hf_ui {
     struct hf_env *env;
-    struct hf_ui_node node;
+    struct hf_net *net;
+    const char *address;
+    uint64_t (*random)(void);
+    struct hf_executor *worker;
     struct hf_admin_site site;
-    pthread_t thread;
-    pthread_mutex_t lock; /* guards is_stopped, and the tokens while they change */
-    bool is_stopped;
-    /* The loop thread's: */
     struct hf_ui_guard guard;
-    struct login *logins;
     struct hf_timer timer;
-    bool is_ending;
+    pthread_mutex_t lock; /* protects the rest, and the tokens. Only the loop changes logins and is_stopped */
+    struct login *logins;
+    struct hf_admin_request *posts, **last_post; /* waiting for the loop */
+    bool is_stopped;
 };
 
 /* ---- answers ------------------------------------------------------------------------------------- */
@@ -111,7 +119,7 @@ static void answer_file(struct hf_admin_request *r)
 
 /* ---- sessions ------------------------------------------------------------------------------------ */
 
-/* Takes as long wherever they differ. */
+/* Compares in constant time. */
 static bool is_token(const struct login *l, const char *token)
 {
     unsigned different = 0;
@@ -140,9 +148,7 @@ static void end_login(struct login *l)
     pthread_mutex_lock(&l->ui->lock);
     l->token[0] = 0;
     pthread_mutex_unlock(&l->ui->lock);
-    if (!l->is_ending)
-        hf_ui_session_close(l->session);
-    l->is_ending = true;
+    hf_ui_session_close(l->session);
 }
 
 static void on_session_ended(struct hf_ui_session *s)
@@ -157,14 +163,12 @@ static void on_session_ended(struct hf_ui_session *s)
     pthread_mutex_unlock(&ui->lock);
     hf_free(l->user);
     hf_free(l);
-    if (ui->is_ending && ui->logins == NULL)
-        hf_uv_env_stop(ui->env);
 }
 
-/* Who only tries to get in takes nobody's place. */
+/* A login that has not succeeded yet displaces no session. */
 static bool is_in(const struct login *l)
 {
-    return l->token[0] != 0 && !l->is_ending;
+    return l->token[0] != 0 && hf_ui_session_is_open(l->session);
 }
 
 static uint32_t count_of(const struct hf_ui *ui, const char *user, struct login **oldest)
@@ -182,7 +186,7 @@ static uint32_t count_of(const struct hf_ui *ui, const char *user, struct login 
     return n;
 }
 
-/* Nobody can take the place of others by logging in often. */
+/* A user cannot displace the sessions of others by logging in often. */
 static void make_room(struct hf_ui *ui)
 {
     struct login *leaves = NULL, *oldest;
@@ -207,15 +211,15 @@ static void on_timer(struct hf_timer *timer)
     uint64_t now_ms = ui->env->boot_ms(ui->env);
 
     for (struct login *l = ui->logins; l != NULL; l = l->next)
-        if (!l->is_ending && now_ms - l->used_ms >= HF_UI_IDLE_MS)
+        if (now_ms - l->used_ms >= HF_UI_IDLE_MS)
             end_login(l);
     if (ui->logins != NULL)
-        ui->env->timer_start(ui->env, timer, LOOK_MS);
+        ui->env->timer_start(ui->env, timer, IDLE_CHECK_MS);
 }
 
 /* ---- logging in ---------------------------------------------------------------------------------- */
 
-/* The node's words decide about the code. */
+/* The HTTP status for the error that HELLO has returned. */
 static unsigned code_of(const struct hf_buf *error)
 {
     static const struct {
@@ -234,7 +238,8 @@ static void make_token(struct login *l)
     uint8_t bytes[TOKEN_BYTES];
     char token[TOKEN_CHARS];
 
-    l->ui->node.fill_random(l->ui->node.data, bytes, sizeof bytes);
+    for (size_t i = 0; i < sizeof bytes; i += 8)
+        hf_store_u64(bytes + i, l->ui->random());
     hf_format_hex(token, bytes, sizeof bytes);
     pthread_mutex_lock(&l->ui->lock);
     memcpy(l->token, token, sizeof token);
@@ -248,8 +253,7 @@ static void on_logged_in(struct hf_ui_session *s, struct hf_ui_run *run)
 
     if (run->is_error) {
         answer(run->request, code_of(&run->replies), &run->replies);
-        if (!run->is_lost)
-            end_login(l);
+        end_login(l);
         return;
     }
     if (l->was_tried)
@@ -267,28 +271,28 @@ static void connect_login(struct hf_ui *ui, struct hf_admin_request *r, const st
     struct hf_slice user = who->user_len != 0 ? hf_slice(who->user, who->user_len) : hf_slice_str("default");
     struct hf_slice words[] = {hf_slice_str("HELLO"), hf_slice_str("3"), hf_slice_str("AUTH"), user,
                                hf_slice(who->password, who->password_len)};
+    struct hf_net_session_config config = {
+        .address = r->address, .own_address = ui->address, .program = "holdfast-ui", .must_have_password = !is_near};
+    struct login *l = hf_calloc(1, sizeof *l);
     struct hf_ui_run *run;
-    struct login *l;
-    int pair[2];
 
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0) {
-        answer_error(r, 503, "too many files are open");
+    l->session = hf_ui_session_open(ui->env, ui->worker, ui->net, &config, on_session_ended, l);
+    if (l->session == NULL) {
+        answer_error(r, 503, "ERR max number of clients reached");
+        hf_free(l);
         return;
     }
-    l = hf_calloc(1, sizeof *l);
     l->ui = ui;
     l->user = hf_memdup(user.ptr, user.len + 1); /* both end with a 0 */
     l->used_ms = ui->env->boot_ms(ui->env);
     l->was_tried = who->has_password;
     snprintf(l->address, sizeof l->address, "%s", r->address);
-    l->session = hf_ui_session_open(ui->env, pair[0], on_session_ended, l);
     pthread_mutex_lock(&ui->lock);
     l->next = ui->logins;
     ui->logins = l;
     pthread_mutex_unlock(&ui->lock);
     if (!hf_timer_is_active(&ui->timer))
-        ui->env->timer_start(ui->env, &ui->timer, LOOK_MS);
-    ui->node.take(ui->node.data, pair[1], r->address, is_near);
+        ui->env->timer_start(ui->env, &ui->timer, IDLE_CHECK_MS);
     run = hf_ui_run_new(r, on_logged_in);
     hf_ui_run_add(run, &(struct hf_args){words, who->user_len != 0 || who->has_password ? 5 : 2}, NULL);
     hf_ui_session_run(l->session, run);
@@ -317,7 +321,7 @@ static void log_in(struct hf_ui *ui, struct hf_admin_request *r)
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-/* The connection is the session's, and nobody reads from it between two requests. */
+/* The page owns the connection, and cannot deliver anything between two requests. */
 static const char *refusal_of(const struct hf_args *words)
 {
     struct hf_reply error = {0};
@@ -326,7 +330,7 @@ static const char *refusal_of(const struct hf_args *words)
 
     hf_reply_free(&error);
     if (command == NULL)
-        return NULL; /* the node says what is wrong */
+        return NULL; /* the connection reports the error */
     if (command->flags & HF_CMD_OWN_CONNECTION)
         return "ERR this command needs a connection of its own, which this page does not have: use redis-cli, or log "
                "out and in to be another user";
@@ -340,7 +344,7 @@ static void on_words(void *run, const struct hf_args *words)
     hf_ui_run_add(run, words, refusal_of(words));
 }
 
-/* `default` was given a password since: it has to log in again, as any client has. */
+/* `default` has been given a password, so the session must log in again like any other client. */
 static bool must_log_in(const struct hf_ui_run *run)
 {
     static const char begin[] = RUN_BEGIN "{\"error\":\"NOAUTH";
@@ -359,30 +363,61 @@ static void on_ran(struct hf_ui_session *s, struct hf_ui_run *run)
     answer(run->request, 200, &run->replies);
 }
 
-static void run_commands(struct hf_ui *ui, struct hf_admin_request *r)
+/* Returns NULL after answering the request if it has no open session. */
+static struct login *require_login(struct hf_ui *ui, struct hf_admin_request *r)
 {
     struct login *l = find_login(ui, r);
-    struct hf_ui_run *run;
-    const char *wrong;
 
-    if (l == NULL) {
-        answer_error(r, 401, "log in: the session has ended, or there was none");
+    if (l != NULL && is_in(l))
+        return l;
+    answer_error(r, 401, "log in: the session has ended, or there was none");
+    return NULL;
+}
+
+static void parse_commands(struct hf_job *job)
+{
+    struct parsing *p = job->data;
+    const char *wrong = hf_json_read_commands(p->request->body, HF_UI_COMMANDS_MAX, on_words, p->run);
+
+    if (wrong != NULL)
+        hf_json_put_error(&p->error, hf_slice_str(wrong));
+}
+
+static void on_parsed(struct hf_job *job)
+{
+    struct parsing *p = job->data;
+    struct login *l = NULL;
+
+    if (p->error.len != 0)
+        answer(p->request, 400, &p->error);
+    else
+        l = require_login(p->ui, p->request); /* the session may have ended meanwhile */
+    if (l != NULL)
+        hf_ui_session_run(l->session, p->run);
+    else
+        hf_ui_run_free(p->run);
+    hf_free(p);
+}
+
+static void run_commands(struct hf_ui *ui, struct hf_admin_request *r)
+{
+    struct login *l = require_login(ui, r);
+    struct parsing *p;
+
+    if (l == NULL)
         return;
-    }
     if (r->is_too_long) {
         answer_error(r, 413, "the commands are too long");
         return;
     }
     l->used_ms = ui->env->boot_ms(ui->env);
-    run = hf_ui_run_new(r, on_ran);
-    hf_buf_printf(&run->replies, RUN_BEGIN);
-    wrong = hf_json_read_commands(r->body, HF_UI_COMMANDS_MAX, on_words, run);
-    if (wrong != NULL) {
-        answer_error(r, 400, wrong);
-        hf_ui_run_free(run);
-        return;
-    }
-    hf_ui_session_run(l->session, run);
+    p = hf_malloc(sizeof *p);
+    *p = (struct parsing){.ui = ui,
+                          .request = r,
+                          .job = {.data = p, .run = parse_commands, .done = on_parsed},
+                          .run = hf_ui_run_new(r, on_ran)};
+    hf_buf_printf(&p->run->replies, RUN_BEGIN);
+    ui->env->executor_submit(ui->env, ui->worker, &p->job);
 }
 
 static void log_out(struct hf_ui *ui, struct hf_admin_request *r)
@@ -404,13 +439,13 @@ static bool is_json(const char *type)
     return type != NULL && strncasecmp(type, json, n) == 0 && (type[n] == 0 || type[n] == ';' || type[n] == ' ');
 }
 
-static void on_ask(void *arg)
+static void serve_post(struct hf_ui *ui, struct hf_admin_request *r)
 {
-    struct hf_admin_request *r = arg;
-    struct hf_ui *ui = r->data;
     const char *refusal = hf_ui_guard_refuses(&ui->guard, r);
 
-    if (refusal != NULL)
+    if (ui->is_stopped)
+        answer_error(r, 503, "the node is stopping");
+    else if (refusal != NULL)
         answer_error(r, 403, refusal);
     else if (strcmp(r->url, "/ui/login") == 0)
         log_in(ui, r);
@@ -420,6 +455,22 @@ static void on_ask(void *arg)
         log_out(ui, r);
     else
         answer_error(r, 404, "there is no such page to post to");
+}
+
+static void serve_posts(void *arg)
+{
+    struct hf_ui *ui = arg;
+    struct hf_admin_request *r, *next;
+
+    pthread_mutex_lock(&ui->lock);
+    r = ui->posts;
+    ui->posts = NULL;
+    ui->last_post = &ui->posts;
+    pthread_mutex_unlock(&ui->lock);
+    for (; r != NULL; r = next) {
+        next = r->next;
+        serve_post(ui, r);
+    }
 }
 
 static void ask(void *data, struct hf_admin_request *r)
@@ -435,22 +486,25 @@ static void ask(void *data, struct hf_admin_request *r)
         answer_error(r, 405, "only GET, HEAD and POST");
         return;
     }
-    /* Pages of other sites cannot send this type without being asked first. */
+    /* Pages of other sites cannot send this type without a preflight request. */
     if (!is_json(r->content_type)) {
         answer_error(r, 415, "the Content-Type must be application/json");
         return;
     }
-    r->data = ui;
+    r->next = NULL;
     pthread_mutex_lock(&ui->lock);
     is_stopped = ui->is_stopped;
-    if (!is_stopped)
-        hf_uv_call(ui->env, on_ask, r);
+    if (!is_stopped) {
+        *ui->last_post = r;
+        ui->last_post = &r->next;
+        hf_uv_call(ui->env, serve_posts, ui);
+    }
     pthread_mutex_unlock(&ui->lock);
     if (is_stopped)
         answer_error(r, 503, "the node is stopping");
 }
 
-/* Who is not logged in can send little. */
+/* A client that is not logged in may send only a small body. */
 static size_t body_bytes_max(void *data, const struct hf_admin_request *r)
 {
     struct hf_ui *ui = data;
@@ -466,60 +520,37 @@ static size_t body_bytes_max(void *data, const struct hf_admin_request *r)
 
 /* ---- life ---------------------------------------------------------------------------------------- */
 
-struct new_rules {
-    struct hf_ui *ui;
-    struct hf_ui_rules rules;
-};
-
-static void on_rules(void *arg)
+static void end_logins(struct hf_ui *ui)
 {
-    struct new_rules *n = arg;
-
-    n->ui->guard.rules = n->rules;
-    for (struct login *l = n->ui->logins; l != NULL && !n->rules.is_on; l = l->next)
+    for (struct login *l = ui->logins; l != NULL; l = l->next)
         end_login(l);
-    hf_free(n);
 }
 
 void hf_ui_set_rules(struct hf_ui *ui, const struct hf_ui_rules *rules)
 {
-    struct new_rules *n = hf_malloc(sizeof *n);
-
-    *n = (struct new_rules){.ui = ui, .rules = *rules};
-    pthread_mutex_lock(&ui->lock);
-    if (ui->is_stopped)
-        hf_free(n);
-    else
-        hf_uv_call(ui->env, on_rules, n);
-    pthread_mutex_unlock(&ui->lock);
+    ui->guard.rules = *rules;
+    if (!rules->is_on)
+        end_logins(ui);
 }
 
-static void *ui_main(void *arg)
-{
-    struct hf_ui *ui = arg;
-
-    pthread_setname_np(pthread_self(), "hf-ui");
-    hf_uv_env_run(ui->env);
-    return NULL;
-}
-
-int hf_ui_open(const struct hf_ui_node *node, const struct hf_ui_rules *rules, struct hf_ui **out)
+int hf_ui_open(const struct hf_ui_config *config, struct hf_ui **out)
 {
     struct hf_ui *ui = hf_calloc(1, sizeof *ui);
-    int rc = hf_uv_env_open(&ui->env);
+    int rc = config->env->executor_open(config->env, "hf-ui", &ui->worker);
 
-    ui->node = *node;
-    ui->guard.rules = *rules;
-    ui->site = (struct hf_admin_site){.data = ui, .body_bytes_max = body_bytes_max, .ask = ask};
-    ui->timer = (struct hf_timer){.data = ui, .cb = on_timer};
-    pthread_mutex_init(&ui->lock, NULL);
-    if (rc == 0 && pthread_create(&ui->thread, NULL, ui_main, ui) != 0)
-        rc = HF_E_LIMIT;
-    if (rc != 0) {
-        ui->is_stopped = true;
-        hf_ui_close(ui);
+    if (rc < 0) {
+        hf_free(ui);
         return rc;
     }
+    ui->env = config->env;
+    ui->net = config->net;
+    ui->address = config->address;
+    ui->random = config->random;
+    ui->guard.rules = config->rules;
+    ui->site = (struct hf_admin_site){.data = ui, .body_bytes_max = body_bytes_max, .ask = ask};
+    ui->timer = (struct hf_timer){.data = ui, .cb = on_timer};
+    ui->last_post = &ui->posts;
+    pthread_mutex_init(&ui->lock, NULL);
     *out = ui;
     return 0;
 }
@@ -529,35 +560,23 @@ const struct hf_admin_site *hf_ui_site(const struct hf_ui *ui)
     return &ui->site;
 }
 
-/* Behind all that was asked before. */
-static void on_stop(void *arg)
-{
-    struct hf_ui *ui = arg;
-
-    ui->is_ending = true;
-    for (struct login *l = ui->logins; l != NULL; l = l->next)
-        end_login(l);
-    if (ui->logins == NULL)
-        hf_uv_env_stop(ui->env);
-}
-
 void hf_ui_stop(struct hf_ui *ui)
 {
-    if (ui == NULL)
+    if (ui == NULL || ui->is_stopped)
         return;
     pthread_mutex_lock(&ui->lock);
     ui->is_stopped = true;
-    hf_uv_call(ui->env, on_stop, ui);
     pthread_mutex_unlock(&ui->lock);
-    pthread_join(ui->thread, NULL);
+    serve_posts(ui);
+    end_logins(ui);
+    ui->env->timer_stop(ui->env, &ui->timer);
+    ui->env->executor_close(ui->env, ui->worker); /* completes the runs and frees the logins */
 }
 
 void hf_ui_close(struct hf_ui *ui)
 {
     if (ui == NULL)
         return;
-    if (ui->env != NULL)
-        hf_uv_env_close(ui->env);
     pthread_mutex_destroy(&ui->lock);
     hf_free(ui);
 }

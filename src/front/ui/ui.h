@@ -1,60 +1,61 @@
-/* ui.h: what is below /ui of the HTTP port: the page, and its way to the node. Who logs in there gets a client
- * connection of the node like any other, with the rights of that user, and the browser a token that stands for it.
+/* ui.h: the part of the HTTP port below /ui: the page, and its access to the node. A login opens a client connection
+ * with the rights of its user (redis/session.h), and returns a token that identifies the connection.
  *
- *   GET  /ui, /ui/NAME   the files of the page, which are part of the program
+ *   GET  /ui, /ui/NAME   the files of the page, which are compiled into the program
  *   POST /ui/login       {"user":"ada","password":"..."}: {"token":"...","user":"ada"}
- *   POST /ui/run         with the token, {"commands":[["GET","k"]]}: {"replies":["v"]}; the form: reply.h
+ *   POST /ui/run         with the token, {"commands":[["GET","k"]]}: {"replies":["v"]}; see reply.h for the format
  *   POST /ui/logout
  *
- * Errors are {"error":"..."} with 400, 401 (log in, or again), 403 (not here), 413, 429 (too many wrong passwords) and
- * 503. All work is done on a thread of its own, with a loop of its own: neither the node nor /healthz wait for it, and
- * it does nothing while nobody looks at the page. */
+ * An error is {"error":"..."} with status 400, 401 (login needed), 403 (not allowed from there), 413, 429 (too many
+ * wrong passwords) or 503. The functions below are for the loop thread. */
 #ifndef HF_UI_UI_H
 #define HF_UI_UI_H
 
 #include "base/address.h"
+#include "base/env.h"
 #include "http/admin.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-struct hf_ui; /* opaque */
+struct hf_ui;
+struct hf_net;
 
-/* A session ends when it was not used for so long. With as many as may be, that one ends which its user has not used
- * for longest, of the user who has most. */
+/* A session ends after this much idle time. A login beyond the maximum number ends the least recently used session of
+ * the user that has the most. */
 #define HF_UI_IDLE_MS      (15u * 60 * 1000)
 #define HF_UI_SESSIONS_MAX 64u
-/* Of the body of a login, and of commands. */
+/* Limits on the body of a request. */
 #define HF_UI_LOGIN_BYTES_MAX (16u << 10)
 #define HF_UI_RUN_BYTES_MAX   (16u << 20)
-#define HF_UI_COMMANDS_MAX    1000u /* of one request */
+#define HF_UI_COMMANDS_MAX    1000u
 #define HF_UI_NAMES_MAX       4u
 
 struct hf_ui_rules {
-    bool is_on;                               /* else nobody can log in */
-    bool needs_tls;                           /* clients can come in no other way */
-    bool needs_certificate;                   /* nor without a certificate */
-    char names[HF_UI_NAMES_MAX][HF_HOST_MAX]; /* by which browsers may call this server; "" = none */
+    bool is_on;                               /* false: nobody can log in */
+    bool needs_tls;                           /* all client ports require TLS */
+    bool needs_certificate;                   /* and a client certificate */
+    char names[HF_UI_NAMES_MAX][HF_HOST_MAX]; /* host names under which browsers may reach this server; "" = none */
 };
 
-struct hf_ui_node {
-    void *data;
-    /* A client speaks RESP on this socket, from "host:port"; is_near false: who has no password is not let in. Any
-     * thread; the socket is the node's. */
-    void (*take)(void *data, int fd, const char *address, bool is_near);
-    /* Fills in random bytes that nobody can guess. Any thread. */
-    void (*fill_random)(void *data, uint8_t *out, size_t n);
+/* The pointers are borrowed until hf_ui_stop. */
+struct hf_ui_config {
+    struct hf_env *env; /* of uv/uv_env.h */
+    struct hf_net *net;
+    const char *address;      /* of the HTTP port */
+    uint64_t (*random)(void); /* unpredictable bits, for tokens */
+    struct hf_ui_rules rules;
 };
 
-/* Borrowed: node. Errors as those of a loop and a thread. */
-HF_MUST_CHECK int hf_ui_open(const struct hf_ui_node *node, const struct hf_ui_rules *rules, struct hf_ui **out);
-/* For hf_admin_open; until hf_ui_close. */
+/* Fails if no thread can be started. */
+HF_MUST_CHECK int hf_ui_open(const struct hf_ui_config *config, struct hf_ui **out);
+/* For hf_admin_open; valid until hf_ui_close. */
 const struct hf_admin_site *hf_ui_site(const struct hf_ui *ui);
-/* From now on. Sessions that would not be let in any more end. Any thread. */
+/* Ends all sessions if the page is turned off. */
 void hf_ui_set_rules(struct hf_ui *ui, const struct hf_ui_rules *rules);
-/* Ends all sessions and answers all requests; those that come later at once. NULL allowed, as below. */
+/* Ends all sessions and answers all requests; later ones are refused at once. Idempotent. Accepts NULL. */
 void hf_ui_stop(struct hf_ui *ui);
-/* After the HTTP port is closed. */
+/* Call it after the HTTP port is closed and the loop has ended for good. Accepts NULL. */
 void hf_ui_close(struct hf_ui *ui);
 
 #endif

@@ -8,19 +8,25 @@
 
 #define PASSWORD_WAIT_MS 2000u
 
+static void admit(struct hf_server *s, const char *refusal)
+{
+    s->clients->config.is_held = false;
+    s->clients->config.refusal = refusal;
+    hf_net_admit(s->net);
+}
+
 void hf_server_confirm_passwords(void *data)
 {
     struct hf_server *s = data;
-    struct hf_net_config *live;
+    struct hf_clients_config *live;
 
     s->env->timer_stop(s->env, &s->password_timer);
     if (!s->net || s->is_stopping)
         return;
-    live = hf_net_config_live(s->net);
+    live = &s->clients->config;
     live->is_unconfirmed = false;
     if (live->is_held || live->refusal || !s->was_password_wanted) {
-        live->refusal = NULL;
-        hf_net_admit(s->net);
+        admit(s, NULL);
     }
 }
 
@@ -36,7 +42,7 @@ static const char *find_refusal(const struct hf_server *s)
                "the "
                "command was not executed";
     if (hf_state_is_suspended(state) && hf_state_reported_index(state) == 0)
-        return hf_net_no_rights;
+        return hf_clients_no_rights;
     if (s->begins_with_users && !hf_rights_has_users(hf_replica_rights(s->node)))
         return "LOADING This node does not know the users of its cluster yet; the command was not executed";
     return NULL;
@@ -48,11 +54,10 @@ static void on_timer(struct hf_timer *timer)
 
     if (s->is_stopping)
         return;
-    hf_net_config_live(s->net)->refusal = find_refusal(s);
     s->was_password_wanted = hf_config_wants_password(&s->config);
     HF_LOG_WARN("main", "no leader has said whether clients need a password: they do if this node knows of one",
                 "is_wanted=%d", s->was_password_wanted);
-    hf_net_admit(s->net);
+    admit(s, find_refusal(s));
 }
 
 void hf_server_await_passwords(struct hf_server *s)

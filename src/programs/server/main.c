@@ -5,7 +5,6 @@
 #include "base/diskwait.h"
 #include "base/log.h"
 #include "server/memory.h"
-#include "client/certificates.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>
@@ -14,8 +13,10 @@
 #include <string.h>
 
 /* --check includes the values that CONFIG SET has saved on this node, because they take precedence at startup. */
-static int check_only(struct hf_config *c)
+static int check_only(struct hf_server *s)
 {
+    struct hf_config *c = &s->config;
+    struct hf_certificates_config certificates = hf_server_certificates_config(s);
     struct hf_buf out = {0};
     struct hf_env *env;
     char why[1024] = "";
@@ -24,7 +25,7 @@ static int check_only(struct hf_config *c)
     hf_log_silence(true);
     if (rc == 0) {
         rc = hf_config_load_settings(c, env->fs, why, sizeof why);
-        if (rc == 0 && !hf_secure_check(c, env->wall_ms(env) / 1000, why, sizeof why))
+        if (rc == 0 && !hf_certificates_check(&certificates, env->wall_ms(env) / 1000, why, sizeof why))
             rc = HF_E_INVALID;
         hf_uv_env_close(env);
     }
@@ -94,7 +95,7 @@ int main(int argc, char **argv)
         return HF_EXIT_CONFIG;
     }
     if (want != HF_CONFIG_RUN) {
-        code = want == HF_CONFIG_CHECK ? check_only(&s.config) : print_only(want);
+        code = want == HF_CONFIG_CHECK ? check_only(&s) : print_only(want);
         hf_config_free(&s.config);
         return code;
     }

@@ -1,7 +1,8 @@
 /* server.h: the state of the holdfastd process, shared by the files that wire its parts together.
  *
  * main.c       the command line and the log
- * start.c      opens the replica and the ports
+ * start.c      opens the replica
+ * ports.c      opens the client ports and the HTTP port
  * stop.c       signals, the orderly stop, and the restart after a repair
  * settings.c   applies settings that can change at run time
  * admission.c  holds clients back until the node knows whether they need a password
@@ -11,10 +12,12 @@
 #ifndef HF_SERVER_SERVER_H
 #define HF_SERVER_SERVER_H
 
+#include "client/certificates.h"
 #include "command/local_ops.h"
 #include "config/config.h"
 #include "redis/net.h"
 #include "replica/replica.h"
+#include "ui/ui.h"
 
 /* Exit codes, as in sysexits.h. */
 #define HF_EXIT_FAILED 70 /* the node cannot continue */
@@ -25,15 +28,16 @@ struct hf_server {
     struct hf_config config;
     struct hf_stats *stats;
     struct hf_replica *node;
+    struct hf_clients *clients;
     struct hf_net *net; /* NULL before it is opened and after it is closed */
     struct hf_admin *admin;
     struct hf_https *https;
     struct hf_local_ops ops;
     struct hf_settings_ops settings_ops;
     struct hf_keeper *keeper;
-    struct hf_secure *secure;
+    struct hf_certificates *certificates;
     struct hf_pages *pages;
-    struct hf_site *site;
+    struct hf_ui *ui;
     struct hf_history *history;
     struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
@@ -51,6 +55,10 @@ struct hf_server {
 int hf_server_prepare(struct hf_server *s);
 /* Opens all other parts. hf_server_close is needed even if it fails. */
 int hf_server_start(struct hf_server *s);
+uint64_t hf_server_random(void);
+
+/* ports.c. Errors come with `why`. */
+HF_MUST_CHECK int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size);
 
 /* stop.c */
 HF_MUST_CHECK int hf_server_watch_signals(struct hf_server *s);
@@ -69,10 +77,16 @@ void hf_server_on_restart(void *data, bool has_failed);
 void hf_server_open_settings(struct hf_server *s);
 /* Passes the current settings to all parts that are open. Idempotent. */
 void hf_server_apply_settings(struct hf_server *s);
+/* The same for `clients` and `net` alone. */
+void hf_server_apply_client_settings(struct hf_server *s);
+/* hf_local_ops.config_get. */
+void hf_server_get_settings(void *data, struct hf_slice pattern,
+                            void (*cb)(void *arg, const char *name, const char *value), void *arg);
 /* Raises the limit on open files, or else lowers maxclients to the number of clients that fit. */
 void hf_server_fit_clients(struct hf_config *c);
-/* These convert settings that are needed both at startup and after a change. */
-void hf_server_net_settings(const struct hf_config *c, struct hf_net_config *net);
+/* These convert the settings for one part each. */
+struct hf_certificates_config hf_server_certificates_config(struct hf_server *s);
+struct hf_ui_rules hf_server_ui_rules(const struct hf_config *c);
 uint64_t hf_server_output_bytes_max(const struct hf_config *c, enum hf_client_kind kind);
 struct hf_repair_policy hf_server_repair_policy(const struct hf_config *c);
 struct hf_scrub_policy hf_server_scrub_policy(const struct hf_config *c);

@@ -4,13 +4,14 @@
 #include "base/log.h"
 #include "base/util.h"
 #include "config/keep.h"
+#include "http/https.h"
+#include "notify/notify.h"
 #include "replica/space.h"
 #include "server/descriptors.h"
-#include "client/certificates.h"
-#include "server/site.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 /* Lower bound of an output limit. Redis does not count the first 16 KiB either, so short replies always arrive. */
 #define OUTPUT_BYTES_MIN 16384u
@@ -22,7 +23,7 @@ uint64_t hf_server_output_bytes_max(const struct hf_config *c, enum hf_client_ki
     return hard == 0 ? UINT64_MAX : hard < OUTPUT_BYTES_MIN ? OUTPUT_BYTES_MIN : hard;
 }
 
-void hf_server_net_settings(const struct hf_config *c, struct hf_net_config *net)
+static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
 {
     const struct hf_output_limit *normal = &c->output_limit[HF_CLIENT_NORMAL],
                                  *pubsub = &c->output_limit[HF_CLIENT_PUBSUB];
@@ -33,7 +34,6 @@ void hf_server_net_settings(const struct hf_config *c, struct hf_net_config *net
     net->pubsub_bytes_max = hf_server_output_bytes_max(c, HF_CLIENT_PUBSUB);
     net->pubsub_lasting_bytes = pubsub->soft_bytes;
     net->pubsub_lasting_ms = pubsub->soft_s * 1000;
-    net->clients_max = (uint32_t)c->maxclients;
     net->held_bytes_max = c->clients_bytes_max;
     net->idle_timeout_ms = c->timeout_s * 1000;
     net->no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000;
@@ -53,13 +53,66 @@ struct hf_scrub_policy hf_server_scrub_policy(const struct hf_config *c)
     return (struct hf_scrub_policy){.period_ms = c->scrub_period_s * 1000, .rate_bytes = c->scrub_rate};
 }
 
+void hf_server_get_settings(void *data, struct hf_slice pattern,
+                            void (*cb)(void *arg, const char *name, const char *value), void *arg)
+{
+    hf_config_get(&((struct hf_server *)data)->config, pattern, cb, arg);
+}
+
+static void on_certificates(void *data)
+{
+    struct hf_server *s = data;
+    struct hf_tls_context *nodes = hf_certificates_context(s->certificates, HF_CERTIFICATES_NODES);
+
+    if (s->https)
+        hf_https_use(s->https, hf_certificates_context(s->certificates, HF_CERTIFICATES_HTTP));
+    if (s->node && nodes)
+        hf_consensus_set_certificate(hf_replica_consensus(s->node), nodes);
+}
+
+struct hf_certificates_config hf_server_certificates_config(struct hf_server *s)
+{
+    return (struct hf_certificates_config){.data = s,
+                                           .get = hf_server_get_settings,
+                                           .on_change = on_certificates,
+                                           .is_needed = hf_config_wants_tls(&s->config),
+                                           .is_for_nodes = strcmp(s->config.tls_replication, "no") != 0};
+}
+
+struct hf_ui_rules hf_server_ui_rules(const struct hf_config *c)
+{
+    const char *const addresses[HF_UI_NAMES_MAX] = {c->http_listen, c->advertise, c->listen, c->peer_advertise};
+    struct hf_ui_rules rules = {.is_on = c->ui};
+    char plain[HF_CONFIG_LISTEN_BYTES];
+    uint16_t port;
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    rules.needs_tls = !*plain && (!*c->cluster_listen || c->cluster_tls);
+    rules.needs_certificate = rules.needs_tls && strcmp(c->tls_auth_clients, "yes") == 0;
+    for (unsigned i = 0; i < HF_UI_NAMES_MAX; i++)
+        (void)hf_address_split(addresses[i], rules.names[i], &port); /* an empty address leaves the name empty */
+    return rules;
+}
+
+void hf_server_apply_client_settings(struct hf_server *s)
+{
+    s->clients->config.clients_max = (uint32_t)s->config.maxclients;
+    s->clients->config.is_certificate_login = strcmp(s->config.tls_auth_user, "CN") == 0;
+    set_net_limits(&s->config, hf_net_config_live(s->net));
+    hf_net_want_events(s->net, hf_notify_event_classes(s->config.events));
+}
+
 void hf_server_apply_settings(struct hf_server *s)
 {
     enum hf_log_level level;
 
     if (hf_log_level_parse(s->config.log_level, &level))
         hf_log_set_level(level);
-    hf_site_look(s->site);
+    if (s->ui) {
+        struct hf_ui_rules rules = hf_server_ui_rules(&s->config);
+
+        hf_ui_set_rules(s->ui, &rules);
+    }
     if (s->node) {
         hf_replica_set_repair_policy(s->node, hf_server_repair_policy(&s->config));
         hf_snapshots_set_rate(hf_replica_snapshots(s->node), s->config.transfer_rate);
@@ -77,10 +130,8 @@ void hf_server_apply_settings(struct hf_server *s)
         hf_consensus_set_journal(hf_replica_consensus(s->node), s->config.journal_retain_bytes,
                                  s->config.journal_max_bytes, s->config.snapshot_journal_bytes);
     }
-    if (s->net) {
-        hf_server_net_settings(&s->config, hf_net_config_live(s->net));
-        hf_net_want_events(s->net, hf_net_event_classes(s->config.events));
-    }
+    if (s->net)
+        hf_server_apply_client_settings(s);
 }
 
 void hf_server_fit_clients(struct hf_config *c)
@@ -159,7 +210,10 @@ static const char *settings_password(void *data)
 
 void hf_server_open_settings(struct hf_server *s)
 {
-    struct hf_keeper_trial trial = hf_secure_trial(s->secure);
+    struct hf_keeper_trial trial = {.data = s->certificates,
+                                    .begin = hf_certificates_begin_trial,
+                                    .run = hf_certificates_run_trial,
+                                    .end = hf_certificates_end_trial};
 
     s->settings_ops = (struct hf_settings_ops){.data = s,
                                                .awaited = "cluster-requirepass",

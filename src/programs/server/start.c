@@ -1,4 +1,4 @@
-/* start.c: checks the settings against the machine, and opens the replica, the client ports and the HTTP port. */
+/* start.c: checks the settings against the machine, and opens the parts of the server in order. */
 #include "server/server.h"
 
 #include "audit/audit.h"
@@ -7,15 +7,10 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "datadir/offline.h"
-#include "http/https.h"
-#include "http/pages.h"
 #include "local/local.h"
 #include "script/script.h"
-#include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
-#include "client/certificates.h"
-#include "server/site.h"
 #include "store/store.h"
 #include "trace/trace.h"
 #include "uv/uv_env.h"
@@ -29,22 +24,23 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ADDRESS_BYTES      256
 #define ACL_FILE_BYTES_MAX (128u << 20)
 /* How often a joining node checks whether it has an id. */
 #define NAME_POLL_MS 100u
 
 /* ---- the replica ---------------------------------------------------------------------------------- */
 
-/* The address of the cluster port or the Sentinel port, as advertised to the other nodes. */
-static void find_port_address(const struct hf_config *c, const char *listen, const char *advertise,
-                              char out[ADDRESS_BYTES])
+/* Advertises the cluster port or the Sentinel port to the other nodes, if it is enabled. */
+static void add_port(struct hf_endpoints *list, enum hf_protocol protocol, const struct hf_config *c,
+                     const char *listen, const char *advertise)
 {
-    if (!*listen || *advertise)
-        snprintf(out, ADDRESS_BYTES, "%s", *listen ? advertise : "");
-    else
-        hf_address_with_port(out, ADDRESS_BYTES, *c->advertise ? c->advertise : listen,
-                             (unsigned)hf_address_port(listen));
+    char address[sizeof list->items[0].address];
+
+    if (!*listen)
+        return;
+    hf_address_with_port(address, sizeof address, *c->advertise ? c->advertise : listen,
+                         (unsigned)hf_address_port(listen));
+    hf_endpoints_add(list, (uint8_t)protocol, *advertise ? advertise : address);
 }
 
 /* The client address that is advertised to the other nodes: the port without TLS, if there is one. */
@@ -58,7 +54,7 @@ static void find_client_address(const struct hf_config *c, char out[HF_CONFIG_LI
         hf_config_tls_address(c, out, HF_CONFIG_LISTEN_BYTES);
 }
 
-static uint64_t random_seed(void)
+uint64_t hf_server_random(void)
 {
     uint64_t seed = 0;
 
@@ -76,16 +72,18 @@ static struct hf_peer_secrets peer_secrets(const struct hf_config *c)
     if (strcmp(c->peer_auth, "none") == 0)
         memset(s.known, 0, sizeof s.known);
     for (size_t i = 0; i < sizeof s.seed; i += 8)
-        hf_store_u64(s.seed + i, random_seed());
+        hf_store_u64(s.seed + i, hf_server_random());
     return s;
 }
 
-static void on_node_certificate(void *data, struct hf_tls_context *cx)
+static struct hf_peers_encryption peer_encryption(const struct hf_server *s)
 {
-    struct hf_server *s = data;
+    struct hf_tls_context *cx = hf_certificates_context(s->certificates, HF_CERTIFICATES_NODES);
 
-    if (s->node)
-        hf_consensus_set_certificate(hf_replica_consensus(s->node), cx);
+    return (struct hf_peers_encryption){.tls = cx != NULL ? hf_certificates_tls(s->certificates) : NULL,
+                                        .context = cx,
+                                        .domain = s->config.tls_peer_domain,
+                                        .is_optional = strcmp(s->config.tls_replication, "optional") == 0};
 }
 
 static void on_leader(void *data)
@@ -136,7 +134,6 @@ static struct hf_peer_probes script_probes(void)
 static int open_node(struct hf_server *s, struct hf_slice first_users, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
-    char cluster_address[ADDRESS_BYTES], sentinel_address[ADDRESS_BYTES];
     struct hf_replica_config nc = {
         .consensus = {.dir = c->dir,
                       .node_id = c->id,
@@ -146,15 +143,12 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                       .replaces = c->replaces,
                       .secrets = peer_secrets(c),
                       .probes = script_probes(),
-                      .encryption = hf_secure_nodes(s->secure, on_node_certificate, s),
+                      .encryption = peer_encryption(s),
                       .peer_address = c->peer_advertise,
                       .listen_address = c->peer_listen,
-                      .client_address = s->client_address,
-                      .cluster_address = cluster_address,
-                      .sentinel_address = sentinel_address,
                       .members = c->peers,
                       .cluster_id = c->cluster_id,
-                      .seed = random_seed(),
+                      .seed = hf_server_random(),
                       .election_timeout_ms = (uint32_t)c->election_timeout_ms,
                       .heartbeat_ms = (uint32_t)hf_config_heartbeat_ms(c),
                       /* Any entry (1 GiB), whatever this node accepts from its own clients, and what frames it. */
@@ -181,8 +175,8 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                      .entries_in_flight = (uint32_t)c->entries_in_flight,
                      .queue_bytes_max = c->propose_queue_bytes,
                      .unknown_timeout_ms = c->unknown_timeout_ms,
-                     .seed = random_seed()},
-        .dispatch = {.seed = random_seed(),
+                     .seed = hf_server_random()},
+        .dispatch = {.seed = hf_server_random(),
                      .no_leader_timeout_ms = c->no_leader_timeout_ms,
                      .read_wait_ms = c->read_wait_ms,
                      .users_age_ms = c->users_age_s * 1000,
@@ -212,71 +206,12 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;
     nc.operate.rescue_password = c->rescue_password;
     nc.operate.first_users = first_users;
-    find_port_address(c, c->cluster_listen, c->cluster_advertise, cluster_address);
-    find_port_address(c, c->sentinel_listen, c->sentinel_advertise, sentinel_address);
     find_client_address(c, s->client_address);
+    hf_endpoints_add(&nc.consensus.endpoints, HF_PROTOCOL_REDIS, s->client_address);
+    add_port(&nc.consensus.endpoints, HF_PROTOCOL_REDIS_CLUSTER, c, c->cluster_listen, c->cluster_advertise);
+    add_port(&nc.consensus.endpoints, HF_PROTOCOL_SENTINEL, c, c->sentinel_listen, c->sentinel_advertise);
     hf_server_open_settings(s);
     return hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
-}
-
-/* ---- ports ---------------------------------------------------------------------------------------- */
-
-static void on_http_context(void *data, struct hf_tls_context *cx)
-{
-    hf_https_use(((struct hf_server *)data)->https, cx);
-}
-
-static int open_http(struct hf_server *s, char *why, size_t why_size)
-{
-    struct hf_tls_context *cx = hf_secure_http_context(s->secure);
-    int rc;
-
-    s->pages = hf_pages_open(s->env, s->stats, hf_server_status, s);
-    rc = hf_site_open(s->env, &s->config, s->net, &s->site);
-    if (rc < 0) {
-        snprintf(why, why_size, "cannot start the page at /ui: %s", hf_strerror(rc));
-        return rc;
-    }
-    rc = hf_admin_open(cx != NULL ? NULL : s->config.http_listen, hf_pages_ops(s->pages), hf_site_pages(s->site),
-                       &s->admin, why, why_size);
-    if (rc < 0 || cx == NULL)
-        return rc;
-    rc = hf_https_open(s->config.http_listen, cx, s->admin, s->stats, &s->https, why, why_size);
-    if (rc == 0)
-        hf_secure_on_http_context(s->secure, on_http_context, s);
-    return rc;
-}
-
-static int open_net(struct hf_server *s, char *why, size_t why_size)
-{
-    const struct hf_config *c = &s->config;
-    char plain[HF_CONFIG_LISTEN_BYTES];
-    struct hf_net_config nc = {.address = plain,
-                               .cluster_address = c->cluster_tls ? "" : c->cluster_listen,
-                               .sentinel_address = hf_config_advertises_tls(c) ? "" : c->sentinel_listen,
-                               .is_held = true,
-                               .is_unconfirmed = true,
-                               .rights = hf_replica_rights(s->node),
-                               .output_soft_bytes = 1u << 20,
-                               .pipeline_max = (uint32_t)c->pipeline_max,
-                               .limits = {.inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT}};
-    int rc;
-
-    hf_config_plain_address(c, plain, sizeof plain);
-    hf_server_net_settings(c, &nc);
-    nc.events = hf_net_event_classes(c->events);
-    nc.history_bytes = c->watch_history_bytes;
-    nc.seed = random_seed();
-    s->ops = hf_server_local_ops(s);
-    s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
-    rc = hf_net_open(s->env, &nc, hf_replica_dispatcher(s->node), &s->ops, s->stats, &s->net);
-    if (rc < 0)
-        snprintf(why, why_size, "cannot listen for clients on %s%s%s%s%s: %s", c->listen,
-                 *c->cluster_listen ? " and " : "", c->cluster_listen, *c->sentinel_listen ? " and " : "",
-                 c->sentinel_listen, hf_strerror(rc));
-    if (rc == 0)
-        rc = hf_secure_listen(s->secure, s->net, why, why_size);
-    return rc;
 }
 
 /* ---- the process ---------------------------------------------------------------------------------- */
@@ -344,7 +279,7 @@ static int open_traces(struct hf_server *s, char *why, size_t why_size)
     struct hf_trace_config config = {.endpoint = s->config.otlp_endpoint,
                                      .headers = s->config.otlp_headers,
                                      .one_in = s->config.trace_one_in,
-                                     .seed = random_seed(),
+                                     .seed = hf_server_random(),
                                      .wall_ns = wall_ns};
 
     return hf_trace_open(s->env, &config, s->stats, why, why_size);
@@ -392,6 +327,7 @@ static void on_name_timer(struct hf_timer *timer)
 static int open_parts(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
+    struct hf_certificates_config certificates = hf_server_certificates_config(s);
     struct hf_buf first_users = {0};
     int rc = hf_server_watch_signals(s);
 
@@ -414,16 +350,12 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
     if (rc == 0)
         rc = open_traces(s, why, why_size);
     if (rc == 0)
-        rc = hf_secure_open(s->env, c, s->stats, &s->secure, why, why_size);
+        rc = hf_certificates_open(s->env, &certificates, s->stats, &s->certificates, why, why_size);
     if (rc == 0)
         rc = open_node(s, hf_buf_slice(&first_users), why, why_size);
     s->begins_with_users = first_users.len != 0;
     hf_buf_free(&first_users);
-    if (rc == 0)
-        rc = open_net(s, why, why_size);
-    if (rc == 0 && *c->http_listen)
-        rc = open_http(s, why, why_size);
-    return rc;
+    return rc == 0 ? hf_server_open_ports(s, why, why_size) : rc;
 }
 
 static void begin_serving(struct hf_server *s)

@@ -7,7 +7,6 @@
 #include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
-#include "client/certificates.h"
 
 #include <time.h>
 #include <unistd.h>
@@ -33,11 +32,11 @@ struct hf_node_status *hf_server_status(void *data)
     if (!*st->client_address) /* not a member yet */
         st->client_address = s->client_address;
     if (!*st->warning)
-        st->warning = hf_secure_warning(s->secure);
+        st->warning = hf_certificates_warning(s->certificates);
     st->sentinel_name = s->config.sentinel_name;
     st->uptime_ms = s->env->boot_ms(s->env) - s->started_ms;
     st->pid = (uint64_t)getpid();
-    st->connected_clients = s->net ? hf_net_clients(s->net) : 0;
+    st->connected_clients = s->clients ? s->clients->n_connected : 0;
     st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
     st->maxclients = s->config.maxclients;
     hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
@@ -59,12 +58,6 @@ static const struct hf_node_status *lend_status(void *data)
 }
 
 /* ---- hf_local_ops ------------------------------------------------------------------------------------- */
-
-static void config_get(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
-                       void *arg)
-{
-    hf_config_get(&((struct hf_server *)data)->config, pattern, cb, arg);
-}
 
 static void config_resetstat(void *data)
 {
@@ -141,7 +134,7 @@ struct hf_local_ops hf_server_local_ops(struct hf_server *s)
 {
     return (struct hf_local_ops){.data = s,
                                  .status = lend_status,
-                                 .config_get = config_get,
+                                 .config_get = hf_server_get_settings,
                                  .config_resetstat = config_resetstat,
                                  .history = history,
                                  .auth = auth,

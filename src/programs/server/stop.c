@@ -11,8 +11,6 @@
 #include "http/https.h"
 #include "http/pages.h"
 #include "server/history.h"
-#include "client/certificates.h"
-#include "server/site.h"
 #include "trace/trace.h"
 #include "uv/uv_env.h"
 
@@ -31,7 +29,7 @@ static void on_net_closed(void *data)
     struct hf_server *s = data;
 
     s->net = NULL;
-    hf_site_end(s->site);
+    hf_ui_stop(s->ui);
     hf_uv_env_stop(s->env);
 }
 
@@ -60,8 +58,7 @@ void hf_server_stop(struct hf_server *s, const char *why)
     HF_LOG_INFO("main", "stopping", "reason=%s", why);
     s->stop_timer = (struct hf_timer){.data = s, .cb = on_stop_timeout};
     s->env->timer_start(s->env, &s->stop_timer, STOP_MS);
-    hf_secure_stop_accepting(s->secure);
-    hf_net_stop_accepting(s->net);
+    hf_clients_stop_accepting(s->clients);
     hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, on_retired, s);
 }
 
@@ -77,7 +74,7 @@ static void on_hangup(void *data, int signum)
     (void)signum;
     hf_log_reopen();
     hf_audit_reopen();
-    hf_secure_look(((struct hf_server *)data)->secure);
+    hf_certificates_reload(((struct hf_server *)data)->certificates);
 }
 
 int hf_server_watch_signals(struct hf_server *s)
@@ -150,7 +147,6 @@ void hf_server_close(struct hf_server *s)
 
     s->is_stopping = true;
     if (has_start_failed && s->net) {
-        hf_secure_stop_accepting(s->secure);
         hf_net_close(s->net, on_net_closed, s);
         hf_uv_env_run(s->env);
     }
@@ -159,11 +155,12 @@ void hf_server_close(struct hf_server *s)
     hf_history_close(s->history);
     s->history = NULL;
     hf_pages_stop(s->pages);
-    hf_secure_on_http_context(s->secure, NULL, NULL);
     hf_https_close(s->https);
-    hf_site_stop(s->site);
+    s->https = NULL;
+    hf_ui_stop(s->ui);
     hf_admin_close(s->admin);
-    hf_site_close(s->site);
+    hf_ui_close(s->ui);
+    s->ui = NULL;
     hf_pages_close(s->pages);
     /* After a stop that timed out clients may still be attached to the node: leave their memory to the kernel. */
     if (s->net) {
@@ -176,7 +173,9 @@ void hf_server_close(struct hf_server *s)
     }
     hf_keeper_close(s->keeper); /* first: the node's operator waits for it */
     hf_replica_close(s->node);
-    hf_secure_close(s->secure);
+    s->node = NULL;
+    hf_clients_close(s->clients);
+    hf_certificates_close(s->certificates);
     hf_trace_close();
     hf_audit_close();
     hf_uv_env_close(s->env);

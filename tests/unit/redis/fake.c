@@ -73,6 +73,7 @@ static int env_listen(struct hf_env *env, const char *address, const struct hf_l
         return HF_E_ADDRINUSE;
     if (f->is_listening) { /* the second one */
         f->cluster_listener = events;
+        f->cluster_listener_data = data;
         *out = (struct hf_listener *)(void *)&f->cluster_listener;
         return 0;
     }
@@ -179,7 +180,7 @@ static const struct hf_stream_ops stream_ops = {.write = env_stream_write,
                                                 .reset = env_stream_reset,
                                                 .name = env_stream_name};
 
-static struct fake_client *connect_by(struct fake *f, const struct hf_listener_events *listener)
+static struct fake_client *connect_by(struct fake *f, const struct hf_listener_events *listener, void *data)
 {
     struct fake_client *c = hf_calloc(1, sizeof *c);
 
@@ -190,20 +191,20 @@ static struct fake_client *connect_by(struct fake *f, const struct hf_listener_e
     c->stream.env = &f->env;
     c->next = f->clients;
     f->clients = c;
-    listener->on_accept(f->listener_data, &c->stream);
+    listener->on_accept(data, &c->stream);
     ck_assert_ptr_nonnull(c->stream.events);
     return c;
 }
 
 struct fake_client *fake_connect(struct fake *f)
 {
-    return connect_by(f, f->listener);
+    return connect_by(f, f->listener, f->listener_data);
 }
 
 struct fake_client *fake_connect_cluster(struct fake *f)
 {
     ck_assert_ptr_nonnull(f->cluster_listener);
-    return connect_by(f, f->cluster_listener);
+    return connect_by(f, f->cluster_listener, f->cluster_listener_data);
 }
 
 static void deliver(struct fake_client *c, const void *bytes, size_t n)
@@ -524,8 +525,6 @@ struct fake *fake_new(void)
                              .listen = env_listen,
                              .listener_close = env_listener_close};
     f->config = (struct hf_net_config){
-        .address = "127.0.0.1:7379",
-        .clients_max = 100,
         .output_bytes_max = 100000,
         .pubsub_bytes_max = 100000,
         .output_soft_bytes = 10000,
@@ -553,13 +552,14 @@ struct fake *fake_new(void)
                                         .n_peers = 2,
                                         .peers = f->peers};
     f->stats = hf_stats_new();
+    f->all = hf_clients_open(&f->env, &(struct hf_clients_config){.clients_max = 100}, &f->ops, f->stats);
     return f;
 }
 
 void fake_open(struct fake *f)
 {
-    ck_assert_int_eq(hf_net_open(&f->env, &f->config, (struct hf_dispatcher *)(void *)f, &f->ops, f->stats, &f->net),
-                     0);
+    f->net = hf_net_open(&f->env, &f->config, f->all, (struct hf_dispatcher *)(void *)f, &f->ops, f->stats);
+    ck_assert_int_eq(hf_net_listen(f->net, HF_NET_PORT_ORDINARY, "127.0.0.1:7379", false), 0);
 }
 
 static void on_net_closed(void *data)
@@ -593,6 +593,7 @@ void fake_free(struct fake *f)
         hf_buf_free(&c->received);
         hf_free(c);
     }
+    hf_clients_close(f->all);
     hf_free(f->pending);
     hf_timer_heap_free(&f->timers);
     hf_stats_free(f->stats);

@@ -29,6 +29,7 @@ struct fake {
     struct hf_net_config config;
     struct hf_local_ops ops;
     struct hf_stats *stats;
+    struct hf_clients *all; /* open from fake_new on */
     struct hf_net *net;
     uint64_t now_ms;
     bool needs_auth, is_net_closed;
@@ -49,7 +50,7 @@ struct fake {
     struct hf_timer_heap timers;
     struct hf_task *tasks;
     const struct hf_listener_events *listener, *cluster_listener;
-    void *listener_data;
+    void *listener_data, *cluster_listener_data;
     bool is_listening;
     struct fake_client *clients;
     struct fake_pending {
@@ -72,7 +73,7 @@ void fake_open(struct fake *f);
 void fake_free(struct fake *f);
 
 struct fake_client *fake_connect(struct fake *f);
-/* By the cluster port (config.cluster_address). */
+/* By the cluster port (hf_net_listen). */
 struct fake_client *fake_connect_cluster(struct fake *f);
 /* As bytes from the client: now, or when net reads again. */
 void fake_send_bytes(struct fake_client *c, const void *bytes, size_t n);

@@ -163,7 +163,7 @@ START_TEST(test_clients_wait_until_the_password_is_known)
         struct fake *f = fake_new();
         struct fake_client *early, *quiet, *late;
 
-        f->config.is_held = true;
+        f->all->config.is_held = true;
         fake_open(f);
         early = fake_connect(f);
         quiet = fake_connect(f);
@@ -172,6 +172,7 @@ START_TEST(test_clients_wait_until_the_password_is_known)
         fake_turn(f);
         ck_assert_uint_eq(early->received.len, 0);
         f->needs_auth = wants;
+        f->all->config.is_held = false;
         hf_net_admit(f->net);
         late = fake_connect(f);
         fake_send(quiet, "PING\r\n");
@@ -220,7 +221,7 @@ START_TEST(test_a_stranger_has_limited_time)
     stranger = fake_connect(f);
     known = fake_connect(f);
     fake_send(known, "AUTH x\r\n");
-    fake_advance(f, HF_NET_STRANGER_MS - 2000);
+    fake_advance(f, HF_LOGIN_TIMEOUT_MS - 2000);
     fake_send(stranger, "PING\r\n"); /* saying something is not enough */
     fake_turn(f);
     ck_assert(!stranger->is_closed);

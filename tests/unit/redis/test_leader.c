@@ -10,7 +10,6 @@ static struct fake *open_node(void)
 {
     struct fake *f = fake_new();
 
-    f->config.cluster_address = "127.0.0.1:7879";
     f->status.node_id = 1;
     f->status.client_address = "one:7379";
     f->status.cluster_address = "one:7879";
@@ -20,6 +19,7 @@ static struct fake *open_node(void)
     f->peers[1].cluster_address = "[::3]:7879";
     f->peers[0].is_connected = f->peers[1].is_connected = true;
     fake_open(f);
+    ck_assert_int_eq(hf_net_listen(f->net, HF_NET_PORT_CLUSTER, "127.0.0.1:7879", false), 0);
     return f;
 }
 
@@ -251,10 +251,11 @@ START_TEST(test_a_cluster_port_in_use_is_an_error)
 {
     struct fake *f = fake_new();
 
-    f->config.cluster_address = "127.0.0.1:1";
-    ck_assert_int_eq(hf_net_open(&f->env, &f->config, (struct hf_dispatcher *)(void *)f, &f->ops, f->stats, &f->net),
-                     HF_E_ADDRINUSE);
+    fake_open(f);
+    ck_assert_int_eq(hf_net_listen(f->net, HF_NET_PORT_CLUSTER, "127.0.0.1:1", false), HF_E_ADDRINUSE);
+    hf_net_close(f->net, NULL, NULL);
     ck_assert(!f->is_listening);
+    fake_turn(f);
     f->net = NULL;
     fake_free(f);
 }

@@ -145,7 +145,7 @@ START_TEST(test_an_entry_is_one_message_for_each_watch)
     struct fake *f = fake_new();
     struct fake_client *key, *prefix;
 
-    f->config.history_bytes = 1 << 20;
+    f->config.backlog_bytes = 1 << 20;
     fake_open(f);
     key = fake_connect(f);
     prefix = fake_connect(f);
@@ -170,7 +170,7 @@ START_TEST(test_a_watch_goes_on_behind_an_index)
     struct fake *f = fake_new();
     struct fake_client *c;
 
-    f->config.history_bytes = 1 << 20;
+    f->config.backlog_bytes = 1 << 20;
     fake_open(f);
     fake_feed(f, 3, "a");
     fake_feed(f, 4, "b");
@@ -194,7 +194,7 @@ START_TEST(test_what_history_no_longer_has_is_an_error)
     struct fake *f = fake_new();
     struct fake_client *c;
 
-    f->config.history_bytes = 1; /* no entry fits */
+    f->config.backlog_bytes = 1; /* no entry fits */
     fake_open(f);
     fake_feed(f, 3, "a");
     c = fake_connect(f);

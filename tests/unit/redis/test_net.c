@@ -4,6 +4,7 @@
 #include "test_leader.h"
 #include "test_listen.h"
 #include "test_multi.h"
+#include "test_session.h"
 #include "test_tracking.h"
 
 #include "base/log.h"
@@ -269,7 +270,7 @@ START_TEST(test_quit_answers_everything_before_it_and_nothing_after)
     fake_answer_all(f);
     fake_expect(c, "$3\r\nv:a\r\n+OK\r\n");
     ck_assert(c->is_closed);
-    ck_assert_uint_eq(hf_net_clients(f->net), 0);
+    ck_assert_uint_eq(f->all->n_connected, 0);
     fake_free(f);
 }
 END_TEST
@@ -289,7 +290,7 @@ START_TEST(test_a_client_that_leaves_hands_its_commands_to_the_lane)
     ck_assert_uint_eq(f->n_orphans, 1);
     ck_assert_uint_eq(f->n_released, 1);
     fake_turn(f);
-    ck_assert_uint_eq(hf_net_clients(f->net), 0);
+    ck_assert_uint_eq(f->all->n_connected, 0);
     fake_free(f); /* the orphan is released after net is gone */
 }
 END_TEST
@@ -304,7 +305,7 @@ START_TEST(test_closing_net_flushes_and_waits_for_the_last_stream)
     late = fake_connect(f);
     fake_send(c, "PING\r\n"); /* encoded, not yet written when net closes */
     fake_send(late, "GET a\r\n");
-    hf_net_stop_accepting(f->net);
+    hf_clients_stop_accepting(f->all);
     ck_assert(!f->is_listening);
     fake_free(f);
 }
@@ -394,14 +395,14 @@ START_TEST(test_one_client_too_many_is_told_so)
     struct fake *f = fake_new();
     struct fake_client *c[3];
 
-    f->config.clients_max = 2;
+    f->all->config.clients_max = 2;
     fake_open(f);
     for (int i = 0; i < 3; i++)
         c[i] = fake_connect(f);
     fake_turn(f);
     fake_expect(c[2], "-ERR max number of clients reached\r\n");
     ck_assert(c[2]->is_closed);
-    ck_assert_uint_eq(hf_net_clients(f->net), 2);
+    ck_assert_uint_eq(f->all->n_connected, 2);
     ck_assert_uint_eq(count(f, HF_METRIC_REJECTED), 1);
     ck_assert_uint_eq(count(f, HF_METRIC_CONNECTIONS), 2);
     fake_hang_up(c[0]);
@@ -584,9 +585,10 @@ START_TEST(test_an_address_in_use_is_an_error)
 {
     struct fake *f = fake_new();
 
-    f->config.address = "127.0.0.1:1";
-    ck_assert_int_eq(hf_net_open(&f->env, &f->config, NULL, &f->ops, f->stats, &f->net), HF_E_ADDRINUSE);
-    ck_assert_ptr_null(f->net);
+    fake_open(f);
+    hf_clients_stop_accepting(f->all);
+    ck_assert_int_eq(hf_net_listen(f->net, HF_NET_PORT_ORDINARY, "127.0.0.1:1", false), HF_E_ADDRINUSE);
+    ck_assert(!f->is_listening);
     fake_free(f);
 }
 END_TEST
@@ -797,6 +799,7 @@ int main(void)
     test_listen_add(t);
     test_tracking_add(t);
     test_multi_add(t);
+    test_session_add(t);
     suite_add_tcase(suite, t);
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,0 +1,164 @@
+/* client.h: what the connections of all protocols have in common: ports with and without TLS, the limit on their
+ * number, ids, login, permission checks, ACL LOG and the audit log.
+ *
+ * A front listens through hf_clients_listen, or creates connections without a socket. It embeds a struct hf_client and
+ * a struct hf_login in each connection, translates each request into a command of the table, and calls these in order:
+ *
+ *   hf_login_must_wait   whether the leader has to be asked about the users first
+ *   hf_login_refusal     whether this node knows enough to admit the command
+ *   hf_login_is_needed   whether the client still has to authenticate
+ *   hf_login_may_run     whether its user has the permission
+ *   hf_login_audit       when the reply is known
+ *
+ * Nothing here reads from a stream or knows a wire format. Loop thread only. */
+#ifndef HF_CLIENT_CLIENT_H
+#define HF_CLIENT_CLIENT_H
+
+#include "acl/rights.h"
+#include "audit/audit.h"
+#include "base/env.h"
+#include "base/stats.h"
+#include "command/local_ops.h"
+
+/* The time that a client has to authenticate. */
+#define HF_LOGIN_TIMEOUT_MS 60000u
+
+/* As hf_clients_config.refusal, this error also answers INFO and similar commands. */
+extern const char hf_clients_no_rights[];
+
+/* ---- all clients of a node ------------------------------------------------------------------------ */
+
+struct hf_clients_config {
+    uint32_t clients_max;
+    bool is_held;              /* clients may connect, but fronts must not run their commands yet */
+    bool is_unconfirmed;       /* no leader has reported yet whether clients need a password */
+    bool is_certificate_login; /* the common name of a client's certificate logs it in as that user */
+    const char *refusal;       /* static error text for all commands except INFO and similar ones; NULL = none */
+    struct hf_rights *rights;  /* borrowed. NULL: the only user is `default`, which may do everything */
+    struct hf_certificates *certificates; /* borrowed; needed for ports with TLS */
+};
+
+struct hf_clients {
+    struct hf_clients_config config; /* may be changed at any time, except for the pointers */
+    uint32_t n_connected;
+    /* private */
+    struct hf_env *env;
+    const struct hf_local_ops *node;
+    struct hf_port *ports;
+    uint32_t n_open; /* includes connections that are being closed, because they still hold a descriptor */
+    uint64_t next_id;
+    bool has_node_id;                 /* next_id includes it */
+    uint64_t news_index;              /* the log index that the leader's latest reply to a news query reflects */
+    uint64_t revocation_index;        /* of the last revocation of a password that the leader has reported */
+    struct hf_refused_entry *refused; /* ACL LOG, newest first */
+    uint64_t next_refused_id;
+    struct hf_counter *accepted, *rejected, *timed_out;
+    struct hf_gauge *connected;
+};
+
+/* `node` supplies the status, the settings and the passwords of the settings. It and `stats` are borrowed. */
+struct hf_clients *hf_clients_open(struct hf_env *env, const struct hf_clients_config *config,
+                                   const struct hf_local_ops *node, struct hf_stats *stats);
+/* All connections must have been freed. Accepts NULL. */
+void hf_clients_close(struct hf_clients *clients);
+
+struct hf_port_config {
+    const char *address; /* host:port */
+    bool is_tls;
+    const char *plain_reply; /* static text for a client that connects to a TLS port without TLS; NULL = none */
+    const char *full_reply;  /* static text for a client that exceeds clients_max; NULL = none */
+    /* Called for each connection within the limit, after the TLS handshake. Must set s->events and s->data. */
+    void (*on_accept)(void *data, struct hf_stream *s);
+    void *data;
+};
+
+/* Returns the errors of hf_env.listen, such as HF_E_ADDRINUSE. */
+HF_MUST_CHECK int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *config);
+/* Closes all ports and ends unfinished handshakes. Established connections are not affected. */
+void hf_clients_stop_accepting(struct hf_clients *clients);
+/* For connections that do not come through a port: checks clients_max, and counts a rejection. */
+bool hf_clients_has_room(struct hf_clients *clients);
+
+/* Reports whether a new connection has to authenticate. */
+bool hf_clients_need_login(const struct hf_clients *clients);
+bool hf_clients_has_user(const struct hf_clients *clients, struct hf_slice name);
+
+/* ACL LOG, newest entry first. cb returns false to stop. */
+void hf_clients_refused_visit(const struct hf_clients *clients, bool (*cb)(void *arg, const struct hf_refused *refused),
+                              void *arg);
+void hf_clients_refused_clear(struct hf_clients *clients);
+
+/* ---- one connection ------------------------------------------------------------------------------- */
+
+/* The identity of a connection. The user's name and `authenticated` are in *client. */
+struct hf_login {
+    struct hf_rights_user *user; /* held; NULL if hf_clients_config.rights is */
+    bool must_have_password;     /* set by the front: users without a password may not log in */
+    /* private */
+    struct hf_clients *clients;
+    struct hf_client *client;
+    uint64_t rights_seen;          /* user->changed at the last hf_login_has_changed */
+    const struct hf_args *allowed; /* the command that has just passed the permission check; only compared */
+    uint64_t news_index;           /* of the first reply to a news query for the next command; 0 = none */
+    uint64_t news_deadline_ms;     /* how long a node without a state waits for the users of that index */
+    uint64_t anonymous_since_ms;   /* 0 = the client did not need to authenticate at the last check */
+    bool has_asked;                /* a news query has been submitted for the next command */
+    bool is_certificate_open;      /* the certificate names no user known here, but the leader may know one */
+};
+
+/* Registers a connection: fills in its id, addresses, times and certificate, and logs it in as hf_login_reset does.
+ * `l` must be zeroed. The stream must live until hf_login_free. */
+void hf_login_open(struct hf_login *l, struct hf_clients *clients, struct hf_client *client, struct hf_stream *s);
+/* The connection is being closed and no longer counts as connected. */
+void hf_login_leave(struct hf_login *l);
+/* Its stream is gone. Also frees the names in the hf_client. */
+void hf_login_free(struct hf_login *l);
+
+/* Makes the connection one of `default`, or of the user that its certificate names. */
+void hf_login_reset(struct hf_login *l);
+/* Resets a connection of `default` after the node has learned whether a password is needed. Returns false, and does
+ * nothing, for the connection of another user. */
+bool hf_login_readmit(struct hf_login *l);
+/* Switches to this user if the password is right. A failure is recorded in ACL LOG. */
+bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_slice password);
+/* With must_have_password: reports whether the client is logged in as a user that has none. */
+bool hf_login_lacks_password(const struct hf_login *l);
+
+static inline bool hf_login_is_needed(const struct hf_login *l)
+{
+    return !l->client->authenticated && hf_clients_need_login(l->clients);
+}
+/* Call about once a second. Reports whether the client has exceeded HF_LOGIN_TIMEOUT_MS and must be closed. */
+bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms);
+/* Reports whether the user has been changed or deleted since the last call. */
+bool hf_login_has_changed(struct hf_login *l);
+
+/* Returns true if the outcome of this command depends on users that may not have reached this node. The front then
+ * submits the news query, passes its reply to hf_login_on_news, and presents the same command again when all earlier
+ * replies have arrived. is_redirected: the front will send the client to another node instead of running it. */
+bool hf_login_must_wait(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
+                        bool is_redirected);
+/* The words of the news query, an internal command that runs as a linearizable read without a user. They are static. */
+#define HF_LOGIN_NEWS_WORDS 2u
+void hf_login_news_query(struct hf_slice words[HF_LOGIN_NEWS_WORDS]);
+void hf_login_on_news(struct hf_login *l, struct hf_slice flat);
+/* Returns the error for a command that this node does not know enough to admit, else NULL. */
+const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
+                             bool is_redirected);
+/* Checks the user's permissions. If it returns false, `reply` contains the error and the refusal has been logged. */
+bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
+                      struct hf_reply *reply);
+/* Logs a refusal if this flat reply, which comes from a script or another node, is one. */
+void hf_login_note_reply(struct hf_login *l, const struct hf_command *command, struct hf_slice flat);
+
+/* Reports whether the audit log wants this command, or may want a command nested in it. */
+static inline bool hf_login_is_audited(const struct hf_command *command)
+{
+    return hf_audit_wants(command->audit.kind) || (command->flags & HF_CMD_WRAPS) != 0;
+}
+/* Writes a command to the audit log if its row asks for that. `answer` is its flat reply, empty if the client left
+ * before it arrived. index and term identify the log entry that it made; 0 = none known. */
+void hf_login_audit(const struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
+                    struct hf_slice answer, uint64_t index, uint64_t term);
+
+#endif

@@ -1,0 +1,187 @@
+/* clients.c: the client ports of a node, the limit on the number of connections, and their registration. */
+#include "client/internal.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "client/certificates.h"
+#include "command/metrics.h"
+#include "command/status.h"
+
+#include <inttypes.h>
+
+/* A client's id is its node's id times this, plus a counter. */
+#define IDS_OF_NODE UINT64_C(1000000000000)
+
+struct hf_port {
+    struct hf_port *next;
+    struct hf_clients *clients;
+    struct hf_port_config config; /* without the address */
+    struct hf_listener *listener;
+    struct hf_tls_door door;
+};
+
+/* ---- ports ---------------------------------------------------------------------------------------- */
+
+bool hf_clients_has_room(struct hf_clients *clients)
+{
+    if (clients->n_open < clients->config.clients_max)
+        return true;
+    hf_counter_add(clients->rejected, 1);
+    return false;
+}
+
+static void on_ready(void *data, struct hf_stream *s)
+{
+    struct hf_port *p = data;
+
+    if (hf_clients_has_room(p->clients)) {
+        p->config.on_accept(p->config.data, s);
+        return;
+    }
+    s->events = &hf_stream_ignored;
+    s->data = NULL;
+    if (p->config.full_reply != NULL)
+        (void)hf_stream_write(s, (const uint8_t *)p->config.full_reply, strlen(p->config.full_reply));
+    hf_stream_close(s, true);
+}
+
+static void on_needs_handshake(void *data, struct hf_stream *s)
+{
+    struct hf_port *p = data;
+
+    p->door.context = hf_certificates_context(p->clients->config.certificates, HF_CERTIFICATES_CLIENTS);
+    hf_tls_door_take(&p->door, s, hf_slice(NULL, 0));
+}
+
+static const struct hf_listener_events ready_events = {on_ready}, handshake_events = {on_needs_handshake};
+
+int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *config)
+{
+    struct hf_port *p = hf_calloc(1, sizeof *p);
+    int rc = clients->env->listen(clients->env, config->address, config->is_tls ? &handshake_events : &ready_events, p,
+                                  &p->listener);
+
+    if (rc < 0) {
+        hf_free(p);
+        return rc;
+    }
+    p->clients = clients;
+    p->config = *config;
+    p->config.address = NULL;
+    if (config->is_tls)
+        p->door = (struct hf_tls_door){.tls = hf_certificates_tls(clients->config.certificates),
+                                       .events = &ready_events,
+                                       .data = p,
+                                       .plain_reply = config->plain_reply};
+    p->next = clients->ports;
+    clients->ports = p;
+    return 0;
+}
+
+void hf_clients_stop_accepting(struct hf_clients *clients)
+{
+    while (clients->ports != NULL) {
+        struct hf_port *p = clients->ports;
+
+        clients->ports = p->next;
+        clients->env->listener_close(clients->env, p->listener);
+        hf_tls_door_close(&p->door);
+        hf_free(p);
+    }
+}
+
+/* ---- connections ---------------------------------------------------------------------------------- */
+
+/* Ids differ between nodes, so that one sent to the wrong node (CLIENT KILL, CLIENT TRACKING REDIRECT) matches no
+ * client there. A joining node has no id of its own yet. */
+static uint64_t next_id(struct hf_clients *clients)
+{
+    if (!clients->has_node_id) {
+        uint64_t node = clients->node->status(clients->node->data)->node_id;
+
+        clients->has_node_id = node != 0;
+        clients->next_id += node * IDS_OF_NODE;
+    }
+    return ++clients->next_id;
+}
+
+void hf_login_open(struct hf_login *l, struct hf_clients *clients, struct hf_client *client, struct hf_stream *s)
+{
+    const struct hf_tls_certificate *certificate = hf_tls_is_stream(s) ? hf_tls_stream_certificate(s) : NULL;
+
+    l->clients = clients;
+    l->client = client;
+    client->id = next_id(clients);
+    client->fd = -1;
+    client->connected_ms = client->last_command_ms = clients->env->boot_ms(clients->env);
+    hf_stream_name(s, true, client->addr, sizeof client->addr);
+    hf_stream_name(s, false, client->laddr, sizeof client->laddr);
+    if (certificate != NULL) {
+        client->certificate_name = certificate->common_name;
+        client->is_certificate_login = clients->config.is_certificate_login;
+    }
+    clients->n_open++;
+    hf_gauge_set(clients->connected, ++clients->n_connected);
+    hf_counter_add(clients->accepted, 1);
+    hf_login_audit_connection(l, HF_AUDIT_CONNECT);
+    hf_login_reset(l);
+}
+
+bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms)
+{
+    if (!hf_login_is_needed(l))
+        l->anonymous_since_ms = 0;
+    else if (l->anonymous_since_ms == 0)
+        l->anonymous_since_ms = now_ms;
+    if (l->anonymous_since_ms == 0 || now_ms - l->anonymous_since_ms < HF_LOGIN_TIMEOUT_MS)
+        return false;
+    HF_LOG_DEBUG("net", "client closed: it did not authenticate", "client=%" PRIu64 " addr=%s", l->client->id,
+                 l->client->addr);
+    hf_counter_add(l->clients->timed_out, 1);
+    return true;
+}
+
+void hf_login_leave(struct hf_login *l)
+{
+    hf_login_audit_connection(l, HF_AUDIT_DISCONNECT);
+    hf_gauge_set(l->clients->connected, --l->clients->n_connected);
+}
+
+void hf_login_free(struct hf_login *l)
+{
+    if (l->user)
+        hf_rights_release(l->user);
+    hf_free(l->client->name);
+    hf_free(l->client->lib_name);
+    hf_free(l->client->lib_ver);
+    l->clients->n_open--;
+}
+
+/* ---- life ----------------------------------------------------------------------------------------- */
+
+struct hf_clients *hf_clients_open(struct hf_env *env, const struct hf_clients_config *config,
+                                   const struct hf_local_ops *node, struct hf_stats *stats)
+{
+    struct hf_clients *clients = hf_calloc(1, sizeof *clients);
+
+    clients->config = *config;
+    clients->env = env;
+    clients->node = node;
+    clients->accepted = hf_stats_counter(stats, HF_METRIC_CONNECTIONS, NULL, "Client connections accepted");
+    clients->rejected = hf_stats_counter(stats, HF_METRIC_REJECTED, NULL, "Client connections refused over the limit");
+    clients->connected = hf_stats_gauge(stats, "connected_clients", NULL, "Client connections open now");
+    clients->timed_out = hf_stats_counter(stats, "unauthenticated_disconnections_total", NULL,
+                                          "Clients closed because they did not authenticate in time");
+    return clients;
+}
+
+void hf_clients_close(struct hf_clients *clients)
+{
+    if (clients == NULL)
+        return;
+    HF_ASSERT(clients->n_open == 0);
+    hf_clients_stop_accepting(clients);
+    hf_clients_refused_clear(clients);
+    hf_free(clients);
+}

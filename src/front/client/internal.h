@@ -1,0 +1,23 @@
+/* internal.h: functions shared by the files of this folder.
+ *
+ * clients.c       ports, the limit on connections, and the life of a connection
+ * login.c         users, passwords and permission checks
+ * refused.c       ACL LOG
+ * audit.c         the audit log's lines about clients
+ * certificates.c  the node's TLS certificates (certificates.h) */
+#ifndef HF_CLIENT_INTERNAL_H
+#define HF_CLIENT_INTERNAL_H
+
+#include "client/client.h"
+
+/* refused.c */
+void hf_refused_login(const struct hf_login *l, struct hf_slice user);
+void hf_refused_command(const struct hf_login *l, const struct hf_acl_refusal *refusal);
+
+/* audit.c */
+struct hf_audit_client hf_login_audit_client(const struct hf_login *l);
+void hf_login_audit_connection(const struct hf_login *l, enum hf_audit_kind kind);
+/* is_user: a user of this name exists. is_in: the login has succeeded. */
+void hf_login_audit_attempt(const struct hf_login *l, struct hf_slice user, bool is_user, bool is_in);
+
+#endif

@@ -1,0 +1,60 @@
+/* login.c: the part of logins that is specific to the Redis front: submitting the news query (client/client.h), and
+ * closing the connections that a change of users or passwords no longer allows. */
+#include "redis/internal.h"
+
+#include "base/log.h"
+
+#include <inttypes.h>
+
+void hf_net_login_ask_leader(struct hf_net_conn *c)
+{
+    struct hf_slice words[HF_LOGIN_NEWS_WORDS];
+    struct hf_net_request *request;
+
+    hf_login_news_query(words);
+    request = hf_net_request_new(c, hf_command_internal(words[0]), HF_LOGIN_NEWS_WORDS, 0);
+    request->is_own = true;
+    request->req.user = NULL;
+    memcpy(request->req.args.at, words, sizeof words);
+    hf_net_request_submit(c, request, true);
+}
+
+void hf_net_admit(struct hf_net *net)
+{
+    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
+        if (hf_login_readmit(&c->login) && !c->client.authenticated &&
+            (hf_client_listens(&c->client) || c->client.tracking.flags != 0))
+            c->client.killed = true;
+        hf_net_conn_mark(c);
+    }
+}
+
+void hf_net_login_look(struct hf_net *net)
+{
+    net->have_rights_changed = false;
+    for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
+        const struct hf_rights_user *user = c->login.user;
+
+        if (!hf_login_has_changed(&c->login) || user->may_all ||
+            (user->acl != NULL && hf_notify_may_listen(&c->notify, user->acl)))
+            continue;
+        HF_LOG_INFO("net", "client closed: its user was deleted, or may not listen to its channels any more",
+                    "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
+        c->client.killed = true;
+        hf_net_conn_mark(c);
+    }
+}
+
+static void on_change(void *data)
+{
+    struct hf_net *net = data;
+
+    net->have_rights_changed = true;
+    net->env->post(net->env, &net->task);
+}
+
+void hf_net_login_open(struct hf_net *net)
+{
+    if (net->clients->config.rights)
+        hf_rights_on_change(net->clients->config.rights, on_change, net);
+}

@@ -1,0 +1,137 @@
+/* session.c: connections inside the process. Each has a stream that carries no bytes: it gives conn.c the usual control
+ * over back-pressure and closing, while commands and replies bypass the parser and the encoder. */
+#include "redis/session.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "redis/internal.h"
+
+#include <stdio.h>
+
+struct hf_net_session {
+    struct hf_stream stream;
+    struct hf_net_conn *conn;
+    const struct hf_net_session_config *config; /* only while the session is being opened */
+    const struct hf_net_session_events *events; /* NULL: the owner has closed the session */
+    void *data;
+    struct hf_task task;
+    size_t unread;
+};
+
+static struct hf_net_session *session_of(struct hf_stream *stream)
+{
+    return HF_CONTAINER_OF(stream, struct hf_net_session, stream);
+}
+
+static void on_task(struct hf_task *task)
+{
+    struct hf_net_session *s = task->data;
+
+    if (!s->conn->is_closing) {
+        if (s->events != NULL)
+            s->events->on_ready(s->data);
+        return;
+    }
+    if (s->events != NULL)
+        s->events->on_close(s->data);
+    s->stream.events->on_close(&s->stream, 0);
+    hf_free(s);
+}
+
+/* ---- the stream ----------------------------------------------------------------------------------- */
+
+static size_t stream_queued(struct hf_stream *stream)
+{
+    return session_of(stream)->unread;
+}
+
+static size_t stream_unconfirmed(struct hf_stream *stream)
+{
+    (void)stream;
+    return 0;
+}
+
+static void stream_read_stop(struct hf_stream *stream)
+{
+    (void)stream; /* hf_net_conn_take refuses commands meanwhile */
+}
+
+static void stream_read_start(struct hf_stream *stream)
+{
+    stream->env->post(stream->env, &session_of(stream)->task);
+}
+
+static void stream_close(struct hf_stream *stream, bool flush)
+{
+    (void)flush;
+    stream->env->post(stream->env, &session_of(stream)->task);
+}
+
+static void stream_name(struct hf_stream *stream, bool peer, char *out, size_t cap)
+{
+    const struct hf_net_session_config *config = session_of(stream)->config;
+
+    snprintf(out, cap, "%s", peer ? config->address : config->own_address);
+}
+
+/* Nothing is written, and a stream is reset only if output remains unconfirmed. */
+static const struct hf_stream_ops stream_ops = {.queued = stream_queued,
+                                                .unconfirmed = stream_unconfirmed,
+                                                .read_stop = stream_read_stop,
+                                                .read_start = stream_read_start,
+                                                .close = stream_close,
+                                                .name = stream_name};
+
+/* ---- the session ---------------------------------------------------------------------------------- */
+
+struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_net_session_config *config,
+                                           const struct hf_net_session_events *events, void *data)
+{
+    struct hf_net_session *s;
+
+    if (net->is_closing || !hf_clients_has_room(net->clients))
+        return NULL;
+    s = hf_malloc(sizeof *s);
+    *s = (struct hf_net_session){.stream = {.ops = &stream_ops, .env = net->env},
+                                 .config = config,
+                                 .events = events,
+                                 .data = data,
+                                 .task = {.data = s, .cb = on_task}};
+    s->conn = hf_net_conn_accept(net, &s->stream);
+    s->conn->session = s;
+    s->conn->client.lib_name = hf_strdup(config->program);
+    s->conn->login.must_have_password = config->must_have_password;
+    s->config = NULL;
+    return s;
+}
+
+bool hf_net_session_run(struct hf_net_session *s, const struct hf_args *args)
+{
+    HF_ASSERT(args->n != 0);
+    return hf_net_conn_take(s->conn, args);
+}
+
+void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat)
+{
+    if (s->events == NULL || flat->len == 0 || hf_reply_first_tag(hf_buf_slice(flat)) == HF_REPLY_PUSH)
+        return;
+    hf_net_conn_count_output(s->conn, flat->len);
+    s->unread += flat->len;
+    s->events->on_reply(s->data, *flat);
+    *flat = (struct hf_buf){0};
+}
+
+void hf_net_session_consumed(struct hf_net_session *s, size_t bytes)
+{
+    HF_ASSERT(bytes <= s->unread);
+    s->unread -= bytes;
+    if (s->unread == 0)
+        s->stream.events->on_drain(&s->stream);
+}
+
+void hf_net_session_close(struct hf_net_session *s)
+{
+    s->events = NULL;
+    s->unread = 0;
+    s->stream.events->on_end(&s->stream);
+}

@@ -1,0 +1,43 @@
+/* session.h: a client connection inside the process, for fronts that run Redis commands without speaking RESP. It takes
+ * the words of a command and returns the flat reply. In every other respect it is a connection like one over TCP: it
+ * has a lane, a database and a transaction, appears in CLIENT LIST, and is subject to logins, permissions, limits and
+ * the audit log. Push messages are dropped. Loop thread only. */
+#ifndef HF_REDIS_SESSION_H
+#define HF_REDIS_SESSION_H
+
+#include "value/value.h"
+
+#include <stdbool.h>
+
+struct hf_net;
+struct hf_net_session;
+
+/* The texts are copied. */
+struct hf_net_session_config {
+    const char *address, *own_address; /* host:port of the client, and of the port to which it has connected */
+    const char *program;               /* lib-name in CLIENT LIST */
+    bool must_have_password;           /* users without a password may not log in */
+};
+
+struct hf_net_session_events {
+    /* The next reply in the order of the commands; the callee owns the buffer. May come from inside
+     * hf_net_session_run, and must not call any function of this header. */
+    void (*on_reply)(void *data, struct hf_buf flat);
+    /* Commands are accepted again. */
+    void (*on_ready)(void *data);
+    /* The node has closed the connection. The session must not be used any more. */
+    void (*on_close)(void *data);
+};
+
+/* Returns NULL if the node has too many clients or is stopping. */
+struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_net_session_config *config,
+                                           const struct hf_net_session_events *events, void *data);
+/* Runs a command of at least one word, which is only borrowed. Returns false if it must be presented again after
+ * on_ready. */
+bool hf_net_session_run(struct hf_net_session *s, const struct hf_args *args);
+/* The caller has freed replies of this total length. Until then they count as output that the client has not read. */
+void hf_net_session_consumed(struct hf_net_session *s, size_t bytes);
+/* No callback comes afterwards. Commands that have been accepted still run. */
+void hf_net_session_close(struct hf_net_session *s);
+
+#endif

@@ -1,0 +1,88 @@
+/* ports.c: opens the Redis front with its ports, and the HTTP port with the page. */
+#include "server/server.h"
+
+#include "http/https.h"
+#include "http/pages.h"
+#include "server/history.h"
+
+#include <stdio.h>
+
+static void open_net(struct hf_server *s)
+{
+    const struct hf_config *c = &s->config;
+    struct hf_clients_config clients = {
+        .is_held = true, .is_unconfirmed = true, .rights = hf_replica_rights(s->node), .certificates = s->certificates};
+    struct hf_net_config net = {.output_soft_bytes = 1u << 20,
+                                .pipeline_max = (uint32_t)c->pipeline_max,
+                                .backlog_bytes = c->watch_history_bytes,
+                                .seed = hf_server_random(),
+                                .limits = {.inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT}};
+
+    s->ops = hf_server_local_ops(s);
+    s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
+    s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
+    s->net = hf_net_open(s->env, &net, s->clients, hf_replica_dispatcher(s->node), &s->ops, s->stats);
+    hf_server_apply_client_settings(s);
+}
+
+static int listen_for_clients(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    char plain[HF_CONFIG_LISTEN_BYTES], tls[HF_CONFIG_LISTEN_BYTES];
+    const struct {
+        const char *address;
+        enum hf_net_port port;
+        bool is_tls;
+    } ports[] = {{plain, HF_NET_PORT_ORDINARY, false},
+                 {tls, HF_NET_PORT_ORDINARY, true},
+                 {c->cluster_listen, HF_NET_PORT_CLUSTER, c->cluster_tls},
+                 {c->sentinel_listen, HF_NET_PORT_SENTINEL, hf_config_advertises_tls(c)}};
+    int rc = 0;
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    hf_config_tls_address(c, tls, sizeof tls);
+    for (size_t i = 0; rc == 0 && i < sizeof ports / sizeof ports[0]; i++) {
+        if (*ports[i].address)
+            rc = hf_net_listen(s->net, ports[i].port, ports[i].address, ports[i].is_tls);
+        if (rc < 0 && ports[i].is_tls)
+            snprintf(why, why_size, "cannot listen for clients with TLS on %s: %s", ports[i].address, hf_strerror(rc));
+        else if (rc < 0)
+            snprintf(why, why_size, "cannot listen for clients on %s%s%s%s%s: %s", c->listen,
+                     *c->cluster_listen ? " and " : "", c->cluster_listen, *c->sentinel_listen ? " and " : "",
+                     c->sentinel_listen, hf_strerror(rc));
+    }
+    return rc;
+}
+
+static int open_http(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    struct hf_ui_config ui = {.env = s->env,
+                              .net = s->net,
+                              .address = c->http_listen,
+                              .random = hf_server_random,
+                              .rules = hf_server_ui_rules(c)};
+    int rc;
+
+    s->pages = hf_pages_open(s->env, s->stats, hf_server_status, s);
+    rc = hf_ui_open(&ui, &s->ui);
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot start the page at /ui: %s", hf_strerror(rc));
+        return rc;
+    }
+    rc = hf_admin_open(c->http_tls ? NULL : c->http_listen, hf_pages_ops(s->pages), hf_ui_site(s->ui), &s->admin, why,
+                       why_size);
+    if (rc < 0 || !c->http_tls)
+        return rc;
+    return hf_https_open(c->http_listen, hf_certificates_context(s->certificates, HF_CERTIFICATES_HTTP), s->admin,
+                         s->stats, &s->https, why, why_size);
+}
+
+int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
+{
+    int rc;
+
+    open_net(s);
+    rc = listen_for_clients(s, why, why_size);
+    return rc == 0 && *s->config.http_listen ? open_http(s, why, why_size) : rc;
+}
