@@ -113,7 +113,7 @@ PUBLIC = {
     "http": "admin https pages",
 
     "config": "keep",
-    "tool": "cli secure tools",
+    "tool": "cli options secure tools",
     "data": "backup_file offline",
 }
 # Each library is known to these folders or layers only.
@@ -129,7 +129,7 @@ LIBRARIES = {
     "xxhash.h": "storage snapshot types stream coord redis notify data",
     "zstd.h": "data",
     "microhttpd.h": "http",
-    "jansson.h": "ui trace",
+    "jansson.h": "data ui trace",
     "curl/curl.h": "trace",
     "openssl/ssl.h": "tls tool setup bench",
     "hiredis/hiredis.h": "programs",

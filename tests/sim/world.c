@@ -876,7 +876,7 @@ static void note_left_open(const struct hf_sim_node *n)
     note_left(n, "listeners", listeners);
     note_left(n, "streams", streams);
     note_left(n, "open files", n->fs ? (size_t)hf_sim_disk_open_files(n->fs) : 0);
-    note_left(n, "timers", n->timers.n);
+    note_left(n, "timers", n->timers.heap.n);
     note_left(n, "tasks", n->tasks != NULL);
 }
 

@@ -5,6 +5,7 @@
  * they have room in any line. */
 #include "audit/audit.h"
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/line.h"
 #include "base/log.h"
@@ -250,14 +251,13 @@ static void on_timer(struct hf_timer *timer)
 /* FNV-1a of user and host: the port is another one each time. */
 static uint32_t source_of(const struct hf_audit_client *client)
 {
-    const char *address = client->address != NULL ? client->address : "", *colon = strrchr(address, ':');
-    size_t host = colon != NULL ? (size_t)(colon - address) : strlen(address);
+    struct hf_slice host = hf_address_host(client->address != NULL ? client->address : "");
     uint32_t hash = 2166136261u;
 
     for (size_t i = 0; i < client->user.len; i++)
         hash = (hash ^ client->user.ptr[i]) * 16777619u;
-    for (size_t i = 0; i < host; i++)
-        hash = (hash ^ (uint8_t)address[i]) * 16777619u;
+    for (size_t i = 0; i < host.len; i++)
+        hash = (hash ^ host.ptr[i]) * 16777619u;
     return (hash ^ hash >> 16) % SOURCES;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/heap.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,7 +26,7 @@ struct hf_timer {
     /* private to the env */
     uint64_t due_ms;
     uint64_t seq;
-    size_t heap_pos; /* 1-based; 0 = not started */
+    uint32_t heap_pos; /* 1-based; 0 = not started */
 };
 
 static inline bool hf_timer_is_active(const struct hf_timer *t)
@@ -203,8 +204,7 @@ struct hf_env {
 /* ---- a heap of timers, shared by the implementations --------------------------------------------- */
 
 struct hf_timer_heap {
-    struct hf_timer **items; /* items[0] unused */
-    size_t n, cap;
+    struct hf_heap heap;
     uint64_t next_seq; /* equal due times fire in the order they were started */
 };
 

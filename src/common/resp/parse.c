@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "base/words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -146,116 +147,26 @@ static inline enum hf_resp_status read_number(struct hf_resp_parser *p, struct h
     return HF_RESP_COMMAND;
 }
 
-static bool is_space(uint8_t c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static uint8_t unescape(uint8_t c)
-{
-    switch (c) {
-    case 'n':
-        return '\n';
-    case 'r':
-        return '\r';
-    case 't':
-        return '\t';
-    case 'b':
-        return '\b';
-    case 'a':
-        return '\a';
-    default:
-        return c;
-    }
-}
-
-/* One word that contains a quote, from *at on, unquoted into scratch (which has room). False: a quote is not closed,
- * or something stands right behind a closing one. */
-static bool unquote_word(struct hf_resp_parser *p, const uint8_t **at, const uint8_t *end)
-{
-    const uint8_t *s = *at;
-    uint8_t *out = p->scratch.data + p->scratch.len;
-    uint8_t quote = 0;
-
-    for (;; s++) {
-        if (s == end) {
-            if (quote != 0)
-                return false;
-            break;
-        }
-        if (quote == '"' && *s == '\\' && end - s >= 4 && s[1] == 'x' && hex_value(s[2]) >= 0 && hex_value(s[3]) >= 0) {
-            *out++ = (uint8_t)(hex_value(s[2]) << 4 | hex_value(s[3]));
-            s += 3;
-        } else if (quote == '"' && *s == '\\' && end - s >= 2) {
-            *out++ = unescape(*++s);
-        } else if (quote == '\'' && *s == '\\' && end - s >= 2 && s[1] == '\'') {
-            *out++ = *++s;
-        } else if (quote != 0 && *s == quote) {
-            s++;
-            if (s != end && !is_space(*s))
-                return false;
-            break;
-        } else if (quote == 0 && (*s == ' ' || *s == '\n' || *s == '\r' || *s == '\t')) {
-            break;
-        } else if (quote == 0 && (*s == '"' || *s == '\'')) {
-            quote = *s;
-        } else {
-            *out++ = *s;
-        }
-    }
-    p->scratch.len = (size_t)(out - p->scratch.data);
-    *at = s;
-    return true;
-}
-
 static enum hf_resp_status split_line(struct hf_resp_parser *p, struct hf_slice line)
 {
-    const uint8_t *s = line.ptr, *end = line.ptr + line.len;
-
     p->args.n = 0;
     p->scratch.len = 0;
+    hf_buf_reserve(&p->scratch, line.len); /* unquoting only shortens, so the finished words never move */
     for (;;) {
-        const uint8_t *start;
-        bool is_quoted = false;
+        size_t start = p->scratch.len;
+        enum hf_word found = hf_words_next(&line, &p->scratch);
 
-        while (s != end && is_space(*s))
-            s++;
-        if (s == end)
+        if (found == HF_WORD_NONE)
             return HF_RESP_COMMAND;
         if (p->args.n == p->limits->args_max) {
             p->skips_line = true;
             return refuse_words(p, 0);
         }
+        if (found != HF_WORD_FOUND)
+            return fail(p, "unbalanced quotes in request");
         if (p->args.n == p->cap)
             grow_words(p);
-        for (start = s; s != end && *s != ' ' && *s != '\n' && *s != '\r' && *s != '\t'; s++) {
-            if (*s == '"' || *s == '\'') {
-                is_quoted = true;
-                break;
-            }
-        }
-        if (is_quoted) {
-            size_t before;
-
-            /* Unquoting only shortens: with room for the whole line the words written so far do not move. */
-            if (p->scratch.len == 0)
-                hf_buf_reserve(&p->scratch, line.len + 1);
-            before = p->scratch.len;
-            s = start;
-            if (!unquote_word(p, &s, end))
-                return fail(p, "unbalanced quotes in request");
-            p->args.at[p->args.n++] = hf_slice(p->scratch.data + before, p->scratch.len - before);
-        } else {
-            p->args.at[p->args.n++] = hf_slice(start, (size_t)(s - start));
-        }
+        p->args.at[p->args.n++] = hf_slice(p->scratch.data + start, p->scratch.len - start);
     }
 }
 

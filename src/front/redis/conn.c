@@ -602,7 +602,7 @@ static void drop_input(struct hf_net_conn *c, size_t n)
     }
     hf_net_give_buf(c->net, &c->in);
     /* Large commands leave large arrays behind. */
-    if (!c->parser.is_skipping && (c->parser.cap > 16 || c->parser.scratch.data != NULL))
+    if (!c->parser.is_skipping && (c->parser.cap > 16 || c->parser.scratch.cap > 256))
         hf_resp_parser_free(&c->parser);
 }
 

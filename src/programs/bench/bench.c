@@ -2,6 +2,7 @@
  * tests; see bench.h. */
 #include "bench/bench.h"
 #include "base/mem.h"
+#include "tool/options.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -98,95 +99,70 @@ static void print_help(void)
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
-static int take_seconds(int argc, char **argv, int *i, const char *name, uint64_t *ns)
+static bool take_seconds(const struct hf_option *option, char *text)
 {
-    const char *text;
     char *end;
-    int taken = hf_tool_value(argc, argv, i, name, &text);
-    double seconds;
+    double seconds = strtod(text, &end);
 
-    if (taken <= 0)
-        return taken;
-    seconds = strtod(text, &end);
     if (end == text || *end || !isfinite(seconds) || seconds < SECONDS_MIN || seconds > SECONDS_MAX) {
-        fprintf(stderr, "holdfast: %s must be seconds from %g to %.0f, not '%s'\n", name, SECONDS_MIN, SECONDS_MAX,
-                text);
-        return -1;
+        fprintf(stderr, "holdfast: %s must be seconds from %g to %.0f, not '%s'\n", option->name, SECONDS_MIN,
+                SECONDS_MAX, text);
+        return false;
     }
-    *ns = (uint64_t)(seconds * 1e9);
-    return 1;
+    *(uint64_t *)option->data = (uint64_t)(seconds * 1e9);
+    return true;
 }
 
-static int take_distribution(struct options *o, int argc, char **argv, int *i)
+static bool take_distribution(const struct hf_option *option, char *text)
 {
-    const char *text;
-    int taken = hf_tool_value(argc, argv, i, "--distribution", &text);
-
-    if (taken <= 0 || hf_bench_distribution_read(&o->plan.distribution, text))
-        return taken;
+    if (hf_bench_distribution_read(option->data, text))
+        return true;
     fprintf(stderr,
             "holdfast: --distribution is uniform, zipf[:EXPONENT], latest[:EXPONENT], hot[:KEYS%%[:REQUESTS%%]] or "
             "sequential, not '%s'\n",
             text);
-    return -1;
+    return false;
 }
 
-static int take_definition(struct options *o, int argc, char **argv, int *i)
+static bool take_definition(const struct hf_option *option, char *text)
 {
-    const char *text;
-    int taken = hf_tool_value(argc, argv, i, "--define", &text);
-
-    return taken > 0 && !hf_bench_tests_define(&o->tests, text) ? -1 : taken;
+    return hf_bench_tests_define(option->data, text);
 }
 
-/* Those without a value. */
-static int take_flag(struct options *o, const char *word)
+/* Returns what hf_options_read returns. */
+static int read_options(struct hf_tool *tool, struct options *o, int argc, char **argv)
 {
-    if (strcmp(word, "--spread") == 0)
-        o->is_spread = true;
-    else if (strcmp(word, "--all") == 0)
-        o->is_all = true;
-    else if (strcmp(word, "--list") == 0)
-        o->is_listing = true;
-    else if (strcmp(word, "--no-prepare") == 0)
-        o->is_filling = false;
-    else if (strcmp(word, "--interval") == 0)
-        o->plan.is_showing_seconds = true;
-    else if (strcmp(word, "--csv") == 0)
+    bool is_csv = false, is_unprepared = false;
+    const struct hf_option options[] = {
+        {"-t", .text = &o->list},
+        {"--mix", .text = &o->mix},
+        {"--define", .needs = "a value", .take = take_definition, .data = &o->tests},
+        {"--list", .flag = &o->is_listing},
+        {"-r", .number = &o->plan.keys, .low = 1, .high = HF_BENCH_KEYS_MAX},
+        {"--distribution", .needs = "a value", .take = take_distribution, .data = &o->plan.distribution},
+        {"-d", .number = &o->plan.data_size, .low = 0, .high = DATA_MAX},
+        {"--seed", .number = &o->plan.seed, .low = 1, .high = REQUESTS_MAX},
+        {"--no-prepare", .flag = &is_unprepared},
+        {"-c", .number = &o->clients, .low = 1, .high = CLIENTS_MAX},
+        {"-P", .number = &o->pipeline, .low = 1, .high = PIPELINE_MAX},
+        {"-n", .number = &o->plan.requests, .low = 1, .high = REQUESTS_MAX},
+        {"--time", .needs = "a value", .take = take_seconds, .data = &o->plan.ns},
+        {"--warmup", .needs = "a value", .take = take_seconds, .data = &o->plan.warmup_ns},
+        {"--rate", .number = &o->plan.rate, .low = 1, .high = RATE_MAX},
+        {"--spread", .flag = &o->is_spread},
+        {"--all", .flag = &o->is_all},
+        {"--versus", .text = &o->versus},
+        {"--level", .text = &o->level},
+        {"--interval", .flag = &o->plan.is_showing_seconds},
+        {"--csv", .flag = &is_csv},
+        {0},
+    };
+    int i = hf_options_read(tool, options, argc, argv, 1);
+
+    o->is_filling = !is_unprepared;
+    if (is_csv)
         o->plan.style = HF_TOOL_CSV;
-    else
-        return 0;
-    return 1;
-}
-
-/* As hf_tool_option. */
-static int take_option(struct options *o, int argc, char **argv, int *i)
-{
-    struct {
-        const char *name;
-        uint64_t low, high, *to;
-    } numbers[] = {{"-c", 1, CLIENTS_MAX, &o->clients},         {"-P", 1, PIPELINE_MAX, &o->pipeline},
-                   {"-n", 1, REQUESTS_MAX, &o->plan.requests},  {"--rate", 1, RATE_MAX, &o->plan.rate},
-                   {"-r", 1, HF_BENCH_KEYS_MAX, &o->plan.keys}, {"-d", 0, DATA_MAX, &o->plan.data_size},
-                   {"--seed", 1, REQUESTS_MAX, &o->plan.seed}};
-    struct {
-        const char *name, **to;
-    } texts[] = {{"--level", &o->level}, {"-t", &o->list}, {"--mix", &o->mix}, {"--versus", &o->versus}};
-    int taken = 0;
-
-    for (size_t k = 0; k < sizeof numbers / sizeof numbers[0] && taken == 0; k++)
-        taken = hf_tool_number(argc, argv, i, numbers[k].name, numbers[k].low, numbers[k].high, numbers[k].to);
-    for (size_t k = 0; k < sizeof texts / sizeof texts[0] && taken == 0; k++)
-        taken = hf_tool_value(argc, argv, i, texts[k].name, texts[k].to);
-    if (taken == 0)
-        taken = take_seconds(argc, argv, i, "--time", &o->plan.ns);
-    if (taken == 0)
-        taken = take_seconds(argc, argv, i, "--warmup", &o->plan.warmup_ns);
-    if (taken == 0)
-        taken = take_distribution(o, argc, argv, i);
-    if (taken == 0)
-        taken = take_definition(o, argc, argv, i);
-    return taken != 0 ? taken : take_flag(o, argv[*i]);
+    return i;
 }
 
 /* What makes no sense together, said on stderr. */
@@ -439,22 +415,14 @@ static void add_versus(struct options *o, const struct hf_tool *tool)
 
 int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
 {
-    struct options o = {.plan = {.keys = 100000, .data_size = 100, .name_width = strlen("TEST")},
-                        .clients = 50,
-                        .pipeline = 1,
-                        .is_filling = true};
-    int i = 1, code;
+    struct options o = {
+        .plan = {.keys = 100000, .data_size = 100, .name_width = strlen("TEST")}, .clients = 50, .pipeline = 1};
+    int i = read_options(tool, &o, argc, argv), code;
 
-    for (; i < argc && (argv[i][0] == '-' || !argv[i][0]); i++) {
-        int taken = take_option(&o, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_option(tool, argc, argv, &i);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken == 0)
-            return hf_tool_unknown(argc, argv, i, "bench", print_help);
-    }
+    if (i < 0)
+        return HF_TOOL_USAGE;
+    if (i < argc && (argv[i][0] == '-' || !argv[i][0]))
+        return hf_options_unknown(argc, argv, i, print_help);
     if (o.is_listing) {
         hf_bench_tests_list();
         return HF_TOOL_OK;

@@ -1,4 +1,5 @@
 /* report.c: how the results of `holdfast bench` are printed: a table, JSON or CSV. See bench.h. */
+#include "base/json.h"
 #include "bench/bench.h"
 
 #include <inttypes.h>
@@ -46,7 +47,7 @@ static void print(struct hf_buf *out)
 static void put_json_name(struct hf_buf *out, const char *field, const char *name)
 {
     hf_buf_printf(out, "\"%s\":", field);
-    hf_tool_print_json_text(out, name, strlen(name));
+    hf_json_string(out, hf_slice_str(name), HF_JSON_TOOL);
 }
 
 /* ---- the table ------------------------------------------------------------------------------------------------- */
@@ -245,7 +246,7 @@ static void put_json(struct hf_buf *out, const struct hf_bench_plan *plan, const
     for (uint32_t i = 0; i < r->n_words; i++) {
         if (i > 0)
             hf_buf_put_u8(out, ',');
-        hf_tool_print_json_text(out, r->errors[i].word, strlen(r->errors[i].word));
+        hf_json_string(out, hf_slice_str(r->errors[i].word), HF_JSON_TOOL);
         hf_buf_printf(out, ":%" PRIu64, r->errors[i].n);
     }
     hf_buf_put(out, "},", 2);

@@ -1,5 +1,6 @@
 /* change.c: settings while the node runs: CONFIG GET and CONFIG SET, the file DIR/settings that keeps what was
  * changed for this node, and what the cluster's settings put over what the node was started with. See config.h. */
+#include "base/address.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -114,15 +115,14 @@ static int find_inert(struct hf_slice name)
 static void get_address(const struct hf_config *c, struct hf_slice pattern,
                         void (*cb)(void *arg, const char *name, const char *value), void *arg)
 {
-    const char *colon = strrchr(c->listen, ':');
-    size_t n = colon ? (size_t)(colon - c->listen) : strlen(c->listen);
-    bool is_bracketed = n >= 2 && c->listen[0] == '[' && c->listen[n - 1] == ']';
-    char *host = hf_asprintf("%.*s", (int)(is_bracketed ? n - 2 : n), c->listen + is_bracketed);
+    struct hf_slice name = hf_address_host(c->listen);
+    char *host = hf_asprintf("%.*s", (int)name.len, name.ptr), port[16];
 
+    snprintf(port, sizeof port, "%d", *c->listen ? hf_address_port(c->listen) : 0);
     if (hf_glob_match(pattern, hf_slice_str("bind"), true))
         cb(arg, "bind", host);
     if (hf_glob_match(pattern, hf_slice_str("port"), true))
-        cb(arg, "port", colon ? colon + 1 : "0");
+        cb(arg, "port", port);
     hf_free(host);
 }
 

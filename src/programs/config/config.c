@@ -1,4 +1,5 @@
 /* config.c: where the values of settings come from when a node starts. See config.h. */
+#include "base/address.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "config/table.h"
@@ -101,30 +102,19 @@ bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_m
     return false;
 }
 
-static void put_address(char *out, size_t cap, const char *listen, const char *port)
-{
-    const char *colon = strrchr(listen, ':');
-
-    snprintf(out, cap, "%.*s:%s", colon ? (int)(colon - listen) : (int)strlen(listen), listen, port);
-}
-
 void hf_config_tls_address(const struct hf_config *c, char *out, size_t cap)
 {
-    char port[24];
-
-    snprintf(port, sizeof port, "%" PRIu64, c->tls_port);
     if (*c->tls_listen || c->tls_port == 0)
         snprintf(out, cap, "%s", c->tls_listen);
     else
-        put_address(out, cap, c->listen, port);
+        hf_address_with_port(out, cap, c->listen, (unsigned)c->tls_port);
 }
 
 void hf_config_plain_address(const struct hf_config *c, char *out, size_t cap)
 {
-    const char *colon = strrchr(c->listen, ':');
     bool has_tls = *c->tls_listen || c->tls_port != 0;
 
-    snprintf(out, cap, "%s", has_tls && colon && strcmp(colon, ":0") == 0 ? "" : c->listen);
+    snprintf(out, cap, "%s", has_tls && hf_address_port(c->listen) == 0 ? "" : c->listen);
 }
 
 bool hf_config_wants_tls(const struct hf_config *c)
@@ -135,12 +125,10 @@ bool hf_config_wants_tls(const struct hf_config *c)
 bool hf_config_advertises_tls(const struct hf_config *c)
 {
     char plain[HF_CONFIG_LISTEN_BYTES], tls[HF_CONFIG_LISTEN_BYTES];
-    const char *port = strrchr(c->advertise, ':'), *tls_port;
 
     hf_config_plain_address(c, plain, sizeof plain);
     hf_config_tls_address(c, tls, sizeof tls);
-    tls_port = strrchr(tls, ':');
-    return tls_port && (!*plain || (port && strcmp(port, tls_port) == 0));
+    return *tls && (!*plain || hf_address_port(c->advertise) == hf_address_port(tls));
 }
 
 bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size)

@@ -8,6 +8,7 @@
  * those releases do not know it, so they cannot misread such a file either. */
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "config/table.h"
 
 #include <ctype.h>
@@ -21,67 +22,6 @@
 #define BLANKS          " \t\r\n"
 
 /* ---- words -------------------------------------------------------------------------------------------- */
-
-enum word { WORD_GOOD, WORD_NONE, WORD_UNCLOSED, WORD_GLUED };
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* *p is at the backslash inside double quotes; goes to the last character of the escape. */
-static uint8_t unescape(const char **p)
-{
-    static const char letters[] = "nrtba", meant[] = "\n\r\t\b\a";
-    const char *at = *p, *letter;
-
-    if (at[1] == 'x' && hex_digit(at[2]) >= 0 && hex_digit(at[3]) >= 0) {
-        *p += 3;
-        return (uint8_t)(hex_digit(at[2]) * 16 + hex_digit(at[3]));
-    }
-    (*p)++;
-    letter = strchr(letters, at[1]);
-    return (uint8_t)(letter ? meant[letter - letters] : at[1]);
-}
-
-/* The next word of a line, its quotes and escapes resolved, put behind what `out` has. As sdssplitargs in Redis. */
-static enum word next_word(const char **line, struct hf_buf *out)
-{
-    const char *p = *line;
-    char quote = 0;
-
-    while (isspace((unsigned char)*p))
-        p++;
-    *line = p;
-    if (*p == 0)
-        return WORD_NONE;
-    for (;; p++) {
-        if (*p == 0 && quote)
-            return WORD_UNCLOSED;
-        if (!quote && (*p == 0 || strchr(BLANKS, *p)))
-            break;
-        if (quote && *p == quote) {
-            if (p[1] && !isspace((unsigned char)p[1]))
-                return WORD_GLUED;
-            p++;
-            break;
-        }
-        if (!quote && (*p == '"' || *p == '\''))
-            quote = *p;
-        else if (quote == '"' && *p == '\\' && p[1])
-            hf_buf_put_u8(out, unescape(&p));
-        else {
-            if (quote == '\'' && p[0] == '\\' && p[1] == '\'')
-                p++;
-            hf_buf_put_u8(out, (uint8_t)p[0]);
-        }
-    }
-    *line = p;
-    return WORD_GOOD;
-}
 
 /* What releases up to 0.1 took for the value, given all that stands behind the name, in new memory; NULL = they refused
  * the line. */
@@ -129,23 +69,29 @@ static void describe(const struct hf_setting *s, const char *value, char *out, s
     hf_buf_free(&text);
 }
 
+/* `rest` must be the end of a C string. */
+static bool has_more(struct hf_slice rest)
+{
+    return strspn((const char *)rest.ptr, BLANKS) < rest.len;
+}
+
 /* All words behind the name, as the value: one, or several with blanks between for a setting that takes a list. */
 static bool read_value(const struct hf_setting *s, const char *text, struct hf_buf *value, char *err, size_t err_size)
 {
-    const char *at = text;
-    enum word word = next_word(&at, value);
+    struct hf_slice rest = hf_slice_str(text);
+    enum hf_word word = hf_words_next(&rest, value);
 
-    while (word == WORD_GOOD && s->type == LIMITS && at[strspn(at, BLANKS)]) {
+    while (word == HF_WORD_FOUND && s->type == LIMITS && has_more(rest)) {
         hf_buf_put_u8(value, ' ');
-        word = next_word(&at, value);
+        word = hf_words_next(&rest, value);
     }
-    if (word == WORD_NONE)
+    if (word == HF_WORD_NONE)
         snprintf(err, err_size, "%s has no value: write %s \"\" for an empty one", s->name, s->name);
-    else if (word == WORD_UNCLOSED)
+    else if (word == HF_WORD_UNCLOSED)
         snprintf(err, err_size, "%s: a closing quote is missing", s->name);
-    else if (word == WORD_GLUED)
+    else if (word == HF_WORD_GLUED)
         snprintf(err, err_size, "%s: a blank is missing behind the closing quote", s->name);
-    else if (at[strspn(at, BLANKS)])
+    else if (has_more(rest))
         snprintf(err, err_size,
                  "%s: text follows the %s: a comment needs a line of its own, and a value with blanks needs double "
                  "quotes",
@@ -190,10 +136,10 @@ static bool load_value(struct reading *r, const struct hf_setting *s, const char
 }
 
 /* As the lines of an ACL file, which has no quotes: a password with a blank would become another one. */
-static bool load_user(struct reading *r, const char *text, char *err, size_t err_size)
+static bool load_user(struct reading *r, struct hf_slice text, char *err, size_t err_size)
 {
     struct hf_buf *out = &r->config->users;
-    enum word word;
+    enum hf_word word;
 
     for (; r->n_user_lines + 1 < r->line; r->n_user_lines++)
         hf_buf_put_u8(out, '\n');
@@ -202,8 +148,8 @@ static bool load_user(struct reading *r, const char *text, char *err, size_t err
         size_t from = out->len + 1;
 
         hf_buf_put_u8(out, ' ');
-        word = next_word(&text, out);
-        for (size_t i = from; word == WORD_GOOD && i < out->len && out->data[from] != '('; i++) {
+        word = hf_words_next(&text, out);
+        for (size_t i = from; word == HF_WORD_FOUND && i < out->len && out->data[from] != '('; i++) {
             if (isspace(out->data[i]) || out->data[i] == 0) {
                 snprintf(err, err_size,
                          "user: a name or a rule cannot have blanks: give such a password as # and its "
@@ -211,12 +157,12 @@ static bool load_user(struct reading *r, const char *text, char *err, size_t err
                 return false;
             }
         }
-    } while (word == WORD_GOOD);
+    } while (word == HF_WORD_FOUND);
     hf_buf_put_u8(out, '\n');
     r->n_user_lines++;
-    if (word != WORD_NONE)
+    if (word != HF_WORD_NONE)
         snprintf(err, err_size, "user: a closing quote is missing, or a blank behind it");
-    return word == WORD_NONE;
+    return word == HF_WORD_NONE;
 }
 
 static bool load_quoting(struct reading *r, const char *text, char *err, size_t err_size)
@@ -234,23 +180,24 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
 {
     struct hf_buf name = {0};
     const struct hf_setting *s;
-    const char *rest = line, *word;
+    struct hf_slice text = hf_slice_str(line);
+    const char *rest, *word;
     size_t n;
     bool ok = false;
 
     if (*line == '#')
         return true;
-    if (next_word(&rest, &name) != WORD_GOOD)
+    if (hf_words_next(&text, &name) != HF_WORD_FOUND)
         name.len = 0;
     hf_buf_put_u8(&name, 0);
     word = (const char *)name.data;
-    rest += strspn(rest, BLANKS);
+    rest = (const char *)text.ptr + strspn((const char *)text.ptr, BLANKS);
     s = hf_setting_find(word, strlen(word));
     n = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-");
     if (s)
         ok = load_value(r, s, rest, err, err_size);
     else if (strcasecmp(word, "user") == 0)
-        ok = load_user(r, rest, err, err_size);
+        ok = load_user(r, hf_slice_str(rest), err, err_size);
     else if (strcasecmp(word, "quoting") == 0)
         ok = load_quoting(r, rest, err, err_size);
     else if (word[n] && hf_setting_find(word, n)) /* what follows may be a password */

@@ -2,8 +2,10 @@
  * and `holdfast backup verify`. */
 #include "data/backup_save.h"
 
+#include "base/json.h"
 #include "base/mem.h"
 #include "store/store.h"
+#include "tool/options.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -107,10 +109,9 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
     char database[32], file[32];
 
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"file\":");
-        hf_tool_print_json_text(&out, path, strlen(path));
-        hf_buf_printf(&out, ",\"node\":");
-        hf_tool_print_json_text(&out, node, strlen(node));
+        hf_buf_printf(&out, "{");
+        hf_json_member(&out, "file", path, HF_JSON_TOOL);
+        hf_json_member(&out, "node", node, HF_JSON_TOOL);
         hf_buf_printf(&out,
                       ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"digest\":\"%s\",\"bytes\":%" PRIu64
                       ",\"file_bytes\":%" PRIu64 "}\n",
@@ -281,10 +282,10 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
             snprintf(why + n, sizeof why - n, "; --tmp DIR unpacks it elsewhere");
         fprintf(stderr, "holdfast: %s\n", why);
         if (tool->style == HF_TOOL_JSON) {
-            hf_buf_printf(&out, "{\"file\":");
-            hf_tool_print_json_text(&out, path, strlen(path));
-            hf_buf_printf(&out, ",\"sound\":false,\"error\":");
-            hf_tool_print_json_text(&out, why, strlen(why));
+            hf_buf_printf(&out, "{");
+            hf_json_member(&out, "file", path, HF_JSON_TOOL);
+            hf_buf_printf(&out, ",\"sound\":false");
+            hf_json_member(&out, "error", why, HF_JSON_TOOL);
             hf_buf_printf(&out, "}\n");
             fwrite(out.data, 1, out.len, stdout);
             hf_buf_free(&out);
@@ -292,8 +293,8 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
         return HF_TOOL_FAILED;
     }
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"file\":");
-        hf_tool_print_json_text(&out, path, strlen(path));
+        hf_buf_printf(&out, "{");
+        hf_json_member(&out, "file", path, HF_JSON_TOOL);
         hf_buf_printf(&out,
                       ",\"sound\":true,\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"level\":%" PRIu64
                       ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\",\"cluster_id\":\"%s\",\"node_id\":%" PRIu64
@@ -320,42 +321,25 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
     const char *words[2] = {0};
-    bool is_verify;
     uint64_t level = LEVEL_DEFAULT;
-    uint32_t n = 0;
+    const struct hf_option options[] = {
+        {"--out", .text = &plan.save.path},
+        {"--node", .text = &plan.node},
+        {"--tmp", .text = &plan.save.tmp},
+        {"--level", .number = &level, .low = 1, .high = LEVEL_MAX},
+        {"--force", .flag = &plan.save.replace},
+        {"--raw", .flag = &plan.save.is_raw_allowed},
+        {"--stale", .flag = &plan.is_stale},
+        {"--quiet", .flag = &plan.save.is_quiet},
+        {0},
+    };
+    int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--out", &plan.save.path);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--node", &plan.node);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--tmp", &plan.save.tmp);
-        if (taken == 0)
-            taken = hf_tool_number(argc, argv, &i, "--level", 1, LEVEL_MAX, &level);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--force") == 0)
-            plan.save.replace = true;
-        else if (strcmp(argv[i], "--raw") == 0)
-            plan.save.is_raw_allowed = true;
-        else if (strcmp(argv[i], "--stale") == 0)
-            plan.is_stale = true;
-        else if (strcmp(argv[i], "--quiet") == 0)
-            plan.save.is_quiet = true;
-        else if (argv[i][0] == '-' || n == 2)
-            return hf_tool_unknown(argc, argv, i, "backup", print_help);
-        else
-            words[n++] = argv[i];
-    }
-    is_verify = n > 0 && strcmp(words[0], "verify") == 0;
-    if (is_verify && n == 2 && !plan.save.path && !plan.node)
+    if (!hf_options_parse(tool, options, argc, argv, print_help, words, 2, &code))
+        return code;
+    if (words[1] && strcmp(words[0], "verify") == 0 && !plan.save.path && !plan.node)
         return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
-    if (n > 0 || !plan.save.path) {
+    if (words[0] || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;
     }

@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -43,63 +44,48 @@ static void hash_text(const XXH3_state_t *state, char out[HASH_TEXT])
     XXH128_canonical_t canonical;
 
     XXH128_canonicalFromHash(&canonical, XXH3_128bits_digest(state));
-    for (size_t i = 0; i < sizeof canonical.digest; i++)
-        snprintf(out + 2 * i, 3, "%02x", canonical.digest[i]);
+    hf_format_hex(out, canonical.digest, sizeof canonical.digest);
 }
 
-/* ---- JSON, as much as our own two objects need ------------------------------------------------------------ */
+/* ---- the two JSON objects --------------------------------------------------------------------------------- */
 
-/* The place behind "name": in a flat object that this file wrote; NULL when it is not there. */
-static const char *json_find(const char *json, const char *name)
+/* In these two functions, `json` may be NULL. */
+static bool get_number(const json_t *json, const char *name, uint64_t *out)
 {
-    char quoted[48];
-    const char *p;
+    const json_t *value = json_object_get(json, name);
 
-    snprintf(quoted, sizeof quoted, "\"%s\":", name);
-    p = strstr(json, quoted);
-    return p ? p + strlen(quoted) : NULL;
+    *out = (uint64_t)json_integer_value(value);
+    return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
-static bool json_number(const char *json, const char *name, uint64_t *out)
+/* Accepts only text that needs no escaping, because callers print it as it is. */
+static bool get_text(const json_t *json, const char *name, char *out, size_t cap)
 {
-    const char *p = json_find(json, name);
-    int64_t n;
+    const char *text = json_string_value(json_object_get(json, name));
+    size_t n = 0;
 
-    if (!p || !hf_parse_int64(hf_slice(p, strspn(p, "0123456789")), &n))
+    while (text && text[n] >= ' ' && text[n] != '"' && text[n] != '\\')
+        n++;
+    if (!text || text[n] || n >= cap)
         return false;
-    *out = (uint64_t)n;
+    memcpy(out, text, n + 1);
     return true;
 }
 
-/* Texts of our own that need no escapes. */
-static bool json_text(const char *json, const char *name, char *out, size_t cap)
-{
-    const char *p = json_find(json, name);
-    size_t n = p && *p == '"' ? strcspn(p + 1, "\"\\") : 0;
-
-    out[0] = 0;
-    if (!p || *p != '"' || p[1 + n] != '"' || n >= cap)
-        return false;
-    memcpy(out, p + 1, n);
-    out[n] = 0;
-    return true;
-}
-
-static bool parse_info(const char *json, struct hf_backup_info *info)
+static bool parse_info(const json_t *json, struct hf_backup_info *info)
 {
     uint64_t format;
 
     memset(info, 0, sizeof *info);
-    if (!json_number(json, "holdfast_backup", &format) || format != FORMAT)
+    if (!get_number(json, "holdfast_backup", &format) || format != FORMAT)
         return false;
-    (void)json_text(json, "history", info->history, sizeof info->history);
-    return json_number(json, "index", &info->index) && json_number(json, "term", &info->term) &&
-           json_number(json, "level", &info->level) && json_number(json, "bytes", &info->bytes) &&
-           json_number(json, "node_id", &info->node_id) &&
-           json_text(json, "digest", info->digest, sizeof info->digest) &&
-           json_text(json, "cluster_id", info->cluster_id, sizeof info->cluster_id) &&
-           json_text(json, "created_at", info->created_at, sizeof info->created_at) &&
-           json_text(json, "holdfast_version", info->version, sizeof info->version);
+    (void)get_text(json, "history", info->history, sizeof info->history);
+    return get_number(json, "index", &info->index) && get_number(json, "term", &info->term) &&
+           get_number(json, "level", &info->level) && get_number(json, "bytes", &info->bytes) &&
+           get_number(json, "node_id", &info->node_id) && get_text(json, "digest", info->digest, sizeof info->digest) &&
+           get_text(json, "cluster_id", info->cluster_id, sizeof info->cluster_id) &&
+           get_text(json, "created_at", info->created_at, sizeof info->created_at) &&
+           get_text(json, "holdfast_version", info->version, sizeof info->version);
 }
 
 static void put_frame(struct hf_buf *out, uint32_t magic, const struct hf_buf *json)
@@ -201,21 +187,22 @@ static void put_sums(struct hf_buf *json, uint64_t database_bytes, const char *d
 /* Whether a whole backup is in a file, by its length and its last frame: its sums are not computed. */
 static bool holds_backup(int fd)
 {
-    char end[SUMS_BYTES_MAX + 1];
+    char end[SUMS_BYTES_MAX];
     uint8_t head[FRAME_HEAD_BYTES];
     struct stat st;
     uint64_t at;
-    ssize_t n;
+    const char *brace;
+    json_t *sums;
+    bool has_length;
 
-    if (fstat(fd, &st) != 0 || st.st_size < SUMS_BYTES_MAX)
+    if (fstat(fd, &st) != 0 || st.st_size < SUMS_BYTES_MAX ||
+        pread(fd, end, sizeof end, st.st_size - SUMS_BYTES_MAX) != SUMS_BYTES_MAX)
         return false;
-    n = pread(fd, end, SUMS_BYTES_MAX, st.st_size - SUMS_BYTES_MAX);
-    if (n != SUMS_BYTES_MAX)
-        return false;
-    end[n] = 0;
-    for (ssize_t i = 0; i < n; i++) /* what is before the frame may be any bytes */
-        end[i] = end[i] == 0 ? ' ' : end[i];
-    return json_number(end, "file_bytes", &at) && at + sizeof head < (uint64_t)st.st_size &&
+    brace = memrchr(end, '{', sizeof end);
+    sums = brace ? json_loadb(brace, (size_t)(end + sizeof end - brace), 0, NULL) : NULL;
+    has_length = get_number(sums, "file_bytes", &at);
+    json_decref(sums);
+    return has_length && at + sizeof head < (uint64_t)st.st_size &&
            pread(fd, head, sizeof head, (off_t)at) == (ssize_t)sizeof head && hf_load_u32(head) == FRAME_END &&
            at + sizeof head + hf_load_u32(head + 4) == (uint64_t)st.st_size;
 }
@@ -479,15 +466,17 @@ static int take_frame(struct reader *r, uint32_t magic, char **json, char *why, 
 
 static int take_front(struct reader *r, struct hf_backup_info *info, char *why, size_t why_size)
 {
-    char *json;
-    int rc = take_frame(r, FRAME_FRONT, &json, why, why_size);
+    json_t *json;
+    char *text;
+    int rc = take_frame(r, FRAME_FRONT, &text, why, why_size);
 
     if (rc != 0)
         return rc;
+    json = json_loads(text, 0, NULL);
     if (!parse_info(json, info)) {
         uint64_t format = 0;
 
-        if (json_number(json, "holdfast_backup", &format) && format != FORMAT) {
+        if (get_number(json, "holdfast_backup", &format) && format != FORMAT) {
             snprintf(why, why_size, "%s has format %" PRIu64 ", and this release knows format %d", r->path, format,
                      FORMAT);
             rc = -1;
@@ -495,7 +484,8 @@ static int take_front(struct reader *r, struct hf_backup_info *info, char *why, 
             rc = damaged(r, why, why_size, "its description cannot be read");
         }
     }
-    hf_free(json);
+    json_decref(json);
+    hf_free(text);
     return rc;
 }
 
@@ -572,18 +562,20 @@ static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream 
 static int take_end(struct reader *r, const struct hf_backup_info *info, const XXH3_state_t *database, uint64_t bytes,
                     char *why, size_t why_size)
 {
-    char database_text[HASH_TEXT], file_text[HASH_TEXT], want_database[HASH_TEXT], want_file[HASH_TEXT], *json;
+    char database_text[HASH_TEXT], file_text[HASH_TEXT], want_database[HASH_TEXT], want_file[HASH_TEXT], *text;
     uint64_t want_bytes, want_file_bytes, file_bytes = r->at;
     struct hf_buf spelled = {0};
     const char *wrong = NULL;
+    json_t *json;
 
     hash_text(database, database_text);
     hash_text(r->hash, file_text);
-    if (take_frame(r, FRAME_END, &json, why, why_size) != 0)
+    if (take_frame(r, FRAME_END, &text, why, why_size) != 0)
         return -1;
-    if (!json_number(json, "database_bytes", &want_bytes) || !json_number(json, "file_bytes", &want_file_bytes) ||
-        !json_text(json, "database_xxh3_128", want_database, sizeof want_database) ||
-        !json_text(json, "file_xxh3_128", want_file, sizeof want_file))
+    json = json_loads(text, 0, NULL);
+    if (!get_number(json, "database_bytes", &want_bytes) || !get_number(json, "file_bytes", &want_file_bytes) ||
+        !get_text(json, "database_xxh3_128", want_database, sizeof want_database) ||
+        !get_text(json, "file_xxh3_128", want_file, sizeof want_file))
         wrong = "its sums cannot be read";
     else if (want_bytes != bytes || info->bytes != bytes || want_file_bytes != file_bytes)
         wrong = "its length is not what it says";
@@ -595,11 +587,12 @@ static int take_end(struct reader *r, const struct hf_backup_info *info, const X
         wrong = "something follows its end";
     if (wrong == NULL) {
         put_sums(&spelled, bytes, database_text, file_bytes, file_text);
-        if (!hf_slice_eq(hf_buf_slice(&spelled), hf_slice(json, (size_t)(r->at - file_bytes - FRAME_HEAD_BYTES))))
+        if (!hf_slice_eq(hf_buf_slice(&spelled), hf_slice(text, (size_t)(r->at - file_bytes - FRAME_HEAD_BYTES))))
             wrong = "its sums are not written as they should be";
         hf_buf_free(&spelled);
     }
-    hf_free(json);
+    json_decref(json);
+    hf_free(text);
     return wrong ? damaged(r, why, why_size, wrong) : 0;
 }
 

@@ -2,7 +2,9 @@
  * complete, as a backup is. */
 #include "data/state_file.h"
 
+#include "base/json.h"
 #include "base/mem.h"
+#include "tool/options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -126,8 +128,8 @@ static void print_result(const struct hf_tool *tool, const struct plan *plan, ui
     char size[32];
 
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"file\":");
-        hf_tool_print_json_text(&out, plan->out, strlen(plan->out));
+        hf_buf_printf(&out, "{");
+        hf_json_member(&out, "file", plan->out, HF_JSON_TOOL);
         hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"bytes\":%" PRIu64 "}\n", index, bytes);
     } else {
         hf_tool_format_bytes(size, sizeof size, bytes);
@@ -173,27 +175,17 @@ static int run(const struct hf_tool *tool, const struct plan *plan)
 int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
+    const struct hf_option options[] = {
+        {"--out", .text = &plan.out},
+        {"--tmp", .text = &plan.tmp},
+        {"--force", .flag = &plan.replace},
+        {"--quiet", .flag = &plan.is_quiet},
+        {0},
+    };
+    int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--out", &plan.out);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--tmp", &plan.tmp);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--force") == 0)
-            plan.replace = true;
-        else if (strcmp(argv[i], "--quiet") == 0)
-            plan.is_quiet = true;
-        else if (argv[i][0] == '-' || plan.file)
-            return hf_tool_unknown(argc, argv, i, "export", print_help);
-        else
-            plan.file = argv[i];
-    }
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.file, 1, &code))
+        return code;
     if (!plan.file || !plan.out) {
         fprintf(stderr, "usage: holdfast export FILE --out PLAIN.db (see --help)\n");
         return HF_TOOL_USAGE;

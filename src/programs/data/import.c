@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "resp/resp.h"
+#include "tool/options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -519,23 +520,15 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
 {
     const char *path = NULL;
     bool keeps = false, is_quiet = false;
+    const struct hf_option options[] = {
+        {"--keep", .flag = &keeps},
+        {"--quiet", .flag = &is_quiet},
+        {0},
+    };
+    int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--keep") == 0)
-            keeps = true;
-        else if (strcmp(argv[i], "--quiet") == 0)
-            is_quiet = true;
-        else if (argv[i][0] == '-' || path)
-            return hf_tool_unknown(argc, argv, i, "import", print_help);
-        else
-            path = argv[i];
-    }
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &path, 1, &code))
+        return code;
     if (!path) {
         fprintf(stderr, "usage: holdfast import dump.rdb (see --help)\n");
         return HF_TOOL_USAGE;

@@ -2,9 +2,10 @@
  * it is safe is in datadir/offline.h; here it is explained, asked for and reported. */
 #include "data/offline.h"
 
+#include "base/json.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "inspect/scrub.h"
+#include "tool/options.h"
 #include "uv/uv_env.h"
 
 #include <inttypes.h>
@@ -48,74 +49,6 @@ void hf_tool_world_close(struct hf_tool_world *w)
     hf_uv_env_close(w->env);
 }
 
-bool hf_tool_read_answer(struct hf_buf *line)
-{
-    struct hf_text_stream in = {.fd = STDIN_FILENO};
-    char why[256];
-    int taken = hf_text_stream_next(&in, line, why, sizeof why);
-
-    if (taken < 0)
-        fprintf(stderr, "holdfast: %s\n", why);
-    hf_buf_put_u8(line, 0);
-    return taken > 0;
-}
-
-bool hf_tool_confirm(const char *question, const char *word)
-{
-    struct hf_buf line = {0};
-    bool is_confirmed;
-
-    if (!isatty(STDIN_FILENO)) {
-        fprintf(stderr, "holdfast: nobody can be asked here; --yes goes ahead\n");
-        return false;
-    }
-    fprintf(stderr, "%s ", question);
-    fflush(stderr);
-    is_confirmed = hf_tool_read_answer(&line) && strcmp((const char *)line.data, word) == 0;
-    hf_buf_free(&line);
-    if (!is_confirmed)
-        fprintf(stderr, "holdfast: that is not it; nothing was changed\n");
-    return is_confirmed;
-}
-
-void hf_tool_print_word(struct hf_buf *out, const char *word)
-{
-    if (*word &&
-        word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@%+=:,./_-[]")] == 0) {
-        hf_buf_put(out, word, strlen(word));
-        return;
-    }
-    hf_buf_put_u8(out, '\'');
-    for (const char *p = word; *p; p++) {
-        if (*p == '\'')
-            hf_buf_printf(out, "'\\''");
-        else
-            hf_buf_put_u8(out, (uint8_t)*p);
-    }
-    hf_buf_put_u8(out, '\'');
-}
-
-#define LINE_MAX_CHARS 100
-
-void hf_tool_print_wrapped(FILE *to, const char *text)
-{
-    size_t column = 0;
-
-    while (*text) {
-        size_t n = strcspn(text, " ");
-
-        if (column > 0 && column + 1 + n > LINE_MAX_CHARS) {
-            fputc('\n', to);
-            column = 0;
-        }
-        fprintf(to, "%s%.*s", column > 0 ? " " : "", (int)n, text);
-        column += n + (column > 0);
-        text += n;
-        text += strspn(text, " ");
-    }
-    fputc('\n', to);
-}
-
 /* ---- what a directory holds ------------------------------------------------------------------------------ */
 
 static const char *kind_of(const struct hf_offline_summary *s)
@@ -151,21 +84,15 @@ void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to)
     }
 }
 
-static void json_text(struct hf_buf *out, const char *name, const char *text)
-{
-    hf_buf_printf(out, ",\"%s\":", name);
-    hf_tool_print_json_text(out, text, strlen(text));
-}
-
 static void print_summary_json(const struct hf_offline_summary *s, const char *problem,
                                const struct hf_store_info *state, const char *state_problem)
 {
     struct hf_buf out = {0};
 
     hf_buf_printf(&out, "{\"node_id\":%" PRIu64, s->node_id);
-    json_text(&out, "name", s->name);
-    json_text(&out, "cluster_id", s->cluster_id);
-    json_text(&out, "incarnation", s->incarnation);
+    hf_json_member(&out, "name", s->name, HF_JSON_TOOL);
+    hf_json_member(&out, "cluster_id", s->cluster_id, HF_JSON_TOOL);
+    hf_json_member(&out, "incarnation", s->incarnation, HF_JSON_TOOL);
     hf_buf_printf(&out,
                   ",\"formed\":%s,\"joining\":%s,\"removed\":%s,\"term\":%" PRIu64 ",\"vote\":%" PRIu64
                   ",\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64 ",\"last_term\":%" PRIu64
@@ -174,7 +101,7 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
                   s->is_formed ? "true" : "false", s->is_joining ? "true" : "false", s->is_removed ? "true" : "false",
                   s->term, s->vote, s->first_index, s->last_index, s->last_term, s->torn_tail ? "true" : "false",
                   s->generation, s->marker_index, s->configuration_index);
-    json_text(&out, "state_path", s->state_path);
+    hf_json_member(&out, "state_path", s->state_path, HF_JSON_TOOL);
     if (state)
         hf_buf_printf(&out,
                       ",\"state\":{\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64 ",\"keys\":%" PRIu64
@@ -186,14 +113,14 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
         const struct hf_offline_member *m = &s->members[i];
 
         hf_buf_printf(&out, "%s{\"id\":%" PRIu64, i ? "," : "", m->id);
-        json_text(&out, "name", m->name);
-        json_text(&out, "address", m->address);
-        json_text(&out, "role", role_word(m->role));
+        hf_json_member(&out, "name", m->name, HF_JSON_TOOL);
+        hf_json_member(&out, "address", m->address, HF_JSON_TOOL);
+        hf_json_member(&out, "role", role_word(m->role), HF_JSON_TOOL);
         hf_buf_put_u8(&out, '}');
     }
     hf_buf_put_u8(&out, ']');
-    json_text(&out, "problem", problem);
-    json_text(&out, "state_problem", state_problem);
+    hf_json_member(&out, "problem", problem, HF_JSON_TOOL);
+    hf_json_member(&out, "state_problem", state_problem, HF_JSON_TOOL);
     hf_buf_printf(&out, "}\n");
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
@@ -256,23 +183,16 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     char why[HF_WHY_BYTES] = "", state_why[HF_WHY_BYTES] = "";
     bool has_state = false, is_quick = false, is_quiet = false;
     int rc, state_rc = 0;
+    const struct hf_option options[] = {
+        {"--dir", .text = &dir},
+        {"--quick", .flag = &is_quick},
+        {"--quiet", .flag = &is_quiet},
+        {0},
+    };
+    int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--dir", &dir);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--quick") == 0)
-            is_quick = true;
-        else if (strcmp(argv[i], "--quiet") == 0)
-            is_quiet = true;
-        else
-            return hf_tool_unknown(argc, argv, i, "inspect", print_inspect_help);
-    }
+    if (!hf_options_parse(tool, options, argc, argv, print_inspect_help, NULL, 0, &code))
+        return code;
     if (!dir) {
         fprintf(stderr, "usage: holdfast inspect --dir DIR\n");
         return HF_TOOL_USAGE;
@@ -379,24 +299,18 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
 {
     const char *dir = NULL, *address = "";
     bool dry_run = false, is_sure = false;
+    const struct hf_option options[] = {
+        {"--dir", .text = &dir},
+        {"--peer-address", .text = &address},
+        {"--dry-run", .flag = &dry_run},
+        {"--yes", .flag = &is_sure},
+        {0},
+    };
+    int code;
 
     (void)tool;
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_value(argc, argv, &i, "--dir", &dir);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--peer-address", &address);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--dry-run") == 0)
-            dry_run = true;
-        else if (strcmp(argv[i], "--yes") == 0)
-            is_sure = true;
-        else
-            return hf_tool_unknown(argc, argv, i, "recover", print_recover_help);
-    }
+    if (!hf_options_parse(NULL, options, argc, argv, print_recover_help, NULL, 0, &code))
+        return code;
     if (!dir) {
         fprintf(stderr, "usage: holdfast recover --dir DIR [--dry-run] (see --help)\n");
         return HF_TOOL_USAGE;
@@ -460,26 +374,16 @@ int hf_tool_repair(struct hf_tool *tool, int argc, char **argv)
 {
     const char *dir = NULL, *name = "", *join = "";
     bool is_from_peers = false, is_sure = false;
+    const struct hf_option options[] = {
+        {"--dir", .text = &dir},     {"--name", .text = &name},
+        {"--join", .text = &join},   {"--from-peers", .flag = &is_from_peers},
+        {"--yes", .flag = &is_sure}, {0},
+    };
+    int code;
 
     (void)tool;
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_value(argc, argv, &i, "--dir", &dir);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--name", &name);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--join", &join);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--from-peers") == 0)
-            is_from_peers = true;
-        else if (strcmp(argv[i], "--yes") == 0)
-            is_sure = true;
-        else
-            return hf_tool_unknown(argc, argv, i, "repair", print_repair_help);
-    }
+    if (!hf_options_parse(NULL, options, argc, argv, print_repair_help, NULL, 0, &code))
+        return code;
     if (!dir || !is_from_peers) {
         fprintf(stderr, "usage: holdfast repair --dir DIR --from-peers (see --help)\n");
         return HF_TOOL_USAGE;

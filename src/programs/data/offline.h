@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 
-#define HF_WHY_BYTES 2048
-
 struct hf_tool_world {
     struct hf_env *env;
     struct hf_offline_loop loop;
@@ -25,14 +23,5 @@ void hf_tool_keep_owner(const char *dir);
 
 /* What a directory holds, as lines for people. */
 void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to);
-/* Reads one line from the terminal, as a C string. False: there is none. */
-bool hf_tool_read_answer(struct hf_buf *line);
-/* Prints the question and reads a line from standard input; true when it is `word`. Without a terminal nobody can
- * answer: false, and says that --yes is needed. */
-bool hf_tool_confirm(const char *question, const char *word);
-/* Text in lines of at most 100 characters. */
-void hf_tool_print_wrapped(FILE *to, const char *text);
-/* A word as a shell takes it. */
-void hf_tool_print_word(struct hf_buf *out, const char *word);
 
 #endif

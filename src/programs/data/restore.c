@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "datadir/identity.h"
 #include "inspect/scrub.h"
+#include "tool/options.h"
 #include "uv/uv_env.h"
 
 #include <errno.h>
@@ -253,30 +254,20 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
     char dir[4096], digits[24];
     size_t n;
+    const struct hf_option options[] = {
+        {"--dir", .text = &plan.dir},
+        {"--name", .text = &plan.name},
+        {"--peer-address", .text = &plan.address},
+        {"--cluster-id", .text = &plan.cluster_word},
+        {"--id", .number = &plan.id, .low = 1, .high = ID_MAX},
+        {"--quiet", .flag = &plan.is_quiet},
+        {0},
+    };
+    int code;
 
     (void)tool;
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_value(argc, argv, &i, "--dir", &plan.dir);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--name", &plan.name);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--peer-address", &plan.address);
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--cluster-id", &plan.cluster_word);
-        if (taken == 0)
-            taken = hf_tool_number(argc, argv, &i, "--id", 1, ID_MAX, &plan.id);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--quiet") == 0)
-            plan.is_quiet = true;
-        else if (argv[i][0] == '-' || plan.file)
-            return hf_tool_unknown(argc, argv, i, "restore", print_help);
-        else
-            plan.file = argv[i];
-    }
+    if (!hf_options_parse(NULL, options, argc, argv, print_help, &plan.file, 1, &code))
+        return code;
     if (!plan.file || !plan.dir) {
         fprintf(stderr, "usage: holdfast restore FILE --dir DIR (see --help)\n");
         return HF_TOOL_USAGE;

@@ -2,8 +2,10 @@
  * store/show.h; here the rows are printed as the program sqlite3 does it. */
 #include "data/state_file.h"
 
+#include "base/json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "tool/options.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -185,7 +187,7 @@ static void put_json(struct hf_buf *out, const struct hf_show_value *v)
             hf_buf_put(out, v->text.ptr, v->text.len);
         break;
     case HF_SHOW_TEXT:
-        hf_tool_print_json_text(out, (const char *)v->text.ptr, v->text.len);
+        hf_json_string(out, v->text, HF_JSON_TOOL);
         break;
     case HF_SHOW_BYTES:
         hf_buf_printf(out, "{\"hex\":\"");
@@ -305,40 +307,28 @@ static int run(struct printer *p, const char *path, const char *tmp, const char 
     return rc == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
-/* As sqlite3 has them, with one dash, they are taken as well. */
-static bool is_option(const char *arg, const char *name)
-{
-    return strcmp(arg, name) == 0 || strcmp(arg, name + 1) == 0;
-}
-
 int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
 {
     struct printer p = {.is_terminal = isatty(STDOUT_FILENO) == 1};
     const char *tmp = NULL, *words[2] = {0};
     bool is_quiet = false;
     uint32_t n = 0;
+    const struct hf_option options[] = {
+        {"--tmp", .text = &tmp},      {"--header", .flag = &p.has_header}, {"--csv", .style = HF_TOOL_CSV},
+        {"--raw", .flag = &p.is_raw}, {"--quiet", .flag = &is_quiet},      {0},
+    };
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--tmp", &tmp);
-        if (taken < 0)
+    for (int i = 1; (i = hf_options_read(tool, options, argc, argv, i)) != argc; i++) {
+        if (i < 0)
             return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (is_option(argv[i], "--header"))
+        if (strcmp(argv[i], "-header") == 0) /* the spellings of the sqlite3 shell */
             p.has_header = true;
-        else if (is_option(argv[i], "--csv"))
+        else if (strcmp(argv[i], "-csv") == 0)
             tool->style = HF_TOOL_CSV;
-        else if (is_option(argv[i], "--json"))
+        else if (strcmp(argv[i], "-json") == 0)
             tool->style = HF_TOOL_JSON;
-        else if (strcmp(argv[i], "--raw") == 0)
-            p.is_raw = true;
-        else if (strcmp(argv[i], "--quiet") == 0)
-            is_quiet = true;
         else if (argv[i][0] == '-' && !(n == 1 && strpbrk(argv[i], " \n"))) /* a statement may begin with a comment */
-            return hf_tool_unknown(argc, argv, i, "sql", print_help);
+            return hf_options_unknown(argc, argv, i, print_help);
         else if (n == 2) {
             fprintf(stderr, "holdfast: more than one statement: put it between quotes\n");
             return HF_TOOL_USAGE;

@@ -3,6 +3,7 @@
 #include "dev/dev.h"
 
 #include "base/util.h"
+#include "tool/options.h"
 #include "tool/tools.h"
 
 #include <stdarg.h>
@@ -114,8 +115,9 @@ static int misuse(const struct hf_dev *d)
     return HF_TOOL_USAGE;
 }
 
-static bool take_port(struct hf_dev *d, const char *text)
+static bool take_port(const struct hf_option *option, char *text)
 {
+    struct hf_dev *d = option->data;
     size_t n = strspn(text, "0123456789");
 
     if (n == 0 || n > 9 || text[n])
@@ -128,30 +130,26 @@ static bool take_port(struct hf_dev *d, const char *text)
 /* Options may stand anywhere. False: said on stderr what is wrong. */
 static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
 {
-    for (int i = 1; i < argc; i++) {
-        const char *port = NULL, *arg = argv[i];
-        int taken = hf_tool_value(argc, argv, &i, "--dir", &c->dir);
+    const struct hf_option options[] = {
+        {"--dir", .text = &c->dir},
+        {"--base-port", .needs = "a value", .take = take_port, .data = d},
+        {"--as", .text = &d->called}, /* the name in messages, for wrapper scripts */
+        {"--tls", .flag = &c->wants_tls},
+        {"-f", .flag = &c->is_following},
+        {0},
+    };
 
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--base-port", &port);
-        if (taken == 0) /* by what name this program was called: for scripts that call it in their turn */
-            taken = hf_tool_value(argc, argv, &i, "--as", &d->called);
-        if (taken < 0 || (port && !take_port(d, port)))
+    for (int i = 1; (i = hf_options_read(NULL, options, argc, argv, i)) != argc; i++) {
+        if (i < 0)
             return false;
-        if (taken > 0)
-            continue;
-        if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0)
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
             c->wants_help = true;
-        else if (strcmp(arg, "--tls") == 0)
-            c->wants_tls = true;
-        else if (strcmp(arg, "-f") == 0)
-            c->is_following = true;
-        else if (arg[0] == '-')
-            return hf_dev_fail(d, "unknown option '%s'", arg);
+        else if (argv[i][0] == '-')
+            return hf_dev_fail(d, "unknown option '%s'", argv[i]);
         else if (c->n_words == sizeof c->words / sizeof c->words[0])
-            return hf_dev_fail(d, "'%s' is one word too many", arg);
+            return hf_dev_fail(d, "'%s' is one word too many", argv[i]);
         else
-            c->words[c->n_words++] = arg;
+            c->words[c->n_words++] = argv[i];
     }
     if (c->dir && !*c->dir)
         return hf_dev_fail(d, "--dir needs a directory");

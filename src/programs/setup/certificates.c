@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "datadir/identity.h"
 #include "setup/issuer.h"
+#include "tool/options.h"
 #include "tool/tools.h"
 
 #include <stdio.h>
@@ -132,43 +133,47 @@ static int run(struct plan *p)
     return HF_TOOL_OK;
 }
 
+static bool take_client(const struct hf_option *option, char *name)
+{
+    return add_subject(option->data, name, false);
+}
+
+static int parse_and_run(struct plan *p, int argc, char **argv)
+{
+    const struct hf_option options[] = {
+        {"--client", .needs = "a value", .take = take_client, .data = p},
+        {"--domain", .text = &p->domain},
+        {"--days", .number = &p->days, .low = 1, .high = DAYS_MAX},
+        {0},
+    };
+
+    for (int i = 1; (i = hf_options_read(NULL, options, argc, argv, i)) != argc; i++) {
+        if (i < 0)
+            return HF_TOOL_USAGE;
+        if (argv[i][0] == '-')
+            return hf_options_unknown(argc, argv, i, print_help);
+        if (p->dir == NULL)
+            p->dir = argv[i];
+        else if (!add_subject(p, argv[i], true))
+            return HF_TOOL_USAGE;
+    }
+    if (p->dir == NULL || p->n == 0)
+        fprintf(stderr, "usage: holdfast certificates DIR NODE=HOST ... [--client NAME ...] (see --help)\n");
+    else if (p->domain != NULL && !hf_is_host(hf_slice_str(p->domain)))
+        fprintf(stderr, "holdfast: --domain must be a domain name, not '%s'\n", p->domain);
+    else
+        return run(p);
+    return HF_TOOL_USAGE;
+}
+
 int hf_tool_certificates(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan *p = hf_calloc(1, sizeof *p);
-    int code = HF_TOOL_OK;
+    int code;
 
     (void)tool;
     p->days = HF_CERTIFICATE_DAYS_DEFAULT;
-    for (int i = 1; i < argc && code == HF_TOOL_OK; i++) {
-        const char *client = NULL;
-        int taken = hf_tool_value(argc, argv, &i, "--client", &client);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--domain", &p->domain);
-        if (taken == 0)
-            taken = hf_tool_number(argc, argv, &i, "--days", 1, DAYS_MAX, &p->days);
-        if (taken < 0 || (client != NULL && !add_subject(p, client, false))) {
-            code = HF_TOOL_USAGE;
-        } else if (taken == 0 && argv[i][0] == '-') {
-            code = hf_tool_unknown(argc, argv, i, "certificates", print_help);
-            hf_free(p);
-            return code;
-        } else if (taken == 0 && p->dir == NULL) {
-            p->dir = argv[i];
-        } else if (taken == 0 && !add_subject(p, argv[i], true)) {
-            code = HF_TOOL_USAGE;
-        }
-    }
-    if (code == HF_TOOL_OK && (p->dir == NULL || p->n == 0)) {
-        fprintf(stderr, "usage: holdfast certificates DIR NODE=HOST ... [--client NAME ...] (see --help)\n");
-        code = HF_TOOL_USAGE;
-    }
-    if (code == HF_TOOL_OK && p->domain != NULL && !hf_is_host(hf_slice_str(p->domain))) {
-        fprintf(stderr, "holdfast: --domain must be a domain name, not '%s'\n", p->domain);
-        code = HF_TOOL_USAGE;
-    }
-    if (code == HF_TOOL_OK)
-        code = run(p);
+    code = parse_and_run(p, argc, argv);
     hf_free(p);
     return code;
 }

@@ -1,4 +1,5 @@
 /* files.c: writes the folders of the machines. See setup.h. */
+#include "base/address.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "setup/issuer.h"
@@ -32,18 +33,13 @@ bool hf_setup_is_host(const char *host)
            (*host && *host != '-' && strlen(host) <= HF_SETUP_HOST_BYTES && !host[strspn(host, HOST_LETTERS)]);
 }
 
-void hf_setup_print_address(char *out, size_t size, const char *host, uint64_t port)
-{
-    snprintf(out, size, strchr(host, ':') ? "[%s]:%" PRIu64 : "%s:%" PRIu64, host, port);
-}
-
 /* A setting with this machine's address. Behind a name are perhaps addresses that only the machine itself knows by it
  * (127.0.1.1 on Debian): there it listens on all that it has, and others are told the name. */
 static void put_listen(struct hf_buf *out, const char *setting, const char *advertise, const char *host, uint64_t port)
 {
     char address[HF_SETUP_ADDRESS_BYTES];
 
-    hf_setup_print_address(address, sizeof address, host, port);
+    hf_address_join(address, sizeof address, host, (unsigned)port);
     if (hf_setup_is_address(host))
         hf_buf_printf(out, "%s %s\n", setting, address);
     else
@@ -79,7 +75,7 @@ static void put_peers(const struct hf_setup *s, const struct hf_setup_machine *m
          * itself, so that it does not start an empty cluster after the loss of its disk. */
         if (m->is_joining && !other->is_written && !hf_setup_restores_on(s, other))
             continue;
-        hf_setup_print_address(address, sizeof address, other->host, s->peer_port);
+        hf_address_join(address, sizeof address, other->host, (unsigned)s->peer_port);
         if (m->is_joining)
             hf_buf_printf(out, "%s%s", between, address);
         else
@@ -119,7 +115,7 @@ static void print_settings(const struct hf_setup *s, const struct hf_setup_machi
 
         put_listen(out, "listen", NULL, m->host, 0); /* nobody connects without */
         put_listen(out, "tls-listen", NULL, m->host, s->port);
-        hf_setup_print_address(address, sizeof address, m->host, s->port);
+        hf_address_join(address, sizeof address, m->host, (unsigned)s->port);
         hf_buf_printf(out, "advertise %s\ntls-auth-clients no\nhttp-tls yes\n", address);
     } else {
         put_listen(out, "listen", "advertise", m->host, s->port);

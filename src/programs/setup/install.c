@@ -1,5 +1,6 @@
 /* install.c: the script that makes a machine a node. See setup.h. Text from the user is in the files beside it,
  * except for the host and the name, in which no character is special to a shell. */
+#include "base/address.h"
 #include "setup/setup.h"
 #include "tool/tools.h"
 
@@ -126,8 +127,8 @@ void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_mach
 {
     char node[HF_SETUP_ADDRESS_BYTES], peer[HF_SETUP_ADDRESS_BYTES];
 
-    hf_setup_print_address(node, sizeof node, hf_setup_is_address(m->host) ? m->host : "127.0.0.1", s->port);
-    hf_setup_print_address(peer, sizeof peer, m->host, s->peer_port);
+    hf_address_join(node, sizeof node, hf_setup_is_address(m->host) ? m->host : "127.0.0.1", (unsigned)s->port);
+    hf_address_join(peer, sizeof peer, m->host, (unsigned)s->peer_port);
     hf_buf_printf(out, "%stask=%s name='%s' node='%s' peer='%s' tls=%s\n%s%s", head, task_of(s, m), m->name, node, peer,
                   s->has_tls ? "yes" : "no", prepare_data, start_node);
 }

@@ -1,7 +1,8 @@
 /* next.c: prints the commands that carry out what `holdfast setup` has prepared. See setup.h. The commands, and
  * only they, are indented. */
-#include "data/offline.h"
+#include "base/address.h"
 #include "setup/setup.h"
+#include "tool/tools.h"
 
 #include <limits.h>
 #include <netdb.h>
@@ -70,7 +71,7 @@ static void put_variables(struct hf_buf *out, const struct hf_setup *s)
 
     hf_buf_printf(out, "  export HOLDFAST_SERVER=");
     for (uint32_t i = 0; i < s->n; i++) {
-        hf_setup_print_address(address, sizeof address, s->machines[i].host, s->port);
+        hf_address_join(address, sizeof address, s->machines[i].host, (unsigned)s->port);
         hf_buf_printf(out, "%s%s", i > 0 ? "," : "", address);
     }
     hf_buf_put_u8(out, '\n');

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "data/backup_file.h"
-#include "data/offline.h"
+#include "tool/options.h"
 #include "tool/tools.h"
 
 #include <arpa/inet.h>
@@ -294,48 +294,21 @@ static bool choose_password(struct hf_setup *s, const struct call *c)
 
 /* ---- the command line ------------------------------------------------------------------------------------------ */
 
-static int take_task(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
+static bool take_task(const struct hf_option *option, char *value)
 {
-    enum hf_setup_task task = HF_SETUP_ADD;
-    int taken = strcmp(argv[*i], "--add") == 0;
+    struct hf_setup *s = option->data;
+    enum hf_setup_task task = strcmp(option->name, "--add") == 0       ? HF_SETUP_ADD
+                              : strcmp(option->name, "--replace") == 0 ? HF_SETUP_REPLACE
+                              : strcmp(option->name, "--remove") == 0  ? HF_SETUP_REMOVE
+                                                                       : HF_SETUP_RESTORE;
 
-    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--replace", &c->machine)) != 0)
-        task = HF_SETUP_REPLACE;
-    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--remove", &c->machine)) != 0)
-        task = HF_SETUP_REMOVE;
-    if (taken == 0 && (taken = hf_tool_value(argc, argv, i, "--restore", &s->backup)) != 0)
-        task = HF_SETUP_RESTORE;
-    if (taken <= 0)
-        return taken;
+    (void)value;
     if (s->task != HF_SETUP_FORM && (s->task != HF_SETUP_ADD || task != HF_SETUP_ADD)) {
         fprintf(stderr, "holdfast: give only one of --add, --replace, --remove and --restore\n");
-        return -1;
+        return false;
     }
     s->task = task;
-    return 1;
-}
-
-static int take_option(struct hf_setup *s, struct call *c, int argc, char **argv, int *i)
-{
-    static const char *const names[] = {"--port", "--peer-port", "--http-port"};
-    uint64_t *const ports[] = {&s->port, &s->peer_port, &s->http_port};
-    int taken = hf_tool_value(argc, argv, i, "--out", &c->dir);
-
-    if (taken == 0)
-        taken = hf_tool_value(argc, argv, i, "--package", &s->package);
-    if (taken == 0)
-        taken = hf_tool_value(argc, argv, i, "--password", &c->password);
-    for (size_t k = 0; k < sizeof names / sizeof names[0] && taken == 0; k++)
-        taken = hf_tool_number(argc, argv, i, names[k], 1, UINT16_MAX, ports[k]);
-    if (taken != 0)
-        return taken;
-    if (strcmp(argv[*i], "--no-password") == 0)
-        c->is_open = true;
-    else if (strcmp(argv[*i], "--tls") == 0)
-        s->has_tls = true;
-    else
-        return 0;
-    return 1;
+    return true;
 }
 
 /* What can be wrong before anything is asked or written. */
@@ -407,21 +380,31 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
 {
     static struct hf_setup setup;
     struct call call = {.dir = DIR_DEFAULT, .words = argv + 1};
+    const struct hf_option options[] = {
+        {"--add", .take = take_task, .data = &setup},
+        {"--replace", .text = &call.machine, .take = take_task, .data = &setup},
+        {"--remove", .text = &call.machine, .take = take_task, .data = &setup},
+        {"--restore", .text = &setup.backup, .take = take_task, .data = &setup},
+        {"--out", .text = &call.dir},
+        {"--package", .text = &setup.package},
+        {"--password", .text = &call.password},
+        {"--no-password", .flag = &call.is_open},
+        {"--tls", .flag = &setup.has_tls},
+        {"--port", .number = &setup.port, .low = 1, .high = UINT16_MAX},
+        {"--peer-port", .number = &setup.peer_port, .low = 1, .high = UINT16_MAX},
+        {"--http-port", .number = &setup.http_port, .low = 1, .high = UINT16_MAX},
+        {0},
+    };
     int code;
 
     (void)tool;
     setup = (struct hf_setup){0};
-    for (int i = 1; i < argc; i++) {
-        int taken = take_task(&setup, &call, argc, argv, &i);
-
-        if (taken == 0)
-            taken = take_option(&setup, &call, argc, argv, &i);
-        if (taken < 0)
+    for (int i = 1; (i = hf_options_read(NULL, options, argc, argv, i)) != argc; i++) {
+        if (i < 0)
             return HF_TOOL_USAGE;
-        if (taken == 0 && argv[i][0] == '-')
-            return hf_tool_unknown(argc, argv, i, "setup", print_help);
-        if (taken == 0)
-            call.words[call.n_words++] = argv[i];
+        if (argv[i][0] == '-')
+            return hf_options_unknown(argc, argv, i, print_help);
+        call.words[call.n_words++] = argv[i];
     }
     code = run(&setup, &call);
     explicit_bzero(setup.password, sizeof setup.password);

@@ -72,7 +72,5 @@ static inline bool hf_setup_restores_on(const struct hf_setup *s, const struct h
 bool hf_setup_is_host(const char *host);
 /* Whether a host is an IP address; else it is a name. */
 bool hf_setup_is_address(const char *host);
-/* "HOST:PORT", with brackets around an IPv6 address. */
-void hf_setup_print_address(char *out, size_t size, const char *host, uint64_t port);
 
 #endif

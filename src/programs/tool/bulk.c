@@ -1,4 +1,5 @@
 /* bulk.c: `holdfast cli --pipe` and `--scan`. See cli.h. */
+#include "base/json.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "resp/resp.h"
@@ -253,7 +254,7 @@ int hf_cli_scan(struct hf_tool *tool, const char *pattern, uint64_t count, int p
             const redisReply *key = reply->element[1]->element[i];
 
             if (tool->style == HF_TOOL_JSON)
-                hf_tool_print_json_text(&out, key->str, key->len);
+                hf_json_string(&out, hf_slice(key->str, key->len), HF_JSON_TOOL);
             else if (is_quoted)
                 hf_tool_print_quoted(&out, key->str, key->len);
             else

@@ -1,21 +1,17 @@
 /* check.c: `holdfast check`: starts a check on every member (HF.CHECK), waits for all, and prints the results. */
-#include "tool/tools.h"
-
 #include "base/mem.h"
+#include "tool/options.h"
+#include "tool/targets.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
-#define POLL_MS 100
-#define BAR_MS  200u  /* between two updates of the progress on a terminal */
-#define LINE_MS 5000u /* and elsewhere */
+#define TOO_OLD "its release has no check; upgrade it, or stop it and run holdfast inspect"
 
-struct member {
-    char name[128], address[HF_TOOL_SERVER_SIZE];
-    redisContext *link; /* NULL when its check has ended */
+struct check {
     uint64_t number, percent;
-    char step[16], result[24], detail[1024];
+    char step[16];
 };
 
 static void print_help(void)
@@ -31,176 +27,92 @@ static void print_help(void)
            hf_tool_options_help);
 }
 
-/* ---- one member ------------------------------------------------------------------------------------------- */
-
-static void end_check(struct member *m, const char *result, const char *detail)
+static void start_check(const struct hf_tool *tool, struct hf_target *t, struct check *c)
 {
-    snprintf(m->result, sizeof m->result, "%s", result);
-    snprintf(m->detail, sizeof m->detail, "%s", detail);
-    m->percent = 100;
-    if (m->link)
-        redisFree(m->link);
-    m->link = NULL;
-}
+    redisReply *reply =
+        hf_target_connect(tool, t) ? hf_target_ask(t, "HF.CHECK START", REDIS_REPLY_INTEGER, TOO_OLD) : NULL;
 
-/* NULL: the member's check has ended as failed. */
-static redisReply *ask(struct member *m, const char *command, int type)
-{
-    redisReply *reply = redisCommand(m->link, command);
-    char text[400];
-
-    if (reply && reply->type == type)
-        return reply;
-    if (!reply)
-        snprintf(text, sizeof text, "no answer (%s); if the node has stopped, its log has the reason",
-                 hf_tool_trouble(m->link));
-    else if (reply->type != REDIS_REPLY_ERROR)
-        snprintf(text, sizeof text, "unexpected reply to %s", command);
-    else if (strstr(reply->str, "unknown command"))
-        snprintf(text, sizeof text, "its release has no check; upgrade it, or stop it and run holdfast inspect");
-    else
-        snprintf(text, sizeof text, "%s", reply->str);
-    if (reply)
-        freeReplyObject(reply);
-    end_check(m, "failed", text);
-    return NULL;
-}
-
-static void start_check(const struct hf_tool *tool, struct member *m)
-{
-    char why[700] = "its client address is not known";
-    redisReply *reply;
-
-    m->link = *m->address ? hf_tool_connect(tool, m->address, tool->timeout_ms, why, sizeof why) : NULL;
-    if (!m->link) {
-        end_check(m, "unreachable", why);
-        return;
-    }
-    reply = ask(m, "HF.CHECK START", REDIS_REPLY_INTEGER);
     if (reply) {
-        m->number = (uint64_t)reply->integer;
+        c->number = (uint64_t)reply->integer;
         freeReplyObject(reply);
     }
 }
 
-static void poll_check(struct member *m)
+static void poll_check(struct hf_target *t, struct check *c)
 {
-    redisReply *status = ask(m, "HF.CHECK STATUS", REDIS_REPLY_ARRAY);
+    redisReply *status = hf_target_ask(t, "HF.CHECK STATUS", REDIS_REPLY_ARRAY, TOO_OLD);
     const char *result, *condition;
 
     if (!status)
         return;
     result = hf_tool_text(status, "result");
     condition = hf_tool_text(status, "condition");
-    m->percent = hf_tool_uint(status, "percent");
-    snprintf(m->step, sizeof m->step, "%s", hf_tool_text(status, "step"));
-    if (hf_tool_uint(status, "ended") >= m->number) {
+    c->percent = hf_tool_uint(status, "percent");
+    snprintf(c->step, sizeof c->step, "%s", hf_tool_text(status, "step"));
+    if (hf_tool_uint(status, "ended") >= c->number) {
         /* Data that is intact on the disk may still differ from that of the other members. */
         if (strcmp(result, "ok") == 0 && strcmp(condition, "ok") != 0)
-            end_check(m, condition, hf_tool_text(status, "reason"));
+            hf_target_finish(t, condition, hf_tool_text(status, "reason"));
         else
-            end_check(m, result, hf_tool_text(status, "detail"));
+            hf_target_finish(t, result, hf_tool_text(status, "detail"));
     }
     freeReplyObject(status);
 }
 
-/* ---- all members ------------------------------------------------------------------------------------------ */
-
-/* Returns the exit code. *members is hf_malloc'ed. */
-static int list_members(struct hf_tool *tool, bool is_self_only, struct member **members, size_t *n)
-{
-    redisReply *list;
-
-    if (!hf_tool_connect_any(tool))
-        return HF_TOOL_NO_SERVER;
-    list = redisCommand(tool->link, "HF.MEMBER LIST");
-    if (!list || list->type != REDIS_REPLY_ARRAY) {
-        fprintf(stderr, "holdfast: %s does not list the members: %s\n", tool->link_server,
-                list && list->type == REDIS_REPLY_ERROR ? list->str : hf_tool_trouble(tool->link));
-        if (list)
-            freeReplyObject(list);
-        return HF_TOOL_FAILED;
-    }
-    *members = hf_calloc(list->elements + 1, sizeof **members);
-    for (size_t i = 0; i < list->elements; i++) {
-        bool is_self = hf_tool_uint(list->element[i], "self") != 0;
-        struct member *m = &(*members)[*n];
-
-        if (is_self_only && !is_self)
-            continue;
-        snprintf(m->name, sizeof m->name, "%s", hf_tool_text(list->element[i], "name"));
-        snprintf(m->address, sizeof m->address, "%s",
-                 is_self ? tool->link_server : hf_tool_text(list->element[i], "client-address"));
-        ++*n;
-    }
-    if (*n == 0) { /* a node that is not a member yet */
-        snprintf((*members)->name, sizeof(*members)->name, "-");
-        snprintf((*members)->address, sizeof(*members)->address, "%s", tool->link_server);
-        *n = 1;
-    }
-    freeReplyObject(list);
-    return HF_TOOL_OK;
-}
-
-static void show_progress(const struct member *members, size_t n, bool is_terminal)
+static void show_progress(const struct hf_targets *all, const struct check *checks, bool is_terminal)
 {
     fprintf(stderr, "%schecking:", is_terminal ? "\r" : "");
-    for (const struct member *m = members; m < members + n; m++) {
-        fprintf(stderr, "%s node %s ", m == members ? "" : ",", m->name);
-        if (m->link)
-            fprintf(stderr, "%u%% (%s)", (unsigned)m->percent, m->step);
+    for (size_t i = 0; i < all->n; i++) {
+        fprintf(stderr, "%s node %s ", i ? "," : "", all->at[i].name);
+        if (all->at[i].link)
+            fprintf(stderr, "%u%% (%s)", (unsigned)checks[i].percent, checks[i].step);
         else
-            fprintf(stderr, "%s", m->result);
+            fprintf(stderr, "%s", all->at[i].result);
     }
     fprintf(stderr, "%s", is_terminal ? "\033[K" : "\n");
 }
 
-static void wait_for_checks(struct member *members, size_t n, bool is_quiet)
+static void run_checks(const struct hf_tool *tool, struct hf_targets *all)
 {
-    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+    const struct timespec pause = {.tv_nsec = HF_TARGET_POLL_MS * 1000000L};
+    struct check *checks = hf_calloc(all->n, sizeof *checks);
     struct hf_tool_progress clock;
     bool is_running = true;
 
-    hf_tool_progress_begin(&clock, "", 0, false, is_quiet);
+    for (size_t i = 0; i < all->n; i++)
+        start_check(tool, &all->at[i], &checks[i]);
+    hf_tool_progress_begin(&clock, "", 0, false, all->is_quiet);
     while (is_running) {
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
         is_running = false;
-        for (size_t i = 0; i < n; i++) {
-            if (members[i].link)
-                poll_check(&members[i]);
-            is_running |= members[i].link != NULL;
+        for (size_t i = 0; i < all->n; i++) {
+            if (all->at[i].link)
+                poll_check(&all->at[i], &checks[i]);
+            is_running |= all->at[i].link != NULL;
         }
-        if (is_running && !is_quiet && hf_tool_now_ms() - clock.shown_ms >= (clock.is_terminal ? BAR_MS : LINE_MS)) {
-            clock.shown_ms = hf_tool_now_ms();
-            show_progress(members, n, clock.is_terminal);
-        }
+        if (is_running && hf_target_is_progress_due(&clock))
+            show_progress(all, checks, clock.is_terminal);
     }
-    if (!is_quiet && clock.is_terminal)
+    if (!all->is_quiet && clock.is_terminal)
         fprintf(stderr, "\r\033[K");
+    hf_free(checks);
 }
 
-static void put_json_text(struct hf_buf *out, const char *before, const char *text)
-{
-    hf_buf_printf(out, "%s", before);
-    hf_tool_print_json_text(out, text, strlen(text));
-}
-
-static void print_results(const struct member *members, size_t n, bool is_json, bool is_ok)
+static void print_results(const struct hf_targets *all, bool is_json)
 {
     struct hf_buf out = {0};
 
     if (is_json)
-        hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[", is_ok ? "true" : "false");
-    for (const struct member *m = members; m < members + n; m++) {
+        hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[", hf_targets_are_ok(all) ? "true" : "false");
+    for (size_t i = 0; i < all->n; i++) {
+        const struct hf_target *t = &all->at[i];
+
         if (is_json) {
-            put_json_text(&out, m == members ? "{\"name\":" : ",{\"name\":", m->name);
-            put_json_text(&out, ",\"address\":", m->address);
-            put_json_text(&out, ",\"result\":", m->result);
-            put_json_text(&out, ",\"detail\":", m->detail);
+            hf_target_open_json(&out, all, i);
             hf_buf_put_u8(&out, '}');
         } else {
-            hf_buf_printf(&out, "node %s (%s): %s%s%s\n", m->name, *m->address ? m->address : "-", m->result,
-                          *m->detail ? ": " : "", m->detail);
+            hf_buf_printf(&out, "node %s (%s): %s%s%s\n", t->name, *t->address ? t->address : "-", t->result,
+                          *t->detail ? ": " : "", t->detail);
         }
     }
     if (is_json)
@@ -211,37 +123,14 @@ static void print_results(const struct member *members, size_t n, bool is_json, 
 
 int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
 {
-    struct member *members = NULL;
-    const char *node = NULL;
-    bool is_quiet = false, is_ok = true;
-    size_t n = 0;
+    struct hf_targets all;
     int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--node", &node);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken == 0 && strcmp(argv[i], "--quiet") == 0)
-            is_quiet = true;
-        else if (taken == 0)
-            return hf_tool_unknown(argc, argv, i, "check", print_help);
-    }
-    if (node)
-        hf_tool_change_server(tool, node);
-    if (!hf_tool_default_server(tool))
-        return HF_TOOL_USAGE;
-    code = list_members(tool, node != NULL, &members, &n);
-    if (code != HF_TOOL_OK)
+    if (!hf_targets_select(tool, argc, argv, print_help, &all, &code))
         return code;
-    for (size_t i = 0; i < n; i++)
-        start_check(tool, &members[i]);
-    wait_for_checks(members, n, is_quiet);
-    for (size_t i = 0; i < n; i++)
-        is_ok = is_ok && strcmp(members[i].result, "ok") == 0;
-    print_results(members, n, tool->style == HF_TOOL_JSON, is_ok);
-    hf_free(members);
-    return is_ok ? HF_TOOL_OK : HF_TOOL_FAILED;
+    run_checks(tool, &all);
+    print_results(&all, tool->style == HF_TOOL_JSON);
+    code = hf_targets_are_ok(&all) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    hf_free(all.at);
+    return code;
 }

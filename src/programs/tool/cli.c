@@ -7,6 +7,7 @@
 #include "base/util.h"
 #include "command/command.h"
 #include "local/local.h"
+#include "tool/options.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -237,7 +238,6 @@ static const struct {
 } refused[] = {
     {"-3", "this tool speaks RESP2"},
     {"-s", "there are no sockets of files: use --server HOST:PORT"},
-    {"--tls", "there is no TLS: use it on a network you trust"},
     {"--stat", "see holdfast status"},
     {"--cluster", "see holdfast member"},
     {"--rdb", "see holdfast backup"},
@@ -248,66 +248,6 @@ static const struct {
     {"--latency", "redis-cli has it, and works here"},
     {"--bigkeys", "redis-cli has it, and works here"},
 };
-
-/* Options without a value that set a mark: where, or NULL. */
-static bool *mark_of(struct hf_cli *cli, struct options *o, const char *arg)
-{
-    const struct {
-        const char *name;
-        bool *mark;
-    } marks[] = {
-        {"--scan", &o->is_scan},           {"--pipe", &o->is_pipe},      {"-x", &o->is_last_from_stdin},
-        {"--quoted-input", &o->is_quoted}, {"-e", &cli->is_error_apart},
-    };
-
-    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
-        if (strcmp(arg, marks[i].name) == 0)
-            return marks[i].mark;
-    return NULL;
-}
-
-static int take_value_option(struct hf_cli *cli, struct options *o, int argc, char **argv, int *i)
-{
-    const struct {
-        const char *name, **value;
-    } texts[] = {
-        {"--pattern", &o->pattern}, {"-X", &o->tag},       {"-r", &o->repeats},  {"-i", &o->pause},
-        {"-n", &o->database},       {"-d", &cli->between}, {"-D", &cli->behind},
-    };
-    int taken = 0;
-
-    for (size_t k = 0; taken == 0 && k < sizeof texts / sizeof texts[0]; k++)
-        taken = hf_tool_value(argc, argv, i, texts[k].name, texts[k].value);
-    if (taken == 0)
-        taken = hf_tool_number(argc, argv, i, "--count", 1, INT32_MAX, &o->count);
-    if (taken == 0)
-        taken = hf_tool_number(argc, argv, i, "--pipe-timeout", 0, PAUSE_MAX_S, &o->pipe_wait_s);
-    return taken;
-}
-
-/* -1 = wrong, 0 = not an option of this tool. */
-static int take_option(struct hf_cli *cli, struct options *o, int argc, char **argv, int *i)
-{
-    const char *arg = argv[*i];
-    int taken = hf_tool_option(cli->tool, argc, argv, i);
-    bool *mark = mark_of(cli, o, arg);
-
-    if (taken == 0)
-        taken = take_value_option(cli, o, argc, argv, i);
-    if (taken != 0)
-        return taken;
-    if (mark)
-        *mark = true;
-    else if (strcmp(arg, "--raw") == 0)
-        cli->tool->style = HF_TOOL_RAW;
-    else if (strcmp(arg, "--no-raw") == 0)
-        cli->tool->style = HF_TOOL_READABLE;
-    else if (strcmp(arg, "--csv") == 0)
-        cli->tool->style = HF_TOOL_CSV;
-    else if (strcmp(arg, "-2") != 0 && strcmp(arg, "-c") != 0) /* so it is: RESP2, and any node takes any command */
-        return 0;
-    return 1;
-}
 
 static int misuse(const char *text)
 {
@@ -386,21 +326,40 @@ int hf_tool_cli(struct hf_tool *tool, int argc, char **argv)
     struct hf_cli cli = {.tool = tool, .between = "\n", .behind = "\n"};
     struct options o = {.pipe_wait_s = PIPE_WAIT_S};
     struct hf_cli_words w = {0};
-    int i = 1, code;
+    const struct hf_option options[] = {
+        {"-X", .text = &o.tag},
+        {"-x", .flag = &o.is_last_from_stdin},
+        {"-r", .text = &o.repeats},
+        {"-i", .text = &o.pause},
+        {"-n", .text = &o.database},
+        {"-d", .text = &cli.between},
+        {"-D", .text = &cli.behind},
+        {"-e", .flag = &cli.is_error_apart},
+        {"--raw", .style = HF_TOOL_RAW},
+        {"--no-raw", .style = HF_TOOL_READABLE},
+        {"--csv", .style = HF_TOOL_CSV},
+        {"--quoted-input", .flag = &o.is_quoted},
+        {"--scan", .flag = &o.is_scan},
+        {"--pattern", .text = &o.pattern},
+        {"--count", .number = &o.count, .low = 1, .high = INT32_MAX},
+        {"--pipe", .flag = &o.is_pipe},
+        {"--pipe-timeout", .number = &o.pipe_wait_s, .low = 0, .high = PAUSE_MAX_S},
+        {.name = "-2"}, /* the tool always uses RESP2 */
+        {.name = "-c"}, /* every node accepts every command */
+        {0},
+    };
+    int i = hf_options_read(tool, options, argc, argv, 1), code;
 
-    for (; i < argc && argv[i][0] == '-'; i++) {
-        int taken = take_option(&cli, &o, argc, argv, &i);
-
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        for (size_t k = 0; taken == 0 && k < sizeof refused / sizeof refused[0]; k++) {
+    if (i < 0)
+        return HF_TOOL_USAGE;
+    if (i < argc && argv[i][0] == '-') {
+        for (size_t k = 0; k < sizeof refused / sizeof refused[0]; k++) {
             if (strcmp(argv[i], refused[k].name) == 0) {
                 fprintf(stderr, "holdfast: cli takes no %s: %s\n", argv[i], refused[k].why);
                 return HF_TOOL_USAGE;
             }
         }
-        if (taken == 0)
-            return hf_tool_unknown(argc, argv, i, "cli", print_help);
+        return hf_options_unknown(argc, argv, i, print_help);
     }
     code = check_options(&cli, &o, i < argc);
     if (code != HF_TOOL_OK)

@@ -1,22 +1,18 @@
 /* compact.c: `holdfast compact`: compacts one member after the other (HF.COMPACT) and prints the results. */
-#include "tool/tools.h"
-
 #include "base/mem.h"
+#include "tool/options.h"
+#include "tool/targets.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
-#define POLL_MS 100
-#define BAR_MS  200u  /* between two updates of the progress on a terminal */
-#define LINE_MS 5000u /* and elsewhere */
+#define TOO_OLD "its release cannot compact; upgrade it"
 
-struct member {
-    char name[128], address[HF_TOOL_SERVER_SIZE];
-    const char *result; /* "ok", "failed" or "unreachable" */
-    char detail[1024];
-    uint64_t bytes_before, bytes;
+/* Of a member's database file. */
+struct sizes {
+    uint64_t before, after;
 };
 
 static void print_help(void)
@@ -32,40 +28,14 @@ static void print_help(void)
            hf_tool_options_help);
 }
 
-/* ---- one member ------------------------------------------------------------------------------------------- */
-
-/* NULL: m->detail has the reason. */
-static redisReply *ask(struct member *m, redisContext *link, const char *command, int type)
-{
-    redisReply *reply = redisCommand(link, command);
-
-    if (reply && reply->type == type)
-        return reply;
-    if (!reply)
-        snprintf(m->detail, sizeof m->detail, "no answer (%s); if the node has stopped, its log has the reason",
-                 hf_tool_trouble(link));
-    else if (reply->type != REDIS_REPLY_ERROR)
-        snprintf(m->detail, sizeof m->detail, "unexpected reply to %s", command);
-    else if (strstr(reply->str, "unknown command"))
-        snprintf(m->detail, sizeof m->detail, "its release cannot compact; upgrade it");
-    else
-        snprintf(m->detail, sizeof m->detail, "%s", reply->str);
-    if (reply)
-        freeReplyObject(reply);
-    return NULL;
-}
-
-static void show_progress(const struct member *m, const redisReply *status, struct hf_tool_progress *clock)
+static void show_progress(const struct hf_target *t, const redisReply *status, const struct hf_tool_progress *clock)
 {
     const char *step = hf_tool_text(status, "step");
     char copied[32], live[32];
 
-    if (clock->is_quiet || hf_tool_now_ms() - clock->shown_ms < (clock->is_terminal ? BAR_MS : LINE_MS))
-        return;
-    clock->shown_ms = hf_tool_now_ms();
     hf_tool_format_bytes(copied, sizeof copied, hf_tool_uint(status, "copied-bytes"));
     hf_tool_format_bytes(live, sizeof live, hf_tool_uint(status, "live-bytes"));
-    fprintf(stderr, "%scompacting node %s: ", clock->is_terminal ? "\r" : "", m->name);
+    fprintf(stderr, "%scompacting node %s: ", clock->is_terminal ? "\r" : "", t->name);
     if (strcmp(step, "copying") == 0)
         fprintf(stderr, "copying, %s of about %s", copied, live);
     else if (strcmp(step, "copies") == 0)
@@ -75,15 +45,21 @@ static void show_progress(const struct member *m, const redisReply *status, stru
     fprintf(stderr, "%s", clock->is_terminal ? "\033[K" : "\n");
 }
 
-static void wait_for_end(struct member *m, redisContext *link, uint64_t number, bool is_quiet)
+static redisReply *ask_status(struct hf_target *t)
 {
-    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+    return hf_target_ask(t, "HF.COMPACT STATUS", REDIS_REPLY_ARRAY, TOO_OLD);
+}
+
+static void wait_for_end(struct hf_target *t, struct sizes *sizes, uint64_t number, bool is_quiet)
+{
+    const struct timespec pause = {.tv_nsec = HF_TARGET_POLL_MS * 1000000L};
     struct hf_tool_progress clock;
     redisReply *status;
 
     hf_tool_progress_begin(&clock, "", 0, false, is_quiet);
-    while ((status = ask(m, link, "HF.COMPACT STATUS", REDIS_REPLY_ARRAY)) && hf_tool_uint(status, "ended") < number) {
-        show_progress(m, status, &clock);
+    while ((status = ask_status(t)) && hf_tool_uint(status, "ended") < number) {
+        if (hf_target_is_progress_due(&clock))
+            show_progress(t, status, &clock);
         freeReplyObject(status);
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
@@ -91,147 +67,62 @@ static void wait_for_end(struct member *m, redisContext *link, uint64_t number, 
         fprintf(stderr, "\r\033[K");
     if (!status)
         return;
-    m->bytes = hf_tool_uint(status, "file-bytes");
-    if (strcmp(hf_tool_text(status, "result"), "ok") == 0)
-        m->result = "ok";
-    snprintf(m->detail, sizeof m->detail, "%s", hf_tool_text(status, "detail"));
+    sizes->after = hf_tool_uint(status, "file-bytes");
+    hf_target_finish(t, strcmp(hf_tool_text(status, "result"), "ok") == 0 ? "ok" : "failed",
+                     hf_tool_text(status, "detail"));
     freeReplyObject(status);
 }
 
-static void compact(const struct hf_tool *tool, struct member *m, bool is_quiet)
+static void compact(const struct hf_tool *tool, struct hf_target *t, struct sizes *sizes, bool is_quiet)
 {
-    redisContext *link = NULL;
-    redisReply *reply;
+    redisReply *reply = hf_target_connect(tool, t) ? ask_status(t) : NULL;
 
-    snprintf(m->detail, sizeof m->detail, "its client address is not known");
-    if (*m->address)
-        link = hf_tool_connect(tool, m->address, tool->timeout_ms, m->detail, sizeof m->detail);
-    m->result = link ? "failed" : "unreachable";
-    if (!link)
+    if (!reply)
         return;
-    reply = ask(m, link, "HF.COMPACT STATUS", REDIS_REPLY_ARRAY);
-    if (reply) {
-        m->bytes_before = m->bytes = hf_tool_uint(reply, "file-bytes");
-        freeReplyObject(reply);
-        reply = ask(m, link, "HF.COMPACT START", REDIS_REPLY_INTEGER);
-    }
-    if (reply) {
-        wait_for_end(m, link, (uint64_t)reply->integer, is_quiet);
-        freeReplyObject(reply);
-    }
-    redisFree(link);
+    sizes->before = sizes->after = hf_tool_uint(reply, "file-bytes");
+    freeReplyObject(reply);
+    reply = hf_target_ask(t, "HF.COMPACT START", REDIS_REPLY_INTEGER, TOO_OLD);
+    if (!reply)
+        return;
+    wait_for_end(t, sizes, (uint64_t)reply->integer, is_quiet);
+    freeReplyObject(reply);
 }
 
-/* ---- all members ------------------------------------------------------------------------------------------ */
-
-/* Returns the exit code. *members is hf_malloc'ed. */
-static int list_members(struct hf_tool *tool, bool is_self_only, struct member **members, size_t *n)
-{
-    redisReply *list;
-
-    if (!hf_tool_connect_any(tool))
-        return HF_TOOL_NO_SERVER;
-    list = redisCommand(tool->link, "HF.MEMBER LIST");
-    if (!list || list->type != REDIS_REPLY_ARRAY) {
-        fprintf(stderr, "holdfast: %s does not list the members: %s\n", tool->link_server,
-                list && list->type == REDIS_REPLY_ERROR ? list->str : hf_tool_trouble(tool->link));
-        if (list)
-            freeReplyObject(list);
-        return HF_TOOL_FAILED;
-    }
-    *members = hf_calloc(list->elements + 1, sizeof **members);
-    for (size_t i = 0; i < list->elements; i++) {
-        bool is_self = hf_tool_uint(list->element[i], "self") != 0;
-        struct member *m = &(*members)[*n];
-
-        if (is_self_only && !is_self)
-            continue;
-        snprintf(m->name, sizeof m->name, "%s", hf_tool_text(list->element[i], "name"));
-        snprintf(m->address, sizeof m->address, "%s",
-                 is_self ? tool->link_server : hf_tool_text(list->element[i], "client-address"));
-        ++*n;
-    }
-    if (*n == 0) { /* a node that is not a member yet */
-        snprintf((*members)->name, sizeof(*members)->name, "-");
-        snprintf((*members)->address, sizeof(*members)->address, "%s", tool->link_server);
-        *n = 1;
-    }
-    freeReplyObject(list);
-    return HF_TOOL_OK;
-}
-
-static void print_line(const struct member *m)
+static void print_line(const struct hf_target *t, const struct sizes *sizes)
 {
     char before[32], after[32];
 
-    hf_tool_format_bytes(before, sizeof before, m->bytes_before);
-    hf_tool_format_bytes(after, sizeof after, m->bytes);
-    printf("node %s (%s): %s: ", m->name, *m->address ? m->address : "-", m->result);
-    if (strcmp(m->result, "ok") == 0)
+    hf_tool_format_bytes(before, sizeof before, sizes->before);
+    hf_tool_format_bytes(after, sizeof after, sizes->after);
+    printf("node %s (%s): %s: ", t->name, *t->address ? t->address : "-", t->result);
+    if (strcmp(t->result, "ok") == 0)
         printf("database %s, was %s\n", after, before);
     else
-        printf("%s\n", m->detail);
+        printf("%s\n", t->detail);
     fflush(stdout);
-}
-
-static void put_json_text(struct hf_buf *out, const char *before, const char *text)
-{
-    hf_buf_printf(out, "%s", before);
-    hf_tool_print_json_text(out, text, strlen(text));
-}
-
-static void print_json(const struct member *members, size_t n, bool is_ok)
-{
-    struct hf_buf out = {0};
-
-    hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[", is_ok ? "true" : "false");
-    for (const struct member *m = members; m < members + n; m++) {
-        put_json_text(&out, m == members ? "{\"name\":" : ",{\"name\":", m->name);
-        put_json_text(&out, ",\"address\":", m->address);
-        put_json_text(&out, ",\"result\":", m->result);
-        put_json_text(&out, ",\"detail\":", m->detail);
-        hf_buf_printf(&out, ",\"bytes_before\":%" PRIu64 ",\"bytes\":%" PRIu64 "}", m->bytes_before, m->bytes);
-    }
-    hf_buf_printf(&out, "]}\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
 }
 
 int hf_tool_compact(struct hf_tool *tool, int argc, char **argv)
 {
-    struct member *members = NULL;
-    const char *node = NULL;
-    bool is_quiet = false, is_ok = true;
-    size_t n = 0;
+    struct hf_targets all;
+    struct hf_buf json = {0};
     int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken == 0)
-            taken = hf_tool_value(argc, argv, &i, "--node", &node);
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken == 0 && strcmp(argv[i], "--quiet") == 0)
-            is_quiet = true;
-        else if (taken == 0)
-            return hf_tool_unknown(argc, argv, i, "compact", print_help);
-    }
-    if (node)
-        hf_tool_change_server(tool, node);
-    if (!hf_tool_default_server(tool))
-        return HF_TOOL_USAGE;
-    code = list_members(tool, node != NULL, &members, &n);
-    if (code != HF_TOOL_OK)
+    if (!hf_targets_select(tool, argc, argv, print_help, &all, &code))
         return code;
-    for (size_t i = 0; i < n; i++) {
-        compact(tool, &members[i], is_quiet);
-        is_ok = is_ok && strcmp(members[i].result, "ok") == 0;
+    for (size_t i = 0; i < all.n; i++) {
+        struct sizes sizes = {0};
+
+        compact(tool, &all.at[i], &sizes, all.is_quiet);
         if (tool->style != HF_TOOL_JSON)
-            print_line(&members[i]);
+            print_line(&all.at[i], &sizes);
+        hf_target_open_json(&json, &all, i);
+        hf_buf_printf(&json, ",\"bytes_before\":%" PRIu64 ",\"bytes\":%" PRIu64 "}", sizes.before, sizes.after);
     }
+    code = hf_targets_are_ok(&all) ? HF_TOOL_OK : HF_TOOL_FAILED;
     if (tool->style == HF_TOOL_JSON)
-        print_json(members, n, is_ok);
-    hf_free(members);
-    return is_ok ? HF_TOOL_OK : HF_TOOL_FAILED;
+        printf("{\"ok\":%s,\"nodes\":[%.*s]}\n", code == HF_TOOL_OK ? "true" : "false", (int)json.len, json.data);
+    hf_buf_free(&json);
+    hf_free(all.at);
+    return code;
 }

@@ -1,4 +1,5 @@
 /* holdfast.c: the command-line tool. Finds the subcommand and hands over; see tools.h. */
+#include "tool/options.h"
 #include "tool/secure.h"
 #include "tool/tools.h"
 
@@ -76,14 +77,12 @@ int main(int argc, char **argv)
     if (!tool.password)
         tool.password = getenv("REDISCLI_AUTH");
     for (; i < argc && !name; i++) {
-        int taken = hf_tool_option(&tool, argc, argv, &i);
-
-        if (taken < 0)
+        i = hf_options_read(&tool, NULL, argc, argv, i);
+        if (i < 0)
             return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (strcmp(argv[i], "--help") == 0 || (strcmp(argv[i], "-h") == 0 && argc == 2) ||
-            (strcmp(argv[i], "help") == 0 && i + 1 == argc)) {
+        if (i == argc)
+            break;
+        if (hf_options_is_help(argc, argv, i) || (strcmp(argv[i], "help") == 0 && i + 1 == argc)) {
             print_help(stdout);
             return HF_TOOL_OK;
         }

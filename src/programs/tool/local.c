@@ -35,20 +35,11 @@ static bool load_settings(struct hf_config *c, char *why, size_t why_size)
     return ok;
 }
 
-/* 0: the address is empty. */
-static uint16_t port_of(const char *address)
-{
-    char host[HF_HOST_MAX];
-    uint16_t port;
-
-    return hf_address_split(address, host, &port) ? port : 0;
-}
-
 /* Whether a node that listens on this address is reached at the default one. */
 static bool includes_default(const char *listen)
 {
     return strcmp(listen, HF_TOOL_SERVER_DEFAULT) == 0 || strcmp(listen, "localhost:" HF_TOOL_PORT_DEFAULT) == 0 ||
-           (hf_address_is_any(listen) && port_of(listen) == port_of(HF_TOOL_SERVER_DEFAULT));
+           (hf_address_is_any(listen) && hf_address_port(listen) == hf_address_port(HF_TOOL_SERVER_DEFAULT));
 }
 
 static void choose_server(struct hf_tool *tool, const struct hf_config *c, const char *listen)
@@ -60,12 +51,12 @@ static void choose_server(struct hf_tool *tool, const struct hf_config *c, const
     else if (hf_address_is_any(listen))
         server = NULL;
     /* A certificate of another authority has the node's public name, but no loopback address. */
-    if (tool->local.has_tls && hf_address_is_any(listen) && port_of(c->advertise) == port_of(listen))
+    if (tool->local.has_tls && hf_address_is_any(listen) && hf_address_port(c->advertise) == hf_address_port(listen))
         server = c->advertise;
     if (server)
         snprintf(tool->servers[0], sizeof tool->servers[0], "%.270s", server);
     else
-        snprintf(tool->servers[0], sizeof tool->servers[0], HF_TOOL_HOST_DEFAULT ":%u", port_of(listen));
+        snprintf(tool->servers[0], sizeof tool->servers[0], HF_TOOL_HOST_DEFAULT ":%d", hf_address_port(listen));
 }
 
 /* Fills in what neither an option nor a variable has given. */
@@ -111,9 +102,11 @@ void hf_tool_use_local_node(struct hf_tool *tool)
     hf_config_tls_address(&config, secure, sizeof secure);
     /* The other members are reached at their advertised addresses, and all connections are of one kind. */
     if (!tool->is_tls_given)
-        is_secure = *secure && (!*plain || (port_of(config.advertise) == port_of(secure) && !includes_default(plain)));
+        is_secure =
+            *secure &&
+            (!*plain || (hf_address_port(config.advertise) == hf_address_port(secure) && !includes_default(plain)));
     listen = (is_secure && *secure) || !*plain ? secure : plain;
-    if (port_of(listen) == 0)
+    if (hf_address_port(listen) <= 0)
         return;
     /* A command for a cluster of `holdfast dev` must never reach the service instead. */
     if (!includes_default(plain) && !includes_default(secure) && hf_tool_is_default_in_use(tool)) {

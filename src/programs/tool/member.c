@@ -1,5 +1,7 @@
 /* member.c: `holdfast member` and `holdfast transfer`: the members of the cluster, as a node tells of them, and
  * changing them one at a time. The server says what was done or why not; this only asks and prints. */
+#include "base/json.h"
+#include "tool/options.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -140,14 +142,6 @@ static void json_number(struct hf_buf *out, const redisReply *m, const char *nam
         hf_buf_printf(out, ",\"%s\":null", shown);
 }
 
-static void json_text(struct hf_buf *out, const redisReply *m, const char *name, const char *shown)
-{
-    const char *text = hf_tool_text(m, name);
-
-    hf_buf_printf(out, ",\"%s\":", shown);
-    hf_tool_print_json_text(out, text, strlen(text));
-}
-
 static void print_list_json(const redisReply *list)
 {
     struct hf_buf out = {0};
@@ -157,12 +151,12 @@ static void print_list_json(const redisReply *list)
         const redisReply *m = list->element[i];
 
         hf_buf_printf(&out, "%s{\"id\":%" PRIu64, i ? "," : "", hf_tool_uint(m, "id"));
-        json_text(&out, m, "name", "name");
-        json_text(&out, m, "role", "role");
+        hf_json_member(&out, "name", hf_tool_text(m, "name"), HF_JSON_TOOL);
+        hf_json_member(&out, "role", hf_tool_text(m, "role"), HF_JSON_TOOL);
         hf_buf_printf(&out, ",\"leader\":%s,\"connected\":%s", hf_tool_uint(m, "leader") ? "true" : "false",
                       hf_tool_uint(m, "connected") ? "true" : "false");
-        json_text(&out, m, "address", "address");
-        json_text(&out, m, "client-address", "client_address");
+        hf_json_member(&out, "address", hf_tool_text(m, "address"), HF_JSON_TOOL);
+        hf_json_member(&out, "client_address", hf_tool_text(m, "client-address"), HF_JSON_TOOL);
         json_number(&out, m, "match-index", "match_index");
         json_number(&out, m, "lag", "lag");
         json_number(&out, m, "level", "level");
@@ -194,30 +188,19 @@ static int run_list(struct hf_tool *tool)
 
 /* ---- the command line --------------------------------------------------------------------------------- */
 
-/* Takes the options, leaves the words. */
-static int take_words(struct hf_tool *tool, int argc, char **argv, const char *name, void (*help)(void),
-                      const char *words[4], int *n)
+/* Returns the number of operands, or -1 if the subcommand must exit with *code. */
+static int take_words(struct hf_tool *tool, int argc, char **argv, void (*help)(void), const char *words[4], int *code)
 {
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
+    int n = 0;
 
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        if (argv[i][0] == '-' || *n == 4) {
-            int code = hf_tool_unknown(argc, argv, i, name, help);
-
-            *n = code == HF_TOOL_OK ? -1 : *n;
-            return code;
-        }
-        words[(*n)++] = argv[i];
-    }
-    if (!hf_tool_default_server(tool))
-        return HF_TOOL_USAGE;
+    *code = HF_TOOL_USAGE;
+    if (!hf_options_parse(tool, NULL, argc, argv, help, words, 4, code) || !hf_tool_default_server(tool))
+        return -1;
     if (!tool->is_timeout_given)
         tool->timeout_ms = CHANGE_TIMEOUT_MS;
-    return HF_TOOL_OK;
+    while (n < 4 && words[n])
+        n++;
+    return n;
 }
 
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
@@ -229,10 +212,10 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         {"add", "NAME HOST:PORT", 3}, {"remove", "NODE", 2},     {"promote", "NODE", 2},
         {"demote", "NODE", 2},        {"replace", "OLD NEW", 3},
     };
-    const char *words[4], *command[5] = {"HF.MEMBER"};
-    int n = 0, code = take_words(tool, argc, argv, "member", print_help, words, &n);
+    const char *words[4] = {0}, *command[5] = {"HF.MEMBER"};
+    int code, n = take_words(tool, argc, argv, print_help, words, &code);
 
-    if (code != HF_TOOL_OK || n < 0)
+    if (n < 0)
         return code;
     if (n == 1 && strcmp(words[0], "list") == 0)
         return run_list(tool);
@@ -253,10 +236,10 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
 
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv)
 {
-    const char *words[4], *command[2] = {"HF.TRANSFER"};
-    int n = 0, code = take_words(tool, argc, argv, "transfer", print_transfer_help, words, &n);
+    const char *words[4] = {0}, *command[2] = {"HF.TRANSFER"};
+    int code, n = take_words(tool, argc, argv, print_transfer_help, words, &code);
 
-    if (code != HF_TOOL_OK || n < 0)
+    if (n < 0)
         return code;
     if (n > 1) {
         fprintf(stderr, "usage: holdfast transfer [NODE]\n");

@@ -16,6 +16,8 @@ tool_files = files(
   'secure.c',
   'shell.c',
   'status.c',
+  'targets.c',
+  'terminal.c',
   'words.c',
 )
 hiredis_tool_dep = dependency('hiredis')

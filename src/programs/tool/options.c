@@ -1,14 +1,22 @@
-/* options.c: the options that all subcommands take. Short ones mean what they mean to redis-cli. See tools.h. */
+/* options.c: the option parser (see options.h) and the options that all client subcommands share. The short ones have
+ * the same meaning as in redis-cli. */
+#include "tool/options.h"
+
+#include "base/address.h"
+#include "base/assert.h"
 #include "base/util.h"
-#include "tool/tools.h"
 
 #include <ctype.h>
+#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
+
+#define OPTIONS_MAX     64  /* of one subcommand, including the common ones */
+#define FIRST_LONG_CODE 256 /* getopt_long returns the letter of a short option */
 
 const char hf_tool_options_help[] =
     "      --server HOST:PORT      a node to ask; several, behind each other or with commas between them, are tried\n"
@@ -30,20 +38,10 @@ const char hf_tool_options_help[] =
 
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port)
 {
-    const char *colon = strrchr(server, ':');
-    size_t n = colon ? (size_t)(colon - server) : 0;
-    int64_t value;
+    struct hf_slice name = hf_address_host(server);
 
-    if (!colon || !hf_parse_int64(hf_slice_str(colon + 1), &value) || value < 1 || value > 65535 || n >= host_size)
-        return false;
-    if (n >= 2 && server[0] == '[' && server[n - 1] == ']') {
-        server++;
-        n -= 2;
-    }
-    memcpy(host, server, n);
-    host[n] = 0;
-    *port = (int)value;
-    return n > 0;
+    *port = hf_address_port(server);
+    return *port > 0 && name.len > 0 && snprintf(host, host_size, "%.*s", (int)name.len, name.ptr) < (int)host_size;
 }
 
 static bool is_server(const char *server)
@@ -83,18 +81,6 @@ static bool add_servers(struct hf_tool *tool, const char *list, const char *orig
     return tool->n_servers > n_before;
 }
 
-static const char *take_value(int argc, char **argv, int *i)
-{
-    const char *equals = argv[*i][1] == '-' ? strchr(argv[*i], '=') : NULL;
-
-    if (equals)
-        return equals + 1;
-    if (*i + 1 < argc)
-        return argv[++*i];
-    fprintf(stderr, "holdfast: %s needs a value\n", argv[*i]);
-    return NULL;
-}
-
 static bool is_port(const char *text)
 {
     int64_t port;
@@ -131,9 +117,10 @@ static bool decode_percents(char *text)
     return true;
 }
 
-/* Cuts the address apart where it stands: what tool keeps points into it. */
-static bool take_address(struct hf_tool *tool, char *uri)
+/* Splits the URI in place; the tool keeps pointers into it. */
+static bool take_uri(const struct hf_option *option, char *uri)
 {
+    struct hf_tool *tool = option->data;
     char *slashes = strstr(uri, "://"), *at, *colon, *path, *host;
     static const char *const schemes[] = {"redis:", "valkey:", "rediss:", "valkeys:"}; /* the last two with TLS */
     int scheme = 0;
@@ -178,129 +165,181 @@ static bool take_address(struct hf_tool *tool, char *uri)
     return true;
 }
 
-/* ---- the options -------------------------------------------------------------------------------------------- */
+/* ---- the common options ------------------------------------------------------------------------------------- */
 
-/* Is argv[i] this option, "--name", "--name=value" or "-n"? */
-static bool is_named(const char *arg, const char *name)
+static bool take_host(const struct hf_option *option, char *host)
 {
-    size_t n = strlen(name);
-
-    return strncmp(arg, name, n) == 0 && (arg[n] == 0 || (name[1] == '-' && arg[n] == '='));
+    if (host[0] == '-' || !host[0])
+        fprintf(stderr, "holdfast: -h needs %s\n", option->needs);
+    else if (is_server(host) && !strchr(strchr(host, ':') + 1, ':'))
+        fprintf(stderr, "holdfast: -h takes a host alone, not '%s': the port belongs to -p\n", host);
+    else
+        return true;
+    return false;
 }
 
-static int take_host(struct hf_tool *tool, int argc, char **argv, int *i)
+static bool take_port(const struct hf_option *option, char *port)
 {
-    if (argc == 2)
-        return 0; /* -h alone asks for help */
-    if (*i + 1 == argc || argv[*i + 1][0] == '-' || !argv[*i + 1][0]) {
-        fprintf(stderr, "holdfast: -h needs the name of a host (--help prints help)\n");
-        return -1;
-    }
-    tool->host = argv[++*i];
-    if (is_server(tool->host) && strchr(tool->host, ':') == strrchr(tool->host, ':')) {
-        fprintf(stderr, "holdfast: -h takes a host alone, not '%s': the port belongs to -p\n", tool->host);
-        return -1;
-    }
-    return 1;
+    if (!is_port(port))
+        fprintf(stderr, "holdfast: %s must be a port from 1 to 65535, not '%s'\n", option->name, port);
+    return is_port(port);
 }
 
-/* Options with a value that is a plain text: where it goes, or NULL. */
-static const char **place_of(struct hf_tool *tool, const char *arg)
+static bool take_servers(const struct hf_option *option, char *list)
 {
-    if (is_named(arg, "-p"))
-        return &tool->port;
-    if (is_named(arg, "-a") || is_named(arg, "--password") || is_named(arg, "--pass"))
-        return &tool->password;
-    if (is_named(arg, "--cacert"))
-        return &tool->ca_file;
-    if (is_named(arg, "--cert"))
-        return &tool->cert_file;
-    if (is_named(arg, "--key"))
-        return &tool->key_file;
-    if (is_named(arg, "--sni"))
-        return &tool->sni;
-    return is_named(arg, "--user") ? &tool->user : NULL;
+    return add_servers(option->data, list, option->name);
 }
 
-int hf_tool_option(struct hf_tool *tool, int argc, char **argv, int *i)
+static bool take_tls(const struct hf_option *option, char *none)
 {
-    const char *arg = argv[*i], *value, **place = place_of(tool, arg);
-    uint64_t ms = 0;
-    int taken;
-
-    if (place) {
-        *place = take_value(argc, argv, i);
-        if (*place && place == &tool->port && !is_port(*place)) {
-            fprintf(stderr, "holdfast: -p must be a port from 1 to 65535, not '%s'\n", *place);
-            return -1;
-        }
-        return *place ? 1 : -1;
-    }
-    if (strcmp(arg, "-h") == 0)
-        return take_host(tool, argc, argv, i);
-    if (is_named(arg, "--server")) {
-        value = take_value(argc, argv, i);
-        return value && add_servers(tool, value, "--server") ? 1 : -1;
-    }
-    if (strcmp(arg, "-u") == 0) {
-        if (!take_value(argc, argv, i))
-            return -1;
-        return take_address(tool, argv[*i]) ? 1 : -1;
-    }
-    taken = hf_tool_number(argc, argv, i, "--timeout", 1, 86400000, &ms);
-    if (taken > 0) {
-        tool->timeout_ms = ms;
-        tool->is_timeout_given = true;
-    }
-    if (taken != 0)
-        return taken;
-    if (strcmp(arg, "--json") == 0)
-        tool->style = HF_TOOL_JSON;
-    else if (strcmp(arg, "--tls") == 0)
-        tool->is_secure = tool->is_tls_given = true;
-    else if (strcmp(arg, "--insecure") == 0)
-        tool->is_insecure = true;
-    else if (strcmp(arg, "--askpass") == 0)
-        tool->is_asking_password = true;
-    else if (strcmp(arg, "--no-auth-warning") != 0) /* there is no warning */
-        return 0;
-    return 1;
+    (void)none;
+    ((struct hf_tool *)option->data)->is_tls_given = true;
+    return true;
 }
 
-int hf_tool_value(int argc, char **argv, int *i, const char *name, const char **value)
+/* ---- parsing ------------------------------------------------------------------------------------------------ */
+
+struct syntax {
+    struct hf_option rows[OPTIONS_MAX];
+    int codes[OPTIONS_MAX]; /* what getopt_long returns for each row */
+    int n, n_long;
+    struct option longs[OPTIONS_MAX + 1];
+    char shorts[2 * OPTIONS_MAX + 3];
+};
+
+static bool has_value(const struct hf_option *o)
 {
-    if (!is_named(argv[*i], name))
-        return 0;
-    *value = take_value(argc, argv, i);
-    return *value ? 1 : -1;
+    return o->needs || o->text || o->number;
 }
 
-int hf_tool_number(int argc, char **argv, int *i, const char *name, uint64_t low, uint64_t high, uint64_t *value)
+static void add_options(struct syntax *s, const struct hf_option *table)
 {
-    const char *text;
-    int taken = hf_tool_value(argc, argv, i, name, &text);
+    for (const struct hf_option *o = table; o && o->name; o++) {
+        bool is_long = o->name[1] == '-';
+        int code = is_long ? FIRST_LONG_CODE + s->n : o->name[1];
+        size_t used = strlen(s->shorts);
+
+        HF_ASSERT(s->n < OPTIONS_MAX);
+        s->rows[s->n] = *o;
+        s->codes[s->n++] = code;
+        if (is_long)
+            s->longs[s->n_long++] = (struct option){o->name + 2, has_value(o), NULL, code};
+        else
+            snprintf(s->shorts + used, sizeof s->shorts - used, "%c%s", code, has_value(o) ? ":" : "");
+    }
+}
+
+static void add_common_options(struct syntax *s, struct hf_tool *tool)
+{
+    const struct hf_option options[] = {
+        {"--server", .needs = "a value", .take = take_servers, .data = tool},
+        {"-h", .needs = "the name of a host (--help prints help)", .text = &tool->host, .take = take_host},
+        {"-p", .text = &tool->port, .take = take_port},
+        {"-u", .needs = "a value", .take = take_uri, .data = tool},
+        {"-a", .text = &tool->password},
+        {"--password", .text = &tool->password},
+        {"--pass", .text = &tool->password},
+        {"--user", .text = &tool->user},
+        {"--askpass", .flag = &tool->is_asking_password},
+        {.name = "--no-auth-warning"}, /* there is no warning */
+        {"--tls", .flag = &tool->is_secure, .take = take_tls, .data = tool},
+        {"--cacert", .text = &tool->ca_file},
+        {"--cert", .text = &tool->cert_file},
+        {"--key", .text = &tool->key_file},
+        {"--sni", .text = &tool->sni},
+        {"--insecure", .flag = &tool->is_insecure},
+        {"--timeout", .number = &tool->timeout_ms, .low = 1, .high = 86400000, .flag = &tool->is_timeout_given},
+        {"--json", .style = HF_TOOL_JSON},
+        {0},
+    };
+
+    add_options(s, options);
+}
+
+/* getopt_long also accepts abbreviations and joined short options. They are refused here, because they would turn a
+ * mistake such as -askpass into a valid option, and because each new option could make them ambiguous. */
+static const struct hf_option *find_option(const struct syntax *s, int code, const char *arg)
+{
+    size_t n = code >= FIRST_LONG_CODE ? strcspn(arg, "=") : strlen(arg);
+
+    for (int k = 0; k < s->n; k++)
+        if (s->codes[k] == code && strlen(s->rows[k].name) == n)
+            return &s->rows[k];
+    return NULL;
+}
+
+static bool apply(struct hf_tool *tool, const struct hf_option *o, char *value)
+{
     int64_t n;
 
-    if (taken <= 0)
-        return taken;
-    if (!hf_parse_int64(hf_slice_str(text), &n) || n < 0 || (uint64_t)n < low || (uint64_t)n > high) {
-        fprintf(stderr, "holdfast: %s must be a number from %" PRIu64 " to %" PRIu64 ", not '%s'\n", name, low, high,
-                text);
-        return -1;
+    if (o->text)
+        *o->text = value;
+    if (o->number) {
+        if (!hf_parse_int64(hf_slice_str(value), &n) || n < 0 || (uint64_t)n < o->low || (uint64_t)n > o->high) {
+            fprintf(stderr, "holdfast: %s must be a number from %" PRIu64 " to %" PRIu64 ", not '%s'\n", o->name,
+                    o->low, o->high, value);
+            return false;
+        }
+        *o->number = (uint64_t)n;
     }
-    *value = (uint64_t)n;
-    return 1;
+    if (o->flag)
+        *o->flag = true;
+    if (tool && o->style != HF_TOOL_AUTO)
+        tool->style = o->style;
+    return !o->take || o->take(o, value);
 }
 
-int hf_tool_unknown(int argc, char **argv, int i, const char *name, void (*help)(void))
+bool hf_options_is_help(int argc, char **argv, int i)
 {
-    if (strcmp(argv[i], "--help") == 0 || (strcmp(argv[i], "-h") == 0 && argc == 2)) {
+    return strcmp(argv[i], "--help") == 0 || (strcmp(argv[i], "-h") == 0 && argc == 2);
+}
+
+int hf_options_read(struct hf_tool *tool, const struct hf_option *table, int argc, char **argv, int i)
+{
+    struct syntax s = {.shorts = "+:"}; /* stop at an operand, and print no errors */
+    int skipped = i - 1;
+
+    add_options(&s, table);
+    if (tool)
+        add_common_options(&s, tool);
+    for (optind = 0; i < argc && !hf_options_is_help(argc, argv, i); i = skipped + optind) {
+        int code = getopt_long(argc - skipped, argv + skipped, s.shorts, s.longs, NULL);
+        const struct hf_option *o = find_option(&s, code == ':' ? optopt : code, argv[i]);
+
+        if (!o)
+            break;
+        if (code == ':')
+            fprintf(stderr, "holdfast: %s needs %s\n", o->name, o->needs ? o->needs : "a value");
+        if (code == ':' || !apply(tool, o, optarg))
+            return -1;
+    }
+    return i;
+}
+
+int hf_options_unknown(int argc, char **argv, int i, void (*help)(void))
+{
+    if (hf_options_is_help(argc, argv, i)) {
         help();
         return HF_TOOL_OK;
     }
-    fprintf(stderr, "holdfast: %s takes no '%s' (try holdfast %s --help)\n", name, argv[i], name);
+    fprintf(stderr, "holdfast: %s takes no '%s' (try holdfast %s --help)\n", argv[0], argv[i], argv[0]);
     return HF_TOOL_USAGE;
 }
+
+bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int argc, char **argv, void (*help)(void),
+                      const char **operands, int n_max, int *code)
+{
+    for (int i = 1, n = 0; (i = hf_options_read(tool, table, argc, argv, i)) != argc; i++) {
+        if (i < 0 || argv[i][0] == '-' || n == n_max) {
+            *code = i < 0 ? HF_TOOL_USAGE : hf_options_unknown(argc, argv, i, help);
+            return false;
+        }
+        operands[n++] = argv[i];
+    }
+    return true;
+}
+
+/* ---- defaults ----------------------------------------------------------------------------------------------- */
 
 void hf_tool_secure_defaults(struct hf_tool *tool)
 {
@@ -320,15 +359,15 @@ bool hf_tool_default_server(struct hf_tool *tool)
     if (tool->is_asking_password)
         tool->password = getpass("Password: ");
     if (tool->host || tool->port) {
-        const char *host = tool->host ? tool->host : HF_TOOL_HOST_DEFAULT;
-        bool is_ipv6 = strchr(host, ':') && host[0] != '[';
+        int64_t port = 0;
 
+        (void)hf_parse_int64(hf_slice_str(tool->port ? tool->port : HF_TOOL_PORT_DEFAULT), &port);
         /* Before those of --server, so that each option counts. */
         if (tool->n_servers == HF_TOOL_SERVERS_MAX)
             tool->n_servers--;
         memmove(tool->servers[1], tool->servers[0], tool->n_servers++ * sizeof tool->servers[0]);
-        snprintf(tool->servers[0], sizeof tool->servers[0], "%s%.255s%s:%s", is_ipv6 ? "[" : "", host,
-                 is_ipv6 ? "]" : "", tool->port ? tool->port : HF_TOOL_PORT_DEFAULT);
+        hf_address_join(tool->servers[0], sizeof tool->servers[0], tool->host ? tool->host : HF_TOOL_HOST_DEFAULT,
+                        (unsigned)port);
         tool->host = tool->port = NULL;
     }
     if (tool->n_servers > 0)

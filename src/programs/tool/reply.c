@@ -1,4 +1,5 @@
 /* reply.c: replies as people read them (the layout of redis-cli), raw, as JSON or as CSV. See tools.h. */
+#include "base/json.h"
 #include "tool/tools.h"
 
 #include <stdio.h>
@@ -114,68 +115,16 @@ static void put_csv(struct hf_buf *out, const redisReply *r)
     }
 }
 
-/* Length of the valid UTF-8 sequence at text (RFC 3629), or 0. */
-static size_t utf8_length(const unsigned char *text, size_t n)
-{
-    static const struct {
-        unsigned char first_low, first_high, second_low, second_high, length;
-    } forms[] = {
-        {0xc2, 0xdf, 0x80, 0xbf, 2}, {0xe0, 0xe0, 0xa0, 0xbf, 3}, {0xe1, 0xec, 0x80, 0xbf, 3},
-        {0xed, 0xed, 0x80, 0x9f, 3}, {0xee, 0xef, 0x80, 0xbf, 3}, {0xf0, 0xf0, 0x90, 0xbf, 4},
-        {0xf1, 0xf3, 0x80, 0xbf, 4}, {0xf4, 0xf4, 0x80, 0x8f, 4},
-    };
-
-    if (text[0] < 0x80)
-        return 1;
-    for (size_t f = 0; f < sizeof forms / sizeof forms[0]; f++) {
-        if (text[0] < forms[f].first_low || text[0] > forms[f].first_high)
-            continue;
-        if (forms[f].length > n || text[1] < forms[f].second_low || text[1] > forms[f].second_high)
-            return 0;
-        for (size_t i = 2; i < forms[f].length; i++)
-            if (text[i] < 0x80 || text[i] > 0xbf)
-                return 0;
-        return forms[f].length;
-    }
-    return 0;
-}
-
-void hf_tool_print_json_text(struct hf_buf *out, const char *text, size_t n)
-{
-    hf_buf_put_u8(out, '"');
-    for (size_t i = 0; i < n;) {
-        unsigned char c = (unsigned char)text[i];
-        size_t length = utf8_length((const unsigned char *)text + i, n - i);
-
-        if (c == '"' || c == '\\')
-            hf_buf_printf(out, "\\%c", c);
-        else if (c == '\n')
-            hf_buf_printf(out, "\\n");
-        else if (c == '\r')
-            hf_buf_printf(out, "\\r");
-        else if (c == '\t')
-            hf_buf_printf(out, "\\t");
-        else if (c < 32 || c == 127 || length == 0)
-            hf_buf_printf(out, "\\u%04x", c);
-        else if (c == 0xc2 && (unsigned char)text[i + 1] < 0xa0) /* control characters for terminals, too */
-            hf_buf_printf(out, "\\u%04x", (unsigned char)text[i + 1]);
-        else
-            hf_buf_put(out, text + i, length);
-        i += length ? length : 1;
-    }
-    hf_buf_put_u8(out, '"');
-}
-
 static void put_json(struct hf_buf *out, const redisReply *r)
 {
     switch (r->type) {
     case REDIS_REPLY_STRING:
     case REDIS_REPLY_STATUS:
-        hf_tool_print_json_text(out, r->str, r->len);
+        hf_json_string(out, hf_slice(r->str, r->len), HF_JSON_TOOL);
         break;
     case REDIS_REPLY_ERROR:
         hf_buf_printf(out, "{\"error\":");
-        hf_tool_print_json_text(out, r->str, r->len);
+        hf_json_string(out, hf_slice(r->str, r->len), HF_JSON_TOOL);
         hf_buf_put_u8(out, '}');
         break;
     case REDIS_REPLY_INTEGER:

@@ -1,6 +1,8 @@
 /* status.c: `holdfast status`: asks every node it hears of for INFO and prints a table. The servers given are asked
  * first; the members that they know of are asked next, whether there is a leader or not. */
+#include "base/json.h"
 #include "base/util.h"
+#include "tool/options.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -574,10 +576,9 @@ static void print_json_copies(struct hf_buf *out, const struct node *node)
     for (uint32_t i = 0; i < node->n_copies; i++) {
         const struct copy *copy = &node->copies[i];
 
-        hf_buf_printf(out, "%s{\"member\":%" PRIu64 ",\"direction\":", i ? "," : "", copy->member);
-        hf_tool_print_json_text(out, copy->direction, strlen(copy->direction));
-        hf_buf_printf(out, ",\"phase\":");
-        hf_tool_print_json_text(out, copy->phase, strlen(copy->phase));
+        hf_buf_printf(out, "%s{\"member\":%" PRIu64, i ? "," : "", copy->member);
+        hf_json_member(out, "direction", copy->direction, HF_JSON_TOOL);
+        hf_json_member(out, "phase", copy->phase, HF_JSON_TOOL);
         hf_buf_printf(out,
                       ",\"index\":%" PRIu64 ",\"done_bytes\":%" PRIu64 ",\"total_bytes\":%" PRIu64
                       ",\"percent\":%u,\"bytes_per_second\":%" PRIu64 "}",
@@ -593,10 +594,9 @@ static void print_json_fault(struct hf_buf *out, const char *name, const struct 
         hf_buf_printf(out, "null");
         return;
     }
-    hf_buf_printf(out, "{\"kind\":");
-    hf_tool_print_json_text(out, f->status, strlen(f->status));
-    hf_buf_printf(out, ",\"reason\":");
-    hf_tool_print_json_text(out, f->reason, strlen(f->reason));
+    hf_buf_printf(out, "{");
+    hf_json_member(out, "kind", f->status, HF_JSON_TOOL);
+    hf_json_member(out, "reason", f->reason, HF_JSON_TOOL);
     hf_buf_printf(out,
                   ",\"suspect_from_index\":%" PRIu64 ",\"suspect_to_index\":%" PRIu64 ",\"detected_time\":%" PRIu64
                   ",\"resolved_time\":%" PRIu64 "}",
@@ -614,36 +614,30 @@ static void print_json(const struct survey *s)
 
         if (node->is_duplicate)
             continue;
-        hf_buf_printf(&out, "%s{\"id\":%" PRIu64 ",\"address\":", is_first ? "" : ",", node->id);
+        hf_buf_printf(&out, "%s{\"id\":%" PRIu64, is_first ? "" : ",", node->id);
         is_first = false;
-        hf_tool_print_json_text(&out, node->address, strlen(node->address));
-        hf_buf_printf(&out, ",\"peer_address\":");
-        hf_tool_print_json_text(&out, node->peer_address, strlen(node->peer_address));
-        hf_buf_printf(&out, ",\"name\":");
-        hf_tool_print_json_text(&out, node->name, strlen(node->name));
-        hf_buf_printf(&out, ",\"answers\":%s,\"role\":", node->is_answering ? "true" : "false");
-        hf_tool_print_json_text(&out, node->state, strlen(node->state));
+        hf_json_member(&out, "address", node->address, HF_JSON_TOOL);
+        hf_json_member(&out, "peer_address", node->peer_address, HF_JSON_TOOL);
+        hf_json_member(&out, "name", node->name, HF_JSON_TOOL);
+        hf_buf_printf(&out, ",\"answers\":%s", node->is_answering ? "true" : "false");
+        hf_json_member(&out, "role", node->state, HF_JSON_TOOL);
         if (node->is_answering) {
-            hf_buf_printf(&out, ",\"version\":");
-            hf_tool_print_json_text(&out, node->version, strlen(node->version));
-            hf_buf_printf(&out, ",\"cluster_id\":");
-            hf_tool_print_json_text(&out, node->cluster_id, strlen(node->cluster_id));
+            hf_json_member(&out, "version", node->version, HF_JSON_TOOL);
+            hf_json_member(&out, "cluster_id", node->cluster_id, HF_JSON_TOOL);
             hf_buf_printf(&out,
                           ",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"commit_index\":%" PRIu64
                           ",\"applied_index\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"clients\":%" PRIu64
                           ",\"rss_bytes\":%" PRIu64 ",\"uptime_s\":%" PRIu64,
                           node->term, node->leader_id, node->commit_index, node->applied_index, node->lag,
                           node->clients, node->rss_bytes, node->uptime_s);
-            hf_buf_printf(&out, ",\"member_role\":");
-            hf_tool_print_json_text(&out, node->member_role, strlen(node->member_role));
+            hf_json_member(&out, "member_role", node->member_role, HF_JSON_TOOL);
             hf_buf_printf(&out,
                           ",\"journal_bytes\":%" PRIu64 ",\"journal_bytes_max\":%" PRIu64 ",\"level\":%" PRIu64
-                          ",\"level_max\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64 ",\"problem\":",
+                          ",\"level_max\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64,
                           node->journal_bytes, node->journal_bytes_max, node->level, node->level_max,
                           node->clock_ahead_ms);
-            hf_tool_print_json_text(&out, node->problem, strlen(node->problem));
-            hf_buf_printf(&out, ",\"warning\":");
-            hf_tool_print_json_text(&out, node->warning, strlen(node->warning));
+            hf_json_member(&out, "problem", node->problem, HF_JSON_TOOL);
+            hf_json_member(&out, "warning", node->warning, HF_JSON_TOOL);
             print_json_copies(&out, node);
             hf_buf_printf(&out, ",\"repairs\":%" PRIu64, node->n_repairs);
             print_json_fault(&out, "last_fault", &node->last_fault);
@@ -673,16 +667,10 @@ int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
     struct survey s = {0};
     uint32_t n_answering = 0, n_nodes = 0;
     bool has_problem = false;
+    int code;
 
-    for (int i = 1; i < argc; i++) {
-        int taken = hf_tool_option(tool, argc, argv, &i);
-
-        if (taken < 0)
-            return HF_TOOL_USAGE;
-        if (taken > 0)
-            continue;
-        return hf_tool_unknown(argc, argv, i, "status", print_help);
-    }
+    if (!hf_options_parse(tool, NULL, argc, argv, print_help, NULL, 0, &code))
+        return code;
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     survey_nodes(tool, &s);

@@ -8,6 +8,7 @@
 #include <hiredis/hiredis.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #define HF_TOOL_SERVERS_MAX    64
 #define HF_TOOL_SERVER_SIZE    272 /* the longest name of a host, its port and what is around them */
@@ -16,6 +17,7 @@
 #define HF_TOOL_SERVER_DEFAULT HF_TOOL_HOST_DEFAULT ":" HF_TOOL_PORT_DEFAULT
 #define HF_TOOL_NEEDS_TLS      "requires TLS" /* in the error that a TLS port returns to a client without TLS */
 #define HF_TOOL_TIMEOUT_MS     30000u
+#define HF_WHY_BYTES           2048
 
 /* Where an installed node has its files: see deploy/holdfast.service. */
 #define HF_SERVICE_SETTINGS     "/etc/holdfast.conf"
@@ -86,15 +88,6 @@ int hf_tool_certificates(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_dev(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_setup(struct hf_tool *tool, int argc, char **argv);
 
-/* An option that every subcommand takes (hf_tool_options_help lists them) at argv[*i]: 1 = taken and *i stands on its
- * last word, 0 = not one of them, -1 = wrong and said so on stderr. */
-int hf_tool_option(struct hf_tool *tool, int argc, char **argv, int *i);
-/* An option of one subcommand, "--out FILE" or "--out=FILE": as above, with its value. */
-int hf_tool_value(int argc, char **argv, int *i, const char *name, const char **value);
-int hf_tool_number(int argc, char **argv, int *i, const char *name, uint64_t low, uint64_t high, uint64_t *value);
-/* argv[i], which nothing takes: --help, or -h alone, prints `help` and gives HF_TOOL_OK; anything else HF_TOOL_USAGE,
- * said on stderr. */
-int hf_tool_unknown(int argc, char **argv, int i, const char *name, void (*help)(void));
 /* After all options: the servers to ask when none was given, and the password when it is to be asked for. False: said
  * on stderr what is wrong with HOLDFAST_SERVER. */
 bool hf_tool_default_server(struct hf_tool *tool);
@@ -108,8 +101,6 @@ bool hf_tool_has_local_credentials(const struct hf_tool *tool);
 void hf_tool_change_server(struct hf_tool *tool, const char *server);
 /* Take "HOST:PORT" apart. False: it is not of that form. */
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port);
-/* The lines about them for --help. */
-extern const char hf_tool_options_help[];
 
 /* Fills in what the environment says about TLS. */
 void hf_tool_secure_defaults(struct hf_tool *tool);
@@ -143,7 +134,18 @@ void hf_tool_print_reply(struct hf_buf *out, const redisReply *reply, enum hf_to
 /* Raw, with other texts than line ends between the elements of an array and behind the whole. */
 void hf_tool_print_raw(struct hf_buf *out, const redisReply *reply, const char *between, const char *behind);
 void hf_tool_print_quoted(struct hf_buf *out, const char *text, size_t n);
-void hf_tool_print_json_text(struct hf_buf *out, const char *text, size_t n);
+
+/* ---- the terminal -------------------------------------------------------------------------------------- */
+
+/* Reads one line from standard input as a C string. Returns false if there is none. */
+bool hf_tool_read_answer(struct hf_buf *line);
+/* Prints the question and returns whether the answer is `word`. Without a terminal, it reports that --yes is required
+ * and returns false. */
+bool hf_tool_confirm(const char *question, const char *word);
+/* Prints the text in lines of at most 100 characters. */
+void hf_tool_print_wrapped(FILE *to, const char *text);
+/* Appends a word, quoted for a shell if necessary. */
+void hf_tool_print_word(struct hf_buf *out, const char *word);
 
 /* ---- progress ------------------------------------------------------------------------------------------ */
 

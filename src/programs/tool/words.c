@@ -1,8 +1,8 @@
 /* words.c: a line taken apart into words, with the quotes of redis-cli. See cli.h. */
+#include "base/words.h"
 #include "base/mem.h"
 #include "tool/cli.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -29,79 +29,15 @@ void hf_cli_words_add(struct hf_cli_words *w, const void *text, size_t n)
     w->len[w->n++] = n;
 }
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (uint8_t)tolower(c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* What stands behind a backslash inside double quotes; moves *p past it. p < end. */
-static uint8_t unescape(const uint8_t **p, const uint8_t *end)
-{
-    static const char letters[] = "nrtba", meanings[] = "\n\r\t\b\a";
-    const uint8_t *s = *p;
-    const char *found;
-
-    if (end - s >= 3 && s[0] == 'x' && hex_value(s[1]) >= 0 && hex_value(s[2]) >= 0) {
-        *p += 3;
-        return (uint8_t)(hex_value(s[1]) * 16 + hex_value(s[2]));
-    }
-    *p += 1;
-    found = s[0] ? strchr(letters, s[0]) : NULL;
-    return found ? (uint8_t)meanings[found - letters] : s[0];
-}
-
-static bool is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
-/* Appends what stands between quotes; *p is behind the opening one. False: no quote closes it, or text follows. */
-static bool take_quoted(struct hf_buf *word, const uint8_t **p, const uint8_t *end, uint8_t quote)
-{
-    const uint8_t *s = *p;
-
-    while (s < end && *s != quote) {
-        if (*s == '\\' && end - s >= 2 && (quote == '"' || s[1] == '\'')) {
-            s++;
-            hf_buf_put_u8(word, quote == '"' ? unescape(&s, end) : *s++);
-        } else {
-            hf_buf_put_u8(word, *s++);
-        }
-    }
-    if (s == end)
-        return false;
-    *p = ++s;
-    return s == end || is_blank(*s);
-}
-
 bool hf_cli_words_split(struct hf_cli_words *out, struct hf_slice line)
 {
-    const uint8_t *p = line.ptr, *end = p ? p + line.len : p;
     struct hf_buf word = {0};
-    bool ok = true;
+    enum hf_word found;
 
-    while (ok) {
-        while (p < end && is_blank(*p))
-            p++;
-        if (p == end)
-            break;
-        word.len = 0;
-        while (ok && p < end && !is_blank(*p)) {
-            uint8_t c = *p++;
-
-            if (c == '"' || c == '\'')
-                ok = take_quoted(&word, &p, end, c);
-            else
-                hf_buf_put_u8(&word, c);
-        }
-        if (ok)
-            hf_cli_words_add(out, word.data, word.len);
-    }
+    for (; (found = hf_words_next(&line, &word)) == HF_WORD_FOUND; word.len = 0)
+        hf_cli_words_add(out, word.data, word.len);
     hf_buf_free(&word);
-    return ok;
+    return found == HF_WORD_NONE;
 }
 
 bool hf_cli_word_is(const struct hf_cli_words *w, uint32_t i, const char *word)

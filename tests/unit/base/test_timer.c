@@ -6,12 +6,17 @@
 
 #define N_TIMERS 200
 
+static const struct hf_timer *timer_at(const struct hf_timer_heap *h, size_t i)
+{
+    return h->heap.at[i];
+}
+
 static void check_heap(const struct hf_timer_heap *h)
 {
-    for (size_t i = 1; i <= h->n; i++) {
-        ck_assert_uint_eq(h->items[i]->heap_pos, i);
+    for (size_t i = 1; i <= h->heap.n; i++) {
+        ck_assert_uint_eq(timer_at(h, i)->heap_pos, i);
         if (i > 1)
-            ck_assert_uint_le(h->items[i / 2]->due_ms, h->items[i]->due_ms);
+            ck_assert_uint_le(timer_at(h, i / 2)->due_ms, timer_at(h, i)->due_ms);
     }
 }
 
@@ -57,7 +62,7 @@ START_TEST(test_random_inserts_and_removes)
             if (least == NULL || t[i].due_ms < least->due_ms || (t[i].due_ms == least->due_ms && t[i].seq < least->seq))
                 least = &t[i];
         }
-        ck_assert_uint_eq(h.n, n_active);
+        ck_assert_uint_eq(h.heap.n, n_active);
         ck_assert_ptr_eq(hf_timer_heap_first(&h), least);
         if (step % 100 == 0)
             check_heap(&h);

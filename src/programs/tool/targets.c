@@ -1,0 +1,129 @@
+/* targets.c: see targets.h. */
+#include "tool/targets.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "tool/options.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define BAR_MS  200u  /* between two updates of the progress on a terminal */
+#define LINE_MS 5000u /* and elsewhere */
+
+static void add(struct hf_targets *all, const char *name, const char *address)
+{
+    struct hf_target *t = &all->at[all->n++];
+
+    snprintf(t->name, sizeof t->name, "%s", name);
+    snprintf(t->address, sizeof t->address, "%s", address);
+}
+
+/* Returns the exit code. */
+static int list_members(struct hf_tool *tool, bool is_self_only, struct hf_targets *all)
+{
+    redisReply *list;
+
+    if (!hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    list = redisCommand(tool->link, "HF.MEMBER LIST");
+    if (!list || list->type != REDIS_REPLY_ARRAY) {
+        fprintf(stderr, "holdfast: %s does not list the members: %s\n", tool->link_server,
+                list && list->type == REDIS_REPLY_ERROR ? list->str : hf_tool_trouble(tool->link));
+        if (list)
+            freeReplyObject(list);
+        return HF_TOOL_FAILED;
+    }
+    all->at = hf_calloc(list->elements + 1, sizeof *all->at);
+    for (size_t i = 0; i < list->elements; i++) {
+        const redisReply *m = list->element[i];
+
+        if (hf_tool_uint(m, "self") != 0)
+            add(all, hf_tool_text(m, "name"), tool->link_server);
+        else if (!is_self_only)
+            add(all, hf_tool_text(m, "name"), hf_tool_text(m, "client-address"));
+    }
+    if (all->n == 0) /* the node is not a member yet */
+        add(all, "-", tool->link_server);
+    freeReplyObject(list);
+    return HF_TOOL_OK;
+}
+
+bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), struct hf_targets *out,
+                       int *code)
+{
+    const char *node = NULL;
+    const struct hf_option options[] = {{"--node", .text = &node}, {"--quiet", .flag = &out->is_quiet}, {0}};
+
+    *out = (struct hf_targets){0};
+    if (!hf_options_parse(tool, options, argc, argv, help, NULL, 0, code))
+        return false;
+    if (node)
+        hf_tool_change_server(tool, node);
+    *code = hf_tool_default_server(tool) ? list_members(tool, node != NULL, out) : HF_TOOL_USAGE;
+    return *code == HF_TOOL_OK;
+}
+
+bool hf_targets_are_ok(const struct hf_targets *all)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->at[i].result, "ok") != 0)
+            return false;
+    return true;
+}
+
+void hf_target_finish(struct hf_target *t, const char *result, const char *detail)
+{
+    snprintf(t->result, sizeof t->result, "%s", result);
+    snprintf(t->detail, sizeof t->detail, "%s", detail);
+    if (t->link)
+        redisFree(t->link);
+    t->link = NULL;
+}
+
+bool hf_target_connect(const struct hf_tool *tool, struct hf_target *t)
+{
+    char why[sizeof t->detail] = "its client address is not known";
+
+    t->link = *t->address ? hf_tool_connect(tool, t->address, tool->timeout_ms, why, sizeof why) : NULL;
+    if (!t->link)
+        hf_target_finish(t, "unreachable", why);
+    return t->link != NULL;
+}
+
+redisReply *hf_target_ask(struct hf_target *t, const char *command, int type, const char *if_unknown)
+{
+    redisReply *reply = redisCommand(t->link, command);
+    char why[sizeof t->detail];
+
+    if (reply && reply->type == type)
+        return reply;
+    if (!reply)
+        snprintf(why, sizeof why, "no answer (%s); if the node has stopped, its log has the reason",
+                 hf_tool_trouble(t->link));
+    else if (reply->type != REDIS_REPLY_ERROR)
+        snprintf(why, sizeof why, "unexpected reply to %s", command);
+    else
+        snprintf(why, sizeof why, "%s", strstr(reply->str, "unknown command") ? if_unknown : reply->str);
+    if (reply)
+        freeReplyObject(reply);
+    hf_target_finish(t, "failed", why);
+    return NULL;
+}
+
+void hf_target_open_json(struct hf_buf *out, const struct hf_targets *all, size_t i)
+{
+    hf_buf_printf(out, "%s{", i ? "," : "");
+    hf_json_member(out, "name", all->at[i].name, HF_JSON_TOOL);
+    hf_json_member(out, "address", all->at[i].address, HF_JSON_TOOL);
+    hf_json_member(out, "result", all->at[i].result, HF_JSON_TOOL);
+    hf_json_member(out, "detail", all->at[i].detail, HF_JSON_TOOL);
+}
+
+bool hf_target_is_progress_due(struct hf_tool_progress *clock)
+{
+    if (clock->is_quiet || hf_tool_now_ms() - clock->shown_ms < (clock->is_terminal ? BAR_MS : LINE_MS))
+        return false;
+    clock->shown_ms = hf_tool_now_ms();
+    return true;
+}

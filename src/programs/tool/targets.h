@@ -1,0 +1,40 @@
+/* targets.h: shared by `holdfast check` and `holdfast compact`, which run a job on every member or on one node. */
+#ifndef HF_TOOL_TARGETS_H
+#define HF_TOOL_TARGETS_H
+
+#include "tool/tools.h"
+
+#define HF_TARGET_POLL_MS 100
+
+struct hf_target {
+    char name[128], address[HF_TOOL_SERVER_SIZE];
+    redisContext *link;            /* NULL unless the job is running */
+    char result[24], detail[1024]; /* set by hf_target_finish */
+};
+
+struct hf_targets {
+    struct hf_target *at; /* the caller frees it */
+    size_t n;
+    bool is_quiet;
+};
+
+/* Parses the command line and lists the members that it selects. Returns false if the subcommand must exit with
+ * *code. */
+bool hf_targets_select(struct hf_tool *tool, int argc, char **argv, void (*help)(void), struct hf_targets *out,
+                       int *code);
+bool hf_targets_are_ok(const struct hf_targets *all);
+
+/* On failure, the target is finished as "unreachable". */
+bool hf_target_connect(const struct hf_tool *tool, struct hf_target *t);
+/* Returns a reply of the given type, or finishes the target as "failed" and returns NULL. `if_unknown` becomes the
+ * detail if the node does not have the command. */
+redisReply *hf_target_ask(struct hf_target *t, const char *command, int type, const char *if_unknown);
+/* Records the outcome and closes the connection. */
+void hf_target_finish(struct hf_target *t, const char *result, const char *detail);
+/* Appends element i of a JSON array: an object with the common members, without its closing brace. */
+void hf_target_open_json(struct hf_buf *out, const struct hf_targets *all, size_t i);
+
+/* Whether the progress should be printed now; if so, the interval starts again. */
+bool hf_target_is_progress_due(struct hf_tool_progress *clock);
+
+#endif
