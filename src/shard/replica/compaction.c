@@ -87,8 +87,10 @@ static void send_sync(struct hf_compaction *c);
 static void on_synced(struct hf_dispatch_req *req)
 {
     struct hf_compaction *c = req->data;
-    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct hf_reader in;
 
+    hf_dispatch_format_error(req);
+    in = hf_reader(hf_buf_slice(&req->reply.buf));
     if (c->sync && &c->sync->req == req) {
         c->sync = NULL;
         if (hf_read_u8(&in) != HF_REPLY_ERROR) {

@@ -160,25 +160,18 @@ void hf_space_give_up(struct hf_space *space)
 static void judge_cluster(struct hf_space *space)
 {
     uint64_t low_on = hf_consensus_space_low_on(space->consensus);
-    char text[256];
 
     if (low_on == space->low_on)
         return;
     space->low_on = low_on;
+    hf_dispatcher_set_full_node(space->dispatcher, low_on);
     if (low_on == 0) {
         HF_LOG_INFO("node", "disk space is back on all members", "free=%" PRIu64, space->free_bytes);
-        hf_dispatcher_refuse_writes(space->dispatcher, NULL);
         return;
     }
     HF_LOG_ERROR("node", "disk space is low, refusing writes that grow the state",
                  "member=%" PRIu64 " free_here=%" PRIu64 " threshold=%" PRIu64, low_on, space->free_bytes,
                  space->free_bytes_min);
-    snprintf(text, sizeof text,
-             "NOSPACE the disk of node %" PRIu64
-             " is nearly full, so the command was not executed: free disk space on it "
-             "or delete keys (min-free-disk is the threshold)",
-             low_on);
-    hf_dispatcher_refuse_writes(space->dispatcher, text);
 }
 
 static uint64_t mark_of(const struct hf_space *space, enum hf_space_level level)
