@@ -316,6 +316,7 @@ struct hf_member_request {
     uint64_t id, deadline_ms, sent_term, sent_to, store_id, result_id;
     char address[256];
     int step;
+    bool is_half_done; /* a former leader has carried out the removal of a REPLACE */
 };
 void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req);
 

@@ -196,13 +196,25 @@ static void unlink_request(struct hf_consensus *c, struct hf_member_request *req
         }
 }
 
+/* A refusal means that nothing happened, which is untrue of a REPLACE that has already removed the old member. */
+static void describe_half_done(const char *refusal, char out[TEXT_MAX])
+{
+    snprintf(out, TEXT_MAX, "UNKNOWN the old member was removed, but the new one was not promoted:%.400s",
+             refusal + strcspn(refusal, " "));
+}
+
 /* The end of a request that was asked for here. */
 static void answer_own(struct hf_consensus *c, struct hf_member_request *req, int code, const char *text,
                        uint64_t node_id, struct place place)
 {
     char copy[TEXT_MAX];
 
-    snprintf(copy, sizeof copy, "%s", text);
+    if (code == CODE_REFUSED && req->is_half_done) {
+        code = CODE_UNKNOWN;
+        describe_half_done(text, copy);
+    } else {
+        snprintf(copy, sizeof copy, "%s", text);
+    }
     unlink_request(c, req);
     req->result_id = node_id;
     req->index = place.index;
@@ -219,6 +231,7 @@ static void retry_own(struct hf_member_request *req, uint64_t removed)
     if (removed == 0 || req->op != HF_MEMBER_REPLACE)
         return;
     req->op = HF_MEMBER_PROMOTE;
+    req->is_half_done = true;
     snprintf(req->node, sizeof req->node, "%.*s", HF_MEMBER_NAME_BYTES, req->other);
 }
 
@@ -247,10 +260,16 @@ static void finish(struct hf_consensus *c, int code, const char *text, uint64_t 
 {
     struct hf_operation_state op = c->membership->operation;
     struct place place = {op.done_index, op.done_term};
+    char half_done[TEXT_MAX];
 
     if (text == c->membership->operation.text)
         text = op.text;
     memset(&c->membership->operation, 0, sizeof c->membership->operation);
+    if (code == CODE_REFUSED && op.done_index != 0) {
+        code = CODE_UNKNOWN;
+        describe_half_done(text, half_done);
+        text = half_done;
+    }
     if (code == CODE_NOT_LEADER && op.op == HF_MEMBER_REPLACE && op.step == 1)
         node_id = op.target;
     if (code != CODE_NOT_LEADER)
@@ -353,6 +372,8 @@ static void on_stepped_aside(void *data, int rc)
             finish(c, CODE_DONE, "OK leadership was handed over", 0);
         else if (rc == HF_E_NOENT)
             finish(c, CODE_REFUSED, "ERR there is no connected voter that could lead", 0);
+        else if (c->has_sent_transfer) /* the target may still receive TimeoutNow */
+            finish(c, CODE_UNKNOWN, "UNKNOWN leadership was not handed over in time, but may still be", 0);
         else
             finish(c, CODE_REFUSED, "ERR leadership was not handed over in time: this node leads on", 0);
         return;
@@ -1044,6 +1065,7 @@ void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req)
     req->sent_to = 0;
     req->step = c->membership->n_requests < HF_REQUESTS_MAX ? 0 : -1;
     req->result_id = 0;
+    req->is_half_done = false;
     req->next = c->membership->requests;
     c->membership->requests = req;
     c->membership->n_requests++;

@@ -120,6 +120,55 @@ START_TEST(test_named_node_on_the_directory_of_another)
 }
 END_TEST
 
+static void await_unknown(struct group *g, struct asked *a, const char *text)
+{
+    for (unsigned ms = 0; ms < 30000 && !a->is_done; ms += 10)
+        run(g, 10);
+    ck_assert(a->is_done);
+    ck_assert_msg(a->rc == HF_E_TIMEOUT && strstr(a->text, text) == a->text, "%s", a->text);
+}
+
+START_TEST(test_replacing_that_fails_after_the_removal_is_unknown)
+{
+    struct group g;
+    struct member *l;
+    struct asked a;
+    char old[24];
+
+    members_open(&g, 591);
+    leader(&g, 5000);
+    g.places[3].is_learner = true;
+    start(&g, 3, "n1:1,n2:1,n3:1");
+    ck_assert(wait_role(&g, 4, "standby", 10000));
+    run(&g, 2000);
+    l = leader(&g, 5000);
+    snprintf(old, sizeof old, "%u", (l->number + 1) % LISTED + 1);
+    begin_change(l, HF_MEMBER_REPLACE, old, "node-d", &a);
+    while (l->c->raft.configuration_uncommitted_index == 0)
+        ck_assert(!a.is_done && hf_sim_world_step(g.w, UINT64_MAX));
+    cut_off(&g, 3, GROUP_MAX);
+    await_unknown(&g, &a, "UNKNOWN the old member was removed, but the new one was not promoted: node-d ");
+    ck_assert_str_eq(role_of(l, (l->number + 1) % LISTED + 1), "none");
+    group_close(&g);
+}
+END_TEST
+
+START_TEST(test_a_transfer_whose_order_is_on_its_way_is_unknown)
+{
+    struct group g;
+    struct member *l = group_open(&g, 3, 0, 600, 7);
+    unsigned target = (l->number + 1) % 3;
+    struct asked a;
+    char id[24];
+
+    snprintf(id, sizeof id, "%u", target + 1);
+    cut(&g, l->number, target);
+    begin_change(l, HF_MEMBER_TRANSFER, id, "", &a);
+    await_unknown(&g, &a, "UNKNOWN leadership was not handed over");
+    group_close(&g);
+}
+END_TEST
+
 Suite *mistakes_suite(void)
 {
     Suite *s = suite_create("mistakes");
@@ -128,6 +177,8 @@ Suite *mistakes_suite(void)
     tcase_set_timeout(t, 240);
     tcase_add_test(t, test_replacing_needs_a_member_and_a_learner);
     tcase_add_loop_test(t, test_repaired_node_in_another_cluster_replaces_nobody, 0, 2);
+    tcase_add_test(t, test_replacing_that_fails_after_the_removal_is_unknown);
+    tcase_add_test(t, test_a_transfer_whose_order_is_on_its_way_is_unknown);
     tcase_add_test(t, test_joining_by_the_wrong_address_is_told);
     tcase_add_test(t, test_named_node_on_the_directory_of_another);
     suite_add_tcase(s, t);
