@@ -75,8 +75,6 @@ uint64_t hf_notify_want_feed(struct hf_notify *nt)
     bool wants_keys = nt->backlog.bytes_max != 0 || wants_events || nt->tracking.n_clients != 0;
     unsigned wants = (wants_keys ? HF_FEED_KEYS : 0) | (is_heard ? HF_FEED_MESSAGES : 0);
 
-    if (is_heard || nt->tracking.n_clients != 0)
-        wants |= HF_FEED_SOON;
     return hf_dispatcher_set_wants(nt->config.dispatcher, &nt->listener, wants);
 }
 

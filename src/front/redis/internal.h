@@ -262,8 +262,8 @@ void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, c
 /* leaderless.c */
 /* A command of the client has been submitted. */
 void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req *req);
-/* The client gets an error with this text. */
-void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text);
+/* A command of this client has ended with this outcome. */
+void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome);
 void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
 
 /* oversize.c */

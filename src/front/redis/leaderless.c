@@ -41,14 +41,12 @@ static void dismiss(struct hf_net_conn *c)
     c->net->leader.n_closed++;
 }
 
-void hf_net_leaderless_error(struct hf_net_conn *c, struct hf_slice text)
+void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome)
 {
     struct hf_net *net = c->net;
 
-    if (!c->needs_leader || c->client.close_after_reply ||
-        !is_overdue(net, net->leader.lost_ms, net->env->boot_ms(net->env)))
-        return;
-    if (hf_glob_match(hf_slice_str("NOLEADER *"), text, false) || hf_glob_match(hf_slice_str("UNKNOWN *"), text, false))
+    if ((outcome == HF_OUTCOME_NO_LEADER || outcome == HF_OUTCOME_UNKNOWN) && c->needs_leader &&
+        !c->client.close_after_reply && is_overdue(net, net->leader.lost_ms, net->env->boot_ms(net->env)))
         dismiss(c);
 }
 

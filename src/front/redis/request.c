@@ -95,7 +95,6 @@ static void note_error(struct hf_net_conn *c, struct hf_slice flat)
     hf_counter_add(c->net->errors, 1);
     hf_error_stats_count(&c->net->error_words, flat);
     hf_net_oversize_note(c, text);
-    hf_net_leaderless_error(c, text);
 }
 
 /* False: there is more of it. */
@@ -233,6 +232,7 @@ static void on_answer(struct hf_dispatch_req *req)
         return;
     note_error(c, hf_buf_slice(&req->reply.buf));
     hf_login_note_reply(&c->login, req->counts_as ? req->counts_as : req->command, hf_buf_slice(&req->reply.buf));
+    hf_net_leaderless_error(c, req->outcome);
     if (request->is_muted || c->is_over_limit)
         hf_reply_free(&req->reply);
     hold(c, held_bytes_of(request));

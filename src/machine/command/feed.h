@@ -13,7 +13,6 @@ enum hf_feed_wants {
     HF_FEED_READY = 1 << 0,    /* keys that commands can wait for: lists, sorted sets, streams */
     HF_FEED_KEYS = 1 << 1,     /* all keys */
     HF_FEED_MESSAGES = 1 << 2, /* PUBLISH */
-    HF_FEED_SOON = 1 << 3,     /* adds no records; a client is listening, so apply entries without delay */
 };
 
 enum hf_feed_kind {

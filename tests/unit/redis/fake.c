@@ -430,6 +430,7 @@ void fake_answer(struct fake *f, unsigned position)
     remove_pending(f, position);
     if (f->broken != NULL) {
         hf_reply_error(&req->reply, f->broken);
+        req->outcome = f->outcome;
     } else {
         fake_run_command(f, &req->args, &req->reply);
         lane->token = req->index = ++f->index;

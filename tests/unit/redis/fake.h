@@ -37,6 +37,7 @@ struct fake {
     size_t lane_max;
     uint64_t version;               /* of every key */
     const char *broken;             /* what the dispatcher answers to everything, NULL = as it should */
+    enum hf_outcome outcome;        /* with `broken` */
     bool loses_answers;             /* arrays come without their last value */
     uint64_t index;                 /* of the last answer */
     unsigned n_arrived, n_returned; /* of what TAKE took */

@@ -234,6 +234,7 @@ START_TEST(test_without_a_leader_owed_replies_go_out_before_the_close)
     fake_send(c, "SET a 1\r\nSET a 2\r\n");
     pass_seconds(f, 12);
     f->broken = "NOLEADER none";
+    f->outcome = HF_OUTCOME_NO_LEADER;
     fake_answer(f, 0);
     fake_send(c, "SET a 3\r\n");
     pass_seconds(f, 2);
