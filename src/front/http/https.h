@@ -1,5 +1,5 @@
-/* https.h: the HTTP port with TLS. A thread and a loop of its own decrypt what comes and pass it on to the HTTP server,
- * so that /healthz is answered whatever the node's loop does. */
+/* https.h: TLS for the HTTP port. A thread with its own event loop decrypts the connections and relays them to the HTTP
+ * server, so that /healthz is answered even while the node's loop is blocked. */
 #ifndef HF_HTTP_HTTPS_H
 #define HF_HTTP_HTTPS_H
 
@@ -9,12 +9,12 @@
 
 struct hf_https; /* opaque */
 
-/* Borrowed: admin, which listens nowhere else, and stats. cx: it takes a share. */
+/* Borrows `stats` and `admin`, which must have no address of its own. Takes a reference to `cx`. */
 HF_MUST_CHECK int hf_https_open(const char *address, struct hf_tls_context *cx, struct hf_admin *admin,
                                 struct hf_stats *stats, struct hf_https **out, char *why, size_t why_size);
-/* For those who connect from now on. Any thread. */
+/* Replaces the context for new connections. Any thread. */
 void hf_https_use(struct hf_https *h, struct hf_tls_context *cx);
-/* Before the admin is closed. NULL allowed. */
+/* Call it before hf_admin_close. Accepts NULL. */
 void hf_https_close(struct hf_https *h);
 
 #endif

@@ -1,4 +1,5 @@
-/* pages.h: what the HTTP port says of a node. Its threads ask the loop thread and wait for it, though not for long. */
+/* pages.h: generates the HTTP pages about a node. An HTTP thread asks the loop thread and waits for it, with a timeout.
+ */
 #ifndef HF_HTTP_PAGES_H
 #define HF_HTTP_PAGES_H
 
@@ -10,15 +11,15 @@
 
 struct hf_pages;
 
-/* status: makes an hf_malloc'ed status of the node, on the loop thread. env and stats are borrowed. */
+/* `status` is called on the loop thread and returns one allocated block. `env` and `stats` are borrowed. */
 struct hf_pages *hf_pages_open(struct hf_env *env, struct hf_stats *stats, struct hf_node_status *(*status)(void *data),
                                void *data);
 const struct hf_admin_ops *hf_pages_ops(const struct hf_pages *p);
-/* From now on the node is not ready. Loop thread. NULL does nothing, also below. */
+/* Makes the pages report that the node is not ready. Loop thread. This and the next two functions accept NULL. */
 void hf_pages_say_stopping(struct hf_pages *p);
-/* The loop runs no more: nobody waits for it from now on. */
+/* The loop has ended: requests fail instead of waiting for it. */
 void hf_pages_stop(struct hf_pages *p);
-/* After the last question. */
+/* Call it after hf_admin_close. */
 void hf_pages_close(struct hf_pages *p);
 
 #endif

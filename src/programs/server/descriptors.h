@@ -1,16 +1,15 @@
-/* descriptors.h: how many clients fit the limit of open files (RLIMIT_NOFILE). A part of the descriptors stays for what
- * the node itself opens: the journal's segments, the database, directories to sync, the other members, HTTP. */
+/* descriptors.h: determines how many clients fit within the limit on open files (RLIMIT_NOFILE). Some descriptors are
+ * reserved for the node itself: journal segments, the database, directories to sync, the other members, and HTTP. */
 #ifndef HF_SERVER_DESCRIPTORS_H
 #define HF_SERVER_DESCRIPTORS_H
 
 #include <stdint.h>
 
-/* About 30 files, two connections with each of 15 members in each direction, HF_ADMIN_CONNECTIONS_MAX pages. Where the
- * limit is below twice this, half of it. */
+/* About 30 files, two connections in each direction with each of 15 members, and HF_ADMIN_CONNECTIONS_MAX. If the limit
+ * is less than twice this number, half of the limit is reserved. */
 #define HF_DESCRIPTORS_RESERVED 128u
 
-/* Raises the limit so far that this many clients fit, or as far as it may be raised. Returns how many fit then:
- * `clients` or less, at least 1. */
+/* Raises the limit until `clients` fit, or as far as permitted. Returns the number that fit, from 1 to `clients`. */
 uint64_t hf_descriptors_make_room(uint64_t clients);
 
 #endif

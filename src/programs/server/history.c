@@ -1,4 +1,5 @@
-/* history.c: see history.h. Histograms only grow: what a row tells is the difference to the row before. */
+/* history.c: samples the node's metrics. Counters and histograms only grow, so a row holds their change since the
+ * previous row. */
 #include "server/history.h"
 
 #include "base/mem.h"

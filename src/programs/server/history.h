@@ -1,5 +1,5 @@
-/* history.h: how this node has fared in the last hour (HF.HISTORY): a row of figures every ten seconds, from the
- * metrics that there are anyway. Loop thread. */
+/* history.h: the samples of HF.HISTORY: one row of figures every ten seconds for the last hour, derived from the
+ * node's metrics. Loop thread only. */
 #ifndef HF_SERVER_HISTORY_H
 #define HF_SERVER_HISTORY_H
 
@@ -13,11 +13,11 @@ struct hf_history; /* opaque */
 #define HF_HISTORY_STEP_MS 10000u
 #define HF_HISTORY_ROWS    360u
 
-/* status: as in hf_pages_open. env and stats are borrowed. */
+/* `status` is as in hf_pages_open. `env` and `stats` are borrowed. */
 struct hf_history *hf_history_open(struct hf_env *env, struct hf_stats *stats,
                                    struct hf_node_status *(*status)(void *data), void *data);
-/* The reply of HF.HISTORY for the last so many seconds. */
+/* Builds the reply to HF.HISTORY for the given number of seconds. */
 void hf_history_reply(const struct hf_history *h, uint32_t seconds, struct hf_reply *out);
-void hf_history_close(struct hf_history *h); /* NULL allowed */
+void hf_history_close(struct hf_history *h); /* accepts NULL */
 
 #endif

@@ -1,24 +1,24 @@
-/* memory.h: how much memory the state may have when no setting says so, and how much this process has. */
+/* memory.h: the memory budget of the state, and the memory use of the process. */
 #ifndef HF_SERVER_MEMORY_H
 #define HF_SERVER_MEMORY_H
 
 #include <stdint.h>
 
-/* Give large blocks mappings of their own. Once, before there are other threads. */
+/* Makes malloc map large blocks separately. Call it once, before other threads exist. */
 void hf_memory_setup(void);
 
-/* What this process can have: the machine's memory, or the limit of its control group when that is less. Reads files of
- * the kernel. */
+/* The memory available to this process: the machine's, or the limit of its control group if that is lower. Reads /sys.
+ */
 uint64_t hf_memory_there(void);
-/* Bytes for the rows of the state: those of the setting state-memory, or of the two that came before it (0 = not set),
- * or a share of what is there. */
+/* The budget of the state: the setting state-memory, else the sum of the two settings that it replaced, else a share of
+ * the available memory. 0 means that a setting is not set. */
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there);
 
-/* What of that is for the rows themselves: memory that is allocated in pieces takes more than their bytes, SQLite has
- * two page caches, and a large setting includes room for a large value on its way. */
+/* The part of that budget that is left for rows, after the allocator's overhead, SQLite's two page caches and, in a
+ * large budget, a reserve for one large value in transit. */
 uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes);
 
-/* Of this process, in bytes, now and at most so far. Reads a file of the kernel. */
+/* The current and the peak resident size of this process, in bytes. Reads /proc. */
 void hf_memory_resident(uint64_t *rss, uint64_t *peak);
 
 #endif

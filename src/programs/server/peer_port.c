@@ -27,7 +27,7 @@ int hf_peer_port_check(const struct hf_config *c, struct hf_fs *fs, char *why, s
 
     if (strcmp(c->peer_auth, "required") != 0 || *c->join || !*hf_peer_port_warning(c))
         return 0;
-    /* What is damaged or unfinished, the start itself tells. */
+    /* The start itself reports a damaged or incomplete directory. */
     rc = hf_identity_load(fs, c->dir, &id, why, why_size);
     if (rc != HF_E_NOENT && (rc != 0 || id.is_formed || id.is_joining))
         return 0;

@@ -8,7 +8,7 @@ import { run } from './server.js';
 import { clock, count, duration, microseconds, plural, rough, size } from './text.js';
 import { refusals } from './refusal.js';
 
-/* docs/operate/operations.md gives the same limits for alerts. */
+/* docs/operate/monitoring.md gives the same limits for alerts. */
 const CLOCK_AHEAD_MAX_MS = 1000;
 /* What is measured over a network is not more exact. */
 const CLOCK_EXACT_MS = 50;
