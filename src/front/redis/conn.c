@@ -1,11 +1,12 @@
-/* conn.c: one client connection.
+/* conn.c: one client connection: parses its input, runs or submits its commands, writes its output and closes it.
  *
- * Input is parsed where it lies: straight from the stream's bytes while nothing is left over, else from c->in. Parsing
- * goes on until the input ends, or one of the limits says that the client has enough on its way (can_take); then
- * reading stops as well, and the rest waits in c->in. Every answer and every drain look again (hf_net_conn_attend).
+ * Input is parsed in place: directly from the stream's buffer if nothing is left over, otherwise from c->in. Parsing
+ * continues until the input ends or the client reaches a limit (can_take). In that case reading stops too, and the
+ * remaining input waits in c->in. The limits are checked again after every reply and whenever the stream drains
+ * (hf_net_conn_attend).
  *
- * A command of the LOCAL kind runs as soon as it is read, though its answer waits for the earlier ones. One that
- * changes how answers are written (FRAMING) is left unread in c->in until all earlier answers are out. */
+ * A LOCAL command runs as soon as it is parsed, but its reply waits for the earlier replies. A command that changes
+ * how replies are written (FRAMING) remains in c->in until all earlier replies have been sent. */
 #include "redis/internal.h"
 
 #include "command/feed.h"

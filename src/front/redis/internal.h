@@ -1,23 +1,23 @@
 /* internal.h: the structures shared by the files of this folder.
  *
- * net.c   the ports, the once-a-second look round, what LOCAL commands may ask
- * conn.c  one connection: input to commands, back-pressure, output, the end
- * request.c  one command in flight: its memory, and the order of the answers
- * slowlog.c the commands that took long
- * hot.c     the keys that clients use most
- * session.c connections inside the process, without RESP (session.h)
- * taken.c   what was taken away for a client that may not get it
- * leader.c who leads: clients of the cluster port are sent there, and those of Sentinel told
- * leaderless.c closes the connections that need a leader when this node has none
- * oversize.c logs refusals for size
- * login.c news queries, and connections whose user has changed
- * multi.c MULTI, EXEC, DISCARD, WATCH, UNWATCH: what a connection has gathered for a transaction
+ * net.c         ports, the tick, and hf_local_ops for LOCAL commands
+ * conn.c        one connection: parsing, back-pressure, output, closing
+ * request.c     commands in flight: their memory, and the order of replies
+ * multi.c       MULTI, EXEC, DISCARD, WATCH and UNWATCH
+ * session.c     connections inside the process, without RESP (session.h)
+ * login.c       news queries, and connections whose user has changed
+ * taken.c       elements removed for a client that may not receive the reply
+ * leader.c      redirects clients of the cluster port, and publishes Sentinel events
+ * leaderless.c  closes the connections that need a leader when this node has none
+ * slowlog.c     the slow log
+ * hot.c         the keys that clients use most
+ * oversize.c    logs commands refused for their size
  *
- * What one loop turn does: on_data parses and submits; answers come (from the lane) and are encoded into the output
- * of their connection as far as the order allows; then one task goes over the connections that have something to do
- * and writes, takes up stopped reading again, or closes. Connections are closed only there, by the stream itself and
- * by hf_net_close (which a command may cause: then is_closing says so); the memory of one lives until its stream's
- * on_close, so no code above has to expect its connection to vanish. */
+ * In each loop turn, on_data parses and submits commands, and replies from the lanes are encoded into the output buffer
+ * of their connection as far as their order allows. One task then visits the marked connections to write, resume
+ * reading or close. Connections are closed only by that task, by the stream itself and by hf_net_close; a command can
+ * cause the latter, which sets is_closing. A connection is freed only in its stream's on_close, so no other code has to
+ * expect it to disappear. */
 #ifndef HF_REDIS_INTERNAL_H
 #define HF_REDIS_INTERNAL_H
 
@@ -27,44 +27,43 @@
 #include "redis/net.h"
 #include "resp/resp.h"
 
-/* Commands of one connection that are in flight hold copies of their arguments: at most this many bytes (one command
- * may always be in flight, however large). */
+/* Limit on the copies of arguments that one connection has in flight. A single command may be larger. */
 #define HF_NET_IN_FLIGHT_BYTES (16u << 20)
-/* Commands that a connection may have under way before its first answers tell how large they are;
- * HF_NET_ANSWER_DECAY: how slowly the expectation follows smaller ones. */
+/* Commands that a connection may have in flight before the size of its replies is known. After a smaller reply, the
+ * expected size falls by 1/HF_NET_ANSWER_DECAY of the difference. */
 #define HF_NET_FIRST_COMMANDS 16u
 #define HF_NET_ANSWER_DECAY   8u
 
-/* A client that has yet to say AUTH: as in Redis, words of one command and bytes of one word, enough for HELLO with all
- * it takes; answers that it has not read, above which nothing more is read from it. */
+/* Limits before authentication. As in Redis, the words per command and bytes per word suffice for HELLO with all
+ * options. Reading pauses above the limit on unread output. */
 #define HF_NET_STRANGER_WORDS        10u
 #define HF_NET_STRANGER_WORD_BYTES   (16u << 10)
 #define HF_NET_STRANGER_OUTPUT_BYTES (16u << 10)
-/* A client that sends nothing more gets the answers to what it sent; closed when it took none of them for so long. */
+/* A client that has shut down its sending side still receives its replies, unless it reads nothing for this long. */
 #define HF_NET_LAST_ANSWERS_MS 60000u
-/* So long a client's machine has to confirm an answer that took something away for it. */
+/* Time for the client's host to acknowledge a reply that contains removed elements (taken.c). */
 #define HF_NET_CONFIRMED_MS 10000u
-/* A client is closed if it pauses for so long inside a command that was refused for its size, or if a refused line goes
- * on for so long: it is not sending a command. */
+/* A client is closed if it pauses this long inside a command that was refused for its size, or if a refused line
+ * continues for this long, because it is evidently not sending a command. */
 #define HF_NET_SKIP_MS 5000u
 /* The default of proto-max-bulk-len up to release 0.2.0. */
 #define HF_NET_OLD_BULK_BYTES (64u << 20)
-/* Clients that speak another protocol: one log line for all of so long. */
+/* Clients that speak another protocol are logged at most once in this interval. */
 #define HF_NET_FOREIGN_LOG_MS 60000u
 
-/* A transaction between MULTI and EXEC: at most HF_TXN_COMMANDS_MAX commands, and bytes of their words (one command may
- * always be queued, however large). Its words in all, with those of WATCH, stay within limits.args_max and
- * query_bytes_max like those of any command. */
+/* A transaction has at most HF_TXN_COMMANDS_MAX commands, whose words total at most this many bytes; a single
+ * command may be larger. All its words, including those of WATCH, also count against limits.args_max and
+ * query_bytes_max like the words of one command. */
 #define HF_NET_MULTI_BYTES_MAX (64u << 20)
 /* Keys that a connection may watch. */
 #define HF_NET_WATCH_KEYS_MAX  4096u
 #define HF_NET_WATCH_BYTES_MAX (4u << 20)
 
-/* Freed requests kept for reuse, all of one size: room for the words of most commands. One that needs more gets a block
- * of its own. */
+/* Freed requests of this size, which fits the words of most commands, are kept for reuse. Larger ones are allocated
+ * individually. */
 #define HF_NET_REQUEST_BYTES (sizeof(struct hf_net_request) + 256)
 #ifdef __SANITIZE_ADDRESS__
-#define HF_NET_FREE_REQUESTS_MAX 0u /* let the sanitizer see each life of a request */
+#define HF_NET_FREE_REQUESTS_MAX 0u /* reuse would hide errors from the sanitizer */
 #else
 #define HF_NET_FREE_REQUESTS_MAX 4096u
 #endif
@@ -72,35 +71,35 @@
 /* Input and output buffers kept for reuse. */
 #define HF_NET_SPARE_BUFS      256u
 #define HF_NET_SPARE_BUF_BYTES (16u << 10)
-/* Answers are encoded so many bytes at a time, and no more before the kernel has taken them: a long one neither holds
- * up the loop nor stands in memory twice. */
+/* Replies are encoded in parts of this size, each after the kernel has accepted the previous one, so that a long
+ * reply neither blocks the loop nor is in memory twice. */
 #define HF_NET_PART_BYTES   (256u << 10)
-#define HF_NET_PARTS_A_TURN 4u /* of the loop: the next one may be a millisecond away */
+#define HF_NET_PARTS_A_TURN 4u /* parts per loop turn; the next turn may be a millisecond away */
 
 #define HF_NET_OVERSIZE_KINDS 16u
 
-/* What a connection has gathered for a transaction: multi.c's. */
+/* The watched keys and queued commands of a transaction (multi.c). */
 struct hf_net_txn;
 
-/* One command whose answer has not been written yet, in the order of the requests. Followed in the same block by the
- * words of the command and, unless they are kept elsewhere, their bytes. */
+/* A command whose reply has not been written yet. The same block continues with the words of the command and, unless
+ * they are stored elsewhere, their bytes. */
 struct hf_net_request {
-    struct hf_dispatch_req req; /* first: the lane takes the block over when the client goes */
+    struct hf_dispatch_req req; /* must be first: the lane frees the block if the client disconnects */
     struct hf_net_conn *conn;
     struct hf_net_request *next;
-    struct hf_net_txn *txn;            /* EXEC: owns the bytes of the words. NULL for all others */
-    uint8_t *input;                    /* a large command: the input that has its words, owned. NULL for all others */
+    struct hf_net_txn *txn;            /* EXEC: owns the bytes of the words; otherwise NULL */
+    uint8_t *input;                    /* a large command: the owned input buffer with its words; else NULL */
     size_t bytes, input_bytes;         /* of the block, and of that input */
-    size_t in_flight_bytes;            /* the block, and what it owns */
-    int protocol;                      /* in force when the command was read */
-    uint32_t watch_era;                /* WATCH: the connection's when it was read, else 0 */
-    struct hf_notify_reading *reading; /* the keys that the answer is about; NULL: the client does not track them */
-    struct hf_resp_place place;        /* how much of the answer is encoded */
+    size_t in_flight_bytes;            /* the block and the memory that it owns */
+    int protocol;                      /* in effect when the command was read */
+    uint32_t watch_era;                /* WATCH: the connection's era when it was read; otherwise 0 */
+    struct hf_notify_reading *reading; /* the keys on which the reply depends; NULL if they are not tracked */
+    struct hf_resp_place place;        /* how much of the reply is encoded */
     uint64_t awaited_change;           /* see hf_notify_is_confirmed */
-    bool is_done;                      /* req.reply is the answer, waiting for those before it */
+    bool is_done;                      /* req.reply is complete and waits for the earlier replies */
     bool is_muted;
     bool wants_index;
-    bool is_own; /* the node asks, not the client */
+    bool is_own; /* submitted by the node, not by the client */
 };
 
 struct hf_net_conn {
@@ -109,33 +108,33 @@ struct hf_net_conn {
     struct hf_net *net;
     struct hf_stream *stream;
     struct hf_net_session *session; /* NULL: the client speaks RESP */
-    struct hf_lane *lane;           /* NULL until the first command that needs it: an idle client has none */
+    struct hf_lane *lane;           /* NULL until the first command that needs it */
     struct hf_resp_parser parser;
-    struct hf_buf in;    /* received, not consumed; empty (and no memory) most of the time */
+    struct hf_buf in;    /* received but not consumed; usually empty and unallocated */
     struct hf_buf out;   /* to be written in this turn */
-    bool is_input_given; /* the command that was just run has made the memory of `in` its own */
+    bool is_input_given; /* the command that has just run has taken over the memory of `in` */
     struct hf_net_request *head, *tail;
-    uint32_t in_flight;         /* requests given to the lane and not answered */
+    uint32_t in_flight;         /* requests submitted to the lane and not yet answered */
     size_t in_flight_bytes;     /* their blocks */
-    uint64_t answer_bytes;      /* expected size of an answer, from the recent ones */
-    size_t held_bytes;          /* answers that are not encoded, and their blocks */
+    uint64_t answer_bytes;      /* expected size of a reply, based on recent ones */
+    size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
-    struct hf_net_taken *taken; /* the newest first */
+    struct hf_net_taken *taken; /* newest first */
     struct hf_notify_conn notify;
-    uint32_t watch_era;   /* a new one begins when watched keys are forgotten; never 0 */
-    uint64_t active_ms;   /* last time bytes came or went */
-    bool needs_leader;    /* for its latest command about the data */
-    bool is_stopped;      /* reading is stopped: back-pressure */
-    bool waits_for_empty; /* a FRAMING command stands first in `in` and waits for all earlier answers */
+    uint32_t watch_era;   /* incremented when the watched keys are discarded; never 0 */
+    uint64_t active_ms;   /* last time bytes were received or sent */
+    bool needs_leader;    /* its latest data command needed a leader */
+    bool is_stopped;      /* reading is paused by back-pressure */
+    bool waits_for_empty; /* the first command in `in` waits for all earlier replies */
     bool waits_for_exec;  /* an EXEC in flight has LOCAL commands, which must run before any later one */
-    bool is_over_limit;   /* does not read its answers: to be closed */
-    bool has_ended;       /* the client sends nothing more; it still reads, for all we know */
+    bool is_over_limit;   /* has too much unread output and will be closed */
+    bool has_ended;       /* the client has shut down its sending side, but may still read */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
-    uint64_t lasting_since_ms; /* its unread output has been above output_lasting_bytes since then, 0 = it is not */
-    uint64_t progress;         /* of a client that sends nothing more, when it was last seen to grow, */
-    uint64_t progress_ms;      /* and when that was */
+    uint64_t lasting_since_ms; /* since when unread output exceeds output_lasting_bytes; 0 = it does not */
+    uint64_t progress;         /* commands run plus bytes sent; see HF_NET_LAST_ANSWERS_MS */
+    uint64_t progress_ms;      /* when that last changed */
     struct hf_net_conn *dirty_prev, *dirty_next;
     struct hf_net_conn *prev, *next;
 };
@@ -146,7 +145,7 @@ struct hf_net_local_data {
 };
 
 struct hf_net_slowlog {
-    int64_t slower_than_us; /* < 0: none is kept */
+    int64_t slower_than_us; /* negative: the slow log is off */
     uint32_t n_max, n;
     uint64_t next_id;
     struct hf_net_slow *newest;
@@ -156,7 +155,7 @@ struct hf_net {
     struct hf_env *env;
     struct hf_net_config config;
     struct hf_dispatcher *dispatcher;
-    struct hf_local_ops ops; /* forwards to the node's, with the `clients` of ours */
+    struct hf_local_ops ops; /* the node's functions, plus those about connections */
     struct hf_net_local_data ops_data;
     struct hf_resp_limits lowered_limits;
     struct hf_stats *stats;
@@ -167,7 +166,7 @@ struct hf_net {
     struct hf_net_conn *dirty_first, *dirty_last;
     uint32_t n_dirty, n_parts;
     size_t held_bytes;  /* of all clients */
-    uint32_t n_streams; /* connections whose stream still lives */
+    uint32_t n_streams; /* connections whose stream has not closed yet */
     uint64_t commands_at_tick;
     struct hf_net_request *free_requests;
     uint32_t n_free_requests;
@@ -179,25 +178,25 @@ struct hf_net {
     void (*done)(void *data);
     void *done_data;
     struct hf_counter *input_bytes, *output_bytes, *commands, *errors, *output_limit, *protocol_errors, *foreign;
-    uint64_t tls_logged_ms; /* the last line about TLS on a port without it, 0 = none */
+    uint64_t tls_logged_ms; /* when TLS on a plain port was last logged; 0 = never */
     struct hf_net_oversize {
         uint64_t logged_ms, n_unlogged;
     } oversize[HF_NET_OVERSIZE_KINDS];
-    uint64_t foreign_logged_ms, foreign_logged; /* the last line about them, and their counter then */
+    uint64_t foreign_logged_ms, foreign_logged; /* when other protocols were last logged, and `foreign` then */
     struct hf_error_stats error_words;
     bool have_rights_changed;
     struct hf_net_slowlog slowlog;
     struct hf_net_hot *hot;
-    uint32_t hot_skip; /* commands until the next one whose keys are counted */
+    uint32_t hot_skip; /* commands until the next sample of hot.c */
     struct hf_notify *notify;
     struct {
-        bool is_stale;     /* the next two are to be looked at again */
-        bool is_here;      /* clients of the cluster port are right at this node */
-        char address[256]; /* else they are to go there; "" = to some other node */
+        bool is_stale;     /* the next two members must be recomputed */
+        bool is_here;      /* this node serves the clients of the cluster port */
+        char address[256]; /* otherwise they are redirected here; "" = no node is known */
         uint64_t looked_ms;
-        char told[256];    /* address of the leader that clients of Sentinel know; "" = none yet */
-        uint64_t lost_ms;  /* since when this node has no leader, 0 = it has one */
-        uint32_t n_closed; /* for that reason, and not logged yet */
+        char told[256];    /* the leader's address as last announced to Sentinel clients; "" = none yet */
+        uint64_t lost_ms;  /* when this node lost its leader; 0 = it has one */
+        uint32_t n_closed; /* connections closed for that reason and not logged yet */
         bool may_be_old;   /* a member runs a release below feature level 5 */
         struct hf_timer timer;
     } leader;
@@ -207,7 +206,7 @@ struct hf_net {
 /* net.c */
 struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct hf_command *command);
 void hf_net_stream_gone(struct hf_net *net);
-/* An empty buffer, with memory when one is spare; and back. */
+/* Takes an empty buffer, with spare memory if there is any, and gives it back. */
 struct hf_buf hf_net_take_buf(struct hf_net *net);
 void hf_net_give_buf(struct hf_net *net, struct hf_buf *b);
 
@@ -217,31 +216,31 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s);
 bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args);
 void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes);
 void hf_net_conn_close(struct hf_net_conn *c, bool flush);
-/* The connection has something to do at the end of this turn. */
+/* Schedules hf_net_conn_attend for the end of this loop turn. */
 void hf_net_conn_mark(struct hf_net_conn *c);
-/* Once a second: closes who waits for nothing, or had its time. */
+/* Called once a second. Closes the connection if it has exceeded a time limit. */
 void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms);
-/* Write, take up reading again or close, whatever is due. */
+/* Writes output, resumes reading or closes the connection, as necessary. */
 void hf_net_conn_attend(struct hf_net_conn *c);
-/* How many those may be. */
+/* The limit on hf_net_conn_unread. */
 uint64_t hf_net_conn_output_max(const struct hf_net_conn *c);
-/* Bytes that the client has not read yet, wherever they stand. */
+/* Bytes of output that the client has not read yet, in all buffers of this process. */
 size_t hf_net_conn_unread(const struct hf_net_conn *c);
 
-/* Run a LOCAL command now; `reply` may stay empty. */
+/* Runs a LOCAL command immediately; `reply` may remain empty. */
 void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                            struct hf_reply *reply);
-/* The connection's lane, opened at the first use. */
+/* Returns the connection's lane, which is opened on first use. */
 struct hf_lane *hf_net_conn_lane(struct hf_net_conn *c);
 
 /* hot.c */
 void hf_net_hot_open(struct hf_net *net, uint64_t seed);
-/* Once a second, with the number of commands since then. */
+/* Called once a second with the number of commands since the previous call. */
 void hf_net_hot_tick(struct hf_net *net, uint64_t n_commands, uint64_t now_ms);
 void hf_net_hot_tell(struct hf_net *net, uint32_t n_max, struct hf_reply *out);
 void hf_net_hot_count(struct hf_net *net, unsigned database, const struct hf_command *command,
                       const struct hf_args *args);
-/* A client may run this, and does: one in so many is looked at. */
+/* Called for each permitted command; passes a sample of them to hf_net_hot_count. */
 static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const struct hf_command *command,
                                    const struct hf_args *args)
 {
@@ -251,11 +250,11 @@ static inline void hf_net_hot_note(struct hf_net *net, unsigned database, const 
 
 /* leader.c */
 void hf_net_leader_open(struct hf_net *net);
-/* Tells clients of Sentinel if there is another leader. */
+/* Notifies Sentinel clients if the leader has changed. */
 void hf_net_leader_look(struct hf_net *net);
-/* Whether this command of a client of the cluster port is for another node, in its present state. */
+/* Reports whether this command on the cluster port must currently be redirected to another node. */
 bool hf_net_is_sent_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
-/* Then this is the error that says to which. */
+/* Writes the error for such a command. */
 void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *out);
 
@@ -267,21 +266,21 @@ void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome);
 void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
 
 /* oversize.c */
-/* The client gets an error with this text: logs it if it is a refusal for size. */
+/* Called for each error reply. Logs it if it is a refusal for size. */
 void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
 
 /* taken.c */
-/* The answer of a request with req.taken is written. */
+/* The reply to a request with req.taken has been encoded. */
 void hf_net_taken_note(struct hf_net_request *request);
-/* Whether the client has it by now. */
+/* Checks whether the client's host has acknowledged these replies. */
 void hf_net_taken_look(struct hf_net_conn *c);
-/* Nothing more will be known. */
+/* Settles the remaining replies as delivered or lost. */
 void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived);
 
 /* slowlog.c */
-/* Its settings may have changed. */
+/* Rereads the settings of the slow log. */
 void hf_net_slowlog_look(struct hf_net *net);
-/* A command is answered: keeps it if it was slow. */
+/* Records a completed command if it was slow. */
 void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us);
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
 void hf_net_slowlog_clear(struct hf_net *net);
@@ -291,32 +290,33 @@ void hf_net_slowlog_clear(struct hf_net *net);
 void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat);
 
 /* request.c */
-/* A request for a command of n words, with room for n_bytes. The caller fills in the words (req.args.at). */
+/* Allocates a request with room for n_words words and n_bytes bytes. The caller fills in the words (req.args.at). */
 struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
                                           size_t n_bytes);
-/* A request with a copy of these words, in the client's context. Large words that are in c->in remain there, and the
- * request owns that memory (is_input_given). */
+/* Allocates a request with a copy of these words and the client's context. Large words in c->in are not copied; the
+ * request takes over that buffer instead (is_input_given). */
 struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
                                            const struct hf_args *args);
-/* The number of a database as a word. */
+/* A database number as text, in static storage. */
 struct hf_slice hf_net_database_word(unsigned database);
-/* With whose rights this command is to run, if that must stand in the log: of scripts, and what may hold some. */
+/* The user name that the log must record for this command; empty if there is none. Only scripts and commands that
+ * may contain scripts need it. */
 struct hf_slice hf_net_carried_user(const struct hf_net_conn *c, const struct hf_command *command);
-/* Give the command to the lane; its answer will come in turn. */
+/* Submits the request to the lane. Its reply is sent in request order. */
 void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request, bool is_muted);
-/* An answer that is there already: written now if nothing is before it, else kept for its turn. Moves `reply`. */
+/* Queues a reply that is already complete, after those of all earlier requests. Takes the memory of `reply`. */
 void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, int protocol, bool is_muted);
-/* A message that answers nothing, at once or behind the answers that are there. Copied. */
+/* Queues a copy of a push message, ahead of the first request whose reply has not arrived. */
 void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
-/* Reports whether the first answer can be sent. */
+/* Reports whether the first reply can be sent. */
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
     return c->head != NULL && c->head->is_done &&
            (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->net->notify, c->head->awaited_change));
 }
-/* Encode what is the client's turn to get, as far as it takes it; is_all: as far as it is there. */
+/* Encodes the replies that can be sent, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
-/* Drop all requests; what is in flight stays with the lane, which is closed. */
+/* Discards all requests and closes the lane, which frees those in flight. */
 void hf_net_requests_drop(struct hf_net_conn *c);
 void hf_net_requests_free_spare(struct hf_net *net);
 
@@ -324,31 +324,31 @@ void hf_net_requests_free_spare(struct hf_net *net);
 void hf_net_login_open(struct hf_net *net);
 /* Submits the news query for which hf_login_must_wait has asked. */
 void hf_net_login_ask_leader(struct hf_net_conn *c);
-/* The rights have changed: close who may not stay. */
+/* Closes the connections that a change of users no longer allows. */
 void hf_net_login_look(struct hf_net *net);
 
 /* multi.c */
-/* Whether this command has to wait until a WATCH before it is answered. */
+/* Reports whether this command must wait for the reply to an earlier WATCH. */
 bool hf_net_multi_must_wait(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args);
-/* A command was refused before it could run or be queued: a transaction that it belongs to will not be executed. `row`
- * may be NULL (unknown command). For EXEC the error becomes EXEC's. */
+/* A command was refused before it could run or be queued, so its transaction will not be executed. `row` is NULL for
+ * an unknown command. If the command is EXEC, the error is rewritten as that of EXEC. */
 void hf_net_multi_refused(struct hf_net_conn *c, const struct hf_command *row, struct hf_reply *error);
-/* True: MULTI has been sent, and this command is not one that runs at once within it; `reply` holds QUEUED or an error.
- */
+/* Returns true if the connection is in MULTI and the command is not one that runs immediately there. `reply` then
+ * contains QUEUED or an error. */
 bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                         struct hf_reply *reply);
-/* Carry out MULTI, EXEC, DISCARD, WATCH or UNWATCH. False: the answer is in `reply`; true: it comes from the lane. */
+/* Executes MULTI, EXEC, DISCARD, WATCH or UNWATCH. Returns true if the reply will come from the lane, or false if it
+ * is in `reply`. */
 bool hf_net_multi_run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       bool is_muted, struct hf_reply *reply);
-/* The level of a read that was asked for at this level: what is read after WATCH must be no older than what WATCH saw.
- */
+/* Raises a read level as far as necessary: a read after WATCH must be no older than the watched versions. */
 enum hf_read_level hf_net_multi_level(const struct hf_net_conn *c, enum hf_read_level level);
-/* The answer to a request of WATCH or EXEC came: make the client's answer of it. EXEC runs the LOCAL commands of the
- * transaction, one of which may close the connection, and with that the request: then false. */
+/* Converts the lane's reply to WATCH or EXEC into the client's reply. For EXEC this runs the LOCAL commands of the
+ * transaction. Returns false if one of them has closed the connection and thereby freed the request. */
 bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_request *request);
-/* For the audit log: the commands of EXEC's request, each with its part of the answer. */
+/* Writes the commands of an EXEC request to the audit log, each with its part of the reply. */
 void hf_net_multi_audit(const struct hf_net_request *request, struct hf_slice answer);
-/* Forget the transaction and the watched keys. */
+/* Discards the transaction and the watched keys. */
 void hf_net_multi_forget(struct hf_net_conn *c);
 void hf_net_txn_free(struct hf_net_txn *txn);
 

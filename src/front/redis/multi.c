@@ -1,18 +1,18 @@
-/* multi.c: what a connection gathers for a transaction: the keys that WATCH names, with their versions, and the
- * commands that stand between MULTI and EXEC. All of it is one object (hf_net_txn) that begins with the first WATCH or
- * MULTI and is moved to EXEC's request, whose words point into it; it ends with the answer.
+/* multi.c: the connection's part of a transaction: the watched keys with their versions, and the commands between
+ * MULTI and EXEC. Both are kept in one hf_net_txn, which the first WATCH or MULTI creates. EXEC moves it to its
+ * request, whose words point into it, and it is freed with the reply.
  *
- * Nothing here is about the state. WATCH asks for the keys' versions (HF_COMMAND_VERSIONS) and remembers them; EXEC
- * sends them along with the commands (HF_COMMAND_EXEC), and whoever applies the transaction judges: so it does not
- * matter through which leader a key was watched.
+ * This file does not access the state. WATCH queries and stores the versions of the keys (HF_COMMAND_VERSIONS). EXEC
+ * sends them with the commands (HF_COMMAND_EXEC), and they are compared when the transaction is applied, so it does
+ * not matter which node was the leader at the time of WATCH.
  *
- * When a WATCH is under way, EXEC and reads wait for its answer (hf_net_multi_must_wait). Reads, because what a client
- * reads after WATCH must be no older than the version that it watches; for the same reason they are raised to a level
- * that sees it. A WATCH that failed makes the next EXEC fail as well: a client that sent both in one go must not
- * have its transaction executed unguarded.
+ * EXEC and reads wait for the reply to a WATCH in flight (hf_net_multi_must_wait). Reads wait because a value read
+ * after WATCH must be no older than the watched version; for the same reason their read level is raised if
+ * necessary. A failed WATCH makes the next EXEC fail too, so that a client that has pipelined both does not get an
+ * unguarded transaction.
  *
- * LOCAL commands of a transaction are not sent: they run here when the array of answers has come, and theirs are put
- * in at their places. */
+ * The LOCAL commands of a transaction are not sent. They run here when the array of replies has arrived, and their
+ * replies are inserted at their positions. */
 #include "redis/internal.h"
 
 #include "base/assert.h"

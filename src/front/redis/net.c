@@ -1,5 +1,5 @@
-/* net.c: the Redis front: its ports, opening and closing, idle clients, and what LOCAL commands may
- * ask (the node's answers, plus the list of clients, which is net's own). First on a command's walk. */
+/* net.c: starts and stops the Redis front: its ports, its tick, and the task that ends each loop turn. Also
+ * implements hf_local_ops for LOCAL commands, by adding connections and notifications to what the node supplies. */
 #include "redis/internal.h"
 
 #include "base/assert.h"

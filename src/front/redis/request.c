@@ -1,7 +1,9 @@
-/* request.c: commands in flight. Each has one block: the request for dispatch, the words, and a copy of their bytes
- * (the lane needs them longer than the input buffer lives); a large one takes that buffer instead. The requests of a
- * connection form a list in the order of the requests; an answer is encoded when all before it are, a long one in
- * parts, as the client takes them. */
+/* request.c: commands in flight, and the order of their replies. Each request is one block that contains the request
+ * for dispatch, the words, and a copy of their bytes, because the lane needs them longer than the input buffer
+ * exists. A large command takes over that buffer instead.
+ *
+ * The requests of a connection form a list in the order of arrival. A reply is encoded after all earlier replies; a
+ * long reply is encoded in parts, as fast as the client reads them. */
 #include "redis/internal.h"
 
 #include "base/assert.h"

@@ -8,70 +8,72 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Of the slow log. */
+/* An entry of the slow log. */
 struct hf_slow_command {
-    uint64_t id;  /* counts up */
-    int64_t at_s; /* since 1970 */
+    uint64_t id;  /* increasing */
+    int64_t at_s; /* Unix time */
     uint64_t duration_us;
-    struct hf_args words; /* long ones are cut off */
+    struct hf_args words; /* long ones are truncated */
     struct hf_slice address, client_name;
 };
 
-/* Of ACL LOG: something that was refused to users, once or several times. */
+/* An entry of ACL LOG: one denial, or several equal ones. */
 struct hf_refused {
-    uint64_t id; /* counts up */
+    uint64_t id; /* increasing */
     uint64_t count;
     const char *reason;  /* "auth", "command", "key", "channel" */
     const char *context; /* "toplevel", "multi", "lua" */
     struct hf_slice object, user;
-    struct hf_slice client_info;    /* of the last client, as CLIENT LIST has it */
+    struct hf_slice client_info;    /* the most recent client, in the format of CLIENT LIST */
     int64_t created_ms, updated_ms; /* wall clock */
 };
 
-/* What LOCAL commands and INFO may ask of the node and of net. `data` is the provider's. Loop thread. */
+/* The services that the node and the front provide to LOCAL commands and INFO. `data` is passed to each function.
+ * Loop thread only. */
 struct hf_local_ops {
     void *data;
-    /* Visit the slow log, the latest command first; cb returns false to stop. And empty it. */
+    /* Visits the slow log, newest entry first, until cb returns false; and clears it. */
     void (*slow_commands)(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
     void (*forget_slow)(void *data);
-    /* HF.HISTORY of so many seconds, and HF.HOTKEYS: the whole reply. */
+    /* Write the complete replies to HF.HISTORY and HF.HOTKEYS. */
     void (*history)(void *data, uint32_t seconds, struct hf_reply *out);
     void (*hot_keys)(void *data, uint32_t n_max, struct hf_reply *out);
-    /* The same for ACL LOG. */
+    /* Visits and clears ACL LOG, like the slow log. */
     void (*refused)(void *data, bool (*cb)(void *arg, const struct hf_refused *refused), void *arg);
     void (*forget_refused)(void *data);
-    /* Visit all client connections of this node; cb returns false to stop. */
+    /* Visits the client connections of this node until cb returns false. */
     void (*clients)(void *data, bool (*cb)(void *arg, struct hf_client *c), void *arg);
-    /* Subscriptions of a client. subscribe: false, it has too many. */
+    /* Change and list a client's subscriptions. subscribe returns false if it has too many. */
     bool (*subscribe)(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
     void (*unsubscribe)(void *data, struct hf_client *client, enum hf_subscription kind, struct hf_slice name);
     void (*subscriptions)(void *data, struct hf_client *client, enum hf_subscription kind,
                           void (*cb)(void *arg, struct hf_slice name), void *arg);
-    /* Subscribers of this node or, without is_own, of the cluster as far as is known here; and all names with some. */
+    /* The number of subscribers, and the names that have any: on this node if is_own, otherwise in the cluster as
+     * far as this node knows. */
     uint64_t (*subscribers)(void *data, bool is_own, enum hf_subscription kind, struct hf_slice name);
     void (*channels)(void *data, bool is_own, enum hf_subscription kind, void (*cb)(void *arg, struct hf_slice name),
                      void *arg);
-    /* The command of this client that waits for a key ends; false: there is none. */
+    /* Ends the client's blocking command. Returns false if it has none. */
     bool (*unblock)(void *data, uint64_t client_id, bool is_error);
-    /* CLIENT TRACKING: from now on as this says, with these prefixes besides those that it has; flags 0 ends it. */
+    /* Sets the options of CLIENT TRACKING and adds these prefixes. Flags of 0 turn tracking off. */
     void (*track)(void *data, struct hf_client *client, const struct hf_tracking *how, const struct hf_args *prefixes);
     void (*tracked_prefixes)(void *data, struct hf_client *client, void (*cb)(void *arg, struct hf_slice prefix),
                              void *arg);
-    /* Fill in a fresh status (see below); valid until the next call. */
+    /* Returns the current status (command/status.h), valid until the next call. */
     const struct hf_node_status *(*status)(void *data);
-    /* Configuration: name/value pairs matching a glob; value of "maxclients" etc. */
+    /* Visits the settings whose names match a glob pattern. */
     void (*config_get)(void *data, struct hf_slice pattern, void (*cb)(void *arg, const char *name, const char *value),
                        void *arg);
     void (*config_resetstat)(void *data);
-    /* True when user/password are right (or no password is set and user is "default"). Of the node: by its settings. */
+    /* Checks a login against the node's settings. If no password is set, the user "default" is accepted. */
     bool (*auth)(void *data, struct hf_slice user, struct hf_slice password);
     bool (*auth_required)(void *data);
-    /* The client has the rights of this user from now on. False: user or password are wrong. */
+    /* Authenticates the client as this user. Returns false if the user or password is wrong. */
     bool (*login)(void *data, struct hf_client *client, struct hf_slice user, struct hf_slice password);
     bool (*has_user)(void *data, struct hf_slice name);
-    /* Orderly stop of this node (SHUTDOWN): leadership is handed over first. */
+    /* Stops this node in an orderly way (SHUTDOWN), transferring leadership first. */
     void (*shutdown)(void *data);
-    /* Followers known to hold everything committed (WAIT). */
+    /* The number of followers known to have all committed entries (WAIT). */
     uint32_t (*replicas_in_sync)(void *data);
     int64_t (*wall_ms)(void *data);
     uint64_t (*wall_us)(void *data);
