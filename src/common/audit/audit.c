@@ -1,8 +1,9 @@
-/* audit.c: puts the lines together, and limits those that anybody can cause. See audit.h; base/logsink.c writes them.
+/* audit.c: formats the audit lines and rate-limits those that any client can cause. base/logsink.c writes them. See
+ * audit.h.
  *
- * Members of a line are in this order, and what is empty is left out: time, node, event, user, certificate, client,
- * client_id, command, result, error, reason, index, term, objects. Everything before the objects has a limit, so that
- * they have room in any line. */
+ * The members of a line are, in this order and omitting empty ones: time, node, event, user, certificate, client,
+ * client_id, command, result, error, reason, index, term, objects. All members before the objects have a limited
+ * length, so they always fit into a line. */
 #include "audit/audit.h"
 
 #include "base/address.h"

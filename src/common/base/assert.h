@@ -1,13 +1,13 @@
-/* assert.h: assertions that stay on in release builds, and the one way to stop the process for good.
- * A stopped replica is an outage of one; a wrong replica is an outage of all. */
+/* assert.h: assertions, which stay enabled in release builds, and fatal errors. Stopping costs one replica, whereas
+ * continuing with a wrong state can corrupt all of them. */
 #ifndef HF_BASE_ASSERT_H
 #define HF_BASE_ASSERT_H
 
-/* Stop the process: logs `file:line: message` at level fatal, then abort(). Any thread. Never returns. */
+/* Logs `file:line: expr` at level fatal and calls abort(). Thread-safe. */
 __attribute__((cold)) _Noreturn void hf_assert_failed(const char *file, int line, const char *expr);
 
-/* An error that this node cannot survive (a failed fsync, damaged state, an impossible step of the
- * consensus core). Logs the message and exits with status 70 without running destructors. Any thread. */
+/* Reports an error that the node cannot survive, such as a failed fsync, damaged state or an impossible step of the
+ * consensus core. Logs the message and exits with status 70 without running destructors. Thread-safe. */
 _Noreturn void hf_fatal(const char *fmt, ...) __attribute__((format(printf, 1, 2), cold));
 
 #define HF_ASSERT(expr) ((expr) ? (void)0 : hf_assert_failed(__FILE__, __LINE__, #expr))

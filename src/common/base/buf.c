@@ -1,4 +1,4 @@
-/* buf.c: the parts of slices and buffers that are not worth inlining. */
+/* buf.c: the functions of slices and buffers that are not inlined. */
 #include "base/buf.h"
 
 #include "base/assert.h"

@@ -30,9 +30,9 @@ static inline bool hf_slice_eq(struct hf_slice a, struct hf_slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
 }
 
-/* Order of memcmp, a prefix sorts first. */
+/* Compares like memcmp; a prefix sorts first. */
 int hf_slice_cmp(struct hf_slice a, struct hf_slice b);
-/* ASCII case-insensitive equality with a C string (command names and options). */
+/* Compares with a C string, ignoring ASCII case. Used for command names and options. */
 bool hf_slice_is(struct hf_slice s, const char *word);
 
 /* Fixed-offset encoders for headers that are patched in place. Written as byte loads and stores that the
@@ -79,7 +79,7 @@ static inline uint64_t hf_load_u64(const uint8_t *p)
            (uint64_t)p[5] << 40 | (uint64_t)p[6] << 48 | (uint64_t)p[7] << 56;
 }
 
-/* Owned, growable bytes. Zero-initialise; hf_buf_free releases and zeroes. Grows by doubling. */
+/* An owned buffer that grows by doubling. A zeroed one is empty; hf_buf_free releases the memory and zeroes it. */
 struct hf_buf {
     uint8_t *data;
     size_t len, cap;
@@ -89,7 +89,7 @@ void hf_buf_free(struct hf_buf *b);
 /* The slow path of hf_buf_reserve: makes cap - len >= n and data non-NULL. */
 void hf_buf_grow(struct hf_buf *b, size_t n);
 
-/* Room for n more bytes after len; returns where they go (never NULL, also for n 0). */
+/* Reserves n bytes after len and returns their address, which is never NULL, even if n is 0. */
 static inline uint8_t *hf_buf_reserve(struct hf_buf *b, size_t n)
 {
     if (__builtin_expect(n > b->cap - b->len || b->data == NULL, 0))
@@ -129,14 +129,15 @@ static inline void hf_buf_put_u64(struct hf_buf *b, uint64_t v)
     b->len += 8;
 }
 
-/* u32 length, then the bytes. */
+/* Appends a u32 length and the bytes. */
 void hf_buf_put_slice(struct hf_buf *b, struct hf_slice s);
 void hf_buf_printf(struct hf_buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Drop the first n bytes (n <= len). */
+/* Removes the first n bytes (n <= len). */
 void hf_buf_consume(struct hf_buf *b, size_t n);
-/* More bytes than this are worth the trouble of not having them twice in memory. */
+/* Above this size, code avoids holding two copies of the same bytes. */
 #define HF_BUF_LARGE_BYTES (1u << 20)
-/* Append all of `from` and empty it. A large one gives up its memory, and `to` uses that if it is the smaller. */
+/* Appends all of `from` and empties it. A large `from` also loses its memory, which `to` takes over if it is the
+ * shorter one. */
 void hf_buf_move(struct hf_buf *to, struct hf_buf *from);
 
 static inline struct hf_slice hf_buf_slice(const struct hf_buf *b)
@@ -144,8 +145,8 @@ static inline struct hf_slice hf_buf_slice(const struct hf_buf *b)
     return hf_slice(b->data, b->len);
 }
 
-/* Reads forward over borrowed bytes. Once a read runs past the end, `failed` stays true, and every
- * further read gives 0 / an empty slice: check once at the end (hf_reader_done). */
+/* Reads sequentially from borrowed bytes. A read past the end sets `failed`, and all later reads return 0 or an empty
+ * slice, so one check at the end is enough (hf_reader_done). */
 struct hf_reader {
     const uint8_t *p, *end;
     bool failed;
@@ -157,7 +158,7 @@ static inline struct hf_reader hf_reader(struct hf_slice s)
     return r;
 }
 
-/* Where the next n bytes are, or NULL (and failed) when fewer are left. The base of all reads below. */
+/* Consumes n bytes and returns their address. If fewer are left, sets `failed` and returns NULL. */
 static inline const uint8_t *hf_reader_take(struct hf_reader *r, size_t n)
 {
     const uint8_t *p = r->p;
@@ -195,14 +196,14 @@ static inline uint64_t hf_read_u64(struct hf_reader *r)
     return p ? hf_load_u64(p) : 0;
 }
 
-/* n bytes; borrowed */
+/* The result points into the input. */
 static inline struct hf_slice hf_read_bytes(struct hf_reader *r, size_t n)
 {
     const uint8_t *p = hf_reader_take(r, n);
     return hf_slice(p, p ? n : 0);
 }
 
-/* u32 length, then bytes; borrowed */
+/* Reads a u32 length and that many bytes. The result points into the input. */
 static inline struct hf_slice hf_read_slice(struct hf_reader *r)
 {
     uint32_t n = hf_read_u32(r);
@@ -213,7 +214,7 @@ static inline size_t hf_reader_left(const struct hf_reader *r)
 {
     return (size_t)(r->end - r->p);
 }
-/* True when nothing failed and nothing is left. */
+/* Whether all input was consumed without a failure. */
 static inline bool hf_reader_done(const struct hf_reader *r)
 {
     return !r->failed && r->p == r->end;

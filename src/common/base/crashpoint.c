@@ -1,4 +1,4 @@
-/* crashpoint.c: dying on purpose; see crashpoint.h. */
+/* crashpoint.c: kills or stops the process at a named point, for tests. See crashpoint.h. */
 #include "base/crashpoint.h"
 
 #include <signal.h>

@@ -1,12 +1,14 @@
-/* crashpoint.h: named places where a test can have the process die, in the middle of steps that must survive it. In a
- * build with the option crash_points, HOLDFAST_CRASH_AT=NAME in the environment kills the process (as kill -9 does: no
- * destructor, no flush) the first time that it reaches hf_crash_point("NAME"); NAME:N the N-th time. HOLDFAST_PAUSE_AT
- * stops it there instead (as kill -STOP does), so that a test can do something meanwhile. Other builds have nothing of
- * it. Any thread. */
+/* crashpoint.h: named points at which a test can kill the process, in the middle of operations that must survive a
+ * crash.
+ *
+ * In a build with the option crash_points, HOLDFAST_CRASH_AT=NAME in the environment kills the process the first time
+ * it reaches hf_crash_point("NAME"), and NAME:N the N-th time. The effect is that of kill -9: nothing is flushed.
+ * HOLDFAST_PAUSE_AT stops the process instead, like kill -STOP, so that a test can act at that point. Other builds
+ * contain no crash points. Thread-safe. */
 #ifndef HF_BASE_CRASHPOINT_H
 #define HF_BASE_CRASHPOINT_H
 
-/* What the macro calls; returns unless this is the point where the process is to die; a pause ends with SIGCONT. */
+/* Called by the macro. Returns unless the process is to be killed here; a pause ends with SIGCONT. */
 void hf_crash_point_reached(const char *name);
 
 #ifdef HF_CRASH_POINTS

@@ -1,5 +1,6 @@
-/* crc32c.c: CRC-32C (Castagnoli polynomial 0x1EDC6F41, reflected 0x82F63B78, start and end inverted). On x86-64
- * with SSE 4.2 the CPU's own instruction, found at run time; else eight tables of 256 words (slicing-by-8). */
+/* crc32c.c: CRC-32C (Castagnoli polynomial 0x1EDC6F41, reflected 0x82F63B78, initial and final value inverted). Uses
+ * the SSE 4.2 instruction if an x86-64 CPU has it at run time, and otherwise eight tables of 256 words
+ * (slicing-by-8). */
 #include "base/util.h"
 
 #include <pthread.h>

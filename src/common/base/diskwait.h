@@ -1,19 +1,19 @@
-/* diskwait.h: finds where the loop thread waits for a disk. A node whose loop does that for longer than an election
- * timeout loses the leadership, so once a node serves, its loop thread calls nothing that may wait: it gives a job to
- * another thread. main (and the simulator) mark the thread; the file layer checks each call in builds with the option
- * crash_points, the test builds, and ends the process at the first one that is not allowed. */
+/* diskwait.h: detects disk I/O on the loop thread. A leader whose loop blocks for longer than an election timeout loses
+ * its leadership, so a serving node hands all blocking calls to other threads. The server and the simulator mark the
+ * loop thread. In test builds (option crash_points), the file layer checks every call and aborts at the first
+ * violation. */
 #ifndef HF_BASE_DISKWAIT_H
 #define HF_BASE_DISKWAIT_H
 
 #include <stdbool.h>
 
-/* From now on the calling thread may not wait for a disk (or may again). */
+/* Forbids or allows disk I/O on the calling thread. */
 void hf_diskwait_forbid(bool is_forbidden);
-/* Between these two it may, for the reason given. They nest. */
+/* Disk I/O is allowed between these two calls, for the given reason. Calls may nest. */
 void hf_diskwait_begin(const char *why);
 void hf_diskwait_end(void);
 
-/* What the macro calls: ends the process when this thread must not be here. */
+/* Called by the macro. Aborts if disk I/O is forbidden on this thread. */
 void hf_diskwait_reached(const char *call);
 
 #ifdef HF_CRASH_POINTS

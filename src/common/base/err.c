@@ -1,4 +1,4 @@
-/* err.c: texts of the error codes and the translation of errno. */
+/* err.c: the messages for error codes, and the mapping from errno. */
 #include "base/err.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
-/* err.h: the one list of error codes. Every fallible function returns 0 or one of these (negative).
- * libraft, libuv, errno and SQLite codes are translated at the edge of the folder that meets them. */
+/* err.h: the error codes. A function that can fail returns 0 or one of these negative values. Codes of libraft, libuv,
+ * SQLite and errno are mapped in the folder that receives them. */
 #ifndef HF_BASE_ERR_H
 #define HF_BASE_ERR_H
 
-/* X(name, value, text). Values are ours alone and may appear in logs, never on disk or on the wire. */
+/* X(name, value, text). The values are internal: they may appear in logs, but never on disk or on the wire. */
 #define HF_ERR_MAP(X)                                                                                                  \
     X(NOMEM, -1, "out of memory")                                                                                      \
     X(IO, -2, "input/output error")                                                                                    \
@@ -35,10 +35,10 @@ enum hf_err {
 #undef X
 };
 
-/* Text of a code above; "unknown error" for any other number. Static storage. Any thread. */
+/* Returns a static message for the code, or "unknown error". Thread-safe. */
 const char *hf_strerror(int err);
 
-/* Translate an errno value to the nearest code above. Any thread. */
+/* Maps an errno value to the closest code. Thread-safe. */
 int hf_err_from_errno(int sys_errno);
 
 #define HF_MUST_CHECK __attribute__((warn_unused_result))

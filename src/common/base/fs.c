@@ -1,10 +1,10 @@
-/* fs.c: small files that are replaced as a whole (term and vote slots, CURRENT, node identity).
+/* fs.c: small files that are replaced atomically, such as CURRENT and the identity of the node.
  *
- * Format of such a file: the content, then a trailer of 8 bytes:
+ * Such a file consists of its content and a trailer of 8 bytes:
  *   u32  magic 0x31534648 ("HFS1")
  *   u32  CRC-32C over the content and the magic
- * The magic names the format, and since the sum always covers it, a file that a crash left full of zeroes can never
- * pass as an empty one. */
+ * The magic number identifies the format. Because the checksum covers it, a file that a crash left full of zeros cannot
+ * be mistaken for an empty one. */
 #include "base/fs.h"
 
 #include "base/buf.h"

@@ -1,14 +1,14 @@
-/* log.c: formats one line into a buffer on the stack and hands it whole to the sink (logsink.c), so lines of several
- * threads do not mix. A line that is too long is cut and ends in "...".
+/* log.c: formats each line in a stack buffer and passes it to the sink (logsink.c) in one piece, so that lines of
+ * different threads do not interleave. A line that is too long is truncated and ends in "...".
  *
- * Text:  2026-01-02T03:04:05.678Z INFO consensus: became leader node=n1 term=3 last=17
- * JSON:  {"time":"2026-01-02T03:04:05.678Z","level":"info","module":"consensus","event":"became leader",
- *         "node":"n1","term":3,"last":17}
+ *   Text:  2026-01-02T03:04:05.678Z INFO consensus: became leader node=n1 term=3 last=17
+ *   JSON:  {"time":"2026-01-02T03:04:05.678Z","level":"info","module":"consensus","event":"became leader",
+ *           "node":"n1","term":3,"last":17}
  *
- * The formatted fields are split at spaces; a value in double quotes may hold spaces (backslash escapes the next
- * byte). Words without '=' are collected in "message". A value that is a plain decimal number becomes a JSON
- * number, all others strings. A field with the name of a fixed member gets an underscore behind its name.
- * Control bytes never reach the output raw: what a client sent cannot forge a line. */
+ * For JSON, the formatted fields are split at spaces. A value in double quotes may contain spaces, and a backslash
+ * escapes the next byte. Words without '=' are collected in "message". Plain decimal numbers become JSON numbers, and
+ * all other values strings. A field that has the name of a fixed member gets a trailing underscore. Control characters
+ * are always escaped, so text from a client cannot forge a line. */
 #include "base/log.h"
 
 #include "base/assert.h"

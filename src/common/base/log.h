@@ -1,11 +1,11 @@
-/* log.h: structured log lines to stderr or a file, as text or JSON, with levels and a rate limit a call
- * site. One process-wide sink (the only global besides stats-free helpers): set up once in main. Any thread.
- * After hf_log_start no caller ever waits for the disk or for whoever reads the lines.
+/* log.h: structured logging to stderr or a file, as text or JSON, with levels and a rate limit for each call site. The
+ * process has one log, which main sets up. Thread-safe. After hf_log_start, no caller blocks on the disk or on the
+ * reader of the log.
  *
  *   HF_LOG_INFO("consensus", "became leader", "term=%" PRIu64 " last=%" PRIu64, term, last);
  *
  * prints: 2026-01-02T03:04:05.678Z INFO consensus: became leader term=3 last=17
- * Fields are written as key=value pairs in the format; JSON output splits them into members. */
+ * The format lists the fields as key=value pairs; in JSON, each becomes a member. */
 #ifndef HF_BASE_LOG_H
 #define HF_BASE_LOG_H
 
@@ -20,33 +20,34 @@ enum hf_log_level {
     HF_LOG_FATAL_LEVEL
 };
 
-/* path NULL = stderr. prefix (may be NULL) is added to every line as node=prefix. Strings are copied.
- * Returns false when the file cannot be opened. */
+/* A NULL path selects stderr. The prefix, unless NULL, is added to every line as node=prefix. Strings are copied.
+ * Returns false if the file cannot be opened. */
 bool hf_log_open(const char *path, enum hf_log_level min, bool json, const char *prefix);
-/* From now on a thread of the log's own writes the lines. What it cannot write in time is dropped and counted: a line
- * tells the number where they are missing. False when there can be no such thread. */
+/* Starts the thread that writes the lines. Lines that it cannot write in time are dropped, and their number is logged
+ * in their place. Returns false if the thread cannot be created. */
 bool hf_log_start(void);
-/* The last thing that main does: what was said is written, unless that takes longer than a second. */
+/* Writes the pending lines, waiting at most one second. The last call in main. */
 void hf_log_stop(void);
-/* The same before _exit. */
+/* The same, for use before _exit. */
 void hf_log_flush(void);
-/* Whoever rotates logs has renamed the file: opens it again under its name, soon. Nothing when the log is stderr. */
+/* Reopens the file asynchronously, after log rotation. Has no effect if the log is stderr. */
 void hf_log_reopen(void);
-/* Lines that were dropped since the process began; those above a call site's rate do not count. */
+/* The number of lines dropped since the process started, excluding those suppressed by a rate limit. */
 uint64_t hf_log_lost(void);
-/* A plain line on stderr for whoever started the process, whatever the log's file, level and form. */
+/* Prints a plain line on stderr for the operator, regardless of the log's file, level and format. */
 void hf_log_tell(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
-/* From now on: a node that joins learns what it is called. One thread, at most three times after hf_log_open. */
+/* Changes the prefix, for a joining node that has learned its name. Only one thread may call it, at most three times
+ * after hf_log_open. */
 void hf_log_set_prefix(const char *prefix);
-/* "" = none. Lasts as long as the process. */
+/* Returns "" if there is no prefix. The string is valid until the process exits. */
 const char *hf_log_prefix(void);
 void hf_log_set_level(enum hf_log_level min);
 bool hf_log_level_parse(const char *word, enum hf_log_level *out); /* debug info warn error */
-/* Drops all output (tests, simulator) but the last words of a process that stops (level fatal). */
+/* Suppresses all output except level fatal, for tests and the simulator. */
 void hf_log_silence(bool on);
 
-struct hf_log_site { /* rate limit of one call site: at most 20 lines a second, then a count of the dropped */
+struct hf_log_site { /* limits a call site to 20 lines per second, and counts the rest */
     _Atomic uint64_t window;
     _Atomic uint32_t lines;
 };

@@ -1,9 +1,8 @@
-/* logsink.c: the queue of lines and the thread that writes them; see logsink.h.
+/* logsink.c: the queue of log lines and the thread that writes them. See logsink.h.
  *
- * There are two buffers: lines are put into one while the thread writes the other, then they change places. A line that
- * finds its buffer full is lost. So all lost lines lie between two fillings, and the line that tells their number is
- * written at just that place. A line that could not be written (the disk is full, the reader of the pipe is gone)
- * counts as lost as well. */
+ * Callers append lines to one buffer while the thread writes the other; then the buffers are swapped. A line is lost if
+ * its buffer is full. Lost lines therefore always fall between two buffers, and that is where their number is reported.
+ * A line that cannot be written, because the disk is full or the pipe has no reader, also counts as lost. */
 #include "base/logsink.h"
 
 #include "base/err.h"

@@ -1,8 +1,8 @@
-/* logsink.h: where finished lines go: those of the log (log.c), and of others that must not wait for a disk either.
+/* logsink.h: the destination of finished lines, for the log (log.c) and other writers that must not block on a disk.
  *
- * Until hf_sink_start a line is written by the thread that has it. From then on a thread of its own writes, so that
- * nobody waits for a full disk cache or for a pipe that nobody reads: lines wait in memory, up to
- * HF_SINK_QUEUE_BYTES, and what comes beyond that is dropped and counted. Any thread may use all of it. */
+ * Until hf_sink_start, the calling thread writes each line. Afterwards a dedicated thread does, so that no caller
+ * blocks on a full disk cache or an unread pipe. Up to HF_SINK_QUEUE_BYTES of lines are queued in memory; further lines
+ * are dropped and counted. Thread-safe. */
 #ifndef HF_BASE_LOGSINK_H
 #define HF_BASE_LOGSINK_H
 
@@ -17,16 +17,16 @@
 #define HF_SINK_QUEUE_BYTES (1u << 20) /* several thousand lines */
 
 enum hf_sink_to {
-    HF_SINK_FILE,   /* the file, or stderr when there is none */
-    HF_SINK_STDERR, /* stderr, also when there is a file */
+    HF_SINK_FILE,   /* the file, or stderr if there is none */
+    HF_SINK_STDERR, /* stderr, even if there is a file */
 };
 
-/* What a sink has to say about itself. */
+/* Events that a sink reports about itself. */
 enum hf_sink_news {
-    HF_SINK_LOST,       /* so many lines are missing at this place */
-    HF_SINK_FAILING,    /* a line could not be written, for the first time since one could; error says why */
-    HF_SINK_OPENED,     /* the file was opened again */
-    HF_SINK_NOT_OPENED, /* it could not be: lines go on into the old one; error says why */
+    HF_SINK_LOST,       /* `lines` lines are missing here */
+    HF_SINK_FAILING,    /* the first failed write after a successful one; see `error` */
+    HF_SINK_OPENED,     /* the file was reopened */
+    HF_SINK_NOT_OPENED, /* reopening failed, so the old file stays in use; see `error` */
 };
 struct hf_sink_told {
     enum hf_sink_news news;
@@ -35,51 +35,50 @@ struct hf_sink_told {
     int error;
 };
 
-/* One for each file, in static memory: they last as long as the process. */
+/* One for each file. It must have static storage duration. */
 struct hf_sink {
     const char *thread_name;
-    char (*room)[HF_SINK_QUEUE_BYTES]; /* two; pages of them are taken when they are used */
+    char (*room)[HF_SINK_QUEUE_BYTES]; /* two buffers; their pages are allocated on first use */
     unsigned mode;                     /* of a new file */
-    /* Called by whoever writes, where the line is to stand: puts it into out, which has HF_LINE_BYTES, and returns its
-     * length; 0 = none. */
+    /* Called by the writing thread to format a report for the current position. Fills `out`, which has HF_LINE_BYTES,
+     * and returns the length, or 0 for no line. */
     size_t (*tell)(char *out, const struct hf_sink_told *told);
 
     /* private */
     char path[PATH_MAX]; /* "" = stderr; set before the thread runs */
     _Atomic uint64_t n_lost, n_written;
 
-    /* Once the thread runs, only that uses these. */
+    /* Only the thread uses these once it runs. */
     int fd;            /* 0 = not opened yet: stderr */
     bool is_cut;       /* the last write to fd ended in the middle of a line */
     bool is_failing;   /* the last line could not be written */
-    bool is_gone;      /* the file was deleted, and there is no new one */
-    uint64_t n_untold; /* lost, and no line says so yet */
+    bool is_gone;      /* the file was deleted and could not be recreated */
+    uint64_t n_untold; /* lost lines that have not been reported yet */
 
-    /* lock guards the rest */
+    /* `lock` protects the remaining members. */
     pthread_mutex_t lock;
     pthread_cond_t has_work, has_written;
     pthread_t thread;
     bool is_running, is_waiting, is_stopping, wants_reopen;
     char *filling, *writing;
     size_t len;                /* of filling */
-    uint64_t n_lost_now;       /* since the buffers last changed places */
-    uint64_t n_put, n_settled; /* lines that were put into a buffer; that left one */
+    uint64_t n_lost_now;       /* since the last swap of the buffers */
+    uint64_t n_put, n_settled; /* lines that have entered a buffer, and that have left one */
 };
 
-/* Before other threads start. path NULL = stderr; false when the file cannot be opened. */
+/* Call this before other threads start. A NULL path selects stderr. Returns false if the file cannot be opened. */
 bool hf_sink_open(struct hf_sink *s, const char *path);
 bool hf_sink_start(struct hf_sink *s);
-/* Ends the thread after it has written what waits; leaves it behind when that takes longer than the limit. */
+/* Stops the thread after it has written the queued lines, or abandons it after limit_ms. */
 void hf_sink_stop(struct hf_sink *s, uint32_t limit_ms);
-/* A whole line of at most HF_LINE_BYTES, with its end. Copied. */
+/* Copies one complete line of at most HF_LINE_BYTES, including its newline. */
 void hf_sink_put(struct hf_sink *s, const char *line, size_t n, enum hf_sink_to to);
-/* For the last words of a process: to the file and to stderr, written when it returns, or lost because that took longer
- * than a second each. */
+/* Writes the final message of a process to the file and to stderr, and waits at most one second for each. */
 void hf_sink_put_last(struct hf_sink *s, const char *line, size_t n);
-/* Waits until everything put so far is written or lost, at most that long. */
+/* Waits at most limit_ms until all queued lines are written or lost. */
 void hf_sink_flush(struct hf_sink *s, uint32_t limit_ms);
-/* The thread opens the file again under its name, behind the lines put so far. Nothing when there is none. A file that
- * was deleted is opened again without being asked for. */
+/* Makes the thread reopen the file, if there is one, after the lines queued so far. A deleted file is reopened
+ * automatically. */
 void hf_sink_reopen(struct hf_sink *s);
 uint64_t hf_sink_lost(const struct hf_sink *s); /* lines dropped since the process began */
 uint64_t hf_sink_written(const struct hf_sink *s);

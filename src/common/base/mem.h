@@ -1,6 +1,6 @@
-/* mem.h: allocation. Sizes that come from outside are checked against a named limit before they get here,
- * so running out of memory is a fact about the machine: these functions never return NULL, they stop the
- * process with a clear line (hf_fatal). Any thread. Free with hf_free (NULL allowed). */
+/* mem.h: memory allocation. These functions never return NULL; they stop the process with hf_fatal. Sizes from external
+ * input must be checked against a named limit first, so that a failure means that the machine is out of memory.
+ * Thread-safe. hf_free accepts NULL. */
 #ifndef HF_BASE_MEM_H
 #define HF_BASE_MEM_H
 
@@ -8,8 +8,8 @@
 
 void *hf_malloc(size_t size);
 void *hf_calloc(size_t n, size_t size);
-/* As hf_calloc, for a table that is used all over at random. A large one gets huge pages where the kernel has them:
- * else most accesses miss the TLB, which in a virtual machine costs more than the access itself. */
+/* Like hf_calloc, for a table with random access. A large table uses huge pages if the kernel provides them. Otherwise
+ * most accesses miss the TLB, which in a virtual machine costs more than the access itself. */
 void *hf_calloc_table(size_t n, size_t size);
 void *hf_realloc(void *ptr, size_t size);
 void *hf_memdup(const void *ptr, size_t size);

@@ -1,16 +1,16 @@
-/* open.h: opening files while descriptors are short. Others may hold the last one for a moment: clients that of this
- * process (EMFILE), other programs that of the machine (ENFILE). That says nothing about the disk, so no node may stop
- * for it: a thread that may wait tries again until it has a descriptor. Every file that a running node opens, SQLite's
- * too, is opened here. */
+/* open.h: opens files when descriptors are scarce. Clients can briefly exhaust the descriptors of the process (EMFILE),
+ * and other programs those of the machine (ENFILE). That is not a disk failure and must not stop the node, so a thread
+ * that may block retries until it gets a descriptor. A running node opens all files through this function, including
+ * SQLite's. */
 #ifndef HF_BASE_OPEN_H
 #define HF_BASE_OPEN_H
 
 #include <stdbool.h>
 
-/* open(2), and with the same result, but that a signal never ends it. flags should have O_CLOEXEC. Any thread. */
+/* Like open(2), but retries after a signal. The flags should include O_CLOEXEC. Thread-safe. */
 int hf_open(const char *path, int flags, int mode);
-/* Whether this thread waits for a descriptor in hf_open. At first it does not: the loop thread must go on, since it is
- * what closes connections. */
+/* Sets whether hf_open waits for a descriptor on this thread. The default is false: the loop thread must keep running,
+ * because it is the one that closes connections. */
 void hf_open_may_wait(bool may_wait);
 
 #endif

@@ -1,6 +1,6 @@
-/* stats.h: the registry of counters, gauges and latency histograms behind INFO, /metrics and status.
- * A registry belongs to one node (tests build several in a process). A metric is registered once by its
- * owner and then updated without locks: updates are relaxed atomics, so any thread may update or read. */
+/* stats.h: the registry of counters, gauges and latency histograms that INFO, /metrics and the status report read. Each
+ * node has its own registry; tests run several in one process. A metric is registered once and then updated with
+ * relaxed atomics, so any thread may update or read it without a lock. */
 #ifndef HF_BASE_STATS_H
 #define HF_BASE_STATS_H
 
@@ -17,8 +17,8 @@ struct hf_counter {
 struct hf_gauge {
     _Atomic int64_t v;
 };
-/* Log-linear buckets over microseconds: 4 per power of two, 0 us .. 71 min (2^32 us), what is longer
- * counts in the last one. */
+/* Log-linear buckets of microseconds, 4 for each power of two, from 0 to 2^32 us (71 minutes). Longer times are counted
+ * in the last bucket. */
 #define HF_HISTOGRAM_BUCKETS 124
 struct hf_histogram {
     _Atomic uint64_t count, sum_us, max_us;
@@ -28,9 +28,9 @@ struct hf_histogram {
 struct hf_stats *hf_stats_new(void);
 void hf_stats_free(struct hf_stats *st);
 
-/* Register under a Prometheus name without the "holdfast_" prefix ("raft_elections_total"), or return the
- * metric of that name. name and help are static strings; labels may be NULL or like `cmd="get"` (copied).
- * The pointer lives as long as the registry. Thread-safe. */
+/* Registers a metric under a Prometheus name without the prefix "holdfast_" ("raft_elections_total"), or returns the
+ * existing one. `name` and `help` must be static. `labels` is NULL or a text such as `cmd="get"`, and is copied. The
+ * result is valid as long as the registry. Thread-safe. */
 struct hf_counter *hf_stats_counter(struct hf_stats *st, const char *name, const char *labels, const char *help);
 struct hf_gauge *hf_stats_gauge(struct hf_stats *st, const char *name, const char *labels, const char *help);
 struct hf_histogram *hf_stats_histogram(struct hf_stats *st, const char *name, const char *labels, const char *help);
@@ -57,30 +57,30 @@ static inline int64_t hf_gauge_get(const struct hf_gauge *g)
     return atomic_load_explicit(&g->v, memory_order_relaxed);
 }
 void hf_histogram_record(struct hf_histogram *h, uint64_t us);
-/* Upper bound in us of the bucket that holds quantile q (0..1); 0 when empty. */
+/* Returns the upper bound, in microseconds, of the bucket that contains quantile q (0 to 1), or 0 if there are no
+ * samples. */
 uint64_t hf_histogram_quantile(const struct hf_histogram *h, double q);
 
-/* Visits all histograms of this name that somebody has registered, with their labels. cb registers nothing.
- * Thread-safe. */
+/* Calls cb for each registered histogram of this name, with its labels. cb must not register a metric. Thread-safe. */
 void hf_stats_histograms(struct hf_stats *st, const char *name,
                          void (*cb)(void *arg, const char *labels, const struct hf_histogram *h), void *arg);
 
-/* CONFIG RESETSTAT: the functions below tell from now on what came after this call. The metrics themselves go on,
- * because their readers (Prometheus) take a fall for a restart. Thread-safe; what is recorded meanwhile counts for
- * either side. */
+/* Implements CONFIG RESETSTAT: the functions below then report only what was recorded after this call. The metrics
+ * themselves are not reset, because Prometheus would interpret a decrease as a restart. Thread-safe; a concurrent
+ * update may count as before or after the mark. */
 void hf_stats_mark(struct hf_stats *st);
-/* Both only for metrics of a registry. */
+/* These two accept only metrics that belong to a registry. */
 uint64_t hf_counter_since_mark(const struct hf_counter *c);
-/* Fills *out with what was recorded since; its max_us is that of all time. */
+/* Fills *out with the samples since the mark. Its max_us covers all samples. */
 void hf_histogram_since_mark(const struct hf_histogram *h, struct hf_histogram *out);
 
-/* Prometheus text exposition format 0.0.4 of everything, in order of registration (metrics of one name stand
- * together). A histogram whose name ends in _seconds is shown in seconds, any other in microseconds. */
+/* Appends all metrics in the Prometheus text format 0.0.4, in order of registration and grouped by name. A histogram
+ * whose name ends in _seconds is reported in seconds, and any other in microseconds. */
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out);
-/* The same of those whose names begin like this. */
+/* The same, for the metrics whose names have this prefix. */
 void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_buf *out);
 
-/* Of consensus, also shown by INFO and looked at by `holdfast status`. */
+/* Registered by consensus. INFO and `holdfast status` also use it. */
 #define HF_METRIC_CLOCK      "clock_ahead_ms"
 #define HF_METRIC_CLOCK_HELP "This node's wall clock less the median of the voters' wall clocks"
 

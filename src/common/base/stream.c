@@ -1,4 +1,4 @@
-/* stream.c: what streams of all kinds share; see env.h. */
+/* stream.c: definitions shared by all kinds of streams. See env.h. */
 #include "base/env.h"
 
 static void ignore(struct hf_stream *s)

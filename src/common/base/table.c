@@ -1,5 +1,5 @@
-/* table.c: see table.h. With `cap` buckets allocated, those from n_buckets on do not exist yet: their items are still
- * in the bucket cap / 2 places lower. */
+/* table.c: see table.h. Of the `cap` allocated buckets, those from n_buckets on are not in use yet: their items are
+ * still in the bucket cap / 2 positions lower. */
 #include "base/table.h"
 
 #include "base/assert.h"

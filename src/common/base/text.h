@@ -1,7 +1,8 @@
-/* text.h: the one reader of text that people write: settings, ACL files, secrets, certificates, commands in a pipe.
+/* text.h: reads text that people write: settings, ACL files, secrets, certificates and piped commands.
  *
- * Lines end with LF, CRLF or CR. The encoding is UTF-8 (any other bytes pass unchanged) or UTF-16, which is converted
- * to UTF-8. Byte order marks at the start of a line and a Ctrl-Z after the last line are dropped. Any thread. */
+ * Lines end with LF, CRLF or CR. The encoding is UTF-8, in which invalid bytes pass unchanged, or UTF-16, which is
+ * converted to UTF-8. Byte order marks at the start of a line and a Ctrl-Z after the last line are dropped.
+ * Thread-safe. */
 #ifndef HF_BASE_TEXT_H
 #define HF_BASE_TEXT_H
 
@@ -10,15 +11,16 @@
 
 /* ---- a whole text ------------------------------------------------------------------------------------ */
 
-/* Appends the text to `out` as UTF-8 with LF after every line, followed by a 0 that out->len does not count. Line
- * numbers are preserved. A text with a zero byte is refused. On failure nothing is appended, and `why` has the cause
- * without the name of the file: HF_E_INVALID, HF_E_LIMIT (more than bytes_max), or the error of the system, such as
- * HF_E_NOENT. Pipes work as files do. */
+/* Appends the text to `out` as UTF-8 with LF after every line, followed by a zero byte that out->len does not count.
+ * Line numbers are preserved. A text that contains a zero byte is rejected. Pipes are accepted like files.
+ *
+ * On failure, nothing is appended and `why` contains the cause without the file name. The result is then HF_E_INVALID,
+ * HF_E_LIMIT (more than bytes_max) or a system error such as HF_E_NOENT. */
 HF_MUST_CHECK int hf_text_read(const char *path, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_text_read_fd(int fd, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
 
-/* Walks over such a text and cuts it into C strings. Start with {.rest = (char *)text.data}. */
+/* Splits such a text into C strings in place. Initialize it with {.rest = (char *)text.data}. */
 struct hf_text_cursor {
     char *rest;
     unsigned number; /* of the line returned last, from 1 */
@@ -30,7 +32,7 @@ char *hf_text_next_line(struct hf_text_cursor *c);
 
 enum hf_text_encoding { HF_TEXT_UNKNOWN = 0, HF_TEXT_BYTES, HF_TEXT_UTF16_LITTLE, HF_TEXT_UTF16_BIG };
 
-/* Zeroed, except for fd and has_quotes, before the first use. Lines may contain zero bytes. */
+/* Before the first use, zero all members except fd and has_quotes. Lines may contain zero bytes. */
 struct hf_text_stream {
     int fd;
     bool has_quotes; /* lines are commands as redis-cli reads them: a lone CR inside quotes is data */
@@ -44,11 +46,12 @@ struct hf_text_stream {
     size_t at, end;
     bool has_ended, has_failed;
 };
-/* The next line, without its end. Returns 1, 0 at the end of the text, or -1 with the cause in `why`. */
+/* Reads the next line without its terminator. Returns 1, 0 at the end of the text, or -1 with the cause in `why`. */
 int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *why, size_t why_size);
-/* The next byte, or -1 at the end. Waits for it. */
+/* Waits for the next byte and returns it without consuming it, or returns -1 at the end. */
 int hf_text_stream_peek(struct hf_text_stream *in);
-/* Consumes the bytes that have arrived, undecoded; empty at the end. Waits for one. Valid until the next call. */
+/* Waits for input and consumes all bytes that have arrived, without decoding them. The result is empty at the end, and
+ * is valid until the next call. */
 struct hf_slice hf_text_stream_take(struct hf_text_stream *in);
 
 #endif

@@ -1,4 +1,4 @@
-/* turns.c: tickets under a lock. */
+/* turns.c: a ticket lock built on a mutex and a condition variable. See turns.h. */
 #include "base/turns.h"
 
 void hf_turns_init(struct hf_turns *t)

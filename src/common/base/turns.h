@@ -1,5 +1,5 @@
-/* turns.h: threads that use one thing in turns, first come, first served: a thread that gives its turn back and wants
- * another one goes behind those that wait. */
+/* turns.h: a fair lock. Threads get their turns in order of arrival, so a thread that releases the lock and requests it
+ * again queues after those that are already waiting. */
 #ifndef HF_BASE_TURNS_H
 #define HF_BASE_TURNS_H
 
@@ -11,18 +11,18 @@
 struct hf_turns {
     pthread_mutex_t lock;
     pthread_cond_t cond;
-    _Atomic uint64_t next; /* ticket of who comes next */
-    uint64_t now;          /* whose turn it is */
+    _Atomic uint64_t next; /* the next ticket to issue */
+    uint64_t now;          /* the ticket that holds the lock */
 };
 
 void hf_turns_init(struct hf_turns *t);
 void hf_turns_free(struct hf_turns *t);
-/* Waits for its turn. */
+/* Blocks until it is the caller's turn. */
 void hf_turns_take(struct hf_turns *t);
 void hf_turns_give(struct hf_turns *t);
-/* In its turn: gives it to another thread, waits until one has taken it, and then for the next turn of its own. */
+/* Releases the lock, waits until another thread has taken it, and then acquires it again. */
 void hf_turns_give_to_another(struct hf_turns *t);
-/* In its turn, and cheap: does another thread wait? */
+/* Whether another thread is waiting. This is cheap; the caller must hold the lock. */
 static inline bool hf_turns_is_wanted(struct hf_turns *t)
 {
     return atomic_load_explicit(&t->next, memory_order_relaxed) != t->now + 1;

@@ -1,4 +1,4 @@
-/* util.c: the seeded generator, strict numbers and the glob matcher. All pure. */
+/* util.c: the seeded random generator, strict number parsing and glob matching. None has global state. */
 #include "base/util.h"
 
 #include "base/assert.h"

@@ -1,4 +1,5 @@
-/* util.h: small pure helpers with a precise name each: checksums, a seeded generator, strict number parsing. */
+/* util.h: small helpers without global state: checksums, a seeded random generator, strict number parsing and glob
+ * matching. */
 #ifndef HF_BASE_UTIL_H
 #define HF_BASE_UTIL_H
 
@@ -9,7 +10,7 @@
 
 /* CRC-32C (Castagnoli, RFC 3720), hardware-assisted where the CPU has it. Start with crc 0; chainable. */
 uint32_t hf_crc32c(uint32_t crc, const void *data, size_t n);
-/* The same sum without help of the CPU (what hf_crc32c falls back to). */
+/* The same checksum in software; the fallback of hf_crc32c. */
 uint32_t hf_crc32c_portable(uint32_t crc, const void *data, size_t n);
 
 /* xoshiro256** seeded through splitmix64. Deterministic for a seed on every machine. */
@@ -21,20 +22,21 @@ uint64_t hf_prng_next(struct hf_prng *p);
 /* Uniform in [0, bound), bound > 0, without modulo bias. */
 uint64_t hf_prng_below(struct hf_prng *p, uint64_t bound);
 
-/* Strict decimal, as Redis' string2ll: whole slice, optional '-', no spaces, no leading zeros or '+'. */
+/* Parses a decimal number as strictly as Redis' string2ll: the whole slice, an optional '-', and no spaces, leading
+ * zeros or '+'. */
 bool hf_parse_int64(struct hf_slice s, int64_t *out);
 /* "64mb", "1gb", "512kb", "1000" (Redis' memtoll units: k=1000, kb=1024, ...), case-insensitive. */
 bool hf_parse_bytes(const char *s, uint64_t *out);
-/* Decimal text of v into out (at least 21 bytes), no final 0; returns its length. */
+/* Writes v in decimal to `out` (at least 21 bytes) without a terminator, and returns the length. */
 size_t hf_format_int64(char *out, int64_t v);
-/* Two lower-case digits for each byte and a final 0. */
+/* Writes two lower-case digits for each byte, and a terminator. */
 void hf_format_hex(char *out, const uint8_t *bytes, size_t n);
 
 /* Redis' glob (stringmatchlen): * ? [a-c] [^x] \x. Iterative, bounded work: O(pattern * string). */
 bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase);
 
-/* Report whether a queue with `queued` of at most `max` bytes takes one more item. An item counts as half of `max` at
- * most: else a large one would wait for a moment without small ones, which may never come. */
+/* Whether a queue that holds `queued` of at most `max` bytes accepts another item. An item counts as at most half of
+ * `max`; otherwise a steady flow of small items could starve a large one. */
 static inline bool hf_queue_takes(uint64_t queued, uint64_t bytes, uint64_t max)
 {
     return queued + (bytes < max / 2 ? bytes : max / 2) <= max;

@@ -1,6 +1,6 @@
-/* entry.c: the payload of a COMMAND entry, to bytes and back (format: entry.h), and the reference-counted block
- * that carries any entry through a node. On the walk it stands between propose, which fills entries, and apply,
- * which empties them; the journal and the peers only carry the bytes. */
+/* entry.c: encodes and decodes the payload of a COMMAND entry (the format is in entry.h), and manages the
+ * reference-counted block that holds an entry. propose builds the payloads and apply reads them; the journal and the
+ * peer links treat them as opaque bytes. */
 #include "entry/entry.h"
 
 #include "base/assert.h"

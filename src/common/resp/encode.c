@@ -1,8 +1,8 @@
-/* encode.c: flat reply values to RESP2 or RESP3 bytes, and requests to bytes. The last step of a command's walk.
+/* encode.c: encodes flat replies as RESP2 or RESP3, and encodes requests.
  *
- * The flat form is written in the order of the wire, so encoding is one forward pass without a stack: a container's
- * header is written when it is met, its values follow by themselves. Only an attribute for a RESP2 client needs
- * counting, to leave out exactly its values, and so do pairs for a RESP3 client, each of which is an array. */
+ * The flat form has the same order as the wire format, so encoding is one forward pass without a stack: the header of a
+ * container is written when it is reached, and its values simply follow. Only two cases need a count: an attribute,
+ * whose values are skipped for a RESP2 client, and pairs, each of which becomes an array for a RESP3 client. */
 #include "resp/resp.h"
 
 #include "base/assert.h"

@@ -1,14 +1,13 @@
-/* parse.c: the incremental request parser: bytes of a client to the words of one command.
+/* parse.c: the incremental request parser, which turns a client's bytes into the arguments of one command.
  *
- * Two forms, told apart by the first byte:
- *   "*<count>\r\n" then count times "$<length>\r\n<bytes>\r\n"     count <= 0 is an empty command
- *   anything else: one line of words ending in \n or \r\n, with the quoting rules of redis-cli's input:
- *     "..." knows \n \r \t \b \a \xHH and \<char>; '...' knows only \'; a closing quote ends the word.
- * Like Redis, the two bytes after a number and after a bulk are not looked at.
+ * The first byte selects one of two forms:
+ *   "*<count>\r\n", then count times "$<length>\r\n<bytes>\r\n"; count <= 0 is an empty command
+ *   anything else: an inline command, one line that ends in \n or \r\n and is split as base/words.h describes
+ * As in Redis, the two bytes after a number and after a bulk string are not checked.
  *
- * Nothing is copied but quoted inline words. Between calls the parser keeps offsets only (the input may move): `line`
- * is where the line in progress begins, `pos` up to where it was searched, spans[] where the finished words are.
- * What is allocated follows what has arrived, never what a header promises.
+ * Only inline arguments are copied. Between calls the parser keeps only offsets, because the input may move: `line` is
+ * the start of the current line, `pos` is how far it has been searched, and spans[] locates the finished arguments.
+ * Memory is allocated for data that has arrived, never for what a header announces.
  *
  * A command that exceeds a limit is skipped, not buffered. Closing the connection instead would reset it while the
  * client is still sending, and the client would never read the error. */

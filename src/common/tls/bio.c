@@ -1,5 +1,5 @@
-/* bio.c: a BIO in memory. It reads from bytes that somebody else holds, and appends to a buffer, so that nothing is
- * copied on the way between OpenSSL and the stream below. */
+/* bio.c: an in-memory BIO. It reads from borrowed bytes and appends to a buffer, which avoids copies between OpenSSL
+ * and the underlying stream. */
 #include "tls/internal.h"
 
 #include <limits.h>

@@ -1,4 +1,4 @@
-/* certificate.c: what a certificate says, in the terms of tls.h. */
+/* certificate.c: extracts the names of a certificate into the form of tls.h. */
 #include "tls/internal.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* context.c: certificates, keys and rules of one side, read from files and checked together. Each file is read once:
- * what was checked is what is used, and the digest is of that. */
+/* context.c: loads the certificates, keys and settings of one endpoint and checks that they are consistent. Each file
+ * is read once, so the checks, the digest and the connections all use the same content. */
 #include "tls/internal.h"
 
 #include "base/mem.h"

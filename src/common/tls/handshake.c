@@ -1,9 +1,9 @@
-/* handshake.c: encrypted streams until they are open. Each time that bytes have come, the thread hf-tls takes the next
- * step: it may take a millisecond, for which the loop cannot wait. Meanwhile the SSL object is the thread's, and
- * further bytes gather in `in`.
+/* handshake.c: TLS streams up to the end of their handshake. Whenever input arrives, the thread hf-tls performs the
+ * next step, which can take a millisecond and so must not run on the loop. During a step, the SSL object belongs to
+ * that thread and further input is collected in `in`.
  *
- * Incoming streams are unknown to everybody else until the other side has finished its handshake, and is let in. So
- * their number is limited here (tls.h). */
+ * Other folders do not see an incoming stream until its handshake has finished and the other side is accepted, so the
+ * number of such streams is limited here (see tls.h). */
 #include "tls/internal.h"
 
 #include "base/assert.h"

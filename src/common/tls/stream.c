@@ -1,13 +1,13 @@
-/* stream.c: an encrypted stream on top of another one, from the end of its handshake on (before that: handshake.c).
+/* stream.c: a TLS stream on top of another stream, after its handshake (see handshake.c).
  *
  *     DIALING -> SHAKING -> OPEN -> ENDING
  *
- * Input goes from the stream below straight to OpenSSL and, up to HF_TLS_PART_BYTES at a time, to the owner. What the
- * owner does not want yet (read_stop) waits in `in` and in OpenSSL, while the stream below reads nothing more. Output
- * is encrypted at once, in records as long as what the owner writes, and the stream below queues it.
+ * Input passes from the underlying stream directly to OpenSSL, and then to the owner in parts of up to
+ * HF_TLS_PART_BYTES. After read_stop, the remaining input waits in `in` and in OpenSSL, and the underlying stream stops
+ * reading. Output is encrypted in records as long as the owner's writes, and the underlying stream queues it.
  *
- * on_close is called from that of the stream below, so it comes once, last, and never from inside a call of the owner.
- */
+ * on_close is called from the on_close of the underlying stream, so it comes once, last, and never from within a call
+ * of the owner. */
 #include "tls/internal.h"
 
 #include "base/assert.h"

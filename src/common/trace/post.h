@@ -1,5 +1,5 @@
-/* post.h: requests to an OTLP collector. libcurl is loaded only when it is needed: with its dependencies it takes 6 MB
- * of memory. One thread at a time. */
+/* post.h: sends requests to an OTLP collector. libcurl is loaded on demand, because with its dependencies it takes 6 MB
+ * of memory. Only one thread at a time may use an hf_post. */
 #ifndef HF_TRACE_POST_H
 #define HF_TRACE_POST_H
 
@@ -16,12 +16,12 @@ struct hf_post_result {
         HF_POST_REJECTED,  /* any other status: the request must not be repeated */
     } outcome;
     uint64_t n_rejected;    /* as reported by the collector: may exceed the number sent */
-    uint64_t retry_after_s; /* 0 = the collector has named no time */
+    uint64_t retry_after_s; /* 0 = not specified by the collector */
     char why[256];          /* "" if the collector accepted everything without a warning */
 };
 
-/* headers: "NAME=VALUE,NAME=VALUE", percent-encoded, as in OTEL_EXPORTER_OTLP_HEADERS. Errors come with `why`: libcurl
- * is missing, or the URL or a header is invalid. */
+/* `headers` is "NAME=VALUE,NAME=VALUE", percent-encoded as in OTEL_EXPORTER_OTLP_HEADERS. Fails and fills `why` if
+ * libcurl is missing or the URL or a header is invalid. */
 HF_MUST_CHECK int hf_post_open(const char *url, const char *headers, struct hf_post **out, char *why, size_t why_size);
 /* Sends JSON and waits for the response, a few seconds at most. */
 void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out);

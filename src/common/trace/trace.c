@@ -1,4 +1,4 @@
-/* trace.c: collects spans on the loop thread and sends them from another one, some at a time. See trace.h. */
+/* trace.c: collects spans on the loop thread and sends them in batches from another thread. See trace.h. */
 #include "trace/trace.h"
 
 #include "base/log.h"

@@ -1,11 +1,12 @@
-/* trace.h: where the time of sampled commands goes, as spans for OpenTelemetry. Every node tells the spans that it has
- * seen, and they meet at the collector (OTLP over HTTP, JSON).
+/* trace.h: OpenTelemetry spans that show where sampled commands spend their time. Each node sends its own spans to the
+ * collector (OTLP over HTTP, as JSON), which joins them.
  *
- * A trace is a number of 56 bits, drawn by the node of the client. It goes to the leader with the command, and from
- * there to all nodes as the nonce of the log entry, whose other values never look like one. Ids of spans follow from
- * the number, so that nobody has to tell them.
+ * A trace is a 56-bit number chosen by the client's node. It travels to the leader with the command, and from there to
+ * all nodes as the nonce of the log entry; other nonces never look like a trace. Span ids are derived from that number,
+ * so they need not be transmitted.
  *
- * Like the log this belongs to the process. Loop thread only; off, which costs one comparison, until it is open. */
+ * Like the log, tracing is global to the process. Use it on the loop thread only. It is off until it is opened, and
+ * then a check costs one comparison. */
 #ifndef HF_TRACE_TRACE_H
 #define HF_TRACE_TRACE_H
 
@@ -17,64 +18,66 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Private: commands until the next one is sampled, 0 = off. */
+/* Private: the number of commands until the next sample; 0 = off. */
 extern uint64_t hf_trace_countdown;
 uint64_t hf_trace_draw(void);
 
-/* Of a command that comes from a client; 0 = not sampled. */
+/* Returns the trace for a new client command, or 0 if the command is not sampled. */
 static inline uint64_t hf_trace_begin(void)
 {
     return hf_trace_countdown != 0 && --hf_trace_countdown == 0 ? hf_trace_draw() : 0;
 }
 
-/* What a command goes through. The span of the whole command is the parent of all others. */
+/* The stages of a command. The span of the whole command is the parent of all others. */
 enum hf_trace_stage {
-    HF_TRACE_COMMAND = 0, /* at the node of the client: from its arrival to the answer */
-    HF_TRACE_FORWARD,     /* the same node: the leader was asked to run it */
-    HF_TRACE_GATHER,      /* the leader: until its entry was closed */
-    HF_TRACE_COMMIT,      /* the leader: until a majority had the entry */
-    HF_TRACE_JOURNAL,     /* each node: until the entry was on its disk */
-    HF_TRACE_APPLY,       /* each node: from the commit until the state had it */
-    HF_TRACE_CONFIRM,     /* a read: until the leadership was confirmed, and this node was up to date */
-    HF_TRACE_READ,        /* a read: the state's answer */
+    HF_TRACE_COMMAND = 0, /* the client's node: from arrival to reply */
+    HF_TRACE_FORWARD,     /* the client's node: forwarding to the leader */
+    HF_TRACE_GATHER,      /* the leader: until the entry is closed */
+    HF_TRACE_COMMIT,      /* the leader: until a majority has stored the entry */
+    HF_TRACE_JOURNAL,     /* each node: until the entry is on its disk */
+    HF_TRACE_APPLY,       /* each node: from the commit until the entry is applied */
+    HF_TRACE_CONFIRM,     /* a read: until leadership is confirmed and this node is up to date */
+    HF_TRACE_READ,        /* a read: reading the state */
 };
 
 struct hf_trace_span {
-    uint64_t trace; /* 0: nothing happens */
+    uint64_t trace; /* 0 = the span is ignored */
     enum hf_trace_stage stage;
     uint64_t start_ns, end_ns; /* boot_ns of the env */
     uint64_t index;            /* of the entry; 0 = none */
     const char *name;          /* of the command, with HF_TRACE_COMMAND; static text */
-    const char *error;         /* its first word, likewise; NULL = none */
+    const char *error;         /* first word of the error, also static; NULL = none */
 };
-/* Copied. When too many wait they are dropped and counted. */
+/* Queues a copy of the span. If the queue is full, the span is dropped and counted. */
 void hf_trace_tell(const struct hf_trace_span *span);
 
 /* ---- the nonce of an entry ------------------------------------------------------------------------- */
 
-/* trace 0: a value from the random number that is no trace. Never 0. */
+/* Returns the nonce for a trace. For trace 0, it derives from `random` a value that is not a trace. The result is never
+ * 0. */
 static inline uint64_t hf_trace_nonce(uint64_t trace, uint64_t random)
 {
     return trace != 0 ? trace : random | UINT64_C(1) << 63;
 }
-/* Entries from this index on are new. Those before it are only applied again after a start, and their time was told. */
+/* Entries from this index on are new. Earlier ones are replayed after a start, and their spans have already been
+ * sent. */
 void hf_trace_entries_from(uint64_t index);
-/* The trace of an entry; 0 = none, or this node tells of none. */
+/* Returns the trace of an entry, or 0 if it has none or this node does not report it. */
 uint64_t hf_trace_of_entry(const struct hf_log_entry *e);
 
-/* ---- life: main's ---------------------------------------------------------------------------------- */
+/* ---- startup and shutdown -------------------------------------------------------------------------- */
 
 struct hf_trace_config {
-    const char *endpoint;      /* "http://host:4318", or with the whole path; "" = off */
+    const char *endpoint;      /* "http://host:4318", optionally with the full path; "" = off */
     const char *headers;       /* "NAME=VALUE,NAME=VALUE", percent-encoded, for each request */
-    uint64_t one_in;           /* one of so many commands is sampled */
-    uint64_t seed;             /* random, another one each time that a node starts */
-    uint64_t (*wall_ns)(void); /* since 1970; any thread */
+    uint64_t one_in;           /* one in this many commands is sampled */
+    uint64_t seed;             /* random; different at each start */
+    uint64_t (*wall_ns)(void); /* since 1970; must be thread-safe */
 };
-/* Once. Strings are copied. Errors come with `why`. */
+/* Call it once. Strings are copied. Fills `why` on failure. */
 HF_MUST_CHECK int hf_trace_open(struct hf_env *env, const struct hf_trace_config *config, struct hf_stats *stats,
                                 char *why, size_t why_size);
-/* Before the env is closed: sends what it has, which takes at most a few seconds. */
+/* Sends the remaining spans, which takes a few seconds at most. Call it before closing the env. */
 void hf_trace_close(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* address.c: socket addresses from numbers, and back to text. */
+/* address.c: converts between numeric hosts and socket addresses. */
 #include "uv/internal.h"
 
 #include <arpa/inet.h>

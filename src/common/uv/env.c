@@ -1,15 +1,16 @@
-/* env.c: the loop of a node: time, timers, deferred tasks, calls from other threads, signals, start and end.
+/* env.c: the event loop of a node: time, timers, deferred tasks, calls from other threads, signals, startup and
+ * shutdown.
  *
- * One turn of the loop, in libuv's order, and what we do in it:
+ * These are the phases of one libuv loop turn, and the work done in them:
  *
  *     timers -> pending -> idle -> prepare -> poll (blocks) -> check -> closing
  *       |                            |                          |
  *       due timers of the heap       deferred work,             deferred work
  *                                    arm the timer, go to sleep
  *
- * Deferred work is: done callbacks of executors, calls of other threads, tasks, again and again until nothing
- * is left (bounded: see ROUNDS_MAX). The check phase comes after all input of the turn was delivered; the
- * prepare phase catches what timers and close callbacks posted, so that nothing waits while the loop blocks. */
+ * Deferred work consists of the `done` callbacks of executors, calls from other threads, and tasks. It is repeated
+ * until none is left, for at most ROUNDS_MAX rounds. The check phase follows the delivery of all input of the turn. The
+ * prepare phase runs what timers and close callbacks have posted, so that no work is pending while the loop blocks. */
 #include "uv/internal.h"
 
 #include <errno.h>

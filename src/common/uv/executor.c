@@ -1,8 +1,8 @@
-/* executor.c: worker threads, one each for work that may block (journal writes, SQLite, ...).
+/* executor.c: worker threads for operations that may block, such as journal writes and SQLite calls.
  *
- * submit appends to the executor's queue under its mutex and wakes the thread only if it waits. The thread takes
- * the whole queue at once, runs job after job, and hands each one back at once through its done list under the
- * env's lock (see struct uv_env), waking the loop only if it sleeps. */
+ * submit appends a job to the executor's queue under its mutex, and signals the thread only if it is waiting. The
+ * thread takes the whole queue at once and runs the jobs in order. It returns each finished job immediately through its
+ * done list, under the env's lock (see struct uv_env), and wakes the loop only if it is asleep. */
 #include "base/open.h"
 #include "uv/internal.h"
 

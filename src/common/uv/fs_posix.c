@@ -1,5 +1,5 @@
-/* fs_posix.c: struct hf_fs on the kernel. Stateless, so any thread may use it; the loop thread only where it cannot
- * wait (base/diskwait.h). */
+/* fs_posix.c: implements struct hf_fs with system calls. It has no state, so any thread may use it, but the loop thread
+ * only where blocking is allowed (base/diskwait.h). */
 #include "base/diskwait.h"
 #include "base/open.h"
 #include "uv/internal.h"

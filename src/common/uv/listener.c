@@ -1,8 +1,8 @@
-/* listener.c: listening sockets. Accepts by itself (uv_poll on the socket) rather than through uv_listen, to
- * have its own say when descriptors run out: libuv would drop such connections without a word.
+/* listener.c: listening sockets. It polls the socket and calls accept itself instead of using uv_listen, because libuv
+ * silently drops connections when descriptors run out.
  *
- * Who connects never takes the last descriptors: the node needs them for files. The kernel gives out the lowest free
- * number, so a connection with a number below the limit less KEPT proves that so many are left. */
+ * Connections never get the last descriptors, which the node needs for files. The kernel assigns the lowest free
+ * number, so a descriptor below the limit minus KEPT proves that enough are left. */
 #include "uv/internal.h"
 
 #include <arpa/inet.h>

@@ -1,11 +1,11 @@
-/* resolver.c: names to addresses, and what is remembered of them.
+/* resolver.c: resolves names and caches their addresses.
  *
- * Looking up a name takes as long as name servers take: milliseconds, or half a minute when the first of them is dead.
- * So each name has at most one look-up under way, on a thread of its own that waits in getaddrinfo and can be held up
- * by no other name; whoever wants the name waits for that same answer. Once a name has had addresses they are used at
- * once, and a new look-up runs beside: a connection waits for name servers only when nothing is known yet.
+ * A lookup takes milliseconds, or half a minute if the first name server is down. Each name therefore has at most one
+ * lookup in progress, on its own thread, which blocks in getaddrinfo and cannot be delayed by another name. All callers
+ * that need the name share that lookup. Once a name has addresses, they are used immediately while a new lookup runs in
+ * the background, so a connection waits for a name server only if no address is known yet.
  *
- * getaddrinfo cannot be canceled. When the env closes first, it lets go of the look-up, which its thread then frees. */
+ * getaddrinfo cannot be canceled. If the env closes first, it abandons the lookup, and the thread frees it. */
 #include "uv/internal.h"
 
 #include <netdb.h>

@@ -1,17 +1,17 @@
-/* stream.c: TCP byte streams, incoming (handed over by listener.c) and outgoing.
+/* stream.c: TCP streams, both incoming (from listener.c) and outgoing.
  *
- *     RESOLVING -> CONNECTING <-> RETRYING        outgoing only; RETRYING closes the failed socket to try the
- *          |           |              |           next address of the name, each with the whole time limit
+ *     RESOLVING -> CONNECTING <-> RETRYING        outgoing only; RETRYING closes the failed socket and tries the
+ *          |           |              |           next address of the name, each with the full time limit
  *          |           v              |
- *          |         OPEN -> FLUSHING |           FLUSHING: closed by its owner, queued output still leaves
+ *          |         OPEN -> FLUSHING |           FLUSHING: closed by its owner, but still sending queued output
  *          v           v        v     v
- *          +--------> CLOSING <-------+           libuv closes the handle, then on_close, then freed
+ *          +--------> CLOSING <-------+           libuv closes the handle; on_close is called; the stream is freed
  *
- * on_close is called from the handle's close callback and from nowhere else, so it comes once, last, and never
- * from inside a call of the owner.
+ * on_close is called only from the close callback of the handle, so it comes once, last, and never from within a call
+ * of the owner.
  *
- * Output: what uv_try_write does not take goes to `out`. While one uv_write is on its way (from `sending`) all
- * further bytes gather in `out`, and leave together when it is done: two buffers swap roles. */
+ * Output that uv_try_write does not accept is appended to `out`. While a uv_write of `sending` is in progress, further
+ * output collects in `out`; when the write completes, the two buffers are swapped. */
 #include "uv/internal.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* reply.c: building and checking flat reply values (the format is in reply.h). Command handlers write them, net
- * encodes them (encode.c), proxies carry them between nodes as they are. */
+/* reply.c: builds and validates flat replies; the format is in reply.h. Command handlers write them, the proxy carries
+ * them between nodes unchanged, and the front end encodes them for its protocol. */
 #include "value/reply.h"
 
 #include "base/assert.h"

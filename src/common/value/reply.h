@@ -1,18 +1,18 @@
-/* reply.h: protocol-neutral reply values. A command handler builds one value; net encodes it for the
- * connection's protocol (resp.h), a follower receives it from the leader in the same flat form.
+/* reply.h: replies, independent of any protocol. A command handler builds one value, and the front end encodes it for
+ * the client (resp.h). A follower receives replies from the leader in the same flat form.
  *
- * Flat form, all little-endian, one tag byte each:
+ * Each value is a tag byte followed by these fields, in little-endian order:
  *   STATUS/ERROR/BULK/DOUBLE/VERBATIM/BIGNUM  u32 length, bytes   (DOUBLE as its decimal text)
- *   INT                                        i64
- *   BOOL                                       u8
- *   NULL, NULL_ARRAY                           nothing
- *   ARRAY/SET/PUSH                             u32 n, then n values
- *   MAP                                        u32 n, then 2n values
- *   PAIRS                                      u32 n, then 2n values, none of them with values of its own
- *   TABLE                                      u32 n, then n ROWs
- *   ROW                                        two values
- *   ATTRIBUTE                                  u32 n, then 2n values, then the value that it is about
- * The same inputs give the same bytes on every node. */
+ *   INT                                       i64
+ *   BOOL                                      u8
+ *   NULL, NULL_ARRAY                          nothing
+ *   ARRAY/SET/PUSH                            u32 n, then n values
+ *   MAP                                       u32 n, then 2n values
+ *   PAIRS                                     u32 n, then 2n values that are not containers
+ *   TABLE                                     u32 n, then n ROWs
+ *   ROW                                       two values
+ *   ATTRIBUTE                                 u32 n, then 2n values, then the value that they describe
+ * The same inputs produce the same bytes on every node. */
 #ifndef HF_VALUE_REPLY_H
 #define HF_VALUE_REPLY_H
 
@@ -42,8 +42,8 @@ enum hf_reply_tag {
     HF_REPLY_ROW,
 };
 
-/* A value under construction. Zero-initialise. With discard set (followers applying an entry whose client is
- * elsewhere) all calls below do nothing. */
+/* A reply under construction; zero it before use. If `discard` is set, the functions below do nothing. A node sets it
+ * when it applies an entry whose client is connected elsewhere. */
 struct hf_reply {
     struct hf_buf buf;
     bool discard;
@@ -51,7 +51,7 @@ struct hf_reply {
 
 void hf_reply_status(struct hf_reply *r, const char *text);
 void hf_reply_ok(struct hf_reply *r);
-/* Full text with its prefix word, no CR/LF (replaced by spaces): "ERR syntax error". */
+/* The text includes the prefix, as in "ERR syntax error". CR and LF are replaced by spaces. */
 void hf_reply_error(struct hf_reply *r, const char *text);
 void hf_reply_errorf(struct hf_reply *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void hf_reply_int(struct hf_reply *r, int64_t v);
@@ -66,14 +66,14 @@ void hf_reply_push(struct hf_reply *r, uint32_t n);
 void hf_reply_double_text(struct hf_reply *r, struct hf_slice text);
 void hf_reply_bool(struct hf_reply *r, bool v);
 void hf_reply_verbatim(struct hf_reply *r, struct hf_slice text);
-/* Of a table: its two values follow. */
+/* Starts a row of a table; its two values follow. */
 void hf_reply_row(struct hf_reply *r);
-/* An array/map whose size is known only at the end: begin returns a mark, end patches n. */
+/* For a container whose size is not known in advance: begin returns a mark, and end stores n there. */
 size_t hf_reply_begin(struct hf_reply *r, enum hf_reply_tag tag);
 void hf_reply_end(struct hf_reply *r, size_t mark, uint32_t n);
 void hf_reply_free(struct hf_reply *r);
 
-/* Error texts that more than one handler or folder gives, exactly as Redis words them where Redis has them. */
+/* Error texts shared by several handlers or folders, identical to those of Redis where it has them. */
 #define HF_ERR_SYNTAX       "ERR syntax error"
 #define HF_ERR_NOT_INTEGER  "ERR value is not an integer or out of range"
 #define HF_ERR_NOT_FLOAT    "ERR value is not a valid float"
@@ -81,11 +81,11 @@ void hf_reply_free(struct hf_reply *r);
 #define HF_ERR_WRONGTYPE    "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define HF_ERR_NO_SUCH_KEY  "ERR no such key"
 
-/* True when bytes are exactly one well-formed value (nesting at most 32). For replies from other nodes. */
+/* Whether the bytes are exactly one well-formed value, nested at most 32 deep. For replies from other nodes. */
 bool hf_reply_is_valid(struct hf_slice flat);
-/* Step over n values of trusted bytes. */
+/* Skips n values of trusted input. */
 void hf_reply_skip(struct hf_reader *in, uint64_t n);
-/* Tag of the first value, 0 when empty. */
+/* Returns the tag of the first value, or 0 if the input is empty. */
 enum hf_reply_tag hf_reply_first_tag(struct hf_slice flat);
 
 #endif

@@ -1,5 +1,5 @@
-/* crc64.c: the checksum of files and payloads: CRC-64 with the polynomial of Jones, 0xad93d23594c935a9, reflected.
- * Eight tables of 256 words (slicing-by-8), as in base/crc32c.c. */
+/* crc64.c: the checksum of files and payloads: CRC-64 with the Jones polynomial 0xad93d23594c935a9, reflected. It uses
+ * eight tables of 256 words (slicing-by-8), like base/crc32c.c. */
 #include "rdb/rdb.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* file.c: the records of a dump.rdb. See rdb.h. */
+/* file.c: reads the records of a dump.rdb file. See rdb.h. */
 #include "rdb/internal.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* kind.c: what the types of values are, and how to step over one without a look at what it holds. See internal.h. */
+/* kind.c: classifies the types of values, and skips a value without decoding it. See internal.h. */
 #include "rdb/internal.h"
 
 /* How a value is written, one sign for each part of it:

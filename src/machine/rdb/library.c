@@ -1,5 +1,5 @@
-/* library.c: libraries of functions, as FUNCTION DUMP has them: one after the other, with the seal of other payloads.
- */
+/* library.c: function libraries in the format of FUNCTION DUMP: a sequence of libraries, followed by the same trailer
+ * as other payloads. */
 #include "rdb/internal.h"
 
 #define LIBRARY_MARK    245u

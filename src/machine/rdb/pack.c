@@ -1,5 +1,5 @@
-/* pack.c: the entries of small collections, each of which Redis keeps in one string: ziplist, listpack, intset, zipmap.
- * What such a string says of its own size and number of entries must be true. See internal.h. */
+/* pack.c: the formats in which Redis stores a small collection as one string: ziplist, listpack, intset and zipmap. The
+ * size and entry count that such a string declares are verified. See internal.h. */
 #include "rdb/internal.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* read.c: values of all kinds, whatever form they are in. See rdb.h. */
+/* read.c: reads values of all kinds and encodings. See rdb.h. */
 #include "rdb/internal.h"
 
 #include "base/util.h"

@@ -1,6 +1,6 @@
-/* stream.c: reading streams. The entries stand in packs: the first one of a pack names fields that the others share,
- * and the id from which theirs are counted. Then come what the stream knows of itself, its consumer groups
- * (stream_group.c), and what it remembers of producers. What would make two things of one name or id is damage. */
+/* stream.c: reads streams. The entries are stored in listpacks; the first entry of each lists the fields that the
+ * others share, and their ids are relative to its id. The metadata of the stream, its consumer groups (stream_group.c)
+ * and the ids of its producers follow. A duplicate name or id counts as damage. */
 #include "rdb/internal.h"
 
 #include "base/mem.h"

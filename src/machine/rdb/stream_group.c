@@ -1,5 +1,5 @@
-/* stream_group.c: reading a consumer group of a stream. The pending entries of all consumers come first; then each
- * consumer names its own. See internal.h. */
+/* stream_group.c: reads a consumer group of a stream. The pending entries of the whole group come first, and then each
+ * consumer lists its own. See internal.h. */
 #include "rdb/internal.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* stream_write.c: writing streams, in the form that stream.c reads. Numbers of things that are known only at the end
- * get a length of four bytes, which is filled in then. See rdb.h. */
+/* stream_write.c: writes streams in the format that stream.c reads. A count that is not known in advance is written as
+ * a four-byte length and patched later. See rdb.h. */
 #include "rdb/internal.h"
 
 #include "base/assert.h"

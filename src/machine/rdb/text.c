@@ -1,4 +1,7 @@
-/* text.c: lengths, strings and scores as Redis writes them. See internal.h. */
+/* text.c: Redis' encodings of lengths, strings and scores. See internal.h.
+ *
+ * The LZF decoder does not use liblzf: its verdict on damaged input is a replicated result of RESTORE, and it must also
+ * validate a string without allocating the output. */
 #include "rdb/internal.h"
 
 #include "base/util.h"

@@ -1,4 +1,4 @@
-/* write.c: values in the oldest forms, and payloads of DUMP. See rdb.h. */
+/* write.c: writes values in the oldest encodings, and DUMP payloads. See rdb.h. */
 #include "rdb/internal.h"
 
 #include "base/assert.h"

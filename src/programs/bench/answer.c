@@ -1,5 +1,5 @@
-/* answer.c: finds where answers end. `holdfast bench` needs nothing else of them but errors and, for sessions, a
- * number, so they are passed over without a copy. See bench.h. */
+/* answer.c: finds the boundaries of replies. `holdfast bench` needs only their errors and, for sessions, an integer, so
+ * replies are skipped without being copied. See bench.h. */
 #include "bench/bench.h"
 
 #include <stdio.h>

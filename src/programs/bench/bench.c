@@ -1,5 +1,5 @@
-/* bench.c: `holdfast bench`, which measures how many requests a cluster answers and how quickly. The options and the
- * tests; see bench.h. */
+/* bench.c: `holdfast bench`, which measures the throughput and latency of a cluster. Parses the options and runs the
+ * tests. See bench.h. */
 #include "bench/bench.h"
 #include "base/mem.h"
 #include "tool/options.h"

@@ -1,7 +1,7 @@
-/* keys.c: which keys the requests of `holdfast bench` use. See bench.h.
+/* keys.c: the key distributions of `holdfast bench`. See bench.h.
  *
- * A distribution gives ranks, 0 for the key that is used most. Ranks are spread over all keys, so that popular keys are
- * no neighbours: a store that keeps keys in order would have them on one page. */
+ * A distribution yields ranks, with 0 for the most popular key. Ranks are scattered over the key space so that popular
+ * keys are not adjacent; otherwise an ordered store would keep them on one page. */
 #include "bench/bench.h"
 
 #include <math.h>

@@ -1,5 +1,4 @@
-/* link.h: one connection of `holdfast bench` and the requests under way on it. run.c decides what is sent
- * when. */
+/* link.h: one connection of `holdfast bench` and its requests in flight. run.c decides what to send and when. */
 #ifndef HF_BENCH_LINK_H
 #define HF_BENCH_LINK_H
 
@@ -15,21 +14,21 @@ struct hf_bench_link {
     int fd;   /* -1 = none */
     SSL *ssl; /* NULL: without TLS */
     struct hf_secure_wire wire;
-    bool is_to_write; /* something is in wire.out */
+    bool is_to_write; /* wire.out is not empty */
     struct hf_bench_link *next_to_write;
     uint32_t server;
-    uint32_t greetings_left; /* answers until requests may be sent */
+    uint32_t greetings_left; /* replies to await before sending requests */
     struct hf_bench_session session;
-    struct hf_bench_sent *sent; /* requests under way, in a ring of plan->pipeline */
+    struct hf_bench_sent *sent; /* requests in flight, in a ring of size plan->pipeline */
     uint32_t first, n;
-    uint32_t replies; /* to the first one, so far */
+    uint32_t replies; /* received so far for the oldest request */
     struct hf_bench_answer answer;
-    uint64_t heard_ns; /* the last sign of progress; without a connection: when to try again */
+    uint64_t heard_ns; /* the time of the last progress; if disconnected, of the next attempt */
     struct hf_buf out;
     size_t out_at;
     bool is_waiting_to_write;
     struct hf_bench_link *next_with_room; /* open loop */
-    bool has_room;                        /* is in that list */
+    bool has_room;                        /* it is on that list */
 };
 
 struct hf_bench_run {
@@ -41,15 +40,15 @@ struct hf_bench_run {
     struct hf_bench_link *clients;
     struct hf_bench_sent *sent_by_clients;
     struct hf_bench_link *first_with_room, *last_with_room;
-    /* with TLS: all that was read is decrypted together, and written together: caches */
+    /* With TLS, input is decrypted and output is written in batches, which uses the CPU caches better. */
     struct hf_bench_link *to_write;
     uint32_t n_with_room, n_ready;
     int epoll, timer;
-    uint64_t now, begun, end, connected_ns; /* begun 0: still connecting; end: nothing is due from then on */
-    uint64_t counted_from;                  /* what was due before belongs to the warm-up */
-    uint64_t idle_ns;                       /* waited for answers or for the next request */
+    uint64_t now, begun, end, connected_ns; /* begun is 0 while connecting; no request is due after end */
+    uint64_t counted_from;                  /* requests due earlier belong to the warm-up */
+    uint64_t idle_ns;                       /* time spent waiting for replies or for the next request */
     bool has_session;                       /* some requests need one */
-    bool is_counting, is_over;              /* the clock runs; nothing more is sent */
+    bool is_counting, is_over;              /* the measured period has begun; sending has ended */
     uint64_t sent, n_counted, under_way, timer_at;
     char trouble[256]; /* why the last connection failed */
     uint8_t *buf;
@@ -60,19 +59,19 @@ static inline bool hf_bench_link_is_ready(const struct hf_bench_link *c)
     return c->fd >= 0 && c->greetings_left == 0;
 }
 
-/* Begins to connect. What the server has to hear first is queued; greetings_left counts its answers. */
+/* Starts to connect and queues the initial commands. greetings_left counts their replies. */
 void hf_bench_link_open(struct hf_bench_run *run, struct hf_bench_link *c);
-/* Ends the connection, with the reason; the requests under way may or may not have happened. Another server's turn is
- * next. */
+/* Closes the connection for the given reason. The requests in flight may or may not have been executed. The next
+ * attempt uses another server. */
 void hf_bench_link_drop(struct hf_bench_run *run, struct hf_bench_link *c, const char *why);
 void hf_bench_link_drop_by_errno(struct hf_bench_run *run, struct hf_bench_link *c);
-/* The oldest request is over; error NULL: with success. */
+/* Completes the oldest request; `error` is NULL on success. */
 void hf_bench_link_end_request(struct hf_bench_run *run, struct hf_bench_link *c, const char *error);
-/* Sends c->out, as much as the kernel takes; with TLS hf_bench_links_write does so, for all connections. May drop it.
- */
+/* Sends as much of c->out as the kernel accepts. With TLS, hf_bench_links_write does that for all connections. May drop
+ * the connection. */
 void hf_bench_link_flush(struct hf_bench_run *run, struct hf_bench_link *c);
 void hf_bench_links_write(struct hf_bench_run *run);
-/* With TLS: takes what has come, still encrypted. May drop the connection. */
+/* With TLS: reads the available input without decrypting it. May drop the connection. */
 void hf_bench_link_read(struct hf_bench_run *run, struct hf_bench_link *c);
 
 #endif

@@ -1,4 +1,4 @@
-/* report.c: how the results of `holdfast bench` are printed: a table, JSON or CSV. See bench.h. */
+/* report.c: prints the results of `holdfast bench` as a table, JSON or CSV. See bench.h. */
 #include "base/json.h"
 #include "bench/bench.h"
 

@@ -1,5 +1,5 @@
-/* request.c: the requests of `holdfast bench`. A template is taken apart once; each request then costs a few
- * copies of bytes, because the load shares a machine with what it measures more often than not. See bench.h. */
+/* request.c: builds the requests of `holdfast bench`. A template is parsed once, so that each request costs only a few
+ * copies; the benchmark often shares a machine with the server. See bench.h. */
 #include "base/mem.h"
 #include "bench/bench.h"
 

@@ -1,4 +1,4 @@
-/* result.c: what came of the requests of `holdfast bench`. See bench.h. */
+/* result.c: records the latencies and errors of `holdfast bench`. See bench.h. */
 #include "base/mem.h"
 #include "bench/bench.h"
 

@@ -1,9 +1,9 @@
-/* run.c: the pace of the requests of `holdfast bench`, and their answers. See bench.h.
+/* run.c: schedules the requests of `holdfast bench` and processes their replies. See bench.h.
  *
- * Without a rate (a closed loop), each client sends its next requests when the last ones are answered. With a rate (an
- * open loop), request k is due k / rate seconds after the beginning, whatever the servers do; any client that has room
- * sends it, and its latency counts from when it was due. So a server that stands still for a second makes all requests
- * of that second slow, as it would for real users. */
+ * Without a rate (closed loop), each client sends new requests when its previous ones are answered. With a rate (open
+ * loop), request k is due k / rate seconds after the start, regardless of the servers. Any client with room sends it,
+ * and its latency is measured from its due time. A server that stalls for a second therefore delays all requests of
+ * that second, as it would for real users. */
 #include "base/mem.h"
 #include "bench/link.h"
 

@@ -1,4 +1,4 @@
-/* servers.c: who answers `holdfast bench`, and what it can do. See bench.h. */
+/* servers.c: finds the servers for `holdfast bench` and queries their capabilities. See bench.h. */
 #include "bench/bench.h"
 #include "tool/cli.h"
 

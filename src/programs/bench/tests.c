@@ -1,4 +1,4 @@
-/* tests.c: the tests that `holdfast bench` knows by name, and those that its user defines. See bench.h. */
+/* tests.c: the built-in and user-defined tests of `holdfast bench`. See bench.h. */
 #include "base/mem.h"
 #include "bench/bench.h"
 #include "tool/cli.h"

@@ -1,5 +1,5 @@
-/* change.c: settings while the node runs: CONFIG GET and CONFIG SET, the file DIR/settings that keeps what was
- * changed for this node, and what the cluster's settings put over what the node was started with. See config.h. */
+/* change.c: settings at run time: CONFIG GET and CONFIG SET, the file DIR/settings that stores the changes for this
+ * node, and the cluster's settings that override the startup values. See config.h. */
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* config.c: where the values of settings come from when a node starts. See config.h. */
+/* config.c: loads the settings from their sources at startup. See config.h. */
 #include "base/address.h"
 #include "base/mem.h"
 #include "base/util.h"

@@ -1,11 +1,11 @@
-/* config.h: every setting of the server, declared once. One table (table.c) gives --help, the sample file,
- * docs/reference/configuration.md, CONFIG GET/SET and this struct's values. A setting comes from, strongest first: the
- * replicated state (settings of the cluster), DIR/settings (changed while the node ran), the command line (--SETTING
- * VALUE), the file (--config FILE, see file.c), the environment (HOLDFAST_SETTING), the default.
+/* config.h: the settings of the server. One table (table.c) defines --help, the sample file,
+ * docs/reference/configuration.md, CONFIG GET and SET, and the values in this struct. The sources are, in order of
+ * precedence: the replicated state (cluster settings), DIR/settings (changes at run time), the command line (--SETTING
+ * VALUE), the file (--config FILE, see file.c), the environment (HOLDFAST_SETTING) and the default.
  *
- * DIR/settings is text with a checksum behind it (hf_fs_write_small): first "holdfast-settings 1", then a line `name
- * value` for each setting that CONFIG SET changed, in the order of the table; in the value a line break is written \n
- * and a backslash \\. */
+ * DIR/settings is text followed by a checksum (hf_fs_write_small). Its first line is "holdfast-settings 1". A line
+ * `name value` follows for each setting that CONFIG SET has changed, in the order of the table. In a value, a newline
+ * is written as \n and a backslash as \\. */
 #ifndef HF_CONFIG_CONFIG_H
 #define HF_CONFIG_CONFIG_H
 
@@ -16,8 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* 0 = no limit. */
-/* Clients that listen to channels have limits of their own. */
+/* Subscribers have separate output limits. A limit of 0 is disabled. */
 enum hf_client_kind { HF_CLIENT_NORMAL, HF_CLIENT_PUBSUB, HF_CLIENT_KINDS };
 
 struct hf_output_limit {
@@ -26,14 +25,14 @@ struct hf_output_limit {
 
 struct hf_config {
     /* identity and addresses */
-    uint64_t id;      /* 0: the cluster gives it (with --join), or it stands in the data directory */
-    bool is_id_given; /* it does not come from the default */
+    uint64_t id;      /* 0 = assigned by the cluster (with --join) or read from the data directory */
+    bool is_id_given; /* the id is not the default */
     char *name, *join, *replaces, *peer_advertise;
     bool join_as_learner;
     char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
     char *listen, *advertise, *peer_listen, *http_listen, *peers, *cluster_id, *dir;
     /* between nodes */
-    char *peer_secret, *peer_secret_former; /* from the file, if there is one; "" = none */
+    char *peer_secret, *peer_secret_former; /* read from the file, if there is one; "" = none */
     char *peer_secret_file, *peer_auth;
     char *tls_replication, *tls_peer_domain;
     /* logging */
@@ -44,11 +43,11 @@ struct hf_config {
     /* clients */
     char *requirepass; /* of this node alone */
     char *rescue_password;
-    char *cluster_requirepass; /* of all: "#" and its SHA-256, set by the replicated state; "" = none */
+    char *cluster_requirepass; /* "#" and a SHA-256, from the replicated state; "" = none */
     uint64_t maxclients, timeout_s, no_leader_disconnect_s, bulk_bytes_max, args_max, query_bytes_max, pipeline_max;
-    char *output_limits; /* of all classes of clients, in Redis' form */
+    char *output_limits; /* for all client classes, in Redis' syntax */
     uint64_t clients_bytes_max;
-    struct hf_output_limit output_limit[HF_CLIENT_KINDS]; /* from it */
+    struct hf_output_limit output_limit[HF_CLIENT_KINDS]; /* parsed from output_limits */
     uint64_t watch_history_bytes;
     char *events; /* letters of notify-keyspace-events */
     /* TLS */
@@ -68,47 +67,47 @@ struct hf_config {
     /* state */
     uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
     uint64_t free_disk_min;
-    uint64_t script_steps, script_memory; /* of all nodes; scripts read them in the state */
+    uint64_t script_steps, script_memory; /* cluster-wide; scripts read them from the state */
     bool enable_debug_command;
     /* integrity */
     bool auto_compact, auto_repair;
     uint64_t auto_repair_limit;
     uint64_t scrub_period_s, scrub_rate;
-    /* where it came from */
+    /* sources */
     char *config_file;         /* "" or the absolute path */
-    struct hf_buf users;       /* its lines "user NAME RULE...", each at its own place among empty lines */
-    struct hf_config_run *run; /* what was changed while the node ran, and Redis' parameters without effect; private */
+    struct hf_buf users;       /* the file's "user NAME RULE..." lines; empty lines preserve the line numbers */
+    struct hf_config_run *run; /* private: changes at run time, and Redis' parameters without effect */
 };
 
 enum hf_config_want {
     HF_CONFIG_RUN,
-    HF_CONFIG_CHECK,        /* --check: say what was understood */
+    HF_CONFIG_CHECK,        /* --check: print the parsed settings */
     HF_CONFIG_HELP,         /* --help */
     HF_CONFIG_VERSION,      /* --version */
     HF_CONFIG_PRINT_CONFIG, /* --print-config: the sample file */
     HF_CONFIG_PRINT_DOCS,   /* --print-docs: docs/reference/configuration.md */
 };
 
-/* Fill *out from everything. On error a message for the operator in err names the place (flag, file:line, variable).
- * It has a line for each wrong line of the file, as far as they fit. */
+/* Loads *out from all sources. On failure, `err` contains a message for the operator that names the flag, the variable,
+ * or the file and line. It lists all invalid lines of the file, as far as they fit. */
 #define HF_CONFIG_ERROR_BYTES (64u << 10)
 HF_MUST_CHECK int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_want *want, char *err,
                                  size_t err_size);
 void hf_config_free(struct hf_config *c);
 
-/* --check: the settings that were given, and by whom; no passwords. */
+/* For --check: the settings that were given and their sources, without passwords. */
 void hf_config_report(const struct hf_config *c, struct hf_buf *out);
 void hf_config_help(struct hf_buf *out);
 void hf_config_sample(struct hf_buf *out);
 void hf_config_markdown(struct hf_buf *out);
 
-/* Where clients connect without and with TLS, "" = nowhere. */
+/* The client addresses without and with TLS; "" = none. */
 #define HF_CONFIG_LISTEN_BYTES 320
 void hf_config_plain_address(const struct hf_config *c, char *out, size_t cap);
 void hf_config_tls_address(const struct hf_config *c, char *out, size_t cap);
-/* Some port speaks TLS. */
+/* Whether any port uses TLS. */
 bool hf_config_wants_tls(const struct hf_config *c);
-/* Whether this setting of the node was neither given at the start nor changed with CONFIG SET. */
+/* Whether this node setting was neither given at startup nor changed with CONFIG SET. */
 bool hf_config_is_default(const struct hf_config *c, const char *name);
 /* Whether the address that this node advertises to clients is that of its TLS port. */
 bool hf_config_advertises_tls(const struct hf_config *c);
@@ -116,37 +115,39 @@ bool hf_config_advertises_tls(const struct hf_config *c);
 /* ---- passwords ---- */
 
 bool hf_config_wants_password(const struct hf_config *c);
-/* The node's or the cluster's; any when none is wanted. */
+/* Whether this is the node's or the cluster's password. If none is required, any password is accepted. */
 bool hf_config_takes_password(const struct hf_config *c, struct hf_slice password);
 
-/* ---- while the node runs ---- */
+/* ---- at run time ------------ */
 
-/* Take in c->dir's file "settings", if there is one: it wins over all other sources, with a line in the log where it
- * differs from one that was given. On error err names the file and says what to do. */
+/* Loads the file "settings" in c->dir, if it exists. It overrides the startup sources, and each conflict with a given
+ * value is logged. On failure, `err` names the file and the remedy. */
 HF_MUST_CHECK int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, size_t err_size);
 
-/* CONFIG GET: every name (ours, and Redis' names for the same thing) that matches the glob. */
+/* CONFIG GET: calls cb for every name that matches the glob, including Redis' names for our settings. */
 void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
                    void (*cb)(void *arg, const char *name, const char *value), void *arg);
-/* CONFIG SET, first step: may these n pairs be set? Changes nothing; is_cluster[i] tells whose each is. False: err is
- * the text of the error reply without "ERR ". */
+/* CONFIG SET, step 1: validates n pairs without changing anything, and sets is_cluster[i] for cluster settings. On
+ * failure, `err` is the error reply without "ERR ". */
 bool hf_config_check(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                      bool *is_cluster, char *err, size_t err_size);
-/* What the log holds for a checked pair of the cluster: the value, or what stands for a secret. Returns the feature
- * level that this needs. */
+/* Produces the value to replicate for a validated cluster setting: the value itself, or the hash of a secret. Returns
+ * the required feature level. */
 uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out);
-/* Second step, for pairs of this node: appends to *out what the file "settings" says when they are set. False with a
- * reason. Nothing changes yet: what runs must not be lost with the process. */
+/* Step 2, for node settings: appends the new content of the file "settings" to *out, or returns false with a reason.
+ * The values do not take effect yet, because a value in effect must survive a crash. */
 bool hf_config_settings_with(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values,
                              uint32_t n, struct hf_buf *out, char *err, size_t err_size);
-/* Third step: the file says that. Waits for the disk; any thread. */
+/* Step 3: writes the file. Thread-safe; blocks on the disk. */
 HF_MUST_CHECK int hf_config_write_settings(struct hf_fs *fs, const char *dir, struct hf_slice text);
-/* Fourth step: they have these values. */
+/* Step 4: puts the values into effect. */
 void hf_config_set_local(struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values, uint32_t n);
-/* A setting of the cluster has this value in the replicated state; "" = none: what this node was started with holds. */
+/* Applies the replicated value of a cluster setting. An empty value restores the one that this node was started
+ * with. */
 bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_slice value, char *err,
                            size_t err_size);
-/* The heartbeat to run with: settings of the cluster come one by one, so for a moment two may not fit each other. */
+/* The heartbeat interval to use. Cluster settings arrive one at a time, so heartbeat and election-timeout can be
+ * inconsistent for a moment. */
 uint64_t hf_config_heartbeat_ms(const struct hf_config *c);
 
 #endif

@@ -1,11 +1,10 @@
-/* file.c: the file of --config. A line is `SETTING VALUE`, split into words as Redis splits the lines of its own
- * file: blanks separate words, # begins a comment where a line begins, double quotes hold blanks and the escapes
- * \n \r \t \b \a \xHH (a backslash before anything else stands for that), single quotes hold everything but \'.
+/* file.c: parses the file given with --config. A line is `SETTING VALUE`, split into words as in redis.conf
+ * (base/words.h). A line that starts with # is a comment.
  *
- * Releases up to 0.1 took the rest of a line for the value, blanks, quotes and backslashes included, and knew double
- * quotes without escapes. A line to which they gave another value is refused, with both readings: nobody's password
- * changes with an upgrade. The line `quoting redis` says that all lines below it are written by Redis' rules alone;
- * those releases do not know it, so they cannot misread such a file either. */
+ * Releases up to 0.1 took the rest of the line as the value, including spaces, quotes and backslashes, and supported
+ * double quotes without escapes. A line that they would read differently is rejected with both interpretations, so that
+ * an upgrade cannot change a password. The line `quoting redis` declares that the following lines use Redis' rules
+ * only. Those releases reject that line, so they cannot misread such a file either. */
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/words.h"

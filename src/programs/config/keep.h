@@ -1,6 +1,6 @@
-/* keep.h: makes what CONFIG SET changes on this node last. The file DIR/settings is written first, by a thread, since
- * the loop waits for no disk; then the values take effect. One write at a time, in the order in which they were asked
- * for. */
+/* keep.h: makes the changes of CONFIG SET durable on this node. A worker thread writes the file DIR/settings, because
+ * the loop must not block on the disk, and then the values take effect. Changes are written one at a time, in the order
+ * of the requests. */
 #ifndef HF_CONFIG_KEEP_H
 #define HF_CONFIG_KEEP_H
 
@@ -9,26 +9,27 @@
 
 struct hf_keeper; /* opaque */
 
-/* What has to be tried before values may take effect, and takes time: certificates. */
+/* A slow check that must pass before values take effect, such as loading certificates. */
 struct hf_keeper_trial {
     void *data;
-    /* On the loop thread: what is to be tried for these pairs, NULL = nothing. */
+    /* On the loop thread: prepares the check for these pairs, or returns NULL if none is needed. */
     void *(*begin)(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n);
-    /* On another thread, which may wait. False: the text of the error reply without "ERR ". */
+    /* On a thread that may block: runs the check. On failure, `err` is the error reply without "ERR ". */
     bool (*run)(void *trial, char *err, size_t err_size);
-    /* On the loop thread: is_taken = the values are in effect. Frees it. */
+    /* On the loop thread: frees the trial. is_taken reports whether the values are in effect. */
     void (*end)(void *trial, bool is_taken);
 };
 
-/* on_change(data) comes whenever values have taken effect. All borrowed. */
+/* on_change(data) is called whenever values have taken effect. All arguments are borrowed. */
 struct hf_keeper *hf_keeper_open(struct hf_env *env, struct hf_config *config, void (*on_change)(void *data),
                                  void *data);
 void hf_keeper_set_trial(struct hf_keeper *k, const struct hf_keeper_trial *trial);
-/* Writes what is asked for still, and answers it. NULL allowed. */
+/* Completes and answers the pending requests. Accepts NULL. */
 void hf_keeper_close(struct hf_keeper *k);
 
-/* n pairs that hf_config_check took, all of this node; copied. cb comes once, perhaps from inside: why NULL = they are
- * in the file and in effect; else the reason without "ERR ", and nothing changed. */
+/* Sets n node settings that hf_config_check has accepted; the pairs are copied. cb is called once, possibly before this
+ * function returns. If `why` is NULL, the values are stored and in effect. Otherwise it is the error without "ERR ",
+ * and nothing has changed. */
 void hf_keeper_set(struct hf_keeper *k, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                    void (*cb)(void *arg, const char *why), void *arg);
 

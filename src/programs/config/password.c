@@ -1,10 +1,10 @@
-/* password.c: the passwords that clients may give: this node's own (requirepass) and the whole cluster's
- * (cluster-requirepass). A node with either wants one, and takes each of the two: so a new one can be introduced while
- * clients still give the old, and who lost the cluster's password gets in through a node that was started with one of
- * its own.
+/* password.c: the passwords that clients may use: that of this node (requirepass) and that of the cluster
+ * (cluster-requirepass). If either is set, the node requires a password and accepts both. This allows a new password to
+ * be introduced while clients still use the old one, and lets an operator who has lost the cluster's password log in to
+ * a node started with its own.
  *
- * The cluster's stands in the log, in every state and in backups, which travel. So it is kept there as in Redis' ACL
- * files: '#' and the SHA-256 of the text in hexadecimal. CONFIG SET takes that form, too. */
+ * The cluster's password is part of the log, the state and all backups, so it is stored as in Redis' ACL files: '#'
+ * followed by its SHA-256 in hexadecimal. CONFIG SET also accepts that form. */
 #include "base/assert.h"
 #include "base/util.h"
 #include "config/table.h"

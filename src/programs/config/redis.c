@@ -1,5 +1,5 @@
-/* redis.c: what tools that know Redis expect of its parameters: the form of their values in CONFIG GET, and what
- * CONFIG SET refuses. Most of them mean nothing here and are only kept; client-output-buffer-limit does. The forms are
+/* redis.c: Redis' parameters as its tools expect them: the format of their values in CONFIG GET, and the values that
+ * CONFIG SET rejects. Most are stored but have no effect; client-output-buffer-limit is an exception. The formats are
  * those of Redis 7. */
 #include "base/mem.h"
 #include "base/util.h"

@@ -1,5 +1,5 @@
-/* secret.c: the secret that the nodes of a cluster share (peer-secret), from the settings or from a file of its
- * own. Both end up in struct hf_config in the same place. */
+/* secret.c: loads the secret that the nodes of a cluster share (peer-secret), from the settings or from a separate
+ * file. Both sources fill the same members of struct hf_config. */
 #include "base/mem.h"
 #include "base/open.h"
 #include "base/text.h"

@@ -1,5 +1,4 @@
-/* table.c: the table of settings, each declared once, and Redis' parameters that are known and do nothing here.
- * See config.h. */
+/* table.c: the table of all settings, and the Redis parameters that are accepted without effect. See config.h. */
 #include "config/table.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"

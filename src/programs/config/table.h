@@ -1,23 +1,29 @@
-/* table.h: what the files of the configuration share, and nobody else sees.
+/* table.h: declarations private to the folder config.
  *
- *   table.c  the table of settings
- *   value.c  one setting and its value
- *   redis.c  the forms that values have in Redis, and its parameters that mean nothing here
- *   config.c        the sources at start: environment, file, command line
- *   file.c   the file: encoding, lines, quotes
- *   password.c  which passwords are taken
+ *   table.c     the table of settings
+ *   value.c     validation, assignment and printing of one setting
+ *   redis.c     Redis' value formats, and its parameters without effect
+ *   foreign.c   alternatives to directives of redis.conf
+ *   config.c    the sources at startup: environment, file, command line
+ *   file.c      the syntax of the configuration file
+ *   password.c  client passwords
  *   secret.c    the secret between nodes
- *   change.c    while the node runs: CONFIG GET and SET, DIR/settings, the settings of the cluster
- *   text.c   --help, the sample file, docs/reference/configuration.md */
+ *   change.c    CONFIG GET and SET, DIR/settings, cluster settings
+ *   text.c      --help, the sample file, docs/reference/configuration.md */
 #ifndef HF_CONFIG_TABLE_H
 #define HF_CONFIG_TABLE_H
 
 #include "config/config.h"
 
-/* TEXT: `low` 1: not empty. SECRET: text that is in no log and no report. WORD: letters, digits, '.', '_', '-', at most
- * `high` of them. ADDRESS: host:port, at most `high` with commas between. LISTEN: one where the host may be * or
- * missing; `low` 1: not empty. MEMBERS: id=host:port with commas between. LIMITS: client-output-buffer-limit's.
- * EVENTS: letters of notify-keyspace-events. */
+/* The types whose syntax is not obvious:
+ *   TEXT     any text; not empty if `low` is 1
+ *   SECRET   text that never appears in a log or a report
+ *   WORD     at most `high` letters, digits, '.', '_' and '-'
+ *   ADDRESS  at most `high` comma-separated host:port
+ *   LISTEN   host:port whose host may be * or missing; not empty if `low` is 1
+ *   MEMBERS  comma-separated id=host:port
+ *   LIMITS   the syntax of client-output-buffer-limit
+ *   EVENTS   the letters of notify-keyspace-events */
 enum hf_setting_type {
     TEXT,
     SECRET,
@@ -34,26 +40,26 @@ enum hf_setting_type {
     SECONDS,
     FLAG
 };
-/* Whether CONFIG SET may change it: not; for this node; for the whole cluster, also in place of what each node was
- * started with (CLUSTER), or in no other way (REPLICATED). */
+/* How CONFIG SET may change a setting: not at all (FIXED); for this node (LIVE); for the whole cluster, overriding each
+ * node's startup value (CLUSTER); or for the whole cluster, as its only source (REPLICATED). */
 enum hf_setting_scope { FIXED, LIVE, CLUSTER, REPLICATED };
 
 struct hf_setting {
     const char *name;
     enum hf_setting_type type;
     size_t offset;
-    const char *value;  /* default, as one would write it */
-    uint64_t low, high; /* numbers */
+    const char *value;  /* the default, in the syntax of the file */
+    uint64_t low, high; /* the range of a number */
     enum hf_setting_scope scope;
-    const char *redis;   /* the name Redis has for it, or NULL */
+    const char *redis;   /* its name in Redis, or NULL */
     const char *choices; /* CHOICE: "a|b|c" */
-    const char *section; /* first setting of a section names it */
+    const char *section; /* set in the first row of each section */
     const char *help;
 };
 extern const struct hf_setting hf_settings_table[];
 extern const size_t hf_n_settings;
 
-/* A parameter of Redis that means nothing here: CONFIG GET and SET know it for the sake of tools. */
+/* A Redis parameter without effect. CONFIG GET and SET accept it for the sake of tools. */
 enum hf_redis_form {
     HF_REDIS_TEXT,
     HF_REDIS_NUMBER,
@@ -62,11 +68,11 @@ enum hf_redis_form {
     HF_REDIS_SAVE /* seconds and changes, in pairs */
 };
 enum hf_redis_way {
-    HF_REDIS_KEPT,      /* has the value that it was set to */
-    HF_REDIS_IGNORED,   /* takes right values, and stays what it is: that is the truth */
-    HF_REDIS_IMMUTABLE, /* refused, as Redis does */
-    HF_REDIS_PROTECTED, /* refused, in Redis unless enable-protected-configs says otherwise */
-    HF_REDIS_ALIAS      /* another name of the row before */
+    HF_REDIS_KEPT,      /* stores the value */
+    HF_REDIS_IGNORED,   /* accepts valid values, but keeps the one that describes Holdfast */
+    HF_REDIS_IMMUTABLE, /* rejected, as in Redis */
+    HF_REDIS_PROTECTED, /* rejected, as in Redis without enable-protected-configs */
+    HF_REDIS_ALIAS      /* another name for the previous row */
 };
 struct hf_redis_parameter {
     const char *name, *value;
@@ -79,7 +85,7 @@ extern const struct hf_redis_parameter hf_redis_parameters[];
 extern const size_t hf_n_redis_parameters;
 
 #define HF_CONFIG_ADDRESS_MAX 255
-/* Room for all limits of client-output-buffer-limit as text. */
+/* The buffer size for the complete text of client-output-buffer-limit. */
 #define HF_LIMITS_BYTES 256
 
 static inline bool hf_setting_is_text(const struct hf_setting *s)
@@ -94,70 +100,71 @@ static inline bool hf_setting_is_clusters(const struct hf_setting *s)
 
 /* ---- value.c ---- */
 
-/* By our name or Redis', whatever the case; NULL = none. */
+/* Finds a setting by its name or its Redis name, ignoring case. Returns NULL if there is none. */
 const struct hf_setting *hf_setting_find(const char *name, size_t n);
-/* Parse and range-check; *number is set for numbers. */
+/* Checks the syntax and the range. Sets *number for numeric settings. */
 bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *number, char *err, size_t err_size);
 bool hf_setting_assign(struct hf_config *c, const struct hf_setting *s, const char *value, char *err, size_t err_size);
-/* The same at the start, from a source that is remembered. */
+/* Assigns a value at startup and records its source. */
 bool hf_setting_give(struct hf_config *c, const struct hf_setting *s, const char *value, const char *origin, char *err,
                      size_t err_size);
 void hf_setting_print(const struct hf_config *c, const struct hf_setting *s, char *out, size_t cap);
-/* Give its memory back. */
+/* Frees the memory of the value. */
 void hf_setting_clear(struct hf_config *c, const struct hf_setting *s);
-/* The value as this setting keeps it: Redis' words for levels become ours, limits that were not named stay. In new
- * memory; NULL when the value is wrong. */
+/* Returns the canonical value in new memory, or NULL if the value is invalid. Redis' log levels are mapped to ours, and
+ * output limits that the value omits are filled in. */
 char *hf_setting_complete(const struct hf_config *c, const struct hf_setting *s, const char *value, char *err,
                           size_t err_size);
-/* A value for people and for the file: as it is, or in double quotes with escapes. */
+/* Appends a value for a message or the file, in double quotes with escapes if necessary. */
 void hf_setting_quote(const char *value, struct hf_buf *out);
-/* A bound as one would write it: sizes with their unit. */
+/* Formats a bound of a range; sizes get a unit. */
 void hf_setting_format_limit(char *out, size_t cap, enum hf_setting_type type, uint64_t v);
 
 /* ---- foreign.c ---- */
 
-/* What to do about this directive of redis.conf, which is no setting here; NULL = there is no equivalent. */
+/* Returns advice for a directive of redis.conf that is not a setting here, or NULL if there is no equivalent. */
 const char *hf_redis_advice(const char *name);
 
 /* ---- redis.c ---- */
 
-/* May CONFIG SET give it this value? out: the value as CONFIG GET shows it then. */
+/* Validates a value for CONFIG SET, and writes it to `out` as CONFIG GET will show it. */
 bool hf_redis_check(const struct hf_redis_parameter *p, const char *value, char *out, size_t cap, char *err,
                     size_t err_size);
-/* Puts the limits that `value` names, or the hard one of normal clients when it is a plain size, over the present ones
- * (NULL = none yet); out: all of them, in the form of Redis' CONFIG GET. */
+/* Merges the limits in `value` into `present`, which may be NULL. A plain size is the hard limit for normal clients.
+ * Writes all limits to `out` in the format of Redis' CONFIG GET. */
 bool hf_limits_merge(const struct hf_setting *s, const char *present, const char *value,
                      struct hf_output_limit kinds[HF_CLIENT_KINDS], char *out, size_t cap, char *err, size_t err_size);
 
-/* Classes of events as Redis writes them; false: there is another letter. cap: HF_EVENTS_BYTES at least. */
+/* Writes the event classes in Redis' canonical form, or returns false for an unknown letter. cap must be at least
+ * HF_EVENTS_BYTES. */
 #define HF_EVENTS_BYTES 16
 bool hf_events_read(const char *value, char *out, size_t cap);
-/* Redis' word for one of our levels. */
+/* Returns Redis' name for one of our log levels. */
 const char *hf_redis_level(const char *level);
 
 /* ---- file.c ---- */
 
-/* Every line of it takes effect, or an error is told with its place. */
+/* Applies every line of the file, or reports the errors with their line numbers. */
 bool hf_config_load_file(struct hf_config *c, const char *path, char *err, size_t err_size);
 
 /* ---- config.c ---- */
 
 bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_ms, char *err, size_t err_size);
-/* What the settings must be together. */
+/* Checks the constraints between settings. */
 bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size);
 
 /* ---- secret.c ---- */
 
-/* What belongs to peer-secret: reads its file, and checks it. */
+/* Reads peer-secret-file and validates the secrets. */
 bool hf_config_read_secrets(struct hf_config *c, char *err, size_t err_size);
 
 /* ---- change.c ---- */
 
 struct hf_config_run *hf_config_run_new(void);
 void hf_config_run_free(struct hf_config_run *run);
-/* Where a value came from: "--maxclients", a file, a variable. */
+/* Records the source of a value: "--maxclients", a file or a variable. */
 void hf_config_note_origin(struct hf_config *c, const struct hf_setting *s, const char *origin);
-/* NULL: the default holds. */
+/* Returns NULL if the setting has its default. */
 const char *hf_config_origin(const struct hf_config *c, const struct hf_setting *s);
 
 #endif

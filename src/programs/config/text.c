@@ -1,4 +1,4 @@
-/* text.c: the texts made from the table of settings: --help, the sample file, docs/reference/configuration.md. */
+/* text.c: generates --help, the sample file and docs/reference/configuration.md from the table of settings. */
 #include "config/table.h"
 
 #include <stdio.h>

@@ -1,5 +1,4 @@
-/* value.c: one setting and its value: what is right for it, how it is printed, and where it stands in struct
- * hf_config. */
+/* value.c: validates, assigns and prints the value of one setting in struct hf_config. */
 #include "base/address.h"
 #include "base/mem.h"
 #include "base/util.h"

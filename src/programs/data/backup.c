@@ -1,5 +1,5 @@
-/* backup.c: `holdfast backup`: chooses a node, reads a copy of its state (backup_fetch.h) into a file (backup_file.h);
- * and `holdfast backup verify`. */
+/* backup.c: `holdfast backup`, which chooses a node and writes a copy of its state (backup_fetch.h) to a file
+ * (backup_file.h), and `holdfast backup verify`. */
 #include "data/backup_save.h"
 
 #include "base/json.h"

@@ -1,5 +1,6 @@
-/* backup_fetch.c: a copy of a node's state over HF.BACKUP, read in order, several requests ahead. A connection that
- * breaks is made again to the same node, which keeps the copy for a while, and reading goes on where it stood. */
+/* backup_fetch.c: reads a copy of a node's state with HF.BACKUP, in order and with several requests in flight. After a
+ * broken connection, it reconnects to the same node, which keeps the copy for a while, and resumes at the same
+ * offset. */
 #include "data/backup_fetch.h"
 
 #include <inttypes.h>

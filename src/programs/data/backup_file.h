@@ -1,15 +1,15 @@
-/* backup_file.h: the file that a backup is. Format version 1, all of it readable by the program zstd alone:
+/* backup_file.h: the backup file. In format version 1, the zstd program alone can read it:
  *
- *   skippable frame 0x184D2A50   u32 magic, u32 n, n bytes: JSON, one object, what the backup holds (below)
- *   one zstd frame               the SQLite database, byte for byte; content size and content checksum are on
- *   skippable frame 0x184D2A51   u32 magic, u32 n, n bytes: JSON, one object: "database_bytes", "database_xxh3_128",
- *                                "file_bytes", "file_xxh3_128" (hex, canonical XXH3-128; "file" is all before this
- *                                frame), in this order, without blanks, and a line feed: no other spelling is read,
- *                                since no sum covers these bytes themselves
+ *   skippable frame 0x184D2A50   u32 magic, u32 n, n bytes: the header, one JSON object (see below)
+ *   one zstd frame               the SQLite database, byte for byte, with content size and content checksum
+ *   skippable frame 0x184D2A51   u32 magic, u32 n, n bytes: one JSON object with "database_bytes",
+ *                                "database_xxh3_128", "file_bytes" and "file_xxh3_128" (canonical XXH3-128 in hex;
+ *                                "file" is everything before this frame), in this order, without spaces, and a line
+ *                                feed. No other spelling is accepted, because no checksum covers these bytes
  *
- * Nothing follows. `zstd -dc FILE` therefore gives the database. The object in front: "holdfast_backup" (the format
- * version, 1), "index", "term", "level", "bytes", "digest" and "history" (hex; history may be missing), "cluster_id",
- * "node_id", "created_at" (UTC), "holdfast_version". */
+ * Nothing follows, so `zstd -dc FILE` yields the database. The header has the members "holdfast_backup" (the format
+ * version, 1), "index", "term", "level", "bytes", "digest" and "history" (both hex; "history" is optional),
+ * "cluster_id", "node_id", "created_at" (UTC) and "holdfast_version". */
 #ifndef HF_DATA_BACKUP_FILE_H
 #define HF_DATA_BACKUP_FILE_H
 
@@ -25,27 +25,27 @@ struct hf_backup_info {
 
 struct hf_backup_writer;
 
-/* Starts PATH.part (an abandoned one is overwritten, a complete one is moved to PATH.part.old; one that another process
- * writes is an error). 0, or -1 with why. */
+/* Creates PATH.part. An incomplete file of that name is overwritten, a complete one is renamed to PATH.part.old, and
+ * one that another process is writing is an error. Returns 0, or -1 with a reason in `why`. */
 int hf_backup_create(const char *path, const struct hf_backup_info *info, int level, struct hf_backup_writer **out,
                      char *why, size_t why_size);
 int hf_backup_write(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size);
-/* All bytes are there: ends the file, syncs it, gives it its name and syncs the directory. replace: an existing file of
- * that name goes away; else it is an error. The writer is gone in any case; after an error so is PATH.part, unless all
- * of the backup is in it: then why says so. */
+/* Completes the file, syncs it, renames it and syncs the directory. An existing file of that name is an error unless
+ * `replace` is set. Always frees the writer. After an error, PATH.part is deleted, unless it contains the complete
+ * backup; `why` then says so. */
 int hf_backup_finish(struct hf_backup_writer *w, bool replace, uint64_t *file_bytes, char *why, size_t why_size);
 void hf_backup_abandon(struct hf_backup_writer *w);
 
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
-/* The object in front only. */
+/* Reads only the header. */
 int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, size_t why_size);
-/* Reads it all, checks every sum in it, and writes the database to `to` (created anew, synced; removed after an
- * error). */
+/* Reads the whole backup, verifies all checksums, and writes the database to the new file `to`, which is synced, or
+ * deleted after an error. */
 int hf_backup_unpack(const char *path, const char *to, struct hf_backup_info *info, bool is_quiet, char *why,
                      size_t why_size);
-/* The unpacked database against what the backup says of it: SQLite's own check, and the digest of all rows. 0 or an
- * hf_err with why (backup.c). */
+/* Verifies the unpacked database with SQLite's integrity check and compares the digest of all rows with the header.
+ * Returns 0, or an hf_err with a reason in `why`. Defined in backup.c. */
 int hf_backup_check(const char *path, const char *database, const struct hf_backup_info *info, bool is_quiet, char *why,
                     size_t why_size);
 

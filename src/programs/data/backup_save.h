@@ -1,5 +1,5 @@
-/* backup_save.h: a node's copy on its way into a backup file. A copy that still contains deleted data is verified and
- * rewritten here first. */
+/* backup_save.h: saves a node's copy as a backup file. A copy that still contains deleted data is first verified and
+ * rewritten locally. */
 #ifndef HF_DATA_BACKUP_SAVE_H
 #define HF_DATA_BACKUP_SAVE_H
 
@@ -10,7 +10,7 @@ struct hf_backup_target {
     const char *tmp; /* directory for the rewrite; NULL = that of path */
     int level;       /* of compression */
     bool replace, is_quiet;
-    bool is_raw_allowed; /* no rewrite here */
+    bool is_raw_allowed; /* skip the local rewrite */
 };
 
 enum hf_backup_outcome {
@@ -19,7 +19,7 @@ enum hf_backup_outcome {
     HF_BACKUP_FAILED,        /* on this machine */
 };
 
-/* After hf_backup_start, which filled *info. info->bytes becomes the size of the database in the file. */
+/* Call this after hf_backup_start has filled *info. It sets info->bytes to the size of the saved database. */
 enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const struct hf_backup_target *target,
                                       struct hf_backup_info *info, uint64_t *file_bytes, char *why, size_t why_size);
 

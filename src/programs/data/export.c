@@ -1,5 +1,5 @@
-/* export.c: `holdfast export`: the keys in a file become an ordinary SQLite database. Written as FILE.part until it is
- * complete, as a backup is. */
+/* export.c: `holdfast export`, which writes the keys of a backup or a database file to an ordinary SQLite database.
+ * Like a backup, the output is named FILE.part until it is complete. */
 #include "data/state_file.h"
 
 #include "base/json.h"

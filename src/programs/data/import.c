@@ -1,8 +1,8 @@
-/* import.c: `holdfast import`: the keys of a dump.rdb go into a running cluster.
+/* import.c: `holdfast import`, which loads the keys of a dump.rdb into a running cluster.
  *
- * The file is checked as a whole before the first key is sent. Keys go as RESTORE, many at a time, in the form in which
- * the file has them. Writing one twice does no harm: so a failover on the way is answered by sending the last ones
- * again, and the whole import can be repeated. */
+ * The whole file is validated before the first key is sent. Keys are sent as batches of RESTORE commands, in the
+ * encoding that the file uses. Writing a key twice is harmless, so the last batch is resent after a failover, and the
+ * whole import can be repeated. */
 #include "data/import.h"
 
 #include "base/mem.h"

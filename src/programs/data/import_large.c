@@ -1,6 +1,6 @@
-/* import_large.c: values that would hold up the cluster, or be refused, as one command. They grow under a name of their
- * own, which expires if the import ends meanwhile, and get the key's name when they are complete. An attempt that is
- * repeated takes another name: commands of the first one that come late do no harm. See import.h. */
+/* import_large.c: imports values that would stall the cluster, or be rejected, as a single command. Such a value is
+ * built under a temporary name, which expires if the import is interrupted, and is renamed when it is complete. Each
+ * attempt uses a new name, so late commands of an earlier attempt are harmless. See import.h. */
 #include "data/import.h"
 
 #include "base/util.h"

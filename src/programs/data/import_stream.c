@@ -1,7 +1,6 @@
-/* import_stream.c: a large stream, in pieces. First its groups and all that it knows of itself, as one RESTORE of a
- * stream without entries; then the entries; then their ids and number as they were. Pending entries beyond those that
- * one command should have follow with XCLAIM: they must still be in the stream, and their consumers count as seen now.
- * See import.h. */
+/* import_stream.c: imports a large stream in pieces: first its groups and metadata, as one RESTORE of an empty stream;
+ * then its entries; then its original ids and entry count. Pending entries that do not fit into one command follow with
+ * XCLAIM. Those must still exist in the stream, and their consumers count as seen now. See import.h. */
 #include "data/import.h"
 
 #include <inttypes.h>

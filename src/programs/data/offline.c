@@ -1,5 +1,5 @@
-/* offline.c: `holdfast inspect`, `recover` and `repair`: data directories on which no node runs. What is done and why
- * it is safe is in datadir/offline.h; here it is explained, asked for and reported. */
+/* offline.c: `holdfast inspect`, `recover` and `repair`, which work on the data directory of a stopped node. This file
+ * has their prompts and reports; datadir/offline.h describes the operations and why they are safe. */
 #include "data/offline.h"
 
 #include "base/json.h"

@@ -1,5 +1,5 @@
-/* offline.h: what the subcommands for data directories at rest share: the environment that datadir/offline.h runs
- * in, looking at a directory, asking before something is lost. */
+/* offline.h: shared by the subcommands that work on the data directory of a stopped node: the environment for
+ * datadir/offline.h, file ownership, and the summary of a directory. */
 #ifndef HF_DATA_OFFLINE_H
 #define HF_DATA_OFFLINE_H
 
@@ -13,15 +13,15 @@ struct hf_tool_world {
     struct hf_offline_loop loop;
     uint64_t seed; /* from the kernel */
 };
-/* False: said why on stderr. */
+/* Prints an error and returns false on failure. */
 bool hf_tool_world_open(struct hf_tool_world *w);
 void hf_tool_world_close(struct hf_tool_world *w);
 
-/* After any change to a data directory, also one that failed: run as root, it leaves the files of the node to whom the
- * directory belongs, since that is who the node runs as. */
+/* Call this after every change to a data directory, even a failed one. When run as root, it assigns the node's files to
+ * the owner of the directory, which is the user that the node runs as. */
 void hf_tool_keep_owner(const char *dir);
 
-/* What a directory holds, as lines for people. */
+/* Prints a readable summary of a data directory. */
 void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to);
 
 #endif

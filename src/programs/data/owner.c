@@ -1,4 +1,4 @@
-/* owner.c: whose the files are that a command for data directories leaves. See offline.h. */
+/* owner.c: restores the ownership of the files in a data directory. See offline.h. */
 #include "data/offline.h"
 
 #include <dirent.h>

@@ -1,8 +1,8 @@
-/* restore.c: `holdfast restore`: a backup becomes the data directory of a new cluster of one node.
+/* restore.c: `holdfast restore`, which turns a backup into the data directory of a new single-node cluster.
  *
- * The database is unpacked to DIR/restore.db, checked, given the new cluster's configuration, and moved into place by
- * hf_offline_create, which writes the identity last. A crash before leaves a directory that the same command takes up
- * again (it begins anew): one with nothing but restore.db, or one that says itself that it is unfinished. */
+ * The database is unpacked to DIR/restore.db, verified, given the configuration of the new cluster, and moved into
+ * place by hf_offline_create, which writes the identity last. An earlier crash leaves a directory that contains only
+ * restore.db or is marked as unfinished. The same command accepts such a directory and starts over. */
 #include "data/backup_file.h"
 #include "data/offline.h"
 

@@ -1,5 +1,5 @@
-/* sql.c: `holdfast sql`: queries on the keys in a file. What the tables are and how the file is read is in
- * store/show.h; here the rows are printed as the program sqlite3 does it. */
+/* sql.c: `holdfast sql`, which queries the keys in a backup or a database file and prints the rows like the sqlite3
+ * shell. store/show.h describes the tables and how the file is read. */
 #include "data/state_file.h"
 
 #include "base/json.h"

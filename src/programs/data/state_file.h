@@ -1,13 +1,13 @@
-/* state_file.h: opening the state that a user names for `holdfast sql` and `holdfast export`: a backup, or a database
- * file as it is. */
+/* state_file.h: opens the input of `holdfast sql` and `holdfast export`, which is a backup or a database file. */
 #ifndef HF_DATA_STATE_FILE_H
 #define HF_DATA_STATE_FILE_H
 
 #include "inspect/show.h"
 #include "tool/tools.h"
 
-/* NULL: said why on stderr. A backup is unpacked beside `path`, or into `tmp` (NULL = none), under a name that is gone
- * when this returns: nothing is left behind, however the program ends. SQLite's temporary files go to `tmp`, too. */
+/* Prints an error and returns NULL on failure. A backup is unpacked next to `path`, or into `tmp` if that is not NULL.
+ * The unpacked file is unlinked before this function returns, so it does not outlive the process. SQLite also puts its
+ * temporary files into `tmp`. */
 struct hf_show *hf_tool_open_state(const char *path, const char *tmp, bool is_quiet);
 
 #endif

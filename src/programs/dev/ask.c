@@ -1,4 +1,4 @@
-/* ask.c: asks the nodes of a cluster of `holdfast dev` how they are, and waits until they are as they should be. */
+/* ask.c: queries the status of the nodes of `holdfast dev`, and waits for them to reach a given state. */
 #include "base/util.h"
 #include "dev/dev.h"
 #include "tool/tools.h"

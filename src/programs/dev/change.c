@@ -1,4 +1,4 @@
-/* change.c: what `holdfast dev` does to a cluster as a whole: another node, a backup's state, a restart of all. */
+/* change.c: the commands of `holdfast dev` that change the whole cluster: add, restore and rolling-restart. */
 #include "dev/dev.h"
 #include "tool/tools.h"
 

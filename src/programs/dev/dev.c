@@ -1,5 +1,5 @@
-/* dev.c: `holdfast dev`: a cluster on this machine's loopback, for trying things out and for tests. Takes the command
- * line apart and hands over; see dev.h. */
+/* dev.c: `holdfast dev`, which runs a cluster on the loopback interface for experiments and tests. Parses the command
+ * line and calls the command. See dev.h. */
 #include "dev/dev.h"
 
 #include "base/util.h"

@@ -1,4 +1,4 @@
-/* port.c: the ports of a cluster of `holdfast dev`, and who has them instead. */
+/* port.c: assigns the ports of a `holdfast dev` cluster and detects conflicts. */
 #include "base/mem.h"
 #include "dev/dev.h"
 

@@ -1,4 +1,4 @@
-/* process.c: the processes of a cluster of `holdfast dev`: found by their pid files, started, ended. */
+/* process.c: starts and stops the processes of a `holdfast dev` cluster, and finds them by their pid files. */
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* run.c: the everyday commands of `holdfast dev`: start, stop, look at and break a cluster on this machine. */
+/* run.c: the basic commands of `holdfast dev`, which start, stop, inspect and disrupt a local cluster. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "dev/dev.h"

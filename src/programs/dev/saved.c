@@ -1,4 +1,4 @@
-/* saved.c: what the directory of a cluster of `holdfast dev` remembers, and the ports that follow from it. */
+/* saved.c: manages the directory of a `holdfast dev` cluster and its file cluster.conf. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"

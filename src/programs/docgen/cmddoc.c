@@ -1,5 +1,5 @@
-/* cmddoc.c: prints docs/reference/commands.md from the command table, or with the word "redis"
- * docs/reference/redis-commands.md. A lint test compares its output with the committed pages. */
+/* cmddoc.c: prints docs/reference/commands.md from the command table, or docs/reference/redis-commands.md if the
+ * argument is "redis". A lint test compares the output with the committed pages. */
 #include "command/command.h"
 #include "docgen/redisdoc.h"
 #include "local/local.h"

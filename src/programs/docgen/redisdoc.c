@@ -1,6 +1,6 @@
-/* redisdoc.c: prints docs/reference/redis-commands.md: every command of Redis 8, and whether Holdfast has it. What is
- * in the command table is there; what differs, and why something is missing, stands here; the names are in
- * command/redis.h. A name without an answer ends the program. */
+/* redisdoc.c: prints docs/reference/redis-commands.md, which lists every command of Redis 8 and whether Holdfast
+ * supports it. The names come from command/redis.h, and the command table determines what is supported. This file
+ * describes the differences and the reasons for omissions; a missing command without a reason is a fatal error. */
 #include "docgen/redisdoc.h"
 #include "base/util.h"
 #include "command/command.h"

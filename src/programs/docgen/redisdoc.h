@@ -1,4 +1,4 @@
-/* redisdoc.h: docs/reference/redis-commands.md. */
+/* redisdoc.h: generates docs/reference/redis-commands.md. */
 #ifndef HF_DOCGEN_REDISDOC_H
 #define HF_DOCGEN_REDISDOC_H
 

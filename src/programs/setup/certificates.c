@@ -1,4 +1,5 @@
-/* certificates.c: `holdfast certificates`: the authority of a cluster, and what it certifies. See issuer.h. */
+/* certificates.c: `holdfast certificates`, which creates the certificate authority (CA) of a cluster and certificates
+ * for its nodes and clients. See issuer.h. */
 #include "base/mem.h"
 #include "datadir/identity.h"
 #include "setup/issuer.h"

@@ -1,4 +1,5 @@
-/* certify.h: an authority and the certificates that it signs, with keys on the curve P-256. One thread. */
+/* certify.h: creates a certificate authority (CA) and signs certificates, with keys on the curve P-256.
+ * Single-threaded. */
 #ifndef HF_SETUP_CERTIFY_H
 #define HF_SETUP_CERTIFY_H
 
@@ -9,32 +10,32 @@
 #include <stdbool.h>
 
 struct hf_authority {
-    struct hf_pem file; /* may also contain its issuers, and other authorities */
+    struct hf_pem file; /* may also contain its issuers and other CAs */
     X509 *certificate;  /* borrowed from the file */
     EVP_PKEY *key;
 };
 
-/* What is certified. */
+/* The subject of a certificate. */
 struct hf_subject {
     const char *name;         /* the common name */
-    const char *const *names; /* alternative ones: host names and addresses */
+    const char *const *names; /* alternative names: host names and addresses */
     size_t n_names;
-    bool is_server; /* others connect to it as well */
+    bool is_server; /* it also accepts connections */
     uint32_t days;
 };
 
-/* On failure these say why. domain: whose nodes it certifies. */
+/* These fill `why` on failure. `domain` is the domain of the nodes that the CA certifies. */
 bool hf_authority_new(struct hf_authority *out, const char *domain, uint32_t days, char *why, size_t why_size);
 bool hf_authority_load(struct hf_authority *out, const char *certificate_file, const char *key_file, char *why,
                        size_t why_size);
 void hf_authority_free(struct hf_authority *a);
-/* The domain that it was made with; "" = it is another's. */
+/* Writes the domain that the CA was created with, or "" for a CA that another tool created. */
 void hf_authority_domain(const struct hf_authority *a, char *out, size_t cap);
-/* When it expires, or an issuer of it in its file if that is earlier. */
+/* Returns the earliest expiry of the CA and of its issuers in the same file. */
 const ASN1_TIME *hf_authority_end(const struct hf_authority *a);
-/* All certificates of its file, in PEM form. */
+/* Appends all certificates of the CA's file in PEM form. */
 bool hf_authority_text(const struct hf_authority *a, struct hf_buf *out);
-/* A new key and its certificate, in PEM form. The certificate expires no later than the authority. */
+/* Creates a key and its certificate in PEM form. The certificate expires no later than the CA. */
 bool hf_authority_sign(const struct hf_authority *a, const struct hf_subject *subject, struct hf_buf *certificate,
                        struct hf_buf *key, char *why, size_t why_size);
 bool hf_key_text(EVP_PKEY *key, struct hf_buf *out);

@@ -1,5 +1,5 @@
-/* install.c: the script that makes a machine a node. See setup.h. Text from the user is in the files beside it,
- * except for the host and the name, in which no character is special to a shell. */
+/* install.c: generates the script that installs a node on a machine. See setup.h. Text from the user goes into separate
+ * files, except for the host and the name, which contain no characters that are special to a shell. */
 #include "base/address.h"
 #include "setup/setup.h"
 #include "tool/tools.h"

@@ -1,5 +1,5 @@
-/* issuer.c: the authority of a cluster in a directory, and a folder for each node and client with all that it needs.
- * The files of every node have the same names, so that all nodes can have the same settings. */
+/* issuer.c: stores the certificate authority of a cluster in a directory, and creates a self-contained folder for each
+ * node and client. All nodes get the same file names, so that they can use the same settings. */
 #include "setup/issuer.h"
 
 #include "base/err.h"

@@ -1,5 +1,5 @@
-/* next.c: prints the commands that carry out what `holdfast setup` has prepared. See setup.h. The commands, and
- * only they, are indented. */
+/* next.c: prints the commands that the user must run after `holdfast setup`. Only the commands are indented. See
+ * setup.h. */
 #include "base/address.h"
 #include "setup/setup.h"
 #include "tool/tools.h"

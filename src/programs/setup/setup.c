@@ -1,5 +1,5 @@
-/* setup.c: `holdfast setup`: from the addresses of some machines to a cluster. Parses the command line and changes the
- * list of machines. See setup.h. */
+/* setup.c: `holdfast setup`, which prepares a cluster for a list of machines. Parses the command line and updates that
+ * list. See setup.h. */
 #include "setup/setup.h"
 
 #include "base/buf.h"

@@ -1,8 +1,8 @@
-/* setup.h: what the files of `holdfast setup` share: a cluster on separate machines, as it is recorded in a directory.
- * DIR has the authority (ca.crt, ca.key), the clients' password, a folder for each machine, and setup.conf, from which
- * a later call knows the cluster. One thread.
+/* setup.h: declarations shared by the files of `holdfast setup`, which describes a cluster on separate machines in a
+ * directory. DIR contains the certificate authority (ca.crt, ca.key), the clients' password, a folder for each machine,
+ * and setup.conf, which records the cluster for later calls. Single-threaded.
  *
- *   setup.c          the command line, and the changes to the list of machines
+ *   setup.c    the command line, and the changes to the list of machines
  *   saved.c    setup.conf and the password
  *   files.c    the folders of the machines
  *   install.c  the script in each folder
@@ -30,9 +30,9 @@ enum hf_setup_task { HF_SETUP_FORM, HF_SETUP_ADD, HF_SETUP_REPLACE, HF_SETUP_REM
 
 struct hf_setup_machine {
     char name[HF_MEMBER_NAME_BYTES + 1], host[HF_SETUP_HOST_BYTES + 1]; /* the host without brackets */
-    /* Nodes that form a cluster are members by their id, and those that join by their name. */
+    /* Initial nodes are identified by their id, and joining nodes by their name. */
     bool is_joining;
-    uint32_t id;     /* its own, or that of the forming machine in whose place it has joined; 0 = neither */
+    uint32_t id;     /* its own, or that of the initial machine that it replaced; 0 = neither */
     bool is_written; /* by an earlier call */
 };
 
@@ -41,7 +41,7 @@ struct hf_setup {
     char dir[HF_SETUP_DIR_BYTES + 1];
     struct hf_setup_machine machines[HF_SETUP_MACHINES_MAX];
     uint32_t n;
-    struct hf_setup_machine former[HF_SETUP_MACHINES_MAX]; /* those that this call takes out of the cluster */
+    struct hf_setup_machine former[HF_SETUP_MACHINES_MAX]; /* the machines that this call removes */
     uint32_t n_former;
     uint64_t port, peer_port, http_port;        /* the same on all machines; 0 = not given */
     bool has_tls;                               /* clients connect with TLS */
@@ -52,13 +52,14 @@ struct hf_setup {
 
 /* Whether DIR has a cluster already. */
 bool hf_setup_is_there(const struct hf_setup *s);
-/* Reads what an earlier call wrote. False: reported on stderr. */
+/* Loads the record of an earlier call. Prints an error and returns false on failure. */
 bool hf_setup_load(struct hf_setup *s);
 /* Records the cluster for the next call. */
 bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size);
-/* Renames the folders of former machines and writes the missing ones: all or nothing. False: reported on stderr. */
+/* Renames the folders of former machines and writes the missing ones, or changes nothing. Prints an error and returns
+ * false on failure. */
 bool hf_setup_write(struct hf_setup *s);
-/* Appends the script that makes this machine a node. */
+/* Appends the script that installs a node on this machine. */
 void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_machine *m, struct hf_buf *out);
 /* Prints the commands that carry out the task. */
 void hf_setup_print_next(const struct hf_setup *s, bool is_authority_new);
@@ -70,7 +71,7 @@ static inline bool hf_setup_restores_on(const struct hf_setup *s, const struct h
 }
 /* Whether this is an IP address or a host name, in which no character is special to a shell. */
 bool hf_setup_is_host(const char *host);
-/* Whether a host is an IP address; else it is a name. */
+/* Whether the host is an IP address rather than a name. */
 bool hf_setup_is_address(const char *host);
 
 #endif

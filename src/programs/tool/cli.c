@@ -1,6 +1,6 @@
-/* cli.c: `holdfast cli`: a command from the arguments, or one from each line of standard input; the shell is in
- * shell.c. Its options are redis-cli's. A command is never sent twice: when the connection breaks before its answer,
- * the user is told that it may have happened. */
+/* cli.c: `holdfast cli`, which runs one command from its arguments or one from each line of standard input; the
+ * interactive shell is in shell.c. The options follow redis-cli. A command is never sent twice: if the connection
+ * breaks before the reply, the tool reports that the command may have been executed. */
 #include "tool/cli.h"
 #include "base/mem.h"
 #include "base/text.h"

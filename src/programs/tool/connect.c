@@ -1,4 +1,4 @@
-/* connect.c: connections by the options that were given, and commands on them. See tools.h. */
+/* connect.c: opens connections according to the options, and runs commands on them. See tools.h. */
 #include "base/mem.h"
 #include "tool/secure.h"
 #include "tool/tools.h"

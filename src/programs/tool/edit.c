@@ -1,5 +1,5 @@
-/* edit.c: the line editor of `holdfast cli`, on libedit with wide characters: a line holds what the terminal sent, byte
- * for byte, whatever the locale is. libedit itself drops what the locale cannot read. See cli.h. */
+/* edit.c: the line editor of `holdfast cli`, built on libedit with wide characters. libedit alone drops input that is
+ * invalid in the locale; here a line contains exactly the bytes that the terminal sent, in any locale. See cli.h. */
 #include "base/mem.h"
 #include "command/command.h"
 #include "tool/cli.h"

@@ -1,4 +1,4 @@
-/* holdfast.c: the command-line tool. Finds the subcommand and hands over; see tools.h. */
+/* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
 #include "tool/options.h"
 #include "tool/secure.h"
 #include "tool/tools.h"

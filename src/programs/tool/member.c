@@ -1,5 +1,5 @@
-/* member.c: `holdfast member` and `holdfast transfer`: the members of the cluster, as a node tells of them, and
- * changing them one at a time. The server says what was done or why not; this only asks and prints. */
+/* member.c: `holdfast member` and `holdfast transfer`, which list the members of the cluster and change them one at a
+ * time. The server makes all decisions; this file sends the request and prints the reply. */
 #include "base/json.h"
 #include "tool/options.h"
 #include "tool/tools.h"

@@ -1,6 +1,6 @@
-/* neighbour.c: the cluster that `holdfast dev` makes on one machine is asked at its first node when nobody named a
- * server. When that one is down, another takes its place: a node on one of the next ports, and only if it says itself
- * that the first is a member of its cluster. So no command ever goes to a cluster that was not meant. */
+/* neighbour.c: failover for a local `holdfast dev` cluster. If no server is given, the tool connects to the first node.
+ * If that node is down, it uses a node on one of the following ports, but only if that node lists the first one as a
+ * member. A command therefore never reaches an unintended cluster. */
 #include "tool/tools.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* new_file.c: files that appear under their name when they are complete. See tools.h. */
+/* new_file.c: creates files that get their final name only when they are complete. See tools.h. */
 #include "tool/tools.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* progress.c: long work: how far it is, on stderr; being told to stop; cleaning up. See tools.h. */
+/* progress.c: support for long operations: progress on stderr, signal handling and cleanup. See tools.h. */
 #include "tool/tools.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* reply.c: replies as people read them (the layout of redis-cli), raw, as JSON or as CSV. See tools.h. */
+/* reply.c: prints replies in the readable layout of redis-cli, raw, as JSON or as CSV. See tools.h. */
 #include "base/json.h"
 #include "tool/tools.h"
 

@@ -1,6 +1,6 @@
-/* secure.c: see secure.h. hiredis knows no TLS in the versions that Debian has, and the tool uses it everywhere. So it
- * gets one end of a pair of sockets; at the other one a thread passes on what comes, encrypted. `bench` has too many
- * connections for that and encrypts by itself. */
+/* secure.c: TLS for the tool; see secure.h. The tool uses hiredis throughout, and Debian's versions of it lack TLS.
+ * hiredis therefore gets one end of a socket pair, and a thread at the other end encrypts and relays the data. `bench`
+ * has too many connections for that and uses OpenSSL directly. */
 #include "tool/secure.h"
 
 #include "base/mem.h"

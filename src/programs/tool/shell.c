@@ -1,4 +1,5 @@
-/* shell.c: `holdfast cli` on a terminal: commands typed, with history, completion and help from the command table. */
+/* shell.c: the interactive shell of `holdfast cli`, with command history, and with completion and help from the command
+ * table. */
 #include "command/command.h"
 #include "tool/cli.h"
 

@@ -1,5 +1,5 @@
-/* status.c: `holdfast status`: asks every node it hears of for INFO and prints a table. The servers given are asked
- * first; the members that they know of are asked next, whether there is a leader or not. */
+/* status.c: `holdfast status`, which queries every known node with INFO and prints a table. It asks the given servers
+ * first, and then the members that they report, whether or not there is a leader. */
 #include "base/json.h"
 #include "base/util.h"
 #include "tool/options.h"

@@ -1,4 +1,4 @@
-/* words.c: a line taken apart into words, with the quotes of redis-cli. See cli.h. */
+/* words.c: the word lists of `holdfast cli`, and the detection of commands that contain a password. See cli.h. */
 #include "base/words.h"
 #include "base/mem.h"
 #include "tool/cli.h"
