@@ -143,7 +143,7 @@ def test_cli_refuses_nonsense():
                  ["export", "f", "g", "--out", "h"],
                  ["restore", "f", "--dir", "d", "--id", "0"], ["restore", "f", "g", "--dir", "d"],
                  ["backup", "--out", "f", "-h"], ["restore", "f", "--dir", "d", "-h", "n1"], ["-h", "n1"],
-                 ["help", "x"],
+                 ["help", "x"], ["status", "--js"], ["cli", "-xe", "ping"], ["status", "-p1"], ["status", "--json=1"],
                  ["--server", "n1:1", "restore", "f", "--dir", "d"], ["recover", "--dir", "d", "-h"],
                  ["inspect"], ["inspect", "d"], ["recover"], ["recover", "--dir"], ["recover", "--dir", "d", "--bogus"],
                  ["repair"], ["repair", "--dir", "d"], ["repair", "--from-peers"]):
