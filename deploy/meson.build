@@ -12,11 +12,11 @@ if get_option('systemd')
 endif
 
 if get_option('man')
-  pages = [['holdfast', '1', 'a shell for Holdfast, and the tool of its operators', holdfast_exe, ['--subcommands']],
+  pages = [['holdfast', '1', 'command-line client and administration tool for Holdfast', holdfast_exe, ['--subcommands']],
     ['holdfastd', '8', 'a replicated server that speaks the Redis protocol', holdfastd_exe, []],
     ['holdfast.conf', '5', 'the settings of holdfastd', holdfastd_exe, ['--print-docs']]]
   if get_option('jepsen')
-    pages += [['holdfast-jepsen', '1', 'test what a cluster promises, under faults', jepsen_exe, []]]
+    pages += [['holdfast-jepsen', '1', 'test the guarantees of a cluster under faults', jepsen_exe, []]]
   endif
   foreach page : pages
     custom_target(page[0] + '.' + page[1], output: page[0] + '.' + page[1], capture: true, install: true,

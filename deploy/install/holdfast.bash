@@ -1,7 +1,7 @@
-# Completion for bash. The programs are asked for what they take, so this file names no option.
+# Completion for bash. Options and subcommands are read from the output of --help.
 # shellcheck shell=bash disable=SC2207 # words without blanks
 
-# Options in the help of the command "$@", or the words that begin its list of subcommands.
+# The options in the help of the command "$@", and its subcommands.
 _holdfast_options() { "$@" --help 2>/dev/null | grep -oE -- '(^|[ ,])--?[A-Za-z][A-Za-z-]*' | tr -d ' ,' | sort -u; }
 _holdfast_subcommands() { "$1" --help 2>/dev/null | sed -n '/^$/,/^$/s/^  \([a-z]*\)  .*/\1/p'; }
 
@@ -27,7 +27,7 @@ _holdfast() {
         fi
     fi
     if [ "${word#-}" != "$word" ]; then
-        # shellcheck disable=SC2086 # no subcommand is no word
+        # shellcheck disable=SC2086 # an empty subcommand must not become an argument
         COMPREPLY=($(compgen -W "$(_holdfast_options "$program" $subcommand)" -- "$word"))
     else
         compopt -o default

@@ -1,5 +1,5 @@
 #compdef holdfast holdfastd holdfast-jepsen
-# Completion for zsh. The programs are asked for what they take, so this file names no option.
+# Completion for zsh. Options and subcommands are read from the output of --help.
 
 local program=$words[1] word subcommand
 local -a subcommands options

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes a man page from what a program says of itself, so that the two cannot differ.
+"""Generates a man page from the help of a program, so that the two cannot differ.
 
 usage: manual.py VERSION SECTION NAME SUMMARY PROGRAM [--print-docs | --subcommands]
 
@@ -36,7 +36,7 @@ def indent(line):
 
 
 def text_column(lines):
-    """Where the explanations of a list begin: where most lines have something behind a gap."""
+    """The column at which the explanations of a list begin: the most common end of a gap."""
     gaps = [m.end() for line in lines if (m := re.match(r" *\S+(?: \S+)* {2,}(?=\S)", line))]
     gaps += [indent(line) for line in lines if indent(line) > 8]
     return Counter(gaps).most_common(1)[0][0] if gaps else None
@@ -62,7 +62,7 @@ def lists(lines):
         return [".PP", ".RS 4", ".EX", *(escape(line.strip()) for line in lines), ".EE", ".RE"]
     out, is_nested = [], False
     for at, term, text in items(lines):
-        # Long options stand behind the place of the short ones; other words that do so belong to the option above.
+        # Long options are indented past the short ones; other indented words belong to the option above.
         wants_nested = at > 4 and not term.startswith("-") and bool(out)
         if wants_nested != is_nested:
             out.append(".RS" if wants_nested else ".RE")
@@ -90,7 +90,7 @@ def paragraphs(text, heading=".PP"):
 
 
 def usage(text):
-    """(the ways to call the program, as its help shows them behind "usage:"; the rest of the text)"""
+    """(the ways to call the program, as its help shows them after "usage:"; the rest of the text)"""
     first, _, rest = text.partition("\n\n")
     ways = [re.split(" {2,}", line.removeprefix("usage:").strip(), maxsplit=1) for line in first.split("\n")]
     lines = [part for way in ways for part in (escape(way[0]), ".br")][:-1]
@@ -99,7 +99,7 @@ def usage(text):
 
 
 def subcommands(program, text):
-    """What `holdfast --help` lists, each with its own help. Options that all take stand at the end of the page."""
+    """The subcommands that `holdfast --help` lists, each with its own help, followed by the common options."""
     listed, rest = text.split("\n\n", 1)
     common = set(rest.split("\n")) - {""}
     out = [".SH COMMANDS"]
@@ -159,7 +159,7 @@ def main():
         page += subcommands(program, rest) if kind else [".SH DESCRIPTION", *paragraphs(rest, ".SS")]
     others = [f".BR {escape(other)} ({number})" for other, number in SEE_ALSO if other != name]
     page += [".SH SEE ALSO", *(line + " ," for line in others[:-1]), others[-1]]
-    # A paragraph right below a heading begins by itself.
+    # A heading starts a paragraph implicitly.
     pairs = zip(["", *page], page)
     print("\n".join(line for before, line in pairs if line != ".PP" or before[:3] not in (".SH", ".SS")))
 

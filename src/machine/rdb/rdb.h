@@ -144,8 +144,7 @@ enum hf_rdb_stream_what {
     HF_RDB_STREAM_PENDING,  /* in the last group, by id; delivered_ms; count: deliveries; consumer; words: its name */
     HF_RDB_STREAM_MEMORY,   /* idempotent producers (XADD IDMP), if the encoding has them; seconds and entries: how long
                                and how many ids are kept for each; count: ids ever kept; repeated: duplicates seen */
-    HF_RDB_STREAM_SEEN, /* words: a producer and one of its ids; id: the entry. Grouped by producer, in order of arrival
-                         */
+    HF_RDB_STREAM_SEEN,     /* words: a producer and one of its ids; id: the entry. By producer, in arrival order */
 };
 #define HF_RDB_STREAM_NOBODY UINT32_MAX
 

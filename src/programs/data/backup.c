@@ -19,29 +19,30 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast backup --out FILE [options]\n"
-        "       holdfast backup verify FILE [--tmp DIR] [--quiet] [--json]\n\n"
-        "Writes the state of the cluster, as it is at one index, into FILE while the nodes serve. Every write that\n"
-        "was answered OK before is in it, and no deleted data. The data is verified first; if a member's is damaged,\n"
-        "the next member is asked. The file is a zstd file with the SQLite database in it:\n"
-        "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
-        "      --out FILE              the file; it appears under this name when it is complete (until then\n"
-        "                              FILE.part)\n"
-        "      --force                 replace FILE when it exists\n"
-        "      --node HOST:PORT        take it from this node; else from a follower, or, when there is none to be\n"
-        "                              had, from the leader\n"
-        "      --stale                 needs no leader: takes what the node has that is furthest, or the one of\n"
-        "                              --node; writes that it has not heard of are missing\n"
-        "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the node\n"
-        "                              cannot (an older release, or a nearly full disk); default: beside FILE\n"
-        "      --raw                   save such a copy as it is, which needs no space but keeps deleted data\n"
-        "      --level N               of compression, 1 to 19 (3)\n"
-        "      --quiet                 no progress\n%s"
-        "\nverify reads FILE, checks every sum in it, unpacks the database beside it (or into DIR) for a moment, has\n"
-        "SQLite check it and compares the digest of all rows.\n\n"
-        "Exit status: 0 done; 1 failed, or FILE is damaged; 2 wrong usage; 3 no server reached.\n",
-        hf_tool_options_help);
+    printf("usage: holdfast backup --out FILE [options]\n"
+           "       holdfast backup verify FILE [--tmp DIR] [--quiet] [--json]\n\n"
+           "Writes the state of the cluster at one log index to FILE while the nodes keep serving. The backup\n"
+           "contains every previously acknowledged write and no deleted data. The data is verified first; if a\n"
+           "member's is damaged, the next member is used. FILE is a zstd-compressed SQLite database:\n"
+           "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
+           "      --out FILE              the output file; it is named FILE.part until it is complete\n"
+           "      --force                 replace FILE if it exists\n"
+           "      --node HOST:PORT        back up this node; default: a follower, or the leader if none is\n"
+           "                              available\n"
+           "      --stale                 do not require a leader: back up the most up-to-date node, or that of\n"
+           "                              --node. Writes that it has not received are missing\n"
+           "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the\n"
+           "                              node cannot (an older release, or a nearly full disk); default: next to\n"
+           "                              FILE\n"
+           "      --raw                   save such a copy as it is, which needs no extra space but keeps deleted\n"
+           "                              data\n"
+           "      --level N               compression level, 1 to 19 (3)\n"
+           "      --quiet                 do not show progress\n"
+           "%s\n"
+           "verify checks all checksums in FILE, temporarily unpacks the database next to it (or into DIR), runs\n"
+           "SQLite's integrity check and compares the digest of all rows.\n\n"
+           "Exit status: 0 success; 1 failure, or FILE is damaged; 2 invalid usage; 3 no server reached.\n",
+           hf_tool_options_help);
 }
 
 /* ---- whom to ask ---------------------------------------------------------------------------------------- */

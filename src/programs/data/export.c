@@ -17,17 +17,15 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast export FILE --out PLAIN.db [options]\n\n"
-        "Writes the keys in FILE, a backup or the database (state-N.db) of a node that is stopped, into an ordinary\n"
-        "SQLite database with the tables that `holdfast sql --help` lists, and indexes. FILE is not changed.\n\n"
-        "      --out PLAIN.db          the new file; it appears under this name when it is complete (until then\n"
-        "                              PLAIN.db.part)\n"
-        "      --force                 replace PLAIN.db when it exists\n"
-        "      --tmp DIR               where a backup is unpacked meanwhile (beside it), and for sorting\n"
-        "      --quiet                 no progress\n"
-        "      --json                  print the result as JSON\n\n"
-        "Exit status: 0 done; 1 failed, nothing has the name PLAIN.db; 2 wrong usage.\n");
+    printf("usage: holdfast export FILE --out PLAIN.db [options]\n\n"
+           "Writes the keys in FILE, a backup or the database (state-N.db) of a stopped node, to an ordinary\n"
+           "SQLite database with indexes and the tables that `holdfast sql --help` lists. FILE is not modified.\n\n"
+           "      --out PLAIN.db          the new file; it is named PLAIN.db.part until it is complete\n"
+           "      --force                 replace PLAIN.db if it exists\n"
+           "      --tmp DIR               directory for unpacking a backup (default: next to it) and for sorting\n"
+           "      --quiet                 do not show progress\n"
+           "      --json                  print the result as JSON\n\n"
+           "Exit status: 0 success; 1 failure, and PLAIN.db was not created; 2 invalid usage.\n");
 }
 
 static void tell_errno(const char *what, const char *path)

@@ -30,17 +30,16 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast import dump.rdb [options]\n\n"
-        "Writes the keys of a file that Redis 2.8 to 8 has saved into the cluster, with their expiry. Keys that the\n"
-        "cluster has already are replaced. Nothing is written when the file is damaged. When something went wrong on\n"
-        "the way, do it again.\n\n"
-        "      --keep                  leave keys alone that the cluster has already\n"
-        "      --quiet                 no progress\n"
-        "      --json                  print the result as JSON\n\n"
-        "Values of modules and arrays are named on stderr and left out.\n\n"
-        "Exit status: 0 all keys are there; 1 some are not, or the file is damaged; 2 wrong usage; 3 no server\n"
-        "reached; 4 the cluster was lost on the way.\n");
+    printf("usage: holdfast import dump.rdb [options]\n\n"
+           "Loads the keys of a file saved by Redis 2.8 to 8 into the cluster, with their expiry times. Existing\n"
+           "keys are replaced. Nothing is written if the file is damaged. An import that fails midway can be\n"
+           "repeated.\n\n"
+           "      --keep                  do not replace existing keys\n"
+           "      --quiet                 do not show progress\n"
+           "      --json                  print the result as JSON\n\n"
+           "Module values and arrays are skipped and listed on stderr.\n\n"
+           "Exit status: 0 all keys were imported; 1 some were not, or the file is damaged; 2 invalid usage; 3 no\n"
+           "server reached; 4 the cluster became unreachable during the import.\n");
 }
 
 /* ---- the file -------------------------------------------------------------------------------------------- */

@@ -131,13 +131,13 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
 static void print_inspect_help(void)
 {
     printf("usage: holdfast inspect --dir DIR [--quick] [--quiet] [--json]\n\n"
-           "Shows what a data directory holds: whose it is, how far its journal goes, the members it knows, its\n"
+           "Shows the contents of a data directory: its identity, the range of its journal, the members and the\n"
            "state. Verifies the journal and every page of the database, and recomputes the digest from the rows.\n"
-           "Changes nothing, also after a crash. The node must not run on it.\n\n"
+           "It modifies nothing, even after a crash. The node must be stopped.\n\n"
            "      --quick                 do not verify the pages and rows of the database\n"
-           "      --quiet                 no progress\n\n"
-           "Exit status: 0 no damage found; 1 damaged, unfinished, locked, or no data directory (reported on stderr,\n"
-           "with what repairs it); 2 wrong usage.\n");
+           "      --quiet                 do not show progress\n\n"
+           "Exit status: 0 no damage found; 1 damaged, unfinished, locked, or not a data directory (stderr has the\n"
+           "problem and its remedy); 2 invalid usage.\n");
 }
 
 static bool show_progress(void *data, uint64_t done, uint64_t total)
@@ -233,20 +233,20 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
 
 static void print_recover_help(void)
 {
-    printf(
-        "usage: holdfast recover --dir DIR [--peer-address HOST:PORT] [--dry-run] [--yes]\n\n"
-        "For a cluster that lost more than half of its voters FOR GOOD. Makes the node in DIR the only voter of a\n"
-        "new incarnation of its cluster, so that it serves again and others can join it. What only the lost members\n"
-        "had is gone, also writes that clients were told are done. Members that come back are refused until they\n"
-        "were repaired (holdfast repair). If the others can be brought back, do that instead.\n\n"
-        "Run it on the survivor whose journal goes furthest: compare with holdfast inspect (last term, then last\n"
-        "entry). The node must not run.\n\n"
-        "      --dir DIR               its data directory; copy it somewhere first\n"
-        "      --peer-address H:P      the node gets this address for its peers\n"
-        "      --dry-run               only tell what would be done and lost\n"
-        "      --yes                   do not ask\n\n"
-        "Run as root, it leaves the files to the owner of DIR.\n\n"
-        "Exit status: 0 done (or told); 1 nothing was done, or it did not finish: run it again; 2 wrong usage.\n");
+    printf("usage: holdfast recover --dir DIR [--peer-address HOST:PORT] [--dry-run] [--yes]\n\n"
+           "For a cluster that has PERMANENTLY lost more than half of its voters. Makes the node in DIR the only\n"
+           "voter of a new incarnation of its cluster, so that it serves again and others can join it. Data that\n"
+           "only the lost members had is gone, including acknowledged writes. Returning members are rejected until\n"
+           "they are repaired (holdfast repair). If the other members can be brought back, do that instead.\n\n"
+           "Run it on the survivor with the most recent journal: compare the last term, and then the last entry,\n"
+           "with holdfast inspect. The node must be stopped.\n\n"
+           "      --dir DIR               its data directory; make a copy first\n"
+           "      --peer-address H:P      the new peer address of the node\n"
+           "      --dry-run               only report what would be done and lost\n"
+           "      --yes                   do not ask for confirmation\n\n"
+           "When run as root, it assigns the files to the owner of DIR.\n\n"
+           "Exit status: 0 success; 1 nothing was done, or it did not finish and must be run again; 2 invalid\n"
+           "usage.\n");
 }
 
 /* What has to be typed: enough of the cluster's id to know which one it is. */
@@ -323,17 +323,19 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
 static void print_repair_help(void)
 {
     printf("usage: holdfast repair --dir DIR --from-peers [--join HOST:PORT,...] [--name NAME] [--yes]\n\n"
-           "For a node whose disk is damaged or was wiped, or that a recovered cluster refuses: deletes journal and\n"
-           "state in DIR and makes it a directory that joins its cluster again when the node is started, under its\n"
-           "name, as a learner first and in the place of its old id. Everything it had comes from the other members:\n"
-           "they must be able to go on without it. The node must not run.\n\n"
+           "For a node whose disk is damaged or wiped, or that a recovered cluster rejects. Deletes the journal\n"
+           "and the state in DIR. At its next start, the node rejoins its cluster under the same name, first as a\n"
+           "learner, and replaces its old id. It fetches all data from the other members, which must be able to\n"
+           "continue without it. The node must be stopped.\n\n"
            "      --dir DIR               its data directory\n"
-           "      --from-peers            say that its own data are to be deleted\n"
-           "      --join HOST:PORT,...    peer addresses of members to join by (else those that DIR knows)\n"
-           "      --name NAME             of the node, when DIR does not know it any more\n"
-           "      --yes                   do not ask\n\n"
-           "Run as root, it leaves the files to the owner of DIR.\n\n"
-           "Exit status: 0 done; 1 nothing was done, or it did not finish: run it again; 2 wrong usage.\n");
+           "      --from-peers            acknowledge that its data will be deleted\n"
+           "      --join HOST:PORT,...    peer addresses of members to join through (default: those recorded in\n"
+           "                              DIR)\n"
+           "      --name NAME             name of the node, if DIR no longer has it\n"
+           "      --yes                   do not ask for confirmation\n\n"
+           "When run as root, it assigns the files to the owner of DIR.\n\n"
+           "Exit status: 0 success; 1 nothing was done, or it did not finish and must be run again; 2 invalid\n"
+           "usage.\n");
 }
 
 static int repair(const char *dir, const char *name, const char *join, bool is_sure)

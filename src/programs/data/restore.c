@@ -27,22 +27,20 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast restore FILE --dir DIR [options]\n\n"
-        "Makes DIR, which must be missing or empty, the data directory of a new cluster of one node with the state\n"
-        "of the backup FILE, and prints how to start it and how others join. FILE is checked as `backup verify`\n"
-        "does. The new cluster has an id of its own: nodes of the old one and of the new one refuse each other.\n"
-        "Restore on one machine only: the node does not start with --peers that name others before they have "
-        "joined.\n\n"
-        "      --dir DIR               the new data directory\n"
-        "      --id N                  of the node (1)\n"
-        "      --name NAME             of the node, if its settings have one\n"
-        "      --peer-address H:P      where its peers will reach it (127.0.0.1:17379)\n"
-        "      --cluster-id WORD       a word from which the cluster's id is made (else it is random)\n"
-        "      --quiet                 no progress\n\n"
-        "Run as root, it gives the files to the owner of DIR; one that it has to make belongs to root.\n\n"
-        "When it fails or is interrupted, run it again with the same DIR. Exit status: 0 done; 1 failed, nothing in\n"
-        "DIR starts as a node; 2 wrong usage.\n");
+    printf("usage: holdfast restore FILE --dir DIR [options]\n\n"
+           "Restores the backup FILE into DIR, which must be missing or empty, as a new single-node cluster, and\n"
+           "prints how to start it and add nodes. FILE is verified as by `backup verify`. The new cluster has a\n"
+           "new id, so nodes of the old and the new cluster reject each other. Restore on one machine only: the\n"
+           "node does not start with --peers that lists other nodes before they have joined.\n\n"
+           "      --dir DIR               the new data directory\n"
+           "      --id N                  id of the node (1)\n"
+           "      --name NAME             name of the node, if its settings have one\n"
+           "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
+           "      --cluster-id WORD       derive the cluster's id from this word (default: random)\n"
+           "      --quiet                 do not show progress\n\n"
+           "When run as root, it assigns the files to the owner of DIR. If it has to create DIR, that is root.\n\n"
+           "After a failure or an interruption, run it again with the same DIR. Exit status: 0 success; 1 failure,\n"
+           "and no node can start from DIR; 2 invalid usage.\n");
 }
 
 /* ---- the directory ---------------------------------------------------------------------------------------- */

@@ -20,33 +20,32 @@ static void print_help(FILE *to, const char *called)
     fprintf(
         to,
         "usage: %s [--base-port P] [--dir DIR] COMMAND\n\n"
-        "  up [3|5]     start all nodes (3 unless told) and wait until a leader answers; --tls gives a new cluster\n"
-        "               certificates, which are in DIR/tls\n"
+        "  up [3|5]     start all nodes (default 3) and wait for a leader; --tls creates certificates for a new\n"
+        "               cluster in DIR/tls\n"
         "  down         stop all nodes cleanly\n"
-        "  status       a table of the nodes (outdated: the server was built anew since the node was started;\n"
-        "               removed: it is no member any more)\n"
-        "  add          start a further node that joins the cluster and becomes a voter\n"
-        "  restore FILE start a new cluster of three with the state of a backup (holdfast backup)\n"
+        "  status       list the nodes (outdated: the server was rebuilt after the node started; removed: the\n"
+        "               node is no longer a member)\n"
+        "  add          start another node, which joins the cluster and becomes a voter\n"
+        "  restore FILE start a new three-node cluster from a backup (holdfast backup)\n"
         "  rolling-restart\n"
-        "               restart all nodes one by one, the leader last, while the cluster serves (after an upgrade,\n"
-        "               say); stops at the first that does not come back\n"
-        "  kill N       kill node N at once (SIGKILL)\n"
-        "  pause N      freeze node N (SIGSTOP); resume N lets it go on\n"
-        "  start N      start node N;  restart N  stop it cleanly and start it\n"
-        "  logs N       the last lines of node N's log; logs N -f follows it\n"
+        "               restart the nodes one at a time, the leader last, while the cluster serves (for example after\n"
+        "               an upgrade); stops at the first node that does not come back\n"
+        "  kill N       kill node N immediately (SIGKILL)\n"
+        "  pause N      suspend node N (SIGSTOP); resume N continues it\n"
+        "  start N      start node N; restart N stops it cleanly first\n"
+        "  logs N       print the last lines of node N's log; logs N -f follows it\n"
         "  wipe         stop all nodes and delete their data\n\n",
         called);
-    fprintf(
-        to,
-        "Node N serves clients on P+N-1, clients of Redis Cluster on P+500+N-1, HTTP on P+1000+N-1, peers on\n"
-        "P+10000+N-1, all on 127.0.0.1. With --tls it also serves clients with TLS on P+250+N-1: those that show\n"
-        "DIR/tls/client-local. Where the kernel may give these peer ports to outgoing connections (32768 to 60999\n"
-        "as a rule), a new cluster gets others.\n\n"
-        "P is %u, or the next that is free, and DIR is " DIR_DEFAULT " unless given; several clusters with\n"
-        "ports and directories of their own can run side by side. The server is $HOLDFASTD, or holdfastd beside\n"
-        "this program. Settings can be given to all nodes through the environment (HOLDFAST_LOG_LEVEL=debug and so\n"
-        "on, see holdfastd --help) or as flags in HOLDFASTD_FLAGS.\n",
-        HF_DEV_PORT_DEFAULT);
+    fprintf(to,
+            "Node N serves clients on P+N-1, Redis Cluster clients on P+500+N-1, HTTP on P+1000+N-1 and peers on\n"
+            "P+10000+N-1, all on 127.0.0.1. With --tls, it also serves TLS on P+250+N-1 to clients that present the\n"
+            "certificate in DIR/tls/client-local. If the peer ports would fall into the kernel's ephemeral range\n"
+            "(usually 32768 to 60999), a new cluster uses others.\n\n"
+            "By default, P is %u or the next free port, and DIR is " DIR_DEFAULT ". Clusters with different ports and\n"
+            "directories can run side by side. The server is $HOLDFASTD, or holdfastd next to this program. To\n"
+            "configure all nodes, set environment variables such as HOLDFAST_LOG_LEVEL=debug (see holdfastd\n"
+            "--help), or put flags into HOLDFASTD_FLAGS.\n",
+            HF_DEV_PORT_DEFAULT);
 }
 
 bool hf_dev_fail(const struct hf_dev *d, const char *fmt, ...)

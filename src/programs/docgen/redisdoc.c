@@ -17,7 +17,7 @@
 static const struct {
     const char *names, *text;
 } answers[] = {
-    {"incrbyfloat hincrbyfloat", "calculates with exact decimal numbers"},
+    {"incrbyfloat hincrbyfloat", "uses exact decimal arithmetic"},
     {"client|no-evict client|no-touch", "accepted, without effect"},
     {"object|freq object|idletime",
      "always an error: the time and number of accesses are not recorded, since each read "
@@ -25,8 +25,8 @@ static const struct {
     {"object|refcount", "always 1"},
     {"memory|usage", "an estimate"},
     {"latency|history latency|latest latency|reset",
-     "always empty; see `SLOWLOG` and the [metrics](../operate/operations.md)"},
-    {"slowlog|get", "has the time from request to reply"},
+     "always empty; see `SLOWLOG` and the [metrics](../operate/monitoring.md)"},
+    {"slowlog|get", "reports the time from request to reply"},
     {"wait", "returns at once: a majority has every acknowledged write"},
     {"unlink", "the same as `DEL`"},
     {"lastsave", "the last commit of the state database"},
@@ -39,28 +39,28 @@ static const struct {
     {"script|debug", "no: it stops the server at each line"},
     {"eval* fcall* function* script*", NOT_YET},
     {"client|tracking",
-     "on every node, through any failure: see [caches in clients](../use/messages.md#caches-in-clients)"},
-    {"client|pause client|unpause", "no: a planned [change of the leader](../operate/operations.md) needs no pause"},
+     "on every node, across any failure: see [caches in clients](../use/messages.md#caches-in-clients)"},
+    {"client|pause client|unpause", "no: a planned [leader change](../operate/operations.md) needs no pause"},
     {"asking", "accepted, without effect, on the port of [`cluster-listen`](../use/clients.md)"},
     {"cluster cluster|countkeysinslot cluster|help cluster|info cluster|keyslot cluster|myid cluster|nodes "
      "cluster|shards cluster|slots",
-     "on the port of [`cluster-listen`](../use/clients.md): one range of slots, which the leader has"},
+     "on the port of [`cluster-listen`](../use/clients.md): one range of slots, owned by the leader"},
     {"cluster|* trimslots restore-asking", "no: all nodes have all keys, so no slots move"},
     {"migrate", "no: `DUMP` and `RESTORE` move single keys, and `holdfast import` reads whole files"},
     {"monitor",
      "no: it shows the keys and values of all clients to one, and slows all of them down; see `SLOWLOG`, `INFO "
-     "commandstats` and the [metrics](../operate/operations.md)"},
-    {"hotkeys*", "no: see `INFO commandstats` and the [metrics](../operate/operations.md)"},
-    {"latency|* memory|*", "no: see the [metrics](../operate/operations.md)"},
+     "commandstats` and the [metrics](../operate/monitoring.md)"},
+    {"hotkeys*", "no: see `INFO commandstats` and the [metrics](../operate/monitoring.md)"},
+    {"latency|* memory|*", "no: see the [metrics](../operate/monitoring.md)"},
     {"bgrewriteaof bgsave save waitaof",
-     "no: a majority has every acknowledged write on disk; for copies there is `holdfast backup`"},
+     "no: a majority has every acknowledged write on disk; use `holdfast backup` for copies"},
     {"failover replicaof slaveof psync replconf sync",
-     "no: the nodes choose their leader; `holdfast member transfer` changes it"},
+     "no: the nodes elect their leader; `holdfast transfer` changes it"},
     {"module*", "no: there are no modules"},
-    {"xidmprecord", "no: Redis writes it into its own files"},
+    {"xidmprecord", "no: Redis uses it only in its own files"},
     {"pfdebug pfselftest", "no: these test Redis itself"},
     {"ar*", "no: arrays are specific to Redis 8.8; lists and hashes can do the same"},
-    {"v*", "no: there is no search for similar vectors"},
+    {"v*", "no: there is no vector similarity search"},
 };
 
 static bool is_named(const char *names, const char *name)
@@ -154,7 +154,7 @@ void redisdoc_markdown(struct hf_buf *out)
         "This page is generated from the command table of the server (`src/programs/docgen/redisdoc.c`); do not edit "
         "it. \"Yes\" means that replies and errors are those of Redis. "
         "[redis-compatibility.md](../use/redis-compatibility.md) describes differences that concern many "
-        "commands, and [commands.md](commands.md) has the commands of Holdfast's own.\n");
+        "commands, and [commands.md](commands.md) lists Holdfast's own commands.\n");
     for (const struct hf_redis_group *group = hf_redis_groups; group->title != NULL; group++)
         put_group(out, group->title, group->names);
 }

@@ -28,17 +28,15 @@ struct plan {
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast certificates DIR [NODE=HOST[,HOST...] ...] [--client NAME ...]\n\n"
-        "Makes an authority in DIR, and a folder with a certificate and its key for each node and client. NODE is the\n"
-        "id of a node that forms the cluster, or the name of one that joins it; HOST are its names and addresses. Run\n"
-        "it again with further nodes and clients; it never writes over a file. Delete a folder to renew what is in "
-        "it.\n\n"
-        "      --domain NAME           a node's certificate is for NODE.NAME (holdfast): set tls-peer-domain to it. "
-        "One\n"
-        "                              authority can serve several clusters if each has a domain of its own\n"
-        "      --days N                how long certificates are valid (825), at most as long as the authority. A new\n"
-        "                              authority is valid for 10 years, or for N days if that is longer\n");
+    printf("usage: holdfast certificates DIR [NODE=HOST[,HOST...] ...] [--client NAME ...]\n\n"
+           "Creates a certificate authority (CA) in DIR, and a folder with a certificate and a key for each node\n"
+           "and client. NODE is the id of an initial node or the name of a joining node; HOST lists its names and\n"
+           "addresses. Run it again to add nodes and clients. It never overwrites a file: to renew a certificate,\n"
+           "delete its folder.\n\n"
+           "      --domain NAME           issue node certificates for NODE.NAME (holdfast); set tls-peer-domain to\n"
+           "                              NAME. One CA can serve several clusters if each has its own domain\n"
+           "      --days N                validity of the certificates (825), at most that of the CA. A new CA is\n"
+           "                              valid for 10 years, or for N days if that is longer\n");
 }
 
 static int fail(const char *why)

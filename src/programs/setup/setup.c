@@ -23,31 +23,31 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
-        "       holdfast setup --add [NAME=]ADDRESS ... | --replace MACHINE [ADDRESS] | --remove MACHINE\n"
-        "       holdfast setup --restore BACKUP [[NAME=]ADDRESS ...]\n\n"
-        "Writes settings, certificates and the commands for a new cluster on these machines, three or five as a rule,\n"
-        "and prints what to type next. An address is that of IPv4 or IPv6, or the name of a host, by which the other\n"
-        "machines and the clients reach it. Without any it asks. It changes no machine itself, and never writes\n"
-        "over a machine's folder: that of a former machine is renamed to NAME~N.\n\n"
-        "      --out DIR               where it writes (" DIR_DEFAULT ")\n"
-        "      --add                   the machines join the cluster that DIR has\n"
-        "      --replace MACHINE       a new node takes the place and the name of this machine (its name or address "
-        "in\n"
-        "                              DIR), at ADDRESS or else at the same address\n"
-        "      --remove MACHINE        this machine leaves the cluster\n"
-        "      --restore BACKUP        a new cluster with the data of the backup, on the machines of DIR unless "
-        "others\n"
-        "                              are given. It keeps the authority, password and ports of DIR, if DIR has them\n"
-        "      --package FILE          a .deb that the commands install as well\n"
-        "      --password TEXT         for clients; without it one is made, which is in DIR/password\n"
-        "      --no-password           clients need none: whoever reaches the machines reaches the data\n"
-        "      --tls                   clients connect with TLS (nodes always do)\n"
-        "      --port N                for clients (%d)\n"
-        "      --peer-port N           for the other nodes (%d)\n"
-        "      --http-port N           for metrics and health checks (%d)\n",
-        PORT, PEER_PORT, HTTP_PORT);
+    printf("usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
+           "       holdfast setup --add [NAME=]ADDRESS ... | --replace MACHINE [ADDRESS] | --remove MACHINE\n"
+           "       holdfast setup --restore BACKUP [[NAME=]ADDRESS ...]\n\n"
+           "Writes settings, certificates and install scripts for a new cluster on these machines, usually three\n"
+           "or five, and prints the commands to run next. ADDRESS is the IPv4 address, IPv6 address or host name\n"
+           "at which the other machines and the clients reach a machine; if none is given, it prompts for them. It\n"
+           "does not modify any machine and never overwrites a machine's folder: that of a former machine is\n"
+           "renamed to NAME~N.\n\n"
+           "      --out DIR               output directory (" DIR_DEFAULT ")\n"
+           "      --add                   add the machines to the cluster in DIR\n"
+           "      --replace MACHINE       replace this machine (its name or address in DIR) with a new node of the\n"
+           "                              same name, at ADDRESS or at the same address\n"
+           "      --remove MACHINE        remove this machine from the cluster\n"
+           "      --restore BACKUP        create a new cluster from the backup, on the given machines or those in\n"
+           "                              DIR. It keeps the certificate authority, password and ports of DIR, if\n"
+           "                              there are any\n"
+           "      --package FILE          a .deb package that the commands also install\n"
+           "      --password TEXT         client password; by default one is generated and stored in DIR/password\n"
+           "      --no-password           require no password: anyone who can reach the machines can access the\n"
+           "                              data\n"
+           "      --tls                   use TLS for clients (nodes always use it)\n"
+           "      --port N                client port (%d)\n"
+           "      --peer-port N           port for the other nodes (%d)\n"
+           "      --http-port N           port for the web page, metrics and health checks (%d)\n",
+           PORT, PEER_PORT, HTTP_PORT);
 }
 
 /* What the user wrote beside what is in struct hf_setup. */

@@ -17,12 +17,13 @@ struct check {
 static void print_help(void)
 {
     printf("usage: holdfast check [--node HOST:PORT] [--quiet] [options]\n\n"
-           "Has every member read all data on its disk now: the journal, every page of the database, and all rows,\n"
-           "from which it recomputes the digest. The members keep serving. A member that finds damage reports it\n"
-           "and repairs itself if it can; holdfast status shows the repair.\n\n"
+           "Makes every member verify all data on its disk now: the journal, every page of the database, and the\n"
+           "digest of all rows. The members keep serving. A member that finds damage reports it and repairs itself\n"
+           "if it can; holdfast status shows the repair.\n\n"
            "      --node HOST:PORT        check this node only\n"
-           "      --quiet                 no progress\n%s"
-           "\nExit status: 0 no damage on any member; 1 damage, or a member could not be checked; 2 wrong usage;\n"
+           "      --quiet                 do not show progress\n"
+           "%s\n"
+           "Exit status: 0 no damage on any member; 1 damage, or a member could not be checked; 2 invalid usage;\n"
            "3 no server reached.\n",
            hf_tool_options_help);
 }

@@ -24,26 +24,24 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast cli [options] [COMMAND [argument ...]]\n\n"
-        "Without a command: a shell (Tab completes, history in ~/.holdfast_history or $HOLDFAST_HISTORY), or, when\n"
-        "standard input is no terminal, a command from each of its lines. In both, words may be quoted: \"a\\n\\x00\"\n"
-        "or 'as it is'.\n\n"
-        "  -x, -X TAG                  read the last argument, or the one that is TAG, from standard input\n"
-        "  -r N, -i SECONDS            run the command N times (-1: for ever), with a pause between\n"
-        "      --raw                   print strings as they are (default when output is no terminal)\n"
-        "      --no-raw                print strings quoted, with types (default on a terminal)\n"
-        "      --csv                   print quoted strings in one row\n"
-        "  -d TEXT, -D TEXT            raw: what stands between the elements of an answer, and behind it (line ends)\n"
-        "  -e                          print errors of the server on standard error\n"
-        "      --quoted-input          take quotes around arguments as in the shell\n"
-        "      --scan                  print the names of all keys: --pattern GLOB, --count N (a request), -i\n"
-        "      --pipe                  send the commands of standard input (protocol or lines) without waiting for "
-        "each\n"
-        "                              answer; errors are printed and counted. --pipe-timeout SECONDS (30, 0: no "
-        "limit)\n"
-        "%s",
-        hf_tool_options_help);
+    printf("usage: holdfast cli [options] [COMMAND [argument ...]]\n\n"
+           "Without a command, starts a shell with Tab completion and a history in ~/.holdfast_history or\n"
+           "$HOLDFAST_HISTORY. If standard input is not a terminal, runs one command from each line instead. In\n"
+           "both cases, arguments may be quoted: \"a\\n\\x00\" or 'literal text'.\n\n"
+           "  -x, -X TAG                  read the last argument, or the argument TAG, from standard input\n"
+           "  -r N, -i SECONDS            run the command N times (-1: forever), pausing between runs\n"
+           "      --raw                   print strings unquoted (default if output is not a terminal)\n"
+           "      --no-raw                print strings quoted, with types (default on a terminal)\n"
+           "      --csv                   print quoted strings in one row\n"
+           "  -d TEXT, -D TEXT            raw output: separator of elements, and terminator of replies (newline)\n"
+           "  -e                          print server errors on standard error\n"
+           "      --quoted-input          interpret quotes in the arguments as the interactive shell does\n"
+           "      --scan                  list all keys; takes --pattern GLOB, --count N (per request) and -i\n"
+           "      --pipe                  send the commands of standard input (RESP or lines) without waiting for\n"
+           "                              each reply; print and count errors. --pipe-timeout SECONDS (30; 0: no\n"
+           "                              limit)\n"
+           "%s",
+           hf_tool_options_help);
 }
 
 /* ---- one command -------------------------------------------------------------------------------------- */

@@ -18,13 +18,14 @@ struct sizes {
 static void print_help(void)
 {
     printf("usage: holdfast compact [--node HOST:PORT] [--quiet] [options]\n\n"
-           "Shrinks the database of each member to its live data, one member after the other, and erases all that was\n"
-           "deleted before from its data directory. The members keep serving. Each needs free disk space for a copy\n"
-           "of its live data. A member that is down will need a copy of the state when it returns, and has to be\n"
+           "Shrinks the database of each member to its live data, one member at a time, and erases all previously\n"
+           "deleted data from its data directory. The members keep serving. Each needs free disk space for a copy\n"
+           "of its live data. A member that is down will need a copy of the state when it returns, and must be\n"
            "compacted then.\n\n"
            "      --node HOST:PORT        compact this node only\n"
-           "      --quiet                 no progress\n%s"
-           "\nExit status: 0 all members were compacted; 1 a member was not; 2 wrong usage; 3 no server reached.\n",
+           "      --quiet                 do not show progress\n"
+           "%s\n"
+           "Exit status: 0 all members were compacted; 1 a member was not; 2 invalid usage; 3 no server reached.\n",
            hf_tool_options_help);
 }
 

@@ -15,24 +15,24 @@ static const struct {
     int (*run)(struct hf_tool *tool, int argc, char **argv);
     bool is_local; /* asks no server and takes none of the common options */
 } subcommands[] = {
-    {"dev", "a cluster on this machine, to try things out: holdfast dev up", hf_tool_dev, true},
-    {"setup", "settings, certificates and commands for a cluster on several machines", hf_tool_setup, true},
-    {"cli", "a shell for commands, or one command: holdfast cli SET a b", hf_tool_cli, false},
-    {"status", "a table of the nodes: role, term, lag, journal; copies on their way, problems", hf_tool_status, false},
-    {"bench", "measure how many requests a cluster answers, and how quickly", hf_tool_bench, false},
-    {"member", "list the members, add, remove, promote, demote, replace one", hf_tool_member, false},
-    {"transfer", "hand leadership over", hf_tool_transfer, false},
-    {"backup", "write the cluster's state into a file; backup verify FILE checks one", hf_tool_backup, false},
-    {"compact", "return unused disk space and erase deleted data, member by member", hf_tool_compact, false},
-    {"check", "have every member verify all data on its disk now", hf_tool_check, false},
-    {"restore", "make a new cluster from a backup", hf_tool_restore, true},
-    {"import", "write the keys of a dump.rdb of Redis into the cluster", hf_tool_import, false},
+    {"dev", "run a local cluster for experiments: holdfast dev up", hf_tool_dev, true},
+    {"setup", "prepare settings, certificates and scripts for a cluster on several machines", hf_tool_setup, true},
+    {"cli", "start an interactive shell, or run one command: holdfast cli SET a b", hf_tool_cli, false},
+    {"status", "show each node's role, term, lag, journal, transfers and problems", hf_tool_status, false},
+    {"bench", "measure throughput and latency", hf_tool_bench, false},
+    {"member", "list, add, remove, promote, demote or replace members", hf_tool_member, false},
+    {"transfer", "transfer leadership", hf_tool_transfer, false},
+    {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, false},
+    {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, false},
+    {"check", "verify all data on the disk of every member", hf_tool_check, false},
+    {"restore", "create a new cluster from a backup", hf_tool_restore, true},
+    {"import", "load the keys of a Redis dump.rdb into the cluster", hf_tool_import, false},
     {"sql", "query the keys of a backup or of a stopped node with SQL", hf_tool_sql, false},
-    {"export", "write them into a plain SQLite database", hf_tool_export, false},
-    {"inspect", "show and verify what a data directory holds (the node must not run)", hf_tool_inspect, false},
-    {"recover", "make a survivor of a lost majority serve again (the node must not run)", hf_tool_recover, true},
-    {"repair", "wipe a damaged node and fetch its state from its peers (it must not run)", hf_tool_repair, true},
-    {"certificates", "make certificates for nodes and clients, and the authority that signs them", hf_tool_certificates,
+    {"export", "write the keys of a backup or of a stopped node to a plain SQLite database", hf_tool_export, false},
+    {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
+    {"recover", "make a stopped node serve again after the loss of a majority", hf_tool_recover, true},
+    {"repair", "wipe a stopped, damaged node so that it fetches the state from its peers", hf_tool_repair, true},
+    {"certificates", "create a certificate authority and certificates for nodes and clients", hf_tool_certificates,
      true},
 };
 #define N_SUBCOMMANDS (sizeof subcommands / sizeof subcommands[0])
@@ -42,14 +42,13 @@ static void print_help(FILE *to)
     fprintf(to, "usage: holdfast [options] SUBCOMMAND [arguments]\n\n");
     for (size_t i = 0; i < N_SUBCOMMANDS; i++)
         fprintf(to, "  %-12s  %s\n", subcommands[i].name, subcommands[i].summary);
-    fprintf(
-        to,
-        "\nOptions, before or after the subcommand (`holdfast SUBCOMMAND --help` tells of more):\n%s"
-        "      --version               print the version\n"
-        "\nExit status: 0 done, 1 the server answered with an error, or what was looked at is not as it should be,\n"
-        "2 wrong usage, 3 no server reached (nothing happened), 4 the connection broke before the answer (it may\n"
-        "have happened).\n",
-        hf_tool_options_help);
+    fprintf(to,
+            "\nOptions, before or after the subcommand (see also `holdfast SUBCOMMAND --help`):\n"
+            "%s      --version               print the version\n\n"
+            "Exit status: 0 success; 1 the server returned an error, or a check failed; 2 invalid usage; 3 no\n"
+            "server reached (nothing was executed); 4 the connection broke before the reply (the command may have\n"
+            "been executed).\n",
+            hf_tool_options_help);
 }
 
 /* A connection that got the number of a closed standard stream would receive what is printed there. */

@@ -13,31 +13,30 @@
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast member [options] COMMAND\n\n"
-        "  list                    the members, as the leader knows them (or the node asked, when it cannot be "
-        "reached:\n"
-        "                          then MATCH and LAG, in log entries, are not known)\n"
-        "  add NAME HOST:PORT      make a place for a node that will join under this name; the address is where its\n"
-        "                          peers reach it. `holdfastd --join` does this by itself.\n"
-        "  promote NODE            make a learner a voter, when it has caught up\n"
-        "  demote NODE             make a voter a learner\n"
-        "  remove NODE             remove a member; the node stops by itself\n"
-        "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up, in its place\n\n"
-        "NODE is a name or an id. Any member takes the request; the leader carries out one at a time and refuses,\n"
-        "with a reason, what is not safe. Exit status: 0 done, 1 refused (nothing happened, unless the text begins\n"
-        "with UNKNOWN), 2 wrong usage, 3 no server reached, 4 no answer (it may have been done: look at the list).\n\n"
-        "%s",
-        hf_tool_options_help);
+    printf("usage: holdfast member [options] COMMAND\n\n"
+           "  list                    list the members as the leader sees them. If it is unreachable, the\n"
+           "                          connected node answers, and MATCH and LAG (in log entries) are unknown\n"
+           "  add NAME HOST:PORT      reserve a member for a node that will join with this name and peer address.\n"
+           "                          `holdfastd --join` does this automatically\n"
+           "  promote NODE            make a learner a voter once it has caught up\n"
+           "  demote NODE             make a voter a learner\n"
+           "  remove NODE             remove a member; the node then stops\n"
+           "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up\n\n"
+           "NODE is a name or an id. Any member accepts the request. The leader performs one change at a time, and\n"
+           "rejects an unsafe one with a reason. Exit status: 0 success; 1 rejected (nothing changed, unless the\n"
+           "error begins with UNKNOWN); 2 invalid usage; 3 no server reached; 4 no reply (the change may have been\n"
+           "made: check the list).\n\n"
+           "%s",
+           hf_tool_options_help);
 }
 
 static void print_transfer_help(void)
 {
-    printf(
-        "usage: holdfast transfer [options] [NODE]\n\n"
-        "Hands leadership over to NODE (a name or an id of a voter), or to the most up-to-date voter. Clients notice\n"
-        "a short pause. Exit status: as for `holdfast member`.\n\n%s",
-        hf_tool_options_help);
+    printf("usage: holdfast transfer [options] [NODE]\n\n"
+           "Transfers leadership to NODE, the name or id of a voter, or to the most up-to-date voter. Clients\n"
+           "notice a short pause. The exit status is the same as for `holdfast member`.\n\n"
+           "%s",
+           hf_tool_options_help);
 }
 
 /* ---- the list ----------------------------------------------------------------------------------------- */

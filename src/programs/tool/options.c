@@ -19,22 +19,21 @@
 #define FIRST_LONG_CODE 256 /* getopt_long returns the letter of a short option */
 
 const char hf_tool_options_help[] =
-    "      --server HOST:PORT      a node to ask; several, behind each other or with commas between them, are tried\n"
-    "                              in turn (or the environment variable HOLDFAST_SERVER). Without any:\n"
-    "                              " HF_TOOL_SERVER_DEFAULT " or another node of its cluster on this machine, else\n"
-    "                              the node of " HF_SERVICE_SETTINGS " with its password and certificates\n"
-    "  -h HOST, -p PORT            the same for one node; either may be left out\n"
-    "  -a, --password TEXT         for AUTH (or the environment variables HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
-    "      --user NAME, --askpass  for AUTH with a user; type the password instead\n"
-    "  -u redis://USER:PASSWORD@HOST:PORT   all of this in one; rediss:// is with TLS\n"
-    "      --tls                   connect with TLS (or the environment variable HOLDFAST_TLS=yes)\n"
-    "      --cacert FILE           certificates that are believed (HOLDFAST_CACERT); without it, the system's\n"
-    "      --cert FILE, --key FILE certificate and key to show (HOLDFAST_CERT, HOLDFAST_KEY)\n"
-    "      --sni NAME              the name that the server's certificate must have, if it is not that of the server\n"
-    "      --insecure              believe any certificate\n"
-    "      --timeout MS            longest wait for an answer (30000)\n"
+    "      --server HOST:PORT      node to connect to (or HOLDFAST_SERVER). Repeat it or use commas to try several\n"
+    "                              in turn. Default: " HF_TOOL_SERVER_DEFAULT " or another local node of its cluster;\n"
+    "                              otherwise the node in " HF_SERVICE_SETTINGS ", with its password and certificates\n"
+    "  -h HOST, -p PORT            the same for one node; either may be omitted\n"
+    "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
+    "      --user NAME, --askpass  user name for AUTH; prompt for the password\n"
+    "  -u redis://USER:PASSWORD@HOST:PORT   all of the above as a URI; rediss:// uses TLS\n"
+    "      --tls                   connect with TLS (or HOLDFAST_TLS=yes)\n"
+    "      --cacert FILE           trusted CA certificates (or HOLDFAST_CACERT); default: those of the system\n"
+    "      --cert FILE, --key FILE client certificate and key (or HOLDFAST_CERT, HOLDFAST_KEY)\n"
+    "      --sni NAME              name to expect in the server's certificate; default: the host\n"
+    "      --insecure              do not verify the server's certificate\n"
+    "      --timeout MS            maximum wait for a reply (30000)\n"
     "      --json                  print JSON\n"
-    "      --help                  print this, as does -h alone\n";
+    "      --help                  print this help, as does -h alone\n";
 
 bool hf_tool_split_server(const char *server, char *host, size_t host_size, int *port)
 {

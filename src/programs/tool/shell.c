@@ -24,9 +24,8 @@ static void print_command_help(const struct hf_cli_words *w)
     const struct hf_command *cmd;
 
     if (w->n < 2) {
-        printf("help COMMAND tells of a command; connect HOST PORT changes the server, clear the screen; a number "
-               "before a\n"
-               "command repeats it; quit, exit or Ctrl-D leaves; Tab completes.\n");
+        printf("help COMMAND describes a command; connect HOST PORT changes the server; clear clears the screen; a\n"
+               "number before a command repeats it; quit, exit or Ctrl-D exits; Tab completes.\n");
         return;
     }
     cmd = hf_command_find(hf_slice(w->at[1], w->len[1]));

@@ -652,14 +652,15 @@ static void print_json(const struct survey *s)
 
 static void print_help(void)
 {
-    printf(
-        "usage: holdfast status [options]\n\n"
-        "Asks the nodes given and all members that they know of. LAG is how many log entries a node\n"
-        "has not applied of those the leader has committed; JOURNAL is its size of its limit. Below the table: states\n"
-        "on their way to members that lag, what keeps a node from serving, and damage or divergence with the log\n"
-        "indexes at which the node may have answered wrongly. The exit status is 0 when there is a leader, every\n"
-        "member answers and none has a problem, else 1 (3: nobody answered). A resolved fault is only a note.\n\n%s",
-        hf_tool_options_help);
+    printf("usage: holdfast status [options]\n\n"
+           "Queries the given nodes and all members that they know. LAG is the number of committed log entries\n"
+           "that a node has not applied yet. JOURNAL is the size of the journal and its limit. The lines below the\n"
+           "table report state transfers to lagging members, problems that keep a node from serving, and damage or\n"
+           "divergence, with the log indexes at which the node may have returned wrong results. The exit status is\n"
+           "0 if there is a leader and every member answers without a problem, 3 if no node answers, and 1\n"
+           "otherwise. A resolved fault does not affect it.\n\n"
+           "%s",
+           hf_tool_options_help);
 }
 
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
