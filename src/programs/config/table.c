@@ -12,9 +12,10 @@
 
 const struct hf_setting hf_settings_table[] = {
     {"id", NUMBER, AT(id), "1", 1, 1000000, FIXED, NULL, NULL, "Identity and addresses",
-     "id of this node in the cluster, permanently tied to its data directory; with --join, the cluster assigns it"},
+     "numeric id of this node in the cluster, permanently tied to its data directory; with --join, the cluster assigns "
+     "it"},
     {"name", WORD, AT(name), "", 0, 64, FIXED, NULL, NULL, NULL,
-     "name of this node for operators, tied to its data directory: letters, digits, '.', '_', '-'; empty = its id"},
+     "label of this node for operators, tied to its data directory: letters, digits, '.', '_', '-'; empty = its id"},
     {"listen", LISTEN, AT(listen), "127.0.0.1:7379", 1, 0, FIXED, NULL, NULL, NULL,
      "host:port for clients; * means all addresses, 0.0.0.0 all IPv4 addresses, and a name all of its addresses"},
     {"advertise", ADDRESS, AT(advertise), "", 0, 1, FIXED, NULL, NULL, NULL,
@@ -45,11 +46,11 @@ const struct hf_setting hf_settings_table[] = {
     {"join", ADDRESS, AT(join), "", 0, 16, FIXED, NULL, NULL, NULL,
      "peer addresses of a cluster to join, \"host:port,host:port\"; ignored once the node has joined"},
     {"join-as-learner", FLAG, AT(join_as_learner), "no", 0, 0, FIXED, NULL, NULL, NULL,
-     "join as a learner, which replicates the data but does not vote"},
+     "whether to join as a learner, which replicates the data but does not vote"},
     {"replaces", WORD, AT(replaces), "", 0, 64, FIXED, NULL, NULL, NULL,
-     "join in place of this member (name or id), which is then removed"},
+     "member (name or id) that this node replaces when it joins; that member is then removed"},
     {"cluster-id", TEXT, AT(cluster_id), "", 0, 0, FIXED, NULL, NULL, NULL,
-     "name of the cluster; nodes of other clusters are rejected. Empty = derived from peers"},
+     "the name of the cluster; nodes of other clusters are rejected. Empty = derived from peers"},
     {"dir", TEXT, AT(dir), "./holdfast-data", 1, 0, FIXED, NULL, NULL, NULL,
      "data directory of this node; created if missing"},
     {"peer-secret", SECRET, AT(peer_secret), "", 0, 0, FIXED, NULL, NULL, "Authentication between nodes",
