@@ -36,8 +36,8 @@ defect("current-before-its-file", "R16", "CURRENT names a new database before th
        case="schedules test_r16_power_loss_between_the_files_of_an_install")
 
 defect("copy-over-the-live-database", "R16", "a copy is renamed over the live database, beside its WAL",
-       (INSTALL, "    c->install.marker.generation = c->marker.generation + 1;\n",
-        "    c->install.marker.generation = c->marker.generation + ($copy-over-the-live-database ? 0 : 1);\n"),
+       (INSTALL, "    c->install.marker.file_number = c->marker.file_number + 1;\n",
+        "    c->install.marker.file_number = c->marker.file_number + ($copy-over-the-live-database ? 0 : 1);\n"),
        case="schedules test_r16_power_loss_at_each_step_of_an_install")
 
 defect("stored-while-installing", "R12", "entries are reported as stored while a copy is installed",

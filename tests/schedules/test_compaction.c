@@ -40,7 +40,7 @@ START_TEST(test_r62_what_is_written_during_a_rewrite_is_in_the_new_file)
         {"copying", "hf-writer"}, {"verifying", "hf-rewrite"}, {"switching", "hf-meta"}, {"removing", "hf-writer"}};
     struct sim *s = story_of(1, 6200 + (uint64_t)_i);
     struct node *n = &s->nodes[0];
-    uint64_t generation = hf_consensus_generation(story_member(n));
+    uint64_t file_number = hf_consensus_file_number(story_member(n));
 
     story_connect(s, 0, n);
     write_keys(s, "before");
@@ -52,7 +52,7 @@ START_TEST(test_r62_what_is_written_during_a_rewrite_is_in_the_new_file)
     check_keys(s, "before");
     ck_assert(is_at_step(n, steps[_i][0]));
     story_wait(s, is_idle, n, 5000, "end of the rewrite");
-    ck_assert_uint_eq(hf_consensus_generation(story_member(n)), generation + 1);
+    ck_assert_uint_eq(hf_consensus_file_number(story_member(n)), file_number + 1);
     write_keys(s, "after");
     story_crash(s, n);
     story_start(s, n);
@@ -72,22 +72,22 @@ START_TEST(test_r62_power_loss_at_each_step_of_a_compaction)
     for (unsigned n_events = 0; !has_ended; n_events++) {
         struct sim *s = story_of(1, 6210 + n_events);
         struct node *n = &s->nodes[0];
-        uint64_t generation = hf_consensus_generation(story_member(n));
+        uint64_t file_number = hf_consensus_file_number(story_member(n));
 
         story_connect(s, 0, n);
         write_keys(s, "key");
         (void)hf_compaction_start(hf_replica_compaction(n->node));
         for (unsigned i = 0; i < n_events; i++)
             ck_assert(story_step(s));
-        has_ended = hf_consensus_generation(story_member(n)) > generation && is_at_step(n, "idle");
+        has_ended = hf_consensus_file_number(story_member(n)) > file_number && is_at_step(n, "idle");
         story_crash(s, n);
         story_start(s, n);
         story_connect(s, 0, story_leader(s, NULL, 5000));
         check_keys(s, "key");
-        generation = hf_consensus_generation(story_member(n));
+        file_number = hf_consensus_file_number(story_member(n));
         (void)hf_compaction_start(hf_replica_compaction(n->node));
         story_run(s, 2000);
-        ck_assert_uint_eq(hf_consensus_generation(story_member(n)), generation + 1);
+        ck_assert_uint_eq(hf_consensus_file_number(story_member(n)), file_number + 1);
         story_end(s);
     }
 }

@@ -442,12 +442,12 @@ static void look_at(struct sim *s, struct node *n)
     }
     check_id(s, n, st.node_id);
     /* A rewrite of the database begins a generation too. */
-    if (n->generation != 0 && hf_consensus_generation(hf_replica_consensus(n->node)) > n->generation &&
+    if (n->generation != 0 && hf_consensus_file_number(hf_replica_consensus(n->node)) > n->generation &&
         hf_counter_get(hf_stats_counter(n->stats, "raft_state_installs_total", NULL, "")) > n->n_installs) {
         n->n_installs++;
         s->installs++;
     }
-    n->generation = hf_consensus_generation(hf_replica_consensus(n->node));
+    n->generation = hf_consensus_file_number(hf_replica_consensus(n->node));
     /* Segments that are cut off wait for a disk that may hang here. */
     if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + JOURNAL_SLACK)
         hf_sim_complain(s, "the journal of node %u has %" PRIu64 " bytes and should have %" PRIu64 " at most",
@@ -543,7 +543,7 @@ void hf_sim_check_files(struct sim *s, struct node *n)
     char dir[32];
 
     snprintf(dir, sizeof dir, "/n%u", n->number + 1);
-    snprintf(f.state, sizeof f.state, "state-%" PRIu64 ".db", hf_consensus_generation(hf_replica_consensus(n->node)));
+    snprintf(f.state, sizeof f.state, "state-%" PRIu64 ".db", hf_consensus_file_number(hf_replica_consensus(n->node)));
     if (fs->list(fs, dir, check_file, &f) < 0)
         hf_sim_complain(s, "the directory of node %u cannot be read", n->number + 1);
 }

@@ -1,20 +1,20 @@
-/* clock.c: what the members tell each other about time.
+/* clock.c: the exchange of clock readings between members.
  *
- *   HF_MSG_CLOCK  i64 wall clock ms
- *                 i64 cluster clock ms, 0 = the sender does not know it
- *                 u64 term of the leader that it had that from
- *                 u32 how often the sender saw that its wall clock was set
+ *   HF_MSG_CLOCK  i64 wall clock in ms
+ *                 i64 cluster clock in ms; 0 = unknown to the sender
+ *                 u64 term of the leader from which the sender has that reading
+ *                 u32 number of times that the sender saw its wall clock being set
  *
- * It leaves with every status, on a new link, when the wall clock was set, before each vote, and when a leader begins
- * to read its clock. So whoever has an entry that was stamped by a leader's clock knows that clock, and whoever is
- * elected has heard of it from a voter.
+ * The message is sent with every status, on a new link, after the wall clock was set, before each vote, and when a
+ * leader starts using its clock. So every node that has an entry stamped by a leader's clock knows that clock, and
+ * every new leader has learned it from a voter.
  *
- * Wall clocks are kept as they were told, with our boot clock of that moment:
- * when ours is set, nobody else's moves. A message that was held up tells an earlier time than it is; so only a clock
- * that was set goes back at once.
+ * Each reported wall clock is stored with our boot clock at that moment, so setting our wall clock does not move the
+ * others. A delayed message reports too early a time; therefore a reading moves back at once only if that clock was
+ * set.
  *
- * No single wall clock is believed. The log's is corrected when a majority of the voters says so, by as much as the
- * least of that majority says; a minority that is wrong, or not heard of, changes nothing. */
+ * No single wall clock is trusted. Log time is corrected only when a majority of the voters disagrees with it, and by
+ * the smallest amount within that majority. A minority that is wrong or silent has no effect. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>

@@ -1,9 +1,9 @@
-/* codec.c: raft messages to bytes and back (walk step 5). The wall between the network and libraft's core: the core
- * of the Debian build has its assertions compiled out and believes every field it is given, so whatever passes
- * hf_codec_decode must be something that a correct core could have sent.
+/* codec.c: encodes and decodes Raft messages. This is the barrier between the network and libraft's core. Debian builds
+ * the core without assertions, and it trusts every field, so whatever passes hf_codec_decode must be something that a
+ * correct core could have sent.
  *
- * Layouts on the RAFT channel, all integers little-endian, nothing before and nothing after the named fields. The
- * `version` byte is libraft's own version of that message; each peer protocol version fixes the values we know.
+ * These are the layouts on the RAFT channel. Integers are little-endian, and a message has only the listed fields. The
+ * `version` byte is libraft's version of that message; each peer protocol version fixes the accepted values.
  *
  *   APPEND_ENTRIES         u8 version, u64 term, u64 prev_log_index, u64 prev_log_term, u64 leader_commit,
  *                          u32 entry count, then the entries: u64 term, u8 type, u32 length, payload
@@ -14,15 +14,15 @@
  *                          u16 capacity
  *   TIMEOUT_NOW            u8 version, u64 term, u64 last_log_index, u64 last_log_term
  *   INSTALL_SNAPSHOT       u8 version, u64 term, u64 last_index, u64 last_term, u64 configuration_index,
- *                          u32 length and configuration (the state itself travels on the STATE channel before)
+ *                          u32 length and configuration (the state itself is sent earlier, on the STATE channel)
  *
- * What is checked besides lengths:
- *   - terms are 1..2^62 and indexes at most 2^48 - 1: a revision is index << 16, and one forged huge term would
- *     otherwise leave the cluster without terms to count up to;
+ * Besides lengths, the decoder checks that:
+ *   - terms are in 1..2^62, so that one forged term cannot exhaust them, and indexes are at most 2^48 - 1, because a
+ *     revision is index << 16;
  *   - an index is 0 exactly when its term is 0 (the log starts at 1), and no term in a log is above the sender's;
- *   - the terms of entries never fall, starting from prev_log_term;
- *   - a CONFIGURATION payload is walked byte by byte (datadir/configuration.c) before libraft's decoder sees it;
- *   - unknown flags, versions and entry types. */
+ *   - the terms of entries never decrease, starting from prev_log_term;
+ *   - a CONFIGURATION payload is valid (datadir/configuration.c), before libraft's decoder sees it;
+ *   - flags, versions and entry types are known. */
 #include "consensus/codec.h"
 
 #include "base/assert.h"

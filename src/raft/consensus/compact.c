@@ -1,8 +1,8 @@
-/* compact.c: marker snapshots and cutting the journal (I4, R14, R16).
+/* compact.c: markers and cutting the journal (I4, R14, R16).
  *
- * The state itself is the snapshot: SQLite is durable at some index, so a snapshot is only a marker that says so.
- * Order: marker file durable -> RAFT_SNAPSHOT to the core -> journal cut. The journal keeps a tail behind the marker:
- * journal_retain_bytes for everyone, more (up to journal_max_bytes) while a voter lags. */
+ * The state is its own snapshot: SQLite is durable up to some index, and a marker records that fact. The order is: the
+ * marker file becomes durable, the core receives RAFT_SNAPSHOT, the journal is cut. The journal keeps
+ * journal_retain_bytes before the marker, and up to journal_max_bytes while a voter lags. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 
@@ -183,7 +183,7 @@ void hf_consensus_compact(struct hf_consensus *c)
         return;
     c->is_marker_running = true;
     c->marker_next = c->marker_durable;
-    c->marker_next.generation = c->marker.generation;
+    c->marker_next.file_number = c->marker.file_number;
     memset(&c->marker_durable, 0, sizeof c->marker_durable);
     c->marker_job.data = c;
     c->marker_job.run = save_marker;

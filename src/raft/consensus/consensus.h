@@ -27,9 +27,8 @@ enum hf_role { HF_ROLE_UNAVAILABLE = 0, HF_ROLE_FOLLOWER, HF_ROLE_CANDIDATE, HF_
 struct hf_consensus_config {
     const char *dir; /* data directory, created if missing */
     uint64_t node_id;
-    const char *listen_address;    /* for peers */
-    struct hf_endpoints endpoints; /* where this node serves clients; announced to the other members */
-    const char *client_address, *cluster_address, *sentinel_address; /* added to endpoints; may be NULL */
+    const char *listen_address;     /* for peers */
+    struct hf_endpoints endpoints;  /* where this node serves clients; announced to the other members */
     const char *members;            /* "1=host:port,..."; "" = this node alone, at listen_address */
     const char *cluster_id;         /* a word, or "" */
     const char *name;               /* of this node; "" = the id in digits */
@@ -108,7 +107,7 @@ struct hf_consensus_events {
 };
 
 /* The file number of the current database: the N of state-N.db. */
-uint64_t hf_consensus_generation(const struct hf_consensus *c);
+uint64_t hf_consensus_file_number(const struct hf_consensus *c);
 /* Replaces the TLS context for links that are established from now on. */
 void hf_consensus_set_certificate(struct hf_consensus *c, struct hf_tls_context *context);
 
@@ -202,7 +201,7 @@ int hf_consensus_may_switch(const struct hf_consensus *c, uint64_t index);
  * deleted. */
 void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver);
 /* The file number that CURRENT will contain after any switch in progress has ended. */
-uint64_t hf_consensus_switched_generation(const struct hf_consensus *c);
+uint64_t hf_consensus_switched_file_number(const struct hf_consensus *c);
 /* Prevents markers beyond this index, so that the journal keeps the entries after it; 0 removes the limit. */
 void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index);
 /* Cuts the journal up to this index, regardless of retention, at the next marker that is not below it. */
@@ -301,23 +300,5 @@ int64_t hf_consensus_clock_offset_ms(const struct hf_consensus *c);
 int64_t hf_consensus_wall_ahead_ms(const struct hf_consensus *c, int64_t than_ms);
 /* Sends the cluster clock to the other members now, so that it arrives before any entry that is submitted later. */
 void hf_consensus_tell_clock(struct hf_consensus *c);
-
-/* See hf_members_operate. */
-struct hf_member_request {
-    void *data;
-    void (*cb)(struct hf_member_request *req, int rc, const char *text);
-    int op;                        /* enum hf_member_op */
-    char node[HF_NODE_NAME_BYTES]; /* name or id */
-    char other[256];               /* REPLACE: name or id of the new member; ADD: the address */
-    uint64_t timeout_ms;
-    uint64_t index, term; /* out: the last log entry that the change produced; 0 = unknown */
-    /* private */
-    struct hf_member_request *next;
-    uint64_t id, deadline_ms, sent_term, sent_to, store_id, result_id;
-    char address[256];
-    int step;
-    bool is_half_done; /* a former leader has carried out the removal of a REPLACE */
-};
-void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req);
 
 #endif

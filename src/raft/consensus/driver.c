@@ -1,5 +1,5 @@
-/* driver.c: events into libraft's core, updates out of it. See internal.h for the order of effects, and
- * docs/internals/consensus.md for what the core leaves to us. */
+/* driver.c: passes events to libraft's core, carries out its updates, and delivers committed entries. core.h describes
+ * the order of effects, and docs/internals/consensus.md what the core leaves to us. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 #include "trace/trace.h"

@@ -1,19 +1,19 @@
-/* elect.c: elections on slow disks. Who votes, for itself or for another, stores that before anything else happens
- * (R13): two syncs, one after the other. So an election takes as long as two nodes need for that, one after the other,
- * and the core, which knows nothing of it, would begin the next one before. What is done about it:
+/* elect.c: elections on slow disks. A node must store its vote before it does anything else (R13), which takes two
+ * consecutive syncs. An election needs that on the candidate and then on a voter. The core does not account for this
+ * time, and would start the next election too early. The countermeasures are:
  *
- *   - The election timer stands still while term and vote are being stored.
- *   - Who has stored them gives the others the time that they need for theirs. Members tell each other how long that
- *     is (HF_MSG_PACE). Of one whose disk has become slow since, the answer tells it; while that is awaited, it is
- *     taken to need twice as long each time.
- *   - A candidate whose time is up asks who would vote for it before it begins the next term, as it did before the
- *     first. libraft's does not: two that store their votes at the same time would do so for ever.
- *   - Who has just voted gives the winner time to be heard before it tells another one that it would vote again.
- *   - A member with a slow disk leaves it to those with better ones to campaign first.
+ *   - The election timer is paused while term and vote are being stored.
+ *   - A node that has stored them waits as long as the others need for theirs. Members report that time
+ *     (HF_MSG_PACE). If a disk has become slower since, the delay of the reply shows it; while there is no reply, the
+ *     estimate doubles with each attempt.
+ *   - A candidate that times out runs another pre-vote before it starts the next term. libraft does not, so two nodes
+ *     that store their votes at the same time would repeat that forever.
+ *   - A node that has just voted grants no pre-vote to another candidate until the winner could have been heard.
+ *   - A member with a slow disk lets members with faster disks campaign first.
  *
- * All this only delays when the core hears of the time. It gives no vote and no promise, and shortens none: promises of
- * leases (R7, R10) delay the same timer, and the later end counts. Times are bounded by the one after which a node
- * gives its disk up. On a disk that syncs in milliseconds they are milliseconds. */
+ * These rules only delay the core's timeouts. They neither grant nor shorten any vote or promise: lease promises (R7,
+ * R10) delay the same timer, and the later deadline applies. The delays are bounded by the time after which a node
+ * gives up on its disk. On a disk that syncs in milliseconds, they are milliseconds. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>

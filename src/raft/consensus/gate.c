@@ -1,12 +1,16 @@
 /* gate.c: linearizable reads without a log write (Raft dissertation 6.4, ReadIndex).
  *
- * A gate opened at time t may pass once (a) an entry of our own term was delivered, (b) a majority of the voters of
- * the newest configuration in our log answered a ping that was sent after t, saying that their term is not above
- * ours, while we still lead in that term, and (c) everything committed at t was delivered. One ping serves all
- * gates opened before it; answers echo (term, sequence), and an answer to sequence s confirms every gate that waits
- * for a sequence <= s. Sequences are never reused within a process and restart above the last one at a new reign.
+ * A gate that is opened at time t passes when
  *
- * With a lease (lease.c) (b) needs no ping: it says that no later leader exists now, after t. */
+ *   (a) an entry of our own term has been delivered,
+ *   (b) a majority of the voters of the newest configuration in our log has replied to a ping sent after t that
+ *       their term is not above ours, and we still lead in that term, and
+ *   (c) everything that was committed at t has been delivered.
+ *
+ * One ping serves all gates opened before it. A reply echoes term and sequence, and the reply to sequence s confirms
+ * every gate that waits for a sequence <= s. A process never reuses a sequence, even in a later term.
+ *
+ * With a lease (lease.c), (b) needs no ping: the lease proves that no later leader exists now, which is after t. */
 #include "consensus/internal.h"
 
 /* Rounds in flight; further gates wait for the next, so that a slow network makes batches, not traffic. */

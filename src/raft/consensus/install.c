@@ -1,25 +1,25 @@
-/* install.c: a whole copy of the state in the place of what this node has (R16), and the leader's side of it.
+/* install.c: replacing a member's state with a complete copy (R16), on the leader and on that member.
  *
- * Leader: libraft's core wants to send a snapshot to a member whose next entry was cut. We do not let that message
- * out: the owner is told (on_behind) and carries the database there by its own way; when the member has it verified
- * and synced, hf_consensus_send_install lets InstallSnapshot go with the copy's index, term and configuration.
+ * On the leader, libraft's core wants to send a snapshot to a member whose next entry has been cut. That message is
+ * suppressed. Instead the owner is notified (on_behind) and transfers the database itself. Once the member has verified
+ * and synced it, hf_consensus_send_install sends InstallSnapshot with the copy's index, term and configuration.
  *
- * Member: InstallSnapshot reaches the core only when the copy that it names is here. Then the core forgets its log and
- * asks for the snapshot to be stored. The order, each step durable before the next:
+ * On the member, InstallSnapshot reaches the core only if the copy that it names is present. The core then discards its
+ * log and asks for the snapshot to be stored. Each of these steps is durable before the next begins:
  *
- *   1  the file `unconfirmed` (R69); incoming.db -> state-<g+1>.db, folder synced
- *   2  CURRENT: generation g+1, index, term, configuration, install pending; from here on a start opens the new state
- *   3  journal reset to index + 1, term and vote kept
- *   4  CURRENT: no longer pending
- *   5  the owner swaps the state; delivery goes on at index + 1; the core hears that the snapshot is stored
- *   6  state-<g>.db and the files beside it are deleted
+ *   1. The file `unconfirmed` is created (R69), incoming.db becomes state-<N+1>.db, and the directory is synced.
+ *   2. CURRENT gets N+1, index, term, configuration and "install pending". From now on a start opens the new state.
+ *   3. The journal is reset to index + 1. Term and vote are kept.
+ *   4. CURRENT is written without "install pending".
+ *   5. The owner swaps the state, delivery continues at index + 1, and the core learns that the snapshot is stored.
+ *   6. state-<N>.db and its auxiliary files are deleted.
  *
- * A start that finds "install pending" does 3 and 4 again; a start deletes databases of other generations. From the
- * core's request until step 5 nothing is delivered and no entry is reported as stored (R12), and no marker snapshot is
- * taken (R29).
+ * A start that finds "install pending" repeats steps 3 and 4. Every start deletes databases with other file numbers.
+ * From the core's request until step 5, nothing is delivered, no entry is reported as stored (R12), and no marker is
+ * written (R29).
  *
- * A switch puts another database in place for the log that is here already (R71): step 1, then CURRENT with the new
- * generation and the old marker, then step 5 and 6. The core does not hear of it. */
+ * A switch installs another database for the existing log (R71): step 1, then CURRENT with the new file number and the
+ * old marker, then steps 5 and 6. The core is not involved. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 
@@ -184,16 +184,16 @@ void hf_consensus_drop_unused_copy(struct hf_consensus *c)
     c->env->executor_submit(c->env, c->meta_executor, &c->install.drop_job);
 }
 
-static char *state_path(const struct hf_consensus *c, uint64_t generation, const char *suffix)
+static char *state_path(const struct hf_consensus *c, uint64_t file_number, const char *suffix)
 {
-    return hf_asprintf("%s/state-%" PRIu64 ".db%s", c->dir, generation, suffix);
+    return hf_asprintf("%s/state-%" PRIu64 ".db%s", c->dir, file_number, suffix);
 }
 
 static void place_files(struct hf_job *job)
 {
     struct hf_consensus *c = job->data;
     struct hf_fs *fs = c->env->fs;
-    char *to = state_path(c, c->install.marker.generation, "");
+    char *to = state_path(c, c->install.marker.file_number, "");
 
     hf_crash_point("install-before-rename");
     c->install.rc = c->install.is_copy ? hf_marker_note_unconfirmed(fs, c->dir) : 0;
@@ -227,21 +227,21 @@ static void collect_old(void *data, const char *name)
 {
     struct cleaner *cl = data;
     char *end;
-    unsigned long long generation;
+    unsigned long long file_number;
 
     if (strncmp(name, "state-", 6) != 0 || name[6] < '0' || name[6] > '9')
         return;
-    generation = strtoull(name + 6, &end, 10);
-    if (strncmp(end, ".db", 3) == 0 && generation != cl->keep && cl->n < sizeof cl->names / sizeof cl->names[0])
+    file_number = strtoull(name + 6, &end, 10);
+    if (strncmp(end, ".db", 3) == 0 && file_number != cl->keep && cl->n < sizeof cl->names / sizeof cl->names[0])
         cl->names[cl->n++] = hf_strdup(name);
 }
 
-/* Databases of other generations are left over from an install: from before it (done) or of one that never came to
- * name its file in CURRENT. */
-static void delete_all_but(struct hf_consensus *c, uint64_t generation)
+/* A database with another file number is left over from an install: it was either replaced, or never named in
+ * CURRENT. */
+static void delete_all_but(struct hf_consensus *c, uint64_t file_number)
 {
     struct hf_fs *fs = c->env->fs;
-    struct cleaner cl = {.keep = generation};
+    struct cleaner cl = {.keep = file_number};
     int rc = fs->list(fs, c->dir, collect_old, &cl);
 
     if (rc < 0)
@@ -259,7 +259,7 @@ static void delete_all_but(struct hf_consensus *c, uint64_t generation)
 
 void hf_consensus_delete_old(struct hf_consensus *c)
 {
-    delete_all_but(c, c->marker.generation);
+    delete_all_but(c, c->marker.file_number);
 }
 
 static void run_cleanup(struct hf_job *job)
@@ -283,7 +283,7 @@ static void begin_cleanup(struct hf_consensus *c)
     if (c->install.is_cleaning)
         return;
     c->install.is_cleaning = true;
-    c->install.cleanup_keep = c->marker.generation;
+    c->install.cleanup_keep = c->marker.file_number;
     c->install.cleanup_job.data = c;
     c->install.cleanup_job.run = run_cleanup;
     c->install.cleanup_job.done = on_cleaned;
@@ -327,7 +327,7 @@ static void on_final(struct hf_job *job)
     if (!goes_on(c, "writing CURRENT"))
         return;
     c->install.phase = HF_INSTALL_SWAP;
-    path = state_path(c, c->install.marker.generation, "");
+    path = state_path(c, c->install.marker.file_number, "");
     hf_free(c->install.path);
     c->install.path = path;
     if (c->events.on_install)
@@ -368,7 +368,7 @@ void hf_consensus_begin_install(struct hf_consensus *c)
     }
     hf_buf_put(&c->install.marker.configuration, buf.base, buf.len);
     raft_free(buf.base);
-    c->install.marker.generation = c->marker.generation + 1;
+    c->install.marker.file_number = c->marker.file_number + 1;
     c->install.marker.install_pending = true;
     c->install.marker.index = metadata->index;
     c->install.marker.term = metadata->term;
@@ -378,7 +378,7 @@ void hf_consensus_begin_install(struct hf_consensus *c)
     hf_counter_add(c->installs, 1);
     HF_LOG_INFO("consensus", "installing a copy of the state",
                 "index=%" PRIu64 " term=%" PRIu64 " generation=%" PRIu64 " delivered=%" PRIu64,
-                (uint64_t)metadata->index, (uint64_t)metadata->term, c->install.marker.generation, c->delivered_index);
+                (uint64_t)metadata->index, (uint64_t)metadata->term, c->install.marker.file_number, c->delivered_index);
     c->install.is_copy = true;
     submit(c, place_files, on_placed);
 }
@@ -413,7 +413,7 @@ void hf_consensus_install_progress(struct hf_consensus *c)
     event.persisted_snapshot.last = true;
     memset(&c->install.metadata, 0, sizeof c->install.metadata);
     HF_LOG_INFO("consensus", "the copy of the state is installed", "index=%" PRIu64 " generation=%" PRIu64, index,
-                c->marker.generation);
+                c->marker.file_number);
     hf_consensus_step(c, &event);
     hf_consensus_members_changed(c);
     c->hooks->on_configuration(c);
@@ -447,13 +447,13 @@ static void on_switched(struct hf_job *job)
 
     if (!goes_on(c, "placing state-*.db and writing CURRENT"))
         return;
-    c->marker.generation = c->install.marker.generation;
+    c->marker.file_number = c->install.marker.file_number;
     hf_marker_free(&c->install.marker);
     memset(&c->install.marker, 0, sizeof c->install.marker);
     hf_free(c->install.from);
     c->install.from = NULL;
     hf_free(c->install.path);
-    c->install.path = state_path(c, c->marker.generation, "");
+    c->install.path = state_path(c, c->marker.file_number, "");
     c->switching.on_placed(c->switching.data, c->install.path);
 }
 
@@ -471,7 +471,7 @@ int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t
     c->install.from = hf_strdup(from);
     hf_marker_free(&c->install.marker);
     c->install.marker = c->marker;
-    c->install.marker.generation++;
+    c->install.marker.file_number++;
     c->install.marker.configuration = (struct hf_buf){0};
     hf_buf_put(&c->install.marker.configuration, c->marker.configuration.data, c->marker.configuration.len);
     c->install.is_copy = c->suspension.is_active;
@@ -479,9 +479,9 @@ int hf_consensus_switch_begin(struct hf_consensus *c, const char *from, uint64_t
     return 0;
 }
 
-uint64_t hf_consensus_switched_generation(const struct hf_consensus *c)
+uint64_t hf_consensus_switched_file_number(const struct hf_consensus *c)
 {
-    return c->marker.generation + (c->switching.is_active && c->install.from);
+    return c->marker.file_number + (c->switching.is_active && c->install.from);
 }
 
 void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver)

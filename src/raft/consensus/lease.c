@@ -1,26 +1,26 @@
-/* lease.c: leases of reads, so that a gate needs no round trip (see gate.c for the gates themselves).
+/* lease.c: read leases, which let a gate (gate.c) pass without a round trip.
  *
- * A ping of the leader of term P names a length. A voter that answers it may promise (bit 1 of the pong): for that long
- * on its own clock it helps nobody to be elected and does not campaign. The leader holds a lease while a majority of
- * the voters is bound like that: then no later leader can exist, and what it has committed is all there is. Each of the
- * following closes a stale read (docs/internals/consensus.md):
+ * A ping from the leader of term P can request a promise of some length. A voter that grants it (bit 1 of the pong)
+ * neither votes nor campaigns for that long, by its own clock. The leader holds a lease while a majority of the voters
+ * is bound in this way: no later leader can exist, so nothing is committed that it does not know. Each of the following
+ * rules prevents a stale read (docs/internals/consensus.md):
  *
- *   - clocks are CLOCK_BOOTTIME, read afresh; the leader reads it after it noted the commit index of the read;
- *   - a promise counts from when its ping was sent, and ends a margin for drifting clocks earlier than the voter's;
- *   - there is one end per voter, and the lease is judged anew at each use: a majority of the voters of the newest
- *     configuration, committed or not, must be bound now. The leader counts itself if it is a voter of it. A leader
- *     that is none has no lease from a sole voter: that one needs nobody and keeps no quiet after a restart;
- *   - an entry of the own term was committed and delivered;
- *   - a leader that starts to hand over has no lease for the rest of its term, whatever becomes of it; nor has one
- *     while an update of it is held, or its disk hangs;
- *   - a promise is given by a follower of the ping's own term only (late answers can make a candidate of one that
- *     campaigns), to a configured member only, for HF_LEASE_MAX_MS at most: so long is everyone quiet after a start,
- *     which forgets promises;
- *   - it yields to one thing: the election for term P + 1 that the leader of term P ordered itself. Then, and once a
- *     later leader is known, it is void: the one it was made to has no lease any more;
- *   - all this from feature level 3 of the cluster on, when every member knows what it promises.
+ *   - Clocks are CLOCK_BOOTTIME and are never cached. The leader reads its clock after noting the read's commit index.
+ *   - A promise counts from when its ping was sent, and ends earlier for the leader by a margin for clock drift.
+ *   - Each voter's promise has its own end, and the lease is evaluated at each use: a majority of the voters of the
+ *     newest configuration, committed or not, must be bound now. The leader counts itself if it is one of them. If it
+ *     is not, it gets no lease from a sole voter, which needs no votes and has no quiet period after a restart.
+ *   - An entry of the leader's own term has been committed and delivered.
+ *   - A leader that starts a transfer has no lease for the rest of its term, whatever the outcome. It also has none
+ *     while an update is held or its disk hangs.
+ *   - Only a follower in the ping's own term makes a promise, since late replies can still advance a campaign. It
+ *     promises only to a configured member, and for at most HF_LEASE_MAX_MS. That is also the quiet period after a
+ *     start, which forgets promises.
+ *   - A promise yields only to the election for term P + 1 that the leader of term P ordered itself. It is void after
+ *     that, and once a later leader is known, because its beneficiary no longer has a lease.
+ *   - Leases require feature level 3, at which every member understands its promises.
  *
- * Nothing runs when nobody reads: the lease is renewed when it is used and less than half of it is left. */
+ * An idle cluster sends nothing: the lease is renewed when it is used and less than half of it is left. */
 #include "consensus/internal.h"
 
 /* By so much, and a millisecond for the clock's steps, a promise ends earlier for the leader than for the voter. */

@@ -178,7 +178,7 @@ int hf_consensus_open_log(struct hf_consensus *c, char *why, size_t why_size)
 
     rc = hf_marker_load(fs, c->dir, &c->marker, why, why_size);
     if (rc == HF_E_NOENT) {
-        c->marker.generation = 1;
+        c->marker.file_number = 1;
         if (c->identity.is_formed) {
             /* Written before the cluster was formed; its loss means lost state. */
             snprintf(why, why_size,
@@ -225,11 +225,6 @@ struct hf_consensus *hf_consensus_new(struct hf_env *env, const struct hf_consen
     c->stats = stats;
     c->dir = hf_strdup(config->dir);
     c->listen_address = hf_strdup(config->listen_address);
-    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_REDIS, config->client_address ? config->client_address : "");
-    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_REDIS_CLUSTER,
-                     config->cluster_address ? config->cluster_address : "");
-    hf_endpoints_add(&c->config.endpoints, HF_PROTOCOL_SENTINEL,
-                     config->sentinel_address ? config->sentinel_address : "");
     c->cluster_word = hf_strdup(config->cluster_id ? config->cluster_id : "");
     c->config.dir = c->dir;
     c->config.listen_address = c->listen_address;
@@ -298,9 +293,9 @@ uint32_t hf_consensus_level_before(const struct hf_consensus *c)
     return c->identity.level;
 }
 
-uint64_t hf_consensus_generation(const struct hf_consensus *c)
+uint64_t hf_consensus_file_number(const struct hf_consensus *c)
 {
-    return c->marker.generation;
+    return c->marker.file_number;
 }
 
 /* What start began and had to wait for: the journal's reset behind an installed copy, or the first entry. */
@@ -346,7 +341,7 @@ int hf_consensus_check_parts(const struct hf_consensus *c, uint64_t applied_inde
         snprintf(why, why_size,
                  "%s/state-%" PRIu64 ".db is at index %" PRIu64 " but CURRENT says %" PRIu64
                  ": the database was replaced or damaged; put it back, or run holdfast repair --dir %s --from-peers",
-                 c->dir, c->marker.generation, applied_index, c->marker.index, c->dir);
+                 c->dir, c->marker.file_number, applied_index, c->marker.index, c->dir);
         return HF_E_CORRUPT;
     }
     return 0;

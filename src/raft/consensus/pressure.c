@@ -1,7 +1,7 @@
-/* pressure.c: members that can't write their state as fast as it changes. Each tells the others how far changes are
- * ahead of its writer (HF_MSG_PACE, apply/pressure.h); the leader slows its entries down before anybody has to stop.
- * What most voters suffer from counts in full: without them nothing is committed. A single one that is slower than the
- * others gets a little help, and lags behind otherwise, with its entries in the journal. */
+/* pressure.c: back pressure from members that cannot write their state as fast as it changes. Each member reports how
+ * far changes are ahead of its writer (HF_MSG_PACE, apply/pressure.h), and the leader spaces out its entries before any
+ * member has to stop. Pressure on a majority of the voters counts in full, because nothing is committed without them. A
+ * single slow member causes only a short pause; beyond that it lags, and its entries wait in its journal. */
 #include "consensus/internal.h"
 
 #include <stdlib.h>

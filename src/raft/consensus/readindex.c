@@ -1,19 +1,20 @@
-/* readindex.c: read indexes for any node: up to where must the state be for a read that comes now to be linearizable?
+/* readindex.c: read indexes on any node. A read index is the index that the state must have applied for a read that
+ * arrives now to be linearizable.
  *
- * On the leader that is a gate (gate.c). Any other node asks the leader, which opens a gate of its own for the question
- * and answers with the gate's read index once it has passed: so at some time after the question was asked no later
- * leader existed, and everything committed until then is at or before that index.
+ * The leader uses a gate (gate.c). Any other node sends a question to the leader, which opens a gate for it and replies
+ * with the gate's read index once it has passed. So at some moment after the question was asked, no later leader
+ * existed, and everything committed until then is at or before that index.
  *
  *   HF_MSG_READ_INDEX    u64 sequence
- *   HF_MSG_READ_INDEXED  u64 sequence, u8 flags (bit 0: I led, confirmed), u64 index, i64 log clock in ms
+ *   HF_MSG_READ_INDEXED  u64 sequence, u8 flags (bit 0: leadership was confirmed), u64 index, i64 log time in ms
  *
- * All requests of one loop turn travel as one question; at most HF_QUESTIONS_MAX are in flight, later requests wait for
- * the next. An answer to sequence s serves every request that was asked for by a sequence <= s: it is newer than they
- * need. A question without an answer is asked again under the next sequence. Sequences begin anywhere at a start, so
- * that a late answer to the process before is not taken for one of ours.
+ * All requests of one loop turn share a question. At most HF_QUESTIONS_MAX are in flight; later requests wait for the
+ * next. The reply to sequence s serves every request with a sequence <= s, since it is newer than they need. An
+ * unanswered question is repeated with the next sequence. Sequences begin at a random number, so that a late reply to
+ * the previous process is not mistaken for one to this process.
  *
- * What ends without an index did not happen: the leader is another one or unknown, the time is over, or the leader's
- * release does not know the question. */
+ * A request that ends without an index had no effect: the leader has changed or is unknown, the request timed out, or
+ * the leader's release does not support it. */
 #include "consensus/internal.h"
 
 /* Questions of this node in flight. */

@@ -1,6 +1,6 @@
-/* send.c: messages to the other members. The core names entries by index only; here they are taken from the journal's
- * memory, or from disk for a follower that lags. What is still to be sent to a member is one range of the log. A
- * message that cannot be queued is dropped: raft sends again. */
+/* send.c: messages to the other members. The core refers to entries by index only; here they are fetched from the
+ * journal's memory, or from disk for a follower that lags. What remains to be sent to a member is one range of the log.
+ * A message that cannot be queued is dropped, and Raft resends it. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>

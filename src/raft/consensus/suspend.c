@@ -1,6 +1,6 @@
-/* suspend.c: a member whose state is unusable (R70). It stores entries and votes as before, and entries are still
- * delivered, so that the core learns of committed configurations. It leads only when no other voter is elected, and
- * then only until one has its entries. The election timer is in elect.c, the new state in install.c. */
+/* suspend.c: a member whose state is unusable (R70). It still stores entries and votes, and entries are still delivered
+ * so that the core learns of committed configurations. It leads only if no other voter is elected, and then only until
+ * another voter has its entries. elect.c delays its campaigns, and install.c installs its new state. */
 #include "consensus/internal.h"
 
 /* A member that says so repeats it much more often. */

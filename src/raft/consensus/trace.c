@@ -1,4 +1,4 @@
-/* trace.c: how long the journal takes for the entries of sampled commands, on every member. See trace/trace.h. */
+/* trace.c: journal spans for the entries of sampled commands, on every member. See trace/trace.h. */
 #include "trace/trace.h"
 
 #include "consensus/internal.h"

@@ -1,9 +1,9 @@
-/* configuration.c: a configuration to bytes and back, in libraft's encoding:
+/* configuration.c: encodes and decodes a configuration in libraft's format:
  *
  *   u8 format (1), u64 count, then `count` times: u64 id, address bytes and a 0, u8 role; zeroes up to a multiple of 8
  *
- * All integers are little-endian. Bytes from another node are checked here before libraft's decoder sees them: that one
- * trusts the count and reads ids and roles past the end of the buffer. */
+ * All integers are little-endian. Bytes from another node are validated here first, because libraft's decoder trusts
+ * the count and reads ids and roles past the end of the buffer. */
 #include "datadir/configuration.h"
 
 #include "base/assert.h"

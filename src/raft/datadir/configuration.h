@@ -1,5 +1,5 @@
-/* configuration.h: the members of a cluster as a configuration entry of the log holds them. The bytes are libraft's,
- * the types are our own, so that a data directory can be read and written without libraft. */
+/* configuration.h: the members of a cluster, as stored in a configuration entry of the log. The encoding is libraft's
+ * but the types are ours, so that a data directory can be read and written without libraft. */
 #ifndef HF_DATADIR_CONFIGURATION_H
 #define HF_DATADIR_CONFIGURATION_H
 
@@ -13,9 +13,9 @@
 
 /* The numbers are those of the encoding. */
 enum hf_configuration_role {
-    HF_CONFIGURATION_STANDBY = 0, /* gets the log, has no vote: a learner */
+    HF_CONFIGURATION_STANDBY = 0, /* a learner: receives the log, but has no vote */
     HF_CONFIGURATION_VOTER = 1,
-    HF_CONFIGURATION_SPARE = 2 /* gets nothing: has not joined yet, or only keeps its id from being used again */
+    HF_CONFIGURATION_SPARE = 2 /* receives nothing: has not joined yet, or only prevents reuse of its id */
 };
 
 struct hf_configuration_server {
@@ -32,8 +32,8 @@ struct hf_configuration {
 /* Appends the encoding to `out`. Takes 1 to HF_CONFIGURATION_SERVERS_MAX servers; ids and addresses must be unique. */
 void hf_configuration_encode(const struct hf_configuration *conf, struct hf_buf *out);
 
-/* HF_E_INVALID for anything that libraft would not have encoded; libraft can decode the rest. The addresses in *out
- * point into `bytes`. Allocates nothing. */
+/* Returns HF_E_INVALID for anything that libraft would not have encoded; libraft can safely decode the rest. The
+ * addresses in *out point into `bytes`. Allocates nothing. */
 HF_MUST_CHECK int hf_configuration_decode(struct hf_slice bytes, struct hf_configuration *out);
 
 uint32_t hf_configuration_voters(const struct hf_configuration *conf);

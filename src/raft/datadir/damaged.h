@@ -1,5 +1,5 @@
-/* damaged.h: what a node does with its own damaged data directory before and after the cluster has admitted it again.
- * The caller holds the directory's lock. All functions wait for the disk; any thread. */
+/* damaged.h: operations of a node on its own damaged data directory, before and after the cluster readmits it. The
+ * caller holds the directory's lock. All functions block; any thread. */
 #ifndef HF_DATADIR_DAMAGED_H
 #define HF_DATADIR_DAMAGED_H
 
@@ -13,14 +13,14 @@ HF_MUST_CHECK int hf_damaged_mark(struct hf_fs *fs, const char *dir, const char 
 /* HF_E_CORRUPT with `why` if the file exists, else 0. */
 HF_MUST_CHECK int hf_damaged_check(struct hf_fs *fs, const char *dir, char *why, size_t why_size);
 
-/* Reads the identity, which is all zero if it is unreadable, and adds the members of the newest readable configuration
- * to its own. These are hints for finding the cluster: they are not sorted and may be out of date. Deletes the
- * scratch state of an earlier attempt, which may be damaged too. */
+/* Reads the identity (all zero if it is unreadable) and adds the members of the newest readable configuration to its
+ * list. The members are only hints for finding the cluster: unsorted, and possibly outdated. Also deletes the scratch
+ * state of an earlier attempt, which may be damaged too. */
 void hf_damaged_salvage(struct hf_fs *fs, const char *dir, struct hf_identity *out);
 /* Appends a member unless its address is known or the list is full. */
 void hf_damaged_add_member(struct hf_identity *id, const struct hf_member *member);
 
-/* If the identity says that a rejoin has begun, deletes journal and state, and marks it as finished. */
+/* If the identity records an unfinished rejoin, deletes journal and state and marks the rejoin as finished. */
 HF_MUST_CHECK int hf_damaged_finish_rejoin(struct hf_fs *fs, const char *dir, char *why, size_t why_size);
 
 #endif

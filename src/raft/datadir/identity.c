@@ -1,37 +1,38 @@
-/* identity.c: the two small files that say whose data directory this is and which state is current, and the texts
- * that name members (walk step 5). Both files are replaced as a whole (hf_fs_write_small adds a magic and a CRC-32C
- * after the content), so a crash leaves the old or the new one. All integers little-endian.
+/* identity.c: the two small files that record the owner of a data directory and its current state, and the text forms
+ * of members. Each file is replaced as a whole (hf_fs_write_small appends a magic number and a CRC-32C), so a crash
+ * leaves the old version or the new one. All integers are little-endian.
  *
  * DIR/identity:
  *   u32  magic 0x44494648 ("HFID")
  *   u16  version (1 to 5); from 3 on it equals the cluster's feature level, so that older releases refuse the directory
- *   u16  flags: bit 0 = formed; version 2 also: bit 1 = joining, bit 2 = wants a vote, bit 3 = removed,
- *                             bits 4 and 5 = an offline command that did not finish (enum hf_unfinished),
+ *   u16  flags: bit 0 = formed; version 2 adds: bit 1 = joining, bit 2 = wants a vote, bit 3 = removed,
+ *                             bits 4 and 5 = an unfinished offline command (enum hf_unfinished),
  *                             bit 6 = the cluster's feature level is 2 or above (up to version 3);
- *                             version 3 only: bit 7 = it is 3; others 0
+ *                             version 3 only: bit 7 = the level is 3; other bits are 0
  *   u64  node id                not 0, except while joining
- *   u64  store id               not 0; random, made once for this directory (R19)
+ *   u64  store id               not 0; random, generated once for this directory (R19)
  *   16   cluster id             all zero = not known yet (joining)
- *   16   incarnation            made when the cluster forms and when a recovery gives it a new one (R20)
- *   u16  member count           0..16
- *   then each member, ids strictly rising (while joining some ids may be 0, these come first):
+ *   16   incarnation            set when the cluster forms, and replaced by a recovery (R20)
+ *   u16  member count           0 to 16
+ *   then each member, with strictly increasing ids (while joining, members with id 0 may come first):
  *     u64 id, u64 store id (0 = not known yet), u16 length, address bytes; from version 2 on: u8 length, name bytes
  *   from version 2 on: u8 length, name of this node; u8 length, name or id of the member that it replaces
  *   from version 4 on: u32 the cluster's feature level, 4 or above
  *
- * The lowest version is written that can say what there is to say: a release that knows no other can then
- * be started on the directory again. A name has 0 (none) to 64 letters, digits, '.', '_', '-'.
+ * The lowest version that can represent the content is written, so that an older release can still open the directory.
+ * A name has up to 64 letters, digits, '.', '_' and '-'; an empty one means none.
  *
- * DIR/CURRENT, the only commit point of taking or installing a snapshot (R16):
+ * DIR/CURRENT, the only commit point for writing a marker or installing a copy (R16):
  *   u32  magic 0x524d4648 ("HFMR")
  *   u16  version (1)
- *   u16  flags: bit 0 = install pending; others 0
- *   u64  generation of the database: state-<generation>.db
- *   u64  index, u64 term        of the marker; both 0 = no snapshot taken yet
+ *   u16  flags: bit 0 = install pending; other bits are 0
+ *   u64  file number of the database: the N of state-N.db
+ *   u64  index, u64 term        of the marker; both 0 = no marker yet
  *   u64  configuration index    not above index
- *   u32  length, configuration bytes in libraft's encoding (empty when there is no snapshot)
+ *   u32  length, configuration bytes in libraft's encoding (empty if there is no marker)
  *
- * The version is read before anything behind it, so that a directory of a newer release is told apart from damage. */
+ * The version is checked before the fields after it, so that a directory of a newer release is not mistaken for
+ * damage. */
 #include "datadir/identity.h"
 
 #include "base/address.h"
@@ -587,7 +588,7 @@ int hf_marker_load(struct hf_fs *fs, const char *dir, struct hf_marker *out, cha
     if (rc != 0)
         return rc;
     m.install_pending = (flags & FLAG_PENDING) != 0;
-    m.generation = hf_read_u64(&in);
+    m.file_number = hf_read_u64(&in);
     m.index = hf_read_u64(&in);
     m.term = hf_read_u64(&in);
     m.configuration_index = hf_read_u64(&in);
@@ -613,7 +614,7 @@ int hf_marker_save(struct hf_fs *fs, const char *dir, const struct hf_marker *m)
     hf_buf_put_u32(&b, MARKER_MAGIC);
     hf_buf_put_u16(&b, MARKER_VERSION);
     hf_buf_put_u16(&b, m->install_pending ? FLAG_PENDING : 0);
-    hf_buf_put_u64(&b, m->generation);
+    hf_buf_put_u64(&b, m->file_number);
     hf_buf_put_u64(&b, m->index);
     hf_buf_put_u64(&b, m->term);
     hf_buf_put_u64(&b, m->configuration_index);

@@ -1,10 +1,10 @@
-/* identity.h: who this data directory belongs to, and the marker of its state. Small checksummed
- * files, replaced atomically (hf_fs_write_small):
+/* identity.h: the owner of a data directory and the marker of its state. Both are small checksummed files that are
+ * replaced atomically (hf_fs_write_small):
  *
- *   identity  node id, store id (random), cluster id, incarnation, formed or forming, initial member list
- *   CURRENT   generation of the database, marker: index, term, configuration index and bytes (R16)
- *   lock      held by the running process
- */
+ *   identity  node id, random store id, cluster id, incarnation, whether the cluster has formed, the members
+ *   CURRENT   file number of the database, and the marker: index, term, configuration and its index (R16)
+ *
+ * The running process also holds a lock on the file `lock`. */
 #ifndef HF_DATADIR_IDENTITY_H
 #define HF_DATADIR_IDENTITY_H
 
@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Lower ones are read too, and written while nothing of a higher one is used, so that a release can go back. */
+/* Lower versions are read too, and are written as long as they suffice, so that a downgrade remains possible. */
 #define HF_IDENTITY_VERSION  5
 #define HF_MEMBERS_MAX       16
 #define HF_MEMBER_NAME_BYTES 64u
@@ -22,12 +22,12 @@
 struct hf_member {
     uint64_t id;
     char address[256];                   /* peer address host:port */
-    uint64_t store_id;                   /* 0 = not known yet (forming, or a place that nobody took yet) */
-    char name[HF_MEMBER_NAME_BYTES + 1]; /* letters, digits, . _ -; "" = none given: shown as the id in digits */
+    uint64_t store_id;                   /* 0 = not known yet (forming, or reserved for a future member) */
+    char name[HF_MEMBER_NAME_BYTES + 1]; /* letters, digits, . _ -; "" = none, shown as the id in digits */
 };
 
-/* An offline command (offline.h) that is changing this directory: written before its first change and taken back after
- * its last. Such a directory does not start. */
+/* The offline command (offline.h) that is changing this directory. It is recorded before the first change and cleared
+ * after the last. A node does not start while it is set. */
 enum hf_unfinished { HF_UNFINISHED_NONE = 0, HF_UNFINISHED_RECOVER, HF_UNFINISHED_REJOIN, HF_UNFINISHED_CREATE };
 
 struct hf_identity {
@@ -37,32 +37,31 @@ struct hf_identity {
     uint8_t incarnation[16];
     bool is_formed;
     uint32_t n_members; /* of the initial list, later of a committed configuration */
-    /* Sorted by id. While joining, ids may be 0 (first): places to join by of which only the address is known. */
+    /* Sorted by id. While joining, members with id 0 may come first; they are only addresses to join through. */
     struct hf_member members[HF_MEMBERS_MAX];
     /* version 2 */
     char name[HF_MEMBER_NAME_BYTES + 1]; /* of this node; "" = the id in digits */
-    bool is_joining; /* no member yet: node_id is 0 until a leader gave one; cluster id 0 until it was told */
-    bool wants_vote; /* joined to become a voter and is not one yet */
-    uint32_t level; /* the cluster's feature level if 2 or above, 0 = below: releases that do not know it must not start
-                     * here (R26) */
-    bool is_removed;                         /* was a member and is none any more: must not start again */
-    char replaces[HF_MEMBER_NAME_BYTES + 1]; /* joining in the place of this member (name or id), "" = of nobody */
+    bool is_joining; /* not a member yet; node_id and cluster_id are 0 until a leader supplies them */
+    bool wants_vote; /* joined in order to vote, but is not a voter yet */
+    uint32_t level;  /* the cluster's feature level, or 0 below 2; older releases must not start here (R26) */
+    bool is_removed; /* no longer a member; must not start again */
+    char replaces[HF_MEMBER_NAME_BYTES + 1]; /* name or id of the member to replace; "" = none */
     enum hf_unfinished unfinished;
 };
 
-/* Reads DIR/identity. HF_E_NOENT: a new directory. HF_E_CORRUPT / HF_E_VERSION with `why`; HF_E_AGAIN: an offline
- * command did not finish, `why` names it. */
+/* Reads DIR/identity. HF_E_NOENT: the directory is new. HF_E_CORRUPT and HF_E_VERSION set `why`. HF_E_AGAIN: the
+ * offline command named in `why` did not finish. */
 HF_MUST_CHECK int hf_identity_load(struct hf_fs *fs, const char *dir, struct hf_identity *out, char *why,
                                    size_t why_size);
-/* For the offline commands themselves: also gives one with `unfinished` set. */
+/* The same, but also returns an identity that has `unfinished` set. */
 HF_MUST_CHECK int hf_identity_load_unfinished(struct hf_fs *fs, const char *dir, struct hf_identity *out, char *why,
                                               size_t why_size);
 HF_MUST_CHECK int hf_identity_save(struct hf_fs *fs, const char *dir, const struct hf_identity *id);
 
 struct hf_marker {
-    uint64_t generation; /* state-<generation>.db */
+    uint64_t file_number; /* the file number: N of state-N.db */
     bool install_pending;
-    uint64_t index, term; /* 0 = no snapshot taken yet */
+    uint64_t index, term; /* 0 = no marker yet */
     uint64_t configuration_index;
     struct hf_buf configuration; /* owned */
 };
@@ -73,23 +72,23 @@ void hf_marker_free(struct hf_marker *m);
 #define HF_UNCONFIRMED_NAME "unconfirmed"
 HF_MUST_CHECK int hf_marker_note_unconfirmed(struct hf_fs *fs, const char *dir);
 
-/* Parse "1=host:port,2=host:port,..." (ids 1.. unique, addresses unique, at most HF_MEMBERS_MAX), sorted by id. */
+/* Parses "1=host:port,2=host:port,..." and sorts it by id. Ids start at 1, ids and addresses must be unique, and there
+ * are at most HF_MEMBERS_MAX members. */
 HF_MUST_CHECK int hf_members_parse(const char *list, struct hf_member *out, uint32_t *n, char *why, size_t why_size);
-/* Others can reach a node at host:port; false when that only says to listen on all addresses. */
+/* Whether other nodes can connect to host:port, that is, whether it is not a wildcard. */
 bool hf_address_is_dialable(const char *address);
-/* Cluster id: hash of a --cluster-id word, or of the sorted initial list when word is NULL or "". */
+/* Computes the cluster id: a hash of the --cluster-id word, or of the sorted initial list if `word` is NULL or "". */
 void hf_cluster_id(const char *word, const struct hf_member *members, uint32_t n, uint8_t out[16]);
 
-/* 1..64 letters, digits, '.', '_', '-'. */
+/* A valid name has 1 to 64 letters, digits, '.', '_' and '-'. */
 bool hf_member_name_is_good(struct hf_slice name);
-/* The member's name, or its id in digits when it has none (then kept in buf). */
+/* Returns the member's name. If it has none, writes its id in digits to `buf` and returns that. */
 const char *hf_member_name(const struct hf_member *m, char buf[HF_MEMBER_NAME_BYTES + 1]);
 
-/* The address string of a member in the raft configuration carries its store id and, when it has one, its name:
- * "host:port#0123456789abcdef" or "host:port#0123456789abcdef#name", so that the identity of every voter is replicated
- * state (R19). Names need feature level 2. One spelling only: a name that is just the id in digits is left out by
- * format and refused by parse. A store id of zeroes is a place that nobody took yet. out_size of
- * HF_MEMBER_TEXT_BYTES always suffices. */
+/* A member's address in the Raft configuration includes its store id and any name: "host:port#0123456789abcdef" or
+ * "host:port#0123456789abcdef#name". So the identity of every voter is replicated state (R19). Names require feature
+ * level 2. The form is canonical: a name that equals the id is omitted by format and refused by parse. A store id of
+ * zeroes marks a reservation for a future member. HF_MEMBER_TEXT_BYTES is always enough for out_size. */
 #define HF_MEMBER_TEXT_BYTES (256u + 17u + 1u + HF_MEMBER_NAME_BYTES)
 void hf_member_format(const struct hf_member *m, char *out, size_t out_size);
 HF_MUST_CHECK int hf_member_parse(uint64_t id, const char *text, struct hf_member *out);

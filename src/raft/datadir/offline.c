@@ -1,28 +1,28 @@
-/* offline.c: what an operator's command does to a data directory while no node runs on it. See offline.h.
+/* offline.c: the operator's commands that change a data directory while no node runs on it. See offline.h.
  *
- * Every change is framed by DIR/identity: the first step writes it with `unfinished` set, the last one without. In
- * between the node refuses to start (hf_identity_load) and the text names the command to run again. So a crash at any
- * step leaves a directory that starts as it did before, one that is recognisably unfinished, or one that is done:
+ * Each command first writes DIR/identity with `unfinished` set, and finally without it. In between, the node refuses to
+ * start (hf_identity_load) and names the command to repeat. So a crash at any step leaves the directory unchanged,
+ * recognizably unfinished, or finished.
  *
- *   recover  1. identity: unfinished, the new incarnation, this node as the only listed member
- *            2. redo files are deleted, and a pending install is completed as a start would: journal reset behind the
- *               marker, CURRENT not pending
- *            3. journal: term T+1 (T = greatest known), no vote; then the configuration entry of term T+1
- *            4. DIR/restored is deleted, if there is one
+ *   recover  1. identity: unfinished, a new incarnation, and this node as the only member
+ *            2. redo files are deleted, and a pending install is completed as at a start: the journal is reset to
+ *               after the marker, and CURRENT is no longer pending
+ *            3. journal: term T+1, where T is the highest known term, and no vote; then a configuration entry of T+1
+ *            4. DIR/restored is deleted if it exists
  *            5. identity: finished
- *            The entry must never be seen together with the old incarnation: a directory that starts with both would
- *            lead a cluster of one among members who still know the old one (R20). Run again, it draws another
- *            incarnation and appends another entry, which nobody has seen.
- *   rejoin   1. identity: unfinished, joining, node id 0, a new store id
- *            2. journal, CURRENT, databases and copies are deleted, and that is made durable
+ *            The entry must never be combined with the old incarnation: such a node would lead a cluster of one among
+ *            members that still accept it (R20). A repeated run picks another incarnation and appends another entry,
+ *            which no node has seen.
+ *   rejoin   1. identity: unfinished, joining, node id 0, and a new store id
+ *            2. journal, CURRENT, databases and copies are durably deleted
  *            3. identity: finished
- *            From step 1 on the old node id and store id are gone: nothing can start as the old voter with an empty
+ *            After step 1 the old node id and store id are gone, so nothing can start as the old voter with an empty
  *            log (R19).
- *   create   1. identity: unfinished, new cluster id, incarnation and store id
- *            2. what an attempt before left is deleted
- *            3. journal: term, no vote, empty, going on behind the state's index
- *            4. the state is renamed into place, CURRENT is written
- *            5. DIR/restored says what it is (offline_look.c)
+ *   create   1. identity: unfinished, and a new cluster id, incarnation and store id
+ *            2. the remains of an earlier attempt are deleted
+ *            3. journal: the term, no vote, and an empty log that continues after the state's index
+ *            4. the state is renamed into place, and CURRENT is written
+ *            5. DIR/restored is written (offline_look.c)
  *            6. identity: finished */
 #include "datadir/offline_internal.h"
 
@@ -931,7 +931,7 @@ int hf_offline_create(struct hf_env *env, const struct hf_offline_loop *loop, co
                       const char *name, const char *address, const char *cluster_word, uint64_t index, uint64_t term,
                       const char *state, uint64_t seed, char *why, size_t why_size)
 {
-    struct hf_marker marker = {.generation = 1, .index = index, .term = term, .configuration_index = index};
+    struct hf_marker marker = {.file_number = 1, .index = index, .term = term, .configuration_index = index};
     struct hf_identity id = {.node_id = node_id, .is_formed = true, .n_members = 1};
     struct hf_fs *fs = env->fs;
     struct hf_file *lock;

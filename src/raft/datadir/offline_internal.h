@@ -1,4 +1,4 @@
-/* offline_internal.h: what the offline functions share: reading a data directory without changing it. See offline.h. */
+/* offline_internal.h: what the offline functions share, mainly reading a data directory without changing it. */
 #ifndef HF_DATADIR_OFFLINE_INTERNAL_H
 #define HF_DATADIR_OFFLINE_INTERNAL_H
 
@@ -9,10 +9,10 @@
 
 #define HF_OFFLINE_WHY_BYTES 768u
 
-/* Each part is read on its own, so that the rest is known when one is damaged. */
+/* Each part is read separately, so that the others are known if one is damaged. */
 struct hf_offline_found {
     const char *dir;
-    bool is_there; /* the directory itself */
+    bool is_there; /* the directory exists */
     int identity_rc, marker_rc, journal_rc;
     char identity_why[HF_OFFLINE_WHY_BYTES], marker_why[HF_OFFLINE_WHY_BYTES], journal_why[HF_OFFLINE_WHY_BYTES];
     struct hf_identity identity;
@@ -22,19 +22,19 @@ struct hf_offline_found {
     uint64_t configuration_index;          /* 0 = none known */
     struct hf_buf bytes;                   /* of the newest configuration */
     struct hf_configuration configuration; /* points into `bytes` */
-    bool has_configuration;                /* and it decodes */
+    bool has_configuration;                /* it exists and decodes */
 };
 
 void hf_offline_find(struct hf_fs *fs, const char *dir, struct hf_offline_found *f);
 void hf_offline_found_free(struct hf_offline_found *f);
-/* Is the directory whole, as far as can be seen without opening the database? */
+/* Checks that the directory is intact, as far as that is possible without opening the database. */
 HF_MUST_CHECK int hf_offline_judge(struct hf_fs *fs, const struct hf_offline_found *f, char *why, size_t why_size);
 void hf_offline_summarise(const struct hf_offline_found *f, struct hf_offline_summary *out);
-/* The members of the newest configuration; without one those of the identity, whose roles are not known. Room for
- * HF_MEMBERS_MAX; returns how many. */
+/* Lists the members of the newest configuration, or else those of the identity, whose roles are unknown. The arrays
+ * need room for HF_MEMBERS_MAX. Returns the number. */
 uint32_t hf_offline_members(const struct hf_offline_found *f, struct hf_member *out, const char **roles);
 
-/* *lock stays NULL when there is no such file and none may be made: then no node ever ran here. */
+/* *lock stays NULL if the lock file is missing and may not be created. In that case no node ever ran here. */
 HF_MUST_CHECK int hf_offline_lock(struct hf_fs *fs, const char *dir, bool may_create, struct hf_file **lock, char *why,
                                   size_t why_size);
 void hf_offline_unlock(struct hf_fs *fs, struct hf_file *lock);
@@ -43,7 +43,7 @@ void hf_offline_unlock(struct hf_fs *fs, struct hf_file *lock);
 HF_MUST_CHECK int hf_offline_finish_rejoin(struct hf_fs *fs, const char *dir, struct hf_identity *id, char *why,
                                            size_t why_size);
 
-/* Deletes the state of generation 0, which a lost node uses until it is admitted again. */
+/* Deletes state-0.db, which a lost node uses until it is readmitted. */
 HF_MUST_CHECK int hf_offline_delete_scratch(struct hf_fs *fs, const char *dir);
 
 bool hf_offline_is_file(struct hf_fs *fs, const char *path);
@@ -53,6 +53,6 @@ bool hf_offline_is_restored(struct hf_fs *fs, const char *dir);
 HF_MUST_CHECK int hf_offline_forget_restored(struct hf_fs *fs, const char *dir);
 HF_MUST_CHECK int hf_offline_put_note(struct hf_fs *fs, const char *dir, const char *what, uint64_t index,
                                       uint64_t term, char *why, size_t why_size);
-char *hf_offline_state_path(const char *dir, uint64_t generation); /* caller frees */
+char *hf_offline_state_path(const char *dir, uint64_t file_number); /* caller frees */
 
 #endif

@@ -1,4 +1,4 @@
-/* offline_look.c: what a data directory holds, read without changing anything in it. See offline.h. */
+/* offline_look.c: inspects a data directory without changing it. See offline.h. */
 #include "datadir/offline_internal.h"
 
 #include "base/mem.h"
@@ -64,9 +64,9 @@ void hf_offline_found_free(struct hf_offline_found *f)
     hf_buf_free(&f->bytes);
 }
 
-char *hf_offline_state_path(const char *dir, uint64_t generation)
+char *hf_offline_state_path(const char *dir, uint64_t file_number)
 {
-    return hf_asprintf("%s/state-%" PRIu64 ".db", dir, generation);
+    return hf_asprintf("%s/state-%" PRIu64 ".db", dir, file_number);
 }
 
 bool hf_offline_is_file(struct hf_fs *fs, const char *path)
@@ -142,7 +142,7 @@ int hf_offline_judge(struct hf_fs *fs, const struct hf_offline_found *f, char *w
                  f->configuration_index, f->dir, f->dir);
         return HF_E_CORRUPT;
     }
-    state = hf_offline_state_path(f->dir, f->marker.generation);
+    state = hf_offline_state_path(f->dir, f->marker.file_number);
     has_state = f->marker.index == 0 || hf_offline_is_file(fs, state);
     if (!has_state)
         snprintf(why, why_size, "%s is missing: " REPAIR, state, f->dir);
@@ -215,9 +215,9 @@ void hf_offline_summarise(const struct hf_offline_found *f, struct hf_offline_su
         snprintf(out->name, sizeof(out->name), "%s", hf_member_name(&self, digits));
     }
     if (f->marker_rc == 0) {
-        char *path = hf_offline_state_path(f->dir, f->marker.generation);
+        char *path = hf_offline_state_path(f->dir, f->marker.file_number);
 
-        out->generation = f->marker.generation;
+        out->generation = f->marker.file_number;
         out->marker_index = f->marker.index;
         out->marker_term = f->marker.term;
         snprintf(out->state_path, sizeof(out->state_path), "%s", path);

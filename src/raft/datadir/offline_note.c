@@ -1,6 +1,6 @@
-/* offline_note.c: DIR/offline says what was done to the directory while no node ran on it, so that the next one can
- * tell (in its audit log; the tool has none). Text: a word, index and term of the end of the log. Releases that do not
- * know the file ignore it. */
+/* offline_note.c: DIR/offline records what an offline command did, so that the node can write it to its audit log at
+ * the next start; the tool has no audit log. The file is text: a word, then index and term of the end of the log. Older
+ * releases ignore it. */
 #include "datadir/offline.h"
 #include "datadir/offline_internal.h"
 

@@ -5,9 +5,9 @@
  *   u8   kind of the last repair
  *   u32  length, the reason for the last repair
  *   u32  count, then an i64 wall clock time for each, the latest first
- *   u8   1 if the state was outvoted before the last repair, u64 first and u64 last index of possibly wrong answers
+ *   u8   1 if the state was outvoted before the last repair, u64 first and u64 last index of possibly wrong replies
  *
- * Bytes after these are ignored, so that a later release can add fields. */
+ * Further bytes are ignored, so that a later release can add fields. */
 #include "datadir/repairs.h"
 
 #include "base/mem.h"

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The highest value of auto-repair-limit: the record keeps the times of so many repairs. */
+/* The highest value of auto-repair-limit, and the number of repair times that the record keeps. */
 #define HF_REPAIRS_LIMIT_MAX    100u
 #define HF_REPAIRS_PERIOD_MS    INT64_C(86400000)
 #define HF_REPAIRS_REASON_BYTES 512u
@@ -33,17 +33,17 @@ struct hf_repairs {
     char last_reason[HF_REPAIRS_REASON_BYTES];
     struct hf_repair_detail {
         bool was_outvoted;
-        uint64_t from_index, to_index; /* of possibly wrong answers */
+        uint64_t from_index, to_index; /* of possibly wrong replies */
     } last_detail;                     /* hf_repairs_add resets it */
 };
 
-/* A file that is missing or damaged gives an empty record: it must not prevent the repair of the other files. Both
- * functions wait for the disk; any thread. */
+/* A missing or damaged file yields an empty record, because it must not prevent the repair of other files. Both
+ * functions block; any thread. */
 void hf_repairs_load(struct hf_fs *fs, const char *dir, struct hf_repairs *out);
 HF_MUST_CHECK int hf_repairs_save(struct hf_fs *fs, const char *dir, const struct hf_repairs *repairs);
 
-/* Whether a repair may begin now. If not, `why` is a clause for the operator. The answer changes with time and with the
- * settings, so a node that was refused asks again. */
+/* Whether a repair may begin now. If not, `why` receives a clause for the operator. The result changes with time and
+ * with the settings, so the caller should retry. */
 bool hf_repairs_allow(const struct hf_repairs *repairs, const struct hf_repair_policy *policy, int64_t wall_ms,
                       char *why, size_t why_size);
 /* Counts a repair. Save the record before the repair changes anything, so that a crash does not reset the limit. */

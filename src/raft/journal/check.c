@@ -1,4 +1,4 @@
-/* check.c: the scrub of an open journal. Each step reads a part of one segment on the reader's thread, and the last one
+/* check.c: the scrub of an open journal. Each step reads part of one segment on the reader thread, and the last step
  * reads the vote. The journal knows which bytes are synced, so damage at the end is not mistaken for a torn write. */
 #include "base/mem.h"
 #include "journal/internal.h"

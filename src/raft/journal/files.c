@@ -1,6 +1,6 @@
-/* files.c: the blocking work around segment files: preparing the next one, deleting or recycling old ones, the
- * ballast. Every step leaves a directory that recovery understands, whatever a power loss keeps of it: a segment
- * has its name only when its header is durable, and names change one at a time with a sync between. */
+/* files.c: blocking work on segment files: preparing the next one, deleting or recycling old ones, and the ballast.
+ * Recovery understands the directory after a power loss at any step, because a segment gets its name only once its
+ * header is durable, and names change one at a time with a sync in between. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "journal/internal.h"

@@ -1,64 +1,65 @@
-/* format.h: every byte that the journal keeps on disk, and the codec for it. Pure: no files, no state.
+/* format.h: the journal's on-disk format and its codec, which uses no files and keeps no state.
  *
  * All integers are little-endian. A journal is a directory:
  *
- *   vote                      term and vote, two slots
- *   synced                    how far the segments were synced; may be missing or old
- *   <id as 16 hex digits>.seg segments; ids are consecutive, the oldest are deleted first. The last one may be a
- *                             spare: prepared ahead of time, without a batch yet
- *   ballast                   a file of zeroes that is given up when the disk is full
- *   spare.tmp, recycle.tmp    a segment being prepared; a deleted segment kept for reuse; both without content
+ *   vote                      term and vote, in two copies
+ *   synced                    how far the segments were synced; may be missing or outdated
+ *   <id as 16 hex digits>.seg segments, with consecutive ids; the oldest is deleted first. The last one may be a
+ *                             spare, which is prepared in advance and has no batch yet
+ *   ballast                   a file of zeroes that is deleted when the disk is full
+ *   spare.tmp, recycle.tmp    a segment being prepared, and a deleted segment kept for reuse; their content is ignored
  *
- * SEGMENT. 4096 bytes of header, then batches, each starting where the one before it ended (always a multiple
- * of 8), then bytes without meaning (zeroes, or remains of the segment whose file was recycled):
+ * SEGMENT. A header of 4096 bytes is followed by contiguous batches, aligned to 8 bytes, and then by meaningless bytes:
+ * zeroes, or the remains of a recycled file.
  *
  *    0  8 bytes  "HFJSEG01"
  *    8  u32      version (1)
- *   12  u32      flags: 1 = recycled file, bytes past the last batch may be anything
- *   16  u64      segment id, the same as in the file name
- *   24  u64      salt: random, repeated in every batch header of the segment
- *   32  u32      CRC-32C of the 32 bytes before it; the rest of the 4096 is zero
+ *   12  u32      flags: 1 = recycled file, so the bytes after the last batch are arbitrary
+ *   16  u64      segment id, as in the file name
+ *   24  u64      salt: random, and repeated in every batch header of the segment
+ *   32  u32      CRC-32C of the preceding 32 bytes; the rest of the header is zero
  *
- * A segment gets its name only after its header was synced. It holds one run of consecutive indexes.
+ * A segment gets its name only after its header is synced. It contains one run of consecutive indexes.
  *
- * BATCH. One batch is one write and one sync. A header of 96 bytes:
+ * BATCH. A batch is one write and one sync. Its header has 96 bytes:
  *
  *    0  u32  magic "HJB1"
  *    4  u16  version (1)
- *    6  u16  kind: 1 ENTRIES (one or more), 2 IDLE (no entries; only publishes durable_to), 3 START (no entries; first
- *            batch of a segment begun by a start of the node), 4 TRUNCATE (no entries; first batch of a segment; drops
- *            every entry >= first_index from the log before it), 5 RESET (no entries; first batch of a segment; all
- *            segments before it are dead, the log goes on at first_index)
+ *    6  u16  kind. Only ENTRIES has entries, and the last three kinds are always the first batch of a segment:
+ *              1 ENTRIES   one or more entries
+ *              2 IDLE      only publishes durable_to
+ *              3 START     the node has started
+ *              4 TRUNCATE  drops every entry >= first_index from the preceding log
+ *              5 RESET     all earlier segments are dead, and the log continues at first_index
  *    8  u64  segment id
  *   16  u64  salt of the segment
  *   24  u64  offset of this header in the file
- *   32  u64  generation: raised at each start, truncation and reset; each of them begins a segment, so it never
- *            changes inside one
- *   40  u64  prev_end: where the previous batch ends: `offset` itself, or for the first batch of a segment the
- *            end of the last batch in segment id - 1
+ *   32  u64  generation: a counter of starts, truncations and resets. Each begins a segment, so it is constant in one
+ *   40  u64  prev_end: the end of the previous batch. This is `offset`, or for the first batch of a segment the end of
+ *            the last batch in segment id - 1
  *   48  u64  durable segment and
  *   56  u64  durable offset: durable_to, the position below which everything was synced before this write began
- *   64  u64  first_index: index of the first entry here, or of the next one to come when there is none
+ *   64  u64  first_index: the index of the first entry, or of the next entry to come if there is none
  *   72  u32  entry count
- *   76  u32  body bytes (multiple of 8)
- *   80  u32  prev_crc: header CRC of the previous batch (0: none)
+ *   76  u32  body bytes (a multiple of 8)
+ *   80  u32  prev_crc: header CRC of the previous batch (0 = none)
  *   84  u32  CRC-32C of the body
  *   88  u32  0
- *   92  u32  header CRC: CRC-32C of the 92 bytes before it
+ *   92  u32  header CRC: CRC-32C of the preceding 92 bytes
  *
- * The header has a CRC of its own because it is evidence even when the body is torn: a batch at any later place
- * whose durable_to lies above a bad spot proves that the bad spot was once synced. Segment id, salt and offset
- * keep old bytes of a recycled file, misdirected writes and values that imitate a batch from being believed.
+ * The header has its own CRC because it is evidence even if the body is torn: any later batch whose durable_to is above
+ * a bad spot proves that the spot was once synced. Segment id, salt and offset prevent old bytes of a recycled file,
+ * misdirected writes and values that imitate a batch from being accepted.
  *
- * BODY. `count` records, each:
+ * BODY. There are `count` records:
  *
  *    0  u32  payload length
- *    4  u8   type (enum hf_entry_type), then 3 bytes 0
+ *    4  u8   type (enum hf_entry_type), then 3 zero bytes
  *    8  u64  index
  *   16  u64  term
  *   24  payload, padded with zeroes to a multiple of 8
  *
- * VOTE. Two slots of 4096 bytes at 0 and 4096, both written and synced one after the other for each change:
+ * VOTE. Two copies ("slots") of 4096 bytes, at offsets 0 and 4096. Each change writes and syncs one, then the other:
  *
  *    0  8 bytes  "HFJVOTE1"
  *    8  u32      version (1)
@@ -66,25 +67,25 @@
  *   16  u64      sequence number of the change
  *   24  u64      term
  *   32  u64      vote (0 = none)
- *   40  u32      CRC-32C of the 40 bytes before it; the rest is zero
+ *   40  u32      CRC-32C of the preceding 40 bytes; the rest is zero
  *
- * SYNCED. Overwritten after each sync of a batch and before that is reported, but never synced itself. It is a lower
- * bound: exact after the end of the process, possibly older or unreadable after a power loss. It is the only evidence
- * of the last batch, and of an end of the log that was zeroed, never written or deleted. Releases up to 0.2.0 ignore
- * it:
+ * SYNCED. This file is overwritten after each sync of a batch, before that sync is reported, but is never synced
+ * itself. So it is a lower bound: exact after the process ends, and possibly outdated or unreadable after a power loss.
+ * It is the only evidence for the last batch, and for an end of the log that was zeroed, never written or deleted.
+ * Releases up to 0.2.0 ignore it.
  *
  *    0  8 bytes  "HFJSYNC1"
  *    8  u64      segment id and
  *   16  u64      offset of the end of the batch
- *   24  u32      CRC-32C of the 24 bytes before it
+ *   24  u32      CRC-32C of the preceding 24 bytes
  *
- * RECOVERY. The log is the chain of batches from the first batch of the oldest segment (or of the newest segment
- * that begins with RESET). A segment that is followed by one whose first batch header is good ends exactly at that
- * header's prev_end; anything less is damage. In the last segment that holds batches the chain ends at the first
- * bad spot. If any good batch header further on (searched in steps of 8) carries a durable_to above the spot, it is
- * damage too, and so it is if `synced` lies above it; otherwise it is the tail of a write that was never reported: it
- * is cut off. Damage fails the open and changes nothing. The last batch and both slots of the vote are written and
- * synced once more: their first sync may have failed, after which Linux takes them for written. */
+ * RECOVERY. The log is the chain of batches that starts in the oldest segment, or in the newest segment that begins
+ * with RESET. If a segment's successor has a valid first batch header, the segment must end exactly at that header's
+ * prev_end; anything less is damage. In the last segment that has batches, the chain ends at the first bad spot. That
+ * is damage too if `synced` is above the spot, or if any valid batch header further on (searched in steps of 8 bytes)
+ * has a durable_to above it. Otherwise it is the tail of a write that was never reported, and is cut off. Damage makes
+ * the open fail without changing anything. The last batch and both copies of the vote are written and synced again,
+ * because their first sync may have failed, after which Linux treats the pages as written. */
 #ifndef HF_JOURNAL_FORMAT_H
 #define HF_JOURNAL_FORMAT_H
 
@@ -101,7 +102,7 @@
 #define HF_JBATCH_ALIGN        8u
 #define HF_JRECORD_BYTES       24u
 #define HF_JVOTE_SLOT_BYTES    4096u
-/* Largest payload of one entry: keeps every batch size well inside 32 bits. */
+/* The largest payload of one entry. It keeps every batch size well within 32 bits. */
 #define HF_JENTRY_BYTES_MAX (1u << 30)
 
 enum hf_jseg_flags {
@@ -113,9 +114,9 @@ struct hf_jseg_header {
     uint32_t flags;
 };
 
-/* out: HF_JSEG_HEADER_BYTES, all of them written. */
+/* Writes all HF_JSEG_HEADER_BYTES of `out`. */
 void hf_jseg_encode(uint8_t *out, const struct hf_jseg_header *h);
-/* HF_E_CORRUPT, or HF_E_VERSION for an intact header of a newer format. n: bytes at `in`. */
+/* Decodes the n bytes at `in`. Returns HF_E_CORRUPT, or HF_E_VERSION for an intact header of a newer format. */
 HF_MUST_CHECK int hf_jseg_decode(struct hf_jseg_header *h, const uint8_t *in, size_t n);
 
 enum hf_jbatch_kind {
@@ -140,26 +141,26 @@ struct hf_jbatch {
     uint32_t header_crc; /* set by encode and decode */
 };
 
-/* Bytes of one record with its padding. */
+/* The size of one record, including padding. */
 static inline uint64_t hf_jrecord_size(uint32_t payload_len)
 {
     return (HF_JRECORD_BYTES + (uint64_t)payload_len + 7u) & ~(uint64_t)7u;
 }
 
-/* out: HF_JBATCH_HEADER_BYTES. Sets b->header_crc. */
+/* Writes HF_JBATCH_HEADER_BYTES, and sets b->header_crc. */
 void hf_jbatch_encode(uint8_t *out, struct hf_jbatch *b);
-/* Checks the checksum and that the fields make sense together; not the body, nor the place in a chain.
- * HF_E_CORRUPT, HF_E_VERSION (intact, but newer). n: bytes at `in`. */
+/* Decodes the n bytes at `in`. Verifies the checksum and the consistency of the fields, but not the body or the
+ * position in the chain. Returns HF_E_CORRUPT, or HF_E_VERSION for an intact header of a newer format. */
 HF_MUST_CHECK int hf_jbatch_decode(struct hf_jbatch *b, const uint8_t *in, size_t n);
-/* A cheap first look before decode, for searching. */
+/* A cheap test before decoding, for searches. */
 static inline bool hf_jbatch_has_magic(const uint8_t *in)
 {
     return memcmp(in, "HJB1", 4) == 0;
 }
 
-/* Append one record to out. */
+/* Appends one record to `out`. */
 void hf_jrecord_put(struct hf_buf *out, const struct hf_log_entry *e);
-/* Write only what stands before its payload. */
+/* Writes only the part before the payload. */
 void hf_jrecord_encode_header(uint8_t out[HF_JRECORD_BYTES], const struct hf_log_entry *e);
 
 struct hf_jrecord {
@@ -168,17 +169,18 @@ struct hf_jrecord {
     struct hf_slice payload;
 };
 
-/* Check a whole body against its header: checksum, record structure, consecutive indexes from first_index, terms
- * that never fall. HF_E_CORRUPT. After HF_OK hf_jrecord_next cannot fail `count` times over the same bytes. */
+/* Verifies a body against its header: checksum, record structure, consecutive indexes from first_index, and terms that
+ * never decrease. Returns HF_E_CORRUPT on failure. After success, `count` calls of hf_jrecord_next on it cannot
+ * fail. */
 HF_MUST_CHECK int hf_jbatch_check_body(const struct hf_jbatch *b, const uint8_t *body);
-/* False when the bytes at r are not a well-formed record (or none is left). */
+/* Returns false if no well-formed record follows. */
 bool hf_jrecord_next(struct hf_reader *r, struct hf_jrecord *out);
 
 struct hf_jvote {
     uint64_t sequence, term, vote;
 };
 
-/* out: HF_JVOTE_SLOT_BYTES, all of them written. */
+/* Writes all HF_JVOTE_SLOT_BYTES of `out`. */
 void hf_jvote_encode(uint8_t *out, const struct hf_jvote *v);
 HF_MUST_CHECK int hf_jvote_decode(struct hf_jvote *v, const uint8_t *in, size_t n);
 

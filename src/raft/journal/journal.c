@@ -1,10 +1,10 @@
-/* journal.c: the seam and the write path. The log lives twice: as the owner sees it (changed by each call at once)
- * and as it goes to disk (one write and one sync at a time; all that came meanwhile goes into the next).
+/* journal.c: the interface and the write path. The log has two views: the owner's, which each call changes at once, and
+ * the disk's. One write and sync is in flight at a time, and everything that arrives meanwhile goes into the next.
  *
- * Suffix truncation and reset never touch old bytes: a batch that says "from here on the log goes on at index i" is
- * the first of a new segment, synced before any replacement is written. So a crash at any byte leaves the
- * old log or the new one. Completions of writes that were in flight at a truncation are not reported (R12); what
- * stays of them is, when the truncation itself is durable. */
+ * Suffix truncation and reset never modify old bytes. They start a new segment whose first batch says at which index
+ * the log continues, and sync it before any replacement is written. So a crash at any byte leaves either the old log or
+ * the new one. Writes that were in flight at a truncation are not reported (R12); their surviving entries are reported
+ * once the truncation is durable. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* read.c: entries from disk, for followers that are behind the tail in memory and for the walk at start. A read
- * goes over one segment only and checks every batch it passes, so what it returns is what was written. */
+/* read.c: reads entries from disk, at a start and for followers that need entries older than the tail in memory. A read
+ * covers one segment and verifies every batch that it passes. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "journal/internal.h"

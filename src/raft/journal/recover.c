@@ -1,5 +1,5 @@
-/* recover.c: finds the end of the log and tells a torn tail from damage, without changing anything on disk. The
- * rule is at the end of format.h; R11 is why it is not simply "cut at the first bad batch". */
+/* recover.c: finds the end of the log and distinguishes a torn tail from damage, without changing anything on disk. The
+ * rule is under RECOVERY in format.h. R11 explains why cutting at the first bad batch would be wrong. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "journal/internal.h"

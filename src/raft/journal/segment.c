@@ -1,4 +1,4 @@
-/* segment.c: what is known in memory of one segment: its run of indexes and a sparse index of its batches. */
+/* segment.c: the in-memory description of one segment: its run of indexes, and a sparse index of its batches. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "journal/internal.h"

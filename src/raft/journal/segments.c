@@ -1,6 +1,6 @@
-/* segments.c: the life of segment files around the log: the next one is prepared while there is time, a full one is
- * sealed, an old one deleted in order. All blocking work goes to the executor "hf-jfiles", so that neither the loop
- * nor a write ever waits for it, except when the log fills a segment faster than the next one can be made. */
+/* segments.c: the life cycle of segment files. The next one is prepared in advance, a full one is sealed, and old ones
+ * are deleted in order. The blocking work runs on the executor "hf-jfiles". The loop never waits for it, and a write
+ * waits only if the log fills a segment before the next one is ready. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

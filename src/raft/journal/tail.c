@@ -1,5 +1,5 @@
-/* tail.c: the newest entries of the log in memory, a ring addressed by index. Eviction is decided by journal.c:
- * what is not yet durable may never leave. */
+/* tail.c: the newest entries of the log in memory, as a ring addressed by index. journal.c decides on eviction, and
+ * never evicts an entry that is not durable. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "journal/internal.h"

@@ -1,5 +1,5 @@
-/* vote.c: term and vote on disk (R13). Two slots, both written and synced before the change counts, so that
- * either alone is current: rot in one never falls back to an older vote. */
+/* vote.c: term and vote on disk (R13). Both copies are written and synced before a change takes effect. Either one
+ * alone is therefore current, and damage to one never brings back an older vote. */
 #include "base/mem.h"
 #include "journal/internal.h"
 

@@ -1,22 +1,23 @@
-/* change.c: changes of the members, asked for by operators and by nodes that join, carried out by the leader: one
- * server at a time (Raft dissertation 4.1 to 4.3), each an entry of the log.
+/* change.c: membership changes. Operators and joining nodes request them, and the leader carries them out one server at
+ * a time (Raft dissertation 4.1 to 4.3), each as a log entry.
  *
- * A request waits here until this node leads, or goes to the leader and comes back as an answer:
+ * A request waits on its node until that node leads, or is forwarded to the leader:
  *
- *   OPERATE    u64 request, u8 op, then each as u32 length + bytes: node, other, address; u64 store id
- *   OPERATED   u64 request, u8 code (0 done, 1 refused: nothing happened, 2 not the leader: ask again, 3 unknown),
- *              u32 length + text, u64 node id (of a node that joined; with code 2, of a member that REPLACE has removed
- *              already, else 0), from HF_LEVEL_PLACES on u64 index, u64 term of the last entry that it made (else 0)
+ *   OPERATE    u64 request, u8 op, then node, other and address (each u32 length + bytes), u64 store id
+ *   OPERATED   u64 request, u8 code (0 done, 1 refused without effect, 2 not the leader: retry, 3 unknown),
+ *              u32 length + text, u64 node id (of a node that joined; with code 2, of a member that REPLACE has already
+ *              removed; otherwise 0), from HF_LEVEL_PLACES on u64 index and u64 term of its last entry (or 0)
  *
- * Before a change the leader has committed an entry of its own term (the single-server rule needs it, and libraft does
- * not check it), no other change is uncommitted, and a majority of the voters that will be is connected.
+ * A change requires that the leader has committed an entry of its own term (the single-server rule needs that, and
+ * libraft does not check it), that no other change is uncommitted, and that a majority of the future voters is
+ * connected.
  *
- * Ids are never used again (R19): a new one is the highest of the configuration + 1, and when the member with the
- * highest id goes, its place stays as a spare (a server that gets no log and has no vote), called a tombstone here,
- * until there is a higher one. The core matches the followers' progress by their position unless their number changes,
- * so a change never takes one server away and adds another at the same time.
+ * Ids are never reused (R19): a new id is above the highest in the configuration. When the member with the highest id
+ * is removed, it therefore remains as a tombstone until there is a higher id. A tombstone is a spare, that is, a server
+ * without log or vote. The core tracks followers by position unless their number changes, so a change never removes one
+ * server and adds another at the same time.
  *
- * A spare with a name and the store id 0 is a place for a node that will join under that name (member add). */
+ * A spare with a name and store id 0 is reserved for a node that will join under that name (member add). */
 #include "audit/audit.h"
 #include "base/crashpoint.h"
 #include "members/internal.h"
@@ -1179,9 +1180,4 @@ void hf_members_on_operated(struct hf_consensus *c, uint64_t from, struct hf_sli
             answer_own(c, req, code, text, node_id, place);
         return;
     }
-}
-
-void hf_consensus_operate(struct hf_consensus *c, struct hf_member_request *req)
-{
-    hf_members_operate(c, req);
 }

@@ -1,17 +1,17 @@
-/* claim.c: a node that has lost its log claims its place in the cluster (R74).
+/* claim.c: a node that has lost its log claims its former place in the cluster (R74).
  *
- * A node whose journal, vote, CURRENT or identity is damaged starts as "lost": without an id and without raft, and it
- * writes to none of these files. A node with an empty directory finds out that it has lost its log when the members
- * refuse it or its name is taken. Both send a JOIN request (join.c) with a new store id and, as the member to replace,
- * HF_CLAIM_MARK and the id that they had (0: unknown). The leader grants the claim by committing the entry that adds
- * the node as a learner (change.c). That commit proves that a majority without this disk has all committed entries.
- * Only then the directory changes, in the steps of `holdfast repair`:
+ * A node whose journal, vote, CURRENT or identity is damaged starts as "lost": it has no id, does not run Raft, and
+ * writes to none of these files. A node with an empty directory learns that it has lost its log when the members refuse
+ * it or its name is taken. Both send a JOIN request (join.c) with a new store id and, as the member to replace,
+ * HF_CLAIM_MARK and their former id (0 = unknown). The leader grants the claim by committing the entry that adds the
+ * node as a learner (change.c). That commit proves that a majority without this disk has all committed entries. Only
+ * then does the directory change, in the same steps as for `holdfast repair`:
  *
  *   1. The repair is counted.
  *   2. The identity gets the new id and is marked as an unfinished rejoin. The owner restarts the node.
  *   3. The start deletes journal and state, and removes the mark.
  *
- * After a crash before step 2 the node claims again, and the leader drops the learner that never came. */
+ * After a crash before step 2 the node claims again, and the leader removes the learner that never connected. */
 #include "base/crashpoint.h"
 #include "members/internal.h"
 

@@ -1,12 +1,10 @@
-/* damage.c: a running member whose journal is damaged. Every way out ends with the file DIR/damaged and a restart,
- * after which the node claims its place (claim.c).
+/* damage.c: a running member whose journal is damaged. Every remedy ends with the file DIR/damaged and a restart, after
+ * which the node claims its place (claim.c).
  *
- * A node that cannot deliver a committed entry, or lacks entries that it has acknowledged, takes that way at once. With
- * other damage it still knows all that it has promised, and the cluster may need its vote. It keeps working, hands
- * leadership over, and asks the leader to demote it. The leader does that for one member at a time, and only if the
- * others are a majority (R76).
- *
- *   MATCH  u64 term, u64 the last index that the receiver has acknowledged to the leader of that term */
+ * A node that cannot deliver a committed entry, or lacks entries that it has acknowledged, restarts at once. With other
+ * damage it still knows everything that it has promised, and the cluster may need its vote. It keeps working, transfers
+ * leadership, and asks the leader to demote it. The leader does that for one member at a time, and only if the others
+ * are a majority (R76). */
 #include "base/crashpoint.h"
 #include "members/internal.h"
 

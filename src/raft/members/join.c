@@ -1,17 +1,17 @@
-/* join.c: a node that is no member yet, and one that is none any more.
+/* join.c: joining a cluster, asking for promotion, and being removed.
  *
- * Joining: the node dials one member after the other on the JOIN channel and asks; that member passes the request to
- * the leader (change.c), which gives it a new id and adds it as a learner. The answer tells the id and the members;
- * the node writes that into its identity, from then on it is known by its store id, and the log (or a copy of the
- * state) comes to it like to any other member. Asking again is harmless: the leader knows the store id.
+ * A joining node dials one member after another on the JOIN channel. That member forwards the request to the leader
+ * (change.c), which assigns a new id and adds the node as a learner. The reply contains the id and the members, and the
+ * node stores them in its identity. From then on it is recognized by its store id, and receives the log or a copy of
+ * the state like any other member. Repeating the request is harmless, because the leader knows the store id.
  *
- *   JOIN    u64 store id, then each as u32 length + bytes: name, whom it replaces, its peer address
- *   JOINED  u8 code (0 yes, 1 refused, 2 try again), u32 length + text, and for yes: u64 node id, 16 cluster id,
- *           16 incarnation, u16 count, then each member: u64 id, u32 length + its text in the configuration
+ *   JOIN    u64 store id, then name, member to replace and peer address (each u32 length + bytes)
+ *   JOINED  u8 code (0 admitted, 1 refused, 2 try again), u32 length + text; if admitted: u64 node id, 16 bytes
+ *           cluster id, 16 bytes incarnation, u16 count, and for each member u64 id, u32 length + configuration text
  *
- * Removed: a node hears it from the leader (REMOVED), from a member that refuses its hello, or finds a committed
- * configuration in its own log that it is not in. It says so in its identity, so that it never starts again as what it
- * was, and stops. */
+ * A node learns of its removal from the leader (HF_MSG_REMOVED), from a member that refuses its hello, or from a
+ * committed configuration in its own log. It records the removal in its identity, so that it never starts as that
+ * member again, and stops. */
 #include "audit/audit.h"
 #include "base/crashpoint.h"
 #include "members/internal.h"

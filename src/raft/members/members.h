@@ -2,7 +2,7 @@
  * rejoining after damage. Loop thread only.
  *
  * The life cycle is: hf_members_open recovers identity, marker and journal, and starts nothing; the owner opens the
- * state with the file number hf_consensus_generation; hf_members_start; hf_members_close. A node with a new data
+ * state with the file number hf_consensus_file_number; hf_members_start; hf_members_close. A node with a new data
  * directory first forms the cluster, for which every listed member must be reachable and empty once (R19). */
 #ifndef HF_MEMBERS_MEMBERS_H
 #define HF_MEMBERS_MEMBERS_H
@@ -23,6 +23,21 @@ void hf_members_close(struct hf_consensus *c);
  * one. cb is called once, never from inside this call, and the struct must remain valid until then. It receives 0 and a
  * description of the result, or an error and the full text of the RESP error: "UNKNOWN ..." if the change may have
  * happened, and any other if it did not. */
+struct hf_member_request {
+    void *data;
+    void (*cb)(struct hf_member_request *req, int rc, const char *text);
+    int op;                        /* enum hf_member_op */
+    char node[HF_NODE_NAME_BYTES]; /* name or id */
+    char other[256];               /* REPLACE: name or id of the new member; ADD: the address */
+    uint64_t timeout_ms;
+    uint64_t index, term; /* out: the last log entry that the change produced; 0 = unknown */
+    /* private */
+    struct hf_member_request *next;
+    uint64_t id, deadline_ms, sent_term, sent_to, store_id, result_id;
+    char address[256];
+    int step;
+    bool is_half_done; /* a former leader has carried out the removal of a REPLACE */
+};
 void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
 
 /* Sets the cluster's feature level, as read from the state. It determines what this node may send. */

@@ -1,10 +1,10 @@
-/* self.c: who this node is, from the file DIR/identity to what follows from it.
+/* self.c: this node's identity: loading DIR/identity, checking it against the settings, and changing it.
  *
- * The loop thread waits for no disk, so a change goes like this: whoever wants it changes `identity_next` and calls
- * hf_members_save_identity. A thread writes that. When it is durable, and not before, it becomes `identity`, by which
- * the node speaks and acts, and the steps that waited for it are taken (follow_up): a node that others count on as a
- * member is one after a crash too, and one that was removed never starts again (R19). Changes that come while the file
- * is being written are written next, together. */
+ * The loop thread never waits for the disk. To change the identity, modify `identity_next` and call
+ * hf_members_save_identity; a thread writes the file. Only when it is durable does it become `identity`, on which the
+ * node acts, and the steps that waited for it run (follow_up). So a node that others count as a member is still one
+ * after a crash, and a removed node never starts again (R19). Changes made during a write are combined into the next
+ * write. */
 #include "base/crashpoint.h"
 #include "members/internal.h"
 

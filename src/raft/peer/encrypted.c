@@ -1,9 +1,9 @@
-/* encrypted.c: links through src/common/tls, and whether a certificate names a node of this cluster: one that an
- * authority has signed may be a client's, or belong to another cluster.
+/* encrypted.c: links over TLS, and the check that a certificate names a node of this cluster. A valid signature is not
+ * enough, since the certificate may belong to a client or to another cluster.
  *
- * A node whose encryption is optional dials as it did before. Whoever is asked like that and can do better answers that
- * the link has to be encrypted; the dialer then comes back at once, and remembers it. So one node after the other can
- * be given certificates, and no node has to know which others have them. */
+ * A node whose encryption is optional first dials without it. If the listener supports TLS, it replies that the link
+ * must be encrypted; the dialer redials at once and remembers that. So certificates can be rolled out node by node, and
+ * no node needs to know which others have them. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "peer/internal.h"

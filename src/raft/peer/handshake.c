@@ -1,5 +1,5 @@
-/* handshake.c: how a stream becomes a link: both sides say who they are, prove that they know the cluster's secret if
- * they have one, and judge each other. The walk is drawn in frame.h. */
+/* handshake.c: turns a stream into a link. Both sides identify themselves, prove that they know the cluster's secret if
+ * they have one, and decide whether to accept each other. frame.h shows the sequence. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "peer/internal.h"

@@ -1,4 +1,4 @@
-/* hello.c: what the two sides say about themselves first, and the reason of a refusal; layouts in frame.h. */
+/* hello.c: encoding of hellos and refusals, and the list of endpoints. The layouts are in frame.h. */
 #include "peer/frame.h"
 
 #include <inttypes.h>

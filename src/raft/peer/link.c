@@ -1,4 +1,4 @@
-/* link.c: one stream between two nodes: what comes in, what goes out, whether it is alive. */
+/* link.c: one stream between two nodes: input, output and keepalives. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* peer.c: the table of members and links: listening, accepting, dialing and redialing, who replaces whom. */
+/* peer.c: the table of members and links: listening, accepting, dialing, redialing and replacing older links. */
 #include "peer/peer.h"
 
 #include "base/address.h"

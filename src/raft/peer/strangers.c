@@ -1,4 +1,5 @@
-/* strangers.c: which strangers the log tells of. A node that was set up wrongly comes again each second, for days. */
+/* strangers.c: limits the log messages about rejected connections. A misconfigured node may retry every second for
+ * days. */
 #include "base/address.h"
 #include "peer/internal.h"
 

@@ -1,18 +1,18 @@
 /* compare.c: see compare.h.
  *
  * Twice a second a node asks all members for the sum of their trails (trail.h) over the indexes that it has applied
- * since the last comparison. An answer also says which indexes the member can answer for, and the next range is chosen
- * from that, so a member that lags delays nobody (R67).
+ * since the last comparison. Each reply also gives the range that the member covers, and the next range is chosen from
+ * that, so a lagging member delays no other (R67).
  *
- * Only witnesses vote: voters whose state is neither damaged, outvoted nor an unconfirmed copy (R69). A node is
- * outvoted when the witnesses that agree on another sum are a majority of all voters (R68). It is confirmed when such a
- * majority, or every voter, has its own sum.
+ * Only witnesses vote: voters whose state is not damaged, outvoted or an unconfirmed copy (R69). A node is outvoted
+ * when the witnesses that agree on another sum are a majority of all voters (R68). It is confirmed when such a
+ * majority, or every voter, has the same sum as the node.
  *
  * A difference without a verdict is a dispute. The question is repeated for one round, so that a slow member can still
- * decide it. Later rounds ask about a single index that all members have, because one that has restarted lacks the
- * disputed range. If that gives no verdict either, the node is undecided.
+ * decide it. Later rounds ask about a single index that all members have, because a restarted member lacks the disputed
+ * range. If that gives no verdict either, the node is undecided.
  *
- * Time is counted in ticks: after a pause of the process, members get their usual time to answer. */
+ * Time is counted in ticks, so that members get their usual time to reply after this process was paused. */
 #include "integrity/compare.h"
 
 #include "base/mem.h"

@@ -28,7 +28,7 @@ struct hf_compare *hf_compare_open(struct hf_env *env, const char *dir, struct h
                                    const struct hf_compare_events *events, struct hf_stats *stats);
 void hf_compare_close(struct hf_compare *c);
 
-/* The digest of the state that the node starts with, and then of the state after each entry. */
+/* Reports the digest of the initial state, and then of the state after each entry. */
 void hf_compare_on_digest(struct hf_compare *c, uint64_t index, const uint8_t digest[16]);
 /* Another database has replaced the state. */
 void hf_compare_on_swap(struct hf_compare *c, uint64_t index, const uint8_t digest[16]);

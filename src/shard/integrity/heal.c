@@ -1,14 +1,14 @@
 /* heal.c: the repair of this node's state (R70 to R73).
  *
- *   WAITING      the state is suspended and the verdict is stored; the repair waits for the settings to allow it, and
- *                for a member with a sound state
- *   FETCHING     that member sends a copy that includes everything that this node knew to be committed; the journal is
- *                kept from there on. If the member fails, back to WAITING, and the next one is asked
+ *   WAITING      the state is suspended and the verdict is stored. The repair waits until the settings allow it and a
+ *                member has a sound state
+ *   FETCHING     that member sends a copy that includes everything that this node knew to be committed, and the journal
+ *                is kept from there on. If the member fails, the repair returns to WAITING and asks the next one
  *   PLACING      CURRENT names the copy, and the state opens it. The fault ends here
- *   CATCHING_UP  the journal is applied from the copy's index. Clients are still forwarded, so that they neither wait
- *                for that nor see an older state than before
+ *   CATCHING_UP  the journal is applied from the copy's index. Commands are still forwarded, so that clients neither
+ *                wait for this nor see an older state than before
  *
- * A member that lags too far gets a copy from the leader without asking, which leads to CATCHING_UP as well. */
+ * A member that lags too far gets a copy from the leader without asking, which also leads to CATCHING_UP. */
 #include "integrity/heal_internal.h"
 
 #include "base/assert.h"
@@ -66,10 +66,10 @@ static void on_worked(struct hf_job *job)
 
 static void start_work(struct hf_healer *h)
 {
-    uint64_t generation = hf_consensus_generation(h->parts.consensus);
+    uint64_t file_number = hf_consensus_file_number(h->parts.consensus);
     struct hf_heal_work *w = &h->work;
 
-    if (h->verdict_generation != 0 && h->verdict_generation != generation) /* an earlier swap has ended meanwhile */
+    if (h->verdict_file_number != 0 && h->verdict_file_number != file_number) /* an earlier swap has ended meanwhile */
         h->wants_verdict = true;
     if (h->is_working || !(h->wants_verdict || h->wants_record || h->wants_aside || h->wants_room) ||
         (hf_heal_now(h) < h->save_not_before_ms && !h->wants_room) ||
@@ -78,8 +78,8 @@ static void start_work(struct hf_healer *h)
     *w = (struct hf_heal_work){.job = {.data = w, .run = hf_heal_run_work, .done = on_worked},
                                .fs = h->env->fs,
                                .dir = h->parts.dir,
-                               .generation = generation,
-                               .last_generation = hf_consensus_switched_generation(h->parts.consensus),
+                               .file_number = file_number,
+                               .last_file_number = hf_consensus_switched_file_number(h->parts.consensus),
                                .saves_verdict = h->wants_verdict,
                                .saves_repairs = h->wants_record,
                                .sets_aside = h->wants_aside,
@@ -88,7 +88,7 @@ static void start_work(struct hf_healer *h)
                                .repairs = *h->parts.repairs,
                                .room_bytes = 2 * h->copy_bytes};
     if (h->wants_verdict)
-        h->verdict_generation = generation;
+        h->verdict_file_number = file_number;
     h->wants_verdict = h->wants_record = h->wants_aside = h->wants_room = false;
     h->is_working = true;
     h->env->executor_submit(h->env, h->executor, &w->job);
@@ -464,7 +464,7 @@ bool hf_healer_on_swapped(struct hf_healer *h)
     end_fetch(h, HF_HEAL_CATCHING_UP);
     h->is_late = false;
     h->n_rounds = 0;
-    h->verdict_generation = 0;
+    h->verdict_file_number = 0;
     h->wants_verdict = h->wants_aside = h->wants_room = false;
     start_work(h); /* the record of repairs, if the disk was full */
     if (hf_integrity_is_state_bad(h->parts.integrity))
@@ -497,7 +497,7 @@ int hf_healer_start(struct hf_healer *h, char *why, size_t why_size)
     if (!hf_state_is_suspended(h->parts.state))
         return 0;
     begin(h);
-    if (hf_verdict_load(h->env->fs, h->parts.dir, hf_consensus_generation(h->parts.consensus), &earlier))
+    if (hf_verdict_load(h->env->fs, h->parts.dir, hf_consensus_file_number(h->parts.consensus), &earlier))
         h->verdict.is_counted = earlier.is_counted;
     if (h->verdict.is_counted)
         hf_integrity_forget_last(h->parts.integrity);

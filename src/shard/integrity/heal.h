@@ -1,6 +1,6 @@
-/* heal.h: what a node does when its state is damaged or outvoted: it stops using the state, hands over the lead,
- * fetches a copy from another member, and applies its own journal from there. Also the other side: giving such a member
- * a copy. Loop thread only. */
+/* heal.h: the repair of a damaged or outvoted state. The node stops using the state, transfers leadership, fetches a
+ * copy from another member, and applies its own journal from there. The healer also provides such copies to other
+ * members. Loop thread only. */
 #ifndef HF_INTEGRITY_HEAL_H
 #define HF_INTEGRITY_HEAL_H
 
@@ -17,7 +17,7 @@ struct hf_healer;
 #define HF_MSG_HEAL   32u
 #define HF_MSG_RIGHTS 33u
 
-/* All of it is borrowed for the life of the healer. */
+/* All parts are borrowed for the life of the healer. */
 struct hf_healer_parts {
     const char *dir;
     struct hf_integrity *integrity;
@@ -33,7 +33,7 @@ struct hf_healer_events {
     void *data;
     /* hf_healer_is_serving has changed. */
     void (*on_serving)(void *data);
-    /* Entries are not applied, so clients that listen miss changes. Repeated each second. */
+    /* Entries are not being applied, so subscribed clients miss changes. Repeated every second. */
     void (*on_gap)(void *data);
     /* The database at `path` is the current one: swap the state, then call hf_healer_on_swapped. */
     void (*on_placed)(void *data, const char *path);
@@ -41,8 +41,8 @@ struct hf_healer_events {
     void (*on_failed)(void *data, int err, const char *why);
 };
 
-/* Opens the state like hf_state_open. If it is damaged, older than the journal's beginning or was found wrong by an
- * earlier process, that is reported and the state is opened suspended; *meta then has the index of the marker. */
+/* Opens the state like hf_state_open. If it is damaged, older than the start of the journal, or was found wrong by an
+ * earlier process, the fault is reported and the state is opened suspended; *meta then has the marker's index. */
 HF_MUST_CHECK int hf_heal_open_state(struct hf_env *env, const struct hf_healer_parts *parts,
                                      const struct hf_state_config *config, const struct hf_state_events *events,
                                      struct hf_stats *stats, struct hf_state **out, struct hf_store_meta *meta,
@@ -50,13 +50,14 @@ HF_MUST_CHECK int hf_heal_open_state(struct hf_env *env, const struct hf_healer_
 
 struct hf_healer *hf_healer_open(struct hf_env *env, const struct hf_healer_parts *parts,
                                  const struct hf_healer_events *events);
-/* After consensus has started. HF_E_CORRUPT with `why`: the state is unusable, and there is no other member. */
+/* Call after consensus has started. HF_E_CORRUPT with `why`: the state is unusable, and there is no other member. */
 HF_MUST_CHECK int hf_healer_start(struct hf_healer *h, char *why, size_t why_size);
-/* First of all parts. The healer does nothing afterwards, and is freed by hf_healer_free. Both accept NULL. */
+/* Close the healer before all its parts; it does nothing afterwards. Then free it. Both functions accept NULL. */
 void hf_healer_close(struct hf_healer *h);
 void hf_healer_free(struct hf_healer *h);
 
-/* False from the fault until the new state has caught up: no command may be answered from the state, or proposed. */
+/* False from the fault until the new state has caught up. During that time no command may be answered from the state,
+ * or proposed. */
 bool hf_healer_is_serving(const struct hf_healer *h);
 
 /* integrity.on_change, and state.on_damaged after that was reported */
@@ -68,7 +69,7 @@ void hf_healer_on_send_failed(struct hf_healer *h, uint64_t member, const char *
 /* snapshots.may_receive, unless consensus has refused. has_room: the disk has space for the copy. False with `why`. */
 bool hf_healer_may_receive(struct hf_healer *h, uint64_t member, const struct hf_snapshot_info *info, bool has_room,
                            char *why, size_t why_size);
-/* A swap has ended, also one that failed and left the state suspended. True: it was that of on_placed. */
+/* A swap has ended, possibly by failing and leaving the state suspended. Returns true if on_placed requested it. */
 bool hf_healer_on_swapped(struct hf_healer *h);
 /* state.on_durable */
 void hf_healer_on_durable(struct hf_healer *h, uint64_t index);

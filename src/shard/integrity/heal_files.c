@@ -1,11 +1,11 @@
 /* heal_files.c: the healer's files, and opening a state that may be unusable.
  *
- * DIR/state-N.db-verdict records that this database was found damaged or wrong, which opening it may not show. It has a
- * checksum (hf_fs_write_small), and is deleted with the other files of its generation. Little-endian:
+ * DIR/state-N.db-verdict records that this database was found damaged or wrong, which opening it may not reveal. It has
+ * a checksum (hf_fs_write_small), and is deleted with the other files of that number. Little-endian:
  *
  *   u8 kind, u8 1 if the repair was counted, u64 first and u64 last suspect index, u32 length, the reason
  *
- * DIR/damaged-N.db and damaged-N.db-wal are the replaced database, for whoever wants to find the cause. */
+ * DIR/damaged-N.db and damaged-N.db-wal are the replaced database, kept for diagnosis. */
 #include "integrity/heal_internal.h"
 
 #include "base/crashpoint.h"
@@ -19,16 +19,16 @@
 #define VERDICT_BYTES_MAX 4096u
 #define ASIDE_PREFIX      "damaged-"
 
-static char *state_path(const char *dir, uint64_t generation, const char *suffix)
+static char *state_path(const char *dir, uint64_t file_number, const char *suffix)
 {
-    return hf_asprintf("%s/state-%" PRIu64 ".db%s", dir, generation, suffix);
+    return hf_asprintf("%s/state-%" PRIu64 ".db%s", dir, file_number, suffix);
 }
 
 /* ---- the verdict -------------------------------------------------------------------------------------- */
 
-static int save_verdict(const struct hf_heal_work *w, uint64_t generation)
+static int save_verdict(const struct hf_heal_work *w, uint64_t file_number)
 {
-    char *path = state_path(w->dir, generation, "-verdict");
+    char *path = state_path(w->dir, file_number, "-verdict");
     struct hf_buf b = {0};
     int rc;
 
@@ -45,9 +45,9 @@ static int save_verdict(const struct hf_heal_work *w, uint64_t generation)
 }
 
 /* A verdict that is damaged itself is still one. */
-bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t generation, struct hf_verdict *out)
+bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t file_number, struct hf_verdict *out)
 {
-    char *path = state_path(dir, generation, "-verdict");
+    char *path = state_path(dir, file_number, "-verdict");
     uint8_t *bytes = NULL;
     size_t n = 0;
     int rc = hf_fs_read_small(fs, path, VERDICT_BYTES_MAX, &bytes, &n);
@@ -76,7 +76,7 @@ struct aside {
     uint64_t newest;
 };
 
-static uint64_t generation_of(const char *name)
+static uint64_t file_number_of(const char *name)
 {
     return strtoull(name + strlen(ASIDE_PREFIX), NULL, 10);
 }
@@ -85,11 +85,11 @@ static void collect_aside(void *data, const char *name)
 {
     struct aside *a = data;
 
-    if (strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0 || generation_of(name) == 0 || !strstr(name, ".db"))
+    if (strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) != 0 || file_number_of(name) == 0 || !strstr(name, ".db"))
         return;
     hf_buf_put(&a->names, name, strlen(name) + 1);
-    if (generation_of(name) > a->newest)
-        a->newest = generation_of(name);
+    if (file_number_of(name) > a->newest)
+        a->newest = file_number_of(name);
 }
 
 static void delete_file(struct hf_fs *fs, char *path)
@@ -111,7 +111,7 @@ static void delete_aside(const struct hf_heal_work *w, bool keeps_newest)
     for (size_t at = 0; at < a.names.len;) {
         const char *name = (const char *)a.names.data + at;
 
-        if (!keeps_newest || generation_of(name) != a.newest)
+        if (!keeps_newest || file_number_of(name) != a.newest)
             delete_file(w->fs, hf_asprintf("%s/%s", w->dir, name));
         at += strlen(name) + 1;
     }
@@ -121,14 +121,14 @@ static void delete_aside(const struct hf_heal_work *w, bool keeps_newest)
 static void make_room(const struct hf_heal_work *w)
 {
     delete_aside(w, false);
-    delete_file(w->fs, state_path(w->dir, w->generation, "-wal"));
-    delete_file(w->fs, state_path(w->dir, w->generation, ""));
+    delete_file(w->fs, state_path(w->dir, w->file_number, "-wal"));
+    delete_file(w->fs, state_path(w->dir, w->file_number, ""));
 }
 
 static void move_aside(const struct hf_heal_work *w, const char *suffix)
 {
-    char *from = state_path(w->dir, w->generation, suffix);
-    char *to = hf_asprintf("%s/" ASIDE_PREFIX "%" PRIu64 ".db%s", w->dir, w->generation, suffix);
+    char *from = state_path(w->dir, w->file_number, suffix);
+    char *to = hf_asprintf("%s/" ASIDE_PREFIX "%" PRIu64 ".db%s", w->dir, w->file_number, suffix);
 
     if (w->fs->rename(w->fs, from, to) == 0)
         HF_LOG_INFO("integrity", "damaged file kept aside", "file=%s", to);
@@ -136,7 +136,7 @@ static void move_aside(const struct hf_heal_work *w, const char *suffix)
     hf_free(to);
 }
 
-/* At most two databases are kept. What fails here is deleted with the old generation. */
+/* At most two databases are kept. Files that cannot be moved here are deleted with the old database. */
 static void set_aside(const struct hf_heal_work *w)
 {
     uint64_t free_bytes = 0;
@@ -156,7 +156,7 @@ void hf_heal_run_work(struct hf_job *job)
     struct hf_heal_work *w = job->data;
 
     w->rc = w->saves_repairs ? hf_repairs_save(w->fs, w->dir, &w->repairs) : 0;
-    for (uint64_t g = w->generation; w->saves_verdict && g <= w->last_generation; g++) {
+    for (uint64_t g = w->file_number; w->saves_verdict && g <= w->last_file_number; g++) {
         int rc = save_verdict(w, g);
 
         w->rc = w->rc != 0 ? w->rc : rc;
@@ -193,16 +193,16 @@ int hf_heal_open_state(struct hf_env *env, const struct hf_healer_parts *parts, 
                        struct hf_store_meta *meta, char *why, size_t why_size)
 {
     uint64_t marker = hf_consensus_marker_index(parts->consensus),
-             generation = hf_consensus_generation(parts->consensus);
+             file_number = hf_consensus_file_number(parts->consensus);
     struct hf_state_config blank = *config;
     struct hf_verdict verdict;
     int rc;
 
     if (!hf_consensus_was_member(parts->consensus))
         return hf_state_open(env, config, events, stats, out, meta, why, why_size);
-    if (hf_verdict_load(env->fs, parts->dir, generation, &verdict)) {
+    if (hf_verdict_load(env->fs, parts->dir, file_number, &verdict)) {
         snprintf(why, why_size, "%s", verdict.fault.why);
-    } else if ((marker != 0 || generation > 1) && is_missing(env->fs, config->store.path)) {
+    } else if ((marker != 0 || file_number > 1) && is_missing(env->fs, config->store.path)) {
         snprintf(why, why_size, "%s is missing", config->store.path);
     } else {
         struct hf_state_config first = *config;

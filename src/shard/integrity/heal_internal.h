@@ -11,17 +11,17 @@
 #include "integrity/heal.h"
 
 #define HF_HEAL_TICK_MS 100u
-/* A message counts for this long. */
+/* A message is valid for this long. */
 #define HF_HEAL_WORD_MS 3000u
 
-/* What a member says of its state. The numbers are sent. */
+/* The condition that a member reports for its state. The numbers are on the wire. */
 enum hf_heal_condition {
     HF_HEAL_SOUND = 1,
-    HF_HEAL_RECOVERING = 2, /* it has a copy, and does not serve yet */
+    HF_HEAL_RECOVERING = 2, /* it has a copy, but is not serving yet */
     HF_HEAL_UNUSABLE = 3
 };
 
-/* The transfer that the receiver of the message has asked for. The numbers are sent. */
+/* The status of the transfer that the message's receiver requested. The numbers are on the wire. */
 enum hf_heal_transfer { HF_HEAL_NO_TRANSFER = 0, HF_HEAL_SENDING = 1, HF_HEAL_SEND_FAILED = 2 };
 
 #define HF_HEAL_WHY_BYTES 256
@@ -29,8 +29,8 @@ enum hf_heal_transfer { HF_HEAL_NO_TRANSFER = 0, HF_HEAL_SENDING = 1, HF_HEAL_SE
 struct hf_heal_message {
     bool is_answer;
     enum hf_heal_condition condition;
-    uint64_t attempt;               /* the number that the asking node gives each request */
-    uint64_t at_least;              /* request: it wants a copy of this index or a later one; 0 = none */
+    uint64_t attempt;               /* the requester's number for this request */
+    uint64_t at_least;              /* request: minimum index of the wanted copy; 0 = none */
     enum hf_heal_transfer transfer; /* answer */
     char why[HF_HEAL_WHY_BYTES];    /* answer, with HF_HEAL_SEND_FAILED */
 };
@@ -56,11 +56,11 @@ struct hf_heal_work {
     struct hf_job job;
     struct hf_fs *fs;
     const char *dir;
-    uint64_t generation, last_generation; /* they differ while a rewrite of the database is put in place */
+    uint64_t file_number, last_file_number; /* file numbers; they differ while a rewritten database is put in place */
     bool saves_verdict, saves_repairs, sets_aside, makes_room;
     struct hf_verdict verdict;
     struct hf_repairs repairs;
-    uint64_t room_bytes; /* the database is kept aside if so much is free */
+    uint64_t room_bytes; /* the database is kept aside if this much space is free */
     int rc;
 };
 
@@ -82,8 +82,8 @@ struct hf_healer {
     uint64_t durable_index;
 
     enum hf_heal_phase phase;
-    uint64_t gap_ms;      /* the last on_gap */
-    uint64_t hopeless_ms; /* since then no member has had a usable state; 0 = one may have */
+    uint64_t gap_ms;      /* time of the last on_gap */
+    uint64_t hopeless_ms; /* since when no member has had a usable state; 0 = one may have */
     uint64_t caught_up_index;
     unsigned n_rounds;
     bool is_late; /* the state has needed more than a tick for caught_up_index */
@@ -93,15 +93,15 @@ struct hf_healer {
         uint64_t alive_ms;             /* the last sign of progress */
         uint64_t not_before_ms;        /* the next attempt */
         uint64_t index, term;          /* of the copy that was accepted */
-        unsigned n_failures, n_wasted; /* the latter: after a copy had begun to arrive */
+        unsigned n_failures, n_wasted; /* wasted: failures after a copy had begun to arrive */
         bool has_arrived;
-        bool is_tainted; /* what has arrived is from a member that is not sound any more */
+        bool is_tainted; /* the received bytes are from a member that is no longer sound */
         char why[HF_HEAL_WHY_BYTES];
     } fetch;
 
     struct {
         uint64_t lender, version; /* of the users that this node has borrowed; 0 = none */
-        uint64_t due_ms;          /* of the answer that is awaited; 0 = none is */
+        uint64_t due_ms;          /* deadline of the awaited reply; 0 = none */
         bool is_ending, is_ended;
     } loan;
     uint64_t epoch; /* differs between the processes of a node */
@@ -110,7 +110,7 @@ struct hf_healer {
     struct hf_heal_work work;
     bool is_working;
     struct hf_verdict verdict;
-    uint64_t verdict_generation; /* for which it is on disk; 0 = none */
+    uint64_t verdict_file_number; /* file number for which the verdict is stored; 0 = none */
     uint64_t save_not_before_ms;
     bool wants_verdict, wants_record, wants_aside, wants_room, is_aside;
     uint64_t copy_bytes;
@@ -129,9 +129,9 @@ enum hf_heal_condition hf_heal_condition(const struct hf_healer *h);
 void hf_heal_put(struct hf_buf *out, const struct hf_heal_message *m);
 bool hf_heal_decode(struct hf_slice payload, struct hf_heal_message *out);
 void hf_heal_send(struct hf_healer *h, uint64_t member, const struct hf_heal_message *m);
-/* NULL: it has said nothing lately. */
+/* Returns NULL if the member has sent nothing recently. */
 struct hf_heal_member *hf_heal_member(struct hf_healer *h, uint64_t id);
-/* Ends the transfers that are not wanted or not allowed any more. Returns whether there are others. */
+/* Ends the transfers that are no longer wanted or allowed. Returns whether others remain. */
 bool hf_heal_tend_transfers(struct hf_healer *h);
 
 /* heal_rights.c */
@@ -143,16 +143,16 @@ struct hf_heal_rights {
 };
 bool hf_heal_decode_rights(struct hf_slice payload, struct hf_heal_rights *out);
 void hf_heal_on_rights(struct hf_healer *h, uint64_t member, struct hf_slice payload);
-/* Does nothing while this node serves or awaits an answer. */
+/* Does nothing while this node is serving or awaits a reply. */
 void hf_heal_ask_for_rights(struct hf_healer *h);
 /* For hf_rights_set_supplier. */
 bool hf_heal_are_rights_outdated(void *data, uint64_t index);
-/* Call repeatedly once the state has caught up. True: users and settings are those of the state again. */
+/* Call repeatedly once the state has caught up. Returns true when users and settings come from the state again. */
 bool hf_heal_end_loan(struct hf_healer *h);
 
 /* heal_files.c */
 void hf_heal_run_work(struct hf_job *job);
-/* False: there is none. */
-bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t generation, struct hf_verdict *out);
+/* Returns false if there is no verdict. */
+bool hf_verdict_load(struct hf_fs *fs, const char *dir, uint64_t file_number, struct hf_verdict *out);
 
 #endif

@@ -1,13 +1,13 @@
 /* heal_rights.c: users and settings for a node without a usable state.
  *
- * Such a node still judges logins and local commands, but it applies no entries, and after a start it knows nothing. So
- * it borrows users and settings from a sound member, at each tick and whenever a login needs newer ones, until its new
- * state has reached the borrowed index. The users are sent only when they have changed. Little-endian:
+ * Such a node still checks logins and local commands, but it applies no entries, and after a start it has no users at
+ * all. So it borrows users and settings from a sound member, at each tick and whenever a login needs newer ones, until
+ * its new state has reached the borrowed index. Users are sent only when they have changed. Little-endian:
  *
  *   request  u8 0, u64 version of the users that the sender has
  *   answer   u8 1, u64 version, u64 applied index, u32 feature level, settings, u8 1 if users follow, users
  *
- * A list is its length as u32, and then names and values, each with such a length. */
+ * A list is a u32 length followed by names and values, each with a u32 length. */
 #include "integrity/heal_internal.h"
 
 #include "entry/entry.h"

@@ -1,11 +1,11 @@
-/* heal_source.c: the messages between healers, and copies for members that ask for one.
+/* heal_source.c: the messages between healers, and copies for members that request one.
  *
- * A node that does not serve sends a request to every member several times a second, and each is answered. Nothing is
- * sent while all members are healthy. A lost message costs nothing: each one says everything. Little-endian:
+ * A node that is not serving sends a request to every member several times a second, and each member replies. Nothing
+ * is sent while all members are healthy. Each message is complete, so losing one is harmless. Little-endian:
  *
  *   u8 1 for an answer, u8 condition, u64 attempt, u64 at_least, u8 transfer, u32 length, the reason for a failure
  *
- * Bytes after these are ignored, so that a later release can add fields. */
+ * Further bytes are ignored, so that a later release can add fields. */
 #include "integrity/heal_internal.h"
 
 #include <stdio.h>

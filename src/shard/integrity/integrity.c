@@ -1,5 +1,4 @@
-/* integrity.c: the present faults and the last fault of this node, with their log lines and metrics; see integrity.h.
- */
+/* integrity.c: this node's current faults and its last fault, with their log messages and metrics. */
 #include "integrity/integrity_internal.h"
 
 #include "base/assert.h"

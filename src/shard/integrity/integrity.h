@@ -1,6 +1,6 @@
-/* integrity.h: the condition of this node's data. Every detector reports here, and the repair and everything that an
- * operator sees (log, metrics, INFO, /readyz) read from here. The state and the journal can each have a fault at the
- * same time, and they are repaired independently. Loop thread only. */
+/* integrity.h: the condition of this node's data. Every detector reports here. The repair reads it, and so does
+ * everything that an operator sees: log, metrics, INFO and /readyz. The state and the journal can each have a fault at
+ * the same time, and are repaired independently. Loop thread only. */
 #ifndef HF_INTEGRITY_INTEGRITY_H
 #define HF_INTEGRITY_INTEGRITY_H
 
@@ -14,8 +14,7 @@
 
 struct hf_integrity;
 
-/* Those of the state in ascending order of severity, then that of the journal. The numbers are sent to other members.
- */
+/* Faults of the state in ascending order of severity, then the fault of the journal. The numbers are on the wire. */
 enum hf_fault_kind {
     HF_FAULT_NONE = 0,
     HF_FAULT_UNDECIDED = 1, /* digests differ and no majority agrees: the node keeps serving, nothing is replaced */
@@ -29,7 +28,7 @@ enum hf_fault_kind {
 
 struct hf_fault {
     enum hf_fault_kind kind;
-    /* Answers computed at these log indexes, both included, may have been wrong. Both are 0 if none was. */
+    /* Replies computed at these log indexes, inclusive, may have been wrong. Both are 0 if none was. */
     uint64_t from_index, to_index;
     int64_t found_ms, ended_ms; /* wall clock; ended_ms is 0 while the fault lasts */
     char why[HF_FAULT_TEXT_BYTES];
@@ -37,10 +36,10 @@ struct hf_fault {
 
 struct hf_integrity_events {
     void *data;
-    /* The highest index from which this node has answered. */
+    /* Returns the highest index at which this node has computed replies. */
     uint64_t (*applied_index)(void *data);
-    /* The kind of the fault has changed, also to HF_FAULT_NONE. Called from inside report and clear, so that a node
-     * can stop serving before it answers again. May be NULL. */
+    /* The kind of the fault has changed, possibly to HF_FAULT_NONE. Called from inside report and clear, so that a node
+     * can stop serving before its next reply. May be NULL. */
     void (*on_change)(void *data);
 };
 
@@ -48,26 +47,26 @@ struct hf_integrity *hf_integrity_open(struct hf_env *env, const struct hf_integ
                                        struct hf_stats *stats);
 void hf_integrity_close(struct hf_integrity *g);
 
-/* Shows the counts of the node's record of repairs, and takes the last fault from it. The record is borrowed. */
+/* Publishes the counts in the node's record of repairs, and takes the last fault from it. The record is borrowed. */
 void hf_integrity_use_repairs(struct hf_integrity *g, struct hf_repairs *repairs);
 
-/* The last repair in that record has not ended: its fault is the present one. */
+/* Call if the last repair in that record is unfinished, so that its fault is the current one and not the last one. */
 void hf_integrity_forget_last(struct hf_integrity *g);
 
-/* Records and logs a fault. from_index is the first index at which an answer may have been wrong: 0 if none was (a
- * checksum stopped the read), 1 if it is not known. The range ends at the applied index. While a fault lasts, another
+/* Records and logs a fault. from_index is the first index at which a reply may have been wrong: 0 if none was (a
+ * checksum stopped the read), or 1 if it is unknown. The range ends at the applied index. While a fault lasts, another
  * report widens the range, and replaces kind and reason if it is more severe. */
 void hf_integrity_report(struct hf_integrity *g, enum hf_fault_kind kind, uint64_t from_index, const char *why);
 /* The same with the end of the range, for a fault that an earlier process has found. */
 void hf_integrity_report_range(struct hf_integrity *g, enum hf_fault_kind kind, uint64_t from_index, uint64_t to_index,
                                const char *why);
-/* What the repair of the state is doing, or why there is none and what the operator should do. Logged when it changes,
- * and reset when the kind changes. */
+/* Sets the text that says what the repair is doing, or why there is none and what the operator should do. It is logged
+ * when it changes, and reset when the kind changes. */
 void hf_integrity_set_action(struct hf_integrity *g, const char *text);
 void hf_integrity_set_journal_action(struct hf_integrity *g, const char *text);
-/* Adds a repair of the state's present fault to the record of repairs, which the caller saves. */
+/* Adds a repair of the state's current fault to the record of repairs, which the caller saves. */
 void hf_integrity_count_repair(struct hf_integrity *g);
-/* The fault of the state, if any, has ended and becomes the last fault. That of the journal ends with the process. */
+/* Ends the state's fault, if any, and makes it the last fault. A fault of the journal lasts until the process ends. */
 void hf_integrity_clear(struct hf_integrity *g);
 
 /* Never NULL; the kind is HF_FAULT_NONE if there is none. The first returns the fault of the state if there is one, and
@@ -79,7 +78,8 @@ const struct hf_fault *hf_integrity_last(const struct hf_integrity *g);
 bool hf_integrity_is_state_bad(const struct hf_integrity *g);
 
 #define HF_FAULT_SUMMARY_BYTES (4 * HF_FAULT_TEXT_BYTES + 320)
-/* The present faults with their ranges and actions, as one line. False, and nothing is written, if there is none. */
+/* Writes the current faults with their ranges and actions as one line. Returns false, and writes nothing, if there is
+ * none. */
 bool hf_integrity_describe(struct hf_integrity *g, char out[HF_FAULT_SUMMARY_BYTES]);
 /* Appends its lines of INFO. */
 void hf_integrity_put_info(struct hf_integrity *g, struct hf_buf *out);

@@ -31,15 +31,15 @@ struct hf_scrub_events {
 struct hf_scrub *hf_scrub_open(struct hf_env *env, const struct hf_scrub_config *config,
                                const struct hf_scrub_events *events, struct hf_consensus *consensus,
                                struct hf_integrity *integrity, struct hf_stats *stats);
-/* After hf_members_close. Cancels the reading and waits for the thread. */
+/* Call after hf_members_close. Cancels the reading and waits for the thread. */
 void hf_scrub_close(struct hf_scrub *s);
 void hf_scrub_set_policy(struct hf_scrub *s, struct hf_scrub_policy policy);
 
-/* Another job needs the database. The scrub releases it and stays away for a moment. Returns true once it holds
- * nothing; until then call again. */
+/* Makes the scrub release the database for another job, and pause briefly. Call repeatedly until it returns true, which
+ * means that the scrub holds nothing. */
 bool hf_scrub_yield(struct hf_scrub *s);
 
-/* Reports damage of the state that may have passed the checksums, so that answers since the last scrub may have been
+/* Reports damage to the state that may have passed the checksums, so that replies since the last scrub may have been
  * wrong. */
 void hf_scrub_report(struct hf_scrub *s, const char *why);
 
@@ -54,7 +54,7 @@ struct hf_scrub_status {
     const char *step; /* "idle", "waiting", "journal", "pages", "structure" or "rows" */
     uint32_t percent;
     int64_t completed_ms; /* wall clock: the start of the last scrub or check that found no damage; 0 = never */
-    /* Of checks: the number of the last one that was requested and of the last one that ended, with its result. */
+    /* The numbers of the last requested check and of the last finished one, and the latter's result. */
     uint64_t requested, ended;
     enum hf_scrub_result result;
     const char *detail; /* borrowed until the next turn of the loop */

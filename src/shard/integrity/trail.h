@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 /* A trail has the latest HF_TRAIL_INDEXES indexes (1 MiB). For members that lag further, it also has the latest
- * HF_TRAIL_MARKS multiples of HF_TRAIL_MARK_EVERY, each of them alone (128 KiB). */
+ * HF_TRAIL_MARKS multiples of HF_TRAIL_MARK_EVERY as single indexes (128 KiB). */
 #define HF_TRAIL_INDEXES    (1u << 17)
 #define HF_TRAIL_MARKS      (1u << 14)
 #define HF_TRAIL_MARK_EVERY 1024u

@@ -16,9 +16,9 @@ struct hf_unconfirmed {
     bool is_saving, is_saved_set, is_unknown;
 };
 
-/* Waits for the disk. dir is borrowed. */
+/* Blocks on the disk. `dir` is borrowed. */
 void hf_unconfirmed_open(struct hf_unconfirmed *u, struct hf_env *env, const char *dir);
-/* The file follows in the background. */
+/* The file is updated in the background. */
 void hf_unconfirmed_set(struct hf_unconfirmed *u, bool is_set);
 /* The same after an install, which has created the file itself so that no crash loses it. */
 void hf_unconfirmed_reset(struct hf_unconfirmed *u, bool is_set);

@@ -1,5 +1,6 @@
-/* compaction.h: returns this node's disk space and erases deleted data from it. It connects the rewrite of the database
- * (apply/rewrite.h) to the rest of the node, and runs the compactions that an operator requests. Loop thread only. */
+/* compaction.h: reclaims this node's disk space and erases deleted data from it. It connects the rewrite of the
+ * database (apply/rewrite.h) to the rest of the node, and runs the compactions that an operator requests. Loop thread
+ * only. */
 #ifndef HF_REPLICA_COMPACTION_H
 #define HF_REPLICA_COMPACTION_H
 
@@ -27,13 +28,13 @@ struct hf_compaction_parts {
 /* Enables the rewrite, and adds HF.COMPACT to ops. */
 struct hf_compaction *hf_compaction_open(struct hf_env *env, const struct hf_compaction_parts *parts,
                                          struct hf_operator_ops *ops);
-/* Before the parts are closed: ends a requested compaction. NULL is allowed. */
+/* Ends a requested compaction. Call before the parts are closed. Accepts NULL. */
 void hf_compaction_stop(struct hf_compaction *c);
-/* After the state is closed. NULL is allowed. */
+/* Call after the state is closed. Accepts NULL. */
 void hf_compaction_close(struct hf_compaction *c);
 
-/* Requests a compaction and returns its number, counted from 1. When it has succeeded, no file in the data directory
- * contains what was deleted or had expired before this call (R63). One that is running starts over. */
+/* Requests a compaction and returns its number, counted from 1. Once it has succeeded, no file in the data directory
+ * contains data that was deleted or had expired before this call (R63). A running compaction starts over. */
 uint64_t hf_compaction_start(struct hf_compaction *c);
 
 #endif

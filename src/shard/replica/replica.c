@@ -1,6 +1,6 @@
-/* replica.c: the wiring of one node. Commands go down through dispatch, propose and consensus; commits come up through
- * propose to the state; replies and durable indexes come back up. This file only connects; all it decides is the order
- * of closing. */
+/* replica.c: wires the parts of one node together. Commands go down through dispatch, propose and consensus. Committed
+ * entries come up through propose to the state, which returns replies and durable indexes. This file decides nothing
+ * except the order of opening and closing. */
 #include "replica/replica.h"
 
 #include "base/assert.h"
@@ -605,7 +605,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     if (rc < 0)
         goto fail;
     node->compare = hf_compare_open(env, node->dir, node->integrity, &cme, stats);
-    path = hf_asprintf("%s/state-%" PRIu64 ".db", node->dir, hf_consensus_generation(node->consensus));
+    path = hf_asprintf("%s/state-%" PRIu64 ".db", node->dir, hf_consensus_file_number(node->consensus));
     sc.store.path = path;
     sc.journal_last_index = hf_consensus_last_index(node->consensus);
     sc.redo_free_bytes_min = 2 * config->free_bytes_min; /* from there on a lack of space is told */

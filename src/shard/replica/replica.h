@@ -1,6 +1,6 @@
-/* replica.h: one node without its client sockets: consensus, state, proposer, proxy and dispatcher wired together.
- * main.c adds net, HTTP and signals; the simulator runs nodes as they are, on fake time, streams and files. Loop thread
- * only. */
+/* replica.h: one node without its client sockets: consensus, state, proposer, proxy and dispatcher. The server adds the
+ * client protocols, HTTP and signals. The simulator runs replicas unchanged, on virtual time, streams and files. Loop
+ * thread only. */
 #ifndef HF_REPLICA_REPLICA_H
 #define HF_REPLICA_REPLICA_H
 
@@ -24,48 +24,48 @@ struct hf_replica;
 
 struct hf_replica_config {
     struct hf_consensus_config consensus;
-    struct hf_state_config state; /* store.path is filled in by the node: DIR/state-<generation>.db */
+    struct hf_state_config state; /* the replica sets store.path to DIR/state-N.db */
     struct hf_proposer_config proposer;
     struct hf_dispatch_config dispatch;
     struct hf_resp_limits limits; /* of proxied commands */
     uint64_t free_bytes_min;      /* below this much free disk, writes that grow the state are refused */
-    uint64_t snapshot_rate;       /* bytes a second that copies of the state are sent with at most, 0 = unlimited */
-    uint64_t snapshot_chunk_bytes, snapshot_window_bytes; /* of copies on their way, 0 = default */
+    uint64_t snapshot_rate;       /* limit for sending copies of the state, in bytes per second; 0 = none */
+    uint64_t snapshot_chunk_bytes, snapshot_window_bytes; /* for transfers of copies; 0 = default */
     struct hf_operator_config operate;
     struct hf_repair_policy repair;
     struct hf_rewrite_policy rewrite;
     struct hf_scrub_policy scrub;
-    const struct hf_settings_ops *settings; /* how CONFIG SET takes effect; borrowed. NULL: it is refused */
-    /* A self-contained hf_malloc'ed snapshot for INFO and the like; the reader frees it. May be NULL. */
+    const struct hf_settings_ops *settings; /* implements CONFIG SET; borrowed. NULL refuses the command */
+    /* Returns a self-contained, hf_malloc'ed status for INFO and similar commands, which free it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
     void *status_data;
-    /* Who leads, or whether it can be reached, may have changed. Comes from inside of that. May be NULL. */
+    /* The leader, or whether it is reachable, may have changed. Called from inside that change. May be NULL. */
     void (*on_leader)(void *data);
     void *leader_data;
-    /* The node cannot go on; `why` says what to do. Called once; the owner exits. */
+    /* The node cannot continue, and `why` says what to do. Called once; the owner must exit. */
     void (*on_failed)(void *data, int err, const char *why);
     void *failed_data;
-    /* To repair itself, the node must be closed and opened again with the same configuration and new seeds, not from
-     * inside this call. has_failed: it cannot retire or answer any more. Required if repair is enabled. */
+    /* The node needs to be closed and reopened for a repair, with the same configuration and new seeds, and not from
+     * inside this call. With has_failed it can no longer retire or reply. Required if repair is enabled. */
     void (*on_restart)(void *data, bool has_failed);
     void *restart_data;
-    /* This node was removed from the cluster: the owner stops it cleanly. */
+    /* This node was removed from the cluster; the owner must stop it cleanly. */
     void (*on_removed)(void *data, const char *why);
     void *removed_data;
 };
 
-/* Opens everything and starts. Strings in config are copied. `why` is for the operator. */
+/* Opens and starts all parts. Strings in `config` are copied. `why` receives a message for the operator. */
 HF_MUST_CHECK int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, struct hf_stats *stats,
                                   struct hf_replica **out, char *why, size_t why_size);
-/* Hand leadership over if this node has it (bounded by timeout_ms), answer what other nodes have sent, then call done,
- * maybe from inside. New commands wait meanwhile. */
+/* Transfers leadership if this node has it, waiting at most timeout_ms, and answers what other nodes have sent. Then
+ * calls `done`, possibly from inside this call. New commands wait meanwhile. */
 void hf_replica_retire(struct hf_replica *node, uint64_t timeout_ms, void (*done)(void *data), void *data);
-/* Finishes the state's work and commits; lanes must be closed before. */
+/* Finishes the state's work and commits it. Lanes must already be closed. */
 void hf_replica_close(struct hf_replica *node);
 void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_policy policy);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
-struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; until hf_replica_close */
+struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; valid until hf_replica_close */
 struct hf_consensus *hf_replica_consensus(struct hf_replica *node);
 struct hf_state *hf_replica_state(struct hf_replica *node);
 struct hf_proposer *hf_replica_proposer(struct hf_replica *node);
@@ -74,7 +74,7 @@ struct hf_compaction *hf_replica_compaction(struct hf_replica *node);
 struct hf_space *hf_replica_space(struct hf_replica *node);
 struct hf_integrity *hf_replica_integrity(struct hf_replica *node);
 struct hf_scrub *hf_replica_scrub(struct hf_replica *node);
-/* A status of what is known here, as one hf_malloc'ed block (strings inside); the caller frees it. */
+/* Returns this node's status as one hf_malloc'ed block that includes its strings. The caller frees it. */
 struct hf_node_status *hf_replica_status_new(struct hf_replica *node);
 
 #endif

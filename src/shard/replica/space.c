@@ -1,16 +1,16 @@
-/* space.c: what is done as the disk fills up; the levels and the reserve are described in space.h. The file system is
- * asked every HF_SPACE_CHECK_MS; what it says is told to the other members through consensus, and what they said
- * decides here whether the dispatcher refuses writes that grow the state.
+/* space.c: the response to a disk that fills up. space.h describes the levels and the reserve. Free space is sampled
+ * every HF_SPACE_CHECK_MS and reported to the other members through consensus. The reports of all members determine
+ * whether the dispatcher refuses writes that grow the state.
  *
- * The marks come from one setting, min-free-disk (M): warning below 2 M, low below M, critical below the size of the
- * reserve. What is free inside the database counts as well, since its file does not shrink at once when keys are
- * deleted: else deletes, the only thing that clients can do then, might never bring service back. Log and WAL need real
- * space: with less than M / 2 of that nothing else counts.
+ * The thresholds derive from min-free-disk (M): warning below 2 M, low below M, and critical below the size of the
+ * reserve. Free pages inside the database count as well, because its file does not shrink at once; otherwise deletes,
+ * the only writes still allowed, might never restore service. The journal and the WAL need real space, however, so
+ * below M / 2 of that, free pages do not count.
  *
- * Between low and critical only deletes, log entries that were under way and the commit of the database use space, so a
- * look each 100 ms sees the critical mark in time, unless a large commit or another program fills the disk meanwhile.
- * Then the commit is tried again each second (apply/commit.c). If the journal cannot be written either, the node stops
- * (R15), with the reserve given up for its next start. */
+ * Between low and critical, only deletes, entries already in flight and the database's commit use space. So a sample
+ * every 100 ms detects the critical level in time, unless a large commit or another program fills the disk first. The
+ * commit is then retried every second (apply/commit.c). If the journal cannot be written either, the node deletes the
+ * reserve for its next start and stops (R15). */
 #include "replica/space.h"
 
 #include "base/assert.h"

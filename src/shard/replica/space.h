@@ -1,21 +1,20 @@
-/* space.h: watches the free space of the data directory's disk (R15). Four levels, told in the log, by metrics
- * (disk_space_level, disk_free_bytes, disk_reserve_bytes) and by the node's status:
+/* space.h: monitors the free space on the data directory's disk (R15). The log, the node's status and the metrics
+ * (disk_space_level, disk_free_bytes, disk_reserve_bytes) report four levels:
  *
  *   0  enough
  *   1  warning: less than twice min-free-disk is free. Nothing is refused yet
- *   2  low: less than min-free-disk is free. Every member learns of it and refuses commands that may grow the state
- *      (NOSPACE); reads, deletes and changes of the cluster go on
- *   3  critical: so little is free that a small commit of the database may not fit. The reserve is given up: the file
- *      DIR/ballast, filled while there was space, is deleted. Its size is a quarter of min-free-disk, at most 64 MiB
+ *   2  low: less than min-free-disk is free. Every member refuses commands that may grow the state (NOSPACE). Reads,
+ *      deletes and changes to the cluster continue
+ *   3  critical: even a small commit of the database may not fit. The reserve, DIR/ballast, is deleted. It was filled
+ *      while there was space, with a quarter of min-free-disk and at most 64 MiB
  *
- * A level is left a tenth above its mark, so that it does not flap; the reserve is made again as soon as it fits above
- * the mark of level 2. Nothing needs a restart. Deleting the file by hand is always allowed.
+ * A level is left only at a tenth above its threshold, so that it does not flap. The reserve is recreated as soon as it
+ * fits above the threshold of level 2. No restart is needed, and the file may be deleted by hand at any time.
  *
- * A node that stops for lack of space gives the reserve up as well, and so does one that starts on a full disk: it then
- * has what it needs to come back.
+ * A node also deletes the reserve when it stops for lack of space or starts on a full disk, so that it can come back.
  *
- * Part of node: opened last, closed first. Loop thread only; the file system is asked on a thread of its own, because a
- * hung disk must not hold the loop. */
+ * The replica opens this part last and closes it first. Loop thread only; a separate thread queries the file system,
+ * because a hung disk must not block the loop. */
 #ifndef HF_REPLICA_SPACE_H
 #define HF_REPLICA_SPACE_H
 
@@ -37,31 +36,31 @@ enum hf_space_level {
 
 struct hf_space_config {
     const char *dir;         /* data directory; copied */
-    uint64_t free_bytes_min; /* mark of level 2 (min-free-disk); 0 = nothing is watched, no reserve is kept */
+    uint64_t free_bytes_min; /* threshold of level 2 (min-free-disk); 0 = no monitoring and no reserve */
 };
 
-/* Before anything is opened in the directory: makes room if the disk is full, by deleting the reserve. */
+/* Deletes the reserve if the disk is full. Call before anything in the directory is opened. */
 void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config);
 
-/* Everything but config is borrowed for the life of the object. */
+/* All arguments except `config` are borrowed for the life of the object. */
 HF_MUST_CHECK int hf_space_open(struct hf_env *env, const struct hf_space_config *config,
                                 struct hf_consensus *consensus, struct hf_dispatcher *dispatcher,
                                 struct hf_stats *stats, struct hf_space **out);
-/* Waits for the look at the disk that is under way. NULL is allowed. */
+/* Waits for a running query of the file system. Accepts NULL. */
 void hf_space_close(struct hf_space *space);
-/* The node is about to stop because a file could not grow: delete the reserve, for the next start. NULL is allowed. */
+/* Deletes the reserve for the next start, when the node stops because a file could not grow. Accepts NULL. */
 void hf_space_give_up(struct hf_space *space);
-/* Another value of min-free-disk from now on. */
+/* Changes min-free-disk. */
 void hf_space_set_min(struct hf_space *space, uint64_t free_bytes_min);
 uint64_t hf_space_min(const struct hf_space *space); /* 0 for NULL */
 
-/* "" or what the operator should know about this node's disk. Copy it: it is gone with the turn of the loop. "" for
+/* Returns a message about this node's disk for the operator, valid for this loop turn; "" if there is none, or for
  * NULL. */
 #define HF_SPACE_PROBLEM_BYTES 192
 const char *hf_space_problem(const struct hf_space *space);
-/* Free bytes when the disk was last looked at, 0 before; 0 for NULL. */
+/* The free bytes at the last sample; 0 before the first, or for NULL. */
 uint64_t hf_space_free_bytes(const struct hf_space *space);
-/* Writes that grow the state are refused because of this node's disk. False for NULL. */
+/* Whether this node's disk causes writes that grow the state to be refused. False for NULL. */
 bool hf_space_is_low(const struct hf_space *space);
 
 #endif

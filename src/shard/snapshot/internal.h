@@ -1,18 +1,19 @@
-/* internal.h: the parts of snapshot and what they tell each other.
+/* internal.h: what the files of snapshot share.
  *
- *   snapshot.c  the seam: opening, closing, left-overs, which message goes where, the clock, progress
- *   local_copy.c      copies: held still, shared, read, brought into a file of their own, deleted
- *   source.c    transfers to members
- *   target.c    the copy that is received, its verification
- *   wire.c      messages; hash.c: the hash of a file
+ *   snapshot.c    opening, closing, routing messages, timers, progress
+ *   local_copy.c  holding, sharing, reading and deleting copies, and moving them to separate files
+ *   source.c      transfers to members
+ *   target.c      receiving and verifying a copy
+ *   wire.c        messages
+ *   hash.c        the hash of a file
  *
- * Everything that happens (a call, a message, a job that is done, a timer) only notes what changed and posts one task,
- * hf_snapshots_poke; hf_snapshots_work then does what can be done now and is the only place that calls the owner (but
- * for may_receive, which a message asks at once). So no event ever comes from inside a seam function, and what the
- * owner does in an event cannot pull the ground from under a loop here.
+ * Every call, message, completed job and timer only records what changed and posts one task (hf_snapshots_poke). That
+ * task does whatever is now possible, and is the only place that calls the owner, except for may_receive, which a
+ * message calls directly. So no event comes from inside a function of snapshot.h, and what the owner does in an event
+ * cannot invalidate a loop here.
  *
- * Memory, bounded: a transfer holds HF_COPY_READ_BYTES_MAX of the file and has at most HF_COPY_QUEUE_BYTES_MAX unsent
- * in its link; the target holds at most two buffers of the window (one fills while the other is written). */
+ * Memory is bounded. A transfer holds HF_COPY_READ_BYTES_MAX of the file, and has at most HF_COPY_QUEUE_BYTES_MAX
+ * unsent in its link. The target holds at most two buffers of the window's size. */
 #ifndef HF_SNAPSHOT_INTERNAL_H
 #define HF_SNAPSHOT_INTERNAL_H
 
@@ -27,21 +28,21 @@
 #include <stdatomic.h>
 
 #define HF_COPY_LOG              "snapshot"
-#define HF_COPY_STEP_BYTES       (8u << 20)   /* of a copy go into its own file in one job: others wait meanwhile, */
-#define HF_COPY_PIECE_BYTES      (512u << 10) /* so many at a time */
-#define HF_COPY_CHUNK_BYTES      (252u << 10) /* whole pages; with its header it fits one frame of the peers */
-#define HF_COPY_READ_BYTES_MAX   (4 * HF_COPY_CHUNK_BYTES) /* of a copy, in one job */
-#define HF_COPY_QUEUE_BYTES_MAX  (2u << 20)                /* unsent in a link when no more is read */
-#define HF_COPY_WINDOW_BYTES_MAX (64u << 20)               /* whatever is configured or asked for */
-#define HF_COPY_SYNC_BYTES       (4u << 20)                /* what arrives is synced each time it grew by so much */
+#define HF_COPY_STEP_BYTES       (8u << 20)   /* moved to a copy's own file per job; other jobs wait meanwhile */
+#define HF_COPY_PIECE_BYTES      (512u << 10) /* per write within such a job */
+#define HF_COPY_CHUNK_BYTES      (252u << 10) /* whole pages; fits one peer frame with its header */
+#define HF_COPY_READ_BYTES_MAX   (4 * HF_COPY_CHUNK_BYTES) /* read from a copy per job */
+#define HF_COPY_QUEUE_BYTES_MAX  (2u << 20)                /* reading pauses while a link has this much unsent */
+#define HF_COPY_WINDOW_BYTES_MAX (64u << 20)               /* upper limit, whatever is configured or requested */
+#define HF_COPY_SYNC_BYTES       (4u << 20)                /* the target syncs after each such amount */
 #define HF_COPY_HOLD_WAL_BYTES   (256u << 20)              /* default of hold_wal_bytes */
-#define HF_COPY_HOLD_WAL_TIMES   4u                        /* for a large database, so many times that */
-#define HF_COPY_FILES_MAX        3u                        /* copies at once: one per index that somebody still reads */
-#define HF_COPY_ATTEMPTS_MAX     10u                       /* copies made for one transfer that came out too old */
-#define HF_COPY_RETRY_MS         500u /* after one that came out too old, or when there is no live database */
-#define HF_COPY_RESTARTS_MAX     2u   /* after a wrong hash */
+#define HF_COPY_HOLD_WAL_TIMES   4u                        /* maximum multiple of that for a large database */
+#define HF_COPY_FILES_MAX        3u                        /* copies at one time: one per index still being read */
+#define HF_COPY_ATTEMPTS_MAX     10u                       /* copies per transfer that may turn out too old */
+#define HF_COPY_RETRY_MS         500u /* delay after such a copy, or while there is no live database */
+#define HF_COPY_RESTARTS_MAX     2u   /* after a hash mismatch */
 #define HF_COPY_TICK_MS          1000u
-#define HF_COPY_LINK_RETRY_MS    50u /* when a link took no more */
+#define HF_COPY_LINK_RETRY_MS    50u /* delay when a link's queue is full */
 
 /* An info that owns its configuration. */
 struct hf_held_info {
@@ -51,17 +52,17 @@ struct hf_held_info {
 void hf_held_info_set(struct hf_held_info *h, const struct hf_snapshot_info *info);
 void hf_held_info_free(struct hf_held_info *h);
 
-/* How fast something goes, looked at in each tick; and its line for each tenth. */
+/* The rate of a transfer, sampled at each tick, and the last tenth that was logged. */
 struct hf_speed {
-    uint64_t start_ms, start_bytes; /* of the present run */
+    uint64_t start_ms, start_bytes; /* of the current run */
     uint64_t last_ms, last_bytes, rate;
     unsigned tenth;
 };
 void hf_speed_start(struct hf_speed *v, uint64_t now_ms, uint64_t bytes);
 void hf_speed_tick(struct hf_speed *v, uint64_t now_ms, uint64_t bytes);
-/* True once for each further tenth of total. */
+/* Returns true once for each further tenth of `total`. */
 bool hf_speed_is_tenth(struct hf_speed *v, uint64_t done, uint64_t total);
-/* MB a second since the start of the run. */
+/* The mean rate of the run, in MB per second. */
 double hf_speed_mean(const struct hf_speed *v, uint64_t now_ms, uint64_t bytes);
 
 /* ---- copies -------------------------------------------------------------------------------------- */
@@ -71,13 +72,13 @@ struct copy {
     struct hf_snapshots *s;
     uint64_t number;
     char *path, *live;
-    bool is_making;             /* a job holds the live database still */
+    bool is_making;             /* a job is taking the hold on the live database */
     bool is_ready;              /* can be read */
-    bool is_held;               /* ready, and what is read is the live database's main file */
-    bool is_settling;           /* held, and a job brings it into a file of its own, step by step */
-    bool is_removed;            /* a job deletes it */
-    bool is_suspect;            /* a target found it damaged, or it cannot be read: nobody else gets it */
-    struct hf_copy_wants wants; /* what is asked of the job that prepares it */
+    bool is_held;               /* ready, and reads go to the live database's main file */
+    bool is_settling;           /* held, and jobs are moving it to its own file */
+    bool is_removed;            /* a job is deleting it */
+    bool is_suspect;            /* unreadable, or a target found it damaged; not given out again */
+    struct hf_copy_wants wants; /* options for the job that prepares it */
     bool is_prepared;           /* that job was started */
     bool is_clean;              /* its result: `hold` reads a rewritten file, not the live database */
     struct hf_throttle throttle;
@@ -85,30 +86,30 @@ struct copy {
     uint64_t idle_ms; /* when the last user left */
     struct hf_held_info held;
     uint64_t started_ms, ready_ms, settle_ms;
-    bool has_result;            /* the job that held it still, or brought a part of it into its file, is done */
-    bool is_looking;            /* a job looks how large the WAL is */
-    uint64_t wal_bytes_before;  /* size of the WAL's file when the hold began: it may be large from earlier commits */
-    _Atomic uint64_t wal_bytes; /* by how much it has grown since, as last seen */
+    bool has_result;            /* the job that took the hold, or moved a part, has finished */
+    bool is_looking;            /* a job is measuring the WAL */
+    uint64_t wal_bytes_before;  /* size of the WAL when the hold began; earlier commits may have enlarged it */
+    _Atomic uint64_t wal_bytes; /* its growth since then, as last measured */
     struct hf_job job, look_job;
-    /* The job's, on the executor while it is under way. */
+    /* Owned by the job while it runs. */
     int rc;
     char why[256];
-    /* The executor's. The bytes are those of `hold`, until `file` has them all. */
+    /* Owned by the executor. Reads use `hold` until `file` is complete. */
     struct hf_store_hold *hold;
     struct hf_file *file;
     uint64_t bytes, settled;
     struct hf_sync_steps steps;
-    /* Whoever reads the next byte feeds the hash. */
+    /* The reader that reaches the next unhashed byte updates the hash. */
     struct hf_file_hash *hash;
     uint64_t hashed;
 };
 
 struct hf_snapshot_reader {
     struct hf_snapshot_reader *next; /* of s->readers */
-    struct hf_snapshots *s;          /* NULL: closed before it */
+    struct hf_snapshots *s;          /* NULL if that was closed first */
     struct copy *copy;
     struct hf_held_info held;
-    struct hf_snapshot_read *read; /* under way */
+    struct hf_snapshot_read *read; /* in progress */
     struct hf_job job;
     uint8_t *buf;
     size_t cap, n, got;
@@ -125,23 +126,23 @@ struct transfer {
     uint64_t member, at_least;
     enum send_phase phase;
     unsigned attempts;
-    struct copy *copy;    /* from SEND_CONNECTING on; a user of it */
+    struct copy *copy;    /* from SEND_CONNECTING on; counted in `users` */
     struct hf_link *link; /* from SEND_OFFERED on */
     uint64_t offer, window, sent, acked;
     uint64_t verify_done, verify_total;
-    uint64_t progress_ms; /* the last that brought it nearer to its end; another link alone does not */
+    uint64_t progress_ms; /* time of the last progress; a new link alone does not count */
     struct hf_speed speed;
-    struct hf_held_info delivered; /* what the target said last that it has; index 0 = nothing */
+    struct hf_held_info delivered; /* the copy that the target last confirmed; index 0 = none */
     bool owes_delivered;
-    bool is_ended; /* off the list; freed when its job is done */
+    bool is_ended; /* removed from the list; freed when its job finishes */
     bool has_hash; /* of the whole file */
     uint8_t hash[16];
-    /* reading; from n on the job's while it is under way */
+    /* reading; the job owns the fields from n on while it runs */
     struct hf_job job;
-    bool is_reading, is_stale; /* stale: what is read is not wanted any more */
-    bool is_hashing;           /* read for the hash alone */
-    uint64_t reserved;         /* tokens taken for it */
-    struct copy *reading;      /* a user of it */
+    bool is_reading, is_stale; /* stale: the running read is no longer wanted */
+    bool is_hashing;           /* reading only for the hash */
+    uint64_t reserved;         /* rate limit tokens taken for the read */
+    struct copy *reading;      /* counted in `users` */
     uint8_t *buf;
     uint64_t offset;
     size_t n;
@@ -160,9 +161,9 @@ struct owed_failure {
 
 enum receive_phase {
     RECEIVE_NONE = 1,
-    RECEIVE_OPENING,   /* the file is made empty; then WANT 0 */
-    RECEIVE_GOING,     /* bytes come */
-    RECEIVE_CHECKING,  /* END came; what is left is written, then the hash compared */
+    RECEIVE_OPENING,   /* an empty file is created; then WANT 0 */
+    RECEIVE_GOING,     /* bytes are arriving */
+    RECEIVE_CHECKING,  /* END has arrived; the rest is written, and the hash compared */
     RECEIVE_VERIFYING, /* synced and read as a database */
     RECEIVE_VERIFIED,  /* waits to be taken */
 };
@@ -171,18 +172,18 @@ enum receive_job { JOB_NONE = 0, JOB_OPEN, JOB_WRITE, JOB_VERIFY, JOB_CONCLUDE, 
 
 struct incoming {
     enum receive_phase phase;
-    uint64_t member; /* who sends, or sent */
+    uint64_t member; /* the sender */
     uint64_t store_id, epoch, counter;
     struct hf_held_info held; /* as offered */
-    struct hf_link *link;     /* NULL: broken off */
+    struct hf_link *link;     /* NULL = disconnected */
     uint64_t offer, window;
-    bool owes_want; /* as soon as nothing waits to be written */
+    bool owes_want; /* send WANT once nothing is left to write */
     uint64_t received, written;
-    uint8_t hash[16]; /* END's */
+    uint8_t hash[16]; /* from END */
     unsigned restarts;
     uint64_t progress_ms;
     struct hf_speed speed;
-    /* An offer that waits for the job under way; the newest. */
+    /* The newest offer that waits for the running job. */
     bool has_next;
     struct hf_transfer_wire next;
     struct hf_held_info next_held;
@@ -190,7 +191,7 @@ struct incoming {
     uint64_t next_member, next_store_id;
     /* writing */
     struct hf_buf filling, writing;
-    bool is_dropped; /* what the job does is not wanted any more: remove the file */
+    bool is_dropped; /* the job's result is no longer wanted; remove the file */
     enum receive_job doing;
     struct hf_job job;
     int rc;
@@ -199,14 +200,14 @@ struct incoming {
     struct hf_file_hash *running;
     _Atomic bool cancel;
     _Atomic uint64_t verify_done, verify_total;
-    /* The other executor's: early write-back through a handle of its own, so that the stream does not wait for it; at
-     * the end the last sync, and its part of verifying. */
+    /* Owned by the second executor. It syncs early through its own handle, so that the stream does not wait. At the end
+     * it does the last sync and part of the verification. */
     struct hf_job sync_job, verify_job;
     bool is_syncing;
-    bool owes_ack; /* what was written is not acknowledged yet: a sync is under way and the next one due already */
+    bool owes_ack; /* an ACK is withheld, because a sync is running and the next is already due */
     uint64_t synced;
     struct hf_store_digest *digest;
-    unsigned verifiers; /* jobs that are not done */
+    unsigned verifiers; /* unfinished jobs */
     int sync_rc;
     char sync_why[256];
 };
@@ -215,15 +216,15 @@ struct incoming {
 
 struct hf_snapshots {
     struct hf_env *env;
-    struct hf_snapshots_config config; /* strings are ours */
+    struct hf_snapshots_config config; /* owns its strings */
     struct hf_snapshots_events events;
-    struct hf_executor *executor, *syncer; /* the latter syncs and verifies beside the former */
+    struct hf_executor *executor, *syncer; /* syncer syncs and verifies in parallel with executor */
     struct hf_link *(*link_of)(void *data, uint64_t member);
     void *link_of_data;
     bool is_closing;
     struct hf_task task;
-    struct hf_timer tick;  /* each second while there is anything */
-    struct hf_timer retry; /* earlier than that: the rate, a full link, another try at a copy */
+    struct hf_timer tick;  /* every second while there is any work */
+    struct hf_timer retry; /* shorter delays: rate limit, full link, another attempt at a copy */
     uint64_t retry_at_ms;
     char *incoming_path;
     /* copies */
@@ -232,14 +233,14 @@ struct hf_snapshots {
     uint32_t n_copies;
     uint64_t copy_not_before_ms;
     uint64_t free_bytes_min;
-    bool is_doubted; /* a target refused a copy as damaged: the database is verified before the next one */
+    bool is_doubted;                      /* a target refused a copy as damaged, so the next one is verified first */
     struct hf_snapshot_request *requests; /* linked through impl, in order */
     struct hf_snapshot_reader *readers;
     /* source */
     struct transfer *transfers;
     struct owed_failure *failures;
     uint64_t last_offer, pin;
-    int64_t tokens; /* bytes that may be sent now; below 0: on credit */
+    int64_t tokens; /* bytes that may be sent now; negative = overdrawn */
     uint64_t tokens_ns;
     /* target */
     struct incoming in;
@@ -257,43 +258,43 @@ static inline uint64_t hf_snapshots_now(const struct hf_snapshots *s)
 
 /* ---- snapshot.c ---------------------------------------------------------------------------------- */
 
-/* Something changed: hf_snapshots_work runs later in this turn. */
+/* Schedules the work task for later in this turn. */
 void hf_snapshots_poke(struct hf_snapshots *s);
-/* Also run it so much later, at the latest. */
+/* Schedules it within `ms` at the latest. */
 void hf_snapshots_poke_in(struct hf_snapshots *s, uint64_t ms);
-/* Removes a database file and what SQLite may have left beside it. Any thread. */
+/* Removes a database file and SQLite's auxiliary files. Any thread. */
 int hf_snapshots_unlink(struct hf_fs *fs, const char *path);
-/* One message, whole. An error is the link's: HF_E_CLOSED, HF_E_BUSY ... */
+/* Sends one whole message. Returns the link's errors, such as HF_E_CLOSED and HF_E_BUSY. */
 HF_MUST_CHECK int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w);
 
 /* ---- local_copy.c -------------------------------------------------------------------------------------- */
 
-/* A ready copy with index >= at_least, the newest; one more user. NULL: none. */
+/* Returns the newest ready copy with index >= at_least and adds a user to it; NULL if there is none. */
 struct copy *hf_copies_acquire(struct hf_snapshots *s, uint64_t at_least);
 void hf_copies_release(struct copy *c);
 struct copy *hf_copies_making(const struct hf_snapshots *s);
-/* Start, go on with, give up and delete copies; give readers to those that asked. */
+/* Starts, continues, abandons and deletes copies, and creates the requested readers. */
 void hf_copies_work(struct hf_snapshots *s);
-/* Looks at the WAL behind a copy that is held. */
+/* Measures the WAL's growth while a copy is held. */
 void hf_copies_tick(struct hf_snapshots *s);
-/* Exactly n bytes of a ready copy; on the executor. HF_E_CORRUPT: the file is shorter, or a page is damaged. */
+/* Reads exactly n bytes of a ready copy, on the executor. HF_E_CORRUPT: the file is too short, or a page is damaged. */
 HF_MUST_CHECK int hf_copies_read(struct copy *c, uint64_t offset, void *buf, size_t n);
-/* A read of a copy has failed with rc. */
+/* Reports that a read of a copy failed with rc. */
 void hf_copies_unreadable(struct copy *c, int rc);
-/* Before the executors are closed. */
+/* Call before the executors are closed. */
 void hf_copies_cancel(struct hf_snapshots *s);
-/* After the executor is gone. */
+/* Call after the executors are closed. */
 void hf_copies_close(struct hf_snapshots *s);
 
 /* ---- source.c ------------------------------------------------------------------------------------ */
 
 /* Whether some transfer waits for a copy. */
 bool hf_source_wants_copy(const struct hf_snapshots *s);
-/* Those that wait take a ready copy, if there is one that will do. */
+/* Gives each waiting transfer a suitable ready copy, if there is one. */
 void hf_source_take_copies(struct hf_snapshots *s);
-/* A copy is ready, or (why != NULL) could not be made. */
+/* Reports that a copy is ready or, if `why` is not NULL, that it failed. */
 void hf_source_copied(struct hf_snapshots *s, const char *why);
-/* Whoever waits for a copy waits for something that goes on. */
+/* Reports progress on a copy, so that the transfers that wait for it do not time out. */
 void hf_source_copy_progress(struct hf_snapshots *s);
 /* Whether a transfer has yet to read from it. */
 bool hf_source_reads(const struct copy *c);
@@ -301,7 +302,7 @@ void hf_source_link_down(struct hf_snapshots *s, struct hf_link *link);
 void hf_source_message(struct hf_snapshots *s, struct hf_link *link, const struct hf_transfer_wire *w);
 void hf_source_work(struct hf_snapshots *s);
 void hf_source_tick(struct hf_snapshots *s, uint64_t now_ms);
-/* Calls the owner for what is owed. */
+/* Delivers the pending events to the owner. */
 void hf_source_tell(struct hf_snapshots *s);
 uint32_t hf_source_progress(const struct hf_snapshots *s, struct hf_snapshot_progress *out, uint32_t n);
 void hf_source_close(struct hf_snapshots *s);

@@ -1,16 +1,15 @@
-/* local_copy.c: copies of the database. At first a copy is the main file of the live database, held still
- * (hf_store_hold): nothing is copied, and whoever reads gets its bytes as they are. Meanwhile the store's WAL grows, so
- * this cannot last: when the WAL has grown too much (wal_bytes_max), or when a newer copy is wanted (the database can
- * be held at one state only), the bytes are brought into a file of their own, step by step on the executor, while those
- * who read go on; then the hold ends. It is the same copy before and after, byte for byte. A held copy that nobody has
- * to read any more just ends.
+/* local_copy.c: copies of the database. A copy starts as a hold on the live database's main file (hf_store_hold):
+ * nothing is copied, and readers get the file's bytes directly. The store's WAL grows during a hold, so it cannot last.
+ * When the WAL has grown too much (wal_bytes_max), or a newer copy is wanted (only one hold is possible at a time), the
+ * executor moves the bytes to a separate file in steps while readers continue, and the hold ends. The copy is
+ * byte-identical before and after. A held copy without readers simply ends.
  *
- * A copy for a backup, or of a file that is mostly free, is rewritten instead, with live rows only, and verified; the
- * hold ends before anybody reads it. Of any other copy, each page is checked when it is read and the target recomputes
- * the digest. The source verifies it in advance if the file has no checksums, or if a target has refused the last one.
+ * A copy for a backup, or of a mostly empty file, is instead rewritten with live rows only and verified, and the hold
+ * ends before it is read. For any other copy, each page is verified when it is read, and the target recomputes the
+ * digest. The source verifies such a copy in advance if the file has no checksums, or if a target refused the last one.
  *
- * Each copy is shared by everyone who reads from it, given to whoever asks next while it is recent enough, and deleted
- * when nobody uses it and keep_ms have passed. */
+ * All readers share a copy. It is reused while it is recent enough, and deleted after it has been unused for
+ * keep_ms. */
 #include "snapshot/internal.h"
 
 #include "base/assert.h"

@@ -1,5 +1,4 @@
-/* snapshot.c: the seam: opening and closing, the left-overs of an earlier process, which message is whose, the clock,
- * what is going on. */
+/* snapshot.c: opening and closing, removing the files of an earlier process, routing messages, timers and progress. */
 #include "snapshot/snapshot.h"
 
 #include "base/assert.h"

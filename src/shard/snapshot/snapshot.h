@@ -1,21 +1,20 @@
-/* snapshot.h: copies of the whole state, and their way to a member that lags too far behind for the log. Knows files
- * and the STATE channel of the peers; nothing of libraft: consensus decides who needs a copy and when a received one
- * is installed.
+/* snapshot.h: copies of the whole state, and their transfer to a member that lags too far to catch up from the log.
+ * This folder uses files and the STATE channel, and nothing of libraft: consensus decides which member needs a copy and
+ * when to install it. Loop thread only; file work runs on the executor "hf-snapshot".
  *
- * Source side: the live database is held still at one state (store/store.h hf_store_hold) and read as it is by everyone
- * who needs that state (transfers to members, backups). R14: that cannot last, because the store's WAL grows meanwhile;
- * when it has grown too much, or when a newer state is wanted, the bytes go into a local file and are read from
- * there. A copy is reused while it is recent enough, and deleted when nobody uses it and it is too old.
+ * The source holds the live database at one state (hf_store_hold), and all transfers and backups that need this state
+ * read it in place. The store's WAL grows during a hold (R14), so when it has grown too much, or a newer state is
+ * wanted, the bytes are moved to a local file. A copy is reused while it is recent enough, and deleted when it is
+ * unused and too old.
  *
- * Transfer: the source offers (index, term, size, digests), the target says from which byte on, chunks follow, each
- * checked by the frame's CRC-32C and by its offset; a window of unacknowledged bytes bounds both sides' memory; rate
- * limit on the source; at the end the whole-file hash (XXH3-128), then the target syncs, compares, opens the file,
- * recomputes its state digest and says VERIFIED. A broken stream resumes where the target stands. The wire format is
- * described in full at the top of snapshot/wire.h.
+ * A transfer begins with an offer (index, term, size, digests), and the target replies with the offset to start from.
+ * Each chunk is checked by its frame's CRC-32C and its offset. A window of unacknowledged bytes bounds the memory of
+ * both sides, and the source limits the rate. At the end the target compares the XXH3-128 hash of the whole file, syncs
+ * and opens the file, recomputes the state digest, and replies VERIFIED. A broken transfer resumes at the target's
+ * offset. snapshot/wire.h describes the wire format.
  *
- * Target side: the bytes go to DIR/incoming.db; a verified file stays there until it is taken for installing, or
- * until another offer replaces it. Left-overs of a crash are removed at open. Loop thread only; file work runs on an
- * executor of its own ("hf-snapshot"). */
+ * The target writes to DIR/incoming.db. A verified file stays there until it is taken for an install, or another offer
+ * replaces it. Files left by a crash are removed at open. */
 #ifndef HF_SNAPSHOT_SNAPSHOT_H
 #define HF_SNAPSHOT_SNAPSHOT_H
 
@@ -32,17 +31,17 @@ struct hf_snapshots;
 struct hf_snapshots_config {
     const char *dir;         /* the node's data directory: copies are DIR/copy-*.db, DIR/incoming.db. Copied. */
     const char *vfs;         /* SQLite VFS or NULL. Copied. */
-    uint64_t rate_bytes;     /* bytes a second a source sends at most, all targets together; 0 = unlimited */
-    uint64_t chunk_bytes;    /* default 252 KiB: with its header it fits one frame of the peers */
+    uint64_t rate_bytes;     /* bytes per second, for all targets together; 0 = unlimited */
+    uint64_t chunk_bytes;    /* default 252 KiB, which fits one peer frame with its header */
     uint64_t window_bytes;   /* unacknowledged bytes of one transfer (default 8 MiB) */
-    uint64_t copy_ms_max;    /* a local copy that takes longer is given up (default 600 s; R14) */
-    uint64_t hold_wal_bytes; /* a WAL that grows by more than this, and than the size of the database or four times
-                              * this, ends holding the database still (default 256 MiB; R14) */
-    uint64_t idle_ms_max;    /* a transfer without progress for this long is dead (default 30 s; R17) */
-    uint64_t keep_ms;        /* an unused copy is kept this long for the next who asks (default 10 s) */
+    uint64_t copy_ms_max;    /* a local copy that takes longer is abandoned (default 600 s; R14) */
+    uint64_t hold_wal_bytes; /* a hold ends when the WAL has grown by more than this, and also by more than the smaller
+                                of the database's size and four times this (default 256 MiB; R14) */
+    uint64_t idle_ms_max;    /* a transfer fails after this long without progress (default 30 s; R17) */
+    uint64_t keep_ms;        /* an unused copy is kept this long for reuse (default 10 s) */
 };
 
-struct hf_snapshot_info { /* what a copy holds */
+struct hf_snapshot_info { /* describes a copy */
     uint64_t index, term, configuration_index;
     struct hf_slice configuration; /* as consensus encoded it */
     uint8_t digest[16], history[16];
@@ -52,73 +51,76 @@ struct hf_snapshot_info { /* what a copy holds */
 
 struct hf_snapshots_events {
     void *data;
-    /* Where the live database is now. A copy shows what was committed last (at most about a second ago). */
+    /* Returns the path of the live database. A copy contains the store's last commit, which can be much older than the
+     * applied index. */
     const char *(*live_path)(void *data);
-    /* Whether the database may be held now. HF_E_AGAIN: soon, ask again. Another error, with a reason: this node gives
+    /* Whether the database may be held now. HF_E_AGAIN: retry soon. Any other error, with a reason: this node provides
      * no copy. May be NULL. */
     int (*may_hold)(void *data, char *why, size_t why_size);
     /* The live database is damaged. May be NULL. */
     void (*on_damaged)(void *data, const char *why);
-    /* As source: the journal must keep everything from this index on while transfers run (R17); 0 = nothing now. */
+    /* On the source: the journal must keep everything from this index on while transfers run (R17); 0 = no pin. */
     void (*on_pin)(void *data, uint64_t index);
-    /* As source: `member` has verified and synced this copy: tell it to install (consensus sends InstallSnapshot).
-     * Comes again (about each second, while the link is up) until hf_snapshots_stop for that member or an OFFER of a
-     * newer copy; info borrowed. */
+    /* On the source: `member` has verified and synced this copy, so consensus should send InstallSnapshot. Repeated
+     * about once a second while the link is up, until hf_snapshots_stop for that member or an OFFER of a newer copy.
+     * `info` is borrowed. */
     void (*on_delivered)(void *data, uint64_t member, const struct hf_snapshot_info *info);
-    /* As source: the transfer ended without success; it starts again when hf_snapshots_send asks again. */
+    /* On the source: the transfer failed. hf_snapshots_send starts a new one. */
     void (*on_send_failed)(void *data, uint64_t member, const char *why);
-    /* As target: may this copy be received now? False with a reason: nothing is received (not a member, older than our
-     * own state, an install is under way, a level above ours, too little disk space). info->bytes is what is still to
-     * come: less than the file when a broken transfer goes on, 0 when all of it is here already. Comes from inside
-     * hf_snapshots_on_message, unlike the others, which come later in the turn. */
+    /* On the target: whether this copy may be received now. Return false with a reason if, for example, the sender is
+     * not a member, the copy is older than our state or has a higher level, an install is running, or disk space is
+     * short. info->bytes is the amount still to come: less than the file when a transfer resumes, and 0 if it is
+     * complete. Unlike the other events, this one is called from inside hf_snapshots_on_message. */
     bool (*may_receive)(void *data, uint64_t member, const struct hf_snapshot_info *info, char *why, size_t why_size);
 };
 
-/* Removes left-overs of an earlier process. */
+/* Also removes files left by an earlier process. */
 HF_MUST_CHECK int hf_snapshots_open(struct hf_env *env, const struct hf_snapshots_config *config,
                                     const struct hf_snapshots_events *events, struct hf_stats *stats,
                                     struct hf_snapshots **out, char *why, size_t why_size);
-/* Ends everything (no further event), waits for the executor, removes copies. Links must be down before. */
+/* Ends all work without further events, waits for the executor, and removes the copies. Links must already be down. */
 void hf_snapshots_close(struct hf_snapshots *s);
-/* Live: 0 = unlimited. */
+/* A live setting; 0 = unlimited. */
 void hf_snapshots_set_rate(struct hf_snapshots *s, uint64_t rate_bytes);
 
-/* Links of the STATE channel, from whoever owns the peers. */
+/* Events of the STATE channel, passed on by the owner of the peers. */
 void hf_snapshots_on_link_up(struct hf_snapshots *s, struct hf_link *link);
 void hf_snapshots_on_link_down(struct hf_snapshots *s, struct hf_link *link);
 void hf_snapshots_on_message(struct hf_snapshots *s, struct hf_link *link, uint8_t type, struct hf_slice payload);
-/* How a source finds its dialed STATE link to a member (NULL when there is none now). */
+/* Sets the function that returns the dialed STATE link to a member, or NULL if there is none. */
 void hf_snapshots_set_link_of(struct hf_snapshots *s, struct hf_link *(*link_of)(void *data, uint64_t member),
                               void *data);
 
 /* ---- source ------------------------------------------------------------------------------------------- */
 
-/* Bring `member` a copy of the state at an index >= at_least. Nothing changes when a transfer to it is under way or
- * delivered with such an index. Waits for the link if there is none. */
+/* Sends `member` a copy of the state at an index >= at_least, waiting for the link if necessary. Does nothing if such a
+ * transfer is already running or delivered. */
 void hf_snapshots_send(struct hf_snapshots *s, uint64_t member, uint64_t at_least);
-/* The member needs none any more (it caught up, was removed), or this node does not lead any more (member 0 = all). */
+/* Ends the transfer to a member that has caught up or was removed. Member 0 ends all, when this node is no longer the
+ * leader. */
 void hf_snapshots_stop(struct hf_snapshots *s, uint64_t member);
 
-/* Ends the hold of a copy that nobody uses. Returns whether the database is neither held nor wanted. */
+/* Ends the hold of an unused copy. Returns true if the database is neither held nor wanted. */
 bool hf_snapshots_release_database(struct hf_snapshots *s);
-/* Whether a copy of an earlier database file still exists. Such a copy is deleted as soon as nobody reads it. */
+/* Whether a copy of an earlier database file still exists. Such a copy is deleted as soon as it has no readers. */
 bool hf_snapshots_has_old_copies(struct hf_snapshots *s);
 /* A copy is rewritten only while the disk keeps this much free. */
 void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes);
 
-/* A verified local copy for a backup. cb once: rc 0 with a reader, else `why`. */
+/* Requests a verified local copy for a backup. cb is called once, with 0 and a reader, or with an error and `why`. */
 struct hf_snapshot_reader;
 struct hf_snapshot_request {
     void *data;
     void (*cb)(struct hf_snapshot_request *req, int rc, struct hf_snapshot_reader *reader, const char *why);
-    uint64_t at_least; /* the copy is of this index or a later one; the live database must have committed it */
+    uint64_t at_least; /* minimum index of the copy; the live database must have committed it */
     void *impl;        /* private */
 };
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req);
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r);
-/* Whether the copy has live rows only. If the disk lacked the space for that, it is the database file as it is. */
+/* Whether the copy contains live rows only. If disk space was too short for a rewrite, it is the database file
+ * unchanged. */
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
-/* Read n bytes at offset on the executor; cb gets rc and the bytes (borrowed). One at a time for one reader. */
+/* Reads n bytes at `offset` on the executor. cb borrows the bytes. A reader allows one read at a time. */
 struct hf_snapshot_read {
     void *data;
     void (*cb)(struct hf_snapshot_read *read, int rc, struct hf_slice bytes);
@@ -127,14 +129,15 @@ struct hf_snapshot_read {
     void *impl; /* private */
 };
 void hf_snapshot_reader_read(struct hf_snapshot_reader *r, struct hf_snapshot_read *read);
-/* Not while a read is under way. */
+/* Must not be called during a read. */
 void hf_snapshot_reader_close(struct hf_snapshot_reader *r);
 
 /* ---- target ------------------------------------------------------------------------------------------- */
 
-/* True when a verified copy with exactly this index and term waits; *info borrowed until take or the next event. */
+/* Whether a verified copy with exactly this index and term is waiting. *info is borrowed until hf_snapshots_take or the
+ * next event. */
 bool hf_snapshots_received(const struct hf_snapshots *s, uint64_t index, uint64_t term, struct hf_snapshot_info *info);
-/* The path of that verified file ("DIR/incoming.db"), which now belongs to the caller (who renames it). */
+/* Returns the path of that file, DIR/incoming.db. The file now belongs to the caller, which renames it. */
 const char *hf_snapshots_take(struct hf_snapshots *s);
 
 /* ---- looking ------------------------------------------------------------------------------------------ */
@@ -145,7 +148,7 @@ struct hf_snapshot_progress {
     const char *phase; /* "copying", "connecting", "sending", "receiving", "verifying", "delivered", "received" */
     uint64_t index, done_bytes, total_bytes, bytes_per_second;
 };
-/* Fills up to n; returns how many transfers there are. */
+/* Describes up to n transfers, and returns the total number. */
 uint32_t hf_snapshots_progress(const struct hf_snapshots *s, struct hf_snapshot_progress *out, uint32_t n);
 
 #endif

@@ -1,14 +1,14 @@
-/* source.c: transfers of a local copy to members; the walk is described in wire.h.
+/* source.c: transfers of a local copy to members. wire.h describes the protocol.
  *
- *   COPYING     waits for a copy that is recent enough
- *   CONNECTING  waits for the link
- *   OFFERED     waits for the target's answer
- *   SENDING     bytes go; a read of the copy at a time, its bytes sent when it is done
- *   VERIFYING   END was sent (or the target had everything already); it checks
- *   DELIVERED   the target has a verified file; the owner is told about each second
+ *   COPYING     waiting for a copy that is recent enough
+ *   CONNECTING  waiting for the link
+ *   OFFERED     waiting for the target's reply
+ *   SENDING     reading the copy, one piece at a time, and sending each piece
+ *   VERIFYING   END was sent, or the target already had everything; the target is verifying
+ *   DELIVERED   the target has a verified file; the owner is notified about once a second
  *
- * A broken link leads back to CONNECTING from everywhere but COPYING. A transfer that fails is gone; the owner hears
- * why and may ask again. */
+ * A broken link leads back to CONNECTING from every phase except COPYING. A failed transfer is discarded; the owner
+ * receives the reason and may request another. */
 #include "snapshot/internal.h"
 
 #include "base/assert.h"

@@ -1,16 +1,14 @@
-/* target.c: the copy that is received: DIR/incoming.db, one at a time. The walk is described in wire.h.
+/* target.c: receives one copy at a time into DIR/incoming.db. wire.h describes the protocol.
  *
- *   NONE       no file (or one that is being removed)
- *   OPENING    an empty file is made
- *   GOING      bytes come: into one buffer while the other is written and hashed, then they change places
- *   CHECKING   END came; what is left is written, then the hash compared
- *   VERIFYING  synced, read as a database, compared with the offer
- *   VERIFIED   waits to be taken
+ *   NONE       there is no file, or it is being removed
+ *   OPENING    an empty file is being created
+ *   GOING      bytes arrive in one buffer while the other is written and hashed; then the buffers swap
+ *   CHECKING   END has arrived; the rest is written, and the hash compared
+ *   VERIFYING  the file is synced, read as a database, and compared with the offer
+ *   VERIFIED   the file waits to be taken
  *
- * All work on the file is one job at a time; what is wanted meanwhile (another offer, giving up) is noted and done
- * after it. Whatever happens to the link, the file and its hash stay, and the next OFFER of the same copy goes on from
- * there.
- */
+ * One job at a time works on the file. Another offer or a cancellation is recorded, and handled after that job. The
+ * file and its hash survive a broken link, and the next OFFER of the same copy resumes from there. */
 #include "snapshot/internal.h"
 
 #include "base/assert.h"

@@ -1,42 +1,44 @@
-/* wire.h: what the two ends of a transfer say to each other on the STATE channel, and the pure code that writes and
- * reads it (no clock, no files: fuzzed as it is). Internal to snapshot.
+/* wire.h: the messages of a transfer on the STATE channel, and their codec. Internal to snapshot. The codec uses no
+ * clock and no files, so it is fuzzed directly.
  *
- * The source dials the target's STATE channel. Messages are those of peer: typed, whole, in order, each frame with its
- * CRC-32C; integers are little-endian. Every message begins with u64 offer, a number that the source gives each OFFER
- * it sends, never twice in its life: an answer to an offer that is over is told by it and ignored. A message that is
- * malformed, or comes where the walk below does not have it, closes the link; the transfer goes on with the next one.
+ * The source dials the target. The peer layer delivers typed, whole messages in order, with a CRC-32C on each frame.
+ * Integers are little-endian. Every message begins with the u64 number of an offer. A source process never reuses that
+ * number, so replies to an earlier offer are recognized and ignored. A message that is malformed or out of sequence
+ * closes the link, and the transfer continues on the next link.
  *
  *   0x01 OFFER      source   offer, u64 epoch, u64 counter, u64 at_least, u64 window, then INFO
  *   0x02 WANT       target   offer, u64 offset, u64 window
  *   0x03 DATA       source   offer, u64 offset, bytes (at least one, to the end of the message)
  *   0x04 ACK        target   offer, u64 offset
  *   0x05 END        source   offer, 16 bytes XXH3-128 of the whole file (canonical byte order)
- *   0x06 VERIFYING  target   offer, u64 rows done, u64 rows in all (0 = not known yet)
+ *   0x06 VERIFYING  target   offer, u64 rows done, u64 total rows (0 = not known yet)
  *   0x07 VERIFIED   target   offer, then INFO
  *   0x08 FAILED     both     offer, u8 reason (enum hf_transfer_reason), text (printable ASCII, at most 200 bytes)
  *
  *   INFO            u64 index, u64 term, u64 configuration index, u64 file bytes, u32 level, 16 digest, 16 history,
  *                   u32 length + configuration (at most HF_COPY_CONFIGURATION_MAX)
  *
- * The walk:
+ * The sequence is:
  *
  *   source                                target
- *   OFFER  --------------------------->   may it be received? (FAILED refused)
- *          <---------------------------   WANT offset: 0, or where a broken stream of the same copy left off;
- *                                         VERIFYING: all bytes are here; VERIFIED: a file that will do is here already
- *   DATA, DATA, ...  ----------------->   written by and by,
+ *   OFFER  --------------------------->   decides whether to receive it; if not, FAILED (refused)
+ *          <---------------------------   WANT offset: 0, or where an earlier stream of the same copy broke off; or
+ *                                         VERIFYING: it has all bytes; or VERIFIED: it already has a suitable file
+ *   DATA, DATA, ...  ----------------->   writes them as they arrive
  *          <---------------------------   ACK offset: everything below it is in the file. The source never has more
- *                                         than the WANT's window of bytes on the way that are not acknowledged.
- *   END hash  ------------------------>   compares with the hash of what came. Another: WANT 0, start over (a few
- *                                         times, then FAILED damaged). The same: sync, open, check everything,
- *          <---------------------------   VERIFYING about each second
- *          <---------------------------   VERIFIED: synced, checked, and it waits there to be installed
+ *                                         unacknowledged bytes than the window in WANT
+ *   END hash  ------------------------>   compares the hash. On a mismatch it restarts with WANT 0, and after a few
+ *                                         tries sends FAILED (damaged). Otherwise it syncs, opens and verifies the file
+ *          <---------------------------   VERIFYING, about once a second
+ *          <---------------------------   VERIFIED: the file is synced and verified, and waits to be installed
  *
- * Which copy it is: (store id in the source's hello, epoch, counter, index, file bytes). The epoch is drawn when the
- * source starts, the counter counts its copies, so two different files never share all of them. at_least: a verified
- * file of another source (the leader before) with at least this index is as good as this copy, and VERIFIED names it.
- * FAILED from the source (it gave up, the target needs nothing any more) makes the target forget what it has of this
- * copy. A source that leads no more says nothing: another leader may do with what is there. */
+ * A copy is identified by the store id in the source's hello, epoch, counter, index and file size. The epoch is chosen
+ * at random when the source starts, and the counter numbers its copies, so two different files never match. A verified
+ * file from another source, such as the previous leader, is as good as this copy if its index is at least at_least;
+ * VERIFIED then describes that file.
+ *
+ * FAILED from the source, which has given up or whose target no longer needs the copy, makes the target discard what it
+ * has received. A source that loses leadership sends nothing, because the next leader may be able to use it. */
 #ifndef HF_SNAPSHOT_WIRE_H
 #define HF_SNAPSHOT_WIRE_H
 
@@ -46,7 +48,7 @@
 
 #define HF_COPY_CONFIGURATION_MAX (64u << 10)
 #define HF_COPY_WHY_MAX           200u
-#define HF_COPY_DATA_HEADER       16u /* of a DATA message, before its bytes */
+#define HF_COPY_DATA_HEADER       16u /* the bytes of a DATA message before its data */
 
 enum hf_transfer_message {
     HF_TRANSFER_OFFER = 1,
@@ -63,12 +65,12 @@ enum hf_transfer_reason {
     HF_TRANSFER_REFUSED = 1, /* the target does not want it */
     HF_TRANSFER_NO_SPACE = 2,
     HF_TRANSFER_IO = 3,
-    HF_TRANSFER_DAMAGED = 4,  /* what arrived is not what was offered: another copy is needed */
-    HF_TRANSFER_REPLACED = 5, /* another source's copy is received instead */
-    HF_TRANSFER_GIVEN_UP = 6  /* source: it is not needed any more, or cannot be sent */
+    HF_TRANSFER_DAMAGED = 4,  /* the file differs from the offer; another copy is needed */
+    HF_TRANSFER_REPLACED = 5, /* another source's copy is being received instead */
+    HF_TRANSFER_GIVEN_UP = 6  /* from the source: no longer needed, or cannot be sent */
 };
 
-/* One message of any kind; slices are borrowed from what was decoded. */
+/* A message of any type. Slices point into the decoded payload. */
 struct hf_transfer_wire {
     enum hf_transfer_message type;
     uint64_t offer;
@@ -83,7 +85,7 @@ struct hf_transfer_wire {
     char why[HF_COPY_WHY_MAX + 1];     /* FAILED */
 };
 
-/* Everything but DATA's bytes, which the caller sends as a second part. */
+/* Encodes everything except the bytes of DATA, which the caller sends as a second part. */
 void hf_transfer_put(struct hf_buf *out, const struct hf_transfer_wire *w);
 /* HF_E_INVALID: malformed. */
 HF_MUST_CHECK int hf_transfer_decode(uint8_t type, struct hf_slice payload, struct hf_transfer_wire *out);

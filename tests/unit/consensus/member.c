@@ -85,7 +85,7 @@ bool member_save_state(struct member *m)
     hf_consensus_status(m->c, &st);
     if (st.is_installing || m->committed == m->state.index)
         return false;
-    snprintf(path, sizeof path, "/n%u/state-%" PRIu64 ".db", m->number + 1, hf_consensus_generation(m->c));
+    snprintf(path, sizeof path, "/n%u/state-%" PRIu64 ".db", m->number + 1, hf_consensus_file_number(m->c));
     if (write_state(m, path, m) < 0)
         return false;
     m->committed = m->state.index;
@@ -201,7 +201,7 @@ static int open_state(struct member *m)
     char path[64];
     int rc;
 
-    snprintf(path, sizeof path, "/n%u/state-%" PRIu64 ".db", m->number + 1, hf_consensus_generation(m->c));
+    snprintf(path, sizeof path, "/n%u/state-%" PRIu64 ".db", m->number + 1, hf_consensus_file_number(m->c));
     rc = read_state(m, path);
     m->committed = m->state.index;
     return rc == HF_E_NOENT ? 0 : rc;

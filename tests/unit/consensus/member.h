@@ -8,7 +8,7 @@
 #include "members/internal.h"
 #include "sim/world.h"
 
-struct member_state { /* the file state-<generation>.db */
+struct member_state { /* the file state-N.db */
     uint64_t index, term, hash, configuration_index;
     uint32_t configuration_len;
     uint8_t configuration[2048];

@@ -167,7 +167,7 @@ START_TEST(test_parts_that_do_not_fit_are_refused)
     open_group(&g, 1, 4);
     work(&g, 5000);
     ck_assert_uint_gt(m->c->marker.index, 0);
-    snprintf(path, sizeof path, "/n1/state-%" PRIu64 ".db", hf_consensus_generation(m->c));
+    snprintf(path, sizeof path, "/n1/state-%" PRIu64 ".db", hf_consensus_file_number(m->c));
     good = m->state;
     for (int i = 0; i < 3; i++) {
         struct member_state state = good;

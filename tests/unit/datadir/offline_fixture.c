@@ -252,7 +252,7 @@ void offline_write_journal(struct offline_place *p, uint64_t first, uint64_t las
 void offline_build(struct offline_place *p)
 {
     struct hf_identity id = offline_old_identity();
-    struct hf_marker marker = {.generation = 1, .index = 5, .term = 2, .configuration_index = 1};
+    struct hf_marker marker = {.file_number = 1, .index = 5, .term = 2, .configuration_index = 1};
     struct offline_part first = {.index = 1};
 
     offline_put_configuration(&first.bytes, offline_three, NULL, 3);

@@ -54,7 +54,8 @@ static struct hf_identity sample_identity(void)
 
 static struct hf_marker sample_marker(void)
 {
-    struct hf_marker m = {.generation = 3, .install_pending = true, .index = 100, .term = 4, .configuration_index = 90};
+    struct hf_marker m = {
+        .file_number = 3, .install_pending = true, .index = 100, .term = 4, .configuration_index = 90};
 
     hf_buf_put(&m.configuration, "configuration", 13);
     return m;
@@ -228,13 +229,13 @@ END_TEST
 
 START_TEST(test_marker_comes_back_as_saved)
 {
-    struct hf_marker m = sample_marker(), back, none = {.generation = 1};
+    struct hf_marker m = sample_marker(), back, none = {.file_number = 1};
     char why[256] = "";
 
     ck_assert_int_eq(hf_marker_load(fs, DIR, &back, why, sizeof(why)), HF_E_NOENT);
     ck_assert_int_eq(hf_marker_save(fs, DIR, &m), 0);
     ck_assert_int_eq(hf_marker_load(fs, DIR, &back, why, sizeof(why)), 0);
-    ck_assert_uint_eq(back.generation, 3);
+    ck_assert_uint_eq(back.file_number, 3);
     ck_assert(back.install_pending);
     ck_assert_uint_eq(back.index, 100);
     ck_assert_uint_eq(back.term, 4);
@@ -244,7 +245,7 @@ START_TEST(test_marker_comes_back_as_saved)
     hf_marker_free(&m);
     ck_assert_int_eq(hf_marker_save(fs, DIR, &none), 0);
     ck_assert_int_eq(hf_marker_load(fs, DIR, &back, why, sizeof(why)), 0);
-    ck_assert_uint_eq(back.generation, 1);
+    ck_assert_uint_eq(back.file_number, 1);
     ck_assert(!back.install_pending);
     ck_assert_uint_eq(back.index, 0);
     ck_assert_uint_eq(back.configuration.len, 0);
@@ -385,7 +386,7 @@ static int load_changed_marker(size_t offset, uint64_t value, size_t len, size_t
     return rc;
 }
 
-/* Offsets: magic 0, version 4, flags 6, generation 8, index 16, term 24, configuration index 32, length 40. */
+/* Offsets: magic 0, version 4, flags 6, file number 8, index 16, term 24, configuration index 32, length 40. */
 START_TEST(test_marker_that_makes_no_sense_is_damage_and_a_newer_one_is_not)
 {
     ck_assert_int_eq(load_changed_marker(0, 0, 0, 0), 0);

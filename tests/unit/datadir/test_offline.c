@@ -38,7 +38,7 @@ START_TEST(test_look_takes_the_newest_configuration)
     static const enum hf_configuration_role roles[] = {HF_CONFIGURATION_VOTER, HF_CONFIGURATION_VOTER, 0,
                                                        HF_CONFIGURATION_STANDBY, HF_CONFIGURATION_SPARE};
     struct hf_marker marker = {
-        .generation = 2, .install_pending = true, .index = 50, .term = 7, .configuration_index = 40};
+        .file_number = 2, .install_pending = true, .index = 50, .term = 7, .configuration_index = 40};
     struct offline_part part = {.index = 12};
     struct hf_offline_summary s;
     struct offline_place p;
@@ -121,7 +121,7 @@ END_TEST
 /* A journal that is new though the node was a member, or that does not reach the marker. */
 START_TEST(test_look_tells_parts_that_do_not_fit)
 {
-    struct hf_marker marker = {.generation = 1, .index = OLD_LAST + 1, .term = 3, .configuration_index = 1};
+    struct hf_marker marker = {.file_number = 1, .index = OLD_LAST + 1, .term = 3, .configuration_index = 1};
     struct offline_place p;
     int rc;
 
@@ -334,7 +334,7 @@ END_TEST
 START_TEST(test_recover_completes_an_install)
 {
     struct hf_marker marker = {
-        .generation = 2, .install_pending = true, .index = 50, .term = 7, .configuration_index = 40};
+        .file_number = 2, .install_pending = true, .index = 50, .term = 7, .configuration_index = 40};
     struct hf_offline_summary s, before;
     struct offline_place p;
     int rc;
