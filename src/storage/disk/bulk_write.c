@@ -1,9 +1,9 @@
-/* bulk_write.c: a run of rows written by one statement. With a statement for each row, SQLite spends more than a
- * quarter of the time on beginning and ending them. Here it reads the rows from a virtual table that shows the run:
- * those of the generation from writer.next to run_end. The table exists on the writer's connection only.
+/* bulk_write.c: writes a run of rows with one statement. With one statement per row, SQLite spends more than a quarter
+ * of the time starting and ending statements. Here it reads from a virtual table that presents the generation's rows
+ * from writer.next to run_end. The table exists only on the writer's connection.
  *
- * Until such a statement ends SQLite keeps a copy of each page that it changes, which is why runs are short, and why
- * rows that are spread thinly over many pages gain nothing (see write_rows). */
+ * SQLite keeps a copy of each changed page until the statement ends. Runs are therefore short, and rows that are spread
+ * thinly over many pages gain nothing (see write_rows). */
 #include "disk/writer.h"
 
 #include "base/mem.h"

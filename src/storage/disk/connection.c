@@ -1,5 +1,5 @@
-/* connection.c: a connection to SQLite: its statements, its errors, and the form in which the state's thread hands
- * statements to the writer's. The schema is in open.c. */
+/* connection.c: the prepared statements of a connection, its error state, and the steps in which the state thread
+ * passes statements to the writer. The schema is in open.c. */
 #include "disk/connection.h"
 
 #include "base/log.h"

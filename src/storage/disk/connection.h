@@ -5,29 +5,29 @@
 #include "disk/file.h"
 
 enum stmt {
-    /* the state's connection */
-    STMT_GET,        /* rowid range, key -> slot, type, version, expires_at, value */
+    /* the state thread's connection */
+    STMT_GET,        /* rowid range, key -> rowid, type, version, expires_at, value */
     STMT_PEEK,       /* the same without the value */
     STMT_AHEAD,      /* first rowid -> whole rows from there on, ascending */
     STMT_SCAN,       /* rowid range -> rows without values, ascending */
-    STMT_FILTER,     /* rowid -> the rowids behind it, ascending */
-    STMT_DUE,        /* time, place to go on from (expiry, key, rowid) -> rows in this order */
-    STMT_DUE_LEASE,  /* -(lease id), place to go on from (key, rowid) -> its rows in this order */
+    STMT_FILTER,     /* rowid -> the following rowids, ascending */
+    STMT_DUE,        /* time, cursor (expiry, key, rowid) -> rows in this order */
+    STMT_DUE_LEASE,  /* -(lease id), cursor (key, rowid) -> its rows in this order */
     STMT_NEXT_DUE,   /* time -> earliest expiry after it */
-    STMT_ITEMS_DUE,  /* time, place to go on from (time, key, database) -> collections in this order */
+    STMT_ITEMS_DUE,  /* time, cursor (time, key, database) -> collections in this order */
     STMT_ITEMS_NEXT, /* time -> the earliest time after it */
     STMT_NODE,       /* id -> bytes */
     STMT_READ,       /* begins a transaction */
     STMT_READ_END,
     STMT_ALL, /* every row, for the digest check */
     STMT_READ_N,
-    /* the writer's */
+    /* the writer's connection */
     STMT_BEGIN = STMT_READ_N,
     STMT_COMMIT,
     STMT_FIND,       /* rowid range, key -> rowid */
     STMT_INSERT,     /* ignored when the rowid is taken */
     STMT_UPDATE,     /* by rowid */
-    STMT_REPLACE,    /* by slot, type, version and value alone: no index has to be looked at */
+    STMT_REPLACE,    /* by rowid; sets only type, version and value, so no index is updated */
     STMT_RUN,        /* as STMT_REPLACE, for all rows of the run */
     STMT_DELETE,     /* by rowid */
     STMT_LAST_ROWID, /* rowid range -> greatest rowid in use */
@@ -53,18 +53,18 @@ enum stmt {
     STMT_NODE_GET,
     STMT_NODE_PUT,
     STMT_NODE_DELETE,
-    STMT_NODES_BELOW, /* id, limit: deletes */
+    STMT_NODES_BELOW, /* id, limit: deletes tree nodes with lower ids */
     STMT_DUE_PUT,     /* time, key, database */
     STMT_DUE_DELETE,
     STMT_DUE_CLEAR,
-    STMT_DROPPED_GET, /* id -> the first one not after it */
+    STMT_DROPPED_GET, /* id -> the first row, if its id is not greater */
     STMT_DROPPED_PUT,
     STMT_DROPPED_DELETE,
     STMT_DROPPED_CLEAR,
     STMT_N,
 };
 
-/* A connection, of one thread at a time. After an error nothing more is done on it. */
+/* Used by one thread at a time. After an error, all further calls do nothing. */
 struct connection {
     sqlite3 *db;
     sqlite3_stmt *stmt[STMT_N];
@@ -73,27 +73,29 @@ struct connection {
     char err_text[512];
 };
 
-/* Prepares the statements first to end - 1. SQLite's code. */
+/* Prepares the statements from `first` to `end` - 1. Returns SQLite's result code. */
 int connection_prepare(struct connection *c, enum stmt first, enum stmt end);
-void connection_reset(struct connection *c); /* all statements, and a transaction that is open */
+void connection_reset(struct connection *c); /* resets all statements and rolls back */
 void connection_close(struct connection *c);
-/* The statement to be bound; NULL when the connection has failed. */
+/* Returns the statement for binding, or NULL if the connection has failed. */
 sqlite3_stmt *connection_stmt(struct connection *c, enum stmt which);
-/* One step: true = a row is there. Anything but a row or the end is an error. Not at a row: reset. */
+/* Steps the statement and returns true if it produced a row. Otherwise the statement is reset, and any result other
+ * than SQLITE_DONE fails the connection. */
 bool connection_step(struct connection *c, enum stmt which);
 void connection_done(struct connection *c, enum stmt which);
-/* Records the error, rolls back. The first one wins. */
+/* Records the error, unless there is one already, and rolls back. */
 void connection_fail(struct connection *c, int sqlite_rc, const char *doing);
 void connection_fail_damaged(struct connection *c, const char *what);
 void bind_slice(sqlite3_stmt *st, int i, struct hf_slice v); /* as a blob */
 
-/* Statements for the writer, beside the rows: each with its values, in the order in which they are to be run. */
-void steps_put(struct hf_buf *steps, enum stmt which, const char *types, ...); /* i = int64_t, b = struct hf_slice as a
-                                                                                * blob, t = as text, n = NULL */
+/* Steps are encoded statements with their parameters, which the writer runs in order. Each letter of `types` describes
+ * one argument: i = int64_t, b = struct hf_slice as a blob, t = struct hf_slice as text. The letter n binds NULL and
+ * takes no argument. */
+void steps_put(struct hf_buf *steps, enum stmt which, const char *types, ...);
 void steps_run(struct connection *c, const struct hf_buf *steps);
-/* Reports whether steps that come from a file may be run. */
+/* Returns whether steps that were read from a file are valid to run. */
 bool steps_are_whole(struct hf_slice steps);
-/* Appends a text that changes when a step gets another number or meaning. */
+/* Appends a description that changes whenever the number or the SQL of a step changes. */
 void steps_describe(struct hf_buf *out);
 
 #endif

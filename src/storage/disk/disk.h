@@ -24,8 +24,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Stored and digested: numbers are for ever. Those from HF_TYPE_HASH on are collections (items.h). HF_TYPE_LONG never
- * leaves the store: it is how long strings are kept (long.h), and all functions show and take HF_TYPE_STRING. */
+/* These numbers are stored and digested, so they must never change. Types from HF_TYPE_HASH on are stored as trees
+ * (store/items.h). HF_TYPE_LONG is the internal form of a long string (store/long.h); all store functions accept and
+ * return HF_TYPE_STRING for it. */
 enum hf_type {
     HF_TYPE_NONE = 0,
     HF_TYPE_STRING = 1,
@@ -42,32 +43,32 @@ enum hf_type {
 #define HF_DATABASES_MAX 16u
 
 struct hf_store_config {
-    const char *path;          /* database file, e.g. DIR/state-1.db; its folder exists. Copied. */
-    const char *vfs;           /* SQLite VFS name or NULL (simulator). Copied. */
-    uint64_t memory_max;       /* for rows: those in use and those changed (default 64 MiB) */
-    uint64_t page_cache_bytes; /* SQLite's (default 16 MiB) */
-    bool is_blank;             /* no file is opened: the store has failed with HF_E_CANCELED, and finds nothing */
-    uint32_t level_max;        /* the feature level this release knows: a state above is refused (0 = no check) */
-    uint32_t redo_rows_min;    /* changed rows from which on they go to a redo file (default 131,072) */
-    uint32_t filter_rows_min;  /* rows from which on a filter spares lookups of absent keys (default 131,072) */
+    const char *path;          /* e.g. DIR/state-1.db; the directory must exist. Copied */
+    const char *vfs;           /* the underlying SQLite VFS (the simulator's), or NULL. Copied */
+    uint64_t memory_max;       /* for cached and changed rows (default 64 MiB) */
+    uint64_t page_cache_bytes; /* for SQLite's page cache (default 16 MiB) */
+    bool is_blank;             /* open no file: the store is empty and poisoned with HF_E_CANCELED */
+    uint32_t level_max;        /* a state of a higher feature level is refused (0 = no check) */
+    uint32_t redo_rows_min;    /* changed rows needed to start a redo file (default 131,072) */
+    uint32_t filter_rows_min;  /* rows needed to build a Bloom filter (default 131,072) */
 };
 
-/* Kept in the database itself, in the same transaction as the rows. */
+/* Stored in table `meta`, in the same transaction as the rows. */
 struct hf_store_meta {
     uint64_t applied_index;
     uint64_t applied_term;
     int64_t log_time_ms;
-    uint64_t configuration_index;  /* last applied configuration entry (R16) ... */
-    struct hf_slice configuration; /* ... and its bytes as consensus encoded them; borrowed until the next begin */
+    uint64_t configuration_index;  /* of the last applied configuration entry (R16) */
+    struct hf_slice configuration; /* as consensus encoded it; borrowed until the next hf_store_begin */
     uint8_t digest[16];            /* multiset hash over the logical rows, algorithm version 1 */
     uint8_t history[16];           /* hash(previous history, entry bytes) */
-    uint64_t keys;                 /* rows present, dead but not yet deleted ones included */
+    uint64_t keys;                 /* rows present, including expired ones that are not deleted yet */
 };
 
-/* Once a process, before anything of it uses SQLite; later it does nothing. */
+/* Configures SQLite for the process. It has no effect once SQLite is in use. */
 void hf_store_setup(void);
-/* For the whole process: the page cache has room for a file of this size. Such a database is read from the disk in
- * large pieces, a larger one page by page. 0, as at first: none is. */
+/* Sets, for the whole process, the largest database that is expected to fit into the kernel's page cache. Such a
+ * database is read from disk in large pieces, a larger one page by page. The default, 0, disables this read-ahead. */
 void hf_store_set_warm_bytes(uint64_t bytes);
 /* ---- the writer ---------------------------------------------------------------------------------- */
 
@@ -75,25 +76,27 @@ void hf_store_set_warm_bytes(uint64_t bytes);
 struct hf_writer;
 enum hf_written {
     HF_WRITTEN_PART,   /* call again */
-    HF_WRITTEN_COMMIT, /* durable: the store may take it over from now on; call again, too */
-    HF_WRITTEN,        /* all is done */
-    HF_WRITE_FAILED,   /* hf_writer_error tells why */
+    HF_WRITTEN_COMMIT, /* durable: the store may now settle the generation; call again */
+    HF_WRITTEN,        /* finished */
+    HF_WRITE_FAILED,   /* see hf_writer_error */
 };
-/* A step of about n_max rows. */
+/* Performs one step of about n_max rows. */
 enum hf_written hf_writer_work(struct hf_writer *w, uint64_t n_max);
 int hf_writer_error(const struct hf_writer *w, const char **text);
-/* Between steps: space is so short that commits should not wait, because they free some and keep the WAL small. */
+/* Between steps: whether disk space is so short that commits should not be delayed. They free space and keep the WAL
+ * small. */
 bool hf_writer_is_disk_short(const struct hf_writer *w);
-/* Any thread, as long as it is not freed: the node is about to stop, and waits for no long checkpoint. The next start
- * goes on from the WAL as it is. A step that has much left to write fails with HF_E_CANCELED, as if by a crash. */
+/* Any thread: announces that the node is about to stop. The writer skips long checkpoints, and the next start recovers
+ * from the WAL. A step with much left to write fails with HF_E_CANCELED, with the same effect as a crash. */
 void hf_writer_end_soon(struct hf_writer *w);
-/* Any thread: whether it should leave the disk to others most of the time, as it does by itself, or be done soon. */
+/* Any thread: a writer in a hurry does not pause between its syncs. */
 void hf_writer_hurry(struct hf_writer *w, bool is_in_hurry);
-/* Any thread: a number that changes while a long step goes on, unless the disk stands still. */
+/* Any thread: a counter that advances during a long step, unless the disk has stalled. */
 uint64_t hf_writer_progress(const struct hf_writer *w);
-/* Any thread: about how much of the generation's rows is written, or of its checkpoint. */
+/* Any thread: the approximate progress of writing the generation's rows, or of its checkpoint. */
 uint32_t hf_writer_done_permille(const struct hf_writer *w, bool of_checkpoint);
-/* After HF_WRITE_FAILED: nothing was lost, and it begins again with the next step. False: not with this error. */
+/* After HF_WRITE_FAILED: makes the next step restart the generation, of which nothing is lost. Returns false if the
+ * error does not allow a retry. */
 bool hf_writer_retry(struct hf_writer *w);
 void hf_writer_free(struct hf_writer *w);
 

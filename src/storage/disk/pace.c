@@ -1,5 +1,5 @@
-/* pace.c: see pace.h; docs/internals/decisions/0013 has the measurements. This only spreads the work: what makes a
- * commit durable is SQLite's own sync at its end. */
+/* pace.c: see pace.h; docs/internals/decisions/0013 has the measurements. These syncs only spread the work. SQLite's
+ * own sync at the end makes a commit durable. */
 #include "disk/pace.h"
 #include "disk/file.h"
 

@@ -1,12 +1,11 @@
 /* rewrite_copy.h: copies the rows of a database to a new file, a few at a time. The new file has no free pages, and
- * so nothing that was deleted. Rows keep their rowids and ids. Only src/storage/store and its unit tests include this.
- */
+ * therefore no deleted data. Rows keep their rowids. */
 #ifndef HF_DISK_REWRITE_COPY_H
 #define HF_DISK_REWRITE_COPY_H
 
 #include "disk/file.h"
 
-/* Copies the live rows of a connection that is in a read transaction; trees that wait in table `dropped` are left out.
+/* Copies the live rows through a connection that is in a read transaction, omitting the trees in table `dropped`.
  * to_path must not exist. On success it is a synced file without a WAL; after an error the caller deletes it. */
 int rewrite_copy(const struct refusal *from, const char *to_path, const char *vfs, bool with_checksums);
 
@@ -28,10 +27,10 @@ struct copier {
     struct refusal from, to;
     const char *vfs;
     struct vfs_prints *prints; /* of the new file. The owner may take them before copier_close */
-    enum copy_part part;       /* being copied; COPY_PARTS = all are */
+    enum copy_part part;       /* being copied; COPY_PARTS = finished */
     int64_t next;              /* first column of the first row that is not copied yet ... */
     struct hf_buf key;         /* ... and its second column, in an index */
-    int64_t n_rows;            /* raised by copier_step for each row; the owner may reset it */
+    int64_t n_rows;            /* incremented by copier_step for each row; the owner may reset it */
     bool skips_dropped;        /* table `dropped`, the nodes below first_node and those in `skipped` are left out */
     int64_t first_node;
     struct ids skipped;
@@ -48,8 +47,8 @@ int copier_open(struct copier *c, const struct refusal *from, const char *to_pat
 int copier_step(struct copier *c, int64_t *n_left);
 /* Whether the copy has reached this row of COPY_KEYS or COPY_NODES. */
 bool copier_has_passed(const struct copier *c, enum copy_part part, int64_t id);
-/* Copies the rows from `first` to `last` again, as far as the copy has reached them, and subtracts their number. A
- * range of keys consists of whole scan positions. */
+/* Copies the rows from `first` to `last` again, as far as the copy has reached them, and subtracts their number from
+ * *n_left. A range of keys must consist of whole scan positions. */
 int copier_sync(struct copier *c, enum copy_part part, int64_t first, int64_t last, int64_t *n_left);
 /* After the last step: copies the small tables, syncs the file and closes it. */
 int copier_finish(struct copier *c);

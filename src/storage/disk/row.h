@@ -12,40 +12,40 @@
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-/* One cached row. What follows the fixed part is the row's canonical encoding, in one piece, so that its hash
- * (the summand of the digest, algorithm version 1) is one pass over memory:
+/* One row in memory. The fixed part is followed by the row's canonical encoding, which is contiguous so that its hash
+ * (its term of the digest, version 1) takes one pass:
  *
  *   u64 version, i64 expires_at_ms, u32 key length, u8 type (little-endian), key bytes, value bytes
  *
- * The upper four bits of the type's byte are the number of the key's database. Of a collection only the first
- * SUM_DIGEST_BYTES of the value are hashed, which do not depend on the tree's shape.
+ * The upper four bits of the type byte are the number of the key's database. For a collection, only the first
+ * SUM_DIGEST_BYTES of the value are hashed; they do not depend on the shape of the tree.
  *
- * The nodes of collections are rows as well: they have no type, their id is their rowid and (8 bytes) their key, and
- * their value is the node. The patch of a leaf (patch.c) is a node with the same id and one more byte in its key.
+ * Tree nodes are rows too. They have no type, their id is both their rowid and their 8-byte key, and their value is the
+ * tree node. The patch of a leaf (store/patch.c) has the same id and one more byte in its key.
  *
- * A row that is frozen belongs to the writer: its bytes do not change any more, and what the database has of it (slot,
- * is_indexed, due_at) is not known to the state's thread until it is taken over. */
+ * A frozen row belongs to the writer. Its bytes do not change, and the state thread must not rely on the fields that
+ * describe the stored row (rowid, is_indexed, due_at) until the row is settled. */
 struct row {
     uint64_t hash; /* of the key; see key_hash */
-    int64_t rowid; /* primary key in table `keys`; 0 = the database does not have it, or SLOT_UNKNOWN */
+    int64_t rowid; /* in table `keys`; 0 = not in the database; or ROWID_UNKNOWN */
     uint32_t size; /* bytes allocated, fixed part included */
     uint32_t value_len;
-    uint32_t list_pos;  /* where it is in the list of changed rows */
-    uint32_t heap_pos;  /* 1-based place in the heap of its expiry or lease, 0 = not in one */
-    uint32_t due_pos;   /* 1-based place in the heap of collections with items that expire, 0 = not in it */
-    uint32_t undo_mark; /* the command that has saved it as it was */
-    int64_t due_at;     /* what table `due` has of it, 0 = nothing */
-    uint8_t generation; /* 0 = clean: the same as in the database; that of the cache = changed; else frozen */
-    bool present;       /* false: deleted, and the database does not know it yet */
-    bool referenced;    /* the clock hand spares it once */
-    bool is_indexed;    /* the database has it with an expiry or a lease, and so in an index */
+    uint32_t list_pos;  /* position in the list of changed rows */
+    uint32_t heap_pos;  /* 1-based position in the heap of its expiry or lease; 0 = in none */
+    uint32_t due_pos;   /* likewise in the heap of collections with expiring items */
+    uint32_t undo_mark; /* the last command that saved a copy for undo */
+    int64_t due_at;     /* its time in table `due`; 0 = none */
+    uint8_t generation; /* 0 = clean (equal to the stored row); the cache's number = changed; else frozen */
+    bool present;       /* false: deleted, and the deletion is not written yet */
+    bool referenced;    /* the eviction clock skips it once */
+    bool is_indexed;    /* the stored row has an expiry or a lease, and thus an index entry */
     bool is_node;
     uint8_t canon[];
 };
 
 #define CANON_HEADER    21u
-#define TYPE_MASK       15u /* of the type's byte */
-#define ROWID_UNKNOWN   1   /* the database may have it */
+#define TYPE_MASK       15u /* of the type byte */
+#define ROWID_UNKNOWN   1   /* the row may be in the database */
 #define NODE_KEY_BYTES  8u
 #define PATCH_KEY_BYTES 9u
 
@@ -53,7 +53,7 @@ static inline uint64_t row_version(const struct row *r)
 {
     return hf_load_u64(r->canon);
 }
-/* < 0: the row has a lease, whose id this is with the sign changed */
+/* A negative value is the negated id of the row's lease. */
 static inline int64_t row_expires(const struct row *r)
 {
     return (int64_t)hf_load_u64(r->canon + 8);
@@ -82,17 +82,17 @@ static inline bool type_has_items(enum hf_type type)
 {
     return type >= HF_TYPE_HASH;
 }
-/* What commands see. */
+/* The type that commands see. */
 static inline enum hf_type type_shown(enum hf_type type)
 {
     return type == HF_TYPE_LONG ? HF_TYPE_STRING : type;
 }
-/* What the digest has of a value. */
+/* How many bytes of a value the digest covers. */
 static inline size_t type_digest_len(enum hf_type type, size_t value_len)
 {
     return type_has_items(type) && value_len > SUM_DIGEST_BYTES ? SUM_DIGEST_BYTES : value_len;
 }
-/* Earliest expiry of its items, 0 = none expires. */
+/* The earliest expiry of the row's items; 0 = none expires. */
 static inline int64_t row_due(const struct row *r)
 {
     struct item_sum sum;
@@ -105,17 +105,17 @@ static inline int64_t row_due(const struct row *r)
 
 /* ---- places in the database ---------------------------------------------------------------------- */
 
-/* Rows are in the order of their keys' hashes. Database 0 has the positive rowids: 43 upper bits of the hash, then 20
- * bits that tell the keys of one position apart. The others share the negative ones: 4 bits for the database, 39 bits
- * of the hash, and the same 20. The lowest four bits of a hash are replaced by the number of the database, so that
- * equal keys of two databases have two hashes. */
+/* Rows are stored in the order of their keys' hashes. Database 0 uses the positive rowids: the upper 43 bits of the
+ * hash, which are the scan position, and 20 bits that distinguish keys at the same position. The other databases share
+ * the negative rowids: 4 bits for the database, 39 bits of the hash, and the same 20 bits. The lowest four bits of a
+ * hash are replaced by the number of the database, so equal keys in two databases have different hashes. */
 #define DATABASE_BITS       4u
 #define STORE_CLEAN_ROW_MAX (64u << 10)
 #define STORE_GROUP_BITS    43u
 #define STORE_ORDINAL_BITS  20u
 #define OTHER_GROUP_BITS    (STORE_GROUP_BITS - DATABASE_BITS)
 
-/* Number of bits of a scan position in this database, when those of database 0 have so many. */
+/* The number of bits of a scan position in this database, if a position in database 0 has `bits`. */
 static inline unsigned group_bits_in(unsigned bits, unsigned database)
 {
     return database != 0 && bits > OTHER_GROUP_BITS ? OTHER_GROUP_BITS : bits;
@@ -154,7 +154,7 @@ struct row_ref {
     uint64_t hash;
     union {
         struct row *row;
-        size_t at; /* ahead.c: which of the expected keys */
+        size_t at; /* store/ahead.c: index of the expected key */
     };
 };
 
@@ -163,7 +163,7 @@ struct row_vec {
     uint32_t n, cap;
 };
 
-/* For a walk that is at row i: rows lie anywhere in memory. */
+/* Prefetches for a loop that has reached row i, because the rows are scattered in memory. */
 static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
 {
     const uint32_t ahead = 12;

@@ -1,14 +1,14 @@
-/* synced.c: the file DB-synced, which has two records about SQLite's WAL, and then the fingerprints of vfs_prints.c. A
- * record about another log says nothing.
+/* synced.c: the file DB-synced, which holds two records about the WAL, followed by the fingerprints of vfs_prints.c. A
+ * record whose salts differ from the WAL's is ignored.
  *
- * At byte 0, how much of the WAL was synced: its salts, and u64 where the last frame begins, which SQLite may leave to
- * the next commit's sync. It is written after a commit's sync has succeeded and need not be synced itself: if it is
- * lost, a start writes all of the log again (open.c), which takes seconds for a large one.
+ * At byte 0, how much of the WAL was synced: its salts, and the u64 offset of the last frame, which SQLite may leave to
+ * the next commit's sync. The record is written after a commit's sync has succeeded and need not be synced itself. If
+ * it is lost, a start writes the whole WAL again (recover.c), which takes seconds for a large one.
  *
  * At byte 512, the last checkpoint of a database with checksums: the salts, u32 number of frames, u32 1 if the database
- * has all of them, u64 XXH3-64 of these. SQLite's recovery silently stops at a damaged frame. That yields an earlier
- * state only until a checkpoint has begun; afterwards it yields a mixture of two states in which every page is valid.
- * So this record is synced before a checkpoint writes, and again before the WAL can be reset (R60). */
+ * has all of them, and u64 XXH3-64 of these fields. SQLite's recovery stops silently at a damaged frame. Before a
+ * checkpoint has begun, the result is an earlier state; afterwards it is a mixture of two states in which every page is
+ * valid. This record is therefore synced before a checkpoint writes, and again before the WAL can be reset (R60). */
 #include "disk/vfs_file.h"
 #include "disk/writer.h"
 

@@ -1,4 +1,4 @@
-/* tree_node.c: see tree_node.h. Lengths are checked wherever they are read: a file may be damaged. */
+/* tree_node.c: see tree_node.h. Every length is checked when it is read, because the file may be damaged. */
 #include "disk/tree_node.h"
 
 #include "base/assert.h"

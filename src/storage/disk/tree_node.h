@@ -1,29 +1,29 @@
-/* tree_node.h: the bytes of a collection: what a root, a node and an item look like, and what is summed up over them.
- * Functions on bytes alone, no store: reading the files that nobody has open needs them, too.
+/* tree_node.h: the format of collections: roots, tree nodes, items, and the sums over them. These functions work on
+ * bytes only, so they also serve to read closed files.
  *
- * A collection is a B+tree. The value of its key's row is SUM_BYTES of sums over all items (struct item_sum), and then
- * the root. All other nodes are rows of table `nodes`. A node begins with a byte: its height, and how its tree is
- * ordered (enum tree_order). For each child of a node with a height above 0 a struct child follows, in order. A leaf
- * has height 0 and its items, in order:
+ * A collection is a B+tree. The value of its key's row is SUM_BYTES of sums over all items (struct item_sum), followed
+ * by the root. All other tree nodes are rows of table `nodes`. The first byte of a tree node holds its height and the
+ * order of its tree (enum tree_order). An inner tree node continues with one struct child per child, in order. A leaf
+ * has height 0 and continues with its items, in order:
  *
- *   ORDER_NAMES   (position, name). u48 position, u8 flags, then
- *                 flag 1 not set: u16 length of the name, u16 length of the value, i64 expiry if flag 0, name, value
- *                 flag 1 set:     u32 length of the name, u32 length of the value, i64 expiry if flag 0, u64 node that
- *                                 has the item's canonical bytes, and 16 bytes of their hash
- *                 flag 2 set:     the position is the number in the name (position_of_number), not a hash of the name
- *                 All items of one position are in one leaf, so a position is all that it takes to find the way.
- *   ORDER_PLACES  as they were put. u8 flags, then u16 length and value, or with flag 1 u32 length, u64 node, 16 bytes
- *                 of the hash
- *   ORDER_SCORES  (score, name). u64 score, then the same as in ORDER_PLACES, with the name in place of the value. The
- *                 value of such an item is its score
+ *   ORDER_NAMES   sorted by (position, name). u48 position, u8 flags, then
+ *                 bit 1 clear: u16 length of the name, u16 length of the value, i64 expiry if bit 0, name, value
+ *                 bit 1 set:   u32 length of the name, u32 length of the value, i64 expiry if bit 0, u64 id of the
+ *                              tree node that holds the item's canonical bytes, and their 16-byte hash
+ *                 bit 2 set:   the position is the number in the name (position_of_number), not a hash of the name
+ *                 All items at one position are in one leaf, so the position alone determines the path.
+ *   ORDER_PLACES  in list order. u8 flags, then u16 length and value; or, if bit 1 is set, u32 length, u64 id and
+ *                 the 16-byte hash
+ *   ORDER_SCORES  sorted by (score, name). u64 score, then as in ORDER_PLACES, with the name instead of the value.
+ *                 The value of such an item is its score
  *
- * A sorted set has two trees with the same items: first one of names, then one of scores and the u16 length of that
- * root. All integers are little-endian.
+ * A sorted set has two trees with the same items: the root of the tree of names, the root of the tree of scores, and
+ * the u16 length of the second root. All integers are little-endian.
  *
- * The hash of an item is XXH3-128 of its canonical bytes: i64 expiry, u32 length of the name, name, value. A tree has
- * the sum of these hashes; for ORDER_PLACES it is a polynomial with the hashes as its coefficients, so that two lists
- * with the same elements in another order differ. Neither depends on the shape of the tree, which may differ from
- * member to member. */
+ * The hash of an item is XXH3-128 of its canonical bytes: i64 expiry, u32 length of the name, name, value. The hash of
+ * a tree is the sum of these hashes. For ORDER_PLACES it is a polynomial with the hashes as coefficients, so that lists
+ * with the same elements in a different order differ. Neither depends on the shape of the tree, which may differ
+ * between members. */
 #ifndef HF_DISK_TREE_NODE_H
 #define HF_DISK_TREE_NODE_H
 
@@ -32,22 +32,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SUM_DIGEST_BYTES 24u /* count and hash: what the digest of the state has of a collection */
+#define SUM_DIGEST_BYTES 24u /* count and hash: the part of a collection that the state digest covers */
 #define SUM_BYTES        44u
 #define CHILD_BYTES      (24u + SUM_BYTES)
 #define CANON_ITEM       12u   /* canonical bytes before the name */
-#define INLINE_MAX       1000u /* name and value of an item that lies in its leaf */
+#define INLINE_MAX       1000u /* name and value of an item that is stored in its leaf */
 #define POSITION_BITS    48u
 #define SCORE_BYTES      8u
 #define HEIGHT_MAX       24u
-/* In place of the height: the node has the canonical bytes of one large item ... */
+/* First bytes that replace the height. The tree node holds the canonical bytes of one large item ... */
 #define NODE_ITEM     255u
 #define NODE_NUMBERED 253u /* ... whose position is its number */
 #define NODE_ELEMENT  252u /* ... of a list */
 #define NODE_SCORED   251u /* ... of a tree of scores */
-#define NODE_BELOW    254u /* in table dropped only: all nodes below the id */
-/* Bytes of a long string that one item has (long.c). With its header, a chunk fills two overflow pages of SQLite to
- * 94 %. Larger ones cost more where single bytes change here and there, smaller ones where the whole string is read. */
+#define NODE_BELOW    254u /* only in table `dropped`: all tree nodes with a lower id */
+/* The size of one chunk of a long string (store/long.c). With its header, a chunk fills two of SQLite's overflow pages
+ * to 94 %. Larger chunks make scattered small changes more expensive, smaller ones make reading the whole string more
+ * expensive. */
 #define CHUNK_BYTES 8192u
 
 enum tree_order { ORDER_NAMES = 0, ORDER_PLACES = 32, ORDER_SCORES = 64 };
@@ -68,14 +69,14 @@ struct item {
     uint64_t position; /* or its score */
     int64_t expires_at_ms;
     uint32_t name_len, value_len;
-    const uint8_t *name, *value; /* NULL: they are in node `outside` */
-    uint64_t outside, hash[2];   /* the hash is set for those only */
+    const uint8_t *name, *value; /* NULL: they are in the tree node `outside` */
+    uint64_t outside, hash[2];   /* the hash is set only for such items */
     enum tree_order order;
-    bool is_numbered;  /* where it stands follows from the number in its name */
+    bool is_numbered;  /* its position is the number in its name */
     uint32_t at, size; /* in the leaf */
 };
 
-/* Where a list of nodes to be freed names one. `check` sums up what the node has to have in it. */
+/* A reference to a tree node, as in table `dropped`. `check` is a hash of its expected content. */
 #define REF_BYTES 17u
 struct ref {
     uint8_t height;
@@ -84,17 +85,17 @@ struct ref {
 
 void sum_read(const uint8_t *p, struct item_sum *out);
 void sum_write(uint8_t *p, const struct item_sum *sum);
-/* Adds what stands to the right. */
+/* Adds the sums of the items that follow those of `to`. */
 void sum_add(enum tree_order order, struct item_sum *to, const struct item_sum *more);
-/* What the hash of a leaf becomes when `new` takes the place of item number `rank` of it, whose hash is `old`. Without
- * old it is inserted there, without new the old one is removed. False: that takes all items of the leaf. */
+/* Updates the hash of a leaf when the item at `rank` changes from the hash `old` to `new`. NULL for `old` is an
+ * insertion, and for `new` a removal. Returns false if the hash must be recomputed from all items. */
 bool sum_change_hash(enum tree_order order, struct item_sum *leaf, uint64_t rank, const uint64_t *old,
                      const uint64_t *new);
 
-/* Where an item stands whose name is its number in 4 bytes, the highest first, or is empty: that one is the last of
- * all. 0 for any other name. */
+/* The position of an item whose name is a big-endian u32. An empty name has the last position; any other name returns
+ * 0. */
 uint64_t position_of_number(struct hf_slice name);
-/* Where all others stand. */
+/* The position of an item that is not numbered. */
 uint64_t position_of_name(struct hf_slice name, uint64_t key_seed, uint64_t mask);
 #define POSITION_LAST ((1ull << POSITION_BITS) - 1)
 
@@ -102,7 +103,7 @@ static inline bool node_is_item(struct hf_slice node)
 {
     return node.len != 0 && node.ptr[0] >= NODE_SCORED && node.ptr[0] != NODE_BELOW;
 }
-/* In place of the height, for an item that has a node of its own. */
+/* The first byte of the tree node that holds this large item. */
 uint8_t node_of_item(const struct item *item);
 static inline unsigned node_height(struct hf_slice body)
 {
@@ -112,7 +113,7 @@ static inline enum tree_order node_order(struct hf_slice body)
 {
     return (enum tree_order)(body.ptr[0] & ~31u);
 }
-/* Whether a node with this first byte is a part of a tree. */
+/* Whether this first byte is that of a leaf or an inner tree node. */
 static inline bool node_has_height(uint8_t first)
 {
     return (first & 31u) <= HEIGHT_MAX && (first & ~31u) <= ORDER_SCORES;
@@ -128,42 +129,44 @@ static inline const uint8_t *node_child_at(struct hf_slice body, uint32_t i)
 void child_read(const uint8_t *p, struct child *out);
 void child_write(uint8_t *p, const struct child *child);
 
-/* The item at `at` of a leaf (1 = the first). False at the end, and where the bytes make no sense. */
+/* Reads the item at offset `at` of a leaf; the first is at 1. Returns false at the end, or if the bytes are invalid. */
 bool item_read(struct hf_slice leaf, uint32_t at, struct item *out);
-/* Where the item number *n of a leaf is. *n becomes what is left of it when there are not so many. */
+/* Returns the offset of item number *n in a leaf. If the leaf has too few items, *n becomes the remainder. */
 uint32_t item_skip(struct hf_slice leaf, uint64_t *n);
-/* The same in a list, with the sums of the leaf: one step where all elements have the same length. */
+/* The same for a list, given the sums of the leaf. It takes one step if all elements have the same length. */
 uint32_t element_skip(struct hf_slice leaf, const struct item_sum *sum, uint64_t *n);
-/* Where the first item of a leaf is that stands at this position or behind it; *n grows by the number of those before.
- * In a list that is the first item. */
+/* Returns the offset of the first item at or after this position, and adds the number of skipped items to *n. In a list
+ * it returns the first item. */
 uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n);
-/* Appends an item as it lies in its leaf: item->outside names the node when it is too large for that. */
+/* Appends an item in its leaf format. For a large item, item->outside must be the id of its tree node. */
 void item_write(struct hf_buf *to, const struct item *item);
-/* Also of those outside. */
+/* Also works for large items. */
 void item_hash(const struct item *item, uint64_t hash[2]);
 void item_canon(struct hf_buf *to, int64_t expires_at_ms, struct hf_slice name, struct hf_slice value);
-/* What is in the node of a large item. False when it is damaged. */
+/* Decodes the tree node of a large item. Returns false if it is damaged. */
 bool item_open(struct hf_slice node, int64_t *expires_at_ms, struct hf_slice *name, struct hf_slice *value);
 void item_hash_canon(struct hf_slice canon, uint64_t hash[2]);
 
-/* The roots in the value of a collection's row. `scores` is empty but for a sorted set. False: they do not fit. */
-#define SCORES_TAIL 2u /* bytes behind the root of the scores */
+/* Finds the roots in the value of a collection's row. `scores` is empty except for a sorted set. Returns false if the
+ * lengths are invalid. */
+#define SCORES_TAIL 2u /* bytes after the root of the scores */
 bool node_roots(struct hf_slice value, bool is_sorted, struct hf_slice *items, struct hf_slice *scores);
 
-/* Sums over a node, without the hash when that is known (hash_is_known: left as it is). False when the node is damaged.
- */
+/* Computes the sums of a tree node. If hash_is_known, the hash is left unchanged. Returns false if the tree node is
+ * damaged. */
 bool node_sum(struct hf_slice body, bool hash_is_known, struct child *out);
-/* What the sums of a leaf become, without the hash, when `put` takes the place of `gone` in it; either may be NULL.
- * `after` is the leaf with that. False: that takes all of its items. */
+/* Updates the sums of a leaf, except the hash, when `put` replaces `gone`; either may be NULL. `after` is the changed
+ * leaf. Returns false if the sums must be recomputed from all items. */
 bool leaf_change(struct hf_slice after, const struct item *gone, const struct item *put, struct child *leaf);
-/* What sums become, without the hash, when those of a part of their items change. False: that takes all parts. */
+/* Updates sums, except the hash, when the sums of one part change. Returns false if they must be recomputed from all
+ * parts. */
 bool sum_change_part(struct item_sum *sum, const struct item_sum *was, const struct item_sum *is);
 
 struct ref ref_of_child(const struct child *child, uint8_t height);
 struct ref ref_of_item(uint64_t id, uint64_t position, const uint64_t hash[2]);
 void ref_put(struct hf_buf *to, const struct ref *ref);
 struct ref ref_read(const uint8_t *p);
-/* Appends what the node refers to. */
+/* Appends the references that the tree node contains. */
 void node_refs(struct hf_slice body, struct hf_buf *to);
 
 #endif

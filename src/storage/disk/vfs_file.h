@@ -11,7 +11,7 @@
 enum vfs_kind { VFS_PLAIN, VFS_DATABASE, VFS_WAL };
 enum vfs_checksums { CHECKSUMS_UNKNOWN, CHECKSUMS_OFF, CHECKSUMS_ON };
 
-/* The first frames of one log. */
+/* The first frames of one WAL, which its salts identify. */
 struct wal_extent {
     uint8_t salts[WAL_SALTS_BYTES];
     uint32_t n_frames;
@@ -46,7 +46,7 @@ struct vfs_file {
     uint8_t frame[WAL_FRAME_BYTES];
 };
 
-/* vfs.c: bytes as they are. Like all functions here that return int, they return SQLite's code. */
+/* vfs.c: raw access without verification. All functions here that return int return SQLite's result code. */
 int vfs_read(struct vfs_file *f, void *bytes, size_t n, sqlite3_int64 at);
 int vfs_write(struct vfs_file *f, const void *bytes, size_t n, sqlite3_int64 at);
 
@@ -56,25 +56,25 @@ int pages_write(struct vfs_file *db, const uint8_t *bytes, size_t n, sqlite3_int
 int pages_synced(struct vfs_file *db);
 int frames_read(struct vfs_file *wal, uint8_t *bytes, size_t n, sqlite3_int64 at);
 int frames_write(struct vfs_file *wal, const uint8_t *bytes, size_t n, sqlite3_int64 at);
-/* Whether the trailer of a whole frame fits its content, its salts and its offset. */
+/* Whether the trailer of a complete frame matches its content, salts and offset. */
 bool frame_is_sealed(const uint8_t *frame, sqlite3_int64 frame_at);
-/* Return the committed frames; none unless the database is in WAL mode with shared memory. */
+/* Returns the committed frames; none unless the database is in WAL mode with shared memory. */
 struct wal_extent frames_committed(const struct vfs_file *db);
 #define PAGE_TRAILER_BYTES 28
-/* Continue SQLite's checksum of a WAL over n bytes, a multiple of 8. */
+/* Continues SQLite's WAL checksum over n bytes, a multiple of 8. */
 void wal_checksum(uint32_t sum[2], const uint8_t *bytes, size_t n);
 
 /* vfs_prints.c. Without db->prints the last three do nothing. */
 void prints_use(struct vfs_file *db, struct vfs_prints *p);
-/* Join the other connections that have the same db->wal_index. */
+/* Shares the fingerprints with the other connections that have the same db->wal_index. */
 void prints_share(struct vfs_file *db);
-/* Set *is_last to false if another version of this page has been written since. */
+/* Sets *is_last to false if a later version of this page has been written. */
 int prints_check(const struct vfs_file *db, uint32_t number, uint64_t checksum, bool *is_last);
 int prints_note(const struct vfs_file *db, uint32_t number, uint64_t checksum);
-/* Make the notes durable, if the database has a DB-synced. */
+/* Makes the fingerprints durable, if the database has a DB-synced file. */
 int prints_save(const struct vfs_file *db);
 
-/* vfs_system.c: calls of the underlying VFS, with what real files need in addition. */
+/* vfs_system.c: wrappers of the underlying VFS, with the additions for real files. */
 int system_open(struct vfs_file *f, sqlite3_vfs *below, int flags, int *out_flags);
 int system_read(struct vfs_file *f, void *bytes, int n, sqlite3_int64 at);
 int system_write(void *file, const void *bytes, int n, sqlite3_int64 at);
@@ -84,9 +84,9 @@ int system_delete(sqlite3_vfs *below, const char *path, int sync_dir);
 
 #define SYNCED_SUFFIX    "-synced"
 #define SYNCED_PRINTS_AT 4096
-/* synced.c: record durably that a checkpoint is about to copy these frames, or that the database has all of them. */
+/* synced.c: records durably that a checkpoint is about to copy these frames, or has copied all of them. */
 int synced_checkpoint(const char *db_path, const char *below, const struct wal_extent *extent, bool is_complete);
-/* Delete DB-synced durably, if it exists. */
+/* Deletes DB-synced durably, if it exists. */
 int synced_delete(const char *db_path, const char *below);
 
 #endif

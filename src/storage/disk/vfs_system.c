@@ -1,6 +1,6 @@
-/* vfs_system.c: the calls of the underlying VFS that need more on real files: pacing, reading ahead, and waiting for a
- * descriptor (base/open.h). When SQLite gets no descriptor it fails, falls back to read-only access, or skips the sync
- * of a directory. Only errno shows the cause. */
+/* vfs_system.c: wraps the underlying VFS with what real files need: syncing in steps, read-ahead, and waiting for a
+ * free descriptor (base/open.h). Without a descriptor SQLite fails, falls back to read-only access, or skips the sync
+ * of a directory, and only errno shows the cause. */
 #include "disk/pace.h"
 #include "disk/vfs_file.h"
 #include "disk/warm.h"

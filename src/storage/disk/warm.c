@@ -1,6 +1,5 @@
-/* warm.c: see warm.h. A read of SQLite first asks for its page without waiting. If the page cache lacks it, the kernel
- * is told to fetch the piece of the file around it too. That is advice only: the bytes that SQLite gets are those of
- * a plain read. */
+/* warm.c: see warm.h. Each read first requests its page without blocking. On a miss, the kernel is advised to fetch the
+ * surrounding piece of the file too. SQLite always gets the same bytes as from a plain read. */
 #include "disk/warm.h"
 #include "disk/file.h"
 

@@ -1,7 +1,6 @@
-/* warm.h: brings a database into the kernel's page cache in large pieces. Rows are spread over the file by their
- * hashes, so SQLite reads single pages here and there, and the kernel sees no reason to read more. After a reboot, or
- * when the kernel has dropped pages that were not used for a while, each lookup would then wait for the disk. Any
- * thread. */
+/* warm.h: reads a database into the kernel's page cache in large pieces. Rows are spread over the file by hash, so
+ * SQLite reads single pages at random and the kernel does no read-ahead. After a reboot, or after the kernel has
+ * evicted idle pages, every lookup would otherwise wait for the disk. Any thread. */
 #ifndef HF_DISK_WARM_H
 #define HF_DISK_WARM_H
 
@@ -19,10 +18,11 @@ enum warm_read {
 /* Called by the VFS (vfs.h) before each read of a real file. It does nothing until hf_store_set_warm_bytes is called.
  */
 enum warm_read warm_read(int fd, void *bytes, size_t n, off_t at);
-/* Return how many of this thread's reads have not found their page in the page cache. */
+/* Returns how many reads of this thread have missed the page cache. */
 uint64_t warm_count_misses(void);
-/* Between these two, a read of this thread that would wait for the disk fails instead, and its page is on the way.
- * warm_wait_again reports whether one has. SQLite then ends the connection's transaction. */
+/* Between these two calls, a read of this thread that would wait for the disk fails instead, and its page is requested
+ * in the background. warm_wait_again returns whether that happened; SQLite has then ended the connection's
+ * transaction. */
 void warm_never_wait(void);
 bool warm_wait_again(void);
 

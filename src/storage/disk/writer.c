@@ -1,10 +1,10 @@
-/* writer.c: the writer: puts a frozen generation into SQLite in one transaction, commits, and checkpoints. It has a
- * connection of its own and, in a node, a thread (apply/commit.c), where it works in small steps. Until its commit the
- * database is what it was; a crash at any moment leaves one of the two, and the journal has the rest (I3, I4).
+/* writer.c: writes a frozen generation to SQLite in one transaction, commits, and checkpoints. The writer has its own
+ * connection and, in a node, its own thread (apply/commit.c), on which it works in small steps. A crash at any moment
+ * leaves the state before or after the generation, and the journal has the rest (I3, I4).
  *
- * Durability: WAL with synchronous=FULL, so that a commit is one sync of the WAL (R14 a). Checkpoints run right after a
- * commit, before the next transaction begins: then nothing of ours pins the WAL and it restarts from its beginning. The
- * WAL is bounded by the largest generation; while a copy is open (hold.c) it holds all that is committed meanwhile. */
+ * The database uses a WAL with synchronous=FULL, so a commit is one sync of the WAL (R14 a). Checkpoints run between a
+ * commit and the next transaction, when the writer does not pin the WAL and it can be reset. The WAL is thus bounded by
+ * the largest generation. During a hold (inspect/hold.c) it keeps everything that is committed. */
 #include "disk/writer.h"
 #include "disk/pace.h"
 #include "disk/wal.h"

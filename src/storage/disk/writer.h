@@ -1,5 +1,4 @@
-/* writer.h: the way of changes into the database: connections to SQLite, generations, the writer. Only
- * src/storage/store and its unit tests include it. */
+/* writer.h: a generation of changes, and the state of the writer that stores it. */
 #ifndef HF_DISK_WRITER_H
 #define HF_DISK_WRITER_H
 
@@ -13,13 +12,13 @@
 
 #define STORE_WAL_KEEP_BYTES (32u << 20) /* a WAL file that is larger than needed is cut to this size */
 
-/* All changes up to an entry. Made by the state's thread, then the writer's until its commit is done, then taken over a
- * few rows at a time. */
+/* All changes up to one log entry. The state thread creates it, the writer owns it until the commit, and the state
+ * thread then settles it a few rows at a time. */
 struct generation {
     struct row_vec rows;
     uint32_t n_settled;
     struct hf_buf steps;
-    bool is_cleared; /* first of all, everything that the database has goes */
+    bool is_cleared; /* delete all stored rows first */
     uint64_t nodes_made, last_dropped;
     struct hf_store_meta meta;
     struct hf_buf configuration;
@@ -33,26 +32,26 @@ struct hf_writer {
     char *path;
     struct generation gen;
     enum phase phase;
-    bool is_committed; /* the generation is, and was not taken over yet */
-    bool is_retry;     /* its transaction was rolled back: rowids may be wrong */
+    bool is_committed; /* the generation is committed but not settled yet */
+    bool is_retry;     /* its transaction was rolled back, so rowids may be wrong */
     uint64_t started_us;
-    unsigned group_bits;            /* as the store's */
-    uint32_t next, run_end;         /* of gen.rows; see bulk_write.c */
+    unsigned group_bits;            /* same as the store's */
+    uint32_t next, run_end;         /* indexes in gen.rows; see bulk_write.c */
     uint32_t next_touch;            /* see touch_top_of_tree */
-    struct hf_buf leaf;             /* with its patch applied */
-    uint64_t n_free;                /* nodes to be freed in this transaction */
-    uint64_t committed_dropped;     /* rows of table `dropped` up to this id are committed: their nodes may be freed */
-    bool has_garbage;               /* some of those are left */
+    struct hf_buf leaf;             /* a leaf with its patch applied */
+    uint64_t n_free;                /* tree nodes to free in this transaction */
+    uint64_t committed_dropped;     /* rows of `dropped` up to this id are committed and may be freed */
+    bool has_garbage;               /* some of those rows remain */
     uint64_t database_pages;        /* as of the last commit */
-    int wal_pages;                  /* told by the last commit */
+    int wal_pages;                  /* as reported by the last commit */
     uint64_t wal_file_bytes;        /* as of the last checkpoint */
     bool is_disk_short;             /* as of the last commit */
-    _Atomic uint64_t n_writes;      /* to files */
+    _Atomic uint64_t n_writes;      /* writes to files */
     _Atomic uint32_t rows_permille; /* of gen.rows that are written */
     _Atomic uint64_t committed_writes, committed_pages; /* n_writes and wal_pages at the last commit */
     _Atomic bool is_ending, is_checkpointing;
-    atomic_bool is_in_hurry;  /* it takes no rests */
-    atomic_bool is_abandoned; /* the database's files may be deleted: it creates none */
+    atomic_bool is_in_hurry;  /* do not pause between syncs */
+    atomic_bool is_abandoned; /* the database may have been deleted: create no files */
     struct {
         struct hf_histogram *commit_us, *writeback_us, *checkpoint_us;
         struct hf_gauge *wal_bytes, *database_bytes;
@@ -71,17 +70,17 @@ int reader_open(struct refusal *r, struct connection *c, const struct hf_store_c
 int writer_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,
                      struct connection *reader, char *why, size_t why_size);
 
-/* Frees the generation's rows that the cache does not have; see cache_free. */
+/* Frees the rows of the generation that are not settled; see cache_free. */
 void generation_free(struct generation *g);
-/* The virtual table that STMT_RUN reads; before the statements are prepared. SQLite's code. */
+/* Registers the virtual table that STMT_RUN reads, before the statements are prepared. Returns SQLite's result code. */
 int writer_register_run(struct hf_writer *w);
 /* Writes the row of table meta. */
 void writer_put_meta(struct connection *c, const struct hf_store_meta *meta, uint64_t keys_expiring, uint64_t key_seed);
-/* Return SQLite's own handle of the WAL, NULL when there is none. */
+/* Returns SQLite's own handle of the WAL, or NULL if there is none. */
 sqlite3_file *writer_wal_file(struct hf_writer *w);
-/* Bytes of the WAL's file, 0 when there is none. */
+/* Returns the size of the WAL file, or 0 if there is none. */
 uint64_t writer_measure_wal(struct hf_writer *w);
-/* In the transaction that is open: frees at most n_max nodes; returns how many. */
+/* Frees at most n_max tree nodes in the open transaction, and returns their number. */
 uint64_t dropped_free(struct hf_writer *w, uint64_t n_max);
 
 #endif

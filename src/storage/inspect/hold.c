@@ -1,27 +1,27 @@
-/* hold.c: the main file of the live database held still, so that it can be read as it is.
+/* hold.c: keeps the main file of the live database unchanged, so that it can be read byte by byte.
  *
- * In WAL mode only a checkpoint writes the main file. A read transaction that begins when the whole WAL is in the main
- * file already keeps every checkpoint from going further: the frames behind its mark may not be copied, and when it
- * needs no frame at all (SQLite's read lock 0) no checkpoint may write at all. So from then on the main file is the
- * state of one commit, byte for byte, until that transaction ends (R28); the store goes on, and commits into the WAL.
+ * In WAL mode only checkpoints write the main file. A read transaction that begins when the whole WAL is already in the
+ * main file blocks further checkpoints: frames after its read mark may not be copied, and if it needs no frames
+ * (SQLite's read lock 0), no checkpoint may write at all. The main file is then the state of one commit until that
+ * transaction ends (R28), while the store continues to commit to the WAL.
  *
- * To get there: the read transaction, then a checkpoint, which brings in what this transaction sees, and tells how many
- * frames the WAL has and how many of them are in the main file. Both the same: nothing can come behind it any more. Not
- * the same: the store has committed in between, or someone else reads; the transaction ends and it is tried again.
+ * To reach that point, the hold begins a read transaction and runs a checkpoint, which copies what the transaction sees
+ * and reports how many frames the WAL has and how many are in the main file. If the numbers are equal, the file is
+ * held. Otherwise the store has committed in between or another reader exists, and the hold ends the transaction and
+ * retries.
  *
- * No checkpoint is run here without a read transaction of ours. SQLite before 3.51.3 looks at the WAL's header and
- * then, a moment later, at how much of it is in the main file; when the store starts the WAL again from its beginning
- * in between (all of it being in the main file), the checkpoint counts frames as done that are yet to be written, and
- * they never get into the main file. The store can not do that while we read: either we need frames of the WAL, which
- * keep it from starting again, or we hold read lock 0, which keeps the checkpoint from going on.
+ * Every checkpoint here runs inside one of our read transactions. SQLite before 3.51.3 reads the WAL header and, a
+ * moment later, how many frames have been copied. If the store resets the WAL in between, the checkpoint counts frames
+ * as copied that are not written yet, and they never reach the main file. The store cannot reset the WAL while we read:
+ * either we need frames of it, which prevents the reset, or we hold read lock 0, which stops the checkpoint.
  *
- * The bytes are read through SQLite's own handle: to open the file once more and to close that would drop the locks
- * that SQLite has on it (they belong to the process and go with any handle). The two bytes that say "WAL" (18 and 19
- * of the header) are read as "rollback journal", so that what is read stands alone.
+ * The bytes are read through SQLite's own handle, because closing a second descriptor would drop the process's locks on
+ * the file. Header bytes 18 and 19, which mean "WAL", are returned as "rollback journal", so that the copy is
+ * self-contained.
  *
- * The price is the WAL, which cannot start again from its beginning and grows by all that is committed meanwhile
- * (R14): the caller looks at it and lets go in time. Then a connection of its own checkpoints on the caller's thread:
- * hundreds of MiB at once would hold up the store for a second and more. */
+ * The cost is that the WAL cannot be reset and grows with every commit (R14), so the caller watches its size. At the
+ * end, a separate connection checkpoints on the caller's thread: hundreds of MiB at once would block the store for more
+ * than a second. */
 #include "inspect/hold.h"
 #include "disk/pace.h"
 #include "store/verify.h"

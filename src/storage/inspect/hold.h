@@ -1,4 +1,4 @@
-/* hold.h: the parts of hold.c that scrub.c uses. The rest is in store.h. */
+/* hold.h: the parts of hold.c that scrub.c uses. inspect.h declares the others. */
 #ifndef HF_INSPECT_HOLD_H
 #define HF_INSPECT_HOLD_H
 

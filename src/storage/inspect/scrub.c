@@ -1,6 +1,6 @@
-/* scrub.c: see scrub.h. The checks are those of store/verify.c, and some are one statement of SQLite that cannot be
- * divided into steps. So everything that must happen meanwhile (pauses, progress, cancellation, watching the WAL) is
- * done in a hook that the VFS calls before each read. */
+/* scrub.c: see scrub.h. The checks are those of store/verify.c. Some are a single SQLite statement that cannot be
+ * divided into steps, so throttling, progress, cancellation and watching the WAL all happen in a hook that the VFS
+ * calls before each read. */
 #include "inspect/scrub.h"
 
 #include "base/mem.h"

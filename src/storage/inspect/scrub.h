@@ -11,7 +11,7 @@
 
 #include <stdatomic.h>
 
-/* Limits, observes and cancels the reading of one function below at a time. */
+/* Limits the rate of one of the functions below at a time, reports its progress, and cancels it. */
 struct hf_throttle {
     const char *vfs; /* SQLite VFS or NULL */
     struct hf_fs *fs;
@@ -24,12 +24,13 @@ struct hf_throttle {
     atomic_bool is_canceled;
 };
 
-/* The checksum of every page from *offset on, free ones included. *offset advances, so a later hold can resume. */
+/* Verifies the checksum of every page from *offset on, including free ones. *offset advances, so a later hold can
+ * resume. */
 HF_MUST_CHECK int hf_store_check_pages(struct hf_store_hold *h, uint64_t *offset, struct hf_throttle *t, char *why,
                                        size_t why_size);
-/* SQLite's B-trees and its list of free pages. */
+/* Verifies SQLite's B-trees and its list of free pages. */
 HF_MUST_CHECK int hf_store_check_structure(struct hf_store_hold *h, struct hf_throttle *t, char *why, size_t why_size);
-/* Digest, counters, collections and indexes, recomputed from the rows. */
+/* Recomputes and verifies the digest, counters, collections and indexes from the rows. */
 HF_MUST_CHECK int hf_store_check_rows(struct hf_store_hold *h, struct hf_throttle *t, char *why, size_t why_size);
 
 struct hf_copy_wants {
@@ -46,11 +47,11 @@ HF_MUST_CHECK int hf_store_hold_prepare(struct hf_store_hold *h, const char *cle
 /* For tools: progress (may be NULL) returns false to cancel. */
 typedef bool hf_store_progress_cb(void *data, uint64_t done, uint64_t total);
 
-/* All three checks on the database of a stopped node, with its WAL if it has one. Nothing is written. *info must be
- * freed, also after an error. */
+/* Runs all three checks on the database of a stopped node, with its WAL if it has one. Nothing is written. *info must
+ * be freed even after an error. */
 HF_MUST_CHECK int hf_store_scrub_stopped(const char *path, bool is_quick, struct hf_store_info *info,
                                          hf_store_progress_cb *progress, void *data, char *why, size_t why_size);
-/* Whether more than half of a closed file, and enough to be worth a rewrite, is free. */
+/* Whether more than half of a closed file is free, and enough to justify a rewrite. */
 bool hf_store_is_mostly_free(const char *path);
 /* Writes the live rows of a closed file to a new one, and verifies them there. The caller deletes clean_path. */
 HF_MUST_CHECK int hf_store_clean(const char *path, const char *clean_path, hf_store_progress_cb *progress, void *data,

@@ -1,9 +1,8 @@
-/* show.c: opening a database file to look inside, and running the statements of users on it.
+/* show.c: opens a closed database file and runs users' statements on it.
  *
- * The file is opened as immutable, which leaves no trace. With a WAL beside it, which has a part of the state, that
- * would not be the truth: then SQLite reads both, with its index of the WAL on the heap and without locks, and is told
- * not to bring the WAL into the file at the end. Either way nobody else is kept from writing, so it is looked at before
- * and after whether someone does. */
+ * The file is opened as immutable, which leaves no trace. If it has a WAL, which holds part of the state, SQLite
+ * instead reads both files without locks, keeps the WAL index on the heap, and does not checkpoint on close. Neither
+ * mode keeps other processes from writing, so the files are checked for changes before and after a query. */
 #include "inspect/show_internal.h"
 
 #include "base/mem.h"

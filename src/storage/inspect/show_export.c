@@ -1,5 +1,5 @@
-/* show_export.c: the tables for users as plain ones. Rows first, in the order in which they lie in the file; the
- * indexes are made at the end, each by one sort. */
+/* show_export.c: writes the user tables as ordinary tables. Rows are copied in file order; each index is built at the
+ * end with one sort. */
 #include "inspect/show_internal.h"
 
 #include "base/mem.h"

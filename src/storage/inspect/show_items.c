@@ -1,5 +1,5 @@
-/* show_items.c: the items of one collection in the order of their positions, read node by node from the file.
- * disk/tree_node.h has the layout. Each level of the tree has one node in memory. */
+/* show_items.c: reads the items of one collection from the file in the order of their positions, with one tree node per
+ * level in memory. disk/tree_node.h describes the format. */
 #include "inspect/show_internal.h"
 
 #include <string.h>

@@ -1,5 +1,6 @@
-/* show_stream.c: the tables of streams. An entry has a row for each of its fields. The other items name their group by
- * its number: those of the groups come first, so its name is known by then. stream/stream.h has the layout. */
+/* show_stream.c: the tables of streams. An entry has one row per field. Consumers and pending entries refer to their
+ * group by number; the groups come first in the tree, so their names are known by then. stream/stream.h describes the
+ * format. */
 #include "inspect/show_internal.h"
 
 #include <inttypes.h>

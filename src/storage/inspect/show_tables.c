@@ -1,8 +1,7 @@
-/* show_tables.c: the tables that show.h has for users, as virtual tables of SQLite over table `keys`.
+/* show_tables.c: the user tables of show.h, as SQLite virtual tables over table `keys`.
  *
- * Adding a type takes a row in show_tables[]: which keys belong to it, and a function for each column. A constraint on
- * the key goes to that key by the position of its hash, and one on the name of an item to that item: both take the same
- * time in a file of any size. */
+ * A new type needs one row in show_tables[], which names its key types and a function for each column. A constraint on
+ * the key or on an item's name becomes a lookup by hash, so it needs no scan of the file. */
 #include "inspect/show_internal.h"
 
 #include "base/mem.h"

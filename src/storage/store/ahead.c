@@ -1,11 +1,10 @@
-/* ahead.c: reading many keys before their turn. After a start a node applies a great many entries, and each of their
- * keys is looked for in the database, which costs several times as much as the change itself. Together, in the order of
- * the database, they take a fraction of that: neighbours share a page. Rows that are found go into the cache. For the
- * others it is noted that the database has nothing at their scan position, until the writer's next generation is taken
- * over: from then on rows may leave the cache that the note does not know of.
+/* ahead.c: prefetches many keys. After a start a node applies many entries, and looking up each key in the database
+ * costs several times as much as changing it. Reading the keys together in rowid order is much cheaper, because
+ * neighbours share a page. Rows that are found enter the cache. For the others, the scan position is recorded as empty.
+ * That record is valid until the next generation is settled, because rows that it does not cover may then be evicted.
  *
- * A key whose page has to come from the disk is passed over while that page is on its way (warm.h). So the disk reads
- * many at once, where lookups in their turn would wait for one after the other. */
+ * A key whose page is not in the page cache is skipped while the kernel fetches it (disk/warm.h). The disk thus reads
+ * many pages concurrently, where separate lookups would wait for each in turn. */
 #include "disk/warm.h"
 #include "store/internal.h"
 
@@ -17,7 +16,7 @@
 #define FAR_ROWS   32u /* with more between two keys, those steps are nearly always in vain */
 #define COLD_TURNS 16u /* after a page has come from the disk, more are expected for so long */
 
-/* Where the statement stands: there is no row from `from` up to `slot`. */
+/* The position of the statement: there is no row from `from` up to `rowid`. */
 struct place {
     struct hf_store *s;
     sqlite3_stmt *st;

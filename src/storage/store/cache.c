@@ -1,8 +1,8 @@
-/* cache.c: the rows in memory. Rows are single blocks found through open-addressing tables. The changed ones are on a
- * list, which cache_freeze gives to the writer; a row that is to change while the writer has it is copied first. Clean
- * rows leave in CLOCK order.
+/* cache.c: the rows in memory. Each row is one allocation, found through an open-addressing table. Changed rows are on
+ * a list that cache_freeze passes to the writer; a frozen row is copied before it changes again. Clean rows are evicted
+ * in CLOCK order.
  *
- * Nothing here is visible in results: which rows are cached, changed or frozen differs from node to node. */
+ * Nothing here may affect results, because the sets of cached, changed and frozen rows differ between nodes. */
 #include "store/internal.h"
 
 #include "base/mem.h"

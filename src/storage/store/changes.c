@@ -1,5 +1,5 @@
-/* changes.c: notes of the keys that change, for those who tell others about it. A key that changes several times, as a
- * collection does item by item, has one note, at the place of its last change. */
+/* changes.c: records the keys that change, for notifications. A key that changes several times, as a collection does
+ * for each item, has one record, at the position of its last change. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,11 +1,10 @@
-/* databases.c: where the keys of a database are. Clients name databases by number; the keys of each lie in a place of
- * their own (slot_at in cache.h), and the setting "databases" says which number has which place. So SWAPDB moves no
- * key, and FLUSHDB of many keys gives the database another place. What is left in the old one goes to a number that
- * nobody uses at the moment. A few of its keys are deleted with each entry, and until they are gone that number looks
- * empty
- * ("emptying"). Number 0 is never such a one, because commands in it do not select it.
+/* databases.c: maps database numbers to places. The keys of each database are stored in one place, a range of rowids
+ * (rowid_at in disk/row.h), and the setting "databases" holds the mapping. SWAPDB thus moves no keys, and FLUSHDB of
+ * many keys gives the database another place. The old place is assigned to an unused database number. Each entry
+ * deletes a few of its keys, and until all are gone that database appears empty ("emptying"). Database 0 is never used
+ * for this, because commands in it do not select it.
  *
- * All of this is replicated: each node has the same places, and deletes the same keys with the same entry. */
+ * All of this is replicated: every node has the same mapping, and deletes the same keys in the same entry. */
 #include "store/internal.h"
 
 #include "base/mem.h"

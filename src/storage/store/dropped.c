@@ -1,10 +1,6 @@
-/* dropped.c: the nodes of collections whose key is gone. The key's row goes at once, whatever the size; what its root
- * refers to becomes a row of table `dropped`, a stack of nodes that are to be freed: the last one goes, and what it
- * refers to takes its place. So the row stays short, and nothing has to be found again after a crash.
- *
- * The writer frees, and only by rows that an earlier transaction has committed: until then a crash brings the
- * collection back (R35). Nothing here is in the log or the digest, and each member frees in its own time. Nodes of a
- * dropped tree that are still in the cache are never asked for again, and leave it like all that is not used. */
+/* dropped.c: queues the trees of deleted collections. The key's row is deleted at once, whatever the size of the
+ * collection. The references in its root become a row of table `dropped`, and the writer frees the tree nodes later
+ * (disk/garbage.c). Those still in the cache are never used again, and are evicted like any other unused row. */
 #include "store/internal.h"
 
 #include <string.h>

@@ -1,9 +1,9 @@
-/* expiry.c: removes what is due: keys, keys of leases that have ended, items, sessions.
+/* expiry.c: deletes expired keys, keys of ended leases, expired items and expired sessions.
  *
- * What has changed lately is in heaps in memory (heap.c), all else in indexes of the database; the two are merged, so
- * that every node deletes the same rows in the same order, whatever it has in memory. An index is out of date for rows
- * that the cache covers: these are stepped over, once, by remembering how far that went (R37). When a generation is
- * taken over, its rows leave the heaps, and the place goes back to the first of them. */
+ * Recently changed rows are in heaps (heap.c), and all others in the database's indexes. The two sources are merged, so
+ * every node deletes the same rows in the same order, whatever it has cached. An index entry is obsolete if the cache
+ * has a newer version of its row; a cursor skips each such entry only once (R37). When a generation is settled, its
+ * rows leave the heaps and the cursor moves back to the first of them. */
 #include "store/internal.h"
 
 #include "base/mem.h"

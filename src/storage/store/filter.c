@@ -1,10 +1,10 @@
-/* filter.c: a Bloom filter of the scan positions that have rows in the database. To look for a key that is not there
- * costs a page of the database, ten times as much as to make the key, and new keys are nothing but such lookups.
+/* filter.c: a Bloom filter of the scan positions that have rows in the database. Looking up an absent key reads a
+ * database page, which costs ten times as much as creating the key, and every new key needs such a lookup.
  *
- * Nobody reads a table just to have a filter: each absent key adds the next few rows in the order of their rowids, and
- * the filter answers for the rowids that it has passed. Rows that the writer adds, anywhere, join it when their
- * generation is taken over; until then the cache has them. Deleted rows stay. So when a filter is full another one
- * begins, and the old one answers where that has not come yet. */
+ * The filter is built incrementally: each lookup of an absent key adds the next few rows in rowid order, and the filter
+ * answers for the range covered so far. Rows that the writer inserts are added when their generation is settled; until
+ * then they are in the cache. Deleted rows cannot be removed. When a filter is full a new one is started, and the old
+ * one answers for the range that the new one does not cover yet. */
 #include "disk/warm.h"
 #include "store/internal.h"
 

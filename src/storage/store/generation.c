@@ -1,10 +1,10 @@
-/* generation.c: changes on their way into the database. The state's thread freezes all that has changed, as of one
- * entry; the writer (writer.c) puts it into SQLite; then the state's thread takes it over: the rows are clean from then
- * on. There is one generation on its way at a time, and the next one grows meanwhile.
+/* generation.c: passes changes to the writer. The state thread freezes all changes up to one entry, the writer
+ * (disk/writer.c) commits them, and the state thread then settles them, which makes the rows clean. One generation is
+ * in progress at a time, while the next one accumulates.
  *
- * What is frozen does not change any more (R34): a row that changes again is copied first, sessions, leases, settings
- * and the rest become steps in the form of bytes. From the moment of freezing on the store counts on the database
- * having it all, because what comes later is written later. */
+ * Frozen data never changes (R34): a row is copied before it changes again, and sessions, leases, settings and the
+ * other small tables are encoded as steps. From the freeze on, the store treats the generation as stored, because all
+ * later changes are written after it. */
 #include "store/internal.h"
 
 #include "base/assert.h"

@@ -1,7 +1,7 @@
-/* grants.c: what leases and sessions have in common (internal.h): all of them are in memory, found by id, visited in
- * the order of their ids, and they end when log time reaches their expiry. A change stays in memory until all
- * changes are frozen (leases_freeze, sessions_freeze): what comes and goes between two freezings never touches the
- * database. Ids are revisions and rise, so a new one nearly always belongs at the end of the list. */
+/* grants.c: the common part of leases and sessions (grants.h). All are in memory, can be found by id and visited in id
+ * order, and end when log time reaches their expiry. Changes stay in memory until the next freeze (leases_freeze,
+ * sessions_freeze), so a grant that is created and removed between two freezes is never written. Ids are revisions and
+ * increase, so a new grant nearly always belongs at the end of the list. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,6 +1,5 @@
-/* heap.c: the rows in memory that expire, least (expiry, key) first. The indexes of the database do not know what has
- * changed yet: so each row that is not clean and has an expiry of its own, or a lease, or items that expire, is in a
- * heap. */
+/* heap.c: the heaps of expiring rows, ordered by (expiry, key). The database's indexes do not cover uncommitted
+ * changes, so every changed or frozen row with an expiry, a lease or expiring items is in a heap. */
 #include "store/internal.h"
 
 /* Rows of one key in several databases are in the order of their rowids: those of database 0 come last. */

@@ -1,47 +1,34 @@
-/* internal.h: the parts of the store and what they tell each other. Only src/storage/store and its unit tests include
- * it.
+/* internal.h: the structure of a store, and the functions that its files share. Private to this folder and its tests.
  *
- *   store.c        the seam: entries, rows, digest, history, counters
- *   cache.c        the rows in memory: tables, changes, eviction
- *   heap.c         those of them that expire
- *   undo.c         taking back what a command has done
- *   disk/connection.c           one connection to SQLite: statements and errors
- *   read.c         what the store reads of the database
- *   ahead.c        reading many keys before their turn, in the order of the database
- *   filter.c       which keys the database does not have
- *   generation.c   changes on their way into the database: frozen, handed to the writer, taken over
- *   writer.c       the writer: puts a generation into SQLite, commits, checkpoints
- *   redo.c         changed rows as pieces of redo files; restore.c reads them at a start
- *   pace.c         lets the writer share the disk and the processors
- *   gather.c       joins the writer's small writes to SQLite's log
- *   synced.c       a note of how much of SQLite's log is on the disk
- *   bulk_write.c   a run of rows written by one statement
- *   open.c         opening and closing, the schema, refusals
- *   settings.c     the replicated settings
- *   databases.c    which keys are those of which database
- *   grants.c       what leases and sessions have in common: found by id, ending at a time
- *   leases.c       leases
- *   sessions.c     sessions and the results that they keep
- *   changes.c      notes of the keys that change
- *   visit.c        scan order, random keys, the full digest
- *   pause.c        reads that let others use the store meanwhile
- *   expiry.c       what is due
- *   disk/tree_node.c         the bytes of collections; disk/tree_node.h describes them
- *   tree.c         B+trees of nodes: finding; tree_change.c changes them
+ *   store.c        entries, rows, the digest and the counters
+ *   open.c         opening and closing
+ *   cache.c        the rows in memory: hash tables, changes, eviction
+ *   heap.c         the changed rows that expire
+ *   undo.c         savepoints
+ *   read.c         lookups in the database
+ *   ahead.c        prefetching many keys in rowid order
+ *   filter.c       the Bloom filter
+ *   generation.c   freezing changes for the writer, and settling them after the commit
+ *   redo.c         writing redo files; restore.c reads them at a start
+ *   settings.c     replicated settings; also offset.c, scripts.c, users.c and subscribers.c
+ *   databases.c    the places of the numbered databases
+ *   grants.c       the common part of leases.c and sessions.c
+ *   changes.c      the record of changed keys
+ *   visit.c        scans, random keys, the full digest
+ *   pause.c        long reads that pause for other work
+ *   expiry.c       deleting what has expired
+ *   tree.c         lookups in B+trees; tree_change.c changes them
  *   patch.c        small changes of leaves, kept without the leaf
- *   items.c        collections: what items.h promises
- *   long.c         long strings: what long.h promises
- *   dropped.c      trees whose key is gone, freed a few nodes at a time
- *   tree_check.c   the trees of a file, verified
- *   rewrite.c      a new file in place of the open one; rewrite_copy.c copies the rows
- *   hold.c         online copies
- *   verify.c  files that nobody has open: looking, verifying, another configuration
+ *   items.c        collections
+ *   long.c         long strings
+ *   dropped.c      queues the trees of deleted collections for the writer
+ *   verify.c       verification of a whole file; tree_check.c verifies its trees
+ *   rewrite.c      replaces the open file with a compact one
  *
- * Two threads work here. The state's thread applies entries and reads; all changes stay in memory. From time to time it
- * freezes them, and the writer's thread puts that generation into the database while the next one is made (R33). The
- * database is what the writer has committed last; whatever is newer is in the cache, where every lookup begins. So it
- * does not matter whether a reader sees the database from before or after a commit: the rows that differ are covered by
- * the cache until the generation is taken over. */
+ * The state thread applies entries and serves reads, and keeps all changes in memory. Periodically it freezes them, and
+ * the writer thread stores that generation while the next one accumulates (R33). The database has the writer's last
+ * commit. Everything newer is in the cache, where every lookup begins. It therefore does not matter whether a read sees
+ * the database before or after a commit: the rows that differ stay in the cache until the generation is settled. */
 #ifndef HF_STORE_INTERNAL_H
 #define HF_STORE_INTERNAL_H
 
@@ -65,59 +52,59 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A row of the database that is due. */
+/* A stored row that has expired. */
 struct due {
     int64_t at;
     unsigned database;
     size_t key_at, key_len; /* in due_index.keys */
 };
 
-/* An index of the database by expiry; see expiry.c. */
+/* A cursor in one of the database's expiry indexes; see expiry.c. */
 #define DUE_AHEAD 20u
 struct due_index {
     enum stmt rows, next;
-    int64_t due_ms; /* nothing that counts expires before this; 0 = nothing does at all */
+    int64_t due_ms; /* no current row expires before this time; 0 = none expires */
     int64_t from_at;
-    struct hf_buf from_key; /* all rows before this place are covered by the cache */
+    struct hf_buf from_key; /* all rows before the cursor have newer versions in the cache */
     struct due ahead[DUE_AHEAD];
     unsigned n, used;
     struct hf_buf keys;
 };
 
-/* What hf_store_undo has to put back beside rows. */
+/* What hf_store_undo restores besides rows. */
 struct before {
     size_t steps_len;
     uint32_t n_changes;
     uint64_t next_dropped, nodes_made;
-    struct hf_buf granted; /* leases before each change: id, ttl, expiry; the latter 0 = there was none alive */
-    /* FLUSHALL: all that it throws away. */
-    struct row_cache *cleared; /* one of old_caches, which has the rows; NULL = there was none */
-    uint32_t n_rows;           /* of undo.rows, that were in it */
+    struct hf_buf granted; /* id, ttl and expiry of leases before each change; expiry 0 = not live */
+    /* Everything that FLUSHALL discards. */
+    struct row_cache *cleared; /* the entry of old_caches that has the rows; NULL = none */
+    uint32_t n_rows;           /* how many of undo.rows belong to it */
     bool is_cleared, hides_below;
     struct places places;
-    struct hf_buf steps, leases; /* the latter: id and number of keys of each */
+    struct hf_buf steps, leases; /* leases: the id and the number of keys of each */
     uint64_t digest[2], settings_digest[2], keys, keys_expiring;
     struct database databases[HF_DATABASES_MAX];
     int64_t keys_due_ms, items_due_ms;
 };
 
-/* Keys that are to be read ahead, and what came of it. */
+/* The keys to prefetch, and the result of the last prefetch. */
 struct ahead {
     struct hf_slice *keys;
     struct row_ref *refs; /* by hash */
     uint32_t n, cap;
-    int64_t *absent;      /* open addressing, at most half full: scan positions of which the database has no row */
+    int64_t *absent;      /* scan positions without a stored row; open addressing, at most half full */
     unsigned absent_bits; /* 0 = nothing is known */
-    uint64_t n_misses;    /* of the page cache, when hf_store_is_cold was last asked */
+    uint64_t n_misses;    /* page cache misses at the last call of hf_store_is_cold */
     unsigned cold_turns;
 };
 
 /* See filter.c. */
 struct bloom {
-    uint64_t *words; /* NULL: there is none */
+    uint64_t *words; /* NULL = no filter */
     uint32_t n_words;
-    uint64_t n_rows;    /* about so many were added; it has room for one a byte */
-    int64_t last_rowid; /* it has all rows up to here */
+    uint64_t n_rows;    /* approximate number of rows added; the capacity is one per byte */
+    int64_t last_rowid; /* the filter covers all rows up to this one */
 };
 struct filter {
     struct bloom present, old;
@@ -128,16 +115,16 @@ struct filter {
 struct noted {
     size_t key_at; /* in changes.keys */
     uint32_t key_len;
-    uint8_t place; /* is_all: number */
+    uint8_t place; /* with is_all: the database number */
     uint8_t before, after;
     bool is_all, has_expired;
-    bool is_void; /* a later note has what it said */
+    bool is_void; /* superseded by a later record */
     int64_t expired_before, expires_after;
     uint64_t items_before, items;
 };
 struct changes {
     bool is_on;
-    bool is_paused; /* what changes now exists for nobody */
+    bool is_paused; /* the current changes are invisible to clients */
     struct noted *at;
     uint32_t n, cap;
     struct hf_buf keys;
@@ -145,9 +132,9 @@ struct changes {
 
 enum redo_phase {
     REDO_NOT_YET,  /* too few rows have changed */
-    REDO_WANTED,   /* however few: the file before is large */
+    REDO_WANTED,   /* regardless of their number, because the previous file is large */
     REDO_BEGUN,    /* the file has pieces */
-    REDO_GIVEN_UP, /* until the next freezing: FLUSHALL has come */
+    REDO_GIVEN_UP, /* until the next freeze, because of FLUSHALL */
 };
 
 /* The redo file that is being written; see redo.h. */
@@ -155,14 +142,14 @@ struct redo {
     uint32_t rows_min;
     enum redo_phase phase;
     uint64_t base_index, point_index;
-    uint64_t link, checksum;            /* the latter of the last piece, or the seed */
-    bool is_base_told;                  /* a piece says that the base is committed */
-    size_t dropped_saved, tables_saved; /* bytes at the front of the store's steps */
-    uint64_t bytes_more;                /* that the next piece may have */
+    uint64_t link, checksum;            /* checksum: of the last piece, or the seed */
+    bool is_base_told;                  /* a piece records that the base is committed */
+    size_t dropped_saved, tables_saved; /* bytes at the start of the store's steps that are in the file */
+    uint64_t bytes_more;                /* extra size allowed for the next piece */
 };
 
 struct hf_store {
-    uint64_t key_seed; /* of the keys' hash: replicated, secret, set by the first log entry */
+    uint64_t key_seed; /* seed of the key hash: replicated, secret, set by the first log entry */
     struct connection c;
     struct hf_writer *writer;
     char *path;
@@ -175,42 +162,42 @@ struct hf_store {
 
     bool in_entry;
     bool is_reading;   /* a transaction is open */
-    unsigned number;   /* of the database that keys are looked for in */
+    unsigned number;   /* of the selected database */
     unsigned selected; /* its place */
     struct places places;
     uint64_t emptied_upto; /* scan position */
     struct row_cache cache;
     struct before before;
-    struct row_cache *old_caches; /* of FLUSHALL: freed a few rows at a time */
-    /* The key that was last looked for in vain, in cache and database, unless a row was made since: a command that
-     * looks before it writes asks SQLite once. */
+    struct row_cache *old_caches; /* left by FLUSHALL; freed a few rows at a time */
+    /* The last key that was found neither in the cache nor in the database, unless a row was created since. A command
+     * that reads a key before it writes it thus queries SQLite only once. */
     bool has_absent;
     uint64_t absent_hash;
     struct hf_buf absent_key;
     struct ahead ahead;
     struct filter filter;
     struct changes changes;
-    struct hf_pauses *pauses; /* of the read that runs, NULL = it has none */
-    struct scan *scan;        /* of one that pauses: it wants to know what happens to keys */
-    struct row *loaded;       /* a row that is too large to be kept clean: lives until the next read, or a rest */
+    struct hf_pauses *pauses; /* of the running read; NULL = none */
+    struct scan *scan;        /* a paused scan, which is notified of changed keys */
+    struct row *loaded;       /* a clean row too large to cache; valid until the next read or hf_store_rest */
     struct hf_buf scratch;
-    unsigned group_bits; /* STORE_GROUP_BITS; tests have less, to make collisions common */
+    unsigned group_bits; /* STORE_GROUP_BITS; tests use fewer to provoke collisions */
 
-    /* Changes since the last freezing, beside those of rows. */
-    struct hf_buf dropped_steps; /* for table `dropped`; FLUSHALL and undoing take them back */
-    struct hf_buf table_steps;   /* for the other small tables; nothing does */
-    bool is_cleared;             /* all that is older is gone */
-    bool hides_below;            /* nothing that the database has counts any more: the writer has yet to clear it */
+    /* Changes since the last freeze, other than rows. */
+    struct hf_buf dropped_steps; /* for table `dropped`; FLUSHALL and undo discard them */
+    struct hf_buf table_steps;   /* for the other small tables; never discarded */
+    bool is_cleared;             /* FLUSHALL has deleted all older rows */
+    bool hides_below;            /* all stored rows are obsolete, but the writer has not deleted them yet */
     uint64_t nodes_made;
     struct redo redo;
 
-    /* Collections. Ids of nodes are local: they differ from one member of the cluster to the next. */
-    uint64_t position_mask;  /* all ones in 48 bits; likewise */
-    uint32_t node_bytes_max; /* a node that grows beyond it is split */
+    /* Collections. The ids of tree nodes are local and differ between members. */
+    uint64_t position_mask;  /* 48 one bits; tests use fewer */
+    uint32_t node_bytes_max; /* a larger tree node is split */
     uint64_t next_node, next_dropped;
-    bool has_garbage;   /* trees wait to be freed, as far as it is committed */
-    struct hf_buf item; /* an item on its way into a leaf */
-    struct hf_buf leaf; /* a leaf on its way into the cache, with its patch applied */
+    bool has_garbage;   /* committed trees remain to be freed */
+    struct hf_buf item; /* an item being inserted into a leaf */
+    struct hf_buf leaf; /* a leaf being loaded, with its patch applied */
 
     struct hf_store_meta meta, durable_meta;
     struct hf_buf configuration, durable_configuration;
@@ -219,12 +206,12 @@ struct hf_store {
     struct sessions sessions;
     uint64_t work;
     uint64_t expiries_set; /* by this entry */
-    uint64_t digest[2];    /* running sums of rows and settings; meta.digest is that and those of leases and sessions */
+    uint64_t digest[2];    /* of rows and settings; meta.digest adds leases and sessions */
     uint64_t keys_expiring;
     struct database databases[HF_DATABASES_MAX];
 
     struct due_index due_keys, due_items, due_lease_keys;
-    uint64_t due_lease; /* the one that the last index is about, 0 = none */
+    uint64_t due_lease; /* the lease that due_lease_keys refers to; 0 = none */
 
     struct {
         struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *keys;
@@ -232,13 +219,13 @@ struct hf_store {
     } stats;
 };
 
-#define STORE_KEY_SEED  0x486f6c6466617374ull /* until the first entry brings the cluster's own */
-#define NODE_BYTES_MAX  4000u                 /* one node fills a page */
+#define STORE_KEY_SEED  0x486f6c6466617374ull /* until the first entry sets the cluster's seed */
+#define NODE_BYTES_MAX  4000u                 /* one tree node fills a page */
 #define NODE_BYTES_MIN  400u
-#define REDO_ROWS_MIN   (128u << 10) /* fewer are applied again in under a second */
-#define FILTER_ROWS_MIN (128u << 10) /* fewer are in SQLite's cache of pages */
+#define REDO_ROWS_MIN   (128u << 10) /* fewer rows are replayed in under a second */
+#define FILTER_ROWS_MIN (128u << 10) /* fewer rows fit into SQLite's page cache */
 
-/* In the selected database. */
+/* The hash of a key in the selected database. */
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key);
 /* Number of bits of a scan position. */
 static inline unsigned store_group_bits(const struct hf_store *s, unsigned database)
@@ -246,7 +233,7 @@ static inline unsigned store_group_bits(const struct hf_store *s, unsigned datab
     return group_bits_in(s->group_bits, database);
 }
 
-/* Where the rows of this hash's scan position begin. */
+/* The first rowid of this hash's scan position. */
 static inline int64_t store_first_rowid(const struct hf_store *s, uint64_t hash)
 {
     unsigned database = hash_database(hash);
@@ -254,85 +241,85 @@ static inline int64_t store_first_rowid(const struct hf_store *s, uint64_t hash)
     return rowid_at(database, hash_group(hash, store_group_bits(s, database)), 0);
 }
 
-/* read.c. The first error counts, and poisons the store. */
+/* read.c: poisons the store. Only the first error is kept. */
 void store_poison(struct hf_store *s, int sqlite_rc, const char *doing);
-/* For what the database holds and cannot. */
+/* Poisons the store because the database has invalid content. */
 void store_damaged(struct hf_store *s, const char *what);
-/* NULL when poisoned, and when the database does not count (hides_below): then nothing is there. */
+/* Returns NULL if the store is poisoned or hides_below is set; the caller then treats the table as empty. */
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which);
 bool store_step(struct hf_store *s, enum stmt which);
 void store_done(struct hf_store *s, enum stmt which);
-/* Loads a row into a detached `struct row`; NULL when it is absent (or poisoned). */
+/* Loads a detached row. Returns NULL if the key is absent or the store is poisoned. */
 struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key);
-/* ahead.c: is it known that the database has no row of this hash, which the cache does not have either? */
+/* ahead.c: for a hash that is not in the cache, whether the database is known to have no such row. */
 bool ahead_is_absent(const struct hf_store *s, uint64_t hash);
-/* The database is about to have rows that the cache lacks. */
+/* Call before the database gets rows that the cache may lack. */
 void ahead_forget(struct hf_store *s);
 void ahead_free(struct hf_store *s);
-/* filter.c: the same question. */
+/* filter.c: the same as ahead_is_absent, by the Bloom filter. */
 bool filter_is_absent(const struct hf_store *s, uint64_t hash);
-/* A key has turned out to be absent. */
+/* Call after a lookup has found nothing; extends the filter. */
 void filter_learn(struct hf_store *s);
-/* Before the row is taken over. */
+/* Call before the row is settled. */
 void filter_note_settled(struct hf_store *s, const struct row *r);
 uint64_t filter_bytes(const struct filter *f);
 void filter_free(struct filter *f);
-/* From a statement whose columns are slot, type, version, expires_at, value. */
+/* Creates a row from a statement whose columns are `slot`, `type`, `version`, `expires_at` and `value`. */
 struct row *store_row_from_columns(sqlite3_stmt *st, uint64_t hash, struct hf_slice key);
-/* Evicts clean rows until the cache is within its bound, as far as there are any. */
+/* Evicts clean rows until the cache is within its limit or none are left. */
 void store_make_room(struct hf_store *s, const struct row *keep);
 void store_update_gauges(struct hf_store *s);
 
 /* ---- generations and redo files --------------------------------------------------------------------------- */
 
-/* generation.c: what has changed in the small tables (settings, leases, sessions, databases) becomes steps. */
+/* generation.c: converts the changes of the small tables (settings, leases, sessions, databases) to steps. */
 void generation_freeze_tables(struct hf_store *s);
-/* redo.c: the next piece begins a file at the present state. link: see redo_format.h. */
+/* redo.c: makes the next piece begin a file at the current state. For `link`, see redo_format.h. */
 void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted);
-/* After the steps were taken and before the rows are frozen: ends the file. */
+/* Ends the file. Call it after the steps are taken and before the rows are frozen. */
 void redo_freeze(struct hf_store *s);
 
 /* ---- changes.c ------------------------------------------------------------------------------------------ */
 
-/* The row leaves the state, or has joined it. */
+/* Records that the row is about to leave the state, or has entered it. */
 void changes_note(struct hf_store *s, const struct row *r, bool is_gone);
-/* The database has other keys. */
+/* Records that all keys of the database were deleted or replaced. */
 void changes_note_all(struct hf_store *s, unsigned database);
-/* All but the first n. */
+/* Discards all records except the first n. */
 void changes_forget(struct changes *c, uint32_t n);
 void changes_free(struct changes *c);
 
 /* ---- pause.c -------------------------------------------------------------------------------------------- */
 
-/* Whether the read that runs may go on. Nothing that was borrowed may be in use, in the store neither. */
+/* Whether the running read may continue. No borrowed data may be in use, even inside the store. */
 bool pauses_allow(struct hf_store *s);
 static inline bool store_may_read(struct hf_store *s)
 {
     return !s->pauses || pauses_allow(s);
 }
-/* With notes: the read depends on the whole state, so no entry may be applied before it ends. */
+/* Requires notes. Records that the read depends on the whole state, so any applied entry invalidates it. */
 void pauses_note_all(struct hf_store *s);
-/* With notes: a key was looked for. Version 0: it is not there. */
+/* Requires notes. Records a lookup; version 0 means that the key is absent. */
 void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_t version, int64_t due_ms);
 void pauses_note_row(struct hf_store *s, uint64_t hash, struct hf_slice key, const struct row *r);
 static inline bool store_has_notes(const struct hf_store *s)
 {
     return s->pauses && s->pauses->has_notes;
 }
-/* A scan of all keys of the selected database from this position on. NULL, which all functions take: it has no pauses.
- */
+/* Begins a scan of the selected database at this position. Returns NULL if the read has no pauses; the other functions
+ * accept NULL. */
 struct scan *scan_begin(struct hf_store *s, uint64_t next);
 void scan_end(struct hf_store *s, struct scan *scan);
-/* All before this position is visited. */
+/* Records that all earlier positions have been visited. */
 void scan_reached(struct scan *scan, uint64_t next);
-/* Whether a key that is dead by now was alive at the begin. */
+/* Whether a key that has expired by now was live when the scan began. */
 bool scan_is_live(const struct scan *scan, const struct hf_row *row);
-/* s->scan is there, and a row is about to change or go, or has come. */
+/* Requires s->scan. Call before a row changes or is deleted, and after one is created. */
 void scan_touch(struct hf_store *s, const struct row *r, bool was_there);
-/* Likewise many rows at once: the scan has to begin again. */
+/* The same for many rows at once: the scan must restart. */
 void scan_lose(struct hf_store *s);
 bool scan_has_touched(const struct scan *scan, uint64_t hash, struct hf_slice key);
-/* Visits what was there at the begin and is visited by nobody else. False: cb said stop. */
+/* Visits the keys that existed when the scan began and that it has not visited otherwise. Returns false if cb did. */
 bool scan_show_touched(struct scan *scan, hf_store_visit_cb cb, void *data);
 
 /* open.c: reloads table `meta` and the small tables into memory. */
@@ -340,73 +327,74 @@ int store_read_tables(const struct refusal *r, struct hf_store *s);
 
 /* ---- databases.c ---------------------------------------------------------------------------------------- */
 
-/* With each entry: deletes some keys of a database that was emptied. */
+/* Called for each entry: deletes some keys of a flushed database. */
 void databases_empty_some(struct hf_store *s);
-/* At the end of an entry. */
+/* Called at the end of each entry. */
 void databases_end(struct hf_store *s);
-/* By hf_store_clear: no database has keys. */
+/* Called by hf_store_clear: no database has keys. */
 void databases_cleared(struct hf_store *s);
 void databases_put_back(struct hf_store *s, const struct places *before);
-/* As hf_store_scan, with the rows that have expired. */
+/* Like hf_store_scan, but includes expired rows. */
 uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data);
 
 /* ---- collections --------------------------------------------------------------------------------------- */
 
-/* dropped.c: a row that leaves the logical state for good: its nodes are to be freed. */
+/* dropped.c: queues the tree nodes of a row that is being deleted, for the writer to free. */
 void dropped_add(struct hf_store *s, const struct row *r);
-/* Likewise a part of a tree; `first` is the first byte of its node. */
+/* The same for a subtree; `first` is the first byte of its top tree node. */
 void dropped_add_child(struct hf_store *s, const struct child *child, uint8_t first);
 void dropped_add_all(struct hf_store *s); /* hf_store_clear */
 
-/* An empty collection in place of what the key holds (old, may be NULL). It is not the state's before items_finish. */
+/* Replaces the key's value (`old`, which may be NULL) with an empty collection. It enters the state with
+ * items_finish. */
 struct row *items_make_root(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old, enum hf_type type,
                             uint64_t version, int64_t expires);
-/* The root has changed, and was subtracted before: the row is the state's again. */
+/* Adds a root that was subtracted and then changed to the state again. */
 void items_finish(struct hf_store *s, struct row *root, uint64_t version);
 
-/* long.c: whether hf_store_put has to make chunks of it, and does. */
+/* long.c: whether hf_store_put must store this value in chunks; long_put does so. */
 bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len);
 void long_put(struct hf_store *s, struct hf_slice key, const struct hf_row *row);
-/* The whole string as a row of its own, borrowed as s->loaded is; NULL when poisoned. */
+/* Returns the whole string as one row, borrowed like s->loaded, or NULL if the store is poisoned. */
 struct row *long_whole(struct hf_store *s, struct row *root);
 
-/* items.c: removes the item of this collection that expires first. False when the store is poisoned. */
+/* items.c: removes the item of this collection that expires first. Returns false if the store is poisoned. */
 bool items_remove_due(struct hf_store *s, struct row *root);
 
-/* expiry.c: rows are about to be taken over: deleted ones are not covered by the cache any more, and not there. */
+/* expiry.c: call before rows are settled. Deleted rows then leave the cache, and are gone from the database. */
 void expiry_settling(struct hf_store *s);
-/* This one is clean from now on, so that the database's indexes tell when it is due. */
+/* The row becomes clean, so from now on its expiry is found through the database's indexes. */
 void expiry_note_settled(struct hf_store *s, const struct row *r);
-void expiry_reset(struct hf_store *s); /* nothing is in the database */
+void expiry_reset(struct hf_store *s); /* the database is empty */
 void expiry_init(struct hf_store *s, int64_t keys_due_ms, int64_t items_due_ms);
 void expiry_free(struct hf_store *s);
 
-/* patch.c: replace n_old bytes of a node's row, which stays clean, and keep that in its patch. Return the row, which
- * may have moved, or NULL when nothing was done because it has to be changed as a whole. */
+/* patch.c: replaces n_old bytes of a leaf, which stays clean, and records the change in its patch. Returns the row,
+ * which may have moved. Returns NULL and does nothing if the leaf must be changed as a whole. */
 struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint32_t n_old, struct hf_slice bytes);
-/* Before a row is changed as a whole, or freed. */
+/* Call before a row is changed as a whole or freed. */
 void patch_drop(struct hf_store *s, const struct row *node);
-/* Take all its changes for those of the present generation: no commit has any of them. */
+/* Treats all changes in the patch as part of the current generation, so that none counts as committed. */
 void patch_claim_all(struct row *patch);
 
 /* undo.c */
-void undo_save(struct row_cache *c, const struct row *r); /* before it changes; a command may be undone */
-/* Before everything is cleared; the rows will be in `cleared`. */
+void undo_save(struct row_cache *c, const struct row *r); /* before the row changes under a savepoint */
+/* Call before FLUSHALL moves the rows to `cleared`. */
 void undo_save_all(struct hf_store *s, struct row_cache *cleared);
 void undo_save_lease(struct hf_store *s, uint64_t id); /* before it is granted, renewed or ended */
 void undo_free(struct hf_store *s);
 
 /* ---- work --------------------------------------------------------------------------------------------- */
 
-/* What functions of the seam count for hf_store_work: about their time, in steps of 10 ns. Never by what the cache has,
- * or by how trees look, which differs between nodes. Part of the replicated semantics. */
+/* The weights for hf_store_work, which approximate the time in units of 10 ns. They are part of the replicated
+ * semantics, so they must not depend on the cache or on the shape of trees, which differ between nodes. */
 #define WORK_FIND        15u
 #define WORK_CHANGE      60u
 #define WORK_FIND_ITEM   40u
 #define WORK_CHANGE_ITEM 120u
 #define WORK_VISIT       5u
 #define WORK_VISIT_KEY   30u
-#define WORK_BYTES       64u /* in a step */
+#define WORK_BYTES       64u /* bytes per unit */
 static inline void store_worked(struct hf_store *s, uint64_t steps)
 {
     s->work += steps;
@@ -420,7 +408,7 @@ static inline bool store_is_live(const struct hf_store *s, int64_t expires_at_ms
         return leases_is_live(&s->leases, (uint64_t)-expires_at_ms);
     return expires_at_ms == 0 || expires_at_ms > s->meta.log_time_ms;
 }
-/* Whether a row with this in its column is live, and what it shows of that. */
+/* Whether a row with this value in its expiry column is live. Sets the lease and the expiry of *row. */
 static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, struct hf_row *row)
 {
     const struct grant *lease;
@@ -434,19 +422,20 @@ static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, 
     row->expires_at_ms = lease ? lease->expires_at_ms : 0;
     return lease && !lease->is_ended;
 }
-/* The row leaves / joins the logical state: digest and counts. */
+/* Update the digest and the counters when a row leaves or enters the logical state. */
 void store_subtract(struct hf_store *s, const struct row *r);
 void store_add(struct hf_store *s, const struct row *r);
-/* The row as it is now, dead or alive, from the cache or loaded into it; NULL when the key is absent. */
+/* Returns the cell of the key's row, even an expired one, and loads it if necessary. Returns NULL if the key is
+ * absent. */
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key);
-/* To be read only: a large string may be in s->loaded instead. */
+/* For reading only: a large string may be returned in s->loaded. */
 struct row *store_fetch(struct hf_store *s, struct hf_slice key);
 /* Asserts all invariants that hold between calls. Slow. */
 void store_check(struct hf_store *s);
 
-/* For tests: keep only some upper bits of the scan position, so that many keys share one. Right after open. */
+/* For tests, right after opening: uses fewer bits for the scan position, so that many keys share one. */
 void hf_store_narrow_groups(struct hf_store *s, unsigned bits);
-/* For tests: small nodes, so that they are split and merged all the time. At least NODE_BYTES_MIN. After each open. */
+/* For tests, after each opening: uses small tree nodes, which split and merge often. At least NODE_BYTES_MIN. */
 void hf_store_shrink_nodes(struct hf_store *s, uint32_t bytes);
 
 #endif

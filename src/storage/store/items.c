@@ -1,4 +1,4 @@
-/* items.c: collections as items.h promises them: the key's row and its tree together. */
+/* items.c: implements items.h, and keeps the row of a collection consistent with its tree. */
 #include "store/internal.h"
 
 #include "base/mem.h"

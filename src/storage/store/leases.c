@@ -1,7 +1,6 @@
-/* leases.c: leases, and the keys that live as long as they do. A key with a lease holds -(lease id) in its expiry
- * column, so that it dies with all the others at the moment the lease ends, without one of them being touched; each
- * lease counts its keys. One that has ended stays, with its count, until hf_store_expire (expiry.c) has removed the
- * last key. */
+/* leases.c: leases and their keys. A key with a lease stores the negated lease id in its expiry column, so all keys
+ * expire when the lease ends without any of them being written. Each lease counts its keys. An ended lease stays until
+ * hf_store_expire (expiry.c) has removed its last key. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,7 +1,7 @@
-/* long.c: long strings in chunks, as long.h promises them. Such a key's row has the type HF_TYPE_LONG and the root of a
- * tree of numbered items (disk/tree_node.h). Chunk i has the bytes from i * CHUNK_BYTES on, without the zeros at its
- * end; one that has nothing else is left out. The item without a name is the last one and holds the length of the
- * string. So equal strings have equal items, whatever they went through. */
+/* long.c: implements long.h. The row of a long string has the type HF_TYPE_LONG and holds the root of a tree of
+ * numbered items (disk/tree_node.h). Chunk i holds the bytes from i * CHUNK_BYTES on, without trailing zeros; a chunk
+ * of only zeros is omitted. The last item has no name and holds the length of the string. Equal strings thus have equal
+ * items, however they were written. */
 #include "store/long.h"
 #include "store/internal.h"
 

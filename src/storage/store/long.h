@@ -1,9 +1,9 @@
-/* long.h: parts of strings. A string of HF_LONG_BYTES_MIN or more is kept in chunks, so that reading or changing a part
- * of it does not cost its whole length, and zeros that nobody wrote take no space. All other functions of the store see
- * it as the string that it is. Part of store.h's contract, in a file of its own.
+/* long.h: access to parts of strings. This header extends store.h. A string of at least HF_LONG_BYTES_MIN is stored in
+ * chunks, so the cost of reading or changing a part does not depend on its length, and gaps of zeros take no space. All
+ * other store functions see an ordinary string.
  *
- * A string is in chunks from when its content is written at feature level 4 or above, if it is that long then. So the
- * form follows from the log, and what was stored before stays as it is until then. */
+ * A string is converted to chunks when its content is written at feature level 4 or above and it is long enough. The
+ * form thus follows from the log, and older strings stay unchanged until they are written. */
 #ifndef HF_STORE_LONG_H
 #define HF_STORE_LONG_H
 
@@ -13,30 +13,30 @@
 
 struct row;
 
-/* A string that was found, of any length. */
+/* The result of a lookup, for a string of any length. */
 struct hf_string {
     uint64_t len;          /* 0 for other types */
     const struct row *row; /* private */
 };
 
-/* As hf_store_get, but without the value. */
+/* Like hf_store_get, without the value. */
 bool hf_store_find_string(struct hf_store *s, struct hf_slice key, struct hf_row *row, struct hf_string *out);
-/* n bytes of it from `from` on, which must be there. Any number of parts may be read before another call on the store;
- * each is borrowed until the next call. */
+/* Returns n existing bytes from offset `from`. Any number of parts may be read before another call on the store; each
+ * is borrowed until the next call. */
 struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n);
-/* Its first n bytes, or all when there are fewer. That is enough to compare it with n - 1 bytes. */
+/* Returns the first n bytes, or all if there are fewer. That is enough for a comparison with n - 1 bytes. */
 static inline struct hf_slice hf_store_read_start(struct hf_store *s, const struct hf_string *string, uint64_t n)
 {
     return hf_store_read_string(s, string, 0, n < string->len ? n : string->len);
 }
 
-/* Both between begin and end only. */
+/* These two may be called only between begin and end. */
 
-/* Writes bytes into a string from `at` on, which gets longer if need be: zeros fill the gap. It keeps its expiry or
- * lease. The key must be a string or absent; the bytes may not point into the store's memory. */
+/* Writes bytes at offset `at`, extending the string with zeros if necessary. The key keeps its expiry or lease. It must
+ * be a string or absent, and the bytes must not point into the store's memory. */
 void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t at,
                            struct hf_slice bytes);
-/* Gives `to` the string of `from`, with its expiry or lease; both must be different keys. */
+/* Copies the string, with its expiry or lease, to a different key. */
 void hf_store_copy_string(struct hf_store *s, struct hf_slice from, struct hf_slice to, uint64_t version);
 
 #endif

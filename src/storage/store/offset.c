@@ -1,4 +1,4 @@
-/* offset.c: what the wall clock is ahead of log time: a replicated setting like others, which entries bring along. */
+/* offset.c: the offset of the wall clock from log time, a replicated setting that log entries update. */
 #include "store/store.h"
 
 #include <inttypes.h>

@@ -1,14 +1,12 @@
-/* patch.c: small changes of a leaf that the database has. A changed row stays in memory until it is written, and a leaf
- * takes thirty times the memory of one element. So the leaf stays clean and may leave the cache, and what has changed
- * in it becomes a row of its own, its patch. A generation then holds many more changes, and more of them share a page.
- * Whoever reads such a leaf from the database, the state's thread or the writer, applies the patch.
+/* patch.c: records small changes of a stored leaf. A changed row stays in memory until it is written, and a leaf takes
+ * thirty times the memory of one element. The leaf therefore stays clean and may be evicted, and its changes become a
+ * separate row, its patch. A generation then holds many more changes, and more of them share a page. The state thread
+ * and the writer both apply the patch when they read the leaf from the database.
  *
- * The value of a patch is the hash of the leaf, and then for each change: u16 offset, u16 number of bytes that go, u16
- * number of bytes that come, those bytes, and the hash of the leaf after it. A reader may see the database from before
- * or after a commit. So a patch begins with the changes of the generation that is frozen, and the hashes tell which of
- * them a leaf still lacks (R49).
+ * The format is in disk/row.h. A read may see the database before or after a commit. A patch therefore begins with
+ * the changes of the frozen generation, and its hashes show which changes a stored leaf still lacks (R49).
  *
- * A leaf that is changed as a whole row has no patch. The writer deletes nothing for a patch that is not present. */
+ * A leaf that is changed as a whole has no patch. The writer ignores a patch that is not present. */
 #include "store/internal.h"
 
 #include <string.h>

@@ -1,11 +1,12 @@
-/* pause.c: what reads that take long have looked at, and whether it is still so. See pause.h.
+/* pause.c: records what a long read has seen, and checks whether it has changed. See pause.h.
  *
- * Each key that a read looks for is noted with its version: any change makes a new one, but for expired items that are
- * removed, which their time tells. Beyond NOTES_MAX keys the read relies on all there is: no entry may be applied.
+ * Each key that the read looks up is recorded with its version. Every change creates a new version, except the removal
+ * of expired items, which is detected by their expiry time. Beyond NOTES_MAX keys the read depends on the whole state,
+ * and any applied entry invalidates it.
  *
- * A scan of all keys would never end that way where keys come and go all the time. It finds what there was when it
- * began instead: what happens to a key that it has yet to reach is noted when it happens for the first time. A key that
- * changes or goes was there; one that comes was not. */
+ * With that method, a scan of all keys would never finish while keys are being created and deleted. A scan therefore
+ * returns the keys that existed at its start, by recording the first change of each key that it has not reached yet: a
+ * key that is changed or deleted existed, and a key that is created did not. */
 #include "store/pause.h"
 #include "store/internal.h"
 

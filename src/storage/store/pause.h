@@ -1,12 +1,12 @@
-/* pause.h: reads that take long. Part of store.h's contract, in a file of its own.
+/* pause.h: long reads that pause for other work. This header extends store.h.
  *
- * While a read has pauses, the functions that read ask it now and then whether it may go on, at points where it uses
- * nothing that it has borrowed. There it can let others use the store, and entries be applied: what it has looked at is
- * noted, and when it goes on it hears whether that is still so. As long as it is, all that the read finds is the state
- * as of its last pause, in one piece. (A scan of all keys finds the state as of its begin, whatever is written.)
+ * During such a read, store functions call may_go_on periodically, at points where no borrowed data is in use. The
+ * callback may pause, so that other reads and entries use the store. The store records what the read has seen, and
+ * reports on resuming whether any of it has changed. If nothing has, the whole result is consistent with the state at
+ * the last pause. A scan of all keys instead sees the state at its start, whatever is written.
  *
- * When the answer is no, the read comes to an end: from then on nothing is found and nothing visited, whatever there
- * is, and its result is worth nothing. */
+ * If may_go_on returns false, the read is aborted: from then on nothing is found or visited, and its result must be
+ * discarded. */
 #ifndef HF_STORE_PAUSE_H
 #define HF_STORE_PAUSE_H
 
@@ -14,21 +14,21 @@
 
 struct hf_pauses {
     bool (*may_go_on)(struct hf_pauses *p);
-    bool is_over; /* the answer was no */
+    bool is_over; /* may_go_on has returned false */
     /* Private to the store. */
     bool has_notes;
     unsigned database;
     struct hf_notes *notes;
 };
 
-/* For the reads that follow, until they have ended. has_notes: there may be pauses; otherwise they can only be told to
- * end. */
+/* Applies to all reads until hf_store_end_pauses. Without has_notes they can only be aborted, not paused. */
 void hf_store_begin_pauses(struct hf_store *s, struct hf_pauses *p, bool has_notes);
 void hf_store_end_pauses(struct hf_store *s, struct hf_pauses *p);
-/* Within may_go_on: others may use the store between the two. False: something that was read has changed since. */
+/* Within may_go_on: others may use the store between these two calls. hf_store_resume returns false if something that
+ * was read has changed. */
 void hf_store_pause(struct hf_store *s, struct hf_pauses *p);
 HF_MUST_CHECK bool hf_store_resume(struct hf_store *s, struct hf_pauses *p);
-/* For reads that work long between the functions of the store: asks whether they may go on. False: they are to end. */
+/* For reads that compute for a long time between store calls. Returns false if the read must end. */
 bool hf_store_may_go_on(struct hf_store *s);
 
 #endif

@@ -1,7 +1,6 @@
-/* read.c: what the store reads of the database, and its errors. Nothing is written here: the connection sees what the
- * writer has committed last, and the cache covers what is newer. A transaction for reading begins with the first
- * statement and ends with hf_store_rest, a few milliseconds later at most: an old one would keep the WAL from starting
- * again from its beginning (R38). */
+/* read.c: the store's reads from the database, and its error state. The connection is read-only and sees the writer's
+ * last commit; the cache has everything newer. A read transaction begins with the first statement and ends with
+ * hf_store_rest within a few milliseconds, because an old one would prevent the WAL from being reset (R38). */
 #include "store/internal.h"
 
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* redo.c: makes the pieces of redo files; see redo.h and redo_format.h. restore.c reads them. */
+/* redo.c: creates the pieces of redo files; see redo.h and redo_format.h. restore.c reads them. */
 #include "store/redo.h"
 #include "store/redo_format.h"
 

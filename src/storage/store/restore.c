@@ -1,8 +1,8 @@
-/* restore.c: brings a store that was just opened forward by its redo files; see redo.h and redo_format.h.
+/* restore.c: applies redo files to a store that was just opened; see redo.h and redo_format.h.
  *
- * Rows wait until the point that completes them, and then become changed rows of the cache. Several files make one
- * generation. The small tables are in memory as a whole: their steps run in a transaction, the tables are read as at
- * any start, and the transaction is rolled back. */
+ * Rows are buffered until the next point, and then become changed rows of the cache. Several files form one generation.
+ * The small tables are kept in memory in full, so their steps are run in a transaction, the tables are loaded as at any
+ * start, and the transaction is rolled back. */
 #include "store/redo.h"
 #include "store/redo_format.h"
 

@@ -1,15 +1,15 @@
 /* rewrite.h: replaces the file of an open store with a new one that has only the live rows, and page checksums from
  * feature level 5 on. The store keeps working, and its rows in memory stay valid.
  *
- * The rewrite runs on the writer's thread, in steps between generations. It copies the tables in order, and copies a
- * row again when a generation changes it afterwards. It holds no snapshot, so the WAL is checkpointed as usual.
+ * The rewrite runs on the writer thread, in steps between generations. It copies the tables in order, and copies a row
+ * again if a later generation changes it. It holds no snapshot, so the WAL is checkpointed as usual.
  *
  *   hf_rewrite_step    until HF_REWRITE_VERIFY
- *   hf_rewrite_verify  on any thread; generations go on
+ *   hf_rewrite_verify  on any thread; generations continue
  *   hf_rewrite_step    until HF_REWRITE_READY. No generation may begin from here ...
  *   (the owner gives the file its final name and makes it the one that a start opens)
  *   hf_rewrite_adopt
- *   hf_store_adopt     on the store's thread ... until this has returned
+ *   hf_store_adopt     on the state thread ... until this has returned
  *   hf_rewrite_step    until HF_REWRITE_DONE: deletes the old files */
 #ifndef HF_STORE_REWRITE_H
 #define HF_STORE_REWRITE_H
@@ -30,10 +30,10 @@ uint64_t hf_rewrite_needs_bytes(const struct hf_store_usage *usage);
 
 struct hf_rewrite_config {
     struct hf_fs *fs;
-    struct hf_store_config store; /* path: the present file. Its texts are copied */
+    struct hf_store_config store; /* path is the current file. The strings are copied */
     uint32_t checksums_level;     /* the feature level from which the new file has checksums */
     uint64_t spare_bytes;         /* disk space that the rewrite leaves free; see hf_rewrite_step */
-    uint32_t changed_max;         /* changed rows that are noted one by one (default 4 Mi); more are noted as ranges */
+    uint32_t changed_max;         /* changed rows tracked singly (default 4 Mi); more become ranges */
 };
 
 struct hf_rewrite;
@@ -58,8 +58,8 @@ enum hf_rewrite_next {
 enum hf_rewrite_next hf_rewrite_step(struct hf_rewrite *rw, uint64_t n_max);
 /* After a failure: the error, and a text that is valid until the rewrite is freed. */
 int hf_rewrite_error(const struct hf_rewrite *rw, const char **text);
-/* Between steps and generations. A rewrite that is behind has to make steps before the next generation, or it might
- * never end. */
+/* Between steps and generations. If this returns true, the rewrite must take steps before the next generation, or it
+ * might never finish. */
 bool hf_rewrite_is_behind(const struct hf_rewrite *rw);
 /* Likewise: the size of the new file so far. */
 uint64_t hf_rewrite_done_bytes(const struct hf_rewrite *rw);
@@ -69,11 +69,11 @@ uint64_t hf_rewrite_done_bytes(const struct hf_rewrite *rw);
 HF_MUST_CHECK int hf_rewrite_verify(const char *path, const char *vfs, atomic_bool *is_canceled, char *why,
                                     size_t why_size);
 
-/* The writer goes on with the new file, which is now at `path`, and *reader is a connection to it for hf_store_adopt.
- * After an error (hf_rewrite_error) the store cannot commit any more. */
+/* Switches the writer to the new file, now at `path`. *reader is a connection to it for hf_store_adopt. After an error
+ * (hf_rewrite_error) the store can no longer commit. */
 struct hf_rewrite_reader;
 HF_MUST_CHECK int hf_rewrite_adopt(struct hf_rewrite *rw, const char *path, struct hf_rewrite_reader **reader);
-/* Between entries. Takes the reader. */
+/* Between entries. Takes ownership of the reader. */
 void hf_store_adopt(struct hf_store *s, struct hf_rewrite_reader *reader);
 /* For a reader that no store has taken. NULL is allowed. */
 void hf_rewrite_reader_free(struct hf_rewrite_reader *reader);

@@ -1,7 +1,6 @@
-/* scripts.c: texts that are part of the state and no keys: scripts, libraries of functions, and users. Like settings,
- * which they belong to here, all of them stay in memory, in byte order of the names; but they can be long, so only
- * those that have changed are written. Their part of the digest has a seed of its own. The name of a user stands behind
- * a letter that begins no other name. */
+/* scripts.c: the named texts outside the keyspace: scripts, function libraries and users. Like settings, all are kept
+ * in memory in byte order of their names. They can be long, so only changed ones are written. Their terms of the digest
+ * have their own seed. A user's name is prefixed with a letter that no other name begins with. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,9 +1,8 @@
-/* sessions.c: sessions of clients and the results that they keep, so that a write which is sent again gets its first
- * answer. Everything is in memory, found by (session, seq); what changed since the last freezing goes to the writer
- * with the next.
+/* sessions.c: client sessions and their stored results, which let a retried write return its first reply. Everything is
+ * in memory and is found by (session, seq). Changes go to the writer at the next freeze.
  *
- * The limits are part of the replicated semantics: they count only what is alive. What has ended and waits for
- * hf_store_expire is removed at once where it would take more memory than the limits allow together. */
+ * The limits are part of the replicated semantics and count only live sessions. Ended sessions normally wait for
+ * hf_store_expire, but are removed at once if the total memory would otherwise exceed the limits. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* settings.c: the replicated settings. A few hundred small values at most, so all of them stay in memory, in byte order
- * of the names; all of them are written when one has changed. They are part of the digest under a seed of their own, so
- * that no row can stand for a setting. */
+/* settings.c: the replicated settings. There are at most a few hundred small values, so all are kept in memory in byte
+ * order of their names, and all are written when one changes. Their terms of the digest have their own seed, so that no
+ * key can have the same term as a setting. */
 #include "store/internal.h"
 
 #include "base/mem.h"

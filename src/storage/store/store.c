@@ -1,11 +1,11 @@
-/* store.c: the seam of the state database: one log entry at a time, the rows, and the numbers that go with them
- * (digest, history, counts). The row cache answers first; what it does not hold comes from SQLite; changes stay in
- * the cache until the writer has put them into the database (generation.c).
+/* store.c: applies one log entry at a time, and maintains the rows, the digest, the history hash and the counters.
+ * Lookups try the row cache first and then SQLite. Changes stay in the cache until the writer has committed them
+ * (generation.c).
  *
- * Digest, version 1: the sum, modulo 2^64 in each half, of XXH3-128 over the canonical encoding (internal.h) of every
- * row present, and of a like hash of every setting (settings.c), lease, session and result (internal.h). A sum does not
- * depend on the order, so it is kept up to date with one subtraction and one addition a change. History: XXH3-128 of
- * (previous history, XXH3-128 of the entry's bytes). */
+ * The digest, version 1, is the sum, modulo 2^64 in each half, of XXH3-128 of the canonical encoding of every row
+ * (disk/row.h), and of similar hashes of every setting (settings.h), lease, session and result (grants.h). A sum does
+ * not depend on order, so each change costs one subtraction and one addition. The history hash is XXH3-128 of (previous
+ * history hash, XXH3-128 of the entry's bytes). */
 #include "store/internal.h"
 
 #include "base/mem.h"

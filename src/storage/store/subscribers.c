@@ -1,7 +1,7 @@
 /* subscribers.c: see subscribers.h. Rows are hashed by name alone, so the rows of all nodes for one channel share a
  * bucket. Every change is queued for the writer as one statement.
  *
- * Summand of the digest: XXH3-128 of (u64 node, u8 kind, u64 count), seeded with the hash of the name. */
+ * A row's term of the digest is XXH3-128 of (u64 node, u8 kind, u64 count), seeded with the hash of the name. */
 #include "store/subscribers.h"
 #include "store/internal.h"
 

@@ -1,9 +1,8 @@
-/* subscribers.h: how many clients of each node subscribe to each channel. Part of store.h's contract, in a file of its
- * own.
+/* subscribers.h: the number of clients of each node that subscribe to each channel. This header extends store.h.
  *
- * The table maps (node, kind, name) to a count; types/publish.c defines what kinds and names mean. It is held in memory
- * and is part of the digest (an empty table changes nothing in it). hf_store_clear does not affect it. Its size follows
- * from the nodes' limits on clients and subscriptions. */
+ * The table maps (node, kind, name) to a count; types/publish.c defines the kinds and names. It is kept in memory and
+ * is part of the digest, to which an empty table adds nothing. hf_store_clear does not affect it. The nodes' limits on
+ * clients and subscriptions bound its size. */
 #ifndef HF_STORE_SUBSCRIBERS_H
 #define HF_STORE_SUBSCRIBERS_H
 

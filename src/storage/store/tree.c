@@ -1,4 +1,4 @@
-/* tree.c: the nodes of trees in the cache, and finding the way to an item; see tree.h. */
+/* tree.c: loads tree nodes into the cache, and finds the path to an item; see tree.h. */
 #include "store/tree.h"
 #include "store/internal.h"
 

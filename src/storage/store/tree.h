@@ -1,10 +1,11 @@
-/* tree.h: counted B+trees. disk/tree_node.h has the layout; the nodes are rows of the cache. Private to the folder.
+/* tree.h: counted B+trees. disk/tree_node.h describes the format; tree nodes are rows of the cache. Private to this
+ * folder.
  *
- *   tree.c         nodes in the cache, and finding
- *   tree_change.c  inserting, replacing and removing
+ *   tree.c         loading tree nodes, and lookups
+ *   tree_change.c  insertion, replacement and removal
  *
- * All functions take a collection's row that is in the cache, and poison the store when the tree is damaged. No row
- * leaves the cache meanwhile: room is made between the calls of items.h only. */
+ * All functions take the cached row of a collection, and poison the store if the tree is damaged. No row is evicted
+ * meanwhile: eviction happens only between the calls of items.h. */
 #ifndef HF_STORE_TREE_H
 #define HF_STORE_TREE_H
 
@@ -16,16 +17,17 @@
 
 struct row;
 
-/* Where in a tree. Rows move when they grow: at[0].row is where the key's row is after a change. */
+/* One level of a path through a tree. Rows move when they grow, so after a change at[0].row is the key's current
+ * row. */
 struct step {
     struct row *row;
-    uint32_t base, tail; /* bytes of the row's value before and behind the node */
-    uint32_t index;      /* of the child that the way goes on to */
+    uint32_t base, tail; /* bytes of the row's value before and after the tree node */
+    uint32_t index;      /* of the next child on the path */
 };
 struct path {
     struct step at[HEIGHT_MAX + 1]; /* the root first, a leaf last */
     unsigned n;
-    bool is_found; /* then item is it, else it would have its place at item.at */
+    bool is_found; /* if false, item.at is the insertion point */
     bool is_last;  /* the leaf is the last one */
     uint64_t rank; /* of the item in its leaf; not set by tree_find_from and _due */
     struct item item;
@@ -35,27 +37,27 @@ struct path {
 
 uint64_t tree_position(const struct hf_store *s, struct hf_slice name);
 bool tree_find(struct hf_store *s, struct row *root, uint64_t position, struct hf_slice name, struct path *out);
-/* The item whose number stands at this position (disk/tree_node.h). */
+/* Finds the numbered item at this position (disk/tree_node.h). */
 bool tree_find_number(struct hf_store *s, struct row *root, uint64_t position, struct path *out);
 /* The first item at this position or after it. */
 bool tree_find_from(struct hf_store *s, struct row *root, uint64_t position, struct path *out);
 /* The first of the items that expire first. */
 bool tree_find_due(struct hf_store *s, struct row *root, struct path *out);
-/* By number, from 0 on: of a list in its order, of a sorted set in the order of scores, of a stream in that of places.
- */
+/* Finds an item by its 0-based rank: in list order, by score in a sorted set, by place in a stream. */
 bool tree_find_rank(struct hf_store *s, struct row *root, uint64_t rank, struct path *out);
-/* The place in a list before the item of this rank, or behind all. False when poisoned. */
+/* Finds the insertion point before this rank in a list, or the end. Returns false if the store is poisoned. */
 bool tree_find_gap(struct hf_store *s, struct row *root, uint64_t rank, struct path *out);
-/* The place in a sorted set or a stream that is behind all items before `bound`. is_found: the item behind it is just
- * the one. False when poisoned. */
+/* Finds the insertion point after all items that precede `bound` in a sorted set or stream. is_found is set if the next
+ * item matches exactly. Returns false if the store is poisoned. */
 bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound *bound, struct path *out);
 /* Number of items before the path's end. */
 uint64_t tree_rank(const struct path *p);
-/* The next one in the same leaf; false behind the last. */
+/* Advances within the leaf. Returns false after its last item. */
 bool tree_next(struct path *p);
-/* Name and value, wherever they are; borrowed until the next call on the store, or the next large item. */
+/* Returns the name and value, even of a large item. They are borrowed until the next call on the store or the next
+ * large item. */
 bool tree_item(struct hf_store *s, const struct item *item, struct hf_item *out);
-/* The same for one that is not worth a place in the cache; borrowed until the next one in any case. */
+/* The same without caching a large item. The result is borrowed until the next item. */
 bool tree_item_once(struct hf_store *s, const struct item *item, struct hf_item *out);
 
 /* ---- changing ------------------------------------------------------------------------------------ */
@@ -63,7 +65,7 @@ bool tree_item_once(struct hf_store *s, const struct item *item, struct hf_item 
 /* Replaces the item at the path's end, or inserts there. */
 void tree_put(struct hf_store *s, struct path *p, const struct hf_item *item);
 void tree_remove(struct hf_store *s, struct path *p);
-/* Removes items of a list from this rank on, at most n and at least one; returns how many. at[0] of the path is set. */
+/* Removes between 1 and n items of a list from this rank on, and returns their number. Sets p->at[0]. */
 uint64_t tree_cut(struct hf_store *s, struct row *root, uint64_t rank, uint64_t n, struct path *p);
 /* Asserts that all counts and sums are right, and the sizes. Slow. */
 void tree_check(struct hf_store *s, struct row *root);
@@ -72,11 +74,11 @@ void tree_check(struct hf_store *s, struct row *root);
 
 struct hf_slice step_body(const struct step *step);
 void step_child(const struct step *parent, uint32_t index, struct child *out);
-/* A node with this first byte; NULL when poisoned. */
+/* Returns the tree node, which must have this first byte, or NULL if the store is poisoned. */
 struct row *tree_node(struct hf_store *s, uint64_t id, unsigned first);
 /* Adds the child to the path. */
 bool tree_go_down(struct hf_store *s, struct path *p, uint32_t index);
-/* A path that ends at a root: that of the items, or of the scores of a sorted set. */
+/* Starts a path at the root of the items, or at the root of a sorted set's scores. */
 bool tree_start(struct hf_store *s, struct row *root, bool by_score, struct path *p);
 
 #endif

@@ -1,6 +1,6 @@
-/* tree_change.c: trees that change; see tree.h. Every change goes down to a node and then up again to the root, which
- * lies in its key's row: settle() makes the sums in each parent right, and splits what has grown too large and merges
- * what has become small on its way. */
+/* tree_change.c: changes trees; see tree.h. Every change descends to a tree node and then returns to the root, which is
+ * in the key's row. On the way up, settle() updates the sums in each parent, splits tree nodes that are too large, and
+ * merges those that are too small. */
 #include "store/internal.h"
 #include "store/tree.h"
 

@@ -1,10 +1,10 @@
-/* tree_check.c: whether the collections of a file are right, without walking along the trees: each node is read once,
- * in the order of the table, by any thread.
+/* tree_check.c: verifies the collections of a file without traversing the trees. Each tree node is read once, in table
+ * order, by any thread.
  *
- * A parent states of each child what it has to contain (struct child), and a node shows what it does contain. Both are
- * hashed together with the id. Summed up over all nodes, what they are and what is expected of them are the same
- * exactly when each node has one parent, or waits in table `dropped`, and is what that one expects: items in order,
- * counts, hashes and expiries right from the leaves to the root. The height is part of it, so there are no circles. */
+ * A parent records the expected content of each child (struct child), and the child has its actual content. Both are
+ * hashed together with the id. The sums of the two over all tree nodes are equal exactly if each tree node has one
+ * parent, or one reference in table `dropped`, and matches it: the order of items, the counts, the hashes and the
+ * expiries are then right from the leaves to the root. The hash includes the height, which rules out cycles. */
 #include "store/tree_check.h"
 
 #include <string.h>

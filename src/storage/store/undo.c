@@ -1,6 +1,6 @@
-/* undo.c: takes back what a command has done, before the next one runs. Each row is copied when it changes for the
- * first time since hf_store_save; counts and digest follow from putting the copies back. The bytes of a command that is
- * undone leave no trace in the state, but ids of nodes are not used again. */
+/* undo.c: savepoints, which revert a command before the next one runs. Each row is copied at its first change after
+ * hf_store_save, and restoring the copies also restores the counters and the digest. An undone command leaves no trace
+ * in the state, but the ids of its tree nodes are not reused. */
 #include "store/internal.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* users.c: users are kept among the scripts (scripts.c), under names that begin with a letter of their own. */
+/* users.c: stores users among the scripts (scripts.c), with a reserved letter before each name. */
 #include "store/internal.h"
 
 #include <string.h>

@@ -1,7 +1,5 @@
-/* verify.c: database files that nobody has open: looking at one, verifying it, giving it another configuration.
- *
- * Looking opens the file as immutable: no lock, no WAL, nothing is written beside it. That shows the truth only when
- * all of the state is in the main file, so a WAL or a rollback journal with something in it is refused. */
+/* verify.c: reads the metadata of a database file and verifies its content: the digest, counters, indexes and trees are
+ * recomputed from the rows. It is part of the store because opening and rewriting depend on it. */
 #include "store/verify.h"
 #include "store/grants.h"
 #include "store/settings.h"
@@ -82,7 +80,7 @@ struct verify {
     bool is_canceled;
     struct database databases[HF_DATABASES_MAX]; /* number 0 has those of all */
     struct tree_check trees;
-    uint64_t expiry_sum; /* of (slot, expires_at, key) of the rows that expire: the index must hold the same */
+    uint64_t expiry_sum; /* of (rowid, expires_at, key) of the rows that expire: the index must hold the same */
 };
 
 static int report(struct verify *v, uint64_t done)

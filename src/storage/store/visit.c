@@ -1,7 +1,7 @@
-/* visit.c: scans, a random key, the full digest.
+/* visit.c: scans, random keys, and the full digest.
  *
- * Scan order is (position, key), the position being the upper 43 bits of the key's hash. It depends on nothing but
- * the key, so a cursor is good on every node and for ever: it is the next position to visit. */
+ * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
+ * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. */
 #include "store/internal.h"
 #include "store/tree_check.h"
 
