@@ -134,7 +134,6 @@ void hf_dispatch_set_cause(struct hf_dispatch_req *req, enum hf_cause cause)
     req->outcome = hf_outcome_of(cause);
     req->reply.buf.len = 0;
     hf_reply_error(&req->reply, "");
-    hf_dispatch_format_error(req); /* until all callers do */
 }
 
 void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause)
@@ -623,7 +622,6 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
     hf_dispatch_reads_free(d);
     hf_dispatch_waits_free(d);
     hf_plan_free(&d->plan);
-    hf_free(d->refuse_text);
     hf_free(d->figures);
     hf_free(d);
 }
@@ -642,12 +640,6 @@ void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing)
     d->is_bypassing = is_bypassing;
     d->wakes_awaiting = true;
     hf_dispatcher_on_role(d);
-}
-
-void hf_dispatcher_refuse_writes(struct hf_dispatcher *d, const char *error_text)
-{
-    hf_free(d->refuse_text);
-    d->refuse_text = error_text ? hf_strdup(error_text) : NULL;
 }
 
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id)

@@ -98,8 +98,6 @@ bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice 
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max);
 /* Returns the number of this node's clients that wait for a key. */
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
-/* Deprecated: use hf_dispatcher_set_full_node. */
-void hf_dispatcher_refuse_writes(struct hf_dispatcher *d, const char *error_text);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
 

@@ -184,7 +184,6 @@ struct hf_dispatcher {
 
     struct hf_dispatch_req *operating; /* its `operate` is running and has not replied yet */
     struct hf_plan plan;
-    char *refuse_text;
     struct hf_task run_task;
     struct hf_timer poll_timer;
 

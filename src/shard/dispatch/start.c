@@ -190,10 +190,6 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_LANE;
     if ((req->user || req->command->flags & HF_CMD_RIGHTS) && hf_dispatch_is_barred(d))
         return WAIT_RIGHTS;
-    if (d->refuse_text && hf_command_may_grow(req->command, &req->args)) {
-        hf_dispatch_reject(req, d->refuse_text);
-        return WAIT_NOTHING;
-    }
     if (d->full_node_id != 0 && hf_command_may_grow(req->command, &req->args))
         return fail_first(req, HF_CAUSE_DISK_FULL, d->full_node_id);
     if (must_wait_for_room(d, lane))

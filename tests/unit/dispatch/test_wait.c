@@ -94,11 +94,49 @@ START_TEST(test_a_time_that_ends_before_the_line_opens)
 }
 END_TEST
 
+static void count_feed(void *data, struct hf_slice records)
+{
+    ck_assert_uint_ne(records.len, 0);
+    ++*(unsigned *)data;
+}
+
+START_TEST(test_listeners_and_waiters_share_the_feed)
+{
+    unsigned n[2] = {0, 0};
+    struct hf_feed_listener keys = {.data = &n[0], .on_feed = count_feed};
+    struct hf_feed_listener messages = {.data = &n[1], .on_feed = count_feed};
+    struct hf_lane *lane;
+
+    begin();
+    state.level = HF_LEVEL_MAX;
+    state.on_read = find_nothing;
+    role(HF_ROLE_LEADER, 1, 1);
+    hf_dispatcher_add_listener(d, &keys);
+    hf_dispatcher_add_listener(d, &messages);
+    (void)hf_dispatcher_set_wants(d, &keys, HF_FEED_KEYS);
+    (void)hf_dispatcher_set_wants(d, &messages, HF_FEED_MESSAGES);
+    hf_dispatcher_on_gap(d);
+    lane = hf_lane_open(d);
+    (void)submit(lane, "blpop q 0");
+    settle();
+    ck_assert_uint_eq(state.feed_wants, HF_FEED_KEYS | HF_FEED_MESSAGES | HF_FEED_READY);
+    hf_lane_close(lane, release);
+    hf_dispatcher_remove_listener(d, &keys);
+    ck_assert_uint_eq(state.feed_wants, HF_FEED_MESSAGES);
+    hf_dispatcher_on_gap(d);
+    ck_assert(n[0] == 1 && n[1] == 2);
+    hf_dispatcher_remove_listener(d, &messages);
+    ck_assert_uint_eq(state.feed_wants, 0);
+    finish();
+}
+END_TEST
+
 TCase *wait_case(void)
 {
     TCase *t = tcase_create("wait");
 
     tcase_add_test(t, test_a_call_at_the_end_of_the_time_goes_to_the_next);
     tcase_add_test(t, test_a_time_that_ends_before_the_line_opens);
+    tcase_add_test(t, test_listeners_and_waiters_share_the_feed);
     return t;
 }
