@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
-"""Which instrument notices which seeded defect? Runs them all and writes the table of tests/defects/results.md.
+"""Runs the tests against each seeded defect, and writes the table in tests/defects/results.md.
 
     tests/defects/table.py [--only WORD] [--seeds N] [--jobs K] [--jepsen] [--part P] [--commit C]
 
-For each defect of the catalogue, in one build of the woven source (weave.py) below --dir (build-defects):
+The woven source (weave.py) is built once, in --dir (build-defects). Each defect of the catalogue is then tested with:
 
-  cases      the scripted case that the catalogue names, with the others of its group: those that fail
-  simulator  clusters of the seeds 1..N, until --enough of them failed
-  harness    with --jepsen: holdfast-jepsen with the arguments of the catalogue, a run at a time, up to --runs of 15 s
+  cases      the scripted case that the catalogue names and the other cases of its group; the failing ones are listed
+  simulator  the clusters of seeds 1..N, until --enough of them have failed
+  harness    with --jepsen: holdfast-jepsen with the catalogue's arguments, up to --runs runs of 15 s, one at a time
 
-The row `nothing` must be noticed by none. Fails when a defect is noticed by none of the three, or its scripted case
-does not notice it. Each cell is kept in DIR/results.json as soon as it is known, with a stamp of what it depends on: a
-run does only what is missing or has changed. --only does its rows again, and the table has all that are known; --write
-only writes that.
+The script fails if none of the three detects a defect, if a defect's own scripted case misses it, or if any of them
+fails for the row `nothing`. Each result is saved in DIR/results.json immediately, with a hash of its inputs, so a later
+run repeats only what is missing or outdated. --only repeats the matching rows; the table still contains all known
+results. --write writes the table without running anything.
 """
 import argparse
 import concurrent.futures
@@ -38,7 +38,7 @@ PROGRAM_SECONDS = 300  # one program
 SEED_SECONDS = 20      # of processor time
 LOAD_SECONDS = 15
 NOTHING = "nothing"
-# Columns, and where their programs come from besides src.
+# The columns, and the folders besides src on which their programs depend.
 PARTS = {
     "cases": ("tests/schedules/", "tests/sim/", "tests/unit/"),
     "sim": ("tests/sim/",),
@@ -47,7 +47,7 @@ PARTS = {
 
 
 def run(cmd, seconds, **env):
-    """Exit code (None: it took too long) and output; nothing of it is left behind."""
+    """Returns the exit code and the output. On a timeout, kills the process group and returns None as the code."""
     p = subprocess.Popen(["nice", *map(str, cmd)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                          stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True,
                          env=dict(os.environ, **env))
@@ -63,7 +63,7 @@ def run(cmd, seconds, **env):
 
 
 def run_tests(build, program, **env):
-    """Exit code, and the tests that ran: {name: (their group, did it pass)}."""
+    """Returns the exit code and the tests that ran, as {name: (group, passed)}."""
     path = next(p for p in (build / "tests").rglob(program) if p.is_file())
     code, out = run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
                     CK_VERBOSITY="verbose", **env)
@@ -74,8 +74,8 @@ def run_tests(build, program, **env):
 
 
 class Groups:
-    """Which group of which program a test is in: that much of it runs for a defect. Found by running all of them once,
-    without a defect."""
+    """Maps each test to its group, which is the unit that runs for a defect. The groups are found by running each
+    program once without a defect."""
 
     def __init__(self, build):
         self.build, self.lock, self.programs = build, threading.Lock(), {}
@@ -87,7 +87,7 @@ class Groups:
             return self.programs[program]
 
     def named_by(self, d):
-        """(program, group); "" = all of it."""
+        """Returns (program, group) pairs. An empty group means the whole program."""
         groups = {(p, self.tests_of(p).get(name, ("",))[0]) for p, name in cases_of(d)}
         return sorted(groups or {("schedules", "")})
 
@@ -109,7 +109,7 @@ def failing_cases(groups, d):
 
 
 def failing_seeds(build, d, seeds, enough):
-    """How many of how many seeds failed, the first of them, and what it said."""
+    """Returns how many seeds ran and failed, the first failing seed, and its message."""
     failed, ran, first, said = 0, 0, None, ""
     for size in [10, 10, 20, 20, 40] + [100] * 1000:
         if ran >= seeds or failed >= enough:
@@ -128,7 +128,7 @@ def failing_seeds(build, d, seeds, enough):
 
 
 def harness(build, d, runs):
-    """The first anomaly and after how many seconds of load, or that there was none."""
+    """Returns the first anomaly, if any, and the seconds of load that it took to find it."""
     arguments = d.jepsen if d else "--workload all --faults kill,pause,partition"
     with tempfile.TemporaryDirectory(prefix="holdfast-defects-") as out:
         for seed in range(1, runs + 1):
@@ -147,7 +147,7 @@ def harness(build, d, runs):
 
 
 class Results:
-    """What is known of each row, in a file."""
+    """The known results of each row, stored in a file."""
 
     def __init__(self, path, files):
         self.path, self.lock = path, threading.Lock()
@@ -158,7 +158,7 @@ class Results:
         return json.loads(self.path.read_text()) if self.path.exists() else {}
 
     def stamp(self, name, part):
-        """Changes with whatever could change this cell."""
+        """Returns a hash of everything on which this cell depends."""
         edits = sorted((e.file, e.old, e.new) for d in DEFECTS for e in d.edits if name in weave.names_in(e.new))
         return hashlib.sha256(repr((self.trees[part], edits)).encode()).hexdigest()[:16]
 
@@ -170,7 +170,7 @@ class Results:
 
     def put(self, name, part, value):
         with self.lock, open(self.path.with_suffix(".lock"), "w") as other:
-            fcntl.flock(other, fcntl.LOCK_EX)  # the harness may be asked while the other columns are made
+            fcntl.flock(other, fcntl.LOCK_EX)  # a run with --jepsen may write at the same time
             self.rows = self.read()
             self.rows.setdefault(name, {})[part] = {"stamp": self.stamp(name, part), "value": value}
             temporary = self.path.with_suffix(".tmp")
@@ -191,20 +191,20 @@ def cases_of(d):
 
 
 def judge(results, name, d):
-    """What is wrong with a row, or None."""
+    """Returns the problem with a row, or None."""
     cases, sim, jepsen = (results.get(name, part) for part in ("cases", "sim", "jepsen"))
     noticed = bool(cases) or bool(sim and sim["failed"]) or bool(jepsen and jepsen["seconds"])
     if d is None:
-        return "the source as it is was noticed" if noticed else None
+        return "a test fails without any defect" if noticed else None
     if cases is None and sim is None:
         return "not run yet"
     if jepsen and jepsen.get("error"):
         return "the harness could not be run: " + jepsen["error"]
     if not noticed:
-        return "noticed by none"
+        return "no test detects it"
     for program, test in cases_of(d):
         if cases is not None and test not in cases.get(program, []):
-            return f"{test} of {program} does not notice it"
+            return f"{test} of {program} does not detect it"
     return None
 
 
@@ -234,24 +234,24 @@ def line_of(results, name, d):
 
 
 def summary(lines):
-    """How much each instrument notices of what it was asked about."""
+    """Returns how many defects each kind of test detects, out of those that it was run against."""
     cells = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]
     cases, sim, load = ([row[column] for row in cells if row[column] not in ("", "?")] for column in (3, 4, 5))
     whole = sum("schedules: " in cell for cell in cases)
-    return (f"{len(lines)} defects. Scripted cases notice {len(cases)} of {len(lines)}, {whole} of them with clusters "
-            f"of whole nodes; random clusters {sum(not cell.startswith('0 of') for cell in sim)} of {len(sim)}; the "
+    return (f"{len(lines)} defects. Scripted cases detect {len(cases)} of {len(lines)}, {whole} of them in simulated "
+            f"clusters; random clusters {sum(not cell.startswith('0 of') for cell in sim)} of {len(sim)}; the "
             f"fault harness {sum(not cell.startswith('not in') for cell in load)} of {len(load)}.")
 
 
 def table(results, page):
-    """What is not known here stays as the page has it."""
+    """Returns the table. A cell without a known result keeps its value from the page."""
     old = {m[1]: m[0] for m in re.finditer(r"^\| `([a-z0-9-]+)` \|.*$", page, re.M)}
 
     def line(name, d):
         new = line_of(results, name, d)
         cells = zip(new.split("|"), old.get(name, new).split("|"))
         return "|".join(before if cell == " ? " else cell for cell, before in cells)
-    head = ["| `HOLDFAST_DEFECT=` | What is broken | Rule | Scripted cases | Simulated clusters | Fault harness |",
+    head = ["| `HOLDFAST_DEFECT=` | Defect | Rule | Scripted cases | Simulated clusters | Fault harness |",
             "| --- | --- | --- | --- | --- | --- |", line(NOTHING, None)]
     lines = [line(d.id, d) for d in DEFECTS]
     return "\n".join([summary(lines), "", *head, *lines])
@@ -263,23 +263,23 @@ def write_page(results):
                      lambda m: m[1] + table(results, text) + "\n" + m[2], text,
                      flags=re.S)
     if n != 1:
-        sys.exit(f"{PAGE} has no place for the table")
+        sys.exit(f"{PAGE} lacks the markers for the table")
     PAGE.write_text(new)
 
 
 def main():
     ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    ap.add_argument("--only", action="append", default=[], metavar="WORD", help="rows whose id or rules have this word")
+    ap.add_argument("--only", action="append", default=[], metavar="WORD", help="select rows by id or rule")
     ap.add_argument("--seeds", type=int, default=100)
     ap.add_argument("--enough", type=int, default=2)
     ap.add_argument("--jobs", type=int, default=2)
-    ap.add_argument("--jepsen", action="store_true", help="the harness alone; the other two run without it")
+    ap.add_argument("--jepsen", action="store_true", help="run the fault harness instead of the other tests")
     ap.add_argument("--runs", type=int, default=3)
-    ap.add_argument("--part", choices=["cases", "sim"], help="one column alone")
-    ap.add_argument("--commit", metavar="C", help="weave this commit, not the working copy")
+    ap.add_argument("--part", choices=["cases", "sim"], help="run only this column")
+    ap.add_argument("--commit", metavar="C", help="weave this commit instead of the working copy")
     ap.add_argument("--dir", type=pathlib.Path, default=weave.ROOT / "build-defects")
-    ap.add_argument("--target", action="append", default=[], help="what to build; everything if not said")
-    ap.add_argument("--write", action="store_true", help="only write the table from what is known")
+    ap.add_argument("--target", action="append", default=[], help="target to build (default: all)")
+    ap.add_argument("--write", action="store_true", help="write the table from the saved results")
     ap.add_argument("--keep-page", action="store_true", help="do not write tests/defects/results.md")
     args = ap.parse_args()
     files = weave.sources(args.commit)

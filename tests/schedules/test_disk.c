@@ -377,8 +377,8 @@ static bool is_all_durable(struct sim *s, void *data)
     return (uint64_t)durable == hf_state_applied_index(hf_replica_state(n->node));
 }
 
-/* The disk is full when the database is written, and has room again later: the node goes on meanwhile, and writes the
- * same changes then (S20). */
+/* The disk is full when the database is written, and has space again later. The node keeps running, and then writes the
+ * same changes (R15). */
 START_TEST(test_r15_a_commit_waits_for_room_on_the_disk)
 {
     struct sim *s = story_of(3, 1502);
@@ -400,7 +400,7 @@ START_TEST(test_r15_a_commit_waits_for_room_on_the_disk)
 }
 END_TEST
 
-/* A node stops, or is killed, some steps after its writer has begun (S20): it comes back with what it had. */
+/* A node stops, or is killed, some steps after its writer has begun (R39). It restarts with all its data. */
 START_TEST(test_r39_a_node_stops_while_its_writer_is_at_work)
 {
     struct sim *s = story_of(3, 3911);

@@ -1,5 +1,5 @@
-/* test_generations.c: entries that are applied while the writer is at work. docs/internals/testing.md lists the
- * schedules by their numbers. */
+/* test_generations.c: entries that are applied while the writer commits a generation. The rules are in
+ * docs/internals/rules.md. */
 #include "suites.h"
 #include "writer.h"
 
@@ -27,7 +27,7 @@ static unsigned long wall_clock_in(struct sim *s, unsigned ms)
     return at;
 }
 
-/* ---- S1, S2, S4, S5: what is frozen, and what lies below it ---------------------------------------- */
+/* ---- R33, R34, R37, R50: frozen changes and the database below them -------------------------------- */
 
 /* There is a key for each place: in the database, also among the frozen changes, only there, and deleted there. All of
  * them change after each possible step of the writer. */
@@ -167,7 +167,7 @@ START_TEST(test_s05_a_write_knows_what_it_replaces)
 }
 END_TEST
 
-/* ---- S6, S7, S8: nodes that have written more or less ---------------------------------------------- */
+/* ---- R51, I2, R37: nodes that freeze at different entries ------------------------------------------ */
 
 /* The nodes freeze and commit in turns, never at the same entry. */
 START_TEST(test_s06_digests_agree_wherever_nodes_freeze)
@@ -249,7 +249,7 @@ START_TEST(test_s08_refreshed_keys_are_passed_once)
 }
 END_TEST
 
-/* ---- S15, S18, S19: long logs and long commits ----------------------------------------------------- */
+/* ---- R38, R53, R54, R55, R39: long logs and long commits ------------------------------------------- */
 
 /* Make the key "long" a string of 64 KiB without zeros, which COPY makes more of quickly. */
 static void make_long_string(struct sim *s)

@@ -1,5 +1,5 @@
-/* test_trees.c: collections and long strings on whole nodes, whose trees have another shape on each.
- * docs/internals/testing.md lists the schedules by their numbers. */
+/* test_trees.c: collections and long strings in clusters where the trees have a different shape on each node. The
+ * rules are in docs/internals/rules.md. */
 #include "suites.h"
 #include "writer.h"
 
@@ -26,7 +26,7 @@ static int64_t count_nodes(const struct node *n)
     return writer_query(n, "SELECT count(*) FROM nodes");
 }
 
-/* ---- S3, S22: freeing ------------------------------------------------------------------------------ */
+/* ---- R35, R36: freeing deleted trees --------------------------------------------------------------- */
 
 /* A field is read and changed, and then its hash is deleted. The power goes after each possible step of the writer: the
  * journal's first entry needs the hash whole, unless its deletion is committed. */
@@ -72,7 +72,7 @@ START_TEST(test_s22_commits_free_more_than_they_add)
 }
 END_TEST
 
-/* ---- S9, S10: the shape and the form of a value ---------------------------------------------------- */
+/* ---- R56, R26: the shape and the format of a value ------------------------------------------------- */
 
 /* A hash lies in its key's row on one node, and is a tree on the others. Answers about it become stored results. */
 START_TEST(test_s09_no_answer_tells_the_shape_of_a_tree)
@@ -141,7 +141,7 @@ START_TEST(test_s10_a_long_string_changes_its_form_after_the_upgrade)
 }
 END_TEST
 
-/* ---- S12, S14, S21: work and space ----------------------------------------------------------------- */
+/* ---- R41, R43, R57: work and space ----------------------------------------------------------------- */
 
 /* Nearly all of a long list goes, at a node that has none of it in memory. It reads the ways to both cuts only. */
 START_TEST(test_s12_a_range_leaves_the_digest_without_being_read)
