@@ -392,15 +392,25 @@ def generate(command):
     return subprocess.run(program, check=True, capture_output=True, text=True, timeout=60).stdout
 
 
+def anchors_of(text):
+    """The anchors that GitHub derives from the headings of a page; a repeated one gets the suffix -1, -2 and so on."""
+    titles = re.findall(r"(?m)^#+ (.*)", re.sub(r"(?ms)^ *```.*?^ *```", "", text))
+    slugs = [re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles]
+    return {f"{slug}-{slugs[:i].count(slug)}" if slug in slugs[:i] else slug for i, slug in enumerate(slugs)}
+
+
 def check_docs(root):
-    """Links, files and functions that the pages name exist."""
+    """Links, their anchors, and the files and functions that the pages name exist."""
     sources = "\n".join(text_of(root, p) for p in files(root, ["src", "tests"], C_FILES))
     names = set(re.findall(r"\b\w+\b", sources))
     for path in files(root, ["."], (".md",)):
         text = text_of(root, path)
-        for m in re.finditer(r"\]\(([^)#\s]+)(#[^)]*)?\)", text):
-            if "://" not in m.group(1) and not (root / path.parent / m.group(1)).exists():
+        for m in re.finditer(r"\]\((?!\w+://)([^)#\s]*)(?:#([^)]*))?\)", text):
+            target = path.parent / m.group(1) if m.group(1) else path
+            if not (root / target).exists():
                 yield f"{path}:{line_at(text, m.start())}: the link {m.group(1)} leads nowhere"
+            elif m.group(2) and target.suffix == ".md" and m.group(2) not in anchors_of(text_of(root, target)):
+                yield f"{path}:{line_at(text, m.start())}: {target.name} has no heading #{m.group(2)}"
         for m in re.finditer(r"`(\.?/?(?:src|tests|deploy|docs|include)/[\w./-]+)`", text):
             if not (root / m.group(1)).exists():
                 yield f"{path}:{line_at(text, m.start())}: there is no {m.group(1)}"
@@ -554,6 +564,8 @@ BAD_FILES = [
     ("shape", "src/front/redis/bad.h", "/* Job. */\n#ifndef BAD\n", "should be HF_REDIS_BAD_H"),
     ("shape", "src/front/redis/bad.c", "/* Job. */\n" + "\n" * 1500, "1501 lines"),
     ("docs", "README.md", "[x](docs/gone.md)\n", "leads nowhere"),
+    ("docs", "README.md", "# z\n[x](docs/y.md#z)\n", "y.md has no heading #z"),
+    ("docs", "README.md", "```\n# z\n```\n[x](#z)\n", "README.md has no heading #z"),
     ("docs", "README.md", "`src/front/redis/gone.c`\n", "there is no src/front/redis/gone.c"),
     ("docs", "README.md", "`hf_gone()`\n", "there is no hf_gone"),
     ("docs", "docs/internals/consensus.md", "`carry_gone`\n", "there is no carry_gone"),
@@ -578,7 +590,8 @@ GOOD_FILES = [
     ("includes", "src/programs/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
     ("calls", "src/front/redis/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
     ("text", "docs/good.md", "/var/lib/holdfast, $HOME/x\n"),
-    ("docs", "README.md", "[x](https://example.org/) [y](docs/y.md#z) `src/machine/apply/apply.h`\n"),
+    ("docs", "README.md", "[x](https://example.org/#z) [y](docs/y.md) `src/machine/apply/apply.h`\n"),
+    ("docs", "docs/good.md", "# `HF.TXN`: a b\n## C\n## C\n[x](#hftxn-a-b) [y](../docs/good.md#c-1)\n"),
 ]
 
 
