@@ -26,12 +26,11 @@ defect("random-members-by-node", "I2", "each node chooses the member that SPOP r
        case="schedules test_i2_random_members_leave_everywhere")
 
 defect("least-is-greatest-after-a-restart", "I3", "a node that was started again takes ZPOPMIN's member from the end",
-       ("src/storage/store/internal.h", "struct hf_store {\n    uint64_t key_seed;",
-        "struct hf_store {\n    bool was_there;\n    uint64_t key_seed;"),
-       ("src/storage/store/open.c", "    redo_next_file(s, 0, false);\n",
-        "    redo_next_file(s, 0, false);\n    s->was_there = s->meta.applied_index != 0;\n"),
+       ("src/storage/disk/writer.h", "struct hf_writer {\n", "struct hf_writer {\n    bool was_there;\n"),
+       ("src/storage/disk/open.c", "        err = configure(r, w, config, is_new);\n",
+        "        err = configure(r, w, config, is_new);\n    w->was_there = !is_new;\n"),
        (ITEMS, "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item(",
-        "    if ($least-is-greatest-after-a-restart && s->was_there && root && row_type(root) == HF_TYPE_ZSET &&\n"
+        "    if ($least-is-greatest-after-a-restart && s->writer->was_there && root && row_type(root) == HF_TYPE_ZSET &&\n"
         "        rank == 0) {\n"
         "        rank = hf_store_items(s, key) - 1;\n"
         "        root = find_root(s, key);\n    }\n"

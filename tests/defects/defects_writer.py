@@ -156,7 +156,7 @@ defect("patch-trusts-the-writer", "R49", "a new patch leaves out the changes tha
        (PATCH, "        hf_store_u64(patch->canon, kept - HASH_BYTES);\n",
         "        hf_store_u64(patch->canon, kept - HASH_BYTES);\n        if ($patch-trusts-the-writer) {\n"
         "            patch = cache_resize(c, patch, HASH_BYTES + n);\n            patch_claim_all(patch);\n"
-        "            hf_store_u64(value_of(patch), hash_leaf(row_value(leaf), s->key_seed));\n        }\n"),
+        "            hf_store_u64(value_of(patch), patch_hash_leaf(row_value(leaf), s->key_seed));\n        }\n"),
        case=EACH_ONCE)
 
 defect("patch-outlives-undoing", "R49", "a command that is undone leaves both a changed leaf and its patch",

@@ -332,7 +332,7 @@ static void push(struct hf_store *s, const char *key, const char *value)
     hf_store_list_insert(s, hf_slice_str(key), 1 << 16, UINT64_MAX, hf_slice_str(value));
 }
 
-/* S11: a sum of hashes would not tell them apart. */
+/* R40: a sum of hashes would not tell them apart. */
 START_TEST(test_the_digest_of_a_list_depends_on_its_order)
 {
     static const char *const orders[][4] = {{"a", "b", "c", "d"}, {"b", "a", "c", "d"}, {"a", "b", "d", "c"},
@@ -357,7 +357,7 @@ START_TEST(test_the_digest_of_a_list_depends_on_its_order)
 }
 END_TEST
 
-/* S12: a range goes without a look at each element. */
+/* R41: a range goes without a look at each element. */
 START_TEST(test_a_range_is_cut_in_a_few_steps)
 {
     struct hf_store *s = open_store();
@@ -428,7 +428,7 @@ static void exchange(struct hf_store *s, uint8_t *body, uint32_t i, uint32_t j)
     memcpy(b, child, CHILD_BYTES);
 }
 
-/* S13: the second tree has the right members with the right scores, and yet gives wrong ranks. */
+/* R42: the second tree has the right members with the right scores, and yet gives wrong ranks. */
 START_TEST(test_verify_finds_scores_in_a_wrong_order)
 {
     struct hf_store *s = open_small(0);

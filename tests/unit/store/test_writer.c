@@ -621,7 +621,7 @@ START_TEST(test_a_node_that_stops_gives_up_a_step_with_much_to_write)
 }
 END_TEST
 
-/* S18: to write a long log once more takes seconds. */
+/* R54: to write a long log once more takes seconds. */
 START_TEST(test_a_log_that_was_synced_is_not_written_again)
 {
     unsigned long long before;
