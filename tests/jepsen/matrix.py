@@ -266,6 +266,7 @@ def main():
     parser.add_argument("--time", type=int, default=60)
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--round", type=int, default=0, help="other seeds for the short matrix")
+    parser.add_argument("--skip", nargs="*", default=[], metavar="NAME", help="runs to leave out")
     parser.add_argument("names", nargs="*")
     options = parser.parse_args()
     runs = list(long_matrix(options.time, options.seeds)) if options.long else [
@@ -275,7 +276,7 @@ def main():
               ("nothing-left", nothing_left)]
     folder = tempfile.mkdtemp(prefix="holdfast-jepsen-")
     results = [run(name, test, folder) for name, test in tests
-               if not options.names or any(n in name for n in options.names)]
+               if name not in options.skip and (not options.names or any(n in name for n in options.names))]
     if all(results):
         shutil.rmtree(folder, ignore_errors=True)
     else:
