@@ -267,30 +267,33 @@ def once():
         c.same_digest()
 
 
+def fail_over(c):
+    """Seconds from kill -9 of the leader until a survivor acknowledges a write."""
+    from harness import ReplyError, wait_for
+    leader = c.leader()
+    wait_for("links", lambda: all(n.info()["raft_leader_id"] == str(leader.number) for n in c.nodes))
+    conn = next(n for n in c.nodes if n is not leader).conn()
+    conn.call("SET", "f", 1)
+    time.sleep(random.random() * 0.3)   # anywhere between two heartbeats
+    began = time.monotonic()
+    leader.kill()
+    while True:
+        try:
+            conn.call("SET", "f", 2)
+            break
+        except ReplyError:
+            pass
+    seconds = time.monotonic() - began
+    conn.close()
+    leader.start()
+    return seconds
+
+
 @row
 def failover():
     """kill -9 of the leader until a survivor acknowledges a write."""
-    from harness import ReplyError, wait_for
-    times = []
     with leader_cluster() as c:
-        for trial in range(OPTIONS.trials):
-            leader = c.leader()
-            wait_for("links", lambda: all(n.info()["raft_leader_id"] == str(leader.number) for n in c.nodes))
-            survivor = next(n for n in c.nodes if n is not leader)
-            conn = survivor.conn()
-            conn.call("SET", "f", trial)
-            time.sleep(random.random() * 0.3)   # somewhere between two heartbeats
-            began = time.monotonic()
-            leader.kill()
-            while True:
-                try:
-                    conn.call("SET", "f", trial)
-                    break
-                except ReplyError:
-                    pass
-            times.append(time.monotonic() - began)
-            conn.close()
-            leader.start()
+        times = [fail_over(c) for _ in range(OPTIONS.trials)]
         c.same_digest()
     note("failover", median_s=round(statistics.median(times), 3), worst_s=round(max(times), 3), trials=len(times))
 

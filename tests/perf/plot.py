@@ -1,4 +1,4 @@
-"""plot.py: curves over the number of keys, as SVG without any library. Text stays text."""
+"""plot.py: curves of rate and latency as SVG."""
 import math
 from html import escape
 
@@ -31,7 +31,7 @@ def decades(least, most):
     return ticks if len(ticks) <= 7 else [t for t in ticks if math.log10(t) % 1 < 1e-9 or t in (low, high)]
 
 
-def panel(top, title, series, is_log):
+def panel(top, title, series, is_log, axis):
     """One chart: series is {name: [(keys, value), ...]}."""
     xs = sorted({x for points in series.values() for x, _ in points})
     ys = [y for points in series.values() for _, y in points]
@@ -52,7 +52,7 @@ def panel(top, title, series, is_log):
                    f'<text x="{LEFT - 8}" y="{y_at(t) + 4:.1f}" text-anchor="end">{short(t)}</text>')
     for x in xs:
         out.append(f'<text x="{x_at(x):.1f}" y="{bottom + 18}" text-anchor="middle">{short(x)}</text>')
-    out.append(f'<text x="{(LEFT + right) / 2}" y="{bottom + 36}" text-anchor="middle">keys</text>')
+    out.append(f'<text x="{(LEFT + right) / 2}" y="{bottom + 36}" text-anchor="middle">{axis}</text>')
     labels = []  # each beside the end of its curve, below one that stands there already
     for (name, points), colour in sorted(zip(series.items(), COLOURS * len(series)), key=lambda s: -s[0][1][-1][1]):
         points = [(x_at(x), y_at(y)) for x, y in sorted(points)]
@@ -65,10 +65,11 @@ def panel(top, title, series, is_log):
     return out
 
 
-def write(path, rates, p99s):
+def write(path, rates, p99s, axis="keys"):
     """Both are {name: [(keys, value), ...]}."""
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {2 * HEIGHT}" font-family="sans-serif" '
            'font-size="12">', f'<rect width="{WIDTH}" height="{2 * HEIGHT}" fill="white"/>',
-           *panel(0, "SET: requests a second", rates, False), *panel(HEIGHT, "SET: p99 in ms", p99s, True), "</svg>"]
+           *panel(0, "SET: requests a second", rates, False, axis),
+           *panel(HEIGHT, "SET: p99 in ms", p99s, True, axis), "</svg>"]
     with open(path, "w", encoding="utf-8") as f:
         f.write("\n".join(out) + "\n")
