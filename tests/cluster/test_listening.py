@@ -97,10 +97,12 @@ def test_keyspace_events_come_in_order_on_every_node():
         client.call("LPOP", "l")
         client.call("SELECT", 2)
         client.call("HSET", "h", "f", 1)
+        client.call("HSETEX", "h", "EX", 1000, "FIELDS", 1, "f", 2)
         client.call("RENAME", "h", "g")
         client.call("DEL", "g")
         events = [("a", "set", 0), ("a", "expire", 0), ("l", "rpush", 0), ("l", "lpop", 0), ("h", "hset", 2),
-                  ("h", "rename_from", 2), ("g", "rename_to", 2), ("g", "del", 2), ("a", "expired", 0)]
+                  ("h", "hset", 2), ("h", "hexpire", 2), ("h", "rename_from", 2), ("g", "rename_to", 2),
+                  ("g", "del", 2), ("a", "expired", 0)]
         for x in listeners:
             got = [x.read()[2:] for _ in range(2 * len(events))]
             want = [[word.encode() for word in m] for key, event, n in events for m in (

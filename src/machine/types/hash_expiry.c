@@ -516,6 +516,12 @@ static void events_of_hgetex(const struct hf_feed_record *r, struct hf_event eve
     events_of_hexpire(r, events);
 }
 
+static void events_of_hsetex(const struct hf_feed_record *r, struct hf_event events[2])
+{
+    if (r->detail[1] == HF_EXPIRY_RELATIVE || r->detail[1] == HF_EXPIRY_ABSOLUTE)
+        events[1] = (struct hf_event){HF_EVENTS_HASH, "hexpire"};
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 const struct hf_command hf_commands_hash_expiry[] = {
@@ -710,6 +716,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .plan = plan_hsetex,
         .apply = apply_hsetex,
         HF_EVENT(HASH, "hset"),
+        .events.refine = events_of_hsetex,
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets fields of a hash with an expiry, optionally only if all of them exist (FXX) or none "
                            "does (FNX). Returns 1, or 0 if nothing was set.",
