@@ -35,6 +35,7 @@ KEY = "key:__rand_int__"
 SET, GET, FILL = ("SET", KEY, "__data__"), ("GET", KEY), ("SET", "key:{scattered}", "__data__")
 FLAGS = {"clients": "-c", "pipeline": "-P", "requests": "-n", "keys": "-r", "size": "-d", "rate": "--rate",
          "seconds": "--time", "level": "--level", "test": "-t"}
+REDIS_SERVER = os.environ.get("REDIS_SERVER", "redis-server")
 ROWS = {}
 RESULTS = []
 OPTIONS = None
@@ -84,7 +85,7 @@ class Redis:
     def __init__(self):
         from harness import Conn, free_ports, wait_for
         self.port, self.dir = free_ports(1), tempfile.mkdtemp(prefix="holdfast-perf-redis-")
-        self.proc = subprocess.Popen(["redis-server", "--port", str(self.port), "--dir", self.dir, "--save", "",
+        self.proc = subprocess.Popen([REDIS_SERVER, "--port", str(self.port), "--dir", self.dir, "--save", "",
                                       "--appendonly", "yes", "--appendfsync", "always"], stdout=subprocess.DEVNULL)
         wait_for("Redis", lambda: Conn(self.port).call("PING"))
 
@@ -107,7 +108,7 @@ RATES = [("SET 256 clients", 256, 1, SET), ("SET 50 clients pipeline 16", 50, 16
 @row
 def rates():
     """Throughput and latency at the leader, alternating with Redis."""
-    redis = Redis() if shutil.which("redis-server") else None
+    redis = Redis() if shutil.which(REDIS_SERVER) else None
     with leader_cluster() as c:
         ports = {**({"Redis": redis.port} if redis else {}), "three nodes": c.leader().port}
         for port in ports.values():

@@ -70,7 +70,7 @@ def machine():
                  ["Machine", f"{'virtual, ' * is_virtual}{os.cpu_count()} cores ({model[1] if model else 'unknown'}), "
                              f"{memory:.0f} GiB, {mount.strip()}, {system}"],
                  ["Versions", f"Holdfast {version(os.environ['HOLDFASTD'], '--version')}, "
-                              f"Redis {version('redis-server', '--version')}, etcd {version('etcd', '--version')}"],
+                              f"Redis {version(measure.REDIS_SERVER, '--version')}, etcd {version('etcd', '--version')}"],
                  ["Turns", f"{measure.OPTIONS.runs} of {measure.OPTIONS.seconds:g} s for each figure"])
 
 
@@ -195,9 +195,10 @@ def main():
     from test_tls import settings
 
     blocks, tls_ports = {"machine": machine()}, free_ports(4)
-    cluster, redis = Cluster(3), measure.Redis()
+    cluster = Cluster(3)
     for node in cluster.nodes:
         node.extra = settings(tls_ports + node.number, auth="no")
+    redis = measure.Redis()
     try:
         with cluster, Etcd() as etcd:
             wait_level(cluster)
