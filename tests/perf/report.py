@@ -70,7 +70,8 @@ def machine():
                  ["Machine", f"{'virtual, ' * is_virtual}{os.cpu_count()} cores ({model[1] if model else 'unknown'}), "
                              f"{memory:.0f} GiB, {mount.strip()}, {system}"],
                  ["Versions", f"Holdfast {version(os.environ['HOLDFASTD'], '--version')}, "
-                              f"Redis {version(measure.REDIS_SERVER, '--version')}, etcd {version('etcd', '--version')}"],
+                              f"Redis {version(measure.REDIS_SERVER, '--version')}, "
+                              f"etcd {version('etcd', '--version')}"],
                  ["Turns", f"{measure.OPTIONS.runs} of {measure.OPTIONS.seconds:g} s for each figure"])
 
 

@@ -3,9 +3,9 @@
 #include "fixture.h"
 
 #include "base/util.h"
+#include "inspect/show.h"
 #include "store/internal.h"
 #include "store/long.h"
-#include "inspect/show.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* test_scrub.c: checks of the live database while it is written, and copies for backups. */
 #include "fixture.h"
 
-#include "store/internal.h"
 #include "inspect/scrub.h"
+#include "store/internal.h"
 
 #include <stdio.h>
 #include <string.h>

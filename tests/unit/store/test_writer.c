@@ -2,8 +2,8 @@
  * R38). Freezing, writing, committing and taking over are single steps here, and the power may go after each. */
 #include "fixture.h"
 
-#include "store/internal.h"
 #include "disk/pace.h"
+#include "store/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
