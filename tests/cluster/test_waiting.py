@@ -33,6 +33,16 @@ def line_up(cluster, nodes, *words):
     return clients
 
 
+def test_the_slow_log_has_the_ids_that_xread_was_sent_with():
+    with Cluster(1) as c:
+        wait_level(c)
+        client = c.leader().conn()
+        client.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        words = [b"XREAD", b"BLOCK", b"10", b"STREAMS", b"s", b"t", b"$", b"0"]
+        assert client.call(*words) is None
+        assert words in [entry[3] for entry in client.call("SLOWLOG", "GET")]
+
+
 def test_first_come_first_served():
     with Cluster(3) as c:
         wait_level(c)
@@ -451,7 +461,7 @@ if __name__ == "__main__":
     run_tests([test_first_come_first_served, test_a_clock_that_is_behind_gives_no_better_place, test_time_is_up,
                test_streams_wake_all_readers_and_one_of_a_group, test_client_unblock,
                test_who_waits_gets_what_redis_gives, test_each_gets_what_it_waits_for,
-               test_clients_that_leave_take_nothing,
+               test_clients_that_leave_take_nothing, test_the_slow_log_has_the_ids_that_xread_was_sent_with,
                test_no_element_is_lost_or_doubled_when_leaders_are_killed,
                test_at_most_the_answers_of_a_killed_node_are_missing,
                test_a_node_is_killed_at_each_step_of_a_hand_over, test_a_client_leaves_at_each_step_of_a_hand_over])

@@ -116,7 +116,7 @@ void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end)
     }
     hf_buf_free(&w->known);
     hf_buf_free(&w->encoded);
-    hf_buf_free(&w->ids);
+    hf_waiter_restore_ids(w);
     hf_free(w);
     req->waiter = NULL;
 }

@@ -52,6 +52,7 @@ struct hf_waiter {
     struct hf_wait_header header; /* session and seq are fixed; the rest is updated before each use */
     struct hf_buf known, encoded; /* the bytes of header.known; the encoded header */
     struct hf_buf ids;            /* XREAD: the ids that its arguments point to now */
+    struct hf_buf sent_ids;       /* the slices that they have replaced */
     struct spot *spots;
     uint32_t n_spots;
     struct hf_timer timer, ready_timer; /* the latter for waits.is_timed and for polling */
@@ -85,5 +86,9 @@ struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key);
 /* wait_taken.c */
 /* The command of a local client has ended: gives back what it took, or sets req->taken, or releases its number. */
 void hf_waiter_settle(struct hf_dispatcher *d, struct hf_waiter *w, bool has_something);
+
+/* wait_read.c */
+/* Makes the arguments those of the client again, because the front uses them after the waiter is freed. */
+void hf_waiter_restore_ids(struct hf_waiter *w);
 
 #endif

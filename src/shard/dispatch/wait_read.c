@@ -3,9 +3,11 @@
  * state is bypassed there is no feed, and it polls the leader. */
 #include "dispatch/wait.h"
 
+#include <string.h>
+
 #define POLL_MS 100u
 
-/* The ids behind which it goes on take the place of those that it was sent with. */
+/* Replaces the ids in the arguments, such as $, with those after which the read continues. */
 static void set_ids(struct hf_waiter *w, struct hf_slice flat)
 {
     struct hf_reader in = hf_reader(flat);
@@ -17,12 +19,23 @@ static void set_ids(struct hf_waiter *w, struct hf_slice flat)
     if (w->ids.len != 0 || n >= w->req->args.n)
         return;
     hf_buf_put(&w->ids, flat.ptr, flat.len);
+    hf_buf_put(&w->sent_ids, w->req->args.at + w->req->args.n - n, n * sizeof(struct hf_slice));
     in = hf_reader(hf_buf_slice(&w->ids));
     (void)hf_read_bytes(&in, 5);
     for (; at < n; at++) {
         (void)hf_read_u8(&in);
         w->req->args.at[w->req->args.n - n + at] = hf_read_slice(&in);
     }
+}
+
+void hf_waiter_restore_ids(struct hf_waiter *w)
+{
+    struct hf_args *args = &w->req->args;
+
+    if (w->sent_ids.len != 0)
+        memcpy(args->at + args->n - w->sent_ids.len / sizeof *args->at, w->sent_ids.data, w->sent_ids.len);
+    hf_buf_free(&w->sent_ids);
+    hf_buf_free(&w->ids);
 }
 
 bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
