@@ -1,5 +1,5 @@
-/* hiredis against a cluster, through the death of the leader. Usage: hiredis_test PORT...; the runner kills the
- * leader when this prints READY. */
+/* hiredis_test.c: tests hiredis against a cluster across a leader failure. Usage: hiredis_test PORT... The runner kills
+ * the leader when this program prints READY. */
 #include <hiredis/hiredis.h>
 #include <holdfast/errors.h>
 

@@ -1,19 +1,21 @@
-/* disk_shim.c: a bad disk for one process, on command. Loaded by LD_PRELOAD; the calls below it are the C library's, so
- * everything between the server and the kernel is real. Only the cluster suite uses it (test_disk.py).
+/* disk_shim.c: an LD_PRELOAD library that injects disk faults into one process. It wraps the C library's calls, so
+ * everything between the server and the kernel is real. Used by test_disk.py and by tests/jepsen.
  *
- * HF_SHIM_CONTROL names a file of rules, read again whenever it changes; the first one that fits decides:
+ * HF_SHIM_CONTROL names a file of rules, which is reread whenever it changes. The first matching rule applies:
  *
  *   CALL PATTERN ACTION [once]
  *
  *   CALL     write (write, pwrite, writev ...), sync (fsync, fdatasync), grow (fallocate), size (ftruncate), free
- *            (statvfs), name (link, renameat2: ways to name a file that never replace another)
- *   PATTERN  of the file's path, as fnmatch(3) has it: a star also stands for slashes
- *   ACTION   EIO, ENOSPC, EOPNOTSUPP, EEXIST: the call fails with it; hang: it does not return while a rule says so; a
- * number: free bytes that statvfs reports; half: a write stores the first half of its bytes and fails with ENOSPC once
- * the rule holds for one call only
+ *            (statvfs), name (link, renameat2: the ways to name a file that never replace another)
+ *   PATTERN  matched against the file's path by fnmatch(3); a star also matches slashes
+ *   ACTION   EIO, ENOSPC, EOPNOTSUPP, EEXIST: the call fails with that error
+ *            hang: the call blocks while the rule is present
+ *            a number: the free bytes that statvfs reports
+ *            half: a write stores the first half of its bytes and fails with ENOSPC
+ *   once     the rule applies to one call only
  *
- * HF_SHIM_LOG names a file that gets a line for each call that a rule met, and for each later sync of a file of which a
- * sync failed: "CALL PATH ACTION". */
+ * HF_SHIM_LOG names a file that receives a line "CALL PATH ACTION" for each call that matched a rule, and for each
+ * later sync of a file whose sync has failed. */
 /* Both names of each call are wanted, not one for the other. */
 #undef _FILE_OFFSET_BITS
 #include <dlfcn.h>

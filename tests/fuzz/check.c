@@ -1,5 +1,5 @@
-/* check.c: what an assertion of Check does in a fuzz target that uses the harness of a unit test: it ends the process
- * with a line that says which one it was (Check itself would end it quietly). */
+/* check.c: Check's assertions for fuzz targets that use the harness of a unit test. A failed assertion prints its
+ * location and ends the process; Check itself would exit silently. */
 #include "base/assert.h"
 
 #include <check.h>

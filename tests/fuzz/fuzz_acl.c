@@ -1,4 +1,4 @@
-/* fuzz_acl.c: ACL files. Users that come from one are the same when they are written and read again. */
+/* fuzz_acl.c: ACL files. The users parsed from a file must be unchanged after they are written and parsed again. */
 #include "fuzz.h"
 
 #include "acl/acl.h"

@@ -1,8 +1,8 @@
-/* fuzz_backup.c: a backup's file. The first byte says which of two things is tried:
+/* fuzz_backup.c: backup files. The first byte selects the mode:
  *
- *   r  the rest is a file: it is read, to its end or to a message.
- *   w  a backup of the rest is written, read, and must be the same; then u16 place and u8 (read first) say which byte
- * is changed how, and no change may go unnoticed. */
+ *   r  the rest is a file, which is read to its end or to an error.
+ *   w  a backup of the rest is written and must read back unchanged. Then a u16 offset and a u8 (both taken from the
+ *      start of the input) modify one byte, and the modification must be detected. */
 #include "fuzz.h"
 
 #include "base/assert.h"

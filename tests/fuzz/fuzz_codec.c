@@ -1,5 +1,5 @@
-/* fuzz_codec.c: a message of another node (first byte its type, then its bytes) that decodes encodes to the same bytes
- * again, keeps the promises libraft's core relies on, and holds only configurations that libraft itself can decode. */
+/* fuzz_codec.c: Raft messages; the input is a type byte and a payload. A message that decodes must encode to the same
+ * bytes, satisfy the preconditions of libraft's core, and contain only configurations that libraft can decode. */
 #include "fuzz.h"
 
 #include "base/assert.h"

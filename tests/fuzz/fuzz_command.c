@@ -1,8 +1,8 @@
-/* fuzz_command.c: commands from clients, and those that only nodes send, along their true path: resolve, plan, an
- * entry, apply; or read; on a model of the store. Whatever the words are, what plan accepts apply understands to its
- * last byte, each command has one valid reply, and a second and a third store that apply the same entries are the same.
+/* fuzz_command.c: client commands and internal commands on their real path (resolve, then plan, entry and apply, or
+ * read), on a model of the store. Apply must consume every byte of what plan accepts, each command must have one valid
+ * reply, and two more stores that apply the same entries must reach the same state.
  *
- * The input is a pipeline of commands in RESP, inline or not, as a connection would bring it. */
+ * The input is a pipeline of RESP commands, inline or not, as received on a connection. */
 #include "fuzz.h"
 
 #include "harness.h"

@@ -1,6 +1,6 @@
-/* fuzz_compare.c: messages of the comparison of replicas from two other voters. The input is a sequence of: u8 (bit 0:
- * the sender, bit 1: question or answer, bits 2 and 3: quarters of a second that pass before), u8 length, payload. All
- * that the node sends must be well-formed, and it may be outvoted only after both voters have answered. */
+/* fuzz_compare.c: replica comparison messages from two other voters. The input is a sequence of: u8 (bit 0: the sender,
+ * bit 1: request or response, bits 2 and 3: a preceding delay in quarters of a second), u8 length, payload. Everything
+ * that the node sends must be well-formed, and it may be outvoted only after both voters have responded. */
 #include "fuzz.h"
 
 #include "base/assert.h"

@@ -1,10 +1,11 @@
-/* fuzz_config.c: what a node reads when it starts. What it accepts it writes and reads back as the same; nothing else
- * does more harm than a message. The first byte says what the rest is:
+/* fuzz_config.c: the inputs that a node reads at startup. Accepted input must be unchanged after it is written and read
+ * back; other input must only cause an error message. The first byte selects the kind:
  *
- *   f  a configuration file             a  a command line, an argument a line     s  DIR/settings, without its checksum
- *   m  a member list (--peers)          t  the text of a member in the log        w  a file as it is on disk, settings
- *   i  DIR/identity, without checksum   c  DIR/CURRENT, without checksum          x  CONFIG SET: a line each, NAME
- * VALUE */
+ *   f  a configuration file                  a  a command line, one argument per line
+ *   s  DIR/settings without its checksum     w  DIR/settings as it is on disk
+ *   i  DIR/identity without its checksum     c  DIR/CURRENT without its checksum
+ *   m  a member list (--peers)               t  the text of a member in the log
+ *   x  CONFIG SET, one NAME VALUE per line */
 #include "fuzz.h"
 
 #include "base/assert.h"

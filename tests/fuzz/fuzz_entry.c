@@ -1,5 +1,5 @@
-/* fuzz_entry.c: the payload of a COMMAND entry that decodes can be walked to its end and encodes to the same bytes
- * again. If the highest bit of the first byte (not part of the payload) is set, the checksum is repaired first. */
+/* fuzz_entry.c: payloads of COMMAND entries. A payload that decodes must be iterable to its end and encode to the same
+ * bytes. If the highest bit of the first byte (not part of the payload) is set, the checksum is repaired first. */
 #include "fuzz.h"
 
 #include "base/assert.h"

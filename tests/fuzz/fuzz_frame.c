@@ -1,6 +1,6 @@
-/* fuzz_frame.c: a stream of another node gives the same messages and the same error however it is cut, and never makes
- * the reader hold more than its limits. The first byte chooses the cuts; if its highest bit is set, sequence numbers
- * and checksums are repaired first, so that the rules behind them are reached too. */
+/* fuzz_frame.c: the frame reader. A peer stream must yield the same messages and the same error however it is split,
+ * and the reader must stay within its memory limits. The first byte selects the splits. If its highest bit is set,
+ * sequence numbers and checksums are repaired first, so that the later checks are reached too. */
 #include "fuzz.h"
 
 #include "base/assert.h"

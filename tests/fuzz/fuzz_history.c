@@ -1,6 +1,6 @@
-/* fuzz_history.c: the text form of a history, which people may have edited: it is read, or refused with the line that
- * is wrong; what was read can be written, as text and for other checkers, and a history of the program's own writing is
- * read again as the same. */
+/* fuzz_history.c: the text form of a history, which users may have edited. It is parsed, or rejected with a line
+ * number. A parsed history can be written as text and exported for other checkers, and the written text parses to the
+ * same history. */
 #include "fuzz.h"
 
 #include "base/assert.h"

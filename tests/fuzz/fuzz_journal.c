@@ -1,11 +1,16 @@
-/* fuzz_journal.c: a journal whose segments are the input. It opens or it is refused, looking and opening agree on that,
- * and who refuses changes nothing; what opens is a log without gaps that takes more entries, and after
- * them has those it had; the node's term is none below an entry's.
+/* fuzz_journal.c: journal segments. The journal opens or is rejected; inspection and opening agree, and a rejection
+ * changes nothing. An opened journal has no gaps, accepts new entries and keeps its old ones, and the node's term is
+ * not lower than any entry's.
  *
- * The input: a byte, 0x80: checksums, places and lengths of batches are repaired, 0x40: also the links from each batch
- * to the one before, 0x20: the newest entry is truncated before the append, 0x10: the file `vote` is what follows the
- * segments (nothing: there is none) and not a good one, and the low two bits: how many segments follow less one; for
- * each u16 length and what stands behind its header of 4096 bytes, which is always good. */
+ * The input begins with a byte of flags:
+ *
+ *   0x80  repair the checksums, positions and lengths of batches
+ *   0x40  also repair the link from each batch to the previous one
+ *   0x20  truncate the newest entry before appending
+ *   0x10  use the bytes after the segments as the file `vote` (none: no such file), instead of a valid one
+ *   0x03  the number of segments minus one
+ *
+ * Each segment follows as a u16 length and the bytes after its 4096-byte header, which is always valid. */
 #include "fuzz.h"
 
 #include "base/assert.h"

@@ -1,11 +1,10 @@
-/* fuzz_peer.c: another node, or who says that it is one, on whole streams: what it sends, in whatever pieces, ends at
- * worst its own stream. The real peer runs in a world of virtual time; the other side is played by the input, on
- * streams that it opens and on those that peer dials. Checked all the time: an event never comes from inside a call, up
- * comes before anything, down exactly once, no message is longer than its channel allows, and when all streams have
- * ended nothing is left.
+/* fuzz_peer.c: complete streams from another node or an impostor. Whatever it sends, however split, may at worst close
+ * its own stream. The real peer runs on virtual time, and the input plays the other side of both accepted and dialed
+ * streams. Invariants: no event is delivered from inside a call, `up` comes first and `down` exactly once, no message
+ * exceeds its channel's limit, and nothing leaks once all streams have ended.
  *
- * The input: a byte that seeds the world (from 0x80 on the node knows a secret, from 0xc0 on it lets in those who do
- * not), then steps: u8 what (below), u8 argument, and what the step reads. */
+ * The input is a byte that seeds the world (from 0x80 the node has a secret; from 0xc0 it also admits nodes without
+ * it), followed by steps: u8 action (see below), u8 argument, and the step's data. */
 #include "fuzz.h"
 
 #include "base/assert.h"

@@ -1,8 +1,8 @@
-/* fuzz_proxy.c: records of a node that forwards commands, or answers them. Two proxies talk over links that the input
- * carries, changes and breaks. Each call ends exactly once, each remote client that was opened is closed, and nobody
- * answers on behalf of another.
+/* fuzz_proxy.c: the records of forwarded commands and their replies. Two proxies communicate over links whose data the
+ * input delivers, modifies and interrupts. Each call must complete exactly once, each opened remote client must be
+ * closed, and no node may reply on behalf of another.
  *
- * The input: steps of u8 what, u8 argument, and what the step reads. */
+ * The input is a sequence of steps: u8 action, u8 argument, and the step's data. */
 #include "fuzz.h"
 
 #include "doubles.h"

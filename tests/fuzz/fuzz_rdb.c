@@ -1,6 +1,6 @@
-/* fuzz_rdb.c: whatever passes as a value of Redis is written by us in a form that reads as the same value; and a file
- * is walked to its end without harm, each of its values being one. Input: a file, which begins with REDIS, or a payload
- * of DUMP, whose checksum is not looked at. */
+/* fuzz_rdb.c: RDB data. An accepted value must be unchanged after it is written and read back. A file must be safe to
+ * read to its end, and the same holds for each of its values. The input is a file, which begins with REDIS, or a DUMP
+ * payload, whose checksum is ignored. */
 #include "fuzz.h"
 
 #include "base/assert.h"

@@ -1,7 +1,7 @@
-/* fuzz_redo.c: a redo file with other bytes than a store wrote, and checksums that fit them. Restoring ends within the
- * journal, and leaves the database as it was.
+/* fuzz_redo.c: modified redo files with valid checksums. Restoring must end at an index within the journal and leave
+ * the database unchanged.
  *
- * The input is what differs from a small file with something of each kind: u16 place, u8 length, bytes. */
+ * The input is a list of patches to a small file that contains every kind of record: u16 offset, u8 length, bytes. */
 #include "fuzz.h"
 
 #include "base/assert.h"

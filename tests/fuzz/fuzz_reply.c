@@ -1,4 +1,5 @@
-/* fuzz_reply.c: bytes from another node that pass as a reply encode to exactly one RESP value, in both protocols. */
+/* fuzz_reply.c: replies from another node. An accepted reply must encode to exactly one RESP value, in both protocol
+ * versions. */
 #include "fuzz.h"
 
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* fuzz_resp.c: the request parser gives the same commands and the same error for the same bytes, whole or in chunks.
- * Input: one byte that seeds the chunk sizes, one that chooses the limits, then what a client sends. */
+/* fuzz_resp.c: the request parser must return the same commands and the same error for the same bytes, whole or in
+ * chunks. The input is one byte that seeds the chunk sizes, one that selects the limits, and the client's bytes. */
 #include "fuzz.h"
 
 #include "base/assert.h"

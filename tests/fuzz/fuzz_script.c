@@ -1,6 +1,6 @@
-/* fuzz_script.c: whatever a script is and gets, it ends within its budget, answers with one well-formed value, and
- * answers the same when it runs again. Input: one byte that chooses the script, then its two arguments, a zero byte
- * between them; or the script itself. */
+/* fuzz_script.c: any script with any arguments must end within its budget, return one well-formed value, and return the
+ * same value when it runs again. The input is one byte that selects the script, followed by its two arguments separated
+ * by a zero byte, or by the script itself. */
 #include "fuzz.h"
 
 #include "base/assert.h"

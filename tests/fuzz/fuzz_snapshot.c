@@ -1,9 +1,9 @@
-/* fuzz_snapshot.c: messages of a member on the STATE channel. What decodes encodes to the same bytes; and both a source
- * with a transfer under way and a target take any sequence of them without a crash, a leak or a window overrun.
+/* fuzz_snapshot.c: messages on the STATE channel. A message that decodes must encode to the same bytes. Both a source
+ * with an active transfer and a target must handle any sequence without a crash, a leak or a window overrun.
  *
- * The input: a byte that chooses the side, then messages: u8 type, u8 length / 16, that many bytes. A type with its
- * high bit set gets the number of the offer at hand, so that the rules behind it are reached too. Links are made here;
- * peer itself is fuzzed elsewhere. */
+ * The input is a byte that selects the side, followed by messages: u8 type, u8 length / 16, and that many bytes. A type
+ * with its high bit set gets the number of the current offer, so that the later checks are reached too. The links are
+ * stubs; peer has its own fuzz target. */
 #include "fuzz.h"
 
 #include "base/assert.h"

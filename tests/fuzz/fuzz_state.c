@@ -1,9 +1,9 @@
-/* fuzz_state.c: a database file that came from another node, or out of a backup, with bytes that are not those that a
- * store wrote. Looking at it and verifying it give an answer; what verifies opens with a digest that is right, or is
- * refused with a reason (one byte of SQLite's header makes a sound file read-only).
+/* fuzz_state.c: modified database files, as might come from another node or a backup. Inspection and verification must
+ * return a result. A file that passes verification must open with the correct digest, or be rejected with a reason (one
+ * byte of SQLite's header makes a valid file read-only).
  *
- * The input is what differs from a small database with a row of each kind: u8 page, u16 place in it, u8 length, bytes.
- * A page above those that there are cuts the file there. */
+ * The input is a list of patches to a small database with a row of each kind: u8 page, u16 offset in the page, u8
+ * length, bytes. A page number beyond the last page truncates the file. */
 #include "fuzz.h"
 
 #include "harness.h"

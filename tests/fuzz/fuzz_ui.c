@@ -1,5 +1,5 @@
-/* fuzz_ui.c: a request of a browser is parsed or refused; any bytes survive the way to the browser and back; and a flat
- * reply becomes valid JSON. The input is used in all three ways. */
+/* fuzz_ui.c: uses the input in three ways. A browser's request must be parsed or rejected, arbitrary bytes must survive
+ * the round trip to the browser, and a flat reply must become valid JSON. */
 #include "fuzz.h"
 
 #include "base/assert.h"

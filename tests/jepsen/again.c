@@ -1,4 +1,4 @@
-/* again.c: histories of earlier runs, or of others: judged once more, drawn, and written for other checkers. */
+/* again.c: checks, draws and exports saved histories, from earlier runs or from other sources. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* check.c: verdicts, the choice of a checker, and the small checkers: bank and availability. */
+/* check.c: verdicts, checker selection, and two small checkers: bank and availability. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* check.h: the checkers. Pure functions of a history; each fills a verdict, which names what is wrong and the smallest
- * set of operations that shows it. What each of them proves is told above its function. */
+/* check.h: the checkers. Each is a pure function of a history and fills in a verdict, which names each anomaly and the
+ * smallest set of operations that shows it. The comment above each function states what it proves. */
 #ifndef HF_JEPSEN_CHECK_H
 #define HF_JEPSEN_CHECK_H
 
@@ -11,19 +11,19 @@
 enum hj_result {
     HJ_VALID = 0,
     HJ_INVALID,
-    HJ_UNDECIDED, /* a bound on memory was reached first, or there was too little to judge */
+    HJ_UNDECIDED, /* a memory limit was reached, or there was too little to check */
 };
 
-/* How one operation of an anomaly depends on another; an arrow in the report. */
+/* A dependency between two operations of an anomaly; an arrow in the report. */
 struct hj_link {
-    uint32_t from, to; /* numbers in the history */
+    uint32_t from, to; /* indexes into the history */
     char *label;
 };
 
 struct hj_anomaly {
     char *name;    /* "G-single", "stale read" */
-    char *text;    /* one or a few lines that explain it */
-    uint32_t *ops; /* numbers in the history, in their order */
+    char *text;    /* a short explanation */
+    uint32_t *ops; /* indexes into the history, in order */
     uint32_t n_ops;
     struct hj_link *links;
     uint32_t n_links;
@@ -32,97 +32,98 @@ struct hj_anomaly {
 struct hj_verdict {
     enum hj_result result;
     struct hj_anomaly anomalies[HJ_ANOMALIES_KEPT];
-    uint32_t n_anomalies;  /* kept */
-    uint64_t found;        /* all */
-    struct hf_buf summary; /* one line of numbers: what was checked */
-    const char *doubt;     /* why it is undecided; NULL */
+    uint32_t n_anomalies;  /* number kept */
+    uint64_t found;        /* total number */
+    struct hf_buf summary; /* one line of statistics on what was checked */
+    const char *doubt;     /* why the result is undecided, or NULL */
 };
 
 void hj_verdict_free(struct hj_verdict *v);
-/* For checkers. ops is copied. Sets the result to HJ_INVALID. NULL: so many were found that this one is only counted.
- */
+/* Adds an anomaly and sets the result to HJ_INVALID; ops is copied. Returns NULL if there are so many anomalies that
+ * this one is only counted. */
 struct hj_anomaly *hj_report(struct hj_verdict *v, const char *name, const uint32_t *ops, uint32_t n_ops,
                              const char *fmt, ...) __attribute__((format(printf, 5, 6)));
-/* a: as hj_report returned it, NULL too. */
+/* `a` is the result of hj_report and may be NULL. */
 void hj_link(struct hj_anomaly *a, uint32_t from, uint32_t to, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-/* Whether an anomaly of this name was found (among those kept). */
+/* Returns true if one of the kept anomalies has this name. */
 bool hj_found(const struct hj_verdict *v, const char *name);
 
-/* Registers (read, write, cas): every key by itself is linearizable. Wing and Gong's search with Lowe's memory of
- * configurations (as 128-bit hashes of the set of linearized operations and the value), key by key. Operations of
- * unknown outcome may take effect at any time after their beginning, or never. A key needs at most `configurations` (0:
- * 8 million, 16 bytes each); one that needs more is undecided. Versions that reads carry must rise with real time.
+/* Registers (read, write, cas): each key is linearizable. Uses Wing and Gong's search with Lowe's cache of
+ * configurations (128-bit hashes of the set of linearized operations and the value). An operation of unknown outcome
+ * may take effect at any time after its invocation, or never. A key that needs more than `configurations` (0: 8
+ * million, 16 bytes each) is undecided. The versions that reads return must increase with real time.
  *
- * A value written for a time (write-ttl) may be gone once param ttl-percent (90) of that time is over, counted from
- * when it was asked for, and then stays gone. Nobody may see it after all of its time, counted from the answer
- * ("outlived its time"); with ttl-percent 0, when clocks were off, only the first is judged. */
+ * A value with a time to live (write-ttl) may disappear once the parameter ttl-percent (90) of that time has passed
+ * since the invocation, and must not reappear. It must not be visible once the full time has passed since the reply
+ * ("outlived its time"). With ttl-percent 0, used when clocks were skewed, only the first condition is checked. */
 void hj_check_register(const struct hj_history *h, uint64_t configurations, struct hj_verdict *v);
 
-/* List-append transactions: strict serializability. The order of the versions of a key is read off the longest read;
- * dependencies between transactions, real time included, must have no cycle. Names of Adya and Elle: G0, G1a, G1b, G1c,
- * G-single, G2-item, with -realtime when the cycle needs real time; also "internal", "duplicate elements", "garbage
- * read", "incompatible order". */
+/* List-append transactions: strict serializability. The longest read of a key gives its version order. The dependencies
+ * between transactions, including real time, must be acyclic. Anomalies are named as by Adya and Elle: G0, G1a, G1b,
+ * G1c, G-single and G2-item, with -realtime if the cycle needs a real-time edge; also "internal", "duplicate elements",
+ * "garbage read" and "incompatible order". */
 void hj_check_append(const struct hj_history *h, struct hj_verdict *v);
 
-/* Bank: every read of all accounts has the constant total (param total), and no account is negative unless param
+/* Bank: every read of all accounts sums to the parameter total, and no balance is negative unless the parameter
  * negative is 1. */
 void hj_check_bank(const struct hj_history *h, struct hj_verdict *v);
 
-/* Session guarantees; a session is a process, whatever nodes it talks to. Reads carry versions, which order the writes
- * of a key; so does real time, for what was seen before a write began. Each write carries along all that its session
- * had seen and written (transitively), each read of it takes that over: "read your writes", "monotonic reads",
- * "monotonic writes", "writes follow reads" are broken when something older is read afterwards. */
+/* Session guarantees; a session is a process, whichever nodes it uses. The writes of a key are ordered by the versions
+ * that reads return, and by real time for values seen before a write began. A write depends transitively on everything
+ * that its session had seen and written, and a read inherits the dependencies of the write that it returns. A later
+ * read of an older value violates "read your writes", "monotonic reads", "monotonic writes" or "writes follow
+ * reads". */
 void hj_check_session(const struct hj_history *h, struct hj_verdict *v);
 
-/* Bounded staleness: a bounded-read with bound b that began at t sees every write that was acknowledged before t - b,
- * or a later one. Param slack-ms (0) is added to b. Values that clients have kept are judged in the same way. */
+/* Bounded staleness: a bounded-read with bound b that began at t sees every write acknowledged before t - b, or a later
+ * one. The parameter slack-ms (0) is added to b. Values cached by clients are checked in the same way. */
 void hj_check_bounded(const struct hj_history *h, struct hj_verdict *v);
 
-/* Exactly once: answers to one (session, seq) are equal; no two of them on one key have the same value; values rise
- * with real time; reads and answers lie between what was surely added before and what may have been added by then. */
+/* Exactly once: all replies to one (session, seq) are equal; different pairs on one key return different values; values
+ * increase with real time; every read and reply is between what had certainly been added before it and what may have
+ * been added by then. */
 void hj_check_once(const struct hj_history *h, struct hj_verdict *v);
 
-/* Locks: tokens are given once and rise with real time; nobody gets a lock while another surely has it (its time has
- * not run out and it was not released); param ttl-percent (100) of its time counts; no fenced write is accepted once a
- * higher token was given; the log of accepted fenced writes never falls, has all that were accepted and none that was
- * refused. Leases live for their time (of which ttl-percent counts) unless they are revoked, never come back, and take
- * with them the locks and keys that have them. */
+/* Locks: tokens are unique and increase with real time. No client acquires a lock while another certainly holds it,
+ * that is, has not released it and is within the parameter ttl-percent (100) of its time. No fenced write is accepted
+ * after a higher token was issued. The log of fenced writes never decreases, and contains all accepted writes and no
+ * refused one. A lease lives for ttl-percent of its time unless it is revoked, and never returns; its locks and keys
+ * end with it. */
 void hj_check_lock(const struct hj_history *h, struct hj_verdict *v);
 
-/* Topics and consumer groups. Per topic the sends and linearizable polls are linearizable, which is judged completely;
- * session polls do not fall behind what their process knew; no poll has a gap. "lost write", "stale poll", "duplicate",
- * "reordered", "inconsistent offsets" (two values at one offset), "aborted read", "garbage read", "read from the
- * future", "poll skip", "nonmonotonic poll", "offset from nowhere"; for the committed offsets of a group, which are
- * registers, "wrong committed offset". */
+/* Topics and consumer groups. The sends and linearizable polls of each topic are linearizable (a complete check);
+ * session polls are not older than what their process has seen; no poll has a gap. Anomalies: "lost write", "stale
+ * poll", "duplicate", "reordered", "inconsistent offsets" (two values at one offset), "aborted read", "garbage read",
+ * "read from the future", "poll skip", "nonmonotonic poll", "offset from nowhere". A group's committed offsets are
+ * checked as registers: "wrong committed offset". */
 void hj_check_stream(const struct hj_history *h, struct hj_verdict *v);
 
-/* Work queues. Each element by itself is linearizable (enqueued once, claimed, acknowledged once under the last claim),
- * which is judged completely, and none is gone without an acknowledgement when the queue was found empty. The order in
- * which elements are handed out is not judged: takers choose. "acknowledged twice", "taken after its acknowledgement",
- * "stale acknowledgement", "garbage take", "aborted take", "lost element", "wrong claims". */
+/* Work queues. Each element is linearizable (a complete check): it is enqueued once, claimed, and acknowledged once
+ * under the last claim. When the queue is found empty, every element must have been acknowledged. The delivery order is
+ * not checked, because consumers choose their elements. Anomalies: "acknowledged twice", "taken after its
+ * acknowledgement", "stale acknowledgement", "garbage take", "aborted take", "lost element", "wrong claims". */
 void hj_check_queue(const struct hj_history *h, struct hj_verdict *v);
 
-/* Sets that grow. Each element by itself is linearizable: "lost element" (no later read saw it), "stale read", "aborted
- * read", "garbage read", "duplicate element", "read from the future". */
+/* Grow-only sets. Each element is linearizable. Anomalies: "lost element" (no later read saw it), "stale read",
+ * "aborted read", "garbage read", "duplicate element", "read from the future". */
 void hj_check_set(const struct hj_history *h, struct hj_verdict *v);
 
-/* Lists and sorted sets as queues: each element is popped once, in the order of pushes or scores, and keeps what was
- * added to its score; one that is gone without an answer was taken by a pop of unknown outcome, which takes one at
- * most. "lost element", "popped twice", "came back", "out of order", "found empty", "stale read", "reordered",
- * "duplicate element", "garbage", "aborted push", "from the future", "lost raise", "raised twice". Necessary for
- * linearizability, not sufficient. */
+/* Lists and sorted sets as queues: each element is popped once, in push or score order, and keeps the increments of its
+ * score. An element that disappears without a reply must have been taken by a pop of unknown outcome, which takes at
+ * most one. Anomalies: "lost element", "popped twice", "came back", "out of order", "found empty", "stale read",
+ * "reordered", "duplicate element", "garbage", "aborted push", "from the future", "lost raise", "raised twice". The
+ * conditions are necessary for linearizability, but not sufficient. */
 void hj_check_pop(const struct hj_history *h, struct hj_verdict *v);
 
-/* Counters to which numbers above 0 are added, and unique numbers: "lost add", "added twice", "value went back", "given
- * twice". Necessary for linearizability, not sufficient. */
+/* Counters with positive increments, and unique numbers. Anomalies: "lost add", "added twice", "value went back",
+ * "given twice". The conditions are necessary for linearizability, but not sufficient. */
 void hj_check_counter(const struct hj_history *h, struct hj_verdict *v);
 
-/* Messages of channels. A subscription gets all that is published after its beginning, once, up to the last one that it
- * has: "missed message", "heard twice". All subscriptions of a channel have them in one order, in which what was
- * answered comes before what was sent after that: "different order", "out of order". "garbage message", "aborted
- * message", "from the future". What comes after the last message that a subscription has may be on its way, and is not
- * missed. */
+/* Pub/sub. A subscription receives each message published after it began exactly once, up to the last one that it
+ * received ("missed message", "heard twice"); later messages may still be in transit. All subscriptions of a channel
+ * see one order, in which an acknowledged message precedes those sent later ("different order", "out of order"). Other
+ * anomalies: "garbage message", "aborted message", "from the future". */
 void hj_check_news(const struct hj_history *h, struct hj_verdict *v);
 
 /* Availability, over any workload. */
@@ -131,32 +132,31 @@ struct hj_availability {
     int64_t longest_gap, gap_at; /* the longest time without an ok, and when it began */
     int64_t recovery_max;        /* the longest time from a fault's end to the next ok */
     const char *recovery_fault;
-    int64_t failover_max; /* the longest time from a fault's begin to the next ok */
+    int64_t failover_max; /* the longest time from a fault's start to the next ok */
     uint32_t n_faults;
     int64_t after_last; /* from the end of the last fault to the next ok; HJ_NEVER: none came, -1: no fault */
-    double served;      /* share of the tenths of a second, from the first to the last answer, with an ok in it */
+    double served;      /* share of the 100 ms intervals between the first and last reply that contain an ok */
     struct hj_fault_count {
         const char *fault;
-        uint32_t n, on_leader /* its text says so */, under_load /* with operations under way when it began */;
-        uint64_t under_way,
-            unknown; /* operations under way when it began, and those of them whose outcome is unknown */
+        uint32_t n, on_leader /* according to its text */, under_load /* with operations in flight at its start */;
+        uint64_t under_way, unknown; /* operations in flight at its start, and those of them with unknown outcome */
         int64_t recovery_max, recovery_median; /* from its end to the next ok */
         int64_t outage_max, outage_median;     /* the longest time without an ok while it lasted */
     } faults[HJ_FAULT_KINDS_MAX];
     uint32_t n_kinds;
 };
-/* Histories of one run, which share their clock and their notes. */
+/* The histories must be from one run, so that they share their clock and notes. */
 void hj_availability(const struct hj_history *const *histories, uint32_t n, struct hj_availability *out);
-/* "No progress" when nothing succeeded within limit_ns after the last fault ended. */
+/* Reports "no progress" if nothing succeeded within limit_ns after the last fault ended. */
 void hj_check_available(const struct hj_availability *a, int64_t limit_ns, struct hj_verdict *v);
 
-/* The checker for a history's workload, by name; false: there is none. A history in which nothing succeeded, or one of
- * its functions never did, shows nothing: it is undecided, not valid. */
+/* Runs the checker for the history's workload; returns false if there is none. A history proves nothing if no operation
+ * succeeded, or if one of its functions never did: it is then undecided, not valid. */
 bool hj_check(const struct hj_history *h, struct hj_verdict *v);
 
-/* ---- parts that tests look at ---- */
+/* ---- internals exposed for tests ---- */
 
-/* One key's operations as the search sees them. */
+/* The operations on one key, as input to the search. */
 enum hj_reg_kind {
     HJ_REG_READ = 0, /* the value is `from` */
     HJ_REG_WRITE,    /* it becomes `to` */
@@ -165,14 +165,13 @@ enum hj_reg_kind {
 };
 struct hj_reg_op {
     enum hj_reg_kind kind;
-    int64_t from, to, begin, end; /* end HJ_NEVER: may happen or not */
-    uint32_t op;                  /* number in the history */
+    int64_t from, to, begin, end; /* end is HJ_NEVER if the outcome is unknown */
+    uint32_t op;                  /* index into the history */
 };
-#define HJ_REG_FEW 100000u /* configurations for a search that is one of many */
-/* The value is HJ_NIL at first. ops are sorted by begin, in place. */
+#define HJ_REG_FEW 100000u /* configuration limit for one of many small searches */
+/* The initial value is HJ_NIL. Sorts ops in place by begin. */
 enum hj_result hj_reg_search(struct hj_reg_op *ops, uint32_t n, uint64_t configurations, uint32_t *stuck_at);
-/* Fewest operations that are still not linearizable: drops what is not needed, as far as dropping is sound; the new
- * number. */
+/* Removes operations while that is sound and the rest is still not linearizable. Returns the new count. */
 uint32_t hj_reg_minimise(struct hj_reg_op *ops, uint32_t n);
 
 #endif

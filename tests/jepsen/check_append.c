@@ -1,17 +1,18 @@
-/* check_append.c: list-append transactions, after Elle (Kingsbury and Alvaro, 2020).
+/* check_append.c: checks list-append transactions, following Elle (Kingsbury and Alvaro, 2020).
  *
- * A read of a list shows the order in which its elements were appended, so the longest read of a key is the order of
- * the key's versions. From it follow the dependencies between transactions:
+ * A read of a list shows the order of its appends, so the longest read of a key gives the key's version order. That
+ * order yields the dependencies between transactions:
  *
- *     ww  appended the next element             wr  read the list up to the other's element
- *     rw  read the list before the other's element was there (also: appended what no read has seen, while the other
- *         read the longest version)
+ *     ww  appended the next element
+ *     wr  read the list up to the other's element
+ *     rw  read the list without the other's element (or: read the longest version, while the other appended an
+ *         element that no read has seen)
  *
- * and time adds: process (the same client, earlier) and rt (answered before the other began). A cycle among them means
- * that no order of the transactions explains the history. Real time would be a quadratic number of edges; instead
- * there is a chain of moments, one per answer: a transaction leads to the moment of its answer, the last moment before
- * a transaction's beginning leads to it. Cycles are searched in strongly connected components (Tarjan), for the weakest
- * set of edges first, so that the name tells the most serious thing that is wrong. */
+ * Time adds process edges (earlier on the same client) and rt edges (answered before the other began). A cycle means
+ * that no serial order explains the history. To avoid a quadratic number of rt edges, the graph has a chain of time
+ * points, one per reply: a transaction has an edge to the point of its reply, and an edge from the last point before
+ * its invocation. Cycles are searched within strongly connected components (Tarjan), with the weakest edge set first,
+ * so that the name reports the most serious anomaly. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,13 +1,13 @@
-/* check_lock.c: mutual exclusion and fencing of locks, as far as clients can tell.
+/* check_lock.c: checks mutual exclusion and fencing of locks, as observed by clients.
  *
- * A holder surely has the lock from the answer to its acquire until the first of: its release begins, or the time that
- * it asked for is over, counted from when it asked (the grant was not earlier). The cluster's clock may run faster than
- * ours: param ttl-percent says how much of the time counts. A release that is answered 1 shows that it had the lock for
- * all of that time, however long.
+ * A holder certainly has the lock from the reply to its acquire until its release begins or the requested time ends,
+ * counted from the request (the grant cannot be earlier). The cluster's clock may run faster than ours, so only the
+ * parameter ttl-percent of that time counts. A release that returns 1 proves that the client held the lock throughout,
+ * however long that was.
  *
- * A lease surely lives until its time is over, counted from the beginning of the last request that kept it alive, or
- * its revocation begins; it is surely gone once somebody was told so. Locks by lease are held for as long, and keys
- * that were attached to it are there while it surely lives and not any more when it is surely gone. */
+ * A lease is certainly alive until its revocation begins or its time ends, counted from the start of the last request
+ * that renewed it. It has certainly ended once a reply says so. Locks held by the lease and keys attached to it must
+ * exist while it is certainly alive, and must be gone once it has certainly ended. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* check_news.c: messages of channels. Whoever listens gets what is published from then on, without a gap. So of two
- * messages that follow each other in one subscription, the second one follows the first in all of them: each channel
- * has pieces of one order, which must agree with each other and with real time. */
+/* check_news.c: checks pub/sub messages. A subscription receives everything published after it began, without gaps. Two
+ * consecutive messages of one subscription are therefore consecutive in all. Each subscription thus gives a piece of
+ * its channel's order, and the pieces must agree with each other and with real time. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

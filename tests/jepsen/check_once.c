@@ -1,5 +1,5 @@
-/* check_once.c: exactly-once counters. Every add is 1 by a (session, seq) of its own, sent until it is answered; its
- * answer is the counter's value afterwards, so each counter hands out every number at most once. */
+/* check_once.c: checks exactly-once counters. Each increment adds 1, has its own (session, seq), and is retried until
+ * it is answered. It returns the new value, so a counter returns each number at most once. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,14 +1,15 @@
-/* check_pop.c: lists and sorted sets as queues: elements are put in once, and the first one is popped. Who reads
- * answers does not choose, so the order is judged as well.
+/* check_pop.c: checks lists and sorted sets used as queues. Each element is pushed once and a pop takes the first.
+ * Clients do not choose the element, so the order is checked too.
  *
- * An element is there from its push on until one pop takes it, and never comes back. So each answer proves something
- * about others: whoever pops one that is behind it, finds nothing, or reads all without it, proves that it has gone by
- * then; a pop or a read that returns it, that it was still there. Both at the wrong times are an anomaly. What has gone
- * without an answer was taken by a pop of unknown outcome, each of which takes one at most.
+ * An element is present from its push until one pop takes it, and never returns. Each reply therefore constrains other
+ * elements. Popping a later element, finding the queue empty, or reading the queue without the element proves that it
+ * was gone by then; a pop or read that returns it proves that it was still present. Proofs that contradict each other
+ * in time are an anomaly. An element that disappears without a reply must have been taken by a pop of unknown outcome,
+ * each of which takes at most one.
  *
- * A pop that waits (workload wait) gives back what it took when its client is gone. So where the outcome of one is
- * unknown, elements may be away for a while, and only those that are popped twice or lost in the end tell. Two that
- * come back may change places: as many may stand behind later ones as there are such pops. */
+ * A blocking pop (workload wait) returns its element to the queue if its client has disconnected. If such a pop has an
+ * unknown outcome, elements may be absent temporarily, so only those that are popped twice or finally lost count.
+ * Returned elements may swap places: at most one per such pop may come after later elements. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

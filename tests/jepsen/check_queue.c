@@ -1,7 +1,7 @@
-/* check_queue.c: work queues. An element is enqueued, claimed by whoever works on it (a take, which may also take it
- * over from somebody who was too slow), and acknowledged by the claim, after which it is gone. A client knows the claim
- * that it replaces, so an element is a register: absent, then ready (0), then claim after claim, then done with (-1).
- * That is judged by the search for registers; what is worth a name of its own is looked for first. */
+/* check_queue.c: checks work queues. An element is enqueued, claimed by a worker (a take, which may also replace the
+ * claim of a slow worker), and acknowledged under that claim, which removes it. A client knows the claim that it
+ * replaces, so each element is a register: absent, ready (0), a sequence of claims, then done (-1). Named anomalies are
+ * looked for first; the register search checks the rest. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* check_register.c: registers of a history, one key at a time: linearizability (reg_search.c), versions, and values
- * that live for a time. */
+/* check_register.c: checks registers, one key at a time: linearizability (reg_search.c), versions, and expiring
+ * values. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,9 +1,8 @@
-/* check_session.c: session guarantees and bounded staleness.
+/* check_session.c: checks session guarantees and bounded staleness.
  *
- * Both need to know of two writes of a key which one is older. Values are unique per key, so a read names the write
- * that it saw. A write is older than another when its version is lower (versions become known by reads), or when
- * somebody had seen it, or its writer had been told, before the other began. When neither is known nothing is said:
- * both checks never complain without reason. */
+ * Both checks need to order the writes of a key. Values are unique per key, so a read identifies the write that it saw.
+ * A write is older than another if its version is lower (reads reveal versions), or if it was read or acknowledged
+ * before the other began. Otherwise the two are unordered, so neither check reports false positives. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

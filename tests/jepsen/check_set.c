@@ -1,11 +1,11 @@
-/* check_set.c: sets that only grow, counters, and numbers that nobody else has.
+/* check_set.c: checks grow-only sets, counters and unique numbers.
  *
- * Set: an element is there from the moment at which its insertion was answered or somebody saw it; every read that
- * begins later shows it. Elements are judged one by one, for each that is linearizability.
+ * Set: once an insertion is acknowledged or its element is read, every read that begins later must contain the element.
+ * For each element, this is equivalent to linearizability.
  *
- * Counter: a read, and the answer of an addition, is at least the sum of what was answered before it began and at most
- * that of what may have begun before it ended; values never fall with real time; each addition of d > 0 that was
- * answered v owns the numbers above v - d up to v, and no two own the same. */
+ * Counter: the result of a read or increment is at least the sum of the increments acknowledged before it began, and at
+ * most the sum of those that may have begun before it ended. Values never decrease in real time. An increment by d > 0
+ * that returns v owns the range (v - d, v], and no two ranges overlap. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

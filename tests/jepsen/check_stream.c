@@ -1,9 +1,8 @@
-/* check_stream.c: topics, which are logs that producers append to, and the offsets that consumer groups commit.
+/* check_stream.c: checks topics (append-only logs) and the offsets that consumer groups commit.
  *
- * A topic is a list that only grows at its end. An offset is known from the moment at which somebody was told of it or
- * of a later one: after that every poll that is linearizable shows it, and no send that began later may have it. That
- * is all that linearizability of one topic asks for: put each offset at the last moment at which it may have come to
- * be. The names are those of Jepsen's workload for Kafka where it has one. */
+ * An offset is known once a reply has contained it or a later offset. From then on every linearizable poll must show
+ * it, and no send that begins later may receive it. These conditions suffice for the linearizability of one topic:
+ * place each append at the latest possible time. Anomalies are named as in Jepsen's Kafka workload where possible. */
 #include "jepsen/check.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* client.c: connections over hiredis, and what their answers mean. A command that was never sent has failed; one that
- * was sent and has no answer is unknown; so is an answer that begins with UNKNOWN. Every other error says that the
- * command was not carried out. */
+/* client.c: hiredis connections, and the classification of replies. A command that was never sent has failed. The
+ * outcome is unknown if it was sent and has no reply, or the reply begins with UNKNOWN. Every other error means that
+ * the command was not executed. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* clock_shim.c: a node's wall clock that is off, loaded by LD_PRELOAD. The file HOLDFAST_CLOCK_FILE holds 8 bytes, the
- * offset in nanoseconds, which the harness changes while the node runs. Monotonic clocks are left alone: they can't be
- * set on a real machine either. */
+/* clock_shim.c: an LD_PRELOAD library that skews a node's wall clock. The file HOLDFAST_CLOCK_FILE contains the offset
+ * in nanoseconds (8 bytes), which the harness changes while the node runs. Monotonic clocks are not affected, because
+ * they cannot be set on a real machine either. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdint.h>

@@ -1,5 +1,6 @@
-/* cluster.c: the nodes. Ours are processes that die with the harness (PR_SET_PDEATHSIG: of the thread that started
- * them, which is the main thread). Those of somebody else are only addresses; faults are then done by the hook:
+/* cluster.c: manages the nodes. Local nodes are child processes that die with the harness (PR_SET_PDEATHSIG refers to
+ * the thread that started them, which is the main thread). The nodes of an external cluster are only addresses, and a
+ * hook script injects their faults:
  *
  *     HOOK kill N | start N | pause N | resume N | clock N MILLISECONDS | cut FROM TO | join FROM TO */
 #include "jepsen/run.h"

@@ -1,5 +1,4 @@
-/* course.c: a run from beginning to end: a cluster, load and faults, peace, the last reads, the verdict and the files.
- */
+/* course.c: the phases of a run: cluster start, load with faults, recovery, final reads, verdict and output files. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* damage.h: one damaged place in the files of a node, running or stopped. */
+/* damage.h: damages one place in the files of a running or stopped node. */
 #ifndef HF_JEPSEN_DAMAGE_H
 #define HF_JEPSEN_DAMAGE_H
 
@@ -9,7 +9,7 @@ enum hj_harm {
     HJ_HARM_FLIP = 0,
     HJ_HARM_ZERO,
     HJ_HARM_MISDIRECT, /* a block is overwritten with another block of the file */
-    HJ_HARM_LOSE,      /* a block gets back the content that it had when the target was chosen */
+    HJ_HARM_LOSE,      /* a block reverts to the content that it had when the target was chosen */
     HJ_HARM_CUT,       /* the end of the file is lost */
     HJ_HARMS,
 };
@@ -19,12 +19,13 @@ struct hj_target {
     char path[512];
     const char *name;      /* relative to the data directory */
     struct hf_buf earlier; /* the content when it was chosen */
-    size_t used;           /* of that, without the zeroes at its end */
+    size_t used;           /* its length without trailing zeroes */
 };
 
-/* Chooses a file of the data directory. *t is zeroed before, and freed whatever the result. False: all are empty. */
+/* Chooses a file of the data directory; returns false if all are empty. The caller zeroes *t first, and frees it
+ * whatever the result. */
 bool hj_target_choose(struct hj_target *t, const char *dir, struct hf_prng *rng);
-/* False if the file is gone or no byte would change. */
+/* Returns false if the file is gone or no byte would change. */
 bool hj_target_harm(const struct hj_target *t, enum hj_harm harm, struct hf_prng *rng, size_t *offset);
 void hj_target_free(struct hj_target *t);
 

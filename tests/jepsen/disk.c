@@ -1,7 +1,7 @@
-/* disk.c: the nodes' disks. Calls that fail or hang are the work of a library in the node (tests/cluster/disk_shim.c
- * has the rules); so is the memory of what was not synced yet (undo_shim.c), which is lost here as a loss of power
- * would lose it: per file all, nothing, or sector by sector. Where mounting is allowed each node has a file system of
- * its own, of limited size, that can be filled.  */
+/* disk.c: the nodes' disks. Preloaded libraries make calls fail or hang (tests/cluster/disk_shim.c describes the rules)
+ * and record unsynced writes (undo_shim.c). This file undoes those writes as a power loss would: per file, all of them,
+ * none, or individual sectors. If mounting is permitted, each node has its own small file system, which can be
+ * filled. */
 #include "jepsen/run.h"
 #include "jepsen/undo.h"
 

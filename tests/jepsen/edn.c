@@ -1,4 +1,4 @@
-/* edn.c: histories as EDN, one vector of maps, in the forms that the checkers of Jepsen, Knossos and Elle read. */
+/* edn.c: writes histories as EDN, one vector of maps, in the forms that Jepsen, Knossos and Elle read. */
 #include "jepsen/text.h"
 
 #include "base/mem.h"

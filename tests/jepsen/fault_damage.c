@@ -1,5 +1,5 @@
-/* fault_damage.c: one node at a time has a file damaged, loses its disk or applies an entry wrongly. It must become
- * whole again without any command; the nodes scrub once a second for that. */
+/* fault_damage.c: makes one node at a time suffer a damaged file, a lost disk or an incorrect apply. The node must
+ * repair itself without any command; to that end the nodes scrub once a second. */
 #include "jepsen/damage.h"
 #include "jepsen/faults.h"
 

@@ -1,4 +1,5 @@
-/* fault_disk.c: disks lose power, or their calls fail, hang or find no space. That may hit any node at any time. */
+/* fault_disk.c: disk faults: power loss, and calls that fail, hang or run out of space. They may hit any node at any
+ * time. */
 #include "jepsen/faults.h"
 
 #include "base/assert.h"

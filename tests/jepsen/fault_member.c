@@ -1,8 +1,8 @@
-/* fault_member.c: operators at work in the wrong moment: members are removed and join again as new ones, lose their
- * vote and get it back, leadership is handed on again and again, a leader that is cut off is asked to remove all
- * others. Other faults may come on top, and this one on top of others. What was asked may have been done although
- * nobody heard of it, and may be done later: a node that ends because it was removed joins again whenever that is
- * (cluster.c), and once everything else is over all nodes must become voters again. */
+/* fault_member.c: operator actions at bad moments: members are removed and rejoin as new ones, are demoted and
+ * promoted, leadership is transferred repeatedly, and an isolated leader is asked to remove all other members. These
+ * faults may overlap with others. An unanswered request may have taken effect, or may do so later. A node that exits
+ * because it was removed therefore always rejoins (cluster.c), and after the last fault all nodes must become voters
+ * again. */
 #include "jepsen/faults.h"
 
 #include "base/assert.h"

@@ -1,6 +1,6 @@
-/* fault_net.c: networks that are slow, late or lossy for a while, at one node or at all. With namespaces that is done
- * by the kernel's queueing (tc); where it cannot delay and lose packets, links go away for a few milliseconds at a time
- * instead, which loses what is on them. Relays delay and are slow; TCP hides loss from them. */
+/* fault_net.c: temporary bandwidth limits, delay and packet loss, at one node or at all. With namespaces, the kernel's
+ * traffic control (tc) provides them. If it cannot delay or drop packets, links are instead cut for a few milliseconds
+ * at a time, which drops the packets in transit. Relays can delay and limit bandwidth; TCP hides loss from them. */
 #include "jepsen/faults.h"
 
 #include <stdio.h>

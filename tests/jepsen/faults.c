@@ -1,6 +1,5 @@
-/* faults.c: what goes wrong, and when. Each fault is begun, lasts a while and is ended; at times a second one of
- * another kind happens meanwhile. Everything is chosen by the seed; when it meets what the cluster does is up to the
- * machine. */
+/* faults.c: schedules the faults. Each fault starts, lasts a while and ends; sometimes a fault of another kind overlaps
+ * it. The seed determines all choices, but their timing relative to the cluster's activity depends on the machine. */
 #include "jepsen/faults.h"
 
 #include "base/assert.h"

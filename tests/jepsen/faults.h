@@ -1,5 +1,4 @@
-/* faults.h: what the files of faults share; nobody else includes it. Each fault is noted, begun, lasts a while and is
- * ended. */
+/* faults.h: declarations private to the fault files. Each fault is recorded, starts, lasts a while and ends. */
 #ifndef HF_JEPSEN_FAULTS_H
 #define HF_JEPSEN_FAULTS_H
 
@@ -8,25 +7,25 @@
 #define HJ_MS INT64_C(1000000)
 
 uint64_t hj_dice(struct hj_faults *f, uint64_t n);
-/* Nodes that end meanwhile are noticed. */
+/* Waits, and detects nodes that exit meanwhile. */
 void hj_wait_ms(struct hj_faults *f, int64_t ms);
-/* Mostly about the length of an election, at times much longer. */
+/* Returns a random duration: usually about that of an election, sometimes much longer. */
 int64_t hj_a_while(struct hj_faults *f);
-/* The leader half of the time. */
+/* Chooses a node; half of the time it is the leader. */
 unsigned hj_choose_node(struct hj_faults *f, bool *is_leader);
-/* As text, with the word which of them leads: by that it is counted how often a fault hit the leader. */
+/* Formats a set of nodes and marks the leader. The mark is used to count the faults that hit the leader. */
 void hj_name_nodes(struct hj_faults *f, unsigned nodes, char *text, size_t size);
-/* A set of nodes: one, a minority, or all (rarely); told in text. */
+/* Chooses one node, a minority or (rarely) all nodes, and describes the set in text. */
 unsigned hj_choose_some(struct hj_faults *f, char *text, size_t size);
-/* What was asked for and can be done here. */
+/* Returns the faults that were requested and are possible here. */
 unsigned hj_possible(const struct hj_faults *f);
-/* Until ms have passed; with depth 0 perhaps something of another kind on top. */
+/* Waits for ms. At depth 0, a fault of another kind may be injected meanwhile. */
 void hj_last_for(struct hj_faults *f, enum hj_fault kind, int64_t ms, unsigned depth);
-/* All members run and have applied what this index stands for, within the time. */
+/* Returns true if all members are running and have applied this index within the time limit. */
 bool hj_wait_caught_up(struct hj_faults *f, int64_t index, const struct hj_node *but, int64_t ms);
 
-/* Links between the nodes of one side and the others are cut, in one direction or both; hj_cluster_links makes it so.
- */
+/* Marks the links between `side` and the other nodes as cut, in one direction or both; hj_cluster_links applies
+ * that. */
 void hj_cut_sides(struct hj_cluster *c, unsigned side, bool to_side, bool from_side);
 void hj_heal_links(struct hj_cluster *c);
 
@@ -35,7 +34,7 @@ void hj_damage_fault(struct hj_faults *f);
 void hj_disk_fault(struct hj_faults *f, unsigned depth);
 void hj_net_fault(struct hj_faults *f, unsigned depth);
 void hj_member_fault(struct hj_faults *f, unsigned depth);
-/* After every other fault is over: all nodes are voters again, who was removed has joined anew. */
+/* After the last fault: makes removed nodes rejoin and all nodes voters again. */
 void hj_settle_members(struct hj_faults *f);
 
 #endif

@@ -1,7 +1,7 @@
-/* history.h: what clients asked of a cluster and what they were told, in memory and as text. Pure: no clock, no
- * sockets, no locks; the runner fills one under its own lock, the checkers only read it.
+/* history.h: the requests of clients and their results, in memory and as text. This code uses no clock, sockets or
+ * locks. The runner fills a history under its own lock; the checkers only read it.
  *
- * The text form is documented in docs/internals/jepsen.md. One line per event:
+ * The text form is documented in docs/internals/jepsen.md. It has one line per event:
  *
  *     invoke TIME PROCESS NODE FUNCTION KEY IN...
  *     ok     TIME PROCESS NODE FUNCTION KEY IN... => OUT...
@@ -9,7 +9,7 @@
  *     info   TIME PROCESS NODE FUNCTION KEY IN... ! WHY      (may have happened, or may happen at any later time)
  *     note   TIME begin|end|point FAULT TEXT...
  *
- * TIME is in nanoseconds since the run began. A process has one operation under way at a time. */
+ * TIME is in nanoseconds since the run began. A process has one operation in flight at a time. */
 #ifndef HF_JEPSEN_HISTORY_H
 #define HF_JEPSEN_HISTORY_H
 
@@ -22,55 +22,55 @@
 #define HJ_NEVER INT64_MAX
 #define HJ_NOKEY 0u /* key number of functions without a key; written as - */
 
-/* IN and OUT as hj_functions says. Functions with micro-operations (txn, balances, log) have these instead. */
+/* hj_functions defines IN and OUT. Some functions (txn, balances, log) have micro-operations instead. */
 enum hj_fn {
     HJ_READ = 0, /*                          => value version (nil: not asked for) */
     HJ_BREAD,    /* bound-ms                 => value version */
-    HJ_WRITE,    /* value                    => version (nil: not told) */
+    HJ_WRITE,    /* value                    => version (nil: not returned) */
     HJ_CAS,      /* old new                  => 1 | 0 (it was not `old`) */
     HJ_TXN,      /* micro-operations r:KEY:LIST and a:KEY:VALUE; a read that was not answered is r:KEY:? */
-    HJ_TRANSFER, /* from to amount           => 1 | 0 (not enough there) */
+    HJ_TRANSFER, /* from to amount           => 1 | 0 (insufficient balance) */
     HJ_BALANCES, /* micro-operations r:ACCOUNT:BALANCE, all accounts in one transaction */
     HJ_ADD,      /* session seq delta        => value afterwards; sent again with the same session and seq: a retry */
-    HJ_ACQUIRE,  /* ttl-ms                   => token | nil (somebody else has it) */
-    HJ_RELEASE,  /* token                    => 1 | 0 (it was not ours any more) */
+    HJ_ACQUIRE,  /* ttl-ms                   => token | nil (held by another client) */
+    HJ_RELEASE,  /* token                    => 1 | 0 (no longer held) */
     HJ_FENCED,   /* token                    => 1; appends the token to the lock's log. Refused by the fence: fail */
-    HJ_LOG,      /* one micro-operation r:LOCK:TOKENS, what the log holds */
+    HJ_LOG,      /* one micro-operation r:LOCK:TOKENS, the contents of the log */
     HJ_GRANT,    /* ttl-ms                   => lease */
-    HJ_KEEP,     /* lease                    => 1 | 0 (it had ended): its time counts anew */
+    HJ_KEEP,     /* lease                    => 1 | 0 (it had ended): renews the lease */
     HJ_REVOKE,   /* lease                    => 1 | 0 (it had ended) */
     HJ_LACQUIRE, /* lease                    => token | nil: the lock for as long as the lease lives */
     HJ_ATTACH,   /* lease                    => 1 | 0: writes the key, which lives as long as the lease */
-    HJ_PRESENT,  /* lease                    => 1 | 0: whether the key that was attached to it is there */
+    HJ_PRESENT,  /* lease                    => 1 | 0: whether the attached key exists */
     HJ_PRODUCE,  /* value                    => offset; sent again with the same value: a retry */
     HJ_POLL,     /* offset level, r:TOPIC:VALUES: the values from the offset on, nil where there is none (yet) */
     HJ_COMMIT,   /* old new                  => 1 | 0 (it was not `old`); the key is a consumer group's */
     HJ_OFFSET,   /*                          => what the group committed, nil: nothing */
-    HJ_ENQUEUE,  /* value                    => place */
+    HJ_ENQUEUE,  /* value                    => position */
     HJ_TAKE,   /* value old new            => 1 | 0: claims the element for `new`; it was ready (0) or claimed by old */
-    HJ_ACK,    /* value claim              => 1 | 0: it is done with, when it is still ours by this claim */
+    HJ_ACK,    /* value claim              => 1 | 0: completes the element if this claim is still current */
     HJ_DRAIN,  /*                          => 1: nothing was left in the queue */
     HJ_INSERT, /* element                  => (nothing) */
     HJ_ELEMENTS,  /* one micro-operation r:SET:ELEMENTS */
     HJ_INCR,      /* delta                    => value afterwards */
-    HJ_WRITE_TTL, /* value ttl-ms            => version (nil: not told) */
-    HJ_PUSH,      /* value score (nil: into a list, at its end) */
+    HJ_WRITE_TTL, /* value ttl-ms            => version (nil: not returned) */
+    HJ_PUSH,      /* value score (nil: append to a list) */
     HJ_POP,       /*                         => value score (nil: of a list) of the first element; nil nil: none */
     HJ_RAISE,     /* value delta             => score afterwards, nil: it was not there */
-    HJ_PUBLISH,   /* value                    => clients that get it */
-    HJ_SUBSCRIBE, /* subscription: what is published to the channel from now on */
-    HJ_HEAR,      /* subscription, r:CHANNEL:VALUES: what came since the last time */
+    HJ_PUBLISH,   /* value                    => number of receivers */
+    HJ_SUBSCRIBE, /* subscription: receives what is published to the channel from now on */
+    HJ_HEAR,      /* subscription, r:CHANNEL:VALUES: the messages received since the last call */
     HJ_FN_COUNT
 };
 
 struct hj_function {
     const char *name;
     uint8_t n_in, n_out;
-    bool has_mops, is_read; /* is_read: it changes nothing, so an unknown outcome is no outcome */
+    bool has_mops, is_read; /* is_read: it changes nothing, so an unknown outcome does not matter */
 };
 extern const struct hj_function hj_functions[HJ_FN_COUNT];
 
-/* What a poll was promised. */
+/* The consistency level of a poll. */
 enum hj_level {
     HJ_LINEARIZABLE = 0,
     HJ_SESSION, /* all that this process has seen and written */
@@ -78,21 +78,21 @@ enum hj_level {
 };
 
 enum hj_outcome {
-    HJ_OPEN = 0, /* under way; at the end of a history the same as info */
+    HJ_OPEN = 0, /* in flight; at the end of a history, equivalent to info */
     HJ_OK,
     HJ_FAIL,
     HJ_INFO,
 };
 
 struct hj_mop {
-    bool is_append, is_known; /* !is_known: a read without an answer */
+    bool is_append, is_known; /* !is_known: a read without a reply */
     uint32_t key;
     int64_t value;     /* appended */
     uint32_t first, n; /* what was read: vals[first .. first + n) */
 };
 
 struct hj_op {
-    int64_t begin, end; /* end: of the last event, also of info; see hj_op_end */
+    int64_t begin, end; /* end: time of the last event, including info; see hj_op_end */
     int64_t in[3], out[2];
     uint32_t process, key, first_mop, n_mops;
     uint32_t why; /* number of a name, 0 = none */
@@ -111,7 +111,7 @@ struct hj_note {
     char *fault, *text;
 };
 
-/* Names (keys, nodes do not count, reasons) are kept once each; number 0 is "-". */
+/* Interned names (keys and reasons, but not nodes). Number 0 is "-". */
 struct hj_names {
     char **at;
     uint32_t n, cap;
@@ -121,7 +121,7 @@ struct hj_names {
 
 struct hj_history {
     char *workload;
-    struct hj_op *ops; /* in the order of their beginnings */
+    struct hj_op *ops; /* in invocation order */
     uint32_t n, cap;
     struct hj_mop *mops;
     uint32_t n_mops, cap_mops;
@@ -130,13 +130,13 @@ struct hj_history {
     struct hj_note *notes;
     uint32_t n_notes, cap_notes;
     struct hj_names keys, reasons;
-    struct hf_buf params; /* lines "name value\n": what a checker must know, as total or accounts */
+    struct hf_buf params; /* lines "name value\n": checker parameters, such as total or accounts */
 };
 
 void hj_history_init(struct hj_history *h, const char *workload);
 void hj_history_free(struct hj_history *h);
 
-/* Number of a name, added if new; and back. */
+/* Convert between a name and its number; a new name is added. */
 uint32_t hj_name(struct hj_names *names, const char *text, size_t len);
 static inline uint32_t hj_key(struct hj_history *h, const char *key)
 {
@@ -147,58 +147,58 @@ static inline const char *hj_key_text(const struct hj_history *h, uint32_t key)
     return h->keys.at[key];
 }
 
-/* Begins an operation; the number by which it is completed. node 0: none. The micro-operations of a txn are added right
- * after it, before the next operation begins. */
+/* Begins an operation and returns its number, for hj_complete. node 0: none. The micro-operations of a txn must be
+ * added before the next operation begins. */
 uint32_t hj_invoke(struct hj_history *h, int64_t time, uint32_t process, unsigned node, enum hj_fn fn, uint32_t key,
                    const int64_t *in);
 void hj_invoke_mop(struct hj_history *h, uint32_t op, bool is_append, uint32_t key, int64_t value);
-/* out: as many as the function has, for HJ_OK only. why: may be NULL. */
+/* out: the function's results, for HJ_OK only. why may be NULL. */
 void hj_complete(struct hj_history *h, uint32_t op, int64_t time, enum hj_outcome outcome, const int64_t *out,
                  const char *why);
-/* The answer to read number i of the micro-operations. */
+/* Records the result of micro-operation i, a read. */
 void hj_answer_mop(struct hj_history *h, uint32_t op, uint32_t i, const int64_t *list, uint32_t n);
 void hj_note(struct hj_history *h, int64_t time, enum hj_note_kind kind, const char *fault, const char *text);
 void hj_param(struct hj_history *h, const char *name, int64_t value);
 int64_t hj_param_of(const struct hj_history *h, const char *name, int64_t otherwise);
 
-/* Operations by their key, in the order of the history: those of key k are ops[first[k]] up to ops[first[k + 1]]. */
+/* Operations grouped by key, in history order: those of key k are ops[first[k]] up to ops[first[k + 1]]. */
 struct hj_index {
     uint32_t *first, *ops;
 };
 void hj_index_init(struct hj_index *index, const struct hj_history *h);
 void hj_index_free(struct hj_index *index);
 
-/* Nanoseconds of so much of a time in milliseconds. */
+/* Returns `percent` of `ms`, in nanoseconds. */
 static inline int64_t hj_share_of(int64_t ms, int64_t percent)
 {
-    const int64_t most = INT64_C(1000000000000); /* people may write anything into a history */
+    const int64_t most = INT64_C(1000000000000); /* an edited history may contain any value */
 
     ms = ms < -most ? -most : ms > most ? most : ms;
     percent = percent < 0 ? 0 : percent > 100 ? 100 : percent;
     return ms * 10000 * percent;
 }
 
-/* When it was over for its client; never unless it was answered. */
+/* Returns the completion time, or HJ_NEVER if the operation was not answered. */
 static inline int64_t hj_op_end(const struct hj_op *op)
 {
     return op->outcome == HJ_OK ? op->end : HJ_NEVER;
 }
-/* It may have happened without an answer. */
+/* Returns true if the operation has no reply but may have happened. */
 static inline bool hj_op_is_unknown(const struct hj_op *op)
 {
     return op->outcome == HJ_INFO || op->outcome == HJ_OPEN;
 }
 
-/* One operation on one line without its times, for people: "3@n1 cas k4 1 2 => 1". */
+/* Formats an operation on one line, without its times: "3@n1 cas k4 1 2 => 1". */
 void hj_op_describe(const struct hj_history *h, uint32_t op, struct hf_buf *out);
 
-/* The text form. hj_read_text: false with a message ("line 7: ...") in *problem, to be freed. A missing completion is
- * an open operation, a completion without its invocation an error. */
+/* The text form. On error hj_read_text returns false with a message ("line 7: ...") in *problem, which the caller
+ * frees. An invocation without a completion is an open operation; a completion without an invocation is an error. */
 void hj_write_text(const struct hj_history *h, struct hf_buf *out);
 bool hj_read_text(struct hj_history *h, const char *text, size_t len, char **problem);
-/* One vector of maps with :index :type :process :f :value :time, as Knossos and Elle read it. Only operations on `key`
- * with plain values when it is not NULL (Knossos judges one register at a time), else values of registers are
- * [key value]. */
+/* Writes one vector of maps with :index :type :process :f :value :time, as Knossos and Elle read it. If `key` is not
+ * NULL, writes only its operations, with plain values (Knossos checks one register at a time); otherwise register
+ * values are [key value]. */
 void hj_write_edn(const struct hj_history *h, const char *key, struct hf_buf *out);
 
 #endif

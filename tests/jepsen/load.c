@@ -1,5 +1,5 @@
-/* load.c: one thread per client, each with one operation under way, at a common pace: operations are due at fixed
- * times, and who is late skips what it missed. */
+/* load.c: the client threads, one per client, each with one operation in flight. Operations are due at fixed times, at
+ * a common rate; a client that is late skips those it missed. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* main.c: holdfast-jepsen. Starts a cluster (or takes somebody's), lets clients work on it while things go wrong, and
- * says whether what the clients saw keeps the promises. Exit codes: 0 valid, 1 invalid, 2 undecided, 64 wrong use, 70
- * it could not be run. docs/internals/jepsen.md is the manual. */
+/* main.c: holdfast-jepsen. Starts a cluster (or uses an existing one), runs clients while it injects faults, and checks
+ * the clients' observations against the guarantees. Exit codes: 0 valid, 1 invalid, 2 undecided, 64 usage error, 70 the
+ * run could not be performed. The manual is docs/internals/jepsen.md. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

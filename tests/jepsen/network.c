@@ -1,13 +1,13 @@
-/* network.c: a network of our own. The harness enters a new network namespace, which holds a bridge; each node gets a
- * namespace with one end of a veth pair, the other end is a port of the bridge:
+/* network.c: a private network. The harness enters a new network namespace that contains a bridge. Each node gets a
+ * namespace with one end of a veth pair; the other end is a port of the bridge:
  *
  *     harness 10.231.0.254 -- bridge hf0 -- port n1 == eth0 10.231.0.1 in the namespace of node 1
  *                                        -- port n2 == eth0 10.231.0.2 ...
  *
- * No namespace has a name: they live as long as the processes and descriptors in them, so nothing is left behind
- * however the harness ends, and nothing outside is touched. Neighbour entries are fixed; the link from one node to
- * another is cut by giving the sender a hardware address that nobody has. Packets then vanish silently in that
- * direction only, as on a bad cable; no packet filter is needed. Without root, a user namespace is tried as well. */
+ * The namespaces are anonymous and live only as long as their processes and descriptors, so nothing is left behind
+ * however the harness ends, and nothing outside is changed. Neighbour entries are static. A link is cut by giving the
+ * sender an unused hardware address for the receiver. Packets then vanish silently in that direction only, without a
+ * packet filter. Without root, the harness also tries a user namespace. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

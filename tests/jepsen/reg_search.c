@@ -1,17 +1,16 @@
-/* reg_search.c: whether the operations on one register are linearizable, and the fewest that are not.
+/* reg_search.c: decides whether the operations on one register are linearizable, and minimises a set that is not.
  *
- * The search is Wing and Gong's in Lowe's form: calls and returns stand in one list in the order of time. An operation
- * whose call stands before the first return in the list may be linearized next; then both its events leave the list.
- * Reaching a return without finding one means going back. A configuration (set of linearized operations, value) that
- * was tried before is not tried again. Beyond that:
+ * The search is Wing and Gong's, in Lowe's form. Calls and returns are in one list, in time order. An operation whose
+ * call precedes the first return in the list may be linearized next, which removes both its events. If the search
+ * reaches a return without finding one, it backtracks. A configuration (set of linearized operations, value) is never
+ * tried twice. In addition:
  *
- * - An operation that leaves the value as it is (a read, a compare-and-set that found something else) and that fits now
- *   is linearized at once and never undone alone: it only takes a constraint away.
- * - An operation of unknown outcome has no return. It is tried after those that must happen, and only while something
- *   is left that could see its value.
- * - The set is kept as a 128-bit hash (the sum over xor of one random word pair per operation), so memory per
- *   configuration does not depend on the length of the history. Two configurations fall together with a probability
- *   of about n^2 / 2^129. */
+ * - An operation that does not change the value (a read or a failed compare-and-set) is linearized as soon as it fits
+ *   and is never undone alone, because it only removes a constraint.
+ * - An operation of unknown outcome has no return. It is tried after those that must happen, and only while a remaining
+ *   operation could see its value.
+ * - The set is kept as a 128-bit hash (the XOR of one random word pair per operation), so the memory per configuration
+ *   does not depend on the length of the history. The probability of a collision is about n^2 / 2^129. */
 #include "jepsen/check.h"
 
 #include "base/assert.h"

@@ -1,6 +1,7 @@
-/* relay.c: the network where namespaces are not allowed. All nodes are on loopback, and what the others know as a
- * node's peer address is a relay of ours. A relay finds out which node dialed (the owner of the socket, in /proc), so
- * that the two directions of a stream can be stalled each by itself, be late or slow. One thread. */
+/* relay.c: the fallback network where namespaces are not permitted. All nodes are on loopback, and each node's
+ * advertised peer address is a relay in the harness. A relay identifies the connecting node (the socket's owner, in
+ * /proc), so each direction of a stream can be stalled, delayed or throttled separately. All relays run in one
+ * thread. */
 #include "jepsen/run.h"
 
 #include "base/mem.h"

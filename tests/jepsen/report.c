@@ -1,5 +1,5 @@
-/* report.c: one page without anything outside of it. What is wrong comes first, then the course of the run, then
- * numbers. Colours are chosen once for light and once for dark. */
+/* report.c: writes the report as one self-contained HTML page: anomalies, then the timeline, then statistics. It has a
+ * light and a dark colour scheme. */
 #include "jepsen/report.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
-/* report_anomaly.c: an anomaly for the eye: its operations from top to bottom as they began, what each did on the left,
- * when on the right, and arrows where the checker says how one depends on another. The clock is stretched where much
- * happens, so that it shows who overlapped whom; the real times are in the text. */
+/* report_anomaly.c: draws an anomaly. Operations run from top to bottom in invocation order, with the description on
+ * the left, the time span on the right, and arrows for the checker's dependencies. The time axis is stretched where
+ * events are dense, so that overlaps are visible; the text gives the real times. */
 #include "jepsen/report.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* report_json.c: the verdict for programs. */
+/* report_json.c: writes the verdict as JSON. */
 #include "jepsen/report.h"
 
 #include <inttypes.h>

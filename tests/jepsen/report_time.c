@@ -1,5 +1,5 @@
-/* report_time.c: the course of a run as one drawing: a row for each kind of fault, a row of answers for each node,
- * latency and rate. All have the same clock, and the shadow of each fault falls on everything below it. */
+/* report_time.c: draws the timeline of a run: a row for each fault kind, a row of replies for each node, latency and
+ * rate. All rows share one time axis, and each fault shades the rows below it. */
 #include "jepsen/report.h"
 
 #include "base/mem.h"

@@ -1,20 +1,21 @@
-/* run.h: the runner's parts. The main thread starts the nodes and makes the faults; client threads make the histories.
+/* run.h: the parts of the runner. The main thread starts the nodes and injects the faults; client threads record the
+ * histories.
  *
  *     main.c      options
- *     course.c    a run from beginning to end
- *     verdict.c   what it says of the histories, in lines and as exit code
- *     again.c     histories of earlier runs
- *     cluster.c   nodes of ours (processes), or somebody's cluster (addresses and a hook script)
+ *     course.c    the phases of a run
+ *     verdict.c   the verdict on the histories, as text and as an exit code
+ *     again.c     saved histories
+ *     cluster.c   local nodes (processes), or an external cluster (addresses and a hook script)
  *     network.c   a private network with one namespace per node; links are cut per direction
- *     relay.c     the same with relays on loopback, where namespaces are not allowed
- *     disk.c      disks that fail, fill up and lose what was not synced
- *     damage.c    one damaged place in a file
- *     faults.c    what goes wrong, and when; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
- *     client.c    connections, and what a reply means for the history
- *     load.c      client threads and their pace
- *     workload.c  what clients ask for; with work_read.c, work_txn.c, work_lock.c, work_log.c,
+ *     relay.c     the same with relays on loopback, where namespaces are not permitted
+ *     disk.c      disks that fail, fill up and lose unsynced data
+ *     damage.c    damage to one place in a file
+ *     faults.c    the fault schedule; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
+ *     client.c    connections, and the classification of replies
+ *     load.c      client threads and their rate
+ *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
  *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c
- *     report.c    the page, the JSON; see report.h */
+ *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
 
@@ -69,21 +70,21 @@ extern const char *const hj_fault_names[HJ_F_COUNT];
 
 #define HJ_ACCOUNTS  12u
 #define HJ_TOTAL     1200
-#define HJ_RECOVER_S 20 /* unless told otherwise */
+#define HJ_RECOVER_S 20 /* default */
 
 struct hj_options {
-    unsigned workloads, faults; /* bits */
+    unsigned workloads, faults; /* bit sets */
     double seconds, rate, quiet_s /* longest time between faults */;
     unsigned nodes, clients, timeout_ms;
     uint64_t seed;
-    const char *level, *level_ms; /* of reads in register and session */
-    const char *server, *server_args, *shims /* folder */, *dir, *cluster, *hook, *password;
+    const char *level, *level_ms; /* read level of the register and session workloads */
+    const char *server, *server_args, *shims /* directory */, *dir, *cluster, *hook, *password;
     double recover_s;
     bool json, keep, use_relay, is_verbose;
-    char tag[24]; /* ends the names of keys in a cluster that may have those of an earlier run */
+    char tag[24]; /* key suffix, for a cluster that may contain keys of an earlier run */
 };
 
-/* Nanoseconds since the run began, and sleeping until then; stops early (false) when the run is to end. */
+/* The time in nanoseconds since the run began, and a sleep until such a time, which returns false if interrupted. */
 int64_t hj_now(void);
 bool hj_sleep_until(int64_t time);
 /* Set by SIGINT and SIGTERM, and when the run is over. */
@@ -102,16 +103,16 @@ struct hj_node {
     char host[64];
     int port, peer_port;
     char *dir, *log, *name, *clock_file;
-    int64_t *clock_ns; /* mapped: what the node's wall clock is off by */
-    _Atomic pid_t pid; /* 0: not running; relays look at it */
+    int64_t *clock_ns; /* memory-mapped offset of the node's wall clock */
+    _Atomic pid_t pid; /* 0: not running; also read by the relays */
     int netns;
-    bool is_paused, is_joined /* came with --join */, is_expected_dead, is_mounted /* its folder */;
-    bool is_leaving;      /* somebody was asked to remove it, perhaps in vain */
-    const char *crash_at; /* name of a point in the server's code, for its next start; see base/crashpoint.h */
-    bool is_armed;        /* it was started with one */
-    bool is_hurt;         /* since its start its disk has failed it: it may stop, also a while later */
+    bool is_paused, is_joined /* started with --join */, is_expected_dead, is_mounted /* its directory */;
+    bool is_leaving;      /* its removal was requested, perhaps without effect */
+    const char *crash_at; /* the crash point for its next start; see base/crashpoint.h */
+    bool is_armed;        /* started with a crash point */
+    bool is_hurt;         /* its disk has failed since its start, so it may stop, even later */
     bool was_damaged;     /* only then may it report a fault of its data */
-    unsigned generation, starts, ends /* by itself */;
+    unsigned generation, starts, ends /* unrequested exits */;
 };
 
 struct hj_cluster {
@@ -122,64 +123,64 @@ struct hj_cluster {
     char *peers, *dir;
     bool cut[HJ_NODES_MAX][HJ_NODES_MAX]; /* from, to */
     struct hj_relays *relays;
-    unsigned crashes;               /* at such points */
-    unsigned hook_did, hook_failed; /* which words; see hj_hook_cannot */
-    struct hf_buf troubles;         /* lines: nodes that died, complaints in logs, digests that differ */
+    unsigned crashes;               /* at crash points */
+    unsigned hook_did, hook_failed; /* bit sets of hook commands; see hj_hook_cannot */
+    struct hf_buf troubles;         /* one per line: dead nodes, errors in logs, differing digests */
 };
 
-/* A word that the hook never understood, whose faults did not happen therefore; NULL. */
+/* Returns a command that the hook never accepted, so that its faults did not happen, or NULL. */
 const char *hj_hook_cannot(const struct hj_cluster *c);
-/* Before any thread is started. False with a message on stderr. */
+/* Must be called before any thread is started. On failure, prints a message to stderr and returns false. */
 bool hj_cluster_open(struct hj_cluster *c, const struct hj_options *o);
 void hj_cluster_close(struct hj_cluster *c);
 bool hj_node_start(struct hj_cluster *c, struct hj_node *node);
-/* With two seeds of three, when there are faults. */
+/* True for two of three seeds, if faults are enabled. */
 bool hj_has_short_journals(const struct hj_options *o);
 void hj_node_kill(struct hj_cluster *c, struct hj_node *node, int signal);
 void hj_node_pause(struct hj_cluster *c, struct hj_node *node, bool pause);
 void hj_node_clock(struct hj_cluster *c, struct hj_node *node, int64_t offset_ns);
-/* Its data goes; it comes back by --join under a new name. */
+/* Deletes the node's data and restarts it with --join under a new name. */
 bool hj_node_rejoin(struct hj_cluster *c, struct hj_node *node);
-/* Makes the links as `cut` says. */
+/* Applies `cut` to the links. */
 void hj_cluster_links(struct hj_cluster *c);
-/* Nodes that ended without being told to: a trouble each; they are started again. Who was removed joins anew. */
+/* Records a trouble for each node that exited unexpectedly, and restarts it. Removed nodes rejoin. */
 void hj_cluster_watch(struct hj_cluster *c);
-/* All nodes at the same index with the same digest, within the time; else a trouble. Then the logs are read. */
+/* Records a trouble unless all nodes reach the same index and digest within the time limit. Then scans their logs. */
 void hj_cluster_judge(struct hj_cluster *c, double seconds);
-/* The node that leads, as far as anyone says; NULL. */
+/* Returns the leader that the nodes report, or NULL. */
 struct hj_node *hj_cluster_leader(struct hj_cluster *c);
-/* Whether it runs; one that has ended is noticed. False also for a cluster that is not ours. */
+/* Returns true if the node is running, and detects an exit. Always false for an external cluster. */
 bool hj_node_runs(struct hj_cluster *c, const struct hj_node *node);
-/* The number that follows `name` in the node's answer to a command; -1 if there is none. */
+/* Returns the number after `name` in the node's reply to a command, or -1. */
 int64_t hj_node_number(const struct hj_cluster *c, const struct hj_node *node, const char *command, const char *name);
-/* The text that the node's present process applies wrongly, if it was built for that (apply/wrong.h). */
+/* Formats the text that the node's current process applies incorrectly, if its build supports that (apply/wrong.h). */
 void hj_node_wrong_text(const struct hj_node *node, char *text, size_t size);
-/* How many faults of its own data the node has logged. */
+/* Returns how many faults of its own data the node has logged. */
 unsigned hj_node_alarms(const struct hj_node *node);
-/* The index that it has applied, -1: it does not tell. */
+/* Returns the node's applied index, or -1 if it reports none. */
 int64_t hj_node_applied(const struct hj_cluster *c, const struct hj_node *node);
 void hj_remove_tree(const char *path);
-/* The highest term that anyone knows of; 0: nobody says. */
+/* Returns the highest term that any node reports, or 0. */
 int64_t hj_cluster_term(struct hj_cluster *c);
-/* Runs a program and waits; in this network namespace when netns >= 0, with this text as its input. */
+/* Runs a program with `input` on stdin and waits for it. Uses the network namespace netns if that is >= 0. */
 bool hj_run(int netns, const char *const *argv, const char *input);
-/* Without what it prints. */
+/* The same, discarding its output. */
 bool hj_run_quietly(int netns, const char *const *argv);
 
 /* ---- network.c, relay.c ---- */
 
-/* Enters a new network namespace with a bridge; false when that is not allowed. */
+/* Enters a new network namespace with a bridge. Returns false if that is not permitted. */
 bool hj_network_open(struct hj_cluster *c);
 void hj_network_link(struct hj_cluster *c, unsigned from, unsigned to, bool cut);
 bool hj_relays_open(struct hj_cluster *c);
 void hj_relays_close(struct hj_cluster *c);
 void hj_relays_link(struct hj_cluster *c, unsigned from, unsigned to, bool cut);
 
-/* Networks that are slow or lose packets: what this one can do, and all back to normal (delay_ms 0, kbit 0). */
+/* Kinds of network degradation. A network may not support all; restoring it removes the delay and the rate limit. */
 enum hj_quality {
-    HJ_QUALITY_SLOW = 0, /* few bytes a second */
-    HJ_QUALITY_DELAY,    /* late and unsteady */
-    HJ_QUALITY_LOSS,     /* lost, twice, out of order */
+    HJ_QUALITY_SLOW = 0, /* low bandwidth */
+    HJ_QUALITY_DELAY,    /* delay and jitter */
+    HJ_QUALITY_LOSS,     /* loss, duplication and reordering */
 };
 bool hj_network_degrade(struct hj_cluster *c, unsigned node, enum hj_quality how, unsigned amount);
 void hj_network_restore(struct hj_cluster *c, unsigned node);
@@ -188,14 +189,14 @@ void hj_relays_degrade(struct hj_cluster *c, unsigned node, unsigned delay_ms, u
 
 /* ---- disk.c ---- */
 
-/* A file system of its own for each node, of limited size; in a mount namespace of ours. False: not allowed. */
+/* Mounts a small file system for each node, in a private mount namespace. Returns false if that is not permitted. */
 bool hj_disks_open(struct hj_cluster *c);
 void hj_disk_close(struct hj_node *node);
-/* Fills it to the last byte, or makes room again. */
+/* Fills the disk completely, or frees the space again. */
 bool hj_disk_fill(struct hj_node *node, bool full);
-/* What its calls do from now on (disk_shim.c); NULL: what they should. */
+/* Sets the rule for the node's disk calls (disk_shim.c); NULL restores normal behaviour. */
 void hj_disk_rule(struct hj_node *node, const char *rule);
-/* After its process was killed: what it had not synced is lost, or some of it. How many writes. */
+/* After the process was killed: discards some or all of its unsynced writes, and returns their number. */
 unsigned hj_disk_lose(struct hj_node *node, struct hf_prng *rng);
 
 /* ---- recorder: a history under a lock ---- */
@@ -211,47 +212,48 @@ struct redisContext;
 struct redisReply;
 
 enum hj_fate {
-    HJ_FATE_REPLY = 0, /* an answer that is no error */
-    HJ_FATE_FAILED,    /* surely not done: an error other than UNKNOWN, or never sent */
-    HJ_FATE_UNKNOWN,   /* UNKNOWN, no answer, connection broken after sending */
+    HJ_FATE_REPLY = 0, /* a reply that is not an error */
+    HJ_FATE_FAILED,    /* certainly not executed: an error other than UNKNOWN, or never sent */
+    HJ_FATE_UNKNOWN,   /* UNKNOWN, no reply, or a connection broken after sending */
 };
 
 struct hj_client {
     const struct hj_cluster *cluster;
     struct hj_recorder *recorder;
     struct hf_prng rng;
-    unsigned number, step; /* number of the client, and of all clients: the next process is process + step */
+    unsigned number, step; /* step is the number of clients: the next process is process + step */
     uint32_t process;
-    unsigned node;        /* index of the node it talks to */
-    unsigned connections; /* how many there were */
+    unsigned node;        /* index of the node that it uses */
+    unsigned connections; /* number of connections made so far */
     struct redisContext *conn;
-    struct redisReply *reply; /* the last, until the next request */
-    char why[128];            /* of FAILED and UNKNOWN */
+    struct redisReply *reply; /* the last reply, valid until the next request */
+    char why[128];            /* the reason for FAILED and UNKNOWN */
 };
 
-/* One command of n words; NULL len: texts. Connects when needed. */
+/* Sends one command and waits for its reply. Connects if necessary. */
 enum hj_fate hj_ask(struct hj_client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Words in one text, separated by blanks, several commands separated by newlines, sent together. The fate is that of
- * the last; FAILED when an earlier one was refused and the last too. */
+/* Pipelines newline-separated commands of space-separated words. Returns the fate of the last one; FAILED if it and an
+ * earlier one were both refused. */
 enum hj_fate hj_ask_all(struct hj_client *c, const char *commands);
-/* n commands, one a line, sent together, the fate of each by itself, with its number (HJ_NIL: none) and why. */
+/* The result of one command of hj_ask_many, which pipelines n commands, one per line: its fate, its numeric reply
+ * (HJ_NIL: none) and the reason for a failure. */
 struct hj_answer {
     enum hj_fate fate;
     int64_t number;
     char why[128];
 };
-/* One more message or reply on the same connection. */
+/* Reads one more message or reply from the same connection. */
 enum hj_fate hj_next(struct hj_client *c);
 void hj_ask_many(struct hj_client *c, const char *commands, unsigned n, struct hj_answer *answers);
 bool hj_connect(struct hj_client *c);
 void hj_disconnect(struct hj_client *c);
-/* Another node, for the next request. */
+/* Switches to another node for the next request. */
 void hj_move(struct hj_client *c);
-/* An answer outside of a client: text of the reply (bulk, status or number; of a map, its numbers as lines
- * NAME:NUMBER), to be freed; NULL. */
+/* Sends a command without a client. Returns the reply as text (a bulk string, status or number; for a map, its numbers
+ * as lines NAME:NUMBER), or NULL. The caller frees it. */
 char *hj_ask_node(const struct hj_node *node, const char *password, int timeout_ms, const char *command);
 
-/* Members as this node knows them, " name=role name=role", to be freed; NULL. */
+/* Returns the members known to this node as " name=role name=role", or NULL. The caller frees it. */
 char *hj_member_roles(const struct hj_node *node, const char *password);
 
 /* ---- load.c, workload.c ---- */
@@ -269,39 +271,39 @@ struct hj_load {
 };
 
 void hj_load_init(struct hj_load *l, const struct hj_options *o, struct hj_cluster *cluster);
-/* Prepares (bank), then starts the clients. False when preparing failed. */
+/* Prepares the data (bank) and starts the clients. Returns false if the preparation failed. */
 bool hj_load_start(struct hj_load *l);
 void hj_load_stop(struct hj_load *l);
-/* The last reads, one client, after the clients stopped. */
+/* Performs the final reads with one client, after the others have stopped. */
 void hj_load_finish(struct hj_load *l);
 void hj_load_free(struct hj_load *l);
-/* The note goes into every history. */
+/* Adds the note to every history. */
 void hj_load_note(struct hj_load *l, enum hj_note_kind kind, const char *fault, const char *text);
 
 struct hj_shared;
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder);
 void hj_workload_free(struct hj_shared *s);
 bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_client *c);
-/* One operation (lock and once: a few). */
+/* Performs one operation (a few for lock and once). */
 void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
-/* The last reads, as far as they succeed until then. */
+/* Performs the final reads, retrying no later than `until`. */
 void hj_workload_finish(enum hj_workload w, struct hj_shared *s, struct hj_client *c, int64_t until);
 
-/* cache: what a client keeps of its keys, by their slots. */
+/* Workload cache: the values that a client has cached, by key slot. */
 #define HJ_CACHED 8u
 struct hj_cache {
-    struct hj_client told; /* is told of changes */
-    unsigned connections;  /* of the client, when it began to track */
+    struct hj_client told; /* the connection that receives invalidations */
+    unsigned connections;  /* the client's count when tracking began */
     char keys[HJ_CACHED][64];
-    bool kept[HJ_CACHED], is_asked[HJ_CACHED] /* and nothing was told of it since */;
+    bool kept[HJ_CACHED], is_asked[HJ_CACHED] /* and not invalidated since */;
     int64_t values[HJ_CACHED], versions[HJ_CACHED];
 };
 
-/* What a client remembers between its steps. */
+/* A client's state between its steps. */
 struct hj_worker {
     struct hj_load *load;
     enum hj_workload workload;
-    unsigned rank; /* among those of its workload, of which there are two at least */
+    unsigned rank; /* among the workers of its workload, of which there are at least two */
     struct hj_client client;
     int64_t last_value[8];
     int64_t token;            /* session: what it has seen */
@@ -309,11 +311,11 @@ struct hj_worker {
     int64_t held, held_until; /* lock: token, queue: claim; 0 = none */
     int64_t lease;            /* lock: 0 = none */
     bool is_held_by_lease;
-    int64_t element, place; /* queue: what it works on, and where that is */
+    int64_t element, place; /* queue: the claimed element and its position */
     struct hj_cache cache;
     char name[64];
     int64_t subscription; /* news: 0 = it publishes */
-    unsigned slot, connections /* stream, news: of the client, when its process or subscription began */;
+    unsigned slot, connections /* stream, news: the client's count when its process or subscription began */;
 };
 
 /* ---- faults.c ---- */
@@ -321,7 +323,7 @@ struct hj_worker {
 enum hj_damage {
     HJ_DAMAGE_FILE = 0,
     HJ_DAMAGE_APPLY,
-    HJ_DAMAGE_DISK, /* it is empty, or an older copy */
+    HJ_DAMAGE_DISK, /* the disk is empty, or an older copy */
     HJ_DAMAGES,
 };
 
@@ -337,15 +339,15 @@ struct hj_faults {
     unsigned elections[HJ_F_COUNT]; /* faults during which a new term began */
 };
 
-/* During how many faults of this kind a new term began. */
+/* Returns the number of faults of this kind during which a new term began. */
 unsigned hj_elections(const struct hj_faults *f, const char *fault);
-/* Until `until` and each kind has happened, or interrupted; everything is healed at the end. */
+/* Injects faults until `until` has passed and each kind has occurred, or until interrupted. Ends all faults. */
 void hj_faults_run(struct hj_faults *f, int64_t until);
 
 /* ---- report.c ---- */
 
 struct hj_outcome_of_run {
-    const struct hj_options *o;     /* NULL: drawn from files */
+    const struct hj_options *o;     /* NULL if the histories came from files */
     const struct hj_faults *faults; /* likewise */
     const struct hj_history *histories[HJ_W_COUNT];
     struct hj_verdict verdicts[HJ_W_COUNT];
@@ -353,8 +355,8 @@ struct hj_outcome_of_run {
     struct hj_availability availability;
     struct hj_verdict available;
     const char *troubles; /* "" when none */
-    const char *setting;  /* how it was run, one line */
-    const char *doubt;    /* why it shows less than was asked for; NULL */
+    const char *setting;  /* a one-line description of the run */
+    const char *doubt;    /* why the run proves less than was requested, or NULL */
     bool is_valid, is_undecided;
 };
 void hj_report_html(const struct hj_outcome_of_run *r, struct hf_buf *out);
@@ -370,19 +372,19 @@ enum {
     HJ_EXIT_BROKEN = 70,
 };
 
-/* From the histories and the troubles to everything else. */
+/* Fills in the remaining fields from the histories and the troubles. */
 void hj_judge(struct hj_outcome_of_run *r, double recover_s);
 void hj_outcome_free(struct hj_outcome_of_run *r);
 /* h may be NULL. */
 void hj_print_verdict(FILE *to, const char *name, const struct hj_history *h, const struct hj_verdict *v);
-/* The whole verdict, the last line of which says it in one; the exit code. */
+/* Prints the verdict, ending with a one-line summary, and returns the exit code. */
 int hj_tell(const struct hj_outcome_of_run *r);
 
-/* ---- course.c, again.c: they return the exit code ---- */
+/* ---- course.c, again.c: these return the exit code ---- */
 
 int hj_run_course(const struct hj_options *o);
 int hj_check_files(int n, char **paths);
-/* The report of histories of one run, to stdout. */
+/* Writes the report for the saved histories of one run to stdout. */
 int hj_draw_files(int n, char **paths);
 /* key may be NULL. */
 int hj_print_edn(const char *path, const char *key);

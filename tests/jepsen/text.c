@@ -1,4 +1,4 @@
-/* text.c: histories as text, and one operation as a line for people. The format is told in history.h. */
+/* text.c: the text form of histories, described in history.h, and the one-line description of an operation. */
 #include "jepsen/text.h"
 
 #include "base/assert.h"

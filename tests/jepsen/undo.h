@@ -1,4 +1,4 @@
-/* undo.h: the records by which undo_shim.c tells disk.c what a file held before each write that is not synced yet. */
+/* undo.h: the records in which undo_shim.c saves, for disk.c, a file's content before each unsynced write. */
 #ifndef HF_JEPSEN_UNDO_H
 #define HF_JEPSEN_UNDO_H
 
@@ -6,17 +6,17 @@
 
 enum {
     HJ_UNDO_WRITE = 1,
-    HJ_UNDO_CUT,    /* the file was made shorter; the old bytes are its tail */
-    HJ_UNDO_SYNCED, /* what has a number up to this one is durable, in the file of this path */
+    HJ_UNDO_CUT,    /* the file was truncated; the old bytes are its tail */
+    HJ_UNDO_SYNCED, /* the records of this path up to this number are durable */
 };
 
-/* Then the path, then the old bytes. */
+/* Followed by the path and the old bytes. */
 struct hj_undo {
     uint32_t kind, path_len;
     uint64_t number;
-    uint64_t offset, len; /* what is written or cut off */
-    uint64_t size;        /* of the file before */
-    uint64_t old_len;     /* of the old bytes: fewer than len at the end of the file */
+    uint64_t offset, len; /* the range written or truncated */
+    uint64_t size;        /* the file's previous size */
+    uint64_t old_len;     /* number of old bytes; less than len at the end of the file */
 };
 
 #endif

@@ -1,9 +1,9 @@
-/* undo_shim.c: a disk that loses what was not synced, for one process, loaded by LD_PRELOAD. Before each write to a
- * file below HOLDFAST_UNDO_DIR it appends what was there to the file HOLDFAST_UNDO_LOG; the harness kills the process
- * without warning and puts some of it back (disk.c), as a loss of power would. Once everything is synced the log is
- * empty again. Names (creating, renaming, deleting) and fallocate count as durable at once.
+/* undo_shim.c: an LD_PRELOAD library that lets the harness discard a process's unsynced writes. Before each write to a
+ * file under HOLDFAST_UNDO_DIR, it appends the old content to the file HOLDFAST_UNDO_LOG. The harness kills the process
+ * and restores some of that content (disk.c), as a power loss would. The log is emptied once everything is synced.
+ * Creating, renaming, deleting and fallocate count as durable immediately.
  *
- * The log is a sequence of records in the machine's byte order: a struct hj_undo (undo.h), the path, the old bytes. */
+ * The log is a sequence of records in native byte order: a struct hj_undo (undo.h), the path and the old bytes. */
 /* Both names of each call are wanted, not one for the other. */
 #undef _FILE_OFFSET_BITS
 #include "undo.h"

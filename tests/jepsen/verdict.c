@@ -1,4 +1,4 @@
-/* verdict.c: judges the histories of a run, and tells it in lines and as an exit code. */
+/* verdict.c: checks the histories of a run, and reports the verdict as text and as an exit code. */
 #include "jepsen/run.h"
 
 #include <inttypes.h>

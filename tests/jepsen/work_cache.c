@@ -1,11 +1,10 @@
-/* work_cache.c: clients that keep what they read, and drop it when the node says so (CLIENT TRACKING).
+/* work_cache.c: clients that cache their reads and drop them on invalidation (CLIENT TRACKING).
  *
- * Messages come by a connection of their own, which is the way of RESP2. Before a client uses a value that it has
- * kept it asks there for a sign of life: what the node had to say before is read then. So the node can promise how old
- * the value is at most, whatever happens to it. When it also waits until the node has what a new read saw, the value
- * must be the real one.
+ * Invalidations arrive on a separate connection, as RESP2 requires. Before a client uses a cached value, it pings on
+ * that connection, so that it has read all earlier invalidations. The node can thus bound the value's staleness under
+ * any fault. If the client also waits until the node has applied what a new read saw, the value must be current.
  *
- * With --level the clients are not told: so it is seen that the checker notices. */
+ * With --level the clients receive no invalidations, which demonstrates that the checker detects stale values. */
 #include "jepsen/workload.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* work_lock.c: exactly-once adds, several under way at once; locks held for a time or by a lease, writes under their
- * tokens, and keys that live as long as a lease. */
+/* work_lock.c: workloads of concurrent exactly-once increments, locks held for a time or by a lease, writes fenced by
+ * their tokens, and keys attached to leases. */
 #include "jepsen/workload.h"
 
 #include "base/mem.h"

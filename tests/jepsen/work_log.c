@@ -1,10 +1,10 @@
-/* work_log.c: logs built on strings, and streams on them.
+/* work_log.c: workloads of append-only logs, stored in strings or in streams.
  *
- * A topic or queue KEY has its length at KEY:h and its places at KEY:0, KEY:1, ... A new one is put there in one
- * transaction, by HF.TXN or under WATCH, often inside HF.ONCE and then sent again at other nodes until it is answered.
- * A consumer group keeps what it has committed at KEY:g.
+ * A topic or queue KEY has its length in KEY:h and its elements in KEY:0, KEY:1, ... An append is one transaction, by
+ * HF.TXN or under WATCH. It is often wrapped in HF.ONCE and then retried on other nodes until it is answered. A
+ * consumer group keeps its committed offset in KEY:g.
  *
- * A topic whose name begins with d is a stream instead. Its ids are 0-1, 0-2, ..., so they name the places as well. */
+ * A topic whose name begins with d is a stream instead. Its ids are 0-1, 0-2, ..., so they also give the positions. */
 #include "jepsen/workload.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* work_news.c: messages of channels: PUBLISH, also in transactions, and clients that listen with SUBSCRIBE or
- * PSUBSCRIBE. A connection does one or the other; what it hears is read as it comes. */
+/* work_news.c: the pub/sub workload: PUBLISH, also in transactions, and clients that listen with SUBSCRIBE or
+ * PSUBSCRIBE. A connection either publishes or listens; messages are read as they arrive. */
 #include "jepsen/workload.h"
 
 #include <inttypes.h>

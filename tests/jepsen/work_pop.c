@@ -1,6 +1,5 @@
-/* work_pop.c: lists, sorted sets and consumer groups of streams as queues: elements come in at the end, or by their
- * scores, and the first one is popped. A part of this is done in sessions: sent again with HF.ONCE until there is an
- * answer. */
+/* work_pop.c: workloads that use lists, sorted sets and consumer groups as queues. Elements are appended or inserted by
+ * score, and the first is popped. Some commands use HF.ONCE and are retried until they are answered. */
 #include "jepsen/workload.h"
 
 #include "base/mem.h"

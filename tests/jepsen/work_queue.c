@@ -1,5 +1,5 @@
-/* work_queue.c: work queues, logs whose elements are taken. One is "VALUE/CLAIM", claim 0 while nobody works on it, and
- * deleted when it is done with; who claims it compares the old text, or the version. */
+/* work_queue.c: the work queue workload: logs whose elements are claimed. An element is "VALUE/CLAIM", with claim 0
+ * while it is unclaimed, and is deleted on completion. A claim compares the old text or the version. */
 #include "jepsen/workload.h"
 
 #include "base/mem.h"

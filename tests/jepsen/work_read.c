@@ -1,4 +1,4 @@
-/* work_read.c: registers, values with a time, sessions and bounded reads. */
+/* work_read.c: workloads of registers, expiring values, sessions and bounded reads. */
 #include "jepsen/workload.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* work_set.c: sets that grow, counters and unique numbers. */
+/* work_set.c: workloads of grow-only sets, counters and unique numbers. */
 #include "jepsen/workload.h"
 
 #include "base/mem.h"

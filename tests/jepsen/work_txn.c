@@ -1,5 +1,5 @@
-/* work_txn.c: transactions: appends to lists and reads of them, transfers between accounts; by MULTI and EXEC, watched
- * and not, by HF.TXN, and by MGET and MSET. */
+/* work_txn.c: transaction workloads: list appends and reads, and transfers between accounts. They use MULTI and EXEC
+ * with and without WATCH, HF.TXN, MGET and MSET. */
 #include "jepsen/workload.h"
 
 #include "base/assert.h"

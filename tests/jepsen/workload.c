@@ -1,4 +1,4 @@
-/* workload.c: what all workloads use, and the choice of one. */
+/* workload.c: helpers shared by all workloads, and workload selection. */
 #include "jepsen/workload.h"
 
 #include "base/assert.h"

@@ -1,18 +1,18 @@
-/* workload.h: what the files of workloads share; nobody else includes it.
+/* workload.h: declarations private to the workload files.
  *
- *     workload.c   what all of them use, and the choice of one
- *     work_read.c  registers, values with a time, sessions, bounded reads
+ *     workload.c   shared helpers and workload selection
+ *     work_read.c  registers, expiring values, sessions, bounded reads
  *     work_txn.c   list-append, bank
- *     work_lock.c  exactly-once adds, locks and leases
- *     work_log.c   logs on strings and in streams
- *     work_queue.c queues, which are logs too
- *     work_pop.c   lists, sorted sets and groups of streams, as queues; clients that wait
+ *     work_lock.c  exactly-once increments, locks and leases
+ *     work_log.c   logs in strings and in streams
+ *     work_queue.c work queues, which are logs too
+ *     work_pop.c   lists, sorted sets and consumer groups as queues; blocking clients
  *     work_set.c   sets, counters, unique numbers
- *     work_news.c  messages of channels
- *     work_cache.c values that clients keep
+ *     work_news.c  pub/sub
+ *     work_cache.c client-side caching
  *
- * Values are unique within a workload, so that an answer tells whose write it is; keys are left behind after a number
- * of operations, so that histories of one key stay short. */
+ * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
+ * number of operations, so that the history of each key stays short. */
 #ifndef HF_JEPSEN_WORKLOAD_H
 #define HF_JEPSEN_WORKLOAD_H
 
@@ -20,7 +20,7 @@
 
 #include <hiredis/hiredis.h>
 
-#define HJ_SLOTS     8u /* at least as many as any workload has keys at a time */
+#define HJ_SLOTS     8u /* at least the number of keys that any workload uses at a time */
 #define HJ_LIST_MAX  65536u
 #define HJ_KEY_BYTES 64u
 
@@ -30,34 +30,34 @@ struct hj_shared {
     pthread_mutex_t lock;
     int64_t next_value;
     unsigned used[HJ_SLOTS], generation[HJ_SLOTS];
-    /* What the slot's key held last, as far as anybody saw, HJ_NIL: nothing. Of a register its value, of a topic its
-     * length, of a queue the place before which nothing is left; of locks the lease of which a key should be there. */
+    /* The last observed state of each slot's key, or HJ_NIL: a register's value, a topic's length, the position before
+     * which a queue is empty, or (for locks) the lease whose attached key should exist. */
     int64_t recent[HJ_SLOTS];
 };
 
-/* A key of one of n slots: the first more often than the last. ops: how often a key is used. Returns the slot. */
+/* Chooses the key of one of n slots, favouring the first, and returns the slot. ops: how often a key is used. */
 unsigned hj_choose_key(struct hj_shared *s, struct hj_client *c, const char *prefix, unsigned n, unsigned ops,
                        char *out, size_t size);
 int64_t hj_new_value(struct hj_shared *s);
 int64_t hj_recent(struct hj_shared *s, unsigned slot);
 void hj_set_recent(struct hj_shared *s, unsigned slot, int64_t value);
 
-/* Into the history. hj_end: of unknown outcome, what only reads has simply failed; a process whose operation stays open
- * is not used again, except where it stands for a session. */
+/* Record an operation in the history. hj_end records a read of unknown outcome as failed. A process whose operation
+ * stays open is not reused, unless it represents a session. */
 uint32_t hj_begin(struct hj_client *c, enum hj_fn fn, const char *key, int64_t a, int64_t b, int64_t d);
 void hj_end(struct hj_client *c, uint32_t op, enum hj_fate fate, int64_t a, int64_t b);
 
-/* An answer that is not of the kind it must be is a failure of the server, told as such. */
+/* Reports a reply of the wrong type as a server failure. */
 enum hj_fate hj_wrong_kind(struct hj_client *c);
-/* Somebody else changed what the transaction depends on: it was not done. */
+/* Reports that the transaction was not executed because another client changed its keys. */
 enum hj_fate hj_too_late(struct hj_client *c);
-/* HJ_NIL when it is none. */
+/* Returns HJ_NIL if the reply is not a number. */
 int64_t hj_number_of(const struct redisReply *r);
-/* "HF.READ LEVEL" of the option, or of `otherwise`; "" when that is NULL as well. */
+/* Returns "HF.READ LEVEL" for the option's level, else for `otherwise`, or "" if that is NULL too. */
 const char *hj_level_words(const struct hj_options *o, const char *otherwise, char *out, size_t size);
-/* HF.GETV with a level in front of it ("" for the connection's). */
+/* Sends HF.GETV, prefixed by a read level ("" for the connection's level). */
 enum hj_fate hj_get_version(struct hj_client *c, const char *level, const char *key, int64_t *value, int64_t *version);
-/* A read of a key as a register, recorded. */
+/* Reads a key as a register and records the operation. */
 void hj_read_register(struct hj_shared *s, struct hj_client *c, unsigned slot, const char *key);
 
 /* Reads and appends in one transaction, or one read alone. */
@@ -69,15 +69,15 @@ struct hj_micro {
 enum hj_way {
     HJ_WAY_PLAIN = 0, /* MULTI and EXEC, or one command */
     HJ_WAY_TXN,       /* HF.TXN */
-    HJ_WAY_WATCHED,   /* the first one, a read, before MULTI, its key watched */
+    HJ_WAY_WATCHED,   /* the first operation, a read, runs before MULTI with its key watched */
     HJ_WAY_MGET,      /* reads only */
 };
 void hj_run_txn(struct hj_client *c, enum hj_fn fn, enum hj_way way, const char *of, const struct hj_micro *m,
                 uint32_t n);
 
-/* For HF.ONCE, if the worker has none. */
+/* Opens a session for HF.ONCE if the worker has none. */
 bool hj_open_session(struct hj_client *c, struct hj_worker *worker);
-/* One attempt to put the text at the end of a log, recorded as fn; with its place, HJ_NIL: not known. */
+/* Makes one attempt to append the text to a log, recorded as fn. Also returns its position, or HJ_NIL if unknown. */
 enum hj_fate hj_put_next(struct hj_client *c, struct hj_worker *worker, enum hj_fn fn, const char *key, int64_t value,
                          const char *text, int64_t *place);
 
@@ -101,7 +101,7 @@ void hj_step_cache(struct hj_shared *s, struct hj_client *c, struct hj_worker *w
 void hj_step_counter(struct hj_shared *s, struct hj_client *c);
 void hj_step_unique(struct hj_shared *s, struct hj_client *c);
 void hj_step_news(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
-/* The last reads of a key; false: not yet, once more. */
+/* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_items(struct hj_client *c, const char *key);

@@ -1,16 +1,16 @@
-/* consensus.c: laws of src/raft/consensus over random schedules, one 64-bit seed a round. Members alone, without SQLite
- * and clients, so that a seed takes a few ms and orders of events come up that whole nodes meet in days: the state is a
- * running hash in a small file, and a copy of it reaches whom it is for at once or never.
+/* consensus.c: property tests of src/raft/consensus on random schedules, with one 64-bit seed per round. Members run
+ * without SQLite and clients, so a seed takes a few ms and reaches event orders that complete nodes would need days
+ * for. The state is a running hash in a small file; a copy of it arrives immediately or never. The properties:
  *
- *  - nobody delivers another entry than the others at an index, and what was delivered anywhere is never lost;
- *  - a term has one leader;
- *  - a read index, given to any member, is not older than what any member had delivered when it was asked for;
- *  - nobody leads a later term while somebody has a lease of reads;
- *  - who hears that it was removed is not in the newest configuration that was committed;
- *  - no member fails but by its disk, and each starts again;
- *  - when everything works again all members have all of it.
+ * - All members deliver the same entry at an index, and a delivered entry is never lost.
+ * - A term has one leader.
+ * - A read index, on any member, covers everything that any member had delivered when it was requested.
+ * - No member leads a later term while another holds a read lease.
+ * - A member that learns of its removal is not in the newest committed configuration.
+ * - A member fails only because of its disk, and can always restart.
+ * - After all faults have ended, all members have all entries.
  *
- * Usage: property_consensus [first seed] [number of seeds] [trace]. A failure names its seed. */
+ * Usage: property_consensus [first seed] [number of seeds] [trace]. A failure reports its seed. */
 #include "member.h"
 
 #include <inttypes.h>

@@ -1,12 +1,12 @@
-/* resp.c: laws of src/common/resp over random input, one 64-bit seed a round.
+/* resp.c: property tests of src/common/resp on random input, with one 64-bit seed per round.
  *
- *  - a pipeline of requests (arrays and inline lines mixed, empty ones between) gives the same words however its bytes
- *    are cut, and those words are the ones that were encoded;
- *  - what the reply builder builds the validator accepts, each proper prefix of it is refused, and both encodings
- *    don't depend on how often they are made;
- *  - a byte changed at random is refused or still encodes without harm (the sanitizer watches).
+ * - A pipeline of requests (arrays, inline commands and empty ones) parses to the words that were encoded, however its
+ *   bytes are split.
+ * - The validator accepts every reply of the builder and rejects each proper prefix of it. Both encodings are
+ *   repeatable.
+ * - A reply with one random byte changed is rejected, or encodes without a sanitizer report.
  *
- * Usage: property_resp [first seed] [number of seeds]. A failure names its seed. */
+ * Usage: property_resp [first seed] [number of seeds]. A failure reports its seed. */
 #include "resp/resp.h"
 #include "base/mem.h"
 #include "base/util.h"

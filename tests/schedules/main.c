@@ -1,6 +1,6 @@
-/* main.c: the schedules of the rules of safety, each as a story on a simulated cluster of whole nodes: what happens
- * step by step in the order that would do harm, and then what was promised. tests/sim finds such orders by chance;
- * here each of them happens in every run. A single one: CK_RUN_CASE=reads schedules. */
+/* main.c: scripted schedules for the safety rules, on simulated clusters of complete nodes. Each case forces a
+ * dangerous order of events step by step and then checks the guarantee. tests/sim finds such orders by chance; here
+ * they occur in every run. To run one case: CK_RUN_CASE=reads schedules. */
 #include "suites.h"
 
 #include <stdlib.h>

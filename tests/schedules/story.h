@@ -1,7 +1,7 @@
-/* story.h: what the scripted cases are told with. A story is a simulated cluster of whole nodes (sim/sim.h) without
- * random faults and random clients: the case says what goes wrong, and when. What the simulator checks all the time is
- * checked here too: each answer against the log, digests, leases, and at the end, after everything healed, that all
- * members have one state in which nothing is missing that a client was promised. */
+/* story.h: helpers for the scripted cases. A story is a simulated cluster of complete nodes (sim/sim.h) without random
+ * faults or random clients; the case decides what fails and when. The simulator's checks still apply: replies against
+ * the log, digests, leases, and, after the final healing, that all members have the same state with every acknowledged
+ * write. */
 #ifndef HF_SCHEDULES_STORY_H
 #define HF_SCHEDULES_STORY_H
 
@@ -13,39 +13,40 @@
 
 /* ---- a cluster ---------------------------------------------------------------------------------------- */
 
-/* A world without nodes. Set in it what must be set before story_begin. */
+/* Creates a world without nodes. Configure it before story_begin. */
 struct sim *story_new(uint64_t seed);
-/* n nodes form a cluster; n_all - n more may join. Returns when one leads and all know it, at the newest level. */
+/* Forms a cluster of n nodes; n_all - n more may join. Returns once all know the leader and are at the newest level. */
 void story_begin(struct sim *s, unsigned n, unsigned n_all);
-/* story_new and story_begin of n nodes. */
+/* Calls story_new and story_begin for n nodes. */
 struct sim *story_of(unsigned n, uint64_t seed);
-/* Everything heals, who is down starts; all must agree, and nothing that was promised may be missing. Frees. */
+/* Ends all faults, starts stopped nodes, checks that all agree and no acknowledged write is lost, and frees the
+ * story. */
 void story_end(struct sim *s);
-/* Frees only: of a story in which a node stopped for good, or was meant to. */
+/* Frees the story without the final checks, for cases in which a node stops permanently. */
 void story_drop(struct sim *s);
 
-/* Runs; nothing may have gone wrong. */
+/* Runs for ms and asserts that no check has failed. */
 void story_run(struct sim *s, uint64_t ms);
-/* Runs until is_so; the case fails when that takes longer. */
+/* Runs until is_so returns true; fails the case on timeout. */
 void story_wait(struct sim *s, bool (*is_so)(struct sim *s, void *data), void *data, uint64_t within_ms,
                 const char *what);
-/* The next event only (a step of one node); false when there is none in the next second. */
+/* Runs one event (a step of one node). Returns false if none is due within a second. */
 bool story_step(struct sim *s);
-/* The nodes that run, in the latest term that one of them leads in; NULL = nobody leads. */
+/* Returns the running leader with the highest term, or NULL. */
 struct node *story_leader_now(struct sim *s);
 /* Waits for a leader other than `but` (may be NULL). */
 struct node *story_leader(struct sim *s, const struct node *but, uint64_t within_ms);
 struct hf_consensus *story_member(const struct node *n);
-struct node *story_other(struct sim *s, const struct node *a, const struct node *b); /* a node that is neither */
-/* Asks the leader to hand over to this node, and waits until it leads. */
+struct node *story_other(struct sim *s, const struct node *a, const struct node *b); /* a node other than a and b */
+/* Transfers leadership to this node and waits until it leads. */
 void story_hand_over(struct sim *s, struct node *to);
-/* Runs until all nodes have applied the same entries and told their digest there, which must be the same. Returns it,
- * good until the story ends. */
+/* Runs until all nodes have applied the same entries and reported their digests, and asserts that these are equal.
+ * Returns the digest, which is valid until the story ends. */
 const char *story_compare_digests(struct sim *s);
-/* The simulator does not ask this node for its digest until it starts again: it is about to end, or the case counts the
- * jobs of its state. */
+/* Stops the simulator's digest requests to this node until it restarts. Use it when the node is about to stop, or when
+ * the case counts the jobs of its state. */
 void story_stop_probes(struct sim *s, struct node *n);
-/* Takes and forgets what the simulator complained of; the case says what it must contain. */
+/* Asserts that the simulator's complaint contains `part`, and clears it. */
 void story_expect_complaint(struct sim *s, const char *part);
 
 /* ---- faults ------------------------------------------------------------------------------------------- */
@@ -57,33 +58,32 @@ void story_crash(struct sim *s, struct node *n); /* stays down until story_start
 void story_start(struct sim *s, struct node *n);
 void story_pause(struct sim *s, struct node *n);
 void story_resume(struct node *n);
-/* Nothing that this executor does ends in the next ms ("hf-journal", "hf-state", "hf-meta"); 0 = it goes on. */
+/* Stalls an executor ("hf-journal", "hf-state", "hf-meta") for ms; 0 resumes it. */
 void story_hang(struct sim *s, struct node *n, const char *executor, uint64_t ms);
-/* From now on each sync of this node's disk takes so long; 0 = as long as on any other. Counts until it is started
- * again. */
+/* Makes each sync of the node's disk take sync_ms, until the node restarts; 0 = normal speed. */
 void story_slow(struct node *n, uint64_t sync_ms);
 
 /* ---- messages ----------------------------------------------------------------------------------------- */
 
-/* What becomes of a message of the RAFT channel on its way. */
+/* What happens to a message on the RAFT channel. */
 enum story_fate { STORY_PASS, STORY_DROP, STORY_HOLD };
 struct story_message {
-    uint64_t from, to; /* raft ids: number + 1 of the initial members */
+    uint64_t from, to; /* Raft ids; an initial member's is its number + 1 */
     uint8_t type;      /* enum hf_raft_message_type */
     struct hf_slice payload;
 };
-/* From now on this decides; NULL = all pass. */
+/* Installs a filter that decides the fate of each message; NULL lets all pass. */
 void story_judge(enum story_fate (*judge)(void *data, const struct story_message *m), void *data);
-/* A judge: no node hears which feature level another one has, so the cluster does not raise its own. */
+/* A filter that drops announcements of feature levels, so that the cluster's level does not rise. */
 enum story_fate story_drop_levels(void *data, const struct story_message *m);
-/* A judge: no node hears that the leader hands over to it. */
+/* A filter that drops the leader's handover messages. */
 enum story_fate story_drop_handovers(void *data, const struct story_message *m);
-/* Messages that were held; they are let go in their order, and are not judged again. */
+/* Held messages. They are released in order and are not filtered again. */
 unsigned story_held(void);
 void story_release(struct sim *s);
-/* From now on this may change what travels of copies of the state, as a node does whose memory fails; NULL = nobody. */
+/* Installs a callback that may corrupt state copies in transit, as faulty memory would; NULL removes it. */
 void story_garble(void (*garble)(void *data, uint8_t type, struct hf_buf *payload), void *data);
-/* Hands a message in as if this member had sent it. */
+/* Injects a message as if this member had sent it. */
 void story_hand_in(struct node *to, uint64_t from, const struct raft_message *m);
 
 /* ---- clients ------------------------------------------------------------------------------------------ */
@@ -91,25 +91,25 @@ void story_hand_in(struct node *to, uint64_t from, const struct raft_message *m)
 struct story_answer {
     bool is_done;
     enum answer answer;
-    char text[160]; /* "OK", "12", "(nil)", the value, the error; elements of an array apart by blanks */
+    char text[160]; /* "OK", "12", "(nil)", the value or the error; array elements are space-separated */
 };
-/* Client `number` (0 to CLIENTS - 1) has a new connection to this node. */
+/* Gives client `number` (0 to CLIENTS - 1) a new connection to this node. */
 void story_connect(struct sim *s, unsigned number, struct node *n);
-/* Without waiting. */
+/* Sends a command without waiting. */
 void story_send(struct sim *s, unsigned number, const char *text, struct story_answer *a);
 void story_send_at(struct sim *s, unsigned number, const char *text, enum hf_read_level level, uint64_t bound_ms,
                    struct story_answer *a);
-/* Until it is answered. */
+/* Runs until the command is answered. */
 void story_await(struct sim *s, struct story_answer *a, uint64_t within_ms);
-/* Asks and waits; the text of the answer, good until the next call. */
+/* Sends a command and returns the text of its reply, which is valid until the next call. */
 const char *story_ask(struct sim *s, unsigned number, const char *text);
 __attribute__((format(printf, 3, 4))) const char *story_askf(struct sim *s, unsigned number, const char *format, ...);
-/* The same by a new connection to this node. */
+/* The same, on a new connection to this node. */
 const char *story_ask_at(struct sim *s, struct node *n, const char *text);
-/* Client 0 writes n long values, under this name with a number each, so long after each other. */
+/* Makes client 0 write n long values, pause_ms apart, to keys made of `name` and a number. */
 void story_fill(struct sim *s, const char *name, unsigned n, uint64_t pause_ms);
 
-/* A request about members, asked of this node; the answer is in text, good until the next call. */
+/* Sends a membership request to this node. The reply's text is valid until the next call. */
 int story_operate(struct sim *s, struct node *by, int op, const char *node, const char *other, const char **text);
 
 #endif

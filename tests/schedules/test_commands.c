@@ -1,5 +1,5 @@
-/* test_commands.c: what commands promise from one time to the next: sessions (R24), locks and their tokens (R1), leases
- * of keys and log time (R4), transactions, lists and sets. */
+/* test_commands.c: guarantees that span several commands: sessions (R24), locks and their tokens (R1), key leases and
+ * log time (R4), transactions, lists and sets. */
 #include "story.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_compaction.c: a node that compacts: commands meanwhile, and a power loss at each step (R62). */
+/* test_compaction.c: compaction, with concurrent commands and a power loss at each step (R62). */
 #include "story.h"
 #include "suites.h"
 

@@ -1,5 +1,4 @@
-/* test_core.c: what libraft 0.22.1 does wrong by itself, and what would come of it if the border (src/raft/consensus)
- * did not make it good. */
+/* test_core.c: defects of libraft 0.22.1 that would cause harm if src/raft/consensus did not compensate for them. */
 #include "story.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_disk.c: journal, term and vote, SQLite, disks that fail (R11 to R15, R23, R26). */
+/* test_disk.c: the journal, term and vote, SQLite, and failing disks (R11 to R15, R23, R26). */
 #include "story.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_elections.c: elections on disks that are slow and work (R13 makes each vote wait for two syncs, R23 tells a slow
- * disk from one that hangs). */
+/* test_elections.c: elections on slow but working disks. R13 makes each vote wait for two syncs; R23 distinguishes a
+ * slow disk from a hung one. */
 #include "story.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_heal.c: a node whose state is wrong, and its repair (R70 to R73). */
+/* test_heal.c: the repair of a node whose state is wrong (R70 to R73). */
 #include "story.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_members.c: members, who may be one, and what they are known by (R9, R18 to R20, R32). */
+/* test_members.c: membership: admission and identity (R9, R18 to R20, R32). */
 #include "story.h"
 #include "suites.h"
 

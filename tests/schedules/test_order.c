@@ -1,4 +1,4 @@
-/* test_order.c: names and order of effects (R1 to R4, R21, R22). */
+/* test_order.c: the identity and order of effects (R1 to R4, R21, R22). */
 #include "story.h"
 #include "suites.h"
 

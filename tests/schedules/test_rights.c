@@ -1,4 +1,4 @@
-/* test_rights.c: users' rights where a command takes effect (R47). */
+/* test_rights.c: permission checks at the point where a command takes effect (R47). */
 #include "story.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_streams.c: consumer groups of a stream and messages, while leaders come and go. */
+/* test_streams.c: consumer groups and pub/sub messages across leader changes. */
 #include "story.h"
 #include "suites.h"
 

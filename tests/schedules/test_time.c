@@ -1,4 +1,4 @@
-/* test_time.c: durations and absolute times, whatever the nodes' clocks show. */
+/* test_time.c: durations and absolute times with skewed node clocks. */
 #include "story.h"
 #include "suites.h"
 

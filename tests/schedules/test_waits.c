@@ -1,4 +1,4 @@
-/* test_waits.c: commands that wait, and a leader that goes in the midst of a hand-over (R44, R45). */
+/* test_waits.c: blocking commands, and the loss of the leader while an element is being delivered (R44, R45). */
 #include "story.h"
 #include "suites.h"
 

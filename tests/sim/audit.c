@@ -1,15 +1,16 @@
-/* audit.c: what is checked of every answer, whatever the workload.
+/* audit.c: the checks of every reply, in all workloads.
  *
- * The audit hears every entry that a node gives to its state and keeps a model of the sequence (model.h): two nodes
- * that have different entries at one place are found out at once. Each answer says which index it reflects. So:
+ * The audit sees every entry that a node passes to its state and applies it to a model (model.h), so two nodes with
+ * different entries at one index are detected at once. Each reply carries the index that it reflects.
  *
- *   writes   the command stands in the entry of that index, once for each answer, and what the model answers is what
- * the client was told; it came after everything that was committed when it was sent, and in the order of its
- *            connection. What an error called not done is not in the log at the end, and nothing is there more often
- * than it was sent: exactly once, whatever the command. reads    the answer is what the model shows at that index: one
- * point of the log, whatever the level. And that point is not older than the level promises: LINEARIZABLE what any node
- * had when it was sent, SESSION what the connection saw, wrote or waited for, BOUNDED what any node had so long before.
- * No read of a connection shows a later write of it. tokens   the lane's is the greatest index of its answers. */
+ * - Writes: the entry at that index contains the command, once per reply, and the reply equals the model's. The command
+ *   follows everything that was committed when it was sent, and keeps the order of its connection. At the end, the log
+ *   contains no command that was reported as not executed, and none more often than it was sent.
+ * - Reads: the reply equals the model's at that index, at every read level. The index is as recent as the level
+ *   requires: for LINEARIZABLE, what any node had when the read was sent; for SESSION, what the connection has seen,
+ *   written or waited for; for BOUNDED, what any node had that long before. No read reflects a later write of its own
+ *   connection.
+ * - Tokens: a lane's token is the highest index of its replies. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"

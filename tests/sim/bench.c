@@ -1,7 +1,6 @@
-/* bench.c: how fast virtual time goes: a quiet cluster of the sizes that a server has by default, clients on
- * connections to every node that send SET and GET at an even rate, the whole stack from dispatch to SQLite. What
- * clients are told and what is in the log is not audited here. Processor time counts, of this process: other work on
- * the machine does not matter. */
+/* bench.c: measures the speed of the simulator. A fault-free cluster with the server's default sizes runs the whole
+ * stack from dispatch to SQLite, while clients of every node send SET and GET at a constant rate. Replies and the log
+ * are not audited. The measure is this process's CPU time, so other load on the machine does not affect it. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "sim/sim.h"

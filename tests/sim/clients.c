@@ -1,5 +1,5 @@
-/* clients.c: clients of the simulated cluster, and the register workload: the histories of what they saw of plain
- * values, counters, values with versions and values that expire. */
+/* clients.c: the clients of the simulated cluster, and the register workload, which records histories of plain values,
+ * counters, versioned values and expiring values. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "sim/sim.h"

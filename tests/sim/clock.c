@@ -1,7 +1,6 @@
-/* clock.c: durations hold. The clock of whoever leads is compared with the world's time: what it counts may differ by
- * what boot clocks drift and by what messages take, and by nothing else, whatever wall clocks show and whoever leads.
- * Only a leader that took over while nobody was left who had counted may begin anew, or go on with the clock of an
- * earlier leader. */
+/* clock.c: checks durations by comparing the leader's clock with simulated time. They may differ only by the drift of
+ * boot clocks and by message delays, regardless of wall clocks and leader changes. A new leader may restart the count,
+ * or continue an earlier leader's clock, only if no node that had been counting was left when it took over. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
-/* disk.c: see disk.h. A file keeps its present bytes, its bytes at the last sync, and the changes since; a
- * directory change is a record in one ordered list, of which a crash keeps a prefix (as a journaling file system does)
- * that covers at least everything before the last sync_dir. */
+/* disk.c: see disk.h. A file keeps its current bytes, its bytes at the last sync, and the changes since. Directory
+ * changes are records in one ordered list. As in a journaling file system, a crash keeps a prefix of that list, which
+ * includes at least everything before the last sync_dir. */
 #include "sim/disk.h"
 
 #include "base/diskwait.h"

@@ -1,5 +1,5 @@
-/* faults.c: what goes wrong in the simulated cluster. Each seed picks the kinds that it knows, so that rare meetings of
- * few kinds come up as well as the storm of all. */
+/* faults.c: fault injection in the simulated cluster. Each seed enables a subset of the fault kinds, so that rare
+ * combinations of a few kinds are covered as well as all kinds together. */
 #include "base/assert.h"
 #include "sim/sim.h"
 

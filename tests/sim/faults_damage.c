@@ -1,12 +1,12 @@
-/* faults_damage.c: disks that return other bytes than were written, and nodes that apply an entry wrongly. Both happen
- * only to nodes whose disks might be lost as well (hf_sim_may_wipe). integrity.c checks the consequences.
+/* faults_damage.c: disks that return corrupted data, and nodes that apply an entry incorrectly. Both affect only nodes
+ * that could also lose their disk (hf_sim_may_wipe). integrity.c checks the consequences.
  *
- * With FAULT_ROT a file of a stopped node is damaged, but not its state, and an operator repairs the node if it refuses
- * to start. With FAULTS_HEALED any file of any node is, and the node has to repair itself.
+ * FAULT_ROT damages a file of a stopped node, other than its state; an operator repairs the node if it refuses to
+ * start. FAULTS_HEALED damages any file of any node, and the node has to repair itself.
  *
  * A damaged last batch of a journal cannot be distinguished from one that was never written, unless a later batch (R11)
- * or the file `synced` (R75) shows that it was synced. That file may be lost in a crash, so damage at the end of a
- * journal makes it durable. */
+ * or the file `synced` (R75) shows that it was synced. A crash may lose that file, so it is made durable when the end
+ * of a journal is damaged. */
 #include "base/mem.h"
 #include "journal/format.h"
 #include "sim/sim.h"

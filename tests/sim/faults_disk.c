@@ -1,11 +1,12 @@
-/* faults_disk.c: disks that fail or fill up, and processes that end while their machine goes on.
+/* faults_disk.c: disks that fail, fill up or slow down, and processes that exit without a power loss.
  *
- * A failed operation: one file of a node, or any, gives EIO once or from then on; a sync that fails so has lost some of
- * what it was to write. Whatever the node says then, it must stop (on_node_failed in nodes.c); its operator starts it
- * again on a disk that is well.
- * A full disk: little or nothing is free for a while. With a little, nobody may stop and service returns by itself;
- * with nothing, a node may stop for lack of space.
- * A slow disk: each sync takes up to a second, of one node or of all, for some seconds. All goes on, slowly.
+ * - Failed operation: one file of a node, or any file, returns EIO once or permanently; a failed sync loses some of its
+ *   data. The node must stop, whatever it reports (on_node_failed in nodes.c). Its operator restarts it on a working
+ *   disk.
+ * - Full disk: little or no space is free for a while. With little space, no node may stop and service must resume by
+ *   itself; with none, a node may stop.
+ * - Slow disk: for some seconds each sync takes up to a second, on one node or on all. The cluster keeps working.
+ *
  * Damaged files are in faults_damage.c. */
 #include "base/assert.h"
 #include "base/mem.h"

@@ -1,20 +1,20 @@
-/* faults_net.c: what networks do besides plain cuts.
+/* faults_net.c: network faults other than plain cuts.
  *
- * Shapes: a partition that people have seen in the field, for a while: a minority and a majority, the leader alone, one
- * direction only, a bridge (one node sees both halves), a ring of majorities (each sees most others, no two the same),
- * each alone. It stands still, or flaps (works and not, every few ms), or is swizzled (links stop one by one and come
- * back in another order).
+ * Shapes are temporary partitions known from practice: a minority and a majority, an isolated leader, a one-way cut, a
+ * bridge (one node reaches both halves), a ring of majorities (each node reaches a different majority), and all nodes
+ * isolated. A shape is constant, flaps (toggles every few ms), or is swizzled (links fail one by one and return in
+ * another order).
  *
- * Messages: on the streams of raft, for a while, messages are lost, doubled, late or overtaken. Frames are numbered and
- * streams keep their order, so a network does this only by breaking streams, at which the same messages are lost, and
- * libraft repeats what it has to. It happens here where they are sent (hf_link_send is wrapped), and to those alone
- * whose readers expect it: libraft's own, pings and their answers, status, read indexes. It is left out for what is
- * sent once a link (levels, removals) or must not be repeated (requests of operators), and for the other channels: a
- * proxied command has its place in its stream (R3), chunks of a copy follow each other, a node that joins has one
- * question.
+ * Messages on the Raft streams are lost, duplicated, delayed or reordered for a while. Frames are numbered and streams
+ * are ordered, so a real network does this only by breaking a stream, which loses the same messages and makes libraft
+ * retransmit. The simulator injects these faults at the sender, by wrapping hf_link_send, and only for messages whose
+ * receivers tolerate them: libraft's own, pings and their replies, status, and read indexes. It exempts messages that
+ * are sent once per link (levels, removals) or must not be repeated (operator requests), and the other channels: a
+ * proxied command has a fixed position in its stream (R3), the chunks of a copy are sequential, and a joining node
+ * sends one request.
  *
- * Corruption: a bit of what arrives is flipped. A checksum of the frame must notice, and the reader closes the stream.
- */
+ * Corruption flips a bit of the received data. A frame checksum must detect it, and the receiver must close the
+ * stream. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/codec.h"

@@ -1,5 +1,5 @@
-/* feed.c: what the nodes tell of each entry's changes and messages (command/feed.h) must be the same everywhere, in the
- * order of the log: listeners at any node hear the same. */
+/* feed.c: checks that all nodes report the same changes and messages for each entry (command/feed.h), in log order, so
+ * that listeners receive the same events on any node. */
 #include "command/feed.h"
 #include "base/util.h"
 #include "sim/sim.h"

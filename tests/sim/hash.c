@@ -1,5 +1,4 @@
-/* hash.c: see hash.h. Words of eight bytes in the machine's order, which is the same on every machine that this runs
- * on. */
+/* hash.c: see hash.h. Hashes 8-byte words in native byte order, which is the same on all supported machines. */
 #include "sim/hash.h"
 
 #include <string.h>

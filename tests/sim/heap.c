@@ -1,10 +1,9 @@
-/* heap.c: malloc and its kin for the simulator, which is one thread that makes and frees small blocks by the million
- * (its nodes, SQLite, libraft), and whose disks are memory that grows and goes. So: sizes in classes, a stack of free
- * blocks for each, no headers, no locks, huge pages, and nothing goes back to the kernel. Not part of builds with
- * sanitizers, which have a heap of their own.
+/* heap.c: a replacement of malloc and related functions. The simulator is one thread that allocates and frees millions
+ * of small blocks (nodes, SQLite, libraft) and keeps its disks in memory. This allocator therefore has size classes
+ * with a free stack each, uses huge pages, needs no headers or locks, and never returns memory to the kernel. Sanitizer
+ * builds use their own allocator instead.
  *
- * A free block holds a mark, which says that it is free: what is freed twice, or written to after that, ends the run.
- */
+ * A free block contains a marker, so a double free or a write after free aborts the run. */
 #include <errno.h>
 #include <malloc.h>
 #include <stdbool.h>

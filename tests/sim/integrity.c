@@ -1,9 +1,9 @@
-/* integrity.c: what is checked when data is harmed (faults_damage.c).
+/* integrity.c: the checks that apply when data is damaged (faults_damage.c).
  *
- * Damaged or outdated bytes never reach a client, so the audit accepts no wrong answer for them. A wrong apply
- * leaves a state that looks intact and is found later. Until then the node is a suspect: a wrong answer is excused if
- * the suspect's state computed it, and must lie in the range of indexes that the node then reports. A node whose data
- * was not harmed reports nothing. */
+ * Damaged or outdated bytes must never reach a client, so the audit accepts no wrong reply for them. An incorrect apply
+ * leaves a state that looks intact and is detected later. Until then the node is a suspect: a wrong reply is excused if
+ * the suspect's state computed it, and its index must be in the range that the node later reports. A node with
+ * undamaged data must report nothing. */
 #include "apply/internal.h"
 #include "base/mem.h"
 #include "sim/sim.h"

@@ -1,9 +1,8 @@
-/* jobs.c: runs in child processes, several at a time, a process for each: whatever happens to one of them (an
- * assertion, a sanitizer's word, no end) is an outcome like any other and stops nobody else. Outcomes are given out in
- * the order in which the runs were asked for, whoever is done first.
+/* jobs.c: executes runs in parallel, each in its own child process. An assertion failure, a sanitizer report or a hang
+ * is therefore an ordinary outcome and does not affect other runs. Outcomes are delivered in request order.
  *
- * A child sends records over a pipe: a byte 'E' and a struct hf_sim_event for each fault, at the end 'R' and the struct
- * hf_sim_outcome. What it prints goes into a file in memory. */
+ * A child sends records over a pipe: the byte 'E' and a struct hf_sim_event for each fault, and finally 'R' and the
+ * struct hf_sim_outcome. Its output goes to an in-memory file. */
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/mem.h"

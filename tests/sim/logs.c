@@ -1,14 +1,13 @@
-/* logs.c: what Raft promises of logs and leaders (figure 3 of the paper), checked of every entry at the moment at which
- * a node writes it to its journal, committed or not.
+/* logs.c: checks Raft's guarantees for logs and leaders (figure 3 of the paper) whenever a node writes an entry to its
+ * journal, committed or not.
  *
- * Log matching: two logs that have an entry of the same index and term have the same entry there, and the same before
- * it. So an index and term belong to one content and to one term of the entry before, for the whole run; the rest is
- * induction.
- * Leader completeness: the first entry of a term is written by its leader, and what was committed in earlier terms
- * until then lies before it: following the terms back from there leads to the newest entry that any node was given as
- * committed.
- * Election safety: a term has one leader, who leads without an interruption. Looked at after every few ms; who led for
- * less than that has written an entry of its own, which the first rule knows. */
+ * - Log matching: if two logs have an entry with the same index and term, they are identical up to that entry. It
+ *   suffices to check that, over the whole run, an index and term determine the content and the previous entry's term;
+ *   the rest follows by induction.
+ * - Leader completeness: the leader writes the first entry of its term, after everything committed in earlier terms so
+ *   far. Following the terms back from that entry must reach the newest entry that any node has received as committed.
+ * - Election safety: a term has one leader, which leads without interruption. This is sampled every few ms; a node that
+ *   led for less time has written an entry of its own, which log matching covers. */
 #include "base/mem.h"
 #include "journal/journal.h"
 #include "sim/sim.h"

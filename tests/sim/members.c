@@ -1,7 +1,7 @@
-/* members.c: operators of the simulated cluster, nodes that join it, disks that are lost. One operator at a time. The
- * driver knows what may be taken away: a disk is lost only when, in every configuration that any node knows, the voters
- * whose disks are not lost are a majority, and while no request is under way that could make it otherwise. The cluster
- * itself refuses changes after which the voters that are there would be none. */
+/* members.c: operators, joining nodes and lost disks in the simulated cluster. One operator acts at a time. A disk is
+ * lost only if the voters with intact disks remain a majority in every configuration that any node knows, and no
+ * pending request could change that. The cluster itself refuses changes that would leave the available voters without a
+ * majority. */
 #include "base/assert.h"
 #include "sim/sim.h"
 

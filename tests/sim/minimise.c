@@ -1,10 +1,10 @@
-/* minimise.c: shrinks a failing run. Smaller runs are tried in processes of their own (jobs.c) and kept if their first
- * complaint is of the same kind: without any fault, without a kind of them, with one work only, with parts of the
- * faults left out (the delta debugging of Zeller and Hildebrandt), with long journals, with an earlier healing; round
- * after round until nothing can be left out.
+/* minimise.c: shrinks a failing run. Smaller runs are tried in child processes (jobs.c) and kept if their first failure
+ * is of the same kind. The candidates have no faults, one fault kind less, a single workload, a subset of the faults
+ * (Zeller and Hildebrandt's delta debugging), long journals, or earlier healing. This repeats until nothing more can be
+ * removed.
  *
- * A fault that is left out moves what comes after it by microseconds, and a meeting of two things may be missed by
- * that. So each smaller run is tried with a few sequences of delays (--salt). */
+ * Removing a fault shifts later events by microseconds, which can hide a race. Each candidate is therefore tried with
+ * several sequences of delays (--salt). */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "sim/sim.h"

@@ -1,4 +1,4 @@
-/* model.c: the model's states, and reads of them. See model.h. */
+/* model.c: the model's states and read commands. See model.h. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"

@@ -1,4 +1,4 @@
-/* model_group.c: consumer groups of streams: who was given which entry, and what is pending. See model_stream.h. */
+/* model_group.c: the model of consumer groups: deliveries and pending entries. See model_stream.h. */
 #include "sim/model_stream.h"
 
 #include "base/util.h"

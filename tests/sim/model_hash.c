@@ -1,4 +1,4 @@
-/* model_hash.c: hashes: their fields, and the commands on them. See model.h. */
+/* model_hash.c: the model of hashes: fields and commands. See model.h. */
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"

@@ -1,8 +1,8 @@
-/* model_items.c: lists, sets and sorted sets. The value of such a key is all its elements, each with a score (0 but in
- * sorted sets), and every change writes it anew: so the states of a key are kept as those of a string are, and whatever
- * copies, renames or expires one needs to know nothing of them. See model.h.
+/* model_items.c: the model of lists, sets and sorted sets. The value of such a key is the serialization of all its
+ * elements, each with a score (0 except in sorted sets), and every change rewrites it. Its states are thus stored like
+ * those of a string, and copying, renaming and expiry need no special case. See model.h.
  *
- * Members of a set have the order of the fields of a hash; SPOP draws from the generator of its command. */
+ * Set members are ordered like hash fields; SPOP uses its command's random generator. */
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"

@@ -1,9 +1,8 @@
-/* model_key.c: commands on keys of any type, and what expires. See model.h.
+/* model_key.c: the model of expiry and of commands on keys of any type. See model.h.
  *
- * What has expired is dead for everybody at once, and yet it matters when it is removed: a hash is there, and HLEN
- * counts, until the last of its fields is. Each entry removes a limited number of things: first keys in the order
- * (time, key), then keys of leases that have ended, by lease and key, and then fields, by time, key and their place in
- * the hash.
+ * Expired data is invisible at once, but the time of its removal still matters: a hash exists, and HLEN counts its
+ * fields, until the last field is removed. Each entry removes a limited number of items: first keys, by (time, key);
+ * then keys of ended leases, by (lease, key); then fields, by (time, key, position in the hash).
  *
  * From level 5 an entry removes more after commands that set expiries. That is visible only if more than EXPIRE_EACH of
  * one kind were due, which no workload causes while it writes; tests/cluster/test_expiry.py covers it. */

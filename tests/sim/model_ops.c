@@ -1,5 +1,5 @@
-/* model_ops.c: what each command of the log does to the model and answers, but for those on keys of any type
- * (model_key.c), on hashes (model_hash.c) and on other collections (model_items.c). Payloads:
+/* model_ops.c: the effect and reply of each logged command in the model, except commands on keys of any type
+ * (model_key.c), hashes (model_hash.c) and other collections (model_items.c). The payloads are defined in
  * src/machine/command/ops.h. See model.h. */
 #include "base/mem.h"
 #include "base/util.h"

@@ -1,12 +1,12 @@
-/* model_private.h: the model's state, shared by model.c (states and reads), model_ops.c (commands), model_key.c (those
- * on keys of any type, and what expires), model_hash.c, model_items.c and model_stream.c. */
+/* model_private.h: the model's state, shared by model.c (states and reads), model_ops.c (commands), model_key.c (expiry
+ * and commands on keys of any type) and the other model_*.c files. */
 #ifndef HF_SIM_MODEL_PRIVATE_H
 #define HF_SIM_MODEL_PRIVATE_H
 
 #include "base/util.h"
 #include "sim/model.h"
 
-/* One state of a field, from an entry on. One that has expired is there until an entry removes it. */
+/* One state of a field, valid from an entry on. An expired field remains until an entry removes it. */
 struct model_value {
     uint64_t index;
     bool is_there;
@@ -23,23 +23,23 @@ struct model_field {
     uint32_t n, cap;
 };
 
-/* A hash from its first field to its last one, whatever the name of its key is meanwhile. */
+/* A hash, from the creation of its first field to the removal of its last. Renaming the key keeps the hash. */
 struct model_hash {
-    struct model_hash *next;    /* of all that ever were */
-    struct model_key *key;      /* NULL: it is gone */
-    struct model_field *fields; /* that it ever had, in the order in which it is walked */
+    struct model_hash *next;    /* list of all hashes that ever existed */
+    struct model_key *key;      /* NULL: deleted */
+    struct model_field *fields; /* all that it ever had, in iteration order */
     uint32_t n, cap, n_there;
-    int64_t due_ms; /* no field that is there expires earlier */
+    int64_t due_ms; /* no existing field expires earlier */
 };
 
-/* One state of a key, from an entry on. */
+/* One state of a key, valid from an entry on. */
 struct model_row {
     uint64_t index;
     int type; /* enum hf_type; NONE: absent */
     uint64_t version;
     int64_t expires_at_ms;
     uint64_t lease;
-    struct model_hash *hash; /* of type HASH; its fields have states of their own */
+    struct model_hash *hash; /* for type HASH; its fields have their own states */
     char *value;
     size_t len;
 };
@@ -50,16 +50,16 @@ struct model_key {
     size_t len;
     struct model_row *rows;
     uint32_t n, cap;
-    bool is_there;  /* maybe dead, and not removed yet */
-    bool is_mortal; /* listed as such: it has an expiry, a lease or fields */
+    bool is_there;  /* not removed yet, but possibly expired */
+    bool is_mortal; /* listed as able to expire: it has an expiry, a lease or fields */
 };
 
-/* One state of a lease or a session, from an entry on. */
+/* One state of a lease or a session, valid from an entry on. */
 struct model_span {
     uint64_t index;
     int64_t ttl_ms, expires_at_ms;
     bool is_ended;
-    uint64_t lowest_seq; /* of a session, as the next one */
+    uint64_t lowest_seq; /* sessions only, like the next field */
     uint32_t n_results;
 };
 
@@ -69,7 +69,7 @@ struct model_result {
     struct hf_buf reply;
 };
 
-/* For a command that waits (_wait). */
+/* The result kept for a blocking command (_wait). */
 struct model_taken {
     struct model_taken *next;
     uint64_t session, seq;
@@ -81,13 +81,13 @@ struct model_thing {
     uint64_t id;
     struct model_span *spans;
     uint32_t n, cap;
-    struct model_result *results; /* of a session, now */
-    bool is_removed;              /* a lease that has ended, with its last key */
+    struct model_result *results; /* a session's current results */
+    bool is_removed;              /* the lease has ended and its last key is removed */
 };
 
 struct model_entry {
-    int64_t log_time_ms; /* after it */
-    int64_t offset_ms;   /* then: wall clock less log time */
+    int64_t log_time_ms; /* after the entry */
+    int64_t offset_ms;   /* wall clock minus log time at the entry */
     uint64_t sum[2];     /* of its bytes, type and term */
     uint32_t n;
     struct hf_model_command *commands;
@@ -96,89 +96,89 @@ struct model_entry {
 #define MODEL_BUCKETS 4096u
 
 struct hf_model {
-    uint64_t first, index; /* entries first..index are there */
+    uint64_t first, index; /* the model has entries first..index */
     struct model_entry *entries;
     size_t cap;
     struct model_key *keys[MODEL_BUCKETS], *newest_key;
     struct model_thing *leases, *last_lease, *sessions, *last_session;
     struct model_taken *taken;
-    struct hf_buf functions; /* each state of the one that clients call: u64 index, u8 1 if it only reads */
+    struct hf_buf functions; /* each version of the workload's function: u64 index, u8 1 if read-only */
     struct model_key **mortals;
     size_t n_mortals, mortals_cap;
     struct model_hash *hashes;
     uint32_t level;
-    uint64_t key_seed; /* decides in which order the fields of a hash are walked */
+    uint64_t key_seed; /* determines the iteration order of hash fields */
     struct hf_model_command *by_sum[MODEL_BUCKETS];
-    /* the command that runs */
+    /* the running command */
     int64_t now_ms, offset_ms;
-    struct hf_prng prng; /* what it draws, it draws on every node */
+    struct hf_prng prng; /* yields the same numbers as on every node */
     uint64_t revision, given_revision;
     const char *problem;
 };
 
-/* A key as of the newest state, or as of an earlier one; NULL when it is absent or dead. */
+/* Return a key in the newest state or in an earlier one; NULL if it is absent or expired. */
 const struct model_row *hf_model_row(struct hf_model *m, struct hf_slice key);
 const struct model_row *hf_model_row_at(struct hf_model *m, struct hf_slice key, uint64_t index);
-/* When a live key dies, by its own expiry or its lease's; 0 = never. */
+/* Returns when a live key expires, by its own expiry or its lease's; 0 = never. */
 int64_t hf_model_end_of(struct hf_model *m, const struct model_row *r, uint64_t index);
-/* The state of a lease or session then; NULL when there is none alive. */
+/* Returns the state of a lease or session at that index; NULL if it is not alive. */
 const struct model_span *hf_model_span_at(struct hf_model *m, const struct model_thing *t, uint64_t index);
 struct model_thing *hf_model_thing(struct model_thing *first, uint64_t id);
 int64_t hf_model_log_time_at(const struct hf_model *m, uint64_t index);
-/* Changes, by the entry that is being applied. put: the value is copied; type NONE deletes. */
+/* Changes made by the entry being applied. put copies the value; type NONE deletes the key. */
 void hf_model_put(struct hf_model *m, struct hf_slice key, const struct model_row *row, struct hf_slice value);
-/* What is dead leaves its place. */
+/* Removes an expired key. */
 void hf_model_bury(struct model_key *k);
-/* The state to change of a lease or session. */
+/* Returns the modifiable state of a lease or session. */
 struct model_span *hf_model_change(struct hf_model *m, struct model_thing *t);
 struct model_thing *hf_model_add(struct hf_model *m, struct model_thing **first, struct model_thing **last);
 
-/* model_ops.c: one command of the log, or one inside another. */
+/* model_ops.c: runs a logged command or a nested one. */
 void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, struct hf_reply *out);
 bool hf_model_is_other_type(const struct model_row *r, int type, struct hf_reply *out);
-/* A string in the place of what is there, with its end of life when keeps. */
+/* Replaces the key's value by a string; with `keeps`, its expiry is preserved. */
 void hf_model_put_string(struct hf_model *m, struct hf_slice key, struct hf_slice value, bool keeps,
                          int64_t expires_at_ms);
 
-/* model_key.c: false when it is another command. */
+/* model_key.c: returns false for other commands. */
 bool hf_model_run_key(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 bool hf_model_remove(struct hf_model *m, struct hf_slice key);
 bool hf_model_may_expire(unsigned flags, int64_t old, int64_t expires_at_ms);
-/* What each entry does first: it removes up to 20 of the keys, ended leases and fields whose time is over. */
+/* The first step of each entry: removes up to 20 expired keys, ended leases and expired fields. */
 void hf_model_expire(struct hf_model *m);
 
-/* model_wait.c: false when it is another command. */
+/* model_wait.c: returns false for other commands. */
 bool hf_model_run_wait(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 void hf_model_free_taken(struct hf_model *m);
 
-/* model_hash.c: false when it is another command. */
+/* model_hash.c: returns false for other commands. */
 bool hf_model_run_hash(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
-/* OBJECT ENCODING. False: this is no hash. */
+/* OBJECT ENCODING. Returns false if the row is not a hash. */
 bool hf_model_read_encoding(const struct model_row *r, uint64_t index, struct hf_reply *out);
 bool hf_model_read_hash(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
-/* Another hash, for a key that is yet to be put, with the live fields of this one. NULL: there are none. */
+/* Returns a new hash with the live fields of `from`, for a key that is put later; NULL if there are none. */
 struct model_hash *hf_model_copy_fields(struct hf_model *m, const struct model_hash *from);
-/* Which field expires first, in the order (time, position), and when; INT64_MAX: none does. */
+/* Finds the first field to expire, by (time, position), and returns its time; INT64_MAX if none expires. */
 int64_t hf_model_first_due(struct model_hash *h, uint32_t *field);
-/* The key goes with its last field. */
+/* Removing the last field deletes the key. */
 void hf_model_remove_field(struct hf_model *m, struct model_hash *h, uint32_t field);
 void hf_model_free_hashes(struct hf_model *m);
-/* Where a field, or a member of a set, stands among the others. */
+/* Returns the sort position of a field or set member. */
 uint64_t hf_model_position(const struct hf_model *m, struct hf_slice name);
 
-/* model_items.c: false when it is another command. */
+/* model_items.c: returns false for other commands. */
 bool hf_model_run_items(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 bool hf_model_read_items(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
 
-/* model_stream.c, with model_group.c: false when it is another command. */
+/* model_stream.c and model_group.c: returns false for other commands. */
 bool hf_model_run_stream(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 bool hf_model_read_stream(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
 
-/* model_script.c: false when it is another command. */
+/* model_script.c: returns false for other commands. */
 bool hf_model_run_script(struct hf_model *m, uint16_t op, struct hf_reader *in, struct hf_reply *out);
 bool hf_model_read_function(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
 
-/* In answers: what is left of a time to live. */
+/* Placeholder for a remaining time to live in a reply. */
 #define MODEL_SOME_TIME INT64_MIN
 
 #endif

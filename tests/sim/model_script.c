@@ -1,5 +1,5 @@
-/* model_script.c: what scripts do and answer, without Lua: a client's script is made from a few letters, which travel
- * as its last argument (work_script.c), and the model follows those. */
+/* model_script.c: the model of scripts, without Lua. A client generates its script from a few letters and passes them
+ * as the last argument (work_script.c); the model interprets the letters. */
 #include "base/mem.h"
 #include "command/ops.h"
 #include "sim/model_private.h"

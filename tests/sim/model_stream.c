@@ -1,5 +1,6 @@
-/* model_stream.c: streams. As with lists, the value of such a key is all that it has: the last id, entries, groups with
- * their consumers and pending entries, and ids of producers; each change writes it anew. See model.h. */
+/* model_stream.c: the model of streams. As with lists, the key's value is a serialization that each change rewrites. It
+ * contains the last id, the entries, the groups with their consumers and pending entries, and the producer ids. See
+ * model.h. */
 #include "sim/model_stream.h"
 
 #include "base/util.h"

@@ -1,5 +1,5 @@
-/* model_wait.c: commands that wait, as the log has them: each attempt is an entry of its own (_wait), what was taken is
- * kept under its number until the client has it, and _give-back undoes it. */
+/* model_wait.c: the model of blocking commands as they are logged. Each attempt is a separate entry (_wait). A popped
+ * element is kept under the attempt's number until the client has received it, and _give-back undoes the pop. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"

@@ -1,4 +1,4 @@
-/* nodes.c: nodes of the simulated cluster: their start and end, their disks, and what is watched on them. */
+/* nodes.c: the nodes of the simulated cluster: starting, stopping, their disks, and the checks of running nodes. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "datadir/offline.h"

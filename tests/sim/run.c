@@ -1,6 +1,6 @@
-/* run.c: one seed from start to verdict: the cluster forms in peace, faults while clients work, everything heals and
- * the cluster must serve again, everybody ends with the same state, and then the histories are judged. The pieces are
- * public, so that a scripted case does the middle itself. */
+/* run.c: runs one seed. The cluster forms without faults; faults are injected while clients work; all faults end and
+ * the cluster must serve again; all nodes must reach the same state; then the histories are checked. The phases are
+ * public so that a scripted case can supply the middle one. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,23 +1,26 @@
-/* sim.c: whole clusters in one process on virtual time. Real consensus, journal, peer, propose, dispatch, proxy, apply
- * and store; fake time, streams and disks (tests/sim). One seed decides everything; the same seed gives the same
- * run. Two phases: faults while clients work, then everything heals and the cluster must serve again.
+/* sim.c: simulates whole clusters in one process on virtual time. Consensus, journal, peer, propose, dispatch, proxy,
+ * apply and store are real; time, streams and disks are simulated. The seed determines the whole run. First, faults are
+ * injected while clients work; then all faults end and the cluster must serve again.
  *
- * Members come and go, lose their disks, lag so far that they need a copy of the state. Each seed picks some of the
- * kinds of faults (faults.c).
+ * Members join, leave, lose their disks, and lag far enough to need a copy of the state. Each seed enables a subset of
+ * the fault kinds (faults.c).
  *
- * Clients do the works that the seed picks: registers (clients.c: plain values, counters, values with versions, values
- * that may expire), reads of every level, sessions, transactions, locks, collections, streams, scripts (work_*.c).
- * They send one command or several at once. Journals are short, so that they are cut all the time.
+ * Each seed also selects workloads: registers (clients.c: plain, counter, versioned and expiring values), reads at
+ * every level, sessions, transactions, locks, collections, streams and scripts (work_*.c). Clients send single or
+ * pipelined commands. Journals are short, so they are trimmed constantly.
  *
- * Checked: every client's view of every register is linearizable and in the order of its connection (so no acknowledged
- * write is lost and no read is stale); every answer is what a model of the log answers, at an index that the level of
- * reading allows (audit.c); nobody leads while an earlier leader has a lease of reads; a version belongs to one value
- * only; equal state digests at equal applied indexes; no raft id is used twice; journals keep to their bound; at the
- * end who is a member agrees, who is none has stopped, writes and reads succeed, no command waits for ever, no file is
- * left behind, and no memory, timer, stream or open file.
+ * The checks:
+ * - Every register is linearizable and respects connection order, so no acknowledged write is lost and no read is
+ *   stale.
+ * - Every reply equals that of a model of the log, at an index that the read level allows (audit.c).
+ * - No node leads while an earlier leader holds a read lease.
+ * - A version identifies one value, and state digests are equal at equal applied indexes.
+ * - No Raft id is used twice, and journals stay within their size limit.
+ * - At the end, the members agree, non-members have stopped, writes and reads succeed, no command is still waiting, and
+ *   no file, memory, timer, stream or file handle has leaked.
  *
- * This file: options, and what is printed of many seeds. Those run in processes of their own (jobs.c), in any order;
- * what is printed, apart from the line of progress on a terminal, depends on the seeds alone. */
+ * This file parses the options and prints the results of many seeds. Seeds run in child processes (jobs.c) in any
+ * order. Except for the progress line on a terminal, the output depends only on the seeds. */
 #include "sim/sim.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,7 +1,6 @@
-/* sim.h: a run of the simulator, shared by its parts: sim.c (options), run.c (one seed from start to verdict), nodes.c
- * (nodes, their disks, what is watched on them), clients.c (clients, and the register workload), work_*.c (the other
- * workloads), audit.c (what is checked of every answer), logs.c (and of every log), faults.c, members.c (operators and
- * nodes that join). */
+/* sim.h: the state of a simulator run, shared by sim.c (options), run.c (the phases of one seed), nodes.c (nodes and
+ * their disks), clients.c (clients and the register workload), work_*.c (other workloads), audit.c (checks of replies),
+ * logs.c (checks of logs), faults.c, and members.c (operators and joining nodes). */
 #ifndef HF_SIM_SIM_H
 #define HF_SIM_SIM_H
 
@@ -19,20 +18,20 @@
 #define CLIENTS            5
 #define KEYS               1000
 #define FAULT_MS           16000u
-#define HEAL_MS            6000u  /* of serving after everything healed */
-#define SERVE_MS           20000u /* at the latest a command succeeded by then */
-#define CONVERGE_MS        90000u /* nodes that join try dead addresses for a while */
+#define HEAL_MS            6000u  /* time of service after all faults have ended */
+#define SERVE_MS           20000u /* a command must have succeeded by then */
+#define CONVERGE_MS        90000u /* joining nodes try dead addresses for a while */
 #define DIGESTS_MAX        4096
 #define CLIENT_PATIENCE_MS 12000u
 #define PIPELINE_MAX       4
 #define WORDS_MAX          72
-#define TEXT_MAX           512 /* of a command */
+#define TEXT_MAX           512 /* length of a command */
 #define TOUCHED_MAX        2
 #define IDS_MAX            64
 #define VERSIONS_MAX       8192
 #define COUNTERS_MAX       256
 
-/* What a seed may do: each picks some. Names in faults.c. */
+/* Fault kinds; each seed enables a subset. Their names are in faults.c. */
 enum {
     FAULT_CRASH = 1 << 0,
     FAULT_PAUSE = 1 << 1,
@@ -40,21 +39,21 @@ enum {
     FAULT_STOP = 1 << 3,
     FAULT_CLOCK = 1 << 4,
     FAULT_HANDOVER = 1 << 5,
-    FAULT_HANG = 1 << 6,      /* disks that do not finish a write for seconds */
-    FAULT_AIM = 1 << 7,       /* at nodes that send, receive or install a copy of the state */
-    FAULT_LONG = 1 << 8,      /* nodes are away for longer */
-    FAULT_MEMBERS = 1 << 9,   /* operators and nodes that join */
+    FAULT_HANG = 1 << 6,      /* disk writes stall for seconds */
+    FAULT_AIM = 1 << 7,       /* targets nodes that send, receive or install a copy of the state */
+    FAULT_LONG = 1 << 8,      /* nodes stay down longer */
+    FAULT_MEMBERS = 1 << 9,   /* operators and joining nodes */
     FAULT_WIPE = 1 << 10,     /* disks are lost */
-    FAULT_SHORT = 1 << 11,    /* short journals: who is away needs a copy of the state */
-    FAULT_KILL = 1 << 12,     /* processes end, their machines go on */
-    FAULT_EIO = 1 << 13,      /* operations of disks fail */
+    FAULT_SHORT = 1 << 11,    /* short journals: a node that was down needs a copy of the state */
+    FAULT_KILL = 1 << 12,     /* processes exit without a power loss */
+    FAULT_EIO = 1 << 13,      /* disk operations fail */
     FAULT_FULL = 1 << 14,     /* disks are full for a while */
-    FAULT_ROT = 1 << 15,      /* files are damaged while their node is down (with MEMBERS: who repairs it joins anew) */
+    FAULT_ROT = 1 << 15,      /* files of a stopped node are damaged (with MEMBERS, it rejoins after repair) */
     FAULT_DAMAGE = 1 << 16,   /* any file of any node is damaged, and no operator helps */
     FAULT_SHAPES = 1 << 17,   /* partitions of all shapes */
-    FAULT_MESSAGES = 1 << 18, /* messages of raft are lost, late, doubled or overtaken */
-    FAULT_CORRUPT = 1 << 19,  /* bits flip on the way */
-    FAULT_SLOW = 1 << 20,     /* disks work, and take long for each sync */
+    FAULT_MESSAGES = 1 << 18, /* Raft messages are lost, delayed, duplicated or reordered */
+    FAULT_CORRUPT = 1 << 19,  /* bits flip in transit */
+    FAULT_SLOW = 1 << 20,     /* disks work, but each sync is slow */
     FAULT_LOST = 1 << 21,     /* writes to the database are lost: its pages are intact, but old */
     FAULT_APPLY = 1 << 22,    /* a node stores a wrong value once */
     FAULT_UPKEEP = 1 << 23,   /* scrubs and compactions are requested */
@@ -63,21 +62,21 @@ enum {
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
 #define FAULTS_NET    (FAULT_SHAPES | FAULT_MESSAGES | FAULT_CORRUPT)
 
-/* How often what happened, of faults_disk.c and faults_net.c. Names in run.c. */
+/* Event counters. Their names are in run.c. */
 enum hf_sim_tally {
     TALLY_KILL,
-    TALLY_EIO,         /* were to fail */
-    TALLY_EIO_STOPPED, /* a node said so and stopped */
-    TALLY_EIO_LEADER,  /* it led, and clients waited */
+    TALLY_EIO,         /* failures scheduled */
+    TALLY_EIO_STOPPED, /* a node reported the error and stopped */
+    TALLY_EIO_LEADER,  /* on the leader, while clients waited */
     TALLY_EIO_START,   /* a node did not start */
     TALLY_FULL,
-    TALLY_FULL_LEADER, /* it led, and clients waited */
+    TALLY_FULL_LEADER, /* on the leader, while clients waited */
     TALLY_FULL_STOPPED,
     TALLY_ROT,
     TALLY_ROT_FOUND, /* the node refused to start, or stopped */
     TALLY_SLOW,
     TALLY_SHAPE,
-    TALLY_FLAP,         /* flapping, swizzled */
+    TALLY_FLAP,         /* flapping or swizzled */
     TALLY_SHAPE_LEADER, /* the leader was cut off from a majority */
     TALLY_LOST,
     TALLY_DOUBLED,
@@ -86,53 +85,53 @@ enum hf_sim_tally {
     TALLY_CORRUPT_NOTICED, /* the reader closed the stream */
     TALLY_LOST_WRITE,      /* of the database */
     TALLY_WRONG_APPLY,
-    TALLY_WRONG_ANSWER, /* after one */
+    TALLY_WRONG_ANSWER, /* after an incorrect apply */
     TALLY_HEALED,       /* a state was replaced without an operator */
-    TALLY_REJOINED,     /* likewise a journal */
+    TALLY_REJOINED,     /* a journal was replaced without an operator */
     TALLY_UNDECIDED,    /* an operator had to choose the right state */
     TALLY_SCRUB,
     TALLY_COMPACTION,
     TALLIES
 };
 
-/* Whose turn it is to draw. */
+/* The consumers of random numbers; each has its own sequence. */
 enum hf_sim_drawer {
-    DRAW_NODES, /* nodes that come back */
+    DRAW_NODES, /* restarting nodes */
     DRAW_FAULTS,
     DRAW_AIM,
     DRAW_MEMBERS,
-    DRAW_RETURN, /* of nodes that were members */
-    DRAW_CLIENT, /* and its number */
+    DRAW_RETURN, /* return of former members */
+    DRAW_CLIENT, /* plus the client's number */
     DRAW_REPLY = DRAW_CLIENT + CLIENTS + 1,
     DRAW_PROBE = DRAW_REPLY + CLIENTS + 1,
-    DRAW_DISK, /* faults of disks */
-    DRAW_NET,  /* faults of the network beyond blocked links */
+    DRAW_DISK, /* disk faults */
+    DRAW_NET,  /* network faults other than blocked links */
     DRAW_DAMAGE,
     DRAW_UPKEEP,
-    DRAW_END, /* nodes that could not go on, and their number */
+    DRAW_END, /* failed nodes, plus the node's number */
 };
 
 struct sim;
 struct request;
 
-/* A fault that happened. */
+/* An injected fault. */
 struct hf_sim_event {
     uint64_t turn;
     unsigned kind; /* FAULT_... */
     char text[80];
 };
 
-/* A run that is asked for. All but the seed may be 0. */
+/* The parameters of a run. All fields except the seed may be 0. */
 struct hf_sim_spec {
     uint64_t seed;
-    uint64_t salt; /* another sequence of delays, the same choices otherwise */
+    uint64_t salt; /* varies the delays, but no other choice */
     bool is_traced, is_hashed;
-    uint64_t until_ms;  /* ends there, without a verdict, and says how the nodes stand */
-    uint64_t faults_ms; /* everything heals after so long, instead of FAULT_MS */
-    unsigned without;   /* FAULT_... of what the seed picks that are left out */
-    unsigned with;      /* and those that are added */
-    unsigned works;     /* bits of enum work, instead of what the seed picks */
-    bool has_only;      /* the faults of these turns alone may happen; sorted */
+    uint64_t until_ms;  /* stop at this time without a verdict, and print the nodes' status */
+    uint64_t faults_ms; /* duration of the fault phase, instead of FAULT_MS */
+    unsigned without;   /* FAULT_... bits to remove from the seed's choice */
+    unsigned with;      /* bits to add */
+    unsigned works;     /* bits of enum work, instead of the seed's choice */
+    bool has_only;      /* inject faults only in the turns listed in `only` (sorted) */
     const uint64_t *only;
     size_t n_only;
     void (*on_event)(void *data, const struct hf_sim_event *e); /* may be NULL */
@@ -142,13 +141,13 @@ struct hf_sim_spec {
 struct hf_sim_outcome {
     bool is_ok;
     uint64_t hash, end_ms;
-    unsigned faults, works; /* what it picked, or was told to */
-    char kind[96];          /* of the first complaint: its text without what varies */
+    unsigned faults, works; /* as chosen by the seed or the spec */
+    char kind[96];          /* the text of the first failure without its variable parts */
     char complaint[1024];
     uint64_t tally[TALLIES];
 };
 
-/* The members as a node knew them. */
+/* The membership as last known to a node. */
 struct view {
     unsigned n;
     struct {
@@ -158,18 +157,18 @@ struct view {
 };
 
 enum standing {
-    STANDING_NONE = 0, /* a number that nobody uses yet */
-    STANDING_MEMBER,   /* or on its way to become one */
-    STANDING_REMOVED,  /* heard that it was removed; stopped */
+    STANDING_NONE = 0, /* the node number is not in use yet */
+    STANDING_MEMBER,   /* a member, or joining */
+    STANDING_REMOVED,  /* learned of its removal and stopped */
     STANDING_WIPED,    /* its disk is lost */
 };
 
-/* What has been done to a node's data in this life. */
+/* The damage done to a node's data in its current life. */
 enum harm {
     HARM_NONE = 0,
-    HARM_DAMAGE, /* checksums find it before it is used */
-    HARM_LOST,   /* a lost write in the state: fingerprints do */
-    HARM_APPLY,  /* a wrong apply, or a copy from such a node: it may answer wrongly until it is outvoted */
+    HARM_DAMAGE, /* checksums detect it before the data is used */
+    HARM_LOST,   /* a lost write in the state; fingerprints detect it */
+    HARM_APPLY,  /* an incorrect apply, or a copy from such a node; replies may be wrong until it is outvoted */
 };
 
 struct node {
@@ -180,56 +179,56 @@ struct node {
     struct hf_stats *stats;
     struct hf_sim_vfs *vfs;
     struct hf_sim_disk *disk;      /* while down */
-    unsigned starts, counts_since; /* in which of its lives it knew the time */
+    unsigned starts, counts_since; /* counts_since: the value of `starts` when it last knew the time */
     struct hf_feed_listener listener;
-    uint64_t fed_index;     /* that it has told of last */
-    uint64_t clock_from;    /* and from the leader of which term */
+    uint64_t fed_index;     /* the last index that its feed reported */
+    uint64_t clock_from;    /* the term of the leader that its clock came from */
     uint64_t restart_at_ms; /* 0 = up */
     uint64_t resume_at_ms;  /* 0 = not paused */
-    bool has_failed;        /* it said that it cannot go on; nothing happens on it any more */
-    bool is_ending;         /* is being taken down: what it says does not matter */
+    bool has_failed;        /* it reported a fatal error and runs no more events */
+    bool is_ending;         /* being shut down; its reports are ignored */
     bool wants_restart;     /* to repair itself */
     struct hf_lane *probe_lane;
     bool is_probing, is_transferring;
     /* membership */
     enum standing standing;
-    unsigned life;    /* rises when the directory becomes another node's */
-    unsigned may_ask; /* bit i: node i is among the addresses that it joins by */
+    unsigned life;    /* incremented when another node takes over the directory */
+    unsigned may_ask; /* bit i: node i is among its join addresses */
     bool is_joiner;   /* starts with --join */
-    bool is_ghost;    /* its disk was lost and it runs as what it was: it must stay out, or get a new id */
+    bool is_ghost;    /* lost its disk but runs under its old identity: it must stay out, or get a new id */
     bool is_told_removed;
-    bool was_voter;          /* in this life; or needs not become one */
-    bool was_demoted;        /* by an operator, possibly */
+    bool was_voter;          /* in this life, or it need not become one */
+    bool was_demoted;        /* an operator may have demoted it */
     uint64_t id;             /* 0 = none yet */
-    uint64_t old_id;         /* of the life before */
-    uint64_t aimed_until_ms; /* it received a copy just now */
+    uint64_t old_id;         /* in the previous life */
+    uint64_t aimed_until_ms; /* it has just received a copy */
     char name[24];           /* --name */
     char replaces[24];       /* --replaces */
     uint64_t ghost_until_ms, generation, n_installs;
-    struct view view; /* when it was last looked at */
-    /* faults_disk.c's */
+    struct view view; /* at the last check */
+    /* used by faults_disk.c */
     struct {
-        uint64_t full_until_ms, seen; /* 0 = not full; failed operations */
-        bool is_crammed;              /* so full that it may stop */
+        uint64_t full_until_ms, seen; /* 0 = not full; seen: number of failed operations */
+        bool is_crammed;              /* so full that the node may stop */
         uint64_t slow_until_ms, sync_ms;
-        bool needs_repair, has_failed; /* the latter: an operation, in this life */
-        char damaged[64];              /* a path; "" = none, in this life */
+        bool needs_repair, has_failed; /* has_failed: an operation failed in this life */
+        char damaged[64];              /* the path damaged in this life; "" = none */
     } disk_trouble;
-    /* integrity.c's */
+    /* used by integrity.c */
     struct {
         enum harm harm;
         bool may_rejoin;               /* more than its state was damaged */
         bool is_harmed_again;          /* since the node reported its fault */
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
         bool is_wrong;                 /* it has stored a wrong value, or has a copy from a node that has */
-        bool will_misapply;            /* the next string that it stores */
-        uint64_t wrong_from, wrong_to; /* indexes of wrong answers that no report has covered yet; 0 = none */
+        bool will_misapply;            /* corrupt the next string that it stores */
+        uint64_t wrong_from, wrong_to; /* indexes of wrong replies that no report has covered yet; 0 = none */
         uint64_t check;                /* the number of the scrub that ends the run; 0 = none is requested */
-        struct hf_fault fault;         /* when it was last looked at */
+        struct hf_fault fault;         /* at the last check */
     } integrity;
 };
 
-/* What clients do: each seed picks some. */
+/* Workloads; each seed enables a subset. */
 enum work {
     WORK_REGISTER,
     WORK_READS,
@@ -248,10 +247,10 @@ enum work {
     WORKS
 };
 
-/* What is known of an element of a queue whose consumers wait. */
+/* The known state of an element of a queue with blocking consumers. */
 enum element { ELEMENT_PUSHED = 1, ELEMENT_TAKEN = 2, ELEMENT_LEFT = 4 };
 
-/* The same of an entry of a stream; ACKNOWLEDGED: somebody tried to. */
+/* The same for a stream entry; ACKNOWLEDGED: a client attempted to acknowledge it. */
 enum entry_state { ENTRY_ADDED = 1, ENTRY_GIVEN = 2, ENTRY_ACKNOWLEDGED = 4, ENTRY_THERE = 8 };
 #define STREAM_RECENT 8u
 struct stream_entry {
@@ -259,9 +258,9 @@ struct stream_entry {
     char id[48]; /* "" = none yet */
 };
 
-/* What became of a command. */
+/* The outcome of a command. */
 enum answer {
-    ANSWER_GIVEN,   /* it has its reply, which may be an error that its apply gave */
+    ANSWER_GIVEN,   /* it has a reply, which may be an error from apply */
     ANSWER_NONE,    /* it did not happen */
     ANSWER_UNKNOWN, /* it may have happened, or may happen later */
 };
@@ -277,7 +276,7 @@ struct once_op {
 struct client_once {
     uint64_t session, next_seq; /* 0 = none */
     bool is_opening;
-    bool is_in_hash; /* it counts in a field */
+    bool is_in_hash; /* the counter is a hash field */
     struct once_op ops[ONCE_OPS];
     unsigned counter; /* in sim.counters */
 };
@@ -296,35 +295,35 @@ struct client_lock {
 
 struct client {
     struct sim *sim;
-    unsigned number, at; /* node it is connected to */
-    const char *user;    /* whose rights it has; NULL = `default` */
+    unsigned number, at; /* at: the node that it is connected to */
+    const char *user;    /* the ACL user; NULL = `default` */
     struct hf_lane *lane;
     struct request *busy[PIPELINE_MAX];
     unsigned n_busy;
-    /* The commands sent without waiting for one another, in their order. */
+    /* The pipelined commands, in order. */
     struct {
-        uint64_t index; /* of the answer, 0 = none yet or no answer */
+        uint64_t index; /* of the reply; 0 = none */
         bool is_write, is_promising;
     } batch[PIPELINE_MAX];
     unsigned n_batch;
-    uint64_t floor; /* what its session reads on this lane must reflect */
+    uint64_t floor; /* the index that session reads on this lane must reflect */
     uint64_t next_ms;
-    bool is_disappointed;                 /* by an error: another node may do better */
+    bool is_disappointed;                 /* received an error, so it may try another node */
     uint32_t pipelined_key, pipelined_op; /* 1 + the last operation of the pipeline on that key, 0 = none */
     struct {
         uint32_t key;
         uint64_t version, value;
-    } seen; /* of a key with versions */
+    } seen; /* of a versioned key */
     struct client_once once;
     struct client_bank bank;
     struct client_lock lock;
 };
 
 struct request {
-    struct hf_dispatch_req req; /* first: the lane frees the block */
-    struct client *client;      /* NULL once the client gave up on it */
+    struct hf_dispatch_req req; /* must be first: the lane frees the block */
+    struct client *client;      /* NULL once the client has abandoned it */
     struct node *probe;
-    /* Of whoever sent it, once: GIVEN with the reply, else with nothing. */
+    /* The sender's callback, called once. The reply is empty unless the answer is GIVEN. */
     void (*done)(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
     uint64_t started_ms;
     struct {
@@ -332,26 +331,26 @@ struct request {
     } touched[TOUCHED_MAX];
     unsigned n_touched;
     bool wants_version;
-    /* audit.c's */
+    /* used by audit.c */
     unsigned place;     /* in the client's batch */
     uint64_t delivered; /* the newest entry that any node had when it was sent */
-    uint64_t floor;     /* the client's then */
-    bool has_level;     /* the node knows that answers have an index */
-    unsigned served_by; /* bit i: the state of node i may have computed the answer */
+    uint64_t floor;     /* the client's floor at that time */
+    bool has_level;     /* the node's feature level gives replies an index */
+    unsigned served_by; /* bit i: the state of node i may have computed the reply */
     uint64_t sum[2];    /* of a write */
-    uint64_t args[3];   /* of whoever sent it */
+    uint64_t args[3];   /* for the sender's use */
     struct hf_slice words[WORDS_MAX];
     char bytes[];
 };
 
-/* faults_net.c's: a partition that changes with time. */
+/* A partition that changes over time (faults_net.c). */
 struct hf_sim_shape {
     uint64_t until_ms; /* 0 = none */
     struct hf_prng prng;
     bool is_flapping, is_swizzled, is_open;
     bool blocks[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX];
     uint64_t next_ms;
-    unsigned stopped; /* swizzled: links that are, and ... */
+    unsigned stopped; /* number of links that swizzling has stopped */
     bool is_restoring;
 };
 struct hf_sim_bad_messages;
@@ -362,210 +361,209 @@ struct sim {
     uint64_t seed;
     struct hf_sim_spec spec;
     struct hf_sim_world *world;
-    struct hf_prng prng; /* of whoever has its turn (hf_sim_draw_as), apart from the world's */
-    uint64_t turn;       /* number of the step of TURN_MS since the start */
+    struct hf_prng prng; /* of the current drawer (hf_sim_draw_as); separate from the world's */
+    uint64_t turn;       /* steps of TURN_MS since the start */
     unsigned faults;     /* FAULT_... */
-    unsigned rarity[3];  /* of faults of nodes, disks and networks: each has its own rate in a seed, 1 = often */
-    unsigned n;          /* of the initial members; their numbers come first */
-    unsigned n_all;      /* with those that may join */
+    unsigned rarity[3];  /* this seed's rates of node, disk and network faults; 1 = often */
+    unsigned n;          /* number of initial members, which have the lowest node numbers */
+    unsigned n_all;      /* including nodes that may join */
     struct node nodes[NODES_MAX];
     struct client clients[CLIENTS];
-    struct client visitor; /* reads at a node that was just resumed, before it hears what it missed */
+    struct client visitor; /* reads from a node that was just resumed, before it catches up */
     struct hf_model *model;
     struct hf_audit *audit;
     struct hf_sim_logs *logs;
     unsigned works;            /* bits of enum work */
-    uint64_t token;            /* that some client had, for others to wait for */
-    bool is_bank_open;         /* the accounts were made */
-    unsigned list_base;        /* clients append to a window of lists that moves on */
-    uint64_t lock_high[LOCKS]; /* the greatest token that anyone was told */
+    uint64_t token;            /* a client's token, for other clients to wait for */
+    bool is_bank_open;         /* the accounts have been created */
+    unsigned list_base;        /* clients append to a sliding window of lists */
+    uint64_t lock_high[LOCKS]; /* the highest token that any client received */
     struct {
-        uint64_t session, sent, answered; /* of a counter that only one session counts: numbers used, and answered */
+        uint64_t session, sent, answered; /* for a counter of one session: sequence numbers sent and answered */
         bool is_in_hash;
     } counters[COUNTERS_MAX];
     unsigned n_counters;
-    struct hf_buf feed_sums; /* u32 by index: of what the nodes tell of each entry, 0 = nothing yet */
+    struct hf_buf feed_sums; /* u32 per index: checksum of the entry's feed; 0 = none yet */
     struct {
         struct hf_buf elements; /* bits of enum element, by value */
-        uint64_t n_unsure;      /* elements that may have been handed out to nobody */
+        uint64_t n_unsure;      /* elements that may have reached no client */
     } waits;
     struct {
         struct hf_buf entries;                        /* bits of enum entry_state, by value */
-        struct stream_entry recent[4][STREAM_RECENT]; /* that clients know, by stream */
+        struct stream_entry recent[4][STREAM_RECENT]; /* entries known to clients, per stream */
     } streams;
     struct hf_history keys[KEYS];
-    uint32_t key_base; /* clients work on a window of keys that moves on, so that histories stay short */
+    uint32_t key_base; /* clients use a sliding window of keys, so that histories stay short */
     uint64_t next_value;
-    uint64_t clock; /* rises with every invocation and completion */
+    uint64_t clock; /* incremented at every invocation and completion */
     uint64_t acked, unknown, failed, reads;
     struct {
         uint64_t version, value;
-    } versions[VERSIONS_MAX]; /* seen with their values */
+    } versions[VERSIONS_MAX]; /* observed versions and their values */
     uint64_t heal_ms;
     struct {
         uint64_t index;
         char digest[40];
     } digests[DIGESTS_MAX];
-    bool is_healing, is_ending, is_broken, trace, is_telling; /* ending: clients ask nothing more */
+    bool is_healing, is_ending, is_broken, trace, is_telling; /* is_ending: clients send no more commands */
     char complaint[1024];
     const char *complaint_format;
     bool heals;            /* auto-repair */
     bool knows_harm;       /* all damage is recorded in the nodes, so any other report is a false alarm */
-    struct {               /* a file as it was a moment ago, for a lost write */
+    struct {               /* a recent copy of a file, to simulate a lost write */
         struct node *node; /* NULL = none */
         unsigned life;
         uint64_t until_ms;
         char path[64];
         struct hf_buf bytes;
     } earlier;
-    struct node *trusted; /* by the operator, when replicas differ and no majority agrees */
-    bool has_leases;      /* of reads; each node has a length of its own, and a clock that drifts */
-    uint64_t by_lease;    /* gates that passed so, on nodes that ended */
-    /* Of a scripted case, may be NULL: changes what a node starts with. */
+    struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
+    bool has_leases;      /* read leases; each node has its own lease length and clock drift */
+    uint64_t by_lease;    /* read gates that passed by lease, on nodes that have stopped */
+    /* Lets a scripted case change a node's configuration before it starts. May be NULL. */
     void (*tune)(struct sim *s, struct node *n, struct hf_consensus_config *c);
-    void (*sizes)(const struct sim *s, struct hf_replica_config *c); /* may be NULL: other sizes than a seed's */
+    void (*sizes)(const struct sim *s, struct hf_replica_config *c); /* overrides the seed's sizes; may be NULL */
     /* sizes of this seed's nodes */
     uint64_t journal_max, journal_pin, snapshot_rate, chunk_bytes;
     /* operators: one request at a time */
     struct hf_member_request ask;
     bool is_asking;
     uint64_t asked_ms, answered_ms, wiped_ms;
-    /* raft ids that were given out: to whom (number and life), and whether the holder's disk is lost */
+    /* assigned Raft ids: the holder (number and life), and whether its disk is lost */
     struct {
         unsigned number, life;
         bool is_lost;
     } ids[IDS_MAX];
     unsigned crashes, pauses, partitions, hangs, wipes, installs, joins, changes, removals, refusals;
     uint64_t tally[TALLIES];
-    /* the cluster's clock: what it showed once, when that was, and the latest term that it was read in */
+    /* the cluster clock: one reading, the time of that reading, and the latest term in which it was read */
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;
-    uint64_t clock_from; /* whose clock that was: the leader's of this term */
+    uint64_t clock_from; /* the term of the leader whose clock was read */
     struct hf_sim_shape shape;
     struct hf_sim_bad_messages *messages;
 };
 
-/* From here on `prng` is a generator that depends on the seed, the turn and this drawer alone: whatever is left out of
- * a run, what the others draw in a turn stays the same. */
+/* Reseeds `prng` from the seed, the turn and the drawer only, so that removing something from a run does not change the
+ * numbers of other drawers. */
 void hf_sim_draw_as(struct sim *s, unsigned drawer);
 void hf_sim_complain(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void hf_sim_trace(const struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 uint64_t hf_sim_now_ms(const struct sim *s);
 
-/* ---- run.c: a scripted case does this, and between hf_sim_begin and hf_sim_settle what it likes: crash and start
- * nodes (nodes.c), block links, pause, hang disks (world.h), connect clients and send commands (clients.c), run, and
- * look at is_broken and complaint, which hold the first thing that was wrong. */
-/* A world without nodes, without random faults and without random clients; the process has one at a time. Sizes, rules
- * of the world, has_leases, tune and works may be set before hf_sim_begin. hf_command_table_init was called before. */
+/* ---- run.c: a scripted case calls these. Between hf_sim_begin and hf_sim_settle it may crash and start nodes
+ * (nodes.c), block links, pause nodes, stall disks (world.h), connect clients and send commands (clients.c), and run.
+ * is_broken and complaint hold the first failure. */
+/* Creates a world without nodes, random faults or random clients; a process has one at a time. Sizes, the world's
+ * rules, has_leases, tune and works may be set before hf_sim_begin. Call hf_command_table_init first. */
 struct sim *hf_sim_new(uint64_t seed);
 /* Starts n nodes, which form a cluster in the next second or two; n_all - n more may join. */
 void hf_sim_begin(struct sim *s, unsigned n, unsigned n_all);
-/* Ends early once something is wrong. Clients work if `works` is not 0. Nodes that are down or paused stay so. */
+/* Runs for `ms`, or until a check fails. Clients work if `works` is not 0. Stopped and paused nodes stay so. */
 void hf_sim_run_for(struct sim *s, uint64_t ms);
-/* Nothing goes wrong any more: links work, nodes run; what lost its disk joins anew (with FAULT_MEMBERS in faults). */
+/* Ends all faults: links work and nodes run. With FAULT_MEMBERS, nodes that lost their disk rejoin. */
 void hf_sim_heal(struct sim *s);
-/* Heals if need be; clients stop; runs until every member has the same state, and checks that no file is left behind.
- */
+/* Heals if necessary, stops the clients, runs until all members have the same state, and checks for leftover files. */
 void hf_sim_settle(struct sim *s);
-/* After settling: judges histories, counters, and what was sent against the log; then stops every node and looks for
- * what they left behind in the world and on their disks. */
+/* After settling: checks the histories, the counters, and the sent commands against the log. Then stops every node and
+ * checks for leaks in the world and on the disks. */
 bool hf_sim_verdict(struct sim *s);
 void hf_sim_free(struct sim *s);
-/* Did something go wrong, or is this as far as the run was to go? */
+/* Returns true if a check has failed or the run has reached its time limit. */
 bool hf_sim_is_over(const struct sim *s);
-/* The whole of it for a seed. Histories that are wrong, and how the nodes stand after is_traced or until_ms, go to
- * stdout. False: something was wrong. */
+/* Runs all phases of a seed; returns false on failure. Prints invalid histories to stdout, and with is_traced or
+ * until_ms also the status of the nodes. */
 bool hf_sim_run_seed(const struct hf_sim_spec *spec, struct hf_sim_outcome *out);
 
-/* "name 1, name 2, ...": what happened how often, without what never did. */
+/* Prints the nonzero counters as "name 1, name 2, ...". */
 void hf_sim_print_tally(const uint64_t tally[TALLIES]);
 
-/* ---- jobs.c: runs in processes of their own */
-/* What one of them came to. A process that died (an assertion, a sanitizer, a leak) or did not end is a failure too. */
+/* ---- jobs.c: runs in child processes */
+/* The result of one run. A process that died (assertion, sanitizer, leak) or timed out counts as a failure. */
 struct hf_sim_job {
     struct hf_sim_spec spec;
     struct hf_sim_outcome outcome;
     struct hf_sim_event *events; /* if wants_events; up to the failure */
     size_t n_events;
-    char *text; /* what it printed, NULL = nothing */
+    char *text; /* its output; NULL = none */
 };
 struct hf_sim_jobs {
     unsigned processes;
-    unsigned timeout_s; /* of processor time; ten times that of real time */
+    unsigned timeout_s; /* CPU time; the real-time limit is ten times that */
     bool wants_events;
     void *data;
-    /* The next run; false = no more (it is not asked again). */
+    /* Supplies the next run. After it returns false it is not called again. */
     bool (*next)(void *data, struct hf_sim_spec *spec);
-    /* In the order in which they were asked for. The job's memory goes away afterwards. False: no more runs. */
+    /* Called in request order; the job is freed afterwards. Returns false to start no more runs. */
     bool (*done)(void *data, struct hf_sim_job *job);
 };
 void hf_sim_jobs_run(const struct hf_sim_jobs *jobs);
-/* The command that repeats a run, with the options that it needs. Free it with hf_free. */
+/* Returns the command line that repeats a run. Free it with hf_free. */
 char *hf_sim_command(const struct hf_sim_spec *spec);
 
 /* ---- bench.c */
 struct hf_sim_bench {
-    unsigned nodes, seconds, writes; /* virtual seconds; writes: of 100 commands */
-    uint64_t rate;                   /* commands a virtual second */
+    unsigned nodes, seconds, writes; /* virtual seconds; writes: percentage of commands */
+    uint64_t rate;                   /* commands per virtual second */
 };
-/* Prints how fast it went. False: a command was not answered, or with an error. */
+/* Prints the speed. Returns false if a command got an error or no reply. */
 bool hf_sim_bench(const struct hf_sim_bench *what);
 
 /* ---- minimise.c */
-/* Shrinks a failing run; prints the shortest command and its faults. False: it does not fail. */
+/* Shrinks a failing run and prints the shortest command and its faults. Returns false if the run does not fail. */
 bool hf_sim_minimise(const struct hf_sim_spec *spec, unsigned processes, unsigned timeout_s);
 
 /* ---- nodes.c */
 void hf_sim_start(struct sim *s, struct node *n);
 void hf_sim_stop(struct sim *s, struct node *n, bool is_crash);
-/* The process ends, the machine goes on. */
+/* Ends the process without a power loss. */
 void hf_sim_exit(struct sim *s, struct node *n);
-/* After each turn of the world: takes away nodes that could not go on, and restarts those that ask for it. */
+/* Called after each turn of the world: removes failed nodes and restarts those that request it. */
 void hf_sim_reap(struct sim *s);
-/* The disk is gone; the number is free for another node. */
+/* Discards the disk; the number becomes free for another node. */
 void hf_sim_wipe(struct sim *s, struct node *n);
-/* The directory becomes a new node's that joins in the place of the old one (holdfast repair). False: not possible. */
+/* Prepares the directory for a new node that replaces the old one (holdfast repair). Returns false if it cannot. */
 bool hf_sim_rejoin(struct sim *s, struct node *n);
-bool hf_sim_is_up(const struct node *n); /* runs, and is not paused */
+bool hf_sim_is_up(const struct node *n); /* running and not paused */
 void hf_sim_probe(struct sim *s, struct node *n);
-/* Looks at every node: ids, members, journals; stops nodes that were removed or gave up. */
+/* Checks the ids, members and journal of every node, and stops nodes that were removed or gave up. */
 void hf_sim_watch(struct sim *s);
-/* While a leader has a lease of reads there is no later one. */
+/* Checks that no later leader exists while a leader holds a read lease. */
 void hf_sim_check_leases(struct sim *s);
 uint64_t hf_sim_gates_by_lease(const struct sim *s);
-/* At the quiet end: files that nobody needs. */
+/* After settling: checks for leftover files. */
 void hf_sim_check_files(struct sim *s, struct node *n);
 
 /* ---- clients.c */
-/* A new connection of this client to this node; what it had is abandoned. False: the node is down or paused. */
+/* Connects the client to the node and abandons its previous connection. Returns false if the node is down or paused. */
 bool hf_sim_connect(struct client *c, struct node *n);
 struct request *hf_sim_new_request(const char *text);
 void hf_sim_release_request(struct hf_dispatch_req *req);
-/* Words separated by blanks. Of a read, level and bound (BOUNDED) are set. */
+/* Sends a command of space-separated words. level and bound_ms (for BOUNDED) apply to reads. */
 struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
                             uint64_t bound_ms,
                             void (*done)(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply));
-/* A command that is put together word by word. */
+/* A command that is built word by word. */
 struct hf_sim_text {
     char s[TEXT_MAX];
     size_t len;
 };
 void hf_sim_add(struct hf_sim_text *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Nobody but the audit looks at its answer; a read is of some level. */
+/* Sends a command whose reply only the audit checks. A read gets a random level. */
 void hf_sim_send_text(struct sim *s, struct client *c, const struct hf_sim_text *t);
-/* Some level for a read, and its bound. */
+/* Chooses a random read level and its bound. */
 enum hf_read_level hf_sim_choose_level(struct sim *s, uint64_t *bound_ms);
-/* The client's commands are lost from its sight: they may have happened. */
+/* Abandons the client's pending commands; their outcome is unknown. */
 void hf_sim_abandon(struct client *c);
 void hf_sim_client_turn(struct sim *s, struct client *c);
 const char *hf_sim_work_name(enum work w);
-/* Reads at a node that was just resumed. */
+/* Reads from a node that was just resumed. */
 void hf_sim_visit(struct sim *s, struct node *n);
 
-/* ---- logs.c: what nodes write to their logs, and who leads */
+/* ---- logs.c: checks of logs and leaders */
 void hf_sim_logs_begin(struct sim *s);
 void hf_sim_logs_free(struct sim *s);
-/* A node was given this entry as committed. */
+/* Records that a node received this entry as committed. */
 void hf_sim_logs_committed(struct sim *s, const struct hf_log_entry *e);
 void hf_sim_check_leaders(struct sim *s);
 void hf_sim_logs_deafen(void);
@@ -576,12 +574,12 @@ void hf_sim_check_clock(struct sim *s);
 /* ---- audit.c */
 void hf_sim_audit_begin(struct sim *s);
 void hf_sim_audit_free(struct sim *s);
-/* What is applied from here on is not compared with anything. */
+/* Stops checking applied entries. */
 void hf_sim_audit_deafen(void);
 void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r);
-/* Checks an answer, and says what it is. */
+/* Checks a reply and classifies it. */
 enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request *r);
-/* At the quiet end: reads everything at every node; then what was sent and what the log holds. */
+/* After settling: read all data from each node, then compare the sent commands with the log. */
 void hf_sim_audit_read_all(struct sim *s, struct node *n);
 void hf_sim_audit_log(struct sim *s);
 
@@ -599,29 +597,30 @@ void hf_sim_work_zset(struct sim *s, struct client *c);
 void hf_sim_work_wait(struct sim *s, struct client *c);
 void hf_sim_work_stream(struct sim *s, struct client *c);
 void hf_sim_work_script(struct sim *s, struct client *c);
-/* feed.c: a node that has just started is heard. */
+/* feed.c: registers the listener on a node that has just started. */
 void hf_sim_listen(struct node *n);
-/* In the end: where the elements are. */
+/* Final check: accounts for every queue element. */
 void hf_sim_check_waits(struct sim *s);
-/* And the entries of the log. */
+/* Final check: accounts for every entry of the log stream. */
 void hf_sim_check_streams(struct sim *s);
-/* At the end. */
+/* Final check of the counters. */
 void hf_sim_check_counters(struct sim *s);
 
 /* ---- faults.c */
-/* Names of the kinds FAULT_..., NULL beyond the last; of the works in clients.c. */
+/* Returns the name of a FAULT_... bit, or NULL after the last. Workload names are in clients.c. */
 const char *hf_sim_fault_name(unsigned bit);
 void hf_sim_choose_faults(struct sim *s);
-/* The same choices without any fault: a fast network and disk, long journals. */
+/* Makes the same choices without faults: a fast network and disk, and long journals. */
 void hf_sim_choose_calm(struct sim *s);
-/* How patient a node is that starts, how long its leases are, how fast its clock runs; sim's tune has the last word. */
+/* Chooses the timeouts, lease length and clock drift of a starting node. The `tune` callback overrides them. */
 void hf_sim_choose_clock(struct sim *s, struct node *n, struct hf_consensus_config *c);
 void hf_sim_fault_turn(struct sim *s);
-/* Everything about a fault of this turn (of the kind FAULT_...) is drawn, and it can be done: does it happen? Traces it
- * as `fault @TURN text` and keeps it for reports. Called once for each fault; a false answer leaves it undone. */
+/* Decides whether a fault of this turn (a FAULT_... kind) is injected. Call it once per fault, after all its parameters
+ * are drawn and it is known to be possible; skip the fault if it returns false. Traces the fault as `fault @TURN text`
+ * and records it for reports. */
 bool hf_sim_fault(struct sim *s, unsigned kind, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* The node that leads, or else this one. */
+/* Returns the leader, or n if there is none. */
 struct node *hf_sim_leader_or(struct sim *s, struct node *n);
 
 /* ---- faults_damage.c */
@@ -630,39 +629,40 @@ void hf_sim_damage_turn(struct sim *s);
 /* ---- integrity.c */
 void hf_sim_integrity_begin(struct sim *s);
 void hf_sim_integrity_free(struct sim *s);
-/* Record that the node's data is harmed. It counts as lost for hf_sim_may_wipe from now on. */
+/* Records that the node's data is damaged. From now on hf_sim_may_wipe counts it as lost. */
 void hf_sim_harm(struct sim *s, struct node *n, enum harm harm);
-/* The next string that the node stores has a wrong last byte. */
+/* Corrupts the last byte of the next string that the node stores. */
 void hf_sim_misapply(struct sim *s, struct node *n);
-/* May its state differ from the others without its knowledge? */
+/* Returns true if the node's state may differ from the others' without its knowledge. */
 bool hf_sim_is_suspect(const struct node *n);
-/* This state is given an entry whose replies are wanted. */
+/* Records that this state receives an entry whose replies are needed. */
 void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
 bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r);
-/* The answer is wrong. True: a suspect computed it, and has to report its index. */
+/* Called for a wrong reply. Returns true if a suspect computed it; that node must later report the reply's index. */
 bool hf_sim_excuse(struct sim *s, const struct request *r);
-/* Check what a running node reports; is_last: its process is about to end. */
+/* Checks what a running node reports; is_last: its process is about to end. */
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
-/* All faults have ended. False with `why`: a node has a fault or another state, or has not been scrubbed since. */
+/* Called after all faults have ended. Returns false with `why` if a node has a fault or a different state, or has not
+ * been scrubbed since. */
 bool hf_sim_is_whole(struct sim *s, char *why, size_t why_size);
-/* From now on no wrong answer and no other digest is excused. */
+/* From now on no wrong reply and no differing digest is excused. */
 void hf_sim_trust_all(struct sim *s);
 
 /* ---- upkeep.c */
 void hf_sim_upkeep_turn(struct sim *s);
 
 /* ---- faults_disk.c */
-/* NULL: the node has none. */
+/* Returns NULL if the node has no disk. */
 struct hf_sim_disk *hf_sim_disk_of(const struct node *n);
 void hf_sim_disk_turn(struct sim *s);
-/* min-free-disk of this seed's nodes; 0 = nobody looks. */
+/* Returns min-free-disk for this seed's nodes; 0 = not checked. */
 uint64_t hf_sim_free_bytes_min(const struct sim *s);
-/* A node cannot go on, or (it has no `node` yet) does not start: is there a reason? */
+/* Returns true if an injected fault explains why a node failed or (if it has no `node` yet) did not start. */
 bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why);
 
 /* ---- faults_net.c */
 void hf_sim_net_turn(struct sim *s);
-/* At the quiet end: every stream in which a bit was flipped was closed. */
+/* After settling: checks that every stream with a flipped bit was closed. */
 void hf_sim_net_end(struct sim *s);
 void hf_sim_net_free(struct sim *s);
 
@@ -670,11 +670,11 @@ void hf_sim_net_free(struct sim *s);
 void hf_sim_member_turn(struct sim *s);
 /* An operator asks this node to demote a member. */
 void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
-/* May this node's disk be lost: can the others form a quorum whatever configuration they end with? */
+/* Returns true if the other nodes can form a quorum without this node's disk, in every possible configuration. */
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim);
-/* Does this node know a member that does not run? */
+/* Returns true if this node knows of a member that is not running. */
 bool hf_sim_has_dead_member(const struct sim *s, const struct node *by);
-/* Every node is where it belongs; else `why` says which is not. */
+/* Returns true if every node has its expected role; otherwise `why` names one that does not. */
 bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size);
 
 #endif

@@ -1,5 +1,5 @@
-/* test_world.c: the simulated world keeps what it promises: what was synced stays, streams keep their order, partitions
- * stall and break them, a crashed node is cut off, and a seed repeats a run exactly. */
+/* test_world.c: tests of the simulated world: synced data survives, streams keep their order, partitions stall and
+ * break streams, a crashed node is disconnected, and a seed reproduces a run exactly. */
 #include "sim/world.h"
 
 #include "base/buf.h"

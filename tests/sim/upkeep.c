@@ -1,5 +1,5 @@
-/* upkeep.c: what an operator does for the integrity of a cluster: requests for scrubs and compactions, and the decision
- * between replicas that differ when no majority is left to decide. */
+/* upkeep.c: simulated operator maintenance: requests for scrubs and compactions, and the choice between differing
+ * replicas when no majority agrees. */
 #include "replica/compaction.h"
 #include "sim/sim.h"
 

@@ -1,6 +1,6 @@
-/* work_hash.c: the workload of hashes: small ones, whose keys are now and then strings, and large ones, which grow to
- * trees of several levels and shrink again, with fields that expire in greater numbers than one entry removes. What an
- * answer must be is audit.c's matter. HF.ONCE on hashes: work_once.c. */
+/* work_hash.c: the hash workload. Keys of small hashes occasionally hold strings. Large hashes grow to trees of several
+ * levels and shrink again, and more of their fields expire at once than one entry removes. audit.c checks the replies.
+ * HF.ONCE on hashes is in work_once.c. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

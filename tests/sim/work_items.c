@@ -1,6 +1,6 @@
-/* work_items.c: the workloads of lists, sets and sorted sets: small ones, whose keys are now and then something else,
- * and a large one of each, which grows to a tree of several levels and shrinks again. An element of a list is pushed
- * once, so one that is lost, doubled or out of its order shows. What an answer must be is audit.c's matter. */
+/* work_items.c: the list, set and sorted set workloads. Keys of small collections occasionally hold another type. One
+ * large collection of each type grows to a tree of several levels and shrinks again. List elements are unique, so a
+ * lost, duplicated or reordered one is visible. audit.c checks the replies. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,9 +1,9 @@
-/* work_lock.c: the workload of locks and leases. Clients take locks by time or by lease, write under their tokens, go
- * on doing so when the lock may have passed to another, release it, let it end. Keys are attached to leases that are
- * kept alive, revoked and forgotten.
+/* work_lock.c: the lock and lease workload. Clients acquire locks for a time or by lease, write under their tokens
+ * (even after the lock may have passed to another client), and release the locks or let them expire. Keys are attached
+ * to leases that are renewed, revoked or abandoned.
  *
- * Checked here, of what clients see and without the model: a token is not below one that anyone was told before it was
- * asked for, and no write is executed under a token when anyone had been told a later one before it was sent. */
+ * Checked here, from the replies and without the model: a token is not lower than any token returned before it was
+ * requested, and a write is not executed if a later token was returned before the write was sent. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,10 +1,9 @@
-/* work_once.c: the workload of sessions: each client counts in a session of its own, with numbers of writes that it
- * sends again, on whatever node, until it has their replies, and sometimes after that. Sessions expire, are kept and
- * closed. With the workload of hashes some count in a field of one.
+/* work_once.c: the session workload. Each client increments a counter in its own session. It retries each numbered
+ * write on any node until it has the reply, and sometimes afterwards. Sessions expire, are renewed and are closed. If
+ * the hash workload is enabled, some counters are hash fields.
  *
- * Checked here, of what clients see and without the model: a number has one reply, no two numbers of a counter have the
- * same one, and at the end the counter stands at no less than the numbers that were answered and no more than those
- * that were used. */
+ * Checked here, from the replies and without the model: each sequence number has one reply, the replies of a counter
+ * are distinct, and its final value is between the number of answered writes and the number of sent writes. */
 #include "base/util.h"
 #include "sim/sim.h"
 

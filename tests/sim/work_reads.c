@@ -1,5 +1,5 @@
-/* work_reads.c: the workload of reads: every level at every node, tokens that go from client to client, and writes of
- * keys of its own. What an answer must be is audit.c's matter. */
+/* work_reads.c: the read workload: reads at every level on every node, tokens passed between clients, and writes to its
+ * own keys. audit.c checks the replies. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

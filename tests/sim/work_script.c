@@ -1,6 +1,6 @@
-/* work_script.c: the workload of scripts that nobody has thought of, and of a function that is replaced all the time:
- * by one that only reads, which any node may answer, and by one that writes. What they must answer and leave behind is
- * model_script.c's matter. */
+/* work_script.c: the script workload: randomly generated scripts, and a function that is constantly replaced by a
+ * read-only version, which any node may run, or by one that writes. model_script.c defines the expected replies and
+ * effects. */
 #include "sim/sim.h"
 
 #define SCRIPT_KEYS 3u

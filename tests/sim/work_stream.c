@@ -1,8 +1,8 @@
-/* work_stream.c: the workload of streams: small ones, to which everything happens, and a log from which nothing is
- * deleted, with a group of consumers that wait for its entries, acknowledge them or leave them to others.
+/* work_stream.c: the stream workload: small streams that receive all commands, and an append-only log stream with a
+ * group of blocking consumers, which acknowledge entries or leave them to others.
  *
- * Checked here, of what clients see and without the model: the log has all entries whose XADD was answered; its group
- * gives each of them to one consumer; and one that it has given stays pending until somebody acknowledges it. */
+ * Checked here, from the replies and without the model: the log contains every entry whose XADD was answered, the group
+ * delivers each entry to one consumer, and a delivered entry stays pending until it is acknowledged. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* work_string.c: the workload of strings that are long enough to be kept in chunks: clients write and read parts of
- * them, mostly where one chunk ends and the next one begins. What an answer must be is audit.c's matter. */
+/* work_string.c: the workload of strings that are long enough to be stored in chunks. Clients write and read ranges,
+ * mostly at chunk boundaries. audit.c checks the replies. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

@@ -1,10 +1,10 @@
-/* work_txn.c: the workloads of transactions. Dispatch gets EXEC as `_exec` and WATCH as `_versions` (command.h), as net
- * would send them.
+/* work_txn.c: the transaction workloads. Dispatch receives EXEC as `_exec` and WATCH as `_versions` (command/hidden.h),
+ * as from the Redis front.
  *
- * Bank: transfers between accounts whose sum never changes: blind ones, ones that watch both accounts, and ones that
- * compare versions with HF.TXN. Whoever reads all accounts at once, at whatever level, sees the sum.
- * Lists: values that are appended to, some in one transaction; the model says what each place of the log answers, so
- * that a wrong order or a half transaction shows in any read. */
+ * - Bank: transfers between accounts with a constant total. A transfer is unconditional, watches both accounts, or
+ *   compares versions with HF.TXN. A read of all accounts must see the total at every read level.
+ * - Lists: appends to values, some in one transaction. The model gives the reply at each index, so any read reveals a
+ *   wrong order or a partial transaction. */
 #include "base/util.h"
 #include "sim/sim.h"
 

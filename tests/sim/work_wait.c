@@ -1,8 +1,8 @@
-/* work_wait.c: the workload of queues whose consumers wait. Elements are pushed once; BLPOP, BRPOP and BLMOVE take
- * them, wherever they wait, and now and then a client is gone when its answer comes.
+/* work_wait.c: the workload of queues with blocking consumers. Each element is pushed once and popped by BLPOP, BRPOP
+ * or BLMOVE on any node. Occasionally a client disconnects before its reply arrives.
  *
- * Checked here, of what clients see and without the model: no element is handed out twice, and in the end each is with
- * a client or in a list, but for those that somebody may have got who cannot be asked. */
+ * Checked here, from the replies and without the model: no element is delivered twice, and at the end each element is
+ * with a client or in a list, unless a pop of unknown outcome may have taken it. */
 #include "sim/sim.h"
 
 #include <inttypes.h>

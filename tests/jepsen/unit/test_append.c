@@ -1,5 +1,5 @@
-/* test_append.c: list-append transactions: each anomaly by its name, then small random histories against a search that
- * tries every order. */
+/* test_append.c: tests the list-append checker on each named anomaly, and against an exhaustive search on small random
+ * histories. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
-/* test_disk.c: the disk that loses what was not synced. A process writes, cuts and syncs two files as a seed says, and
- * is killed; the parent follows what each byte may be. After a loss of power every byte is one that was written since
- * the last sync of its file, or stood there then; and something is lost at times. */
+/* test_disk.c: tests the simulated loss of unsynced writes. A process randomly writes, truncates and syncs two files
+ * and is killed, while the parent tracks the possible values of each byte. After the power loss, each byte must have
+ * its value at the file's last sync or one written since, and some runs must lose data. */
 #include "jepsen/run.h"
 
 #include <check.h>

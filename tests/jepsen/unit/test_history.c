@@ -1,4 +1,4 @@
-/* test_history.c: the text form, EDN, and what a reader refuses. */
+/* test_history.c: tests the text form, EDN, and the rejection of invalid input. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

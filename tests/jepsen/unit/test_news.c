@@ -1,5 +1,5 @@
-/* test_news.c: messages of channels: each anomaly by its name, then small random channels, of which one subscription
- * lost or moved a message. */
+/* test_news.c: tests the pub/sub checker on each named anomaly, and on small random channels in which one subscription
+ * loses or reorders a message. */
 #include "jepsen/unit/unit.h"
 
 #include <string.h>

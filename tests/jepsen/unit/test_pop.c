@@ -1,5 +1,5 @@
-/* test_pop.c: lists and sorted sets as queues: each anomaly by its name, then small random histories against a search
- * that tries every order. */
+/* test_pop.c: tests the checker of lists and sorted sets on each named anomaly, and against an exhaustive search on
+ * small random histories. */
 #include "jepsen/unit/unit.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* test_register.c: linearizability of registers: known histories, then thousands of small random ones against a
- * search that tries every order, then long ones for speed. */
+/* test_register.c: tests the register checker on known histories, against an exhaustive search on thousands of small
+ * random ones, and for speed on long ones. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* test_session.c: session guarantees and bounded staleness: known histories, and random ones against the definition
- * (every pair of operations compared). */
+/* test_session.c: tests the checkers of session guarantees and bounded staleness on known histories, and on random ones
+ * against the definition, which compares every pair of operations. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* test_set.c: growing sets, counters, unique numbers; sets against a search that tries every order, counters against
- * machines that work and machines that do not. */
+/* test_set.c: tests the checkers of grow-only sets (against an exhaustive search), counters (on correct and faulty
+ * implementations) and unique numbers. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

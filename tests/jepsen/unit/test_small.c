@@ -1,4 +1,4 @@
-/* test_small.c: bank, exactly-once counters, locks and availability. */
+/* test_small.c: tests the checkers of bank, exactly-once counters, locks and availability. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* test_speed.c: long histories of a machine that works are good, and judged fast. HJ_SPEED_OPS is their length (50000);
- * each workload's processor time is printed. */
+/* test_speed.c: tests that long histories of a correct implementation are found valid quickly. HJ_SPEED_OPS sets their
+ * length (50000). The CPU time of each workload is printed. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

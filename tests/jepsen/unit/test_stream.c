@@ -1,5 +1,5 @@
-/* test_stream.c: topics and committed offsets, work queues: each anomaly by its name, then small random histories
- * against searches that try every order. */
+/* test_stream.c: tests the checkers of topics, committed offsets and work queues on each named anomaly, and against
+ * exhaustive searches on small random histories. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

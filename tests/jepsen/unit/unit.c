@@ -1,4 +1,4 @@
-/* unit.c: the suite of the checkers, and histories from short lines. */
+/* unit.c: runs the checkers' test suite, and builds histories from a short notation. */
 #include "jepsen/unit/unit.h"
 
 #include "base/mem.h"

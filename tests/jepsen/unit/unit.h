@@ -8,14 +8,14 @@
 
 #include <check.h>
 
-/* Lines "BEGIN END PROCESS FUNCTION KEY IN... => OUT...", END a time, info or fail. Lines "param NAME VALUE" and
- * "note ..." as in the text form. Freed by hj_history_free. */
+/* Builds a history from lines "BEGIN END PROCESS FUNCTION KEY IN... => OUT...", where END is a time, info or fail.
+ * Lines "param NAME VALUE" and "note ..." are as in the text form. Free it with hj_history_free. */
 void given(struct hj_history *h, const char *workload, const char *lines);
-/* The verdict of the workload's checker. */
+/* Runs the workload's checker. */
 void judge(struct hj_history *h, struct hj_verdict *v);
-/* Judges the lines; the name of the first anomaly, "" when valid. Valid until the next call. */
+/* Checks the lines and returns the name of the first anomaly, or "". The result is valid until the next call. */
 const char *verdict_of(const char *workload, const char *lines);
-/* Whether an anomaly of this name is found in the lines. */
+/* Returns true if the lines contain an anomaly with this name. */
 bool finds(const char *workload, const char *lines, const char *name);
 
 void add_history_tests(Suite *s);

@@ -1,5 +1,5 @@
-/* test_acl.c: the language of users' rights: what words make of a user, what they refuse, and what a user may then do.
- */
+/* test_acl.c: the ACL rule language: how rules change a user, which rules are rejected, and what the user may then
+ * do. */
 #include "suites.h"
 
 #include "acl/acl.h"

@@ -1,10 +1,10 @@
-/* test_golden.c: what rules mean for a command may never change once it is released. Scripts are checked while the log
- * is applied, on every node: two releases that disagree about a category or about what a command does to a key would
- * make two states of one log. tests/golden/acl/commands.txt has a line for each command:
+/* test_golden.c: the meaning of ACL rules for a released command must never change. Scripts are checked on every node
+ * while the log is applied, so two releases that disagree about a command's categories or key access would compute
+ * different states from one log. tests/golden/acl/commands.txt has a line for each command:
  *
- *   name: categories; what becomes of the first key and of the others (r read, w written, - neither, * by arguments)
+ *   name: categories; access to the first key and to the others (r read, w written, - neither, * by arguments)
  *
- * A new command gets a new line. No line that was released may change or go. */
+ * A new command adds a line. Released lines must not be changed or removed. */
 #include "suites.h"
 
 #include "command/command.h"

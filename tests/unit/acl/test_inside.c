@@ -1,5 +1,5 @@
-/* test_inside.c: no key of any command escapes a check, wherever it stands: among the arguments of each command of the
- * table, and in commands that stand inside others. */
+/* test_inside.c: every key of every command is checked, both in the arguments of each command in the table and in
+ * nested commands. */
 #include "suites.h"
 
 #include "acl/acl.h"

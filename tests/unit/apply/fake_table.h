@@ -1,4 +1,4 @@
-/* fake_table.h: a tiny command table in place of src/machine/command, and helpers to build log entries of it. */
+/* fake_table.h: a small command table that replaces src/machine/command, and helpers that build log entries for it. */
 #ifndef HF_TESTS_APPLY_FAKE_TABLE_H
 #define HF_TESTS_APPLY_FAKE_TABLE_H
 
@@ -8,9 +8,9 @@
 
 enum {
     OP_PUT = 1,  /* slice key, slice value, i64 expiry: replies with the version */
-    OP_ROLL,     /* replies with two numbers of the generator */
-    OP_LEAVES,   /* puts a key "half" and reads nothing */
-    OP_OVERREAD, /* puts a key "half" and reads too much */
+    OP_ROLL,     /* replies with two random numbers */
+    OP_LEAVES,   /* puts the key "half" and leaves its payload unread */
+    OP_OVERREAD, /* puts the key "half" and reads beyond its payload */
     OP_GATE,     /* waits until fake_gate is opened */
     OP_SETTING,  /* slice name, slice value */
     OP_LEVEL,    /* u32 level, kept as the setting "level" */
@@ -22,13 +22,13 @@ enum {
 extern const struct hf_command fake_get;     /* args: key; bulk or null */
 extern const struct hf_command fake_not_yet; /* always needs a tick */
 extern const struct hf_command fake_applied; /* replies with the applied index */
-extern const struct hf_command fake_clock;   /* replies with the clock that is shown */
-extern const struct hf_command fake_broken;  /* the store fails under it; replies with nil */
+extern const struct hf_command fake_clock;   /* replies with the clock that the read sees */
+extern const struct hf_command fake_broken;  /* makes the store fail; replies with nil */
 void fake_gate_close(void);
 void fake_gate_open(void);
 
 struct hf_log_entry *entry_put(uint64_t index, int64_t stamp_ms, const char *key, const char *value, int64_t expiry);
-/* One command with this payload. */
+/* Returns an entry with one command that has this payload. */
 struct hf_log_entry *entry_op(uint64_t index, uint16_t op, struct hf_slice payload);
 struct hf_log_entry *entry_other(uint64_t index, enum hf_entry_type type, const char *bytes);
 struct hf_log_entry *entry_setting(uint64_t index, const char *name, const char *value);

@@ -1,4 +1,4 @@
-/* test_apply.c: one entry at a time on the real store. */
+/* test_apply.c: applies single entries to the real store. */
 #include "fake_table.h"
 
 #include <stdio.h>

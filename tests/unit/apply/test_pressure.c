@@ -1,5 +1,4 @@
-/* test_pressure.c: clients that write as fast as the pressure lets them, and a writer that needs long for each
- * generation, in virtual time. */
+/* test_pressure.c: clients that write as fast as back-pressure allows while the writer is slow, on virtual time. */
 #include "fake_table.h"
 
 #include "apply/pressure.h"

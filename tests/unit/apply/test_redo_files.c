@@ -1,4 +1,5 @@
-/* test_redo_files.c: redo files leave the disk's last space, and most of its time, to others. */
+/* test_redo_files.c: redo files must not use the last free disk space, or more than a small share of the disk's
+ * time. */
 #include "fake_table.h"
 
 #include "apply/redo.h"

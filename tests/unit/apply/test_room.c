@@ -1,4 +1,4 @@
-/* test_room.c: the entries that may wait fit into the memory, also when each of them changes a leaf of its own. */
+/* test_room.c: the queued entries fit in memory, even if each changes a different leaf. */
 #include "fake_table.h"
 
 #include "apply/room.h"

@@ -1,5 +1,5 @@
-/* test_state.c: the state thread on the real loop. The loop runs until a condition holds; each step also has a limit,
- * after which the test fails instead of hanging. */
+/* test_state.c: the state thread on the real event loop. The loop runs until a condition holds; each step has a
+ * timeout, so a test fails instead of hanging. */
 #include "fake_table.h"
 
 #include "apply/internal.h"

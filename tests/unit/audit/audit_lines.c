@@ -1,10 +1,10 @@
-/* audit_lines.c: writes the audit log as test_lines.py tells it to on stdin, by its clock. Numbers are u32 in the order
- * of this machine, a text is its length and its bytes:
+/* audit_lines.c: writes an audit log as directed by test_lines.py, which sends commands on stdin and controls the
+ * clock. Numbers are u32 in native byte order; a text is its length and its bytes.
  *
- *   E   kind, client id, 6 texts (user, address, certificate, command, error, reason), step, n texts: an event
- *   T   ms that pass; the timer fires when it is due
- *   R   the file is opened again
- *   M   the metrics are answered: lines written, lines lost */
+ *   E   an event: kind, client id, 6 texts (user, address, certificate, command, error, reason), step, n texts
+ *   T   advance the clock by so many ms; the timer fires if it is due
+ *   R   reopen the file
+ *   M   report the metrics: lines written, lines lost */
 #include "audit/audit.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* test_address.c: what the text of an address means, and the sockets that come of it. */
+/* test_address.c: address parsing, and the sockets created from addresses. */
 #include "test_base.h"
 
 #include "base/address.h"

@@ -1,5 +1,5 @@
-/* test_crashpoint.c: what ends a process in test builds: the point that the environment names, at the right time and
- * nowhere else, and a loop thread that waits for a disk. */
+/* test_crashpoint.c: the two ways in which test builds end a process: the crash point named in the environment (at the
+ * right time and nowhere else), and a loop thread that waits for a disk. */
 #include "test_base.h"
 
 #include "base/crashpoint.h"

@@ -1,4 +1,4 @@
-/* test_fs.c: small files, on a disk of two files in memory that writes down the order of its operations. */
+/* test_fs.c: small files, on a two-file in-memory disk that records the order of its operations. */
 #include "test_base.h"
 
 #include "base/buf.h"

@@ -1,4 +1,4 @@
-/* test_log.c: log lines, read back from a file, and the two ways to stop. */
+/* test_log.c: log lines, read back from a file, and the two kinds of fatal exit. */
 #include "test_base.h"
 
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* test_open.c: a thread that may wait gets its file when a descriptor is free again, another one hears at once that
- * there is none, and what else goes wrong is told to both. */
+/* test_open.c: opening files when descriptors run out. A thread that may block waits for a free descriptor, any other
+ * fails at once, and both receive all other errors. */
 #include "test_base.h"
 
 #include "base/log.h"

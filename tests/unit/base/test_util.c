@@ -1,4 +1,4 @@
-/* test_util.c: checksums, the generator, numbers, glob. */
+/* test_util.c: checksums, the random generator, numbers, glob patterns. */
 #include "test_base.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* fake_store.c: store.h on a sorted array. The model that the real store and the command handlers are checked
- * against: so plain that it is right by reading. Only what commands use is here. */
+/* fake_store.c: implements store.h on a sorted array. This is the reference model for the real store and the command
+ * handlers, simple enough to verify by reading. It implements only what commands use. */
 #include "store/items.h"
 #include "store/long.h"
 #include "store/pause.h"

@@ -1,4 +1,4 @@
-/* harness_listen.c: who listens to what, as net would know it: the harness's client 0 alone. */
+/* harness_listen.c: replaces the front's record of subscriptions, for the harness's client 0 only. */
 #include "harness.h"
 
 #include "base/mem.h"

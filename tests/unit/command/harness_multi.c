@@ -1,5 +1,5 @@
-/* harness_multi.c: what net does with commands about the connection: MULTI's queue, WATCH's versions, HF.READ. Short
- * and without its limits. */
+/* harness_multi.c: a simplified version of the Redis front's connection commands, without its limits: the MULTI queue,
+ * WATCH versions and HF.READ. */
 #include "harness.h"
 
 #include "local/client.h"

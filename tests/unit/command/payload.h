@@ -1,16 +1,16 @@
-/* payload.h: what a command leaves in the log, byte for byte, and what becomes of such bytes when they are damaged. */
+/* payload.h: checks of a command's exact bytes in the log, and of how damaged payloads are handled. */
 #ifndef HF_TESTS_COMMAND_PAYLOAD_H
 #define HF_TESTS_COMMAND_PAYLOAD_H
 
 #include "harness.h"
 
-/* Run a line and compare the payload of its command in the log, in hexadecimal digits; spaces in hex do not count. */
+/* Run a line and compare its payload in the log with `hex`, in which spaces are ignored. */
 void expect_payload(struct harness *h, const char *line, uint16_t op, const char *hex);
 
-/* The payload of the last command of the log, given to its op again with every end cut off, with a byte more, and
- * filled with random bytes: each is marked as malformed or understood, nothing crashes, and what is malformed changes
- * nothing. `random` says whether random bytes are tried: not for an op that would run what they say. The store is of no
- * use for other tests afterwards. */
+/* Apply the payload of the last logged command again: truncated at every length, with an extra byte, and filled with
+ * random bytes. Each variant must be accepted or marked as malformed without a crash, and a malformed one must change
+ * nothing. Pass false for `random` if the op would execute the random bytes. The store is unusable for other tests
+ * afterwards. */
 void check_damaged_payloads(struct harness *h, bool random);
 
 #endif

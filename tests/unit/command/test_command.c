@@ -1,6 +1,6 @@
-/* test_command.c: the command table and its handlers. Built twice: on the plain model of a store beside it, and on
- * the real one; both must give the same answers. `test_command --rewrite` writes the answers of the golden scripts
- * anew. */
+/* test_command.c: tests of the command table and its handlers. Built twice, with the model in fake_store.c and with the
+ * real store; both must give the same replies. `test_command --rewrite` regenerates the replies in the golden
+ * scripts. */
 #include "suites.h"
 
 #include <stdlib.h>

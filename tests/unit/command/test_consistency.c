@@ -1,5 +1,5 @@
-/* test_consistency.c: what net and dispatch get from the rows about levels of reading. What clients see is in
- * tests/golden/command/consistency.txt. */
+/* test_consistency.c: the information on read levels that command rows give to the Redis front and to dispatch.
+ * Client-visible behaviour is in tests/golden/command/consistency.txt. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,4 +1,5 @@
-/* test_decimal.c: exact decimals: the text forms taken and refused, sums at the edges, laws over random numbers. */
+/* test_decimal.c: exact decimals: accepted and rejected text forms, sums at the limits, and properties on random
+ * numbers. */
 #include "suites.h"
 
 #include "base/util.h"

@@ -1,4 +1,4 @@
-/* test_eval.c: which scripts a state keeps, and whose rights they have. */
+/* test_eval.c: which scripts a state keeps, and whose permissions they run with. */
 #include "suites.h"
 
 #include "base/mem.h"

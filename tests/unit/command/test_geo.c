@@ -1,4 +1,4 @@
-/* test_geo.c: places and distances: the same bits everywhere, and no place is missed in a search. */
+/* test_geo.c: positions and distances are bit-identical on all platforms, and a search misses no position. */
 #include "suites.h"
 
 #include "base/util.h"

@@ -1,15 +1,17 @@
-/* test_golden.c: the scripts in tests/golden/command/NAME.txt. A line "> words" runs a command, and the lines up to the
- * next command, comment (#), directive (@) or empty line are its answer as
- * redis-cli shows it (with "| " in front of lines that would be taken for something else). Directives:
- *   @time +N    N ms pass, and an entry moves log time with the clock
- *   @clock +N   N ms pass on the leader's clock alone
+/* test_golden.c: runs the scripts in tests/golden/command/NAME.txt. A line "> words" runs a command. The lines up to
+ * the next command, comment (#), directive (@) or empty line are its reply as redis-cli prints it; "| " precedes reply
+ * lines that would otherwise be ambiguous. Directives:
+ *
+ *   @time +N    N ms pass, and an entry advances log time to the clock
+ *   @clock +N   N ms pass on the leader's clock only
  *   @seed N     the seed for RANDOMKEY
  *   @debug      DEBUG is allowed from here on
- *   @password   AUTH needs the password "secret" from here on
- *   @follower   the node follows from here on
- *   @alone      the others do not answer, and there is no leader
- *   @quiet      the next answer is not shown: it is long, or not the same on both stores; it must not be an error
- * After a script its log is applied to a second store, which must come out the same. */
+ *   @password   AUTH requires the password "secret" from here on
+ *   @follower   the node is a follower from here on
+ *   @alone      the other nodes do not respond, and there is no leader
+ *   @quiet      omit the next reply, which is long or differs between the stores; it must not be an error
+ *
+ * After each script its log is applied to a second store, which must reach the same state. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_hash.c: hashes. What a client sees is in tests/golden/command/hash.txt; here are the bytes in the log, the
- * limits, and what involves many fields, whose order is the store's own. */
+/* test_hash.c: hashes: log encoding, limits, and cases with many fields, whose order depends on the store.
+ * Client-visible behaviour is in tests/golden/command/hash.txt. */
 #include "suites.h"
 
 #include "command/args.h"

@@ -1,5 +1,5 @@
-/* test_lease.c: leases. What a client sees is in tests/golden/command/lease.txt; here are the limits, the bytes in the
- * log, and that keys live and vanish with their lease in any order of events. */
+/* test_lease.c: leases: limits, log encoding, and that keys live and end with their lease in any order of events.
+ * Client-visible behaviour is in tests/golden/command/lease.txt. */
 #include "suites.h"
 
 #include "command/args.h"

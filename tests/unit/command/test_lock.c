@@ -1,6 +1,6 @@
-/* test_lock.c: locks and fences. What a client sees is in tests/golden/command/lock.txt; here are the bytes in the log,
- * and the two things that must hold whatever happens: no token is given twice, and nothing is executed under a token
- * that is not the lock's at that place of the log. */
+/* test_lock.c: locks and fences: log encoding and two invariants. No token is issued twice, and a fenced command runs
+ * only if its token is the lock's at that log position. Client-visible behaviour is in
+ * tests/golden/command/lock.txt. */
 #include "local/local.h"
 #include "suites.h"
 

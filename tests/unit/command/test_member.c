@@ -1,5 +1,5 @@
-/* test_member.c: what operators ask: the words that are refused, what reaches the node, and what members and copies
- * look like in HF.MEMBER LIST and INFO. Errors by their first word. */
+/* test_member.c: operator commands: rejected arguments, the requests that reach the node, and how members and copies
+ * appear in HF.MEMBER LIST and INFO. Errors are compared by their first word. */
 #include "suites.h"
 
 #include "base/mem.h"

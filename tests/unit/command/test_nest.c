@@ -1,5 +1,4 @@
-/* test_nest.c: commands inside other commands: what may stand there, how deep, and payloads that no node has written.
- */
+/* test_nest.c: nested commands: which are allowed, the depth limit, and payloads that no node would write. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_once.c: sessions and HF.ONCE. What a client sees is in tests/golden/command/once.txt; here are the limits, the
- * bytes in the log, and what must hold of any order of attempts. */
+/* test_once.c: sessions and HF.ONCE: limits, log encoding, and invariants for any order of attempts. Client-visible
+ * behaviour is in tests/golden/command/once.txt. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_read.c: reads against two clocks, versions within an entry, random writes replayed. */
+/* test_read.c: reads under two clocks, versions within an entry, and the replay of random writes. */
 #include "suites.h"
 
 #include "base/mem.h"

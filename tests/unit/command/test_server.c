@@ -1,4 +1,4 @@
-/* test_server.c: INFO, the figures of commands, the lists of clients, and what local commands do to the node. */
+/* test_server.c: INFO, command statistics, client lists, and the effects of local commands on the node. */
 #include "suites.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* test_table.c: what must hold of every row, and how words find their row. */
+/* test_table.c: invariants of every command row, and command lookup. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_txn.c: transactions: the bytes of their payloads, strict counts, limits at their edge, random ones replayed.
- * What they mean is in tests/golden/command/transaction.txt. */
+/* test_txn.c: transactions: payload encoding, strict counts, boundary cases of limits, and the replay of random
+ * transactions. Their semantics are in tests/golden/command/transaction.txt. */
 #include "local/local.h"
 #include "suites.h"
 

@@ -1,6 +1,5 @@
-/* member.h: one member of a cluster in the simulated world: consensus alone, without SQLite and clients. Its state
- * machine is a running hash, which becomes durable in a small file when its owner says so. Copies of it travel at
- * once. */
+/* member.h: one cluster member in the simulated world: consensus only, without SQLite or clients. Its state machine is
+ * a running hash, which is saved to a small file at its owner's request. Copies of the state arrive immediately. */
 #ifndef HF_TEST_CONSENSUS_MEMBER_H
 #define HF_TEST_CONSENSUS_MEMBER_H
 
@@ -15,7 +14,7 @@ struct member_state { /* the file state-N.db */
 };
 
 struct member {
-    struct group *group; /* of group.h; the member itself does not look at it */
+    struct group *group; /* see group.h; not used by the member itself */
     unsigned number;
     struct hf_sim_node *fake; /* NULL: stopped */
     struct hf_sim_disk *disk; /* while stopped */
@@ -25,26 +24,26 @@ struct member {
     uint64_t committed; /* index of the durable state */
     unsigned n_installs;
     bool has_copy, has_failed, is_removed, is_paused;
-    char why[512];                          /* it does not start, failed or was removed */
-    void (*on_installed)(struct member *m); /* the state is that of a copy now; may be NULL */
+    char why[512];                          /* why it did not start, failed or was removed */
+    void (*on_installed)(struct member *m); /* called after a copy is installed; may be NULL */
     /* private */
     char state_path[64], copy_path[64];
     struct hf_task install_task;
     void (*on_failed)(void *data, int err, const char *why);
 };
 
-/* The machine, with the disk that it had; nothing runs on it yet. */
+/* Boots the machine with its previous disk, without starting the member. */
 void member_switch_on(struct member *m, struct hf_sim_world *w);
-/* What a member with a state needs; its owner may put functions of its own in their place, and call those below from
- * them. data is the member. */
+/* Returns the default callbacks of a member with a state. The owner may replace them by its own, which can call the
+ * functions below. data is the member. */
 struct hf_consensus_events member_events(struct member *m);
-/* On its durable state. The directory is /nN, and the address nN:1 unless the configuration says another. After an
- * error, of which m->why tells, there may be an m->c all the same; member_stop closes it. */
+/* Starts the member on its durable state. The directory is /nN, and the address is nN:1 unless the configuration has
+ * another. After an error, which m->why describes, m->c may still exist; member_stop closes it. */
 int member_start(struct member *m, const struct hf_consensus_config *config, const struct hf_consensus_events *events);
 enum member_end {
     MEMBER_CLOSED,
-    MEMBER_ENDED,  /* its process, at any moment */
-    MEMBER_CRASHED /* the power went */
+    MEMBER_ENDED,  /* abrupt process exit */
+    MEMBER_CRASHED /* power loss */
 };
 void member_stop(struct member *m, enum member_end how);
 
@@ -52,14 +51,15 @@ bool member_on_commit(void *data, struct hf_log_entry *e); /* false while is_pau
 void member_on_failed(void *data, int err, const char *why);
 void member_on_removed(void *data, const char *why);
 
-/* The state becomes durable. False: its disk fails, it is durable already, or a copy is being installed. */
+/* Makes the state durable. Returns false if the disk fails, the state is already durable, or a copy is being
+ * installed. */
 bool member_save_state(struct member *m);
-/* Consensus hears that it is. */
+/* Notifies consensus that the state is durable. */
 void member_tell_durable(struct member *m);
-/* A copy of the state reaches `to`, if it wants one, and with it, or later, the word to install it. */
+/* Delivers a copy of the state to `to` if it wants one. The instruction to install it arrives with it or later. */
 void member_pass_copy(struct member *from, struct member *to);
 
-uint64_t member_id(const struct member *m); /* 0: it has none yet */
+uint64_t member_id(const struct member *m); /* 0: not assigned yet */
 struct hf_fs *member_fs(struct member *m);
 
 #endif

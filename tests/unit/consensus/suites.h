@@ -1,4 +1,4 @@
-/* suites.h: the unit tests of src/raft/consensus, one suite a file, run by main.c. */
+/* suites.h: the unit tests of src/raft/consensus and src/raft/members, one suite per file, run by main.c. */
 #ifndef HF_TEST_CONSENSUS_SUITES_H
 #define HF_TEST_CONSENSUS_SUITES_H
 

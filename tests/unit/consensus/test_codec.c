@@ -1,4 +1,5 @@
-/* Raft messages to bytes and back: what a correct core sends comes back the same, and nothing else gets through. */
+/* test_codec.c: encoding and decoding of Raft messages. Valid messages survive the round trip, and all others are
+ * rejected. */
 #include "suites.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* test_commit.c: what counts as committed, and whose word counts. */
+/* test_commit.c: when an entry is committed, and whose acknowledgements count. */
 #include "group.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* Our encoding of a configuration (datadir/configuration.h) and libraft's are one. */
+/* test_configuration.c: our encoding of a configuration (datadir/configuration.h) equals libraft's. */
 #include "suites.h"
 
 #include "base/mem.h"

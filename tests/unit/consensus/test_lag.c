@@ -1,5 +1,5 @@
-/* test_lag.c: members whose log is far behind the leader's, or ends in another way, while disks and links are slow.
- * What they lack is on the leader's disk, not in its memory. */
+/* test_lag.c: members whose log is far behind the leader's or diverges from it, with slow disks and links. The missing
+ * entries are on the leader's disk, not in its memory. */
 #include "group.h"
 #include "suites.h"
 

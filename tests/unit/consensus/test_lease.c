@@ -1,5 +1,6 @@
-/* test_lease.c: leases of reads: what they save, and each rule that keeps them from a stale read, by the schedule that
- * breaks without it. Election timeouts are shorter than leases here, so that only the promises hold elections up. */
+/* test_lease.c: read leases: the work that they save, and each rule that prevents a stale read, with a schedule that
+ * fails without the rule. Election timeouts are shorter than leases here, so only the lease promises delay
+ * elections. */
 #include "group.h"
 #include "suites.h"
 

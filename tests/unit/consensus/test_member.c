@@ -1,5 +1,5 @@
-/* test_member.c: members of a group on the simulated world, without a state machine: forming, electing, replicating,
- * read gates, restarts, quiet time, strangers. */
+/* test_member.c: members in the simulated world, without a state machine: forming, elections, replication, read gates,
+ * restarts, idle periods and unknown nodes. */
 #include "group.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* test_mistakes.c: what operators ask for by mistake: names that nobody has, directories and addresses of others. */
+/* test_mistakes.c: operator mistakes: unknown names, and directories and addresses that belong to other nodes. */
 #include "group.h"
 #include "suites.h"
 

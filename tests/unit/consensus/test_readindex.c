@@ -1,4 +1,4 @@
-/* test_readindex.c: read indexes for nodes that do not lead: what they cover, how they travel, how they end. */
+/* test_readindex.c: read indexes for non-leaders: what they cover, how they are exchanged, and how requests end. */
 #include "group.h"
 #include "suites.h"
 

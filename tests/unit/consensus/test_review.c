@@ -1,6 +1,6 @@
-/* test_review.c: schedules around changes of the members that a plain build gets wrong: each of them once lost an
- * entry, stopped a healthy node, or left one behind for ever. On the simulated world; the state machine is a running
- * hash that is committed to a small file. */
+/* test_review.c: regression schedules for membership changes. Each once lost an entry, stopped a healthy node, or left
+ * a node behind permanently. They run in the simulated world; the state machine is a running hash that is committed to
+ * a small file. */
 #include "group.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_rules.c: schedules that would break a rule of safety or of progress, played on members of a group in the
- * simulated world. Messages that a real network would have to be lucky to produce are handed in directly. */
+/* test_rules.c: schedules that would violate a safety or liveness rule, in the simulated world. Messages that a real
+ * network would rarely produce are injected directly. */
 #include "group.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* test_trouble.c: disks that fail or hang, and messages that are broken. A member says why and stops, or goes on;
- * either way nothing that was committed is lost when it comes back on what its disk has kept. */
+/* test_trouble.c: failing or hanging disks, and malformed messages. A member either reports the reason and stops, or
+ * continues. In both cases no committed entry is lost when it restarts from its disk. */
 #include "group.h"
 #include "suites.h"
 

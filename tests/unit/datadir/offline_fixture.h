@@ -1,5 +1,5 @@
-/* offline_fixture.h: data directories on a fake disk or a real one, to do offline work on, and a power loss at each
- * operation of it. */
+/* offline_fixture.h: data directories for offline operations, on a simulated or real disk, and a power loss at each
+ * disk operation. */
 #ifndef HF_TEST_DATADIR_OFFLINE_FIXTURE_H
 #define HF_TEST_DATADIR_OFFLINE_FIXTURE_H
 
@@ -17,12 +17,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What offline_build builds. */
+/* The directory that offline_build creates. */
 #define OLD_STORE UINT64_C(0x2222)
 #define OLD_LAST  10u
 #define OLD_TERM  3u
 
-/* Where the work is done: a simulated disk, or a real one. */
+/* The disk under test, simulated or real. */
 struct offline_place {
     struct hf_sim_world *world; /* NULL: real */
     struct hf_sim_node *node;
@@ -54,8 +54,8 @@ enum offline_stage { BEFORE, UNFINISHED, DONE, N_STAGES };
 struct offline_crash_case {
     void (*prepare)(struct offline_place *p);
     int (*act)(struct offline_place *p, uint64_t seed);
-    enum offline_stage (*judge)(struct offline_place *p); /* fails the test when it is none of the three */
-    void (*finish)(struct offline_place *p);              /* after it was run again: check the whole */
+    enum offline_stage (*judge)(struct offline_place *p); /* fails the test if it is in none of the three stages */
+    void (*finish)(struct offline_place *p);              /* checks the result after the operation was rerun */
 };
 
 extern const char *const offline_three[3]; /* the members of that cluster, as in its configuration */
@@ -63,11 +63,11 @@ extern const char *const offline_three[3]; /* the members of that cluster, as in
 void offline_open_simulated(struct offline_place *p, uint64_t seed);
 void offline_open_real(struct offline_place *p);
 void offline_close(struct offline_place *p);
-/* Virtual time passes; until done(data), if that is given, and whether it came true. */
+/* Runs for ms of virtual time, or until done(data) if that is given. Returns whether it became true. */
 bool offline_run_ms(struct offline_place *p, uint64_t ms, bool (*done)(void *data), void *data);
-/* The power went (offline_crash_everywhere): nothing can be written or read any more. */
+/* Returns true after the power loss of offline_crash_everywhere, when all reads and writes fail. */
 bool offline_is_dead(const struct offline_place *p);
-/* DIR/name, valid for the next few calls. */
+/* Returns DIR/name, which stays valid for the next few calls. */
 const char *offline_path(const struct offline_place *p, const char *name);
 void offline_write_file(struct offline_place *p, const char *path, const char *text);
 bool offline_has_file(struct offline_place *p, const char *path);
@@ -75,21 +75,21 @@ void offline_names(struct offline_place *p, const char *dir, char *out, size_t s
 void offline_put_configuration(struct hf_buf *out, const char *const *addresses,
                                const enum hf_configuration_role *roles, unsigned n);
 struct hf_identity offline_old_identity(void);
-/* Entries up to and with `last`, some of them configurations; then the vote of OLD_TERM. */
+/* Writes the entries up to and including `last`, some of them configurations, and then the vote of OLD_TERM. */
 void offline_write_journal(struct offline_place *p, uint64_t first, uint64_t last, uint64_t term,
                            const struct offline_part *parts, unsigned n_parts);
-/* Node 2 of three: a marker at 5, a journal of 1..10, of terms up to 2; it voted in term 3. */
+/* Builds node 2 of three: a marker at 5, a journal of entries 1..10 with terms up to 2, and a vote in term 3. */
 void offline_build(struct offline_place *p);
-/* And checks that nothing on disk changed. */
+/* Inspects the directory and checks that this changes nothing on disk. */
 struct hf_offline_summary offline_look(struct offline_place *p, int *rc);
 int offline_open_node(struct offline_place *p, struct offline_node *n, uint64_t id);
 void offline_close_node(struct offline_node *n);
-/* The directory starts, leads alone and commits everything it holds. */
+/* Checks that a node starts on the directory, leads alone and commits all its entries. */
 void offline_check_leads_alone(struct offline_place *p, uint64_t id, uint64_t applied, uint64_t at_least);
 void offline_check_old(const struct hf_offline_summary *s);
-/* The power goes in the middle of every operation in turn; the directory is judged, the work is done again. */
+/* Cuts the power during each disk operation in turn, checks the directory, and reruns the offline operation. */
 void offline_crash_everywhere(const struct offline_crash_case *cc);
-/* The node refuses to start on it, with the same word. */
+/* Checks that the node refuses to start on the directory, with a message that names `command`. */
 void offline_check_refused(struct offline_place *p, const char *command);
 
 TCase *offline_create_case(void); /* test_offline_create.c */

@@ -1,4 +1,4 @@
-/* suites.h: the unit tests of src/raft/datadir, one suite a file, run by main.c. */
+/* suites.h: the unit tests of src/raft/datadir, one suite per file, run by main.c. */
 #ifndef HF_TEST_DATADIR_SUITES_H
 #define HF_TEST_DATADIR_SUITES_H
 

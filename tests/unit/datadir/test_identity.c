@@ -1,5 +1,5 @@
-/* The identity and marker files: what was saved is loaded, damage is told from a newer release, and the texts that
- * name members are read strictly. */
+/* test_identity.c: the identity and marker files: saving and loading, distinguishing damage from a newer release's
+ * format, and strict parsing of member texts. */
 #include "suites.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* Offline work on data directories: what a look tells, what recovering and wiping leave, and that a power loss at any
- * operation leaves a directory that starts as before, one that says how to go on, or one that is done. */
+/* test_offline.c: offline operations on data directories: inspection, recovery and wiping. After a power loss at any
+ * point, the directory starts as before, explains how to continue, or is complete. */
 #include "offline_fixture.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* A restored state laid down as a new cluster of one voter, offline. */
+/* test_offline_create.c: offline creation of a new one-voter cluster from a restored state. */
 #include "offline_fixture.h"
 
 static void build_backup(struct offline_place *p)

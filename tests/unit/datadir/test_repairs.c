@@ -1,4 +1,4 @@
-/* The record of automatic repairs: it is durable, and it limits the repairs of one day. */
+/* test_repairs.c: the record of automatic repairs is durable and limits the number of repairs per day. */
 #include "suites.h"
 
 #include "datadir/repairs.h"

@@ -1,5 +1,5 @@
-/* fixture.h: the dispatcher over a real proposer and real proxies, with doubles of consensus, state and links, for the
- * files of this folder. One world at a time, between begin and finish. */
+/* fixture.h: the dispatcher with a real proposer and real proxies, and test doubles of consensus, state and links. One
+ * world exists at a time, between begin and finish. */
 #ifndef HF_TESTS_DISPATCH_FIXTURE_H
 #define HF_TESTS_DISPATCH_FIXTURE_H
 
@@ -15,7 +15,7 @@
 #include <check.h>
 
 struct request {
-    struct hf_dispatch_req req; /* first */
+    struct hf_dispatch_req req; /* must be first */
     int calls;
     uint64_t order;
     char reply[200];
@@ -65,7 +65,7 @@ TCase *load_case(void);
 TCase *operate_case(void);
 TCase *read_case(void);
 TCase *wait_case(void);
-/* is_rewriting: the scripts get what happens now, in the process that runs the tests (CK_FORK=no). */
+/* is_rewriting: regenerate the scripts' expected output, in the test runner's own process (CK_FORK=no). */
 TCase *script_case(bool is_rewriting);
 
 #endif

@@ -1,6 +1,6 @@
-/* The dispatcher over a real proposer and real proxies, with doubles of consensus, state and links: the order of a
- * lane, the three ways of a command, what comes back and what is given up. With --rewrite the scripts get what happens
- * now. */
+/* main.c: tests of the dispatcher with a real proposer and real proxies, and test doubles of consensus, state and
+ * links: order within a lane, the three paths of a command, replies and abandoned requests. --rewrite regenerates the
+ * scripts' expected output. */
 #include "fixture.h"
 #include "local/local.h"
 

@@ -1,4 +1,4 @@
-/* test_large.c: commands so large that the memory for their copy is made ready over several turns. */
+/* test_large.c: commands so large that the memory for their copy is prepared over several loop turns. */
 #include "fixture.h"
 
 #include "base/mem.h"

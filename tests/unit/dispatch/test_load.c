@@ -1,4 +1,4 @@
-/* test_load.c: many commands on many lanes: back-pressure, and a random life. */
+/* test_load.c: many commands on many lanes: back-pressure and random event sequences. */
 #include "fixture.h"
 
 #include "base/mem.h"

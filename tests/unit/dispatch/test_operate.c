@@ -1,4 +1,5 @@
-/* test_operate.c: operators' requests in a lane: their place among other commands, who answers them and when. */
+/* test_operate.c: operator requests in a lane: their order among other commands, and which node answers them and
+ * when. */
 #include "command/operation.h"
 #include "fixture.h"
 

@@ -1,4 +1,4 @@
-/* test_read.c: which node answers a read of which level, from which state, and what its connection's order demands. */
+/* test_read.c: which node answers a read at each level, from which state, and the constraints of connection order. */
 #include "fixture.h"
 
 #include "base/mem.h"

@@ -1,22 +1,22 @@
-/* test_script.c: the stories in tests/golden/dispatch/NAME.txt, each under a line "== name", in a world of its own. A
- * line that begins with a letter, a digit or @ is something that is done; the indented lines below are all that
- * happened by it, in this order. `CK_FORK=no unit_dispatch --rewrite` writes them anew.
+/* test_script.c: runs the scripts in tests/golden/dispatch/NAME.txt. Each begins with a line "== name" and has its own
+ * world. A line that begins with a letter, a digit or @ is an action; the indented lines below it list all its effects,
+ * in order. `CK_FORK=no unit_dispatch --rewrite` regenerates them.
  *
- *   a> words           lane a, opened at its first command, gets one
- *   9 term 3> words    node 2 sends a command of its client 9, which it means for the leader of term 3
- *   @leader T, @candidate T, @follower T LEADER    the role of this node; leader 0: it knows none
- *   @turn, @pass MS    a turn of the loop ends; time passes
- *   @commit, @apply    all entries of the log; @refuse_entries, @take_entries: the log takes no new ones, or does again
- *   @gates, @fail_gates, @read, @reads    what waits for a gate goes on, or not; the state answers one read, or all.
- *                      The key "due" has expired by the clock and not by log time
- *   @carry             messages between this node and node 2 arrive; @answer N, @refuse N, @garble N: what node 2 then
- *                      says to the N-th command that it got
- *   @down, @up, @link 3, @down_from    the link to node 2; one to node 3; the one by which node 2 sends
- *   @settle            all that can happen here does, until nothing moves
- *   @close a, @forget a, @close_when_answered a    a lane, with or without its commands being given back
- *   @nospace, @space   writes are refused from now on, or not any more
- *   @lane_queue N      (first) a lane with so many commands is full
- *   @finish            the node stops */
+ *   a> words           lane a, opened at its first command, receives a command
+ *   9 term 3> words    node 2 forwards a command of its client 9 to the leader of term 3
+ *   @leader T, @candidate T, @follower T LEADER    set this node's role; leader 0: none is known
+ *   @turn, @pass MS    end a loop turn; advance time
+ *   @commit, @apply    all entries of the log; @refuse_entries, @take_entries: the log refuses or accepts new ones
+ *   @gates, @fail_gates, @read, @reads    pending gates pass or fail; the state answers one read, or all.
+ *                      The key "due" has expired by the clock but not by log time
+ *   @carry             deliver the messages between this node and node 2; @answer N, @refuse N, @garble N: node 2's
+ *                      response to the N-th command that it received
+ *   @down, @up, @link 3, @down_from    the link to node 2; a link to node 3; the link on which node 2 sends
+ *   @settle            run until nothing more can happen on this node
+ *   @close a, @forget a, @close_when_answered a    close a lane, with or without returning its commands
+ *   @nospace, @space   refuse writes, or accept them again
+ *   @lane_queue N      (first in a script) a lane is full at N commands
+ *   @finish            stop the node */
 #include "fixture.h"
 
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* test_wait.c: commands that wait for a key, in moments that whole clusters seldom meet. The scripted clusters have the
- * rest (tests/schedules/test_waits.c). */
+/* test_wait.c: blocking commands, in races that complete clusters rarely reach. The other cases are in
+ * tests/schedules/test_waits.c. */
 #include "fixture.h"
 
 #include "command/feed.h"

@@ -1,4 +1,5 @@
-/* The HTTP pages, asked over real sockets: what each answers, and when the node is not ready or does not answer. */
+/* test_admin.c: the HTTP endpoints over real sockets: their responses, also when the node is not ready or does not
+ * respond. */
 #include "http/admin.h"
 
 #include <arpa/inet.h>

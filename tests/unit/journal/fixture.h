@@ -7,13 +7,13 @@
 
 #include <check.h>
 
-/* Operations that change the disk, or may. */
+/* Operations that may change the disk. */
 #define CHANGES (HF_SIM_WRITE | HF_SIM_SYNC | HF_SIM_META)
 
-/* What a crash does to what was not synced. */
+/* The effect of a crash on unsynced data. */
 enum loss {
     LOSS_RANDOM,  /* one of the others, mostly LOSS_EACH */
-    LOSS_NOTHING, /* the process died, the machine did not: a later power loss may still take it */
+    LOSS_NOTHING, /* process exit only: a later power loss may still drop the data */
     LOSS_ALL,
     LOSS_EACH, /* each write kept, dropped or torn; each name kept or dropped */
 };
@@ -42,20 +42,20 @@ void fixture_free(struct fixture *f); /* closes the journal if it is open */
 int fixture_open(struct fixture *f);
 void fixture_must_open(struct fixture *f);
 void fixture_close(struct fixture *f);
-/* Power loss, teardown, and the disk ready for the next open. After a planned crash, its loss counts. */
+/* Simulates a power loss, tears down, and prepares the disk for the next open. A planned crash uses its own `loss`. */
 void fixture_crash(struct fixture *f, enum loss loss);
-/* The n-th change of the disk from now and all that follow fail: the crash is there, and waits for fixture_crash. */
+/* Plans a crash: the n-th change of the disk from now and all later ones fail, until fixture_crash is called. */
 void fixture_crash_at(struct fixture *f, int ops, uint64_t n, enum loss loss);
 bool fixture_is_dead(const struct fixture *f);
 /* Uniform in [0, bound), from the seed. */
 uint64_t fixture_draw(struct fixture *f, uint64_t bound);
-/* The next thing that happens. False: nothing ever will. */
+/* Runs the next event. Returns false if none is left. */
 bool fixture_step(struct fixture *f);
-/* What waits for the end of this turn of the loop is done: jobs are on their way to the disk, and none has ended. */
+/* Ends the current loop turn: jobs have been submitted to the disk, and none has finished. */
 void fixture_end_turn(struct fixture *f);
 /* Duration of all jobs from now on. */
 void fixture_set_job_ms(struct fixture *f, uint64_t ms);
-/* Of a file; NO_FILE: there is none. */
+/* fixture_file_size returns NO_FILE if the file does not exist. */
 #define NO_FILE UINT64_MAX
 uint64_t fixture_file_size(struct fixture *f, const char *path);
 /* The bytes of a file that exists; the caller frees them. */
@@ -66,9 +66,10 @@ void fixture_run_ms(struct fixture *f, uint64_t ms);
 struct hf_log_entry *fixture_entry(uint64_t index, uint64_t term, uint32_t len);
 bool fixture_entry_is_genuine(const struct hf_log_entry *e);
 void fixture_wait_durable(struct fixture *f, uint64_t index);
-/* Everything from first_index to the end is there, in order, genuine. Only before the first append. */
+/* Checks that all entries from `first` to the end are present, in order and intact. Only valid before the first
+ * append. */
 void fixture_check_scan(struct fixture *f, uint64_t first, uint64_t next);
-/* Read through hf_journal_read until done; returns rc; *n and the first index / last index seen. */
+/* Reads with hf_journal_read until done and returns its result. Also reports the count and the first and last index. */
 int fixture_read(struct fixture *f, uint64_t first, size_t n_max, size_t bytes_max, uint64_t *n);
 
 Suite *format_suite(void);

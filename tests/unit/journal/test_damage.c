@@ -1,4 +1,5 @@
-/* test_damage.c: damage is refused with a clear word and nothing is changed; what a power loss does is not. */
+/* test_damage.c: damage is rejected with a clear message and without changing any file; the effects of a power loss are
+ * accepted. */
 #include "fixture.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* test_journal.c: the seam, one promise at a time. */
+/* test_journal.c: the journal's interface, one guarantee per test. */
 #include "fixture.h"
 
 #include "base/mem.h"

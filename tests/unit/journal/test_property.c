@@ -1,6 +1,6 @@
-/* test_property.c: random operations and power losses against a model. Whatever the order of appends, truncations,
- * resets, votes and crashes: what was reported durable is there afterwards, what was truncated durably does not come
- * back, every entry equals what was written at that index, and no power loss is ever taken for damage. */
+/* test_property.c: random operations and power losses against a model. For any order of appends, truncations, resets,
+ * votes and crashes: entries reported durable survive, durably truncated entries do not return, every entry equals what
+ * was written at its index, and a power loss is never mistaken for damage. */
 #include "fixture.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* test_space.c: how much of the disk and of memory the journal takes, and what it says about that. */
+/* test_space.c: the journal's use of disk space and memory, and how it reports them. */
 #include "fixture.h"
 #include "journal/format.h"
 

@@ -1,5 +1,5 @@
-/* test_threads.c: the journal on the real loop, real threads and real files, with reads, truncations and deletions
- * under way at the same time: what the thread sanitizer wants to see. */
+/* test_threads.c: the journal with the real loop, threads and files, and with concurrent reads, truncations and
+ * deletions, for the thread sanitizer. */
 #include "fixture.h"
 
 #include "base/log.h"

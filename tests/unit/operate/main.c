@@ -1,5 +1,5 @@
-/* The operator over doubles of everything around it: consensus that answers when the test says, copies of the state
- * that are made when the test says, a lane that keeps what it was given. */
+/* main.c: tests of src/shard/operate with test doubles: consensus and state copies that complete when the test says so,
+ * and a lane that records its input. */
 #include "doubles.h"
 #include "local/local.h"
 

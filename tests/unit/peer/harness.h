@@ -1,5 +1,5 @@
-/* harness.h: nodes that talk through peer in a world of virtual time whose streams cut bytes anywhere. The recorder
- * checks all the time that events keep their promises: never from inside a call, up before anything, down exactly
+/* harness.h: nodes that communicate through peer on virtual time, over streams that split their bytes anywhere. The
+ * recorder checks the guarantees of events: none is delivered from inside a call, `up` comes first, and `down` exactly
  * once. */
 #ifndef HF_TEST_PEER_HARNESS_H
 #define HF_TEST_PEER_HARNESS_H
@@ -26,11 +26,11 @@ struct node {
     struct hf_peers *p;
     struct hf_tls *tls; /* NULL: none */
     struct hf_peers_config config;
-    bool is_inside; /* one of peer's functions */
+    bool is_inside; /* inside a function of peer */
     uint8_t cluster;
-    bool refuses_answers; /* on_hello says no to those we dialed */
-    bool likes_all;       /* on_hello does not look at clusters */
-    /* what happened */
+    bool refuses_answers; /* on_hello rejects the nodes that we dialed */
+    bool likes_all;       /* on_hello accepts any cluster */
+    /* recorded events */
     int hellos, refused, ups, downs, messages, progress;
     uint64_t refused_node;
     char refused_why[256];
@@ -39,8 +39,8 @@ struct node {
     uint8_t last_type;
     size_t last_len;
     uint32_t last_crc;
-    char order[64]; /* types of the messages as they came */
-    /* what to do in an event */
+    char order[64]; /* message types in arrival order */
+    /* event hooks */
     void (*on_message)(struct node *n, struct hf_link *link, uint8_t type);
     void (*on_up)(struct node *n, struct hf_link *link);
     void (*on_down)(struct node *n, struct hf_link *link);
@@ -49,32 +49,32 @@ struct node {
 extern struct hf_sim_world *world;
 extern struct node nodes[NODES];
 
-/* Around each test. */
+/* The fixture of each test. */
 void setup(void);
 void teardown(void);
 
 const char *address_of(unsigned number);
 uint64_t id_of(unsigned number);
 void open_peers(struct node *n);
-/* A node with its defaults, for the test to change before open_peers. */
+/* Returns a node with default settings, which the test may change before open_peers. */
 struct node *boot(unsigned number);
-/* boot and open_peers. */
+/* Calls boot and open_peers. */
 struct node *start(unsigned number);
-/* Before a bare hf_peers_close, which calls nothing: let go of what hangs on the links. */
+/* Frees the data attached to the links. Needed before a bare hf_peers_close, which invokes no callbacks. */
 void free_seen(struct node *n);
-/* Take all links down, check that each up had its down, free the node. */
+/* Takes all links down, checks that each `up` had its `down`, and frees the node. */
 void stop(struct node *n);
-/* Virtual milliseconds. */
+/* Runs for ms of virtual time. */
 void run(uint64_t ms);
 void add(struct node *n, unsigned other);
-/* The dialed link of the raft channel, NULL when it is not up. */
+/* Returns the dialed link of the Raft channel, or NULL if it is not up. */
 struct hf_link *link_to(struct node *n, unsigned other);
-/* One message of one part; checks that no event comes from inside. */
+/* Sends a single-part message and checks that no event is delivered from inside the call. */
 int send_bytes(struct node *n, struct hf_link *link, uint8_t type, bool urgent, const void *bytes, size_t len);
 uint64_t counter(struct node *n, const char *name, const char *labels);
-/* How many links of both channels are up, by the events and by the gauge. */
+/* Asserts the number of links that are up on both channels, according to the events and to the gauge. */
 void assert_links(struct node *n, int up);
-/* n bytes of a seed's own, to be freed. */
+/* Returns n bytes derived from the seed. The caller frees them. */
 uint8_t *pattern(size_t n, uint64_t seed);
 
 #endif

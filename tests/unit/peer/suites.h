@@ -1,4 +1,4 @@
-/* suites.h: the unit tests of src/raft/peer, one suite a file, run by main.c. */
+/* suites.h: the unit tests of src/raft/peer, one suite per file, run by main.c. */
 #ifndef HF_TEST_PEER_SUITES_H
 #define HF_TEST_PEER_SUITES_H
 

@@ -1,4 +1,4 @@
-/* The channels of the second release: copies of the state while they are wanted, and nodes that ask to join. */
+/* test_channels.c: the channels added in the second release: on-demand links for state copies, and join requests. */
 #include "harness.h"
 #include "suites.h"
 

@@ -1,5 +1,6 @@
-/* Links with certificates: a node of this cluster is let in as the node that its certificate names, and nobody else who
- * has one. Nodes with and without them meet while a cluster gets its certificates. */
+/* test_encrypted.c: links with certificates. A node of this cluster is admitted as the node that its certificate names;
+ * other certificate holders are rejected. Nodes with and without certificates interoperate while a cluster enables
+ * them. */
 #include "../tls/certs.h"
 #include "harness.h"
 #include "suites.h"

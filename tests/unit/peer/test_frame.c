@@ -1,4 +1,5 @@
-/* The frames of peer streams: any chunking gives the same messages, and every broken rule ends the reading. */
+/* test_frame.c: the frames of peer streams. Any chunking yields the same messages, and every protocol violation stops
+ * the reader. */
 #include "suites.h"
 
 #include "base/mem.h"

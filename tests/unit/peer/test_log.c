@@ -1,4 +1,5 @@
-/* What the log tells of the other nodes: each trouble soon, and none so often that it hides the rest. */
+/* test_log.c: log messages about other nodes. Each problem is logged promptly, but not so often that it hides the
+ * others. */
 #include "harness.h"
 #include "suites.h"
 

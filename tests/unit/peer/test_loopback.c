@@ -1,4 +1,4 @@
-/* The same streams on real sockets: two nodes on the loopback interface. */
+/* test_loopback.c: peer streams on real sockets, between two nodes on the loopback interface. */
 #include "suites.h"
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* Links between members: how they come up, are refused, carry messages, go down and come back. */
+/* test_peer.c: links between members: connecting, refusal, message delivery, disconnection and reconnection. */
 #include "harness.h"
 #include "suites.h"
 

@@ -1,5 +1,5 @@
-/* Who knows the cluster's secret is let in, and nobody else: on every channel, with old and new secrets, with nodes
- * that have none, and with what was recorded from a good connection. */
+/* test_proof.c: only nodes that know the cluster's secret are admitted. Covers every channel, old and new secrets,
+ * nodes without a secret, and replays of a valid connection. */
 #include "harness.h"
 #include "suites.h"
 

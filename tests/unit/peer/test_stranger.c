@@ -1,4 +1,4 @@
-/* What strangers and damaged streams can do to a node: nothing but cost a little, for a little while. */
+/* test_stranger.c: unknown peers and damaged streams can cost a node only few resources, and only briefly. */
 #include "harness.h"
 #include "suites.h"
 

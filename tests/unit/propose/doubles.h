@@ -1,6 +1,6 @@
-/* doubles.h: what stands around propose, proxy and dispatch in their unit tests: an environment with a clock that the
- * test moves, a consensus that commits what the test says, a state that applies when the test says, and links that
- * deliver to each other. They define the functions of those folders' headers; the real ones are not linked. */
+/* doubles.h: test doubles for the unit tests of propose, proxy and dispatch: an environment with a manual clock, a
+ * consensus and a state that commit and apply on the test's request, and pairs of in-memory links. They define the
+ * functions of the corresponding headers; the real implementations are not linked. */
 #ifndef HF_TEST_DOUBLES_H
 #define HF_TEST_DOUBLES_H
 
@@ -35,7 +35,7 @@ struct hf_consensus {
     struct test_env *te;
     enum hf_role role;
     uint64_t term, leader;
-    int submit_rc; /* != 0: what submit answers */
+    int submit_rc; /* if not 0, the result of submit */
     int64_t offset_ms;
     struct hf_log_entry *log[TEST_LOG_MAX]; /* by index, from 1 */
     uint64_t last_index, delivered_index;
@@ -45,7 +45,7 @@ struct hf_consensus {
     bool is_paused;
     struct hf_gate *gates, **gates_tail;
     uint32_t n_gates;
-    struct hf_read_index *indexes, **indexes_tail; /* questions for a read index */
+    struct hf_read_index *indexes, **indexes_tail; /* pending read index requests */
     uint32_t n_indexes, members_level;
     struct hf_link *links[TEST_NODES_MAX]; /* dialed, by node id */
     bool (*on_commit)(void *data, struct hf_log_entry *e);
@@ -53,13 +53,13 @@ struct hf_consensus {
 };
 void test_consensus_init(struct hf_consensus *c, struct test_env *te);
 void test_consensus_free(struct hf_consensus *c);
-/* Deliver up to this index (stops when told to pause). */
+/* Deliver entries up to this index, or until the receiver asks for a pause. */
 void test_consensus_commit(struct hf_consensus *c, uint64_t upto);
-/* Replace what stands at index (and drop what follows) by an entry of another leader. */
+/* Replace the entry at index by one of another leader, and drop the entries after it. */
 void test_consensus_overwrite(struct hf_consensus *c, uint64_t index, uint64_t term);
-/* All gates open now answer rc. */
+/* Complete all pending gates with rc. */
 void test_consensus_answer_gates(struct hf_consensus *c, int rc);
-/* The oldest question gets this answer; its asked_ms is when it was asked. */
+/* Answer the oldest read index request; its asked_ms is the time of the request. */
 void test_consensus_answer_index(struct hf_consensus *c, int rc, uint64_t index, int64_t clock_ms);
 
 /* ---- state -------------------------------------------------------------------------------------------- */
@@ -72,18 +72,18 @@ struct hf_state {
     uint32_t level;
     int64_t log_time_ms, wall_offset_ms;
     uint32_t n_entries, n_reads;
-    uint32_t padded_position, padding; /* this reply of each entry is followed by so many zeros */
+    uint32_t padded_position, padding; /* the reply at this position of each entry is padded with this many zeros */
     bool is_stuck;
-    bool has_failed; /* entries come back without having been applied */
+    bool has_failed; /* entries are returned without being applied */
     /* Fills in the reply of a read; NULL: "read". */
     void (*on_read)(struct hf_state *st, struct hf_state_read *read);
     unsigned feed_wants;
 };
 void test_state_init(struct hf_state *st);
-/* Finish entries, at most n; then all reads that wait. */
+/* Apply at most n entries, then answer all waiting reads. */
 void test_state_apply(struct hf_state *st, uint32_t n);
 void test_state_answer_reads(struct hf_state *st);
-/* Only the oldest read, after the entries that were given before it. */
+/* Answer only the oldest read, after applying the entries submitted before it. */
 void test_state_answer_read(struct hf_state *st);
 
 /* ---- links -------------------------------------------------------------------------------------------- */
@@ -103,7 +103,7 @@ struct hf_link {
     size_t message_max; /* 0 = none */
     uint32_t sent;
     struct hf_link_loan loan;                 /* the last one, which is released after the call that lent it */
-    struct test_message *inbox, **inbox_tail; /* on their way to this side */
+    struct test_message *inbox, **inbox_tail; /* messages in transit to this side */
 };
 void test_link_pair(struct hf_link *a, uint64_t a_id, struct hf_link *b, uint64_t b_id);
 void test_link_free(struct hf_link *l);

@@ -1,4 +1,4 @@
-/* The cluster's clock: what it counts, what it hears, and how long all nodes were down. */
+/* test_clock.c: the cluster clock: counting, updates from other nodes, and periods in which all nodes were down. */
 #include "suites.h"
 
 #include "propose/clock.h"

@@ -1,4 +1,4 @@
-/* The leader's log clock (R4): what it starts at, how it moves, and what cannot move it. */
+/* test_logclock.c: the leader's log clock (R4): its initial value, how it advances, and what must not affect it. */
 #include "suites.h"
 
 #include "base/util.h"

@@ -1,5 +1,5 @@
-/* The proposer over a consensus and a state that do what the test says: batching, what becomes of a proposal, the
- * window, back-pressure, ticks. */
+/* test_propose.c: the proposer with test doubles of consensus and state: batching, the outcomes of proposals, the
+ * window, back-pressure and ticks. */
 #include "doubles.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* Two proxies, one calling and one answering, over links that the test carries messages across. */
+/* main.c: tests of a calling and an answering proxy, over links whose messages the test delivers. */
 #include "doubles.h"
 
 #include "base/log.h"

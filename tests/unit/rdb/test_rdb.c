@@ -1,5 +1,5 @@
-/* test_rdb.c: what Redis has dumped reads as what it held, and nothing else passes as a dump. The dumps are the corpus
- * of tests/fuzz; tests/cluster/commands_dump.py makes them. */
+/* test_rdb.c: dumps made by Redis decode to their original values, and other input is rejected. The dumps are in the
+ * corpus of tests/fuzz; tests/cluster/commands_dump.py generates them. */
 #include "base/mem.h"
 #include "rdb/rdb.h"
 

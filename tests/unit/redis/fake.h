@@ -1,6 +1,5 @@
-/* fake.h: a world around src/front/redis with everything in the test's hand: time, loop turns, the kernel's socket
- * buffers, and a dispatcher that answers when it is told to. The command table is a small one of its own
- * (fake_commands.c). */
+/* fake.h: a test environment for src/front/redis. The test controls time, loop turns, the kernel's socket buffers, and
+ * when the dispatcher replies. It has its own small command table (fake_commands.c). */
 #ifndef HF_TEST_NET_FAKE_H
 #define HF_TEST_NET_FAKE_H
 
@@ -15,11 +14,11 @@ struct fake_client {
     struct hf_stream stream;
     struct fake *fake;
     struct fake_client *next;
-    struct hf_buf unread;   /* sent by the test while net had stopped reading */
-    struct hf_buf queue;    /* written by net, not taken by the kernel yet */
-    struct hf_buf received; /* taken */
-    size_t window;          /* bytes that the kernel still takes; SIZE_MAX at first */
-    size_t unconfirmed;     /* taken, and not confirmed by the client's machine */
+    struct hf_buf unread;   /* sent by the test while the server was not reading */
+    struct hf_buf queue;    /* written by the server, not yet accepted by the kernel */
+    struct hf_buf received; /* accepted by the kernel */
+    size_t window;          /* bytes that the kernel will still accept; initially SIZE_MAX */
+    size_t unconfirmed;     /* accepted, but not acknowledged by the client's machine */
     unsigned n_writes;
     bool is_stopped, wants_drain, is_closing, is_flushing, is_closed, has_ended, is_end_told;
 };
@@ -36,13 +35,13 @@ struct fake {
     unsigned n_released; /* requests taken over by closed lanes and released */
     size_t lane_max;
     uint64_t version;               /* of every key */
-    const char *broken;             /* what the dispatcher answers to everything, NULL = as it should */
+    const char *broken;             /* if not NULL, the dispatcher's reply to every command */
     enum hf_outcome outcome;        /* with `broken` */
-    bool loses_answers;             /* arrays come without their last value */
-    uint64_t index;                 /* of the last answer */
-    unsigned n_arrived, n_returned; /* of what TAKE took */
+    bool loses_answers;             /* array replies lack their last element */
+    uint64_t index;                 /* of the last reply */
+    unsigned n_arrived, n_returned; /* elements popped by TAKE */
     uint64_t fed;                   /* index of the last entry of the feed */
-    uint64_t origin;                /* of what it changes */
+    uint64_t origin;                /* origin of the feed's changes */
     uint64_t applied;               /* by the node; UINT64_MAX = everything */
     const char *tracked_max;        /* tracking-table-max-keys */
     struct hf_node_status status;
@@ -67,50 +66,50 @@ struct fake {
     struct hf_feed_listener feed;
 };
 
-/* Set what the test wants in config, needs_auth and lane_max after new, then open. */
+/* Set config, needs_auth and lane_max after fake_new and before opening. */
 struct fake *fake_new(void);
 void fake_open(struct fake *f);
-/* Ends everything: closes net (unless closed), checks that nothing is left. */
+/* Closes the server if it is still open, checks for leaks, and frees everything. */
 void fake_free(struct fake *f);
 
 struct fake_client *fake_connect(struct fake *f);
-/* By the cluster port (hf_net_listen). */
+/* Connects to the cluster port (hf_net_listen). */
 struct fake_client *fake_connect_cluster(struct fake *f);
-/* As bytes from the client: now, or when net reads again. */
+/* Sends bytes from the client. They arrive now, or when the server resumes reading. */
 void fake_send_bytes(struct fake_client *c, const void *bytes, size_t n);
 void fake_send(struct fake_client *c, const char *text);
 void fake_hang_up(struct fake_client *c);
-/* The connection breaks. */
+/* Breaks the connection. */
 void fake_break(struct fake_client *c);
-/* The client closes its sending side; net hears of it when it has read everything before. */
+/* Closes the client's sending side. The server sees that after it has read all earlier input. */
 void fake_end(struct fake_client *c);
-/* The client reads n more bytes (SIZE_MAX: everything from now on). */
+/* Lets the client read n more bytes (SIZE_MAX: everything from now on). */
 void fake_read_on(struct fake_client *c, size_t n);
 /* One loop turn: input that was held back, tasks, drains, closes. */
 void fake_turn(struct fake *f);
 void fake_advance(struct fake *f, uint64_t ms);
 
-/* Commands with the dispatcher. */
+/* Returns the number of commands pending in the dispatcher. */
 unsigned fake_pending(const struct fake *f);
 void fake_answer(struct fake *f, unsigned position); /* 0 = the oldest */
 void fake_answer_all(struct fake *f);
 const struct hf_dispatch_req *fake_req(const struct fake *f, unsigned position);
-/* The words of that command with spaces between them. */
+/* Compares the space-separated words of that command with `text`. */
 void fake_expect_words(const struct fake *f, unsigned position, const char *text);
 
-/* What an entry of this index has changed: strings, by their keys with spaces between them. "*": the whole database;
- * "!": entries up to this one were left out. */
+/* Feeds the changes of the entry at `index`: space-separated keys of strings. "*" means the whole database; "!" means
+ * that the entries up to this one were skipped. */
 void fake_feed(struct fake *f, uint64_t index, const char *keys);
-/* The same of a message. */
+/* The same for a published message. */
 void fake_publish(struct fake *f, uint64_t index, const char *channel, const char *message);
 
-/* Memory of the newest client's transaction. */
+/* Returns the memory used by the newest client's transaction. */
 uint64_t fake_multi_bytes(const struct fake *f);
 
-/* Compares what the client has received and forgets it. */
+/* Compares what the client has received with `text`, and discards it. */
 void fake_expect(struct fake_client *c, const char *text);
 
-/* The answer of a READ or WRITE command of the fake table, into out. */
+/* Writes the reply of a READ or WRITE command of the fake table to out. */
 void fake_run_command(const struct fake *f, const struct hf_args *args, struct hf_reply *out);
 
 #endif

@@ -1,4 +1,5 @@
-/* fake_commands.c: a command table for the tests of net: one row for each way in which net treats commands. */
+/* fake_commands.c: a command table for the tests of the Redis front, with one row for each way in which it handles
+ * commands. */
 #include "fake.h"
 #include "local/client.h"
 

@@ -1,4 +1,4 @@
-/* fake_dispatcher.h: what the dispatcher of fake.c and fake_feed.c is. */
+/* fake_dispatcher.h: the fake dispatcher's structure, shared by fake.c and fake_feed.c. */
 #ifndef HF_TEST_NET_FAKE_DISPATCHER_H
 #define HF_TEST_NET_FAKE_DISPATCHER_H
 

@@ -1,5 +1,5 @@
-/* fake_feed.c: the dispatcher as far as clients listen or wait: a feed that the tests write, no other nodes, and what
- * TAKE has taken. */
+/* fake_feed.c: the fake dispatcher's support for listening and blocked clients: a feed that the tests write, and the
+ * elements popped by TAKE. There are no other nodes. */
 #include "fake_dispatcher.h"
 
 #include "command/args.h"

@@ -1,4 +1,4 @@
-/* fake_rights.c: no test here keeps rights: what net asks of them is never reached. */
+/* fake_rights.c: stubs of the permission checks, which these tests never reach. */
 #include "acl/rights.h"
 
 #include "base/assert.h"

@@ -1,5 +1,4 @@
-/* test_endings.c: clients that send nothing more but still read, clients that have yet to authenticate, and clients
- * that speak another protocol. */
+/* test_endings.c: half-closed connections, unauthenticated clients, and clients that speak another protocol. */
 #include "test_endings.h"
 
 #include "base/mem.h"

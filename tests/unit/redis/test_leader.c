@@ -1,4 +1,5 @@
-/* test_leader.c: clients of the cluster port are sent to the leader, and those of Sentinel told of a new one. */
+/* test_leader.c: clients of the cluster port are redirected to the leader, and Sentinel clients are notified of a new
+ * one. */
 #include "test_leader.h"
 
 #include "command/subscription.h"

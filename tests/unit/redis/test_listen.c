@@ -1,4 +1,4 @@
-/* test_listen.c: clients that watch keys, and answers that took something away for a client that may not get them. */
+/* test_listen.c: clients that watch keys, and replies with popped elements that may not reach their client. */
 #include "test_listen.h"
 
 #include "fake.h"

@@ -1,5 +1,5 @@
-/* test_multi.c: transactions, levels of reading and tokens, as far as they are the connection's. The error texts are
- * those of redis-server 7. */
+/* test_multi.c: the connection's part of transactions, read levels and tokens. The error texts are those of
+ * redis-server 7. */
 #include "test_multi.h"
 #include "fake.h"
 

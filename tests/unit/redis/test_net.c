@@ -1,4 +1,4 @@
-/* test_net.c: connections from the first byte to the last answer: order, framing, limits, endings. */
+/* test_net.c: connections from the first byte to the last reply: order, framing, limits and closing. */
 #include "fake.h"
 #include "test_endings.h"
 #include "test_leader.h"

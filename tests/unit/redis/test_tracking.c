@@ -1,5 +1,5 @@
-/* test_tracking.c: clients that keep answers, and hear when those are out of date. An answer reflects an index, and the
- * feed has got to one: most cases are about which of the two is ahead. */
+/* test_tracking.c: client-side caching and invalidation. Both a reply and the feed have an index; most cases differ in
+ * which of the two is ahead. */
 #include "test_tracking.h"
 
 #include "fake.h"

@@ -1,4 +1,4 @@
-/* test_parse.c: what the request parser makes of bytes, in one piece and cut at every place. */
+/* test_parse.c: the request parser, with its input whole and split at every position. */
 #include "suites.h"
 
 #include "base/mem.h"

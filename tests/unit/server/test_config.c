@@ -1,4 +1,5 @@
-/* The table of settings: where a value comes from, what is refused and how that is said, CONFIG GET and SET. */
+/* test_config.c: the table of settings: the source of each value, rejected values and their messages, CONFIG GET and
+ * SET. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"

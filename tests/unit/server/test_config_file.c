@@ -1,5 +1,5 @@
-/* The configuration file as people save it: quotes, comments, encodings, line ends. Each is read as Redis reads its
- * own, or refused with the cause; nothing is read in part, and nothing otherwise than the first release read it. */
+/* test_config_file.c: configuration file syntax: quotes, comments, encodings and line ends. A file is parsed as Redis
+ * would parse it, or rejected with the reason. No file is read partially, or differently than by the first release. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"

@@ -1,5 +1,5 @@
-/* test_descriptors.c: how many clients fit which limit of open files. Each limit is set in a child without the
- * privilege to raise it, which shows the number by its exit status. */
+/* test_descriptors.c: the number of clients that each open-file limit allows. Each limit is set in a child process that
+ * cannot raise it and that reports the number as its exit status. */
 #include "server/descriptors.h"
 
 #include <check.h>

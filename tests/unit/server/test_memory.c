@@ -1,4 +1,4 @@
-/* test_memory.c: how much memory the state gets, from the settings and from what the machine has. */
+/* test_memory.c: the state's memory budget, derived from the settings and the machine's memory. */
 #include "server/memory.h"
 
 #include <check.h>

@@ -1,5 +1,5 @@
-/* fake_store.h: the part of the store that snapshot uses, on the simulated disks: a "database" is a page that says what
- * it is and as many bytes as one likes, drawn from its index. Paths begin with "nX/", which tells whose disk. */
+/* fake_store.h: a fake of the part of the store that snapshot uses, on simulated disks. A "database" is a header page
+ * followed by any number of bytes derived from its index. Paths begin with "nX/", which selects the node's disk. */
 #ifndef HF_TEST_SNAPSHOT_FAKE_STORE_H
 #define HF_TEST_SNAPSHOT_FAKE_STORE_H
 
@@ -10,18 +10,18 @@
 #define FAKE_NODES 4
 #define FAKE_PAGE  4096u
 
-struct fake_live { /* what the running store of a node committed last */
+struct fake_live { /* the last commit of a node's running store */
     uint64_t index, term, configuration_index, bytes;
     uint32_t level;
     const char *configuration;
     uint64_t wal_bytes;
     /* faults */
     int open_rc;        /* of hf_store_hold_open */
-    int read_rc;        /* of a read that passes fail_at bytes, */
-    uint64_t fail_at;   /* once */
-    uint64_t damage_at; /* a bit of this byte is wrong in what is read from the present hold; 0 = none */
+    int read_rc;        /* returned by the read that passes fail_at bytes */
+    uint64_t fail_at;   /* the read fails only once */
+    uint64_t damage_at; /* reads from the current hold flip a bit of this byte; 0 = none */
     int verify_rc;
-    bool is_damaged; /* hf_store_hold_prepare finds it, if it is asked to verify */
+    bool is_damaged; /* detected by hf_store_hold_prepare if it verifies */
 };
 
 struct fake_store {

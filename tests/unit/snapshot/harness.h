@@ -1,4 +1,4 @@
-/* harness.h: nodes that send each other copies of fake databases over real peers in a world of virtual time. */
+/* harness.h: nodes that send each other copies of fake databases over real peers, on virtual time. */
 #ifndef HF_TEST_SNAPSHOT_HARNESS_H
 #define HF_TEST_SNAPSHOT_HARNESS_H
 
@@ -30,15 +30,15 @@ struct node {
     struct hf_snapshots_config config;
     char dir[8], live_path[32];
     bool has_no_live;
-    /* what happened */
+    /* recorded events */
     int delivered, failed, asked;
     uint64_t delivered_member, failed_member, pin;
     struct hf_held_info last;
     char why[256];
     uint64_t asked_bytes;
-    /* what to do */
-    const char *refuses; /* may_receive says no with this */
-    /* Sees each message before snapshot does; false: it is lost. */
+    /* behaviour */
+    const char *refuses; /* may_receive refuses with this reason */
+    /* Sees each message before snapshot does, and returns false to drop it. */
     bool (*filter)(struct node *n, struct hf_link *link, uint8_t type, struct hf_slice payload);
     void (*on_delivered)(struct node *n, uint64_t member);
     uint64_t messages, break_at; /* the n-th message of this node breaks its link */
@@ -51,28 +51,28 @@ extern struct node nodes[NODES];
 void setup(void);
 void teardown(void);
 uint64_t id_of(unsigned number);
-/* A node with a small chunk and window, for the test to change before open_node. */
+/* Returns a node with a small chunk size and window, which the test may change before open_node. */
 struct node *boot(unsigned number);
 void open_node(struct node *n);
 struct node *start(unsigned number);
 void stop(struct node *n);
-/* Power loss; the node is started anew on what is left of its disk. */
+/* Simulates a power loss and restarts the node on the surviving data. */
 void crash(struct node *n);
 void run(uint64_t ms);
-/* Until done() or so much virtual time; whether it came true. */
+/* Runs until done() or for ms of virtual time. Returns whether it became true. */
 bool run_until(uint64_t ms, bool (*done)(void));
-/* The database that the node's store runs on. */
+/* Sets the node's live database. */
 void set_live(struct node *n, uint64_t index, uint64_t bytes);
-/* Ask for a transfer and for the link it takes. */
+/* Requests a transfer and the link that it needs. */
 void send_to(struct node *from, struct node *to, uint64_t at_least);
 void link_nodes(struct node *from, struct node *to);
 struct hf_link *link_between(struct node *from, struct node *to);
 uint64_t counter(struct node *n, const char *name, const char *labels);
-/* False: there is no such file on the node's disk. */
+/* Returns false if the node's disk has no such file. */
 bool read_file(struct node *n, const char *name, struct hf_buf *out);
-/* How many files copy-* or incoming* there are, and databases held still. */
+/* Counts the files copy-* and incoming*, and the held databases. */
 int files(struct node *n);
-/* The target has, verified, byte for byte what the source's store was at this index. */
+/* Asserts that the target has a verified, byte-identical copy of the source's store at this index. */
 void assert_received(struct node *to, const struct fake_live *live);
 struct hf_snapshot_progress progress_of(struct node *n);
 

@@ -1,4 +1,4 @@
-/* suites.h: the unit tests of src/shard/snapshot, one suite a file, run by main.c. */
+/* suites.h: the unit tests of src/shard/snapshot, one suite per file, run by main.c. */
 #ifndef HF_TEST_SNAPSHOT_SUITES_H
 #define HF_TEST_SNAPSHOT_SUITES_H
 

@@ -1,4 +1,5 @@
-/* Copies: the database held still, shared, read, brought into a file when that lasts too long, given up, deleted. */
+/* test_copy.c: copies: holding the database, sharing and reading it, moving it to a file when the hold lasts too long,
+ * cancellation and deletion. */
 #include "harness.h"
 #include "suites.h"
 

@@ -1,7 +1,7 @@
-/* The whole way on real sockets, files, threads and databases: a store, its copy, the transfer, the verification, and
- * the store that is opened on what arrived. One process, one loop, two nodes.
+/* test_loopback.c: a complete transfer with real sockets, files, threads and databases: a store, its copy, the
+ * transfer, verification, and opening the received store. Two nodes share one process and one loop.
  *
- *   HF_SNAPSHOT_MB=1024 unit_snapshot_loopback     a state of that size; prints how long each part took */
+ *   HF_SNAPSHOT_MB=1024 unit_snapshot_loopback     uses a state of that size and prints the duration of each phase */
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"

@@ -1,4 +1,4 @@
-/* Transfers that go well: what arrives, how fast, in how much memory, over how many links. */
+/* test_transfer.c: successful transfers: content, speed, memory use and number of links. */
 #include "harness.h"
 #include "suites.h"
 

@@ -1,4 +1,4 @@
-/* What can go wrong between source and target: damage, full disks, crashes, other leaders, refusals, nonsense. */
+/* test_trouble.c: failed transfers: damage, full disks, crashes, leader changes, refusals and invalid messages. */
 #include "harness.h"
 #include "suites.h"
 

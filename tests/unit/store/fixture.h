@@ -1,5 +1,5 @@
-/* fixture.h: what the tests of the store share: databases in a directory of their own under the temporary directory,
- * and short words for what they do most. */
+/* fixture.h: shared by the store's tests: databases in a private temporary directory, and helpers for common
+ * operations. */
 #ifndef HF_TESTS_STORE_FIXTURE_H
 #define HF_TESTS_STORE_FIXTURE_H
 
@@ -9,55 +9,54 @@
 
 extern char dir[64];
 
-/* The checked fixture: remove_dir asserts that nothing but a.db, b.db, c.db and what SQLite puts beside them is
- * left. */
+/* The checked fixture. remove_dir asserts that only a.db, b.db, c.db and SQLite's auxiliary files are left. */
 void make_dir(void);
 void remove_dir(void);
 void remove_file(const char *name);
 void copy_file(const char *from, const char *to);
 bool file_exists(const char *name);
-uint64_t file_size(const char *name); /* 0 when it is not there */
-/* DIR/name; the last four stay valid. */
+uint64_t file_size(const char *name); /* 0 if it does not exist */
+/* Returns DIR/name; the last four results stay valid. */
 const char *path_of(const char *name);
 
 struct hf_store *open_with(const char *name, uint64_t memory_max);
 struct hf_store *open_store(void); /* a.db */
-/* Opens a.db and closes it again; the error. */
+/* Opens and closes a.db, and returns the error code. */
 int try_open(char *why, size_t why_size);
-/* On a.db, which must be closed. */
+/* Runs SQL on a.db, which must be closed. */
 void run_sql(const char *sql);
-/* One byte of a BLOB in a.db becomes another one; the old bytes are in *old, and come back with the next call. */
+/* Changes one byte of a BLOB in a.db. The old bytes are saved in *old and restored by the next call. */
 void damage_byte(const char *table, const char *column, int64_t rowid, uint64_t rnd, struct hf_buf *old);
 
-void begin(struct hf_store *s, int64_t now_ms); /* the next entry */
+void begin(struct hf_store *s, int64_t now_ms); /* begins the next entry */
 void end(struct hf_store *s);
 void put(struct hf_store *s, const char *key, const char *value, int64_t expires_at_ms);
 bool has(struct hf_store *s, const char *key);
 
-/* One step of what the two threads of a node do in turns: freezing, writing, committing, taking over. */
+/* One step of the work that a node's two threads alternate on: freezing, writing, committing and taking over. */
 enum wrote {
     WROTE_NOTHING, /* nothing is left to do */
     WROTE_SOME,
-    WROTE_FROZEN, /* all entries up to now are on their way */
+    WROTE_FROZEN, /* all entries so far are frozen for writing */
     WROTE_COMMIT, /* what was frozen is durable */
 };
 enum wrote step_writer(struct hf_store *s, uint64_t n);
 
-/* Verifies a.db, which must be closed, in both ways that there are; expected: 0 or an hf_err. */
+/* Verifies a.db, which must be closed, with both methods. expected: 0 or an hf_err. */
 void verify_file(int expected);
-/* a.db with little memory and small nodes. position_bits: of the positions of items, 0 = all. */
+/* Opens a.db with little memory and small tree nodes. position_bits: the width of item positions; 0 = full. */
 struct hf_store *open_small(unsigned position_bits);
-/* The first column of the first row. */
+/* Returns the first column of the first row. */
 int64_t query(struct hf_store *s, const char *sql);
 /* Commits until nothing is left to do, as a node does when it is idle. */
 void free_all(struct hf_store *s);
 
-/* A state beside a model of it: random entries while the writer works in small steps, crashes, and what was not
- * committed is applied again. With an odd seed redo files restore a part of that. */
+/* A store and its model. Random entries are applied while the writer works in small steps; after each crash the
+ * uncommitted entries are applied again. With an odd seed, redo files restore some of them. */
 struct history {
-    size_t world_bytes; /* of the model, which is copied as it is and begins as zeros */
+    size_t world_bytes; /* size of the model, which starts zeroed and is copied bytewise */
     unsigned entries, position_bits;
-    /* One entry on both sides. What it does follows from the seed, the index and the state. */
+    /* Applies one entry to both. The seed, the index and the state determine its content. */
     void (*apply)(void *world, struct hf_store *s, uint64_t seed);
     void (*compare)(const void *world, struct hf_store *s);
 };

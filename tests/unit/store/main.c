@@ -1,4 +1,4 @@
-/* main.c: the unit tests of src/storage/store. */
+/* main.c: runs the unit tests of src/storage. */
 #include "fixture.h"
 
 int main(void)

@@ -1,6 +1,6 @@
-/* model.h: a naive keyspace, with leases and sessions, in plain arrays, and one stream of random entries that drives it
- * and a store alike. What an entry does follows from (seed, index) alone, so that a store which lost its tail can be
- * given the same entries again, and so that several stores with different settings can be compared. */
+/* model.h: a naive keyspace with leases and sessions in plain arrays, and a sequence of random entries that drives both
+ * it and a store. An entry depends only on (seed, index), so a store that lost its tail can replay the same entries,
+ * and stores with different settings can be compared. */
 #ifndef HF_TESTS_STORE_MODEL_H
 #define HF_TESTS_STORE_MODEL_H
 
@@ -46,17 +46,17 @@ struct model {
     struct model_lease leases[MODEL_LEASES];
     struct model_session sessions[MODEL_SESSIONS];
     uint64_t settings[MODEL_SETTINGS];   /* version that wrote it, 0 = absent */
-    uint64_t results[MODEL_ENTRIES + 1]; /* a checksum of what entry i answered, 0 = not applied yet */
+    uint64_t results[MODEL_ENTRIES + 1]; /* checksum of the results of entry i; 0 = not applied yet */
 };
 
 bool model_live(const struct model *m, const struct model_key *k);
 void model_init(struct model *m, uint64_t seed);
 /* Bytes of key number i: some empty, long or binary. Borrowed until the next call with the same buffer. */
 struct hf_slice model_key_bytes(unsigned i, struct hf_buf *buf);
-/* Applies entry `store's applied index + 1`. Entries that the model has seen are checked against what they answered
- * the first time; new ones against the model. */
+/* Applies the entry after the store's applied index. A replayed entry is checked against its first results, a new one
+ * against the model. */
 void model_apply(struct model *m, struct hf_store *s);
-/* Everything visible in the store is what the model says. The store must stand at the model's index. */
+/* Checks that everything visible in the store matches the model. The store must be at the model's index. */
 void model_compare(const struct model *m, struct hf_store *s);
 
 #endif

@@ -1,5 +1,5 @@
-/* redo_disk.h: redo files in memory. None is ever deleted or cut when it begins anew, as a power loss may have it: what
- * is left of earlier times must do no harm. */
+/* redo_disk.h: in-memory redo files. A file is never deleted, or truncated when it is reused, as may happen after a
+ * power loss: stale content must be harmless. */
 #ifndef HF_TESTS_STORE_REDO_DISK_H
 #define HF_TESTS_STORE_REDO_DISK_H
 
@@ -12,14 +12,14 @@ struct redo_file {
     struct hf_buf bytes;
 };
 
-/* Begins as zeros. */
+/* Starts zeroed. */
 struct redo_disk {
     struct redo_file *at;
     unsigned n;
-    unsigned open; /* which one is read or written */
+    unsigned open; /* the file being read or written */
     size_t written;
-    unsigned n_opened;             /* by the last restoring, files that were there */
-    unsigned n_restored, n_merged; /* restorings that came forward; those that looked into a second file */
+    unsigned n_opened;             /* existing files that the last restore opened */
+    unsigned n_restored, n_merged; /* restores that advanced the index; those that read a second file */
 };
 
 void redo_disk_free(struct redo_disk *d);
@@ -29,11 +29,11 @@ struct hf_buf *redo_disk_file(struct redo_disk *d, uint64_t base);
 void redo_disk_save(struct redo_disk *d, struct hf_store *s);
 /* Make pieces up to a point, if there is to be a file. */
 void redo_disk_complete(struct redo_disk *d, struct hf_store *s);
-/* step_writer with the pieces that a node makes beside it. */
+/* Run step_writer, and make the pieces that a node would make meanwhile. */
 enum wrote redo_disk_step_writer(struct redo_disk *d, struct hf_store *s, uint64_t n);
-/* Restore a store that was just opened, which saves from rows_min changed rows on; return the index that it has. */
+/* Restore a newly opened store, which saves redo data from rows_min changed rows on. Return its resulting index. */
 uint64_t redo_disk_restore(struct redo_disk *d, struct hf_store *s, uint32_t rows_min, uint64_t index_max);
-/* Sometimes cut one of the newest files short, or change a byte of it. */
+/* Occasionally truncate one of the newest files, or change a byte of it. */
 void redo_disk_shake(struct redo_disk *d, struct hf_prng *p);
 
 #endif

@@ -1,5 +1,5 @@
-/* test_copy.c: the live database held still: the state at one index whatever is written meanwhile, on real files, from
- * another thread, beside other programs, and on a disk that fails and loses power. */
+/* test_copy.c: a hold of the live database yields the state at one index despite concurrent writes: on real files, from
+ * another thread, alongside other programs, and on a disk that fails or loses power. */
 #include "fixture.h"
 
 #include "base/buf.h"

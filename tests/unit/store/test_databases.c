@@ -1,5 +1,6 @@
-/* test_databases.c: equal keys of several databases have nothing in common; all nodes expire them in the same order;
- * a verified file has in each database what it says; and the file of a release without databases is number 0. */
+/* test_databases.c: logical databases. Equal keys in different databases are independent, all nodes expire them in the
+ * same order, verification checks the contents of each database, and files of releases without databases map to
+ * database 0. */
 #include "fixture.h"
 
 #include "base/util.h"

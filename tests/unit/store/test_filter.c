@@ -1,4 +1,4 @@
-/* test_filter.c: keys that are not there cost no lookup in a large database, and those that are there are found. */
+/* test_filter.c: absent keys need no lookup in a large database, and present keys are found. */
 #include "fixture.h"
 
 #include "store/internal.h"

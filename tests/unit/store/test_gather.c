@@ -1,4 +1,4 @@
-/* test_gather.c: the joining of writes, over a file in memory that counts them. */
+/* test_gather.c: the coalescing of writes, on an in-memory file that counts them. */
 #include "fixture.h"
 
 #include "base/util.h"

@@ -1,5 +1,5 @@
-/* test_items.c: collections against plain sorted arrays: random entries with small nodes, commits, crashes and
- * replays; what a damaged tree looks like to those who verify a file; how the space of dropped ones comes back. */
+/* test_items.c: collections against plain sorted arrays, with random entries, small tree nodes, commits, crashes and
+ * replays; verification of damaged trees; reclaiming the space of dropped collections. */
 #include "fixture.h"
 
 #include "base/buf.h"

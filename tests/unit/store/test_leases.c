@@ -1,5 +1,5 @@
-/* test_leases.c: leases: when they and their keys die, in what order the keys go, what survives a restart, the limit.
- */
+/* test_leases.c: leases: when they and their keys expire, the order of removal, persistence across restarts, and the
+ * limit. */
 #include "fixture.h"
 
 #include "base/buf.h"

@@ -1,5 +1,5 @@
-/* test_long.c: long strings against plain buffers: random writes of parts and wholes at levels 3 and 4, commits,
- * crashes and replays; which form a value gets; what its space is; and what damage is found. */
+/* test_long.c: long strings against plain buffers, with random partial and full writes at levels 3 and 4, commits,
+ * crashes and replays; the choice of representation; space use; detection of damage. */
 #include "fixture.h"
 
 #include "base/buf.h"

@@ -1,5 +1,5 @@
-/* test_orders.c: lists and sorted sets against plain arrays: random entries with small nodes, commands that are undone,
- * commits, crashes and replays; what verification says of trees in a wrong order. */
+/* test_orders.c: lists and sorted sets against plain arrays, with random entries, small tree nodes, undone commands,
+ * commits, crashes and replays; verification of misordered trees. */
 #include "fixture.h"
 
 #include "base/buf.h"

@@ -1,4 +1,4 @@
-/* test_pace.c: pages on their way to the disk. These tests play the kernel's part in fdatasync. */
+/* test_pace.c: the pacing of page writes to the disk. These tests replace the kernel's fdatasync. */
 #include "fixture.h"
 
 #include "base/sync_steps.h"

@@ -1,5 +1,5 @@
-/* test_patch.c: changes of leaves that are kept without the leaf (rule R49). The leaves are thrown out of the cache
- * before each look, so that it reads the database as that is at the moment. */
+/* test_patch.c: changes to leaves that are stored without the leaf (rule R49). Leaves are evicted from the cache before
+ * each read, so that it sees the current database. */
 #include "redo_disk.h"
 
 #include "store/internal.h"

@@ -1,5 +1,5 @@
-/* test_pause.c: reads that let others use the store: what a scan of all keys finds while random entries come, and what
- * makes a read begin again. */
+/* test_pause.c: reads that yield the store to other work: the result of a full scan during random writes, and what
+ * makes a read restart. */
 #include "fixture.h"
 #include "model.h"
 

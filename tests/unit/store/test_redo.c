@@ -1,5 +1,5 @@
-/* test_redo.c: redo files bring a store to the state that the entries would, or do nothing. Collections and undoing are
- * in the random tests of their own files. */
+/* test_redo.c: redo files restore the state that the entries would produce, or have no effect. Collections and undo are
+ * covered by the random tests in their own files. */
 #include "model.h"
 #include "redo_disk.h"
 

@@ -1,4 +1,4 @@
-/* test_rest.c: files that nobody has open: what inspect, verify and rebase say and do; the texts about damage. */
+/* test_rest.c: inspect, verify and rebase on closed files, and the messages about damage. */
 #include "fixture.h"
 
 #include "base/buf.h"

@@ -1,4 +1,4 @@
-/* test_rewrite.c: the rewrite of a database that is in use: changes meanwhile, damage, deleted data and disk space. */
+/* test_rewrite.c: rewriting a live database: concurrent changes, damage, deleted data and disk space. */
 #include "fixture.h"
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* test_sessions.c: sessions and the results that they keep: what is found again, what is dropped, what survives a
- * restart, every limit at its edge. */
+/* test_sessions.c: sessions and their stored results: lookup, eviction, persistence across restarts, and the boundary
+ * of every limit. */
 #include "fixture.h"
 
 #include "base/buf.h"

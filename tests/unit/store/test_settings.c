@@ -1,4 +1,4 @@
-/* test_settings.c: replicated settings: what they are in memory, in the file, in the digest; the feature level. */
+/* test_settings.c: replicated settings in memory, in the file and in the digest; the feature level. */
 #include "fixture.h"
 
 #include "base/buf.h"

@@ -1,5 +1,5 @@
-/* test_show.c: looking into a file with SQL: the tables for users against what a store was told, constraints, files
- * that are refused, and the same tables in a file of their own. */
+/* test_show.c: inspecting a file with SQL: the user-facing tables against the store's input, constraints, rejected
+ * files, and the export of the tables to a separate file. */
 #include "fixture.h"
 
 #include "base/buf.h"

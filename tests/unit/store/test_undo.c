@@ -1,6 +1,6 @@
-/* test_undo.c: what is undone leaves no trace. Two stores get the same random entries; some commands run in the first
- * one only, and are undone there. Both must be the same after each entry, whatever the writer does meanwhile, and after
- * crashes and replays. The first store forgets and evicts much, the second one keeps all in memory. */
+/* test_undo.c: undone commands leave no trace. Two stores receive the same random entries; some commands run only in
+ * the first and are undone there. The stores must be equal after each entry, whatever the writer does meanwhile, and
+ * after crashes and replays. The first store evicts aggressively; the second keeps everything in memory. */
 #include "redo_disk.h"
 
 #include "base/buf.h"

@@ -1,5 +1,5 @@
-/* test_warm.c: a database that the page cache lacks. The kernel drops pages when it likes, so these tests play its
- * part: they replace the two calls that ask it. */
+/* test_warm.c: a database that is not in the page cache. The kernel evicts pages unpredictably, so these tests replace
+ * the two calls that query it. */
 #include "fixture.h"
 
 #include "base/util.h"

@@ -1,5 +1,5 @@
-/* test_writer.c: entries that are applied while the writer is at work, in the orders that would do harm (rules R33 to
- * R38). Freezing, writing, committing and taking over are single steps here, and the power may go after each. */
+/* test_writer.c: entries that are applied while the writer works, in the dangerous orders (rules R33 to R38). Freezing,
+ * writing, committing and taking over are single steps here, and a power loss may follow each. */
 #include "fixture.h"
 
 #include "disk/pace.h"

@@ -1,4 +1,4 @@
-/* test_context.c: certificates and keys that fit, and what is said of those that do not. */
+/* test_context.c: matching certificates and keys, and the error messages for invalid ones. */
 #include "test_tls.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* test_loopback.c: encrypted streams over real sockets, with the thread for handshakes at work beside the loop. */
+/* test_loopback.c: encrypted streams over real sockets, with the handshake thread running alongside the loop. */
 #include "test_tls.h"
 
 #include "base/log.h"

@@ -1,5 +1,5 @@
-/* test_stream.c: encrypted streams between the nodes of a simulated world, which cuts bytes into pieces of any size.
- * Node 0 serves, node 1 connects, and node 2 stands between the two where a test wants it. */
+/* test_stream.c: encrypted streams in a simulated world that splits bytes into chunks of any size. Node 0 is the
+ * server, node 1 the client, and node 2 an intermediary in the tests that need one. */
 #include "test_tls.h"
 
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* test_tls.h: what the files of these tests share. */
+/* test_tls.h: declarations shared by the TLS tests. */
 #ifndef TEST_TLS_TEST_TLS_H
 #define TEST_TLS_TEST_TLS_H
 
@@ -7,8 +7,8 @@
 
 #include <check.h>
 
-/* ca signed server, client, other, expired, early, locked (password "secret"), nul and, through middle, leaf; foreign
- * signed stranger. */
+/* Creates the certificates. ca signs server, client, other, expired, early, locked (password "secret"), nul and,
+ * through middle, leaf. foreign signs stranger. */
 void make_certificates(void);
 void drop_certificates(void);
 

@@ -1,4 +1,4 @@
-/* test_bench.c: what `holdfast bench` sends and how often, where it finds the ends of answers, and its percentiles. */
+/* test_bench.c: `holdfast bench`: its commands and their frequencies, reply framing, and percentiles. */
 #include "base/mem.h"
 #include "bench/bench.h"
 

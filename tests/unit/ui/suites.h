@@ -1,4 +1,4 @@
-/* suites.h: the parts of the tests of src/front/ui. */
+/* suites.h: the test suites of src/front/ui. */
 #ifndef TESTS_UI_SUITES_H
 #define TESTS_UI_SUITES_H
 

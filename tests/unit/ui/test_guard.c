@@ -1,4 +1,4 @@
-/* test_guard.c: who may log in on the page, from where, and how often with a wrong password. */
+/* test_guard.c: login to the web page: permitted users and addresses, and the limit on wrong passwords. */
 #include "suites.h"
 
 #include "ui/guard.h"

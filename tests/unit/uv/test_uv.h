@@ -9,7 +9,7 @@ TCase *names_case(void);
 TCase *stream_case(void);
 TCase *fs_case(void);
 
-/* test_names.c stands in for the C library's resolver: how many look-ups it has answered. */
+/* test_names.c replaces the C library's resolver. Returns the number of lookups that it has answered. */
 unsigned names_looked_up(void);
 
 #endif
