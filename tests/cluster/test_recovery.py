@@ -521,12 +521,13 @@ def points(prefix):
     """The crash points of this name in the sources."""
     top = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
     found = []
-    for path in glob.glob(os.path.join(top, "src", "*", "*.c")):
+    for path in glob.glob(os.path.join(top, "src", "*", "*", "*.c")):
         with open(path, encoding="utf-8") as f:
             for part in f.read().split('hf_crash_point("')[1:]:
                 name = part.split('"', 1)[0]
                 if name.startswith(prefix):
                     found.append(name)
+    assert found, prefix
     return sorted(set(found))
 
 
