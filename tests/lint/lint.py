@@ -549,7 +549,7 @@ BAD_FILES = [
     ("includes", "src/machine/apply/bad.c", '#include "apply/gone.h"\n', "there is no apply/gone.h"),
     ("includes", "src/raft/journal/bad.c", "  #  include <raft.h>\n", "in consensus only"),
     ("includes", "src/front/redis/bad.c", '#include "raft/uv.h"\n', "in consensus only"),
-    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in store only"),
+    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in storage only"),
     ("includes", "src/utils/bad.c", "\n", "no row in the table"),
     ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
     ("calls", "src/front/redis/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
