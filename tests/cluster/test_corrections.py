@@ -6,7 +6,9 @@ from harness import HOLDFASTD, Cluster, run_tests, wait_level
 from releases import old_server
 
 BIG = b"100000000000000000"
-SETUP = ("FLUSHALL", "ZADD big 1e17 m", "ZADD z -1 a 0 b 1 c 1 d 2 e", "SADD s 3 10 2 b a",
+# The order of a set depends on the cluster's random seed. With this many members it is never sorted by chance.
+MEMBERS = [b"b", b"a", *(b"%d" % n for n in range(50))]
+SETUP = ("FLUSHALL", "ZADD big 1e17 m", "ZADD z -1 a 0 b 1 c 1 d 2 e", "SADD s " + b" ".join(MEMBERS).decode(),
          "ZADD edges -4611686018427387904 a 1700000000123456789 b 4611686018427387904 c 4611686018427388928 d 5e18 e")
 # A command, in which _ is an empty argument, and the reply of Redis 8.
 CASES = (
@@ -23,8 +25,8 @@ CASES = (
     ("ZRANGESTORE y z - [c BYLEX", 3), ("ZREMRANGEBYLEX z (a (e", 3),
     ("ZINTERCARD 0 z", "ERR at least 1 input key is needed for 'zintercard' command"),
     ("ZINTERCARD 2 z", "ERR syntax error"))
-SCRIPT_CASES = (("SORT s BY nosort", [b"10", b"2", b"3", b"a", b"b"]),
-                ("SORT_RO s BY nosort DESC LIMIT 0 2", [b"b", b"a"]))
+SCRIPT_CASES = (("SORT s BY nosort", sorted(MEMBERS)),
+                ("SORT_RO s BY nosort DESC LIMIT 0 10", sorted(MEMBERS, reverse=True)[:10]))
 IN_SCRIPT = ("EVAL", "return redis.pcall(unpack(ARGV))", 0)
 
 
