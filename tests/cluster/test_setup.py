@@ -83,11 +83,13 @@ def test_names_ipv6_and_tls():
         # A machine with keys of its own is left as it is; one that is a node already only gets its settings anew.
         assert "the node is started" in shell.run(pasted(said).splitlines()[0])
         assert shell.run("until holdfast cli GET greeting; do sleep 0.1; done 2>/dev/null") == "hello"
+        # After this crash, the key is usually only in the journal.
         shell.run("""ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast
-            echo "quoting redis" >/etc/holdfast.conf
-            systemctl start holdfast; until holdfast cli SET mine 1; do sleep 0.1; done'""")
+            printf "quoting redis\\ncommit-interval 60000\\n" >/etc/holdfast.conf; systemctl start holdfast
+            until holdfast cli SET mine 1; do sleep 0.1; done; kill -9 $(cat /var/lib/pid); systemctl stop holdfast'""")
         answer = shell.run(pasted(said).splitlines()[1])
         assert "has a cluster of its own with keys in it" in answer and "started" not in answer, answer
+        shell.run("ssh 10.0.0.2 systemctl start holdfast")
         assert shell.run("ssh 10.0.0.2 'until holdfast cli GET mine; do sleep 0.1; done' 2>/dev/null") == "1"
 
 

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/log.h"
+#include "command/ops.h"
 #include "inspect/scrub.h"
 #include "tool/options.h"
 #include "uv/uv_env.h"
@@ -85,7 +86,7 @@ void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to)
 }
 
 static void print_summary_json(const struct hf_offline_summary *s, const char *problem,
-                               const struct hf_store_info *state, const char *state_problem)
+                               const struct hf_store_info *state, uint64_t unapplied_writes, const char *state_problem)
 {
     struct hf_buf out = {0};
 
@@ -105,9 +106,9 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
     if (state)
         hf_buf_printf(&out,
                       ",\"state\":{\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64 ",\"keys\":%" PRIu64
-                      ",\"level\":%u,\"bytes\":%" PRIu64 "}",
+                      ",\"level\":%u,\"bytes\":%" PRIu64 ",\"unapplied_writes\":%" PRIu64 "}",
                       state->meta.applied_index, state->meta.applied_term, state->meta.keys, state->level,
-                      state->file_bytes);
+                      state->file_bytes, unapplied_writes);
     hf_buf_printf(&out, ",\"members\":[");
     for (uint32_t i = 0; i < s->n_members; i++) {
         const struct hf_offline_member *m = &s->members[i];
@@ -174,6 +175,14 @@ static int check_state(const struct hf_offline_summary *s, bool is_quick, bool i
     return rc;
 }
 
+/* Nodes propose these ops themselves, even in a cluster that no client has used. */
+static void count_write(void *data, uint16_t op)
+{
+    uint64_t *n = data;
+
+    *n += op != HF_OP_LEVEL && op != HF_OP_SUBSCRIBERS && op != HF_OP_NODE_PASSWORD;
+}
+
 int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
 {
     struct hf_offline_summary s = {0};
@@ -182,6 +191,7 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     const char *dir = NULL;
     char why[HF_WHY_BYTES] = "", state_why[HF_WHY_BYTES] = "";
     bool has_state = false, is_quick = false, is_quiet = false;
+    uint64_t unapplied_writes = 0;
     int rc, state_rc = 0;
     const struct hf_option options[] = {
         {"--dir", .text = &dir},
@@ -200,15 +210,19 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     if (!hf_tool_world_open(&world))
         return HF_TOOL_FAILED;
     rc = hf_offline_look(world.env, dir, &s, why, sizeof why);
-    hf_tool_world_close(&world);
     if (has_database(&s)) {
         state_rc = check_state(&s, is_quick, is_quiet, &state, state_why, sizeof state_why);
         has_state = state_rc == 0;
     }
+    if (rc == 0 && has_state && state.meta.applied_index < s.last_index) {
+        rc = hf_offline_visit_ops(world.env->fs, dir, state.meta.applied_index, count_write, &unapplied_writes);
+        snprintf(why, sizeof why, "%s/journal: %s", dir, hf_strerror(rc));
+    }
+    hf_tool_world_close(&world);
     if (rc == 0)
         why[0] = 0;
     if (tool->style == HF_TOOL_JSON) {
-        print_summary_json(&s, why, has_state ? &state : NULL, state_why);
+        print_summary_json(&s, why, has_state ? &state : NULL, unapplied_writes, state_why);
     } else if (rc == 0 || s.node_id != 0) {
         printf("%s\n", dir);
         hf_tool_print_summary(&s, stdout);
@@ -217,6 +231,9 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
                    state.meta.applied_index, state.meta.keys, state.level, state.file_bytes);
         else if (*state_why)
             printf("  content      %s\n", state_why);
+        if (unapplied_writes > 0)
+            printf("               and %" PRIu64 " writes in the journal, which the next start applies\n",
+                   unapplied_writes);
     }
     hf_store_info_free(&state);
     if (rc != 0)

@@ -63,7 +63,7 @@ static const char prepare_data[] =
     "    state=$(holdfast inspect --json --dir \"$data\") || fail \"$data has no sound data of a node: see above\"\n"
     "    # Without settings the service is a cluster of its own, which cannot become a part of another one.\n"
     "    case $task,$state in\n"
-    "    *'\"keys\":0,'*'\"members\":[{\"id\":1,\"name\":\"1\",\"address\":\"127.0.0.1:'*)\n"
+    "    *'\"keys\":0,'*'\"unapplied_writes\":0}'*'\"members\":[{\"id\":1,\"name\":\"1\",\"address\":\"127.0.0.1:'*)\n"
     "        set_aside \"the empty cluster that this machine had\"\n"
     "        ;;\n"
     "    *'\"members\":[{\"id\":1,\"name\":\"1\",\"address\":\"127.0.0.1:'*)\n"

@@ -38,6 +38,10 @@ struct hf_offline_summary {
 HF_MUST_CHECK int hf_offline_look(struct hf_env *env, const char *dir, struct hf_offline_summary *out, char *why,
                                   size_t why_size);
 
+/* Calls cb with the op of each command that the journal has after this index. Returns the errors of hf_journal_look. */
+HF_MUST_CHECK int hf_offline_visit_ops(struct hf_fs *fs, const char *dir, uint64_t index,
+                                       void (*cb)(void *data, uint16_t op), void *data);
+
 /* Whether a restore ignores this directory entry: lost+found, or data that the script of `holdfast setup` has set
  * aside. */
 bool hf_offline_is_ignored(const char *name);

@@ -313,6 +313,41 @@ int hf_offline_look(struct hf_env *env, const char *dir, struct hf_offline_summa
     return rc;
 }
 
+struct op_visit {
+    uint64_t index;
+    void (*cb)(void *data, uint16_t op);
+    void *data;
+};
+
+static int visit_entry(void *data, struct hf_log_entry *e)
+{
+    const struct op_visit *v = data;
+    struct hf_entry_reader reader;
+    struct hf_slice payload;
+    uint16_t op;
+    int rc;
+
+    if (e->type != HF_ENTRY_COMMAND || e->index <= v->index)
+        return 0;
+    rc = hf_entry_decode(&reader, (struct hf_slice){e->data, e->len});
+    while (rc == 0 && hf_entry_next(&reader, &op, &payload))
+        v->cb(v->data, op);
+    return rc;
+}
+
+int hf_offline_visit_ops(struct hf_fs *fs, const char *dir, uint64_t index, void (*cb)(void *data, uint16_t op),
+                         void *data)
+{
+    struct op_visit v = {index, cb, data};
+    struct hf_journal_state state;
+    char *path = hf_asprintf("%s/journal", dir);
+    char why[HF_OFFLINE_WHY_BYTES];
+    int rc = hf_journal_look(fs, path, &state, visit_entry, &v, why, sizeof why);
+
+    hf_free(path);
+    return rc;
+}
+
 /* ---- before a start ------------------------------------------------------------------------------- */
 
 /* A restored directory is a new cluster of one node, and others join it. Who restores the same backup on every machine
