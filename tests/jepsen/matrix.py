@@ -7,6 +7,7 @@
 
 HOLDFAST_JEPSEN is the program (build/tests/jepsen/holdfast-jepsen), HOLDFASTD the server (found by the program)."""
 import argparse
+import contextlib
 import functools
 import glob
 import html.parser
@@ -199,6 +200,11 @@ def interrupted(out):
 
 def nothing_left(out):
     """Killed in the midst of it, the harness takes its nodes, networks and file systems with it."""
+    with contextlib.ExitStack() as held:
+        return find_leftovers(out, held)
+
+
+def find_leftovers(out, held):
     command = [JEPSEN, "--faults", "disk,clock,partition", "--time", "600", "--out", out]
     if "HOLDFASTD" in os.environ:
         command += ["--server", os.environ["HOLDFASTD"]]
@@ -210,6 +216,9 @@ def nothing_left(out):
         began = nodes_of(out)
         # Where namespaces are not allowed the nodes are in ours.
         networks = {network_of(pid) for pid in began} - {network_of("self")}
+        # The kernel reuses the number of a namespace once nothing refers to it, perhaps for another suite.
+        for pid in began:
+            held.enter_context(open(f"/proc/{pid}/ns/net", "rb"))
         harness.kill()
     if len(began) < 3:
         return f"{len(began)} nodes were started"
