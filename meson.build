@@ -38,18 +38,21 @@ raft_dep = dependency('raft', version: '>=0.22.1', static: get_option('static_ra
 libuv_dep = dependency('libuv', version: '>=1.44')
 sqlite_dep = dependency('sqlite3', version: '>=3.40')
 microhttpd_dep = dependency('libmicrohttpd')
+zstd_dep = dependency('libzstd', version: '>=1.4.0')
 threads_dep = dependency('threads')
 check_dep = dependency('check', required: get_option('tests'))
 
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
-  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'trace'],
+  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'trace', 'batch', 'object'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
-  'storage': ['disk', 'store', 'inspect'],
-  'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'script', 'apply'],
-  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'replica'],
-  'front': ['local', 'client', 'notify', 'redis', 'http', 'ui'],
-  'programs': ['config', 'server', 'tool', 'data', 'bench', 'dev', 'setup', 'docgen'],
+  'storage': ['disk', 'store', 'records', 'inspect'],
+  'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
+    'apply'],
+  'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
+    'replica'],
+  'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
+  'programs': ['config', 'server', 'tool', 'data', 'topics', 'bench', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')
@@ -60,10 +63,11 @@ foreach layer, folders : layers
 endforeach
 # The programs are built at the top of the build folder.
 holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, install: true,
-  dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, admin_dep, ui_dep, tls_dep, uv_dep, local_dep, threads_dep])
+  dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
+    local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, inspect_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
-    config_dep, tls_dep, threads_dep])
+    config_dep, tls_dep, records_dep, batch_dep, object_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')

@@ -86,6 +86,7 @@ enum hf_level {
     HF_LEVEL_CORRECTIONS = 5,  /* results of commands and scripts that differed from those of Redis */
     HF_LEVEL_LARGE_WORDS = 5,  /* the leader accepts forwarded commands of any size that the client's node allows */
     HF_LEVEL_CHECKSUMS = 5,    /* the state database is rewritten with page checksums */
+    HF_LEVEL_TOPICS = 5,       /* topics, consumer groups, producers and their transactions */
     HF_LEVEL_MAX = 5           /* what this release supports */
 };
 

@@ -129,6 +129,8 @@ static const char *group_word(enum hf_command_group group)
         return "scripting";
     case HF_GROUP_HOLDFAST:
         return "holdfast";
+    case HF_GROUP_TOPIC:
+        return "topic";
     }
     HF_UNREACHABLE();
 }

@@ -65,6 +65,7 @@ static uint32_t of_group(const struct hf_command *row)
     case HF_GROUP_GEO:
         return HF_CATEGORY_GEO;
     case HF_GROUP_STREAM:
+    case HF_GROUP_TOPIC:
         return HF_CATEGORY_STREAM;
     case HF_GROUP_PUBSUB:
         return HF_CATEGORY_PUBSUB;

@@ -235,6 +235,7 @@ enum hf_command_group {
     HF_GROUP_TRANSACTIONS,
     HF_GROUP_SCRIPTING,
     HF_GROUP_HOLDFAST,
+    HF_GROUP_TOPIC,
 };
 
 /* Callbacks for nested commands, and for keys that the row's key positions do not cover. Each returns false to end the

@@ -233,6 +233,7 @@ static const struct {
     {HF_GROUP_TRANSACTIONS, "Transactions"},
     {HF_GROUP_SCRIPTING, "Scripts and functions"},
     {HF_GROUP_HOLDFAST, "Holdfast"},
+    {HF_GROUP_TOPIC, "Topics"},
     {HF_GROUP_SERVER, "The server"},
     {HF_GROUP_CLUSTER, "Finding the leader"},
 };

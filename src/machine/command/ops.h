@@ -178,6 +178,12 @@ enum hf_op {
     HF_OP_SUBSCRIBERS = 155,      /* u64 node, u64 session, u64 number, (u8 kind, u32 count, bytes name)... */
     HF_OP_NODE_PASSWORD = 156,    /* u64 node, bytes hash ("" = none), u64 since; level 5 */
     HF_OP_MAX = 156,
+    /* Level 5. The folders of the broker define the ops of these ranges, each in its ops.h. */
+    HF_OP_FIRST_TOPIC = 160,
+    HF_OP_FIRST_TIER = 185,
+    HF_OP_FIRST_GROUP = 195,
+    HF_OP_FIRST_TRANSACTION = 215,
+    HF_OP_LIMIT = 230,
 };
 
 /* Flags and enums in the payloads above. */

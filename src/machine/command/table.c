@@ -25,7 +25,7 @@ static struct {
     struct hf_command subrows[ROWS_MAX];    /* arrays of subcommands, each ended by a row without a name */
     const struct hf_command *at[ROWS_MAX];  /* by id */
     const struct hf_command *all[ROWS_MAX]; /* top-level rows, NULL at the end */
-    const struct hf_command *by_op[HF_OP_MAX + 1];
+    const struct hf_command *by_op[HF_OP_LIMIT];
     struct hf_command internal[16]; /* rows without an id; ended by a row without a name */
     struct hf_command variants[24]; /* of hf_command_reader and hf_command_local; ended likewise */
     uint16_t hash[HASH_BUCKETS];    /* 1 + position in all; 0 = free */
@@ -51,7 +51,7 @@ static void give_op(struct hf_command *row)
 {
     if (row->op == 0)
         return;
-    HF_ASSERT(row->op <= HF_OP_MAX);
+    HF_ASSERT(row->op < HF_OP_LIMIT);
     HF_ASSERT(table.by_op[row->op] == NULL);
     table.by_op[row->op] = row;
 }
@@ -285,7 +285,7 @@ const struct hf_command *hf_command_resolve_of_node(const struct hf_args *args, 
 const struct hf_command *hf_command_by_op(uint16_t op)
 {
     HF_ASSERT(table.is_ready);
-    return op <= HF_OP_MAX ? table.by_op[op] : NULL;
+    return op < HF_OP_LIMIT ? table.by_op[op] : NULL;
 }
 
 void hf_planned_keys(uint16_t op, struct hf_slice payload,

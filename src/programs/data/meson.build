@@ -13,4 +13,3 @@ tool_files += files(
   'sql.c',
   'state_file.c',
 )
-zstd_dep = dependency('libzstd', version: '>=1.4.0')

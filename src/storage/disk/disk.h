@@ -41,6 +41,8 @@ enum hf_type {
 
 /* Keys are in numbered databases, as in Redis. */
 #define HF_DATABASES_MAX 16u
+/* Topics, consumer groups, producers and transactions. Clients cannot select it. */
+#define HF_DATABASE_BROKER 15u
 
 struct hf_store_config {
     const char *path;          /* e.g. DIR/state-1.db; the directory must exist. Copied */

@@ -1,0 +1,1 @@
+group_dep = declare_dependency(include_directories: inc, dependencies: [topic_dep])

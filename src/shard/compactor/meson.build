@@ -1,0 +1,1 @@
+compactor_dep = declare_dependency(include_directories: inc, dependencies: [broker_dep])

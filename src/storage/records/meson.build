@@ -1,0 +1,1 @@
+records_dep = declare_dependency(include_directories: inc, dependencies: [base_dep, store_dep])
