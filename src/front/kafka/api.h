@@ -1,0 +1,187 @@
+/* api.h: the interface between Kafka connections and the handlers of APIs. Loop thread only.
+ *
+ * A connection decodes a request into a call and passes it to `start` of its API. A handler is a chain of steps. Each
+ * step ends with exactly one of the functions under "the end of a step", and must not use the call after it:
+ *
+ *     static void start(struct hf_kafka_call *call)
+ *     {
+ *         const struct request *request = call->request;
+ *
+ *         hf_kafka_word_str(call, "_group-heartbeat");
+ *         hf_kafka_word(call, request->group);
+ *         hf_kafka_submit(call, finish);
+ *     }
+ *     static void finish(struct hf_kafka_call *call)
+ *     {
+ *         struct response *response = call->response;
+ *
+ *         response->error = (int16_t)hf_kafka_read_int(call);
+ *         hf_kafka_respond(call);
+ *     }
+ *
+ * If the connection closes, no further step runs. Everything that a call points to lives as long as the call: the
+ * request, its words, the replies of its commands, and memory from hf_kafka_alloc. A response may point into them.
+ *
+ * A call starts when all earlier calls of its connection have been answered, as in Kafka; see HF_KAFKA_PIPELINED. */
+#ifndef HF_KAFKA_API_H
+#define HF_KAFKA_API_H
+
+#include "client/client.h"
+#include "dispatch/dispatch.h"
+#include "kafka/message.h"
+#include "topic/errors.h"
+
+struct hf_kafka_call;
+typedef void hf_kafka_step(struct hf_kafka_call *call);
+
+/* ---- APIs ----------------------------------------------------------------------------------------- */
+
+enum hf_kafka_api_flags {
+    HF_KAFKA_BEFORE_LOGIN = 1 << 0, /* any other request closes a connection that has to authenticate */
+    /* May start while earlier calls with this flag wait for the replies of their commands. Commands run in order. */
+    HF_KAFKA_PIPELINED = 1 << 1,
+};
+
+/* The errors of an API for commands without a result. HF_OUTCOME_TOO_LARGE is always 10. */
+struct hf_kafka_errors {
+    int16_t unknown;  /* the command may have been executed */
+    int16_t not_done; /* no leader, overload, a feature level that is too low, a node that is loading */
+    int16_t no_space;
+    int16_t denied;
+};
+#define HF_KAFKA_ERRORS(unknown, not_done, no_space, denied)                                                           \
+    {                                                                                                                  \
+        HF_KAFKA_##unknown, HF_KAFKA_##not_done, HF_KAFKA_##no_space, HF_KAFKA_##denied##_AUTHORIZATION_FAILED         \
+    }
+#define HF_KAFKA_ERRORS_OF_PARTITIONS HF_KAFKA_ERRORS(REQUEST_TIMED_OUT, NOT_LEADER_OR_FOLLOWER, STORAGE_ERROR, TOPIC)
+#define HF_KAFKA_ERRORS_OF_ADMIN      HF_KAFKA_ERRORS(REQUEST_TIMED_OUT, NOT_CONTROLLER, STORAGE_ERROR, TOPIC)
+/* denied: GROUP or TRANSACTIONAL_ID */
+#define HF_KAFKA_ERRORS_OF_COORDINATOR(denied)                                                                         \
+    HF_KAFKA_ERRORS(COORDINATOR_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE, denied)
+
+#define HF_KAFKA_NEVER_FLEXIBLE INT16_MAX
+
+/* Each file exports one array of these, which ends with a zeroed row and is listed in table.c. */
+struct hf_kafka_api {
+    const char *name; /* as in Kafka: "JoinGroup" */
+    int16_t key, version_min, version_max, first_flexible;
+    const struct hf_kafka_schema *request, *response;
+    unsigned flags;
+    struct hf_kafka_errors errors;
+    hf_kafka_step *start;
+    /* Sets this error for everything that the request names, in a response that earlier steps may have begun. May be
+     * called instead of `start`. It is not a step: the caller sends the response. The message may be empty. */
+    void (*fail)(struct hf_kafka_call *call, int16_t error, struct hf_slice message);
+};
+
+/* Returns NULL for an unknown key. */
+const struct hf_kafka_api *hf_kafka_api_find(int16_t key);
+#define HF_KAFKA_KEY_MAX 60
+
+/* ---- connections and calls ------------------------------------------------------------------------ */
+
+/* What handlers see of a connection. */
+struct hf_kafka_session {
+    struct hf_env *env;
+    struct hf_clients *clients;
+    const struct hf_local_ops *node;
+    struct hf_stats *stats;
+    struct hf_client client;
+    struct hf_login login;
+    /* Owned by sasl.c. Both pointers are initially NULL; `sasl` is freed with hf_free. */
+    struct hf_kafka_sasl *sasl;
+    /* While this is set, a frame is a bare token for this step, in call->body, and has no `api` and `request`. */
+    hf_kafka_step *on_token;
+    /* Owned by produce.c, initially 0. */
+    int16_t produce_error;
+    uint64_t produce_error_until;
+};
+
+struct hf_kafka_call {
+    struct hf_kafka_session *session;
+    const struct hf_kafka_api *api;
+    int16_t version;
+    uint64_t number;           /* counts the calls of the connection, from 1 */
+    struct hf_slice client_id; /* empty if it is null */
+    struct hf_slice body;      /* the encoded request. The call owns these bytes, and a handler may change them */
+    void *request;
+    void *response;         /* has its preset values */
+    void *data;             /* for the handler */
+    hf_kafka_step *cleanup; /* optional; runs when the call is freed, possibly after the session */
+    bool is_silent;         /* no response is sent (Produce with acks 0) */
+    bool closes;            /* the connection is closed after this call and its response */
+    struct hf_kafka_arena arena;
+    /* The next command. Handlers may set options, such as `level`, before hf_kafka_submit. */
+    struct hf_dispatch_req req;
+    struct hf_reader reply; /* of the last command */
+};
+
+static inline void *hf_kafka_alloc(struct hf_kafka_call *call, size_t n, size_t size)
+{
+    return hf_kafka_arena_alloc(&call->arena, n, size);
+}
+/* Gives an HF_KAFKA_ARRAY_OF structures `count` elements with preset values. The count may be reduced later. */
+#define HF_KAFKA_MAKE(call, array, count, schema)                                                                      \
+    ((array).n = (uint32_t)(count), (array).at = hf_kafka_arena_structs(&(call)->arena, (array).n, &(schema)))
+/* The same for numbers and strings, which are zeroed. */
+#define HF_KAFKA_MAKE_LIST(call, array, count)                                                                         \
+    ((array).n = (uint32_t)(count), (array).at = hf_kafka_alloc(call, (array).n, sizeof *(array).at))
+struct hf_slice hf_kafka_copy(struct hf_kafka_call *call, struct hf_slice bytes);
+struct hf_slice hf_kafka_printf(struct hf_kafka_call *call, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* ---- commands ------------------------------------------------------------------------------------- */
+
+/* Append a word to the next command, call->req.args. Bytes are borrowed; numbers are written in decimal. */
+void hf_kafka_word(struct hf_kafka_call *call, struct hf_slice word);
+void hf_kafka_word_str(struct hf_kafka_call *call, const char *word);
+void hf_kafka_word_int(struct hf_kafka_call *call, int64_t value);
+
+/* Read the next value of call->reply. A value of another type sets reply.failed, and all later reads return 0 or
+ * nothing. hf_kafka_respond then closes the connection instead of sending the response. */
+int64_t hf_kafka_read_int(struct hf_kafka_call *call);           /* INT or BOOL */
+struct hf_slice hf_kafka_read_bytes(struct hf_kafka_call *call); /* BULK or STATUS; NULL gives a NULL pointer */
+uint32_t hf_kafka_read_array(struct hf_kafka_call *call);        /* elements, or pairs of a MAP; NULL gives 0 */
+void hf_kafka_read_skip(struct hf_kafka_call *call, uint32_t n_values);
+
+/* ---- the end of a step ---------------------------------------------------------------------------- */
+
+/* Runs the words as an internal command, or else a public one, as the connection's user. `next` runs if the reply is
+ * not an error, and may submit another command. Otherwise the call fails with the error for the outcome, or with
+ * INVALID_REQUEST for an error reply of the command itself. */
+void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next);
+/* Runs `next` when this node knows the users well enough to allow or refuse this command (hf_login_must_wait), which
+ * may be before this function returns. Fails the call if it cannot. hf_kafka_submit includes this. */
+void hf_kafka_admit(struct hf_kafka_call *call, const struct hf_command *command, struct hf_args args,
+                    hf_kafka_step *next);
+/* Runs `work` on the thread hf-kafka and then `next` on the loop. `work` may use the call, but not its session. */
+void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_step *next);
+/* Sends call->response after those of all earlier calls. */
+void hf_kafka_respond(struct hf_kafka_call *call);
+/* The same for a bare token. */
+void hf_kafka_respond_token(struct hf_kafka_call *call, struct hf_slice token);
+/* Calls `fail` of the API and responds. */
+void hf_kafka_fail(struct hf_kafka_call *call, int16_t error, const char *message);
+
+/* ---- the cluster ---------------------------------------------------------------------------------- */
+
+struct hf_kafka_broker {
+    int32_t id;
+    struct hf_slice host;
+    int32_t port;
+};
+
+/* The members as the client of a call can reach them. */
+struct hf_kafka_cluster {
+    struct hf_slice id;
+    int32_t self;
+    int32_t leader; /* the broker to name as leader, controller and coordinator; -1 = none */
+    HF_KAFKA_ARRAY_OF(struct hf_kafka_broker) brokers;
+    HF_KAFKA_ARRAY_OF(int32_t) voters; /* the replicas of every partition, the leader first */
+    HF_KAFKA_ARRAY_OF(int32_t) in_sync;
+    bool is_leading; /* this node leads the Raft group */
+};
+
+/* The result belongs to the call. */
+struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call);
+
+#endif
