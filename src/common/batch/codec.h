@@ -1,0 +1,12 @@
+/* codec.h: compression of a batch's records. */
+#ifndef HF_BATCH_CODEC_H
+#define HF_BATCH_CODEC_H
+
+#include "batch/batch.h"
+
+/* Replaces the contents of `out`. All of `in` must be valid, and the result must not exceed `limit` bytes. */
+enum hf_batch_error hf_codec_decompress(enum hf_codec codec, struct hf_slice in, size_t limit, struct hf_buf *out);
+/* `out` must be empty, and `codec` one of the four. The result may differ between releases of the libraries. */
+void hf_codec_compress(enum hf_codec codec, struct hf_slice in, struct hf_buf *out);
+
+#endif
