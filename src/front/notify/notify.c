@@ -61,6 +61,7 @@ static void on_feed(void *data, struct hf_slice records)
             hf_notify_reports_refresh(nt);
             break;
         case HF_FEED_ENTRY:
+        case HF_FEED_BROKER:
             break;
         }
     }

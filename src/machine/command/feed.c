@@ -121,6 +121,14 @@ void hf_feed_reporters(struct hf_feed *f)
         begin(f, HF_FEED_REPORTERS);
 }
 
+void hf_feed_broker(struct hf_feed *f, struct hf_slice name)
+{
+    if (!f)
+        return;
+    begin(f, HF_FEED_BROKER);
+    hf_buf_put_slice(&f->records, name);
+}
+
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
 {
     if (!f)
@@ -167,6 +175,9 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
             out->is_shard = hf_read_u8(in) != 0;
             out->channel = hf_read_slice(in);
             out->message = hf_read_slice(in);
+            return true;
+        case HF_FEED_BROKER:
+            out->name = hf_read_slice(in);
             return true;
         case HF_FEED_GAP:
         case HF_FEED_REPORTERS:

@@ -21,6 +21,7 @@ enum hf_feed_kind {
     HF_FEED_MESSAGE = 3,
     HF_FEED_GAP = 4,       /* entries were skipped: the node has installed a copy of the state */
     HF_FEED_REPORTERS = 5, /* a node's session for subscriber counts began or ended; always produced */
+    HF_FEED_BROKER = 6,    /* a partition, group or transaction has changed; always produced */
 };
 
 struct hf_feed {
@@ -40,7 +41,8 @@ struct hf_feed_record {
     uint8_t detail[2];       /* KEY: the first bytes of the command's payload */
     bool is_shard;           /* MESSAGE: sent by SPUBLISH */
     struct hf_slice channel, message;
-    uint64_t origin; /* KEY: the client that made the change (hf_carrier), 0 = unknown */
+    struct hf_slice name; /* BROKER */
+    uint64_t origin;      /* KEY: the client that made the change (hf_carrier), 0 = unknown */
 };
 
 /* Moves the changes that the store has recorded into the feed and attributes them to this command. f may be NULL. */
@@ -49,6 +51,10 @@ void hf_feed_changes(struct hf_feed *f, struct hf_store *s, uint16_t op, struct 
 void hf_feed_message(struct hf_feed *f, struct hf_slice channel, struct hf_slice message, bool is_shard);
 void hf_feed_gap(struct hf_feed *f);
 void hf_feed_reporters(struct hf_feed *f);
+/* Reports a change in the broker space. The name is that of the object, usually the key of its row; its first byte is
+ * the kind. It wakes the reads that wait for this name, and the leader's duties for this kind. A record without a
+ * change is harmless. f may be NULL. */
+void hf_feed_broker(struct hf_feed *f, struct hf_slice name);
 /* Records the new text of a user ("" = deleted), regardless of `wants`. f may be NULL. */
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text);
 

@@ -42,6 +42,7 @@ struct hf_dispatch_config {
     const struct hf_operator_ops *operator_ops; /* for OPERATE commands; borrowed. NULL = they are refused */
     uint64_t users_age_ms;    /* if there are users, the greatest age of a state that answers a client; 0 = any */
     struct hf_rights *rights; /* the users' permissions; borrowed. NULL = everything is allowed */
+    uint64_t append_bytes;    /* of appends to topics in flight, at which further ones wait; 0 = the default */
 };
 
 /* Copies config and borrows the rest. Installs the dispatcher as the proxy's handler. `status` returns a single
@@ -156,7 +157,30 @@ static inline void hf_dispatch_format_error(struct hf_dispatch_req *req)
     hf_cause_format(req->cause, req->detail, &req->reply);
 }
 
+/* Extends one command of HF_GROUP_TOPIC on the node that runs it, which need not be the node of its client. It does not
+ * see the command inside another one. */
+struct hf_command_hook {
+    void *data;
+    const struct hf_command *command;
+    bool is_for_leader; /* a READ that only the leader runs */
+    /* Receives the reply of a READ that does not wait any more, or of an applied WRITE, and may replace it. For a READ
+     * with `waits` it may return true to keep the request. Nothing else starts in its lane until hf_hook_finish or
+     * hf_hook_read_again is called, which must happen after the return and before hf_dispatcher_close. */
+    bool (*on_reply)(struct hf_command_hook *hook, struct hf_dispatch_req *req);
+    /* private */
+    struct hf_command_hook *next;
+};
+/* The hook is borrowed until it is removed. A command has at most one. */
+void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
+void hf_dispatcher_remove_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
+/* Deliver req->reply; or discard it and repeat the read, after which on_reply is called again. */
+void hf_hook_finish(struct hf_dispatch_req *req);
+void hf_hook_read_again(struct hf_dispatch_req *req);
+
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
+/* Opens a lane for the decisions of the leader of this term. Its commands are never forwarded: once this node does not
+ * lead that term, they fail with HF_OUTCOME_NO_LEADER. */
+struct hf_lane *hf_lane_open_as_leader(struct hf_dispatcher *d, uint64_t term);
 /* Drops the commands that have not started, and lets those in flight finish. No cb is called any more. The lane takes
  * over the outstanding requests and later passes each to `release`. If that is NULL it calls hf_free, so the request
  * must be the first member of an hf_malloc block. */
