@@ -30,13 +30,12 @@
  *       ALL lists the topics by name. A uuid has HF_TOPIC_UUID_BYTES.
  *   _topic-settings topic*
  *       [[error, [[name, value, is-default, type, help]*]]*]               type: enum hf_setting_type
- *   _fetch is-committed bytes-max (topic partition offset bytes-max)*
+ *   _fetch is-committed wait-ms bytes-min bytes-max (topic partition offset bytes-max)*
+ *       Waits until there are bytes-min bytes or an error; with wait-ms 0 it does not wait.
  *   _offsets is-committed (topic partition time)*                          time: ms since 1970, or HF_TIME_*
  *       Both return an array with one value for each partition, which hf_fetched_read decodes.
  *
- * The leader's duty. `_topic-due cursor` (READ; the first cursor is 0) returns [wait ms, cursor, [word*]]. If there are
- * words, they are a WRITE to submit; its reply means nothing. Then repeat with the new cursor after `wait ms`, or, if
- * that is -1, after the next HF_FEED_BROKER record. It covers retention, segment.ms and the expiry of producers.
+ * `_topic-due` is the leader's duty (broker/broker.h) for retention, segment.ms and the expiry of producers.
  *
  * The `read` handlers of HF.FETCH and HF.TOPIC SEEK return what _fetch and _offsets return, or an error. shard/broker
  * completes those replies. */
@@ -44,6 +43,7 @@
 #define HF_TOPIC_TOPIC_H
 
 #include "command/command.h"
+#include "records/records.h"
 #include "topic/errors.h"
 
 extern const struct hf_command hf_topic_commands[], hf_topic_internal_commands[];
@@ -99,10 +99,7 @@ bool hf_partition_of_feed_name(struct hf_slice name, struct hf_slice *topic, uin
 /* Consecutive whole batches: in `batches`, or else in a block of a segment. */
 struct hf_piece {
     struct hf_slice batches;
-    uint64_t segment, position;
-    uint32_t length; /* in both cases */
-    uint8_t hash[16];
-    struct hf_slice object; /* the segment's name in the tier; "" = it has none */
+    struct hf_block block; /* valid if `batches` is empty */
 };
 
 /* The result for one partition. Only the batches of its pieces that end at or after `from` and begin before `until`
@@ -132,10 +129,10 @@ bool hf_fetched_next(struct hf_reader *pieces, struct hf_piece *out);
 struct hf_slice hf_fetched_cut(const struct hf_fetched *f, struct hf_slice batches);
 
 /* HF.FETCH topic partition offset [partition offset ...] [COUNT n] [BLOCK ms] [UNCOMMITTED]
- * An offset may be FIRST. Partition i is in the words 2 + 2i and 3 + 2i. */
+ * An offset may be FIRST or END. Partition i is in the words 2 + 2i and 3 + 2i. */
 struct hf_fetch_words {
     uint32_t n_partitions;
-    int64_t count;    /* of records in all partitions together */
+    int64_t count;    /* the maximum number of records of each partition */
     int64_t block_ms; /* -1 = do not wait; 0 = no timeout */
     bool is_committed;
 };
@@ -184,9 +181,8 @@ void hf_partition_end(struct hf_apply_ctx *cx, uint64_t topic, uint32_t partitio
 
 /* ---- apply --------------------------------------------------------------------------------------- */
 
-/* Seals the tails that this entry has filled, and passes new blocks and dropped segments to `records`, which may be
- * NULL. Call it last before hf_store_end of every entry. It selects the broker's database itself. */
-struct hf_records;
-void hf_topic_end_entry(struct hf_store *s, struct hf_records *records, uint64_t index);
+/* Seals the tails that this entry has filled. Call it after the entry's last command. It selects the broker's database
+ * itself. */
+void hf_topic_end_entry(struct hf_apply_ctx *cx);
 
 #endif
