@@ -216,5 +216,28 @@ def test_writes_keep_their_order_while_rights_change():
         assert not failures, failures
 
 
+def test_a_node_stops_cleanly_while_users_change():
+    with Cluster(3) as c:
+        wait_level(c)
+        admin, done = c.leader().conn(), threading.Event()
+
+        def change():
+            while not done.is_set():
+                for i in range(20):
+                    admin.send("ACL", "SETUSER", "app", ("on", "off")[i % 2])
+                for _ in range(20):
+                    admin.read()
+        thread = threading.Thread(target=change)
+        thread.start()
+        try:
+            node = c.followers()[0]
+            for _ in range(3):
+                assert node.stop() == 0
+                node.start().wait_ready()
+        finally:
+            done.set()
+            thread.join()
+
+
 if __name__ == "__main__":
     run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])

@@ -315,6 +315,8 @@ static void finish_close(struct hf_net *net)
     net->env->timer_stop(net->env, &net->next_turn);
     net->env->timer_stop(net->env, &net->leader.timer);
     hf_dispatcher_set_local_handler(net->dispatcher, NULL, NULL);
+    if (net->clients->config.rights)
+        hf_rights_remove_callback(net->clients->config.rights, net);
     hf_notify_free(net->notify);
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);

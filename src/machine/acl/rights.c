@@ -182,6 +182,17 @@ void hf_rights_on_change(struct hf_rights *r, void (*cb)(void *data), void *data
     r->listeners[r->n_listeners++].data = data;
 }
 
+void hf_rights_remove_callback(struct hf_rights *r, const void *data)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < r->n_listeners; i++) {
+        if (r->listeners[i].data != data)
+            r->listeners[n++] = r->listeners[i];
+    }
+    r->n_listeners = n;
+}
+
 bool hf_rights_is_default(const struct hf_rights_user *u)
 {
     return hf_slice_eq(hf_rights_name(u), hf_slice_str(default_name));

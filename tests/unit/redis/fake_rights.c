@@ -63,6 +63,13 @@ void hf_rights_on_change(struct hf_rights *r, void (*cb)(void *data), void *data
     HF_UNREACHABLE();
 }
 
+void hf_rights_remove_callback(struct hf_rights *r, const void *data)
+{
+    (void)r;
+    (void)data;
+    HF_UNREACHABLE();
+}
+
 struct hf_rights_user *hf_rights_find(struct hf_rights *r, struct hf_slice name)
 {
     (void)r;
