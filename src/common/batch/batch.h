@@ -152,9 +152,9 @@ struct hf_slice hf_batch_finish(struct hf_batch_writer *writer);
 /* Appends the control batch that ends a transaction in a partition, with base offset 0. */
 void hf_batch_put_marker(struct hf_buf *out, int64_t producer_id, int16_t producer_epoch, bool commit,
                          int64_t timestamp);
-enum hf_marker { HF_MARKER_NONE, HF_MARKER_ABORT, HF_MARKER_COMMIT };
+enum hf_marker_kind { HF_MARKER_NONE, HF_MARKER_ABORT, HF_MARKER_COMMIT };
 /* HF_MARKER_NONE for any other batch, and for a marker whose record was removed by compaction. */
-enum hf_marker hf_batch_marker(const struct hf_batch *batch);
+enum hf_marker_kind hf_batch_marker(const struct hf_batch *batch);
 
 /* ---- Partitioning ---- */
 

@@ -101,7 +101,7 @@ bool hf_record_next_header(struct hf_slice *rest, struct hf_record_header *heade
     return true;
 }
 
-enum hf_marker hf_batch_marker(const struct hf_batch *batch)
+enum hf_marker_kind hf_batch_marker(const struct hf_batch *batch)
 {
     struct hf_batch_reader reader;
     struct hf_record record;

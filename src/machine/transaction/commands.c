@@ -1,0 +1,390 @@
+/* commands.c: the internal commands of transactions. */
+#include "command/args.h"
+#include "group/group.h"
+#include "topic/topic.h"
+#include "transaction/ops.h"
+#include "transaction/state.h"
+
+/* ---- words and payloads -------------------------------------------------------------------------- */
+
+/* The words of a command after its name, and those that repeat. s = string, b = 0 or 1, and h, i, l = a number of 16,
+ * 32, 64 bits. */
+struct form {
+    const char *fixed, *repeated;
+};
+
+static const struct form init_form = {"slhi", ""}, add_form = {"slh", "si"}, add_group_form = {"slhs", ""},
+                         offsets_form = {"slhlsssi", "silis"}, end_form = {"slhlb", ""}, expire_form = {"s", ""};
+
+static bool is_in_range(char type, int64_t value)
+{
+    return type == 'l' || (type == 'i' && value == (int32_t)value) || (type == 'h' && value == (int16_t)value) ||
+           value == 0 || value == 1;
+}
+
+static int plan_form(struct hf_plan *plan, const struct hf_args *args, const struct form *form)
+{
+    const char *type = form->fixed;
+
+    for (uint32_t i = 1; i < args->n; i++, type++) {
+        int64_t value;
+
+        if (*type == '\0')
+            type = form->repeated;
+        if (*type == 's')
+            hf_plan_put_bytes(plan, args->at[i]);
+        else if (hf_arg_int64(args, i, &value) && is_in_range(*type, value))
+            hf_plan_put_int64(plan, value);
+        else
+            return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    }
+    return *type == '\0' ? 0 : hf_plan_refuse_arity(plan);
+}
+
+static void skip_fields(struct hf_reader *in, const char *types)
+{
+    for (; *types != '\0'; types++)
+        (void)hf_read_bytes(in, *types == 's' ? hf_read_u32(in) : sizeof(int64_t));
+}
+
+/* Checks the whole payload without consuming it, and returns the number of repetitions. */
+static uint32_t check_payload(struct hf_reader in, const struct form *form)
+{
+    uint32_t n = 0;
+
+    skip_fields(&in, form->fixed);
+    for (; *form->repeated != '\0' && !in.failed && hf_reader_left(&in) > 0; n++)
+        skip_fields(&in, form->repeated);
+    hf_apply_payload_end(&in, "a transaction");
+    return n;
+}
+
+static struct hf_producer_epoch read_producer(struct hf_reader *in)
+{
+    int64_t producer = hf_payload_int64(in);
+
+    return (struct hf_producer_epoch){producer, (int16_t)hf_payload_int64(in)};
+}
+
+static bool is_same(struct hf_producer_epoch a, struct hf_producer_epoch b)
+{
+    return a.producer == b.producer && a.epoch == b.epoch;
+}
+
+/* Reads id, producer and epoch, and loads the row. Returns an error unless the sender holds the current epoch. */
+static enum hf_kafka_error load_for_sender(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_transaction *t)
+{
+    bool is_known = hf_transaction_load(cx->store, hf_read_slice(in), t);
+    struct hf_producer_epoch sender = read_producer(in);
+
+    if (!is_known || sender.producer != t->current.producer)
+        return HF_KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    return sender.epoch == t->current.epoch ? HF_KAFKA_NONE : HF_KAFKA_PRODUCER_FENCED;
+}
+
+static void begin_reply(const struct hf_apply_ctx *cx, struct hf_reply *out, uint32_t n_errors)
+{
+    hf_reply_array(out, 1 + n_errors);
+    hf_reply_int(out, (int64_t)cx->revision);
+}
+
+/* ---- _txn-init ----------------------------------------------------------------------------------- */
+
+static int plan_init(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &init_form);
+}
+
+static enum hf_kafka_error init(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_transaction *t)
+{
+    bool is_new = !hf_transaction_load(cx->store, hf_read_slice(in), t);
+    struct hf_producer_epoch sender = read_producer(in);
+    int64_t timeout_ms = hf_payload_int64(in);
+    bool has_producer = sender.producer >= 0;
+
+    if (t->id.len == 0 || t->id.len > HF_TRANSACTIONAL_ID_BYTES_MAX || has_producer != (sender.epoch >= 0))
+        return HF_KAFKA_INVALID_REQUEST;
+    if (timeout_ms <= 0 || timeout_ms > HF_TRANSACTION_TIMEOUT_MS_MAX)
+        return HF_KAFKA_INVALID_TRANSACTION_TIMEOUT;
+    if (!is_new && has_producer && !is_same(sender, t->current))
+        return is_same(sender, t->previous) ? HF_KAFKA_NONE : HF_KAFKA_PRODUCER_FENCED;
+    if (is_new && !hf_transaction_make_room(cx))
+        return HF_KAFKA_POLICY_VIOLATION;
+    hf_transaction_next_epoch(cx, t, is_new);
+    t->previous = sender;
+    t->timeout_ms = (uint32_t)timeout_ms;
+    hf_transaction_save(cx, t);
+    return HF_KAFKA_NONE;
+}
+
+static void apply_init(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_transaction t;
+    enum hf_kafka_error error;
+
+    check_payload(*in, &init_form);
+    error = init(cx, in, &t);
+    hf_reply_array(out, 3);
+    hf_reply_int(out, error);
+    hf_reply_int(out, error == HF_KAFKA_NONE ? t.current.producer : -1);
+    hf_reply_int(out, error == HF_KAFKA_NONE ? t.current.epoch : -1);
+    hf_store_select(cx->store, before);
+}
+
+/* ---- _txn-add ------------------------------------------------------------------------------------ */
+
+static int plan_add(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &add_form);
+}
+
+/* Reads a topic's name and a partition. Returns the topic's id, or 0 if there is no such partition. */
+static uint64_t read_partition(struct hf_store *s, struct hf_reader *in, uint32_t *partition)
+{
+    struct hf_slice name = hf_read_slice(in);
+    struct hf_topic_info topic;
+
+    *partition = (uint32_t)hf_payload_int64(in);
+    return hf_topic_find(s, name, &topic) && *partition < topic.n_partitions ? topic.id : 0;
+}
+
+/* Either all partitions are added or none. Returns the error for those that exist. */
+static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader in, const struct hf_transaction *t)
+{
+    uint64_t total = hf_transaction_partitions(s, t);
+
+    while (hf_reader_left(&in) > 0) {
+        uint32_t partition;
+        uint64_t topic = read_partition(s, &in, &partition);
+
+        if (topic == 0)
+            return HF_KAFKA_OPERATION_NOT_ATTEMPTED;
+        total += !hf_transaction_has_partition(s, t, topic, partition);
+    }
+    return total > HF_TRANSACTION_PARTITIONS_MAX ? HF_KAFKA_POLICY_VIOLATION : HF_KAFKA_NONE;
+}
+
+static void apply_add(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    uint32_t n = check_payload(*in, &add_form);
+    struct hf_transaction t;
+    enum hf_kafka_error error = load_for_sender(cx, in, &t);
+
+    if (error == HF_KAFKA_NONE)
+        error = check_partitions(cx->store, *in, &t);
+    begin_reply(cx, out, n);
+    for (uint32_t i = 0; i < n; i++) {
+        uint32_t partition;
+        uint64_t topic = read_partition(cx->store, in, &partition);
+        bool is_cause = error == HF_KAFKA_OPERATION_NOT_ATTEMPTED && topic == 0;
+
+        if (error == HF_KAFKA_NONE)
+            hf_transaction_add_partition(cx, &t, topic, partition);
+        hf_reply_int(out, is_cause ? HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION : error);
+    }
+    if (error == HF_KAFKA_NONE)
+        hf_transaction_save(cx, &t);
+    hf_store_select(cx->store, before);
+}
+
+/* ---- _txn-add-group ------------------------------------------------------------------------------ */
+
+static int plan_add_group(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &add_group_form);
+}
+
+static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *in)
+{
+    struct hf_transaction t;
+    enum hf_kafka_error error = load_for_sender(cx, in, &t);
+    struct hf_slice group = hf_read_slice(in);
+
+    if (error != HF_KAFKA_NONE || hf_transaction_has_group(cx->store, &t, group))
+        return error;
+    if (group.len == 0 || group.len > HF_GROUP_NAME_MAX)
+        return HF_KAFKA_INVALID_GROUP_ID;
+    if (t.n_groups == HF_TRANSACTION_GROUPS_MAX)
+        return HF_KAFKA_POLICY_VIOLATION;
+    hf_transaction_add_group(cx, &t, group);
+    hf_transaction_save(cx, &t);
+    return HF_KAFKA_NONE;
+}
+
+static void apply_add_group(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+
+    check_payload(*in, &add_group_form);
+    begin_reply(cx, out, 1);
+    hf_reply_int(out, add_group(cx, in));
+    hf_store_select(cx->store, before);
+}
+
+/* ---- _txn-offsets -------------------------------------------------------------------------------- */
+
+static int plan_offsets(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &offsets_form);
+}
+
+/* Reads the fixed words. Returns the error for all partitions. */
+static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_transaction *t,
+                                         struct hf_group_sender *sender)
+{
+    enum hf_kafka_error error = load_for_sender(cx, in, t);
+    uint64_t seen = hf_read_u64(in);
+
+    sender->group = hf_read_slice(in);
+    sender->member = hf_read_slice(in);
+    sender->instance = hf_read_slice(in);
+    sender->generation = (int32_t)hf_payload_int64(in);
+    if (error != HF_KAFKA_NONE)
+        return error;
+    if (!hf_transaction_has_group(cx->store, t, sender->group))
+        return HF_KAFKA_INVALID_TXN_STATE;
+    if (seen < t->offsets_floor)
+        return HF_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    t->offsets_floor = cx->revision;
+    hf_transaction_save(cx, t);
+    return hf_group_begin_pending(cx, sender);
+}
+
+static void apply_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    uint32_t n = check_payload(*in, &offsets_form);
+    struct hf_group_sender sender;
+    struct hf_transaction t;
+    enum hf_kafka_error error = begin_offsets(cx, in, &t, &sender);
+
+    begin_reply(cx, out, n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_group_offset offset;
+
+        offset.topic = hf_read_slice(in);
+        offset.partition = (int32_t)hf_payload_int64(in);
+        offset.offset = hf_payload_int64(in);
+        offset.leader_epoch = (int32_t)hf_payload_int64(in);
+        offset.metadata = hf_read_slice(in);
+        hf_reply_int(out, error != HF_KAFKA_NONE ? error
+                                                 : hf_group_add_pending(cx, sender.group, t.current.producer, &offset));
+    }
+    hf_store_select(cx->store, before);
+}
+
+/* ---- _txn-end ------------------------------------------------------------------------------------ */
+
+static int plan_end(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &end_form);
+}
+
+static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in)
+{
+    struct hf_transaction t;
+    enum hf_kafka_error error = load_for_sender(cx, in, &t);
+    uint64_t seen = hf_read_u64(in);
+    bool is_commit = hf_payload_int64(in) != 0;
+
+    if (error != HF_KAFKA_NONE)
+        return error;
+    if (t.state == HF_TRANSACTION_OPEN) {
+        if (seen < t.end_floor)
+            return HF_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+        hf_transaction_end(cx, &t, is_commit);
+    } else if (t.state != (is_commit ? HF_TRANSACTION_COMMITTED : HF_TRANSACTION_ABORTED)) {
+        return HF_KAFKA_INVALID_TXN_STATE;
+    }
+    /* Also for a repetition: an attempt between the first and this one may still be on its way. */
+    t.end_floor = cx->revision;
+    hf_transaction_save(cx, &t);
+    return HF_KAFKA_NONE;
+}
+
+static void apply_end(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+
+    check_payload(*in, &end_form);
+    begin_reply(cx, out, 1);
+    hf_reply_int(out, end(cx, in));
+    hf_store_select(cx->store, before);
+}
+
+/* ---- _txn-expire --------------------------------------------------------------------------------- */
+
+static int plan_expire(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &expire_form);
+}
+
+static void apply_expire(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    unsigned before = hf_broker_enter(cx->store);
+
+    check_payload(*in, &expire_form);
+    hf_reply_int(out, hf_transaction_expire(cx, hf_read_slice(in)));
+    hf_store_select(cx->store, before);
+}
+
+/* ---- rights -------------------------------------------------------------------------------------- */
+
+static bool visit_topics(const struct hf_args *args, const struct hf_inside *inside, const struct form *form,
+                         unsigned access)
+{
+    for (size_t i = 1 + strlen(form->fixed); i < args->n; i += strlen(form->repeated)) {
+        if (!hf_broker_visit(inside, "topic:", args->at[i], access))
+            return false;
+    }
+    return true;
+}
+
+static void visit_id(const struct hf_args *args, const struct hf_inside *inside)
+{
+    hf_broker_visit(inside, "txn:", args->at[1], HF_ACCESS_WRITE);
+}
+
+static void visit_add(const struct hf_args *args, const struct hf_inside *inside)
+{
+    if (visit_topics(args, inside, &add_form, HF_ACCESS_WRITE))
+        visit_id(args, inside);
+}
+
+static void visit_add_group(const struct hf_args *args, const struct hf_inside *inside)
+{
+    if (hf_broker_visit(inside, "group:", args->at[4], HF_ACCESS_WRITE))
+        visit_id(args, inside);
+}
+
+static void visit_offsets(const struct hf_args *args, const struct hf_inside *inside)
+{
+    if (hf_broker_visit(inside, "group:", args->at[5], HF_ACCESS_WRITE) &&
+        visit_topics(args, inside, &offsets_form, HF_ACCESS_READ))
+        visit_id(args, inside);
+}
+
+#define WRITE_ROW(name_, op_, arity_, handler, visit_)                                                                 \
+    {                                                                                                                  \
+        .name = (name_), .op = (op_), .arity = (arity_), .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,                      \
+        .level = HF_LEVEL_TOPICS, .plan = plan_##handler, .apply = apply_##handler, .visit = (visit_),                 \
+        .doc.group = HF_GROUP_TOPIC                                                                                    \
+    }
+
+const struct hf_command hf_commands_transaction_internal[] = {
+    WRITE_ROW("_txn-init", HF_OP_TRANSACTION_INIT, 5, init, visit_id),
+    WRITE_ROW("_txn-add", HF_OP_TRANSACTION_ADD, -4, add, visit_add),
+    WRITE_ROW("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, add_group, visit_add_group),
+    WRITE_ROW("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, offsets, visit_offsets),
+    WRITE_ROW("_txn-end", HF_OP_TRANSACTION_END, 6, end, visit_id),
+    WRITE_ROW("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, expire, visit_id),
+    {.name = "_txn-due",
+     .arity = 3,
+     .flags = HF_CMD_READ | HF_CMD_NO_MULTI,
+     .level = HF_LEVEL_TOPICS,
+     .read = hf_transaction_read_due,
+     .doc.group = HF_GROUP_TOPIC},
+    {0},
+};

@@ -1,0 +1,64 @@
+/* state.h: the rows of transactional ids. HF_DATABASE_BROKER must be selected.
+ *
+ *   "xr" id   string       struct hf_transaction
+ *   "xm" id   set          the open transaction's partitions ('p', u64 topic, u32 partition) and groups ('g', name)
+ *   "xo"      sorted set   the ids with an open transaction, by the log time of its timeout
+ *   "xi"      sorted set   all other ids, by the log time of their expiry */
+#ifndef HF_TRANSACTION_STATE_H
+#define HF_TRANSACTION_STATE_H
+
+#include "topic/errors.h"
+#include "transaction/transaction.h"
+
+#define HF_TRANSACTIONS_OPEN hf_slice("xo", 2)
+#define HF_TRANSACTIONS_IDLE hf_slice("xi", 2)
+
+/* The numbers are stored. */
+enum hf_transaction_state {
+    HF_TRANSACTION_NONE = 0, /* no transaction has begun in this epoch */
+    HF_TRANSACTION_OPEN = 1,
+    HF_TRANSACTION_COMMITTED = 2,
+    HF_TRANSACTION_ABORTED = 3,
+};
+
+struct hf_producer_epoch {
+    int64_t producer;
+    int16_t epoch;
+};
+
+struct hf_transaction {
+    struct hf_slice id; /* borrowed from the caller */
+    enum hf_transaction_state state;
+    struct hf_producer_epoch current;
+    struct hf_producer_epoch previous; /* of the instance that asked for `current`, which may ask again; else -1 */
+    uint32_t timeout_ms;
+    uint32_t n_groups;                 /* in the open transaction */
+    uint64_t end_floor, offsets_floor; /* a request with a lower `seen` may be a delayed one */
+};
+
+/* Returns false if the id is unknown. The row is then zeroed but for the id. */
+bool hf_transaction_load(struct hf_store *s, struct hf_slice id, struct hf_transaction *t);
+void hf_transaction_save(struct hf_apply_ctx *cx, const struct hf_transaction *t);
+/* Makes room for one more id. Returns false if all have an open transaction. */
+bool hf_transaction_make_room(struct hf_apply_ctx *cx);
+
+/* These open a transaction if none is open. The partition must exist. */
+void hf_transaction_add_partition(struct hf_apply_ctx *cx, struct hf_transaction *t, uint64_t topic,
+                                  uint32_t partition);
+void hf_transaction_add_group(struct hf_apply_ctx *cx, struct hf_transaction *t, struct hf_slice group);
+bool hf_transaction_has_partition(struct hf_store *s, const struct hf_transaction *t, uint64_t topic,
+                                  uint32_t partition);
+bool hf_transaction_has_group(struct hf_store *s, const struct hf_transaction *t, struct hf_slice group);
+uint64_t hf_transaction_partitions(struct hf_store *s, const struct hf_transaction *t);
+
+/* Ends the open transaction. */
+void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_commit);
+/* Aborts the open transaction, if any, and begins the next epoch, or the first one if is_new. */
+void hf_transaction_next_epoch(struct hf_apply_ctx *cx, struct hf_transaction *t, bool is_new);
+/* Aborts a transaction that has timed out, or deletes an id that has expired. Returns false if neither is due. */
+bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id);
+
+/* The handler of _txn-due. */
+void hf_transaction_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+
+#endif

@@ -1,0 +1,43 @@
+/* transaction.h: the coordinator of Kafka's transactions. (MULTI and HF.TXN are in coord.)
+ *
+ * A transactional id has a producer id, an epoch, and at most one open transaction. One command ends a transaction: it
+ * appends the markers, publishes or drops the offsets, and records the outcome. There is no prepared state. A new epoch
+ * aborts the open transaction in the same way.
+ *
+ * The internal commands follow. Numbers are decimal words, `(...)...` repeats up to the last word, [] is an array in
+ * the reply, and `error` is an enum hf_kafka_error. All may be repeated after an unknown outcome.
+ *
+ *   WRITE _txn-init id producer epoch timeout-ms                  -> [error, producer, epoch]
+ *         A new instance passes -1 for producer and epoch; one that only needs a new epoch passes its own.
+ *   WRITE _txn-add id producer epoch (topic partition)...         -> [revision, error...], one for each partition
+ *   WRITE _txn-add-group id producer epoch group                  -> [revision, error]
+ *   WRITE _txn-offsets id producer epoch seen group member instance generation
+ *                      (topic partition offset leader-epoch metadata)...
+ *                                                                 -> [revision, error...], one for each partition
+ *   WRITE _txn-end id producer epoch seen is-commit               -> [revision, error]
+ *   WRITE _txn-expire id                                          -> 1, or 0 if its time has not come
+ *         Aborts a transaction that has timed out, or deletes an idle id.
+ *   READ  _txn-due now-ms cursor                                  the leader's duty (broker/broker.h)
+ *
+ * Delayed requests. The protocol does not say which transaction of an epoch a request belongs to. A request that waits
+ * in a paused node, while its retry succeeds elsewhere, could therefore end the next transaction or overwrite its
+ * offsets. So the front passes `seen`: a revision that was applied before the client sent the request, such as the one
+ * in the connection's previous reply. If a request of the same kind has succeeded since then, the result is
+ * COORDINATOR_LOAD_IN_PROGRESS. A client that is still waiting repeats the request, which now has a later `seen`; on an
+ * abandoned connection nobody does. */
+#ifndef HF_TRANSACTION_TRANSACTION_H
+#define HF_TRANSACTION_TRANSACTION_H
+
+#include "command/command.h"
+
+/* These limits are part of the replicated semantics. */
+#define HF_TRANSACTIONAL_IDS_MAX        100000u /* a further one displaces the one that has been idle longest */
+#define HF_TRANSACTIONAL_ID_BYTES_MAX   1024u
+#define HF_TRANSACTIONAL_ID_IDLE_MS_MAX (7ll * 24 * 3600000)
+#define HF_TRANSACTION_TIMEOUT_MS_MAX   3600000
+#define HF_TRANSACTION_PARTITIONS_MAX   100000u /* of one transaction */
+#define HF_TRANSACTION_GROUPS_MAX       1000u   /* likewise */
+
+extern const struct hf_command hf_commands_transaction_internal[];
+
+#endif

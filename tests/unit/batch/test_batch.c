@@ -1,0 +1,258 @@
+/* test_batch.c: record batches. The samples, one for each codec, were written by kafka-python. */
+#include "base/util.h"
+#include "batch/batch.h"
+#include "batch/codec.h"
+
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NULL_SLICE hf_slice(NULL, 0)
+
+static struct hf_buf bytes, scratch, other;
+static struct hf_batch_check checked;
+
+static void free_buffers(void)
+{
+    hf_buf_free(&bytes);
+    hf_buf_free(&scratch);
+    hf_buf_free(&other);
+}
+
+static void load_sample(int codec)
+{
+    static const char *const paths[] = {SAMPLES_DIR "/none", SAMPLES_DIR "/gzip", SAMPLES_DIR "/snappy",
+                                        SAMPLES_DIR "/lz4", SAMPLES_DIR "/zstd"};
+    FILE *file = fopen(paths[codec], "rb");
+
+    ck_assert_ptr_nonnull(file);
+    bytes.len = 0;
+    bytes.len = fread(hf_buf_reserve(&bytes, 1000), 1, 1000, file);
+    fclose(file);
+}
+
+static enum hf_batch_error check_bytes(void)
+{
+    return hf_batch_check(hf_buf_slice(&bytes), &scratch, &checked);
+}
+
+static enum hf_batch_error check_repaired(void)
+{
+    hf_store_u32(bytes.data + 8, __builtin_bswap32((uint32_t)bytes.len - 12));
+    hf_batch_set_max_timestamp(bytes.data, 0);
+    return check_bytes();
+}
+
+START_TEST(a_batch_of_another_implementation_is_read)
+{
+    struct hf_batch_reader reader;
+    struct hf_record_header header;
+    struct hf_record r;
+
+    load_sample(_i);
+    hf_batch_set_base_offset(bytes.data, 40);
+    ck_assert_int_eq(check_bytes(), HF_BATCH_OK);
+    ck_assert_int_eq(hf_batch_codec(&checked.batch), _i);
+    ck_assert(checked.has_keyless && checked.max_timestamp == 1100 && checked.plain_bytes == 135);
+    ck_assert(checked.batch.producer_id == 7 && checked.batch.producer_epoch == 1 && checked.batch.base_sequence == 5);
+    ck_assert_int_eq(hf_batch_last_offset(&checked.batch), 42);
+
+    ck_assert_int_eq(hf_batch_open(&reader, &checked.batch, &scratch), HF_BATCH_OK);
+    ck_assert(hf_batch_read(&reader, &r) && r.offset == 40 && r.timestamp == 1000);
+    ck_assert(hf_slice_is(r.key, "key") && r.value.len == 100 && r.header_count == 2);
+    ck_assert(hf_record_next_header(&r.headers, &header) && hf_slice_is(header.key, "h") && header.value.len == 1);
+    ck_assert(hf_record_next_header(&r.headers, &header) && header.value.ptr == NULL);
+    ck_assert(!hf_record_next_header(&r.headers, &header));
+    ck_assert(hf_batch_read(&reader, &r) && r.timestamp == 900 && r.key.ptr == NULL && r.value.ptr != NULL);
+    ck_assert(hf_batch_read(&reader, &r) && r.offset == 42 && r.key.ptr != NULL && r.value.ptr == NULL);
+    ck_assert(!hf_batch_read(&reader, &r) && !reader.failed);
+}
+END_TEST
+
+START_TEST(the_writer_produces_the_bytes_of_another_implementation)
+{
+    const struct hf_record_header headers[] = {{hf_slice_str("h"), hf_slice_str("x")}, {hf_slice_str("n"), NULL_SLICE}};
+    struct hf_batch_writer writer;
+    char value[100];
+
+    memset(value, 'v', sizeof value);
+    hf_buf_put(&other, "before", 6);
+    hf_batch_begin(&writer, &other);
+    writer.header.producer_id = 7;
+    writer.header.producer_epoch = 1;
+    writer.header.base_sequence = 5;
+    hf_batch_add(&writer, 1000, hf_slice_str("key"), hf_slice(value, sizeof value), headers, 2);
+    hf_batch_add(&writer, 900, NULL_SLICE, hf_slice_str(""), NULL, 0);
+    hf_batch_add(&writer, 1100, hf_slice_str(""), NULL_SLICE, NULL, 0);
+    load_sample(HF_CODEC_NONE);
+    hf_batch_set_base_offset(bytes.data, 0);
+    ck_assert(hf_slice_eq(hf_batch_finish(&writer), hf_buf_slice(&bytes)));
+}
+END_TEST
+
+START_TEST(a_truncated_or_extended_batch_is_refused)
+{
+    size_t len;
+
+    load_sample(_i);
+    len = bytes.len;
+    for (bytes.len = 0; bytes.len < len; bytes.len++)
+        ck_assert_int_eq(check_bytes(), HF_BATCH_CORRUPT);
+    hf_buf_put_u8(&bytes, 0);
+    ck_assert_int_eq(check_bytes(), HF_BATCH_INVALID);
+    for (; bytes.len >= HF_BATCH_HEADER_BYTES; bytes.len--)
+        ck_assert_int_eq(check_repaired(), bytes.len == len ? HF_BATCH_OK : HF_BATCH_INVALID);
+}
+END_TEST
+
+START_TEST(a_producer_cannot_send_these)
+{
+    static const struct {
+        size_t at;
+        uint8_t byte;
+        enum hf_batch_error error;
+    } changes[] = {
+        {16, 1, HF_BATCH_OLD_FORMAT},
+        {22, 5, HF_BATCH_UNKNOWN_CODEC},
+        {22, HF_CODEC_GZIP, HF_BATCH_INVALID},
+        {22, HF_BATCH_CONTROL, HF_BATCH_INVALID},
+        {22, HF_BATCH_APPEND_TIME, HF_BATCH_INVALID},
+        {22, HF_BATCH_TRANSACTIONAL, HF_BATCH_OK},
+        {26, 3, HF_BATCH_INVALID},    /* last offset delta */
+        {43, 0x80, HF_BATCH_INVALID}, /* producer id */
+        {51, 0x80, HF_BATCH_INVALID}, /* epoch */
+        {53, 0x80, HF_BATCH_INVALID}, /* sequence */
+        {57, 0x80, HF_BATCH_INVALID}, /* count */
+        {65, 2, HF_BATCH_INVALID},    /* offset delta of the first record */
+        {66, 3, HF_BATCH_INVALID},    /* key length -2 */
+        {172, 1, HF_BATCH_INVALID},   /* header count -1 */
+        {172, 2, HF_BATCH_INVALID},   /* one header too few */
+    };
+
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        load_sample(HF_CODEC_NONE);
+        bytes.data[changes[i].at] = changes[i].byte;
+        ck_assert_msg(check_repaired() == changes[i].error, "change %zu", i);
+    }
+    load_sample(HF_CODEC_NONE);
+    bytes.data[100] ^= 1;
+    ck_assert_int_eq(check_bytes(), HF_BATCH_CORRUPT);
+}
+END_TEST
+
+START_TEST(decompression_stops_at_the_limit)
+{
+    enum hf_codec codec = (enum hf_codec)_i;
+    struct hf_prng prng;
+
+    hf_prng_seed(&prng, 1);
+    while (bytes.len < (256u << 10))
+        hf_buf_put_u64(&bytes, bytes.len < 80000 ? hf_prng_next(&prng) : 0);
+    hf_codec_compress(codec, hf_buf_slice(&bytes), &other);
+    ck_assert_int_eq(hf_codec_decompress(codec, hf_buf_slice(&other), 1000, &scratch), HF_BATCH_TOO_LARGE);
+    ck_assert_uint_le(scratch.cap, 2048);
+    ck_assert_int_eq(hf_codec_decompress(codec, hf_buf_slice(&other), bytes.len - 1, &scratch), HF_BATCH_TOO_LARGE);
+    ck_assert_int_eq(hf_codec_decompress(codec, hf_buf_slice(&other), bytes.len, &scratch), HF_BATCH_OK);
+    ck_assert(hf_slice_eq(hf_buf_slice(&scratch), hf_buf_slice(&bytes)));
+}
+END_TEST
+
+START_TEST(a_compacted_batch_keeps_its_offsets_and_producer)
+{
+    struct hf_batch_reader reader;
+    struct hf_batch_writer writer;
+    struct hf_batch batch;
+    struct hf_record r;
+    struct hf_slice rest;
+
+    load_sample(_i);
+    hf_batch_set_base_offset(bytes.data, 40);
+    ck_assert_int_eq(check_bytes(), HF_BATCH_OK);
+    ck_assert_int_eq(hf_batch_open(&reader, &checked.batch, &scratch), HF_BATCH_OK);
+    ck_assert(hf_batch_read(&reader, &r) && hf_batch_read(&reader, &r));
+    hf_batch_begin_like(&writer, &other, &checked.batch);
+    hf_batch_keep(&writer, &r);
+    hf_batch_finish(&writer);
+    hf_batch_begin_like(&writer, &other, &checked.batch);
+    hf_batch_finish(&writer);
+
+    rest = hf_buf_slice(&other);
+    ck_assert(hf_batch_next(&rest, &batch) && (int)hf_batch_codec(&batch) == _i);
+    ck_assert(hf_batch_last_offset(&batch) == 42 && batch.producer_id == 7 && batch.max_timestamp == 900);
+    ck_assert_int_eq(hf_batch_open(&reader, &batch, &scratch), HF_BATCH_OK);
+    ck_assert(hf_batch_read(&reader, &r) && r.offset == 41 && r.timestamp == 900);
+    ck_assert(!hf_batch_read(&reader, &r) && !reader.failed);
+    ck_assert(hf_batch_next(&rest, &batch) && batch.bytes.len == HF_BATCH_HEADER_BYTES && batch.count == 0);
+    ck_assert(hf_batch_codec(&batch) == HF_CODEC_NONE && hf_batch_last_offset(&batch) == 42 && rest.len == 0);
+}
+END_TEST
+
+START_TEST(the_append_time_replaces_all_timestamps)
+{
+    struct hf_batch_reader reader;
+    struct hf_batch batch;
+    struct hf_record r;
+
+    load_sample(HF_CODEC_NONE);
+    hf_batch_set_append_time(bytes.data, 5000);
+    ck_assert_uint_eq(__builtin_bswap32(hf_load_u32(bytes.data + 17)), hf_crc32c(0, bytes.data + 21, bytes.len - 21));
+    ck_assert_int_eq(hf_batch_parse(hf_buf_slice(&bytes), &batch), HF_BATCH_OK);
+    ck_assert_int_eq(hf_batch_open(&reader, &batch, NULL), HF_BATCH_OK);
+    ck_assert(hf_batch_read(&reader, &r) && r.timestamp == 5000);
+}
+END_TEST
+
+START_TEST(markers_have_their_outcome)
+{
+    struct hf_batch batch;
+    struct hf_slice rest;
+
+    load_sample(HF_CODEC_NONE);
+    hf_batch_put_marker(&bytes, 9, 3, true, 77);
+    hf_batch_put_marker(&bytes, 9, 4, false, 78);
+    rest = hf_buf_slice(&bytes);
+    ck_assert(hf_batch_next(&rest, &batch) && hf_batch_marker(&batch) == HF_MARKER_NONE);
+    ck_assert(hf_batch_next(&rest, &batch) && hf_batch_marker(&batch) == HF_MARKER_COMMIT);
+    ck_assert(batch.bytes.len == 78 && batch.producer_id == 9 && batch.producer_epoch == 3);
+    ck_assert(batch.base_sequence == -1 && batch.attributes == (HF_BATCH_CONTROL | HF_BATCH_TRANSACTIONAL));
+    ck_assert(hf_batch_next(&rest, &batch) && hf_batch_marker(&batch) == HF_MARKER_ABORT);
+    ck_assert(!hf_batch_next(&rest, &batch));
+}
+END_TEST
+
+START_TEST(keys_hash_as_in_other_clients)
+{
+    ck_assert_uint_eq(hf_murmur2(NULL_SLICE), 0x106e08d9);
+    ck_assert_uint_eq(hf_murmur2(hf_slice_str("a")), 0xa2d0b27c);
+    ck_assert_uint_eq(hf_murmur2(hf_slice_str("ab")), 0x12d8262a);
+    ck_assert_uint_eq(hf_murmur2(hf_slice_str("abcd")), 0xb11ab5f4);
+    ck_assert_uint_eq(hf_murmur2(hf_slice_str("\xff\xfe\xfd\xfc\xfb")), 0x1f3ca77f);
+    ck_assert_uint_eq(hf_partition_of_key(hf_slice_str("order-12345"), 1000), 0x17d969a9 % 1000);
+    ck_assert_int_eq(hf_batch_sequence_after(INT32_MAX - 1, 3), 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("batch");
+    TCase *t = tcase_create("batch");
+    SRunner *r;
+    int failed;
+
+    tcase_add_checked_fixture(t, NULL, free_buffers);
+    tcase_add_loop_test(t, a_batch_of_another_implementation_is_read, HF_CODEC_NONE, HF_CODEC_ZSTD + 1);
+    tcase_add_test(t, the_writer_produces_the_bytes_of_another_implementation);
+    tcase_add_loop_test(t, a_truncated_or_extended_batch_is_refused, HF_CODEC_NONE, HF_CODEC_ZSTD + 1);
+    tcase_add_test(t, a_producer_cannot_send_these);
+    tcase_add_loop_test(t, decompression_stops_at_the_limit, HF_CODEC_GZIP, HF_CODEC_ZSTD + 1);
+    tcase_add_loop_test(t, a_compacted_batch_keeps_its_offsets_and_producer, HF_CODEC_NONE, HF_CODEC_ZSTD + 1);
+    tcase_add_test(t, the_append_time_replaces_all_timestamps);
+    tcase_add_test(t, markers_have_their_outcome);
+    tcase_add_test(t, keys_hash_as_in_other_clients);
+    suite_add_tcase(s, t);
+    r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
