@@ -10,7 +10,9 @@
  *   requires: for LINEARIZABLE, what any node had when the read was sent; for SESSION, what the connection has seen,
  *   written or waited for; for BOUNDED, what any node had that long before. No read reflects a later write of its own
  *   connection.
- * - Tokens: a lane's token is the highest index of its replies. */
+ * - Tokens: a lane's token is the highest index of its replies.
+ *
+ * The model has no topics. For their commands only the indexes are checked here, and work_topic.c checks the rest. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
@@ -67,7 +69,7 @@ static void hear(struct sim *s, const struct hf_log_entry *e)
         hf_sim_complain(s, "entry %" PRIu64 " is given to a state, and no node had %" PRIu64, e->index, newest + 1);
         return;
     }
-    if (!hf_model_apply(s->model, e, &why))
+    if (!hf_model_apply(s->model, e, &why) && !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds %s", e->index, why);
     if (a->n_delivered == 0 || a->delivered[a->n_delivered - 1].ms != now) {
         if (a->n_delivered == a->cap) {
@@ -111,6 +113,11 @@ static uint64_t delivered_before(const struct hf_audit *a, uint64_t ms)
 }
 
 /* ---- what was sent ------------------------------------------------------------------------------------ */
+
+static bool is_modeled(const struct sim *s, const struct request *r)
+{
+    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC;
+}
 
 static struct promise *promise_of(struct hf_audit *a, const uint64_t sum[2])
 {
@@ -163,7 +170,7 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
     /* HF.WAIT promises its token and no more. */
     c->batch[r->place].is_promising =
         is_write || (r->req.level <= HF_READ_SESSION && r->req.command->special != HF_SPECIAL_WAIT);
-    if (is_write)
+    if (is_write && is_modeled(s, r))
         promise(s, r);
 }
 
@@ -196,6 +203,8 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
     struct hf_reader in = hf_reader(flat);
     struct hf_slice text;
 
+    if (!is_modeled(s, r) && r->req.outcome == HF_OUTCOME_REPLIED && r->req.index != 0)
+        return ANSWER_GIVEN;
     hf_read_u8(&in);
     text = hf_read_slice(&in);
     for (unsigned i = 0; i < APPLIED_ERRORS; i++)
@@ -203,7 +212,7 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
             return ANSWER_GIVEN;
     if (begins(text, "UNKNOWN") && (r->req.command->flags & HF_CMD_WRITE))
         return ANSWER_UNKNOWN;
-    if (begins(text, "ERR") && memmem(text.ptr, text.len, "feature level", 13) == NULL)
+    if (begins(text, "ERR") && !s->has_no_model && memmem(text.ptr, text.len, "feature level", 13) == NULL)
         hf_sim_complain(s, "an error that nobody asked for: %.*s", (int)text.len, (const char *)text.ptr);
     if (begins(text, "TIMEOUT") && r->req.command->special != HF_SPECIAL_WAIT)
         hf_sim_complain(s, "a command that waits for nothing: %.*s", (int)text.len, (const char *)text.ptr);
@@ -260,7 +269,10 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
         else
             c = NULL;
     }
-    if (c) {
+    if (!is_modeled(s, r)) {
+        if (hf_sim_is_by_suspect(s, r))
+            return false;
+    } else if (c) {
         c->is_claimed = true;
         c->is_loose = r->req.index == 0;
     } else if (hf_sim_excuse(s, r)) {
@@ -285,10 +297,10 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     uint64_t index = r->req.index, limit, age_ms;
     bool is_right;
 
-    if (!hf_model_read(s->model, index, &r->req.args, &expected))
+    if (is_modeled(s, r) && !hf_model_read(s->model, index, &r->req.args, &expected))
         complain_of(s, r, "the model does not know it", 0);
-    is_right = hf_model_equal(flat, hf_buf_slice(&expected.buf));
-    if (!is_right && !hf_sim_excuse(s, r)) {
+    is_right = is_modeled(s, r) ? hf_model_equal(flat, hf_buf_slice(&expected.buf)) : !hf_sim_is_by_suspect(s, r);
+    if (!is_right && is_modeled(s, r) && !hf_sim_excuse(s, r)) {
         trace_reply(s, "answered", flat);
         trace_reply(s, "expected", hf_buf_slice(&expected.buf));
         complain_of(s, r, "something else stood there; newest entry", hf_model_index(s->model));
@@ -358,7 +370,7 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     if (hf_reply_first_tag(flat) == HF_REPLY_ERROR) {
         enum answer answer = judge_error(s, r, flat);
 
-        if (answer == ANSWER_NONE && is_write)
+        if (answer == ANSWER_NONE && is_write && is_modeled(s, r))
             promise_of(s->audit, r->sum)->refused++;
         if (answer != ANSWER_GIVEN)
             return answer;
@@ -484,7 +496,7 @@ void hf_sim_audit_read_all(struct sim *s, struct node *n)
     struct walk w = {.s = s, .c = &s->visitor};
 
     /* It may be one that the cluster does not let in: it has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < 3)
+    if (hf_state_level(hf_replica_state(n->node)) < 3 || s->has_no_model)
         return;
     if (w.c->lane)
         hf_sim_abandon(w.c);
@@ -511,7 +523,7 @@ static void count_logged(void *data, const struct hf_model_command *c)
         return;
     if (p)
         p->logged++;
-    else if (c->op != HF_OP_SETTING && c->op != HF_OP_LEVEL)
+    else if (c->op != HF_OP_SETTING && c->op != HF_OP_LEVEL && c->op < HF_OP_FIRST_TOPIC && !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds a command that nobody sent (number %u)", c->index, c->op);
 }
 

@@ -178,25 +178,48 @@ static void on_reply(struct hf_dispatch_req *req)
     hf_sim_release_request(req);
 }
 
-struct request *hf_sim_new_request(const char *text)
+static struct request *new_request(const struct hf_args *words)
 {
-    size_t len = strlen(text);
-    struct request *r = hf_calloc(1, sizeof *r + len + 1);
     struct hf_reply err = {0};
-    char *save = NULL;
+    struct request *r;
+    size_t len = 0;
 
-    HF_ASSERT(len < TEXT_MAX);
-    memcpy(r->bytes, text, len + 1);
-    for (char *word = strtok_r(r->bytes, " ", &save); word; word = strtok_r(NULL, " ", &save)) {
-        HF_ASSERT(r->req.args.n < WORDS_MAX);
-        r->words[r->req.args.n++] = hf_slice_str(word);
+    for (uint32_t i = 0; i < words->n; i++)
+        len += words->at[i].len + 1;
+    r = hf_calloc(1, sizeof *r + len);
+    len = 0;
+    HF_ASSERT(words->n <= WORDS_MAX);
+    for (uint32_t i = 0; i < words->n; i++) {
+        r->words[i] = hf_slice(r->bytes + len, words->at[i].len);
+        if (words->at[i].len != 0)
+            memcpy(r->bytes + len, words->at[i].ptr, words->at[i].len);
+        len += words->at[i].len + 1;
     }
-    r->req.args.at = r->words;
-    r->req.command = text[0] == '_' ? hf_command_internal(r->words[0]) : hf_command_resolve(&r->req.args, &err);
+    r->req.args = (struct hf_args){r->words, words->n};
+    r->req.command = r->bytes[0] == '_' ? hf_command_internal(r->words[0]) : hf_command_resolve(&r->req.args, &err);
     HF_ASSERT(r->req.command != NULL);
     r->req.cb = on_reply;
     hf_reply_free(&err);
     return r;
+}
+
+uint32_t hf_sim_split(const char *text, struct hf_slice words[WORDS_MAX])
+{
+    uint32_t n = 0;
+
+    for (text += strspn(text, " "); *text; text += strspn(text, " ")) {
+        HF_ASSERT(n < WORDS_MAX);
+        words[n] = hf_slice(text, strcspn(text, " "));
+        text += words[n++].len;
+    }
+    return n;
+}
+
+struct request *hf_sim_new_request(const char *text)
+{
+    struct hf_slice words[WORDS_MAX];
+
+    return new_request(&(struct hf_args){words, hf_sim_split(text, words)});
 }
 
 /* NULL: the node has not heard of it yet; then it does not decide. */
@@ -207,12 +230,10 @@ static struct hf_rights_user *user_of(struct sim *s, const struct client *c)
     return hf_rights_find(rights, hf_slice_str(c->user ? c->user : "default"));
 }
 
-struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
-                            uint64_t bound_ms,
-                            void (*done)(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply))
+static struct request *submit(struct sim *s, struct client *c, struct request *r, const char *text,
+                              enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
 {
     static const char *const names[] = {"", " (session)", " (bounded)", " (eventual)"};
-    struct request *r = hf_sim_new_request(text);
 
     HF_ASSERT(c->n_busy < PIPELINE_MAX);
     if (c->n_busy == 0)
@@ -229,6 +250,20 @@ struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, e
     hf_sim_audit_sent(s, c, r);
     hf_lane_submit(c->lane, &r->req);
     return r;
+}
+
+struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
+                            uint64_t bound_ms, hf_sim_done_cb *done)
+{
+    return submit(s, c, hf_sim_new_request(text), text, level, bound_ms, done);
+}
+
+struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct hf_args *words,
+                                  enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
+{
+    struct request *r = new_request(words);
+
+    return submit(s, c, r, r->bytes, level, bound_ms, done);
 }
 
 enum hf_read_level hf_sim_choose_level(struct sim *s, uint64_t *bound_ms)

@@ -563,7 +563,7 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
         break;
     }
     default:
-        if (!hf_model_run_key(m, op, &in, out) && !hf_model_run_hash(m, op, &in, out) &&
+        if (op < HF_OP_FIRST_TOPIC && !hf_model_run_key(m, op, &in, out) && !hf_model_run_hash(m, op, &in, out) &&
             !hf_model_run_items(m, op, &in, out) && !hf_model_run_stream(m, op, &in, out) &&
             !hf_model_run_wait(m, op, &in, out) && !hf_model_run_script(m, op, &in, out))
             m->problem = "a command that no client sends";

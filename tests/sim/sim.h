@@ -319,12 +319,14 @@ struct client {
     struct client_lock lock;
 };
 
+typedef void hf_sim_done_cb(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
+
 struct request {
     struct hf_dispatch_req req; /* must be first: the lane frees the block */
     struct client *client;      /* NULL once the client has abandoned it */
     struct node *probe;
     /* The sender's callback, called once. The reply is empty unless the answer is GIVEN. */
-    void (*done)(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
+    hf_sim_done_cb *done;
     uint64_t started_ms;
     struct {
         uint32_t key, op; /* in the key's history */
@@ -408,6 +410,7 @@ struct sim {
     bool is_healing, is_ending, is_broken, trace, is_telling; /* is_ending: clients send no more commands */
     char complaint[1024];
     const char *complaint_format;
+    bool has_no_model;     /* a scripted case sends commands that the model lacks, and checks the replies itself */
     bool heals;            /* auto-repair */
     bool knows_harm;       /* all damage is recorded in the nodes, so any other report is a false alarm */
     struct {               /* a recent copy of a file, to simulate a lost write */
@@ -537,12 +540,16 @@ void hf_sim_check_files(struct sim *s, struct node *n);
 /* ---- clients.c */
 /* Connects the client to the node and abandons its previous connection. Returns false if the node is down or paused. */
 bool hf_sim_connect(struct client *c, struct node *n);
+/* Splits a text at spaces and returns the number of words, which point into it. */
+uint32_t hf_sim_split(const char *text, struct hf_slice words[WORDS_MAX]);
 struct request *hf_sim_new_request(const char *text);
 void hf_sim_release_request(struct hf_dispatch_req *req);
 /* Sends a command of space-separated words. level and bound_ms (for BOUNDED) apply to reads. */
 struct request *hf_sim_send(struct sim *s, struct client *c, const char *text, enum hf_read_level level,
-                            uint64_t bound_ms,
-                            void (*done)(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply));
+                            uint64_t bound_ms, hf_sim_done_cb *done);
+/* The same for words that may contain any bytes. They are copied. */
+struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct hf_args *words,
+                                  enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
 /* A command that is built word by word. */
 struct hf_sim_text {
     char s[TEXT_MAX];
