@@ -145,11 +145,12 @@ int hf_apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_a
 {
     bool are_settings_changed = false;
 
-    return hf_apply_entry_noting(s, e, result, NULL, &are_settings_changed, why, why_size);
+    return hf_apply_entry_noting(s, e, result, NULL, NULL, &are_settings_changed, why, why_size);
 }
 
 int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result,
-                          struct hf_feed *feed, bool *are_settings_changed, char *why, size_t why_size)
+                          struct hf_feed *feed, struct hf_records_changes *changes, bool *are_settings_changed,
+                          char *why, size_t why_size)
 {
     const struct hf_store_meta *meta = hf_store_meta(s);
     struct hf_slice bytes = hf_slice(e->data, e->len);
@@ -200,6 +201,7 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
         }
         if (is_paced)
             keep_pace(s, feed);
+        (void)changes;
         hf_store_end(s, bytes);
         err = hf_store_error(s, &text);
     }

@@ -12,6 +12,7 @@
 #include "command/command.h"
 #include "command/status.h"
 #include "entry/entry.h"
+#include "records/records.h"
 #include "store/store.h"
 
 /* ---- synchronous core ---------------------------------------------------------------------------- */
@@ -29,7 +30,8 @@ struct hf_apply_result {
 void hf_apply_result_free(struct hf_apply_result *r);
 struct hf_slice hf_apply_result_at(const struct hf_apply_result *r, uint32_t position);
 
-/* Applies one entry of any type. Entries at or below the applied index are skipped (replay). result may be NULL. Errors
+/* Applies one entry of any type. Entries at or below the applied index are skipped (replay). result may be NULL. The
+ * blocks of topics are discarded. Errors
  * are fatal for the node and are explained in `why`: HF_E_VERSION or HF_E_CORRUPT for an unknown op or a malformed
  * entry (none of it takes effect), or an error of the store. */
 HF_MUST_CHECK int hf_apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result,
@@ -85,6 +87,7 @@ struct hf_state_read {
 
 struct hf_state_config {
     struct hf_store_config store;
+    const char *records_dir; /* for segment files; NULL = HF_RECORDS_DIR_NAME beside the database. Copied */
     /* When the writer starts the next generation; see commit.c. */
     uint64_t commit_interval_ms;   /* after this time, if there is little to write (default 1000) */
     uint64_t commit_bytes_max;     /* at this many changed bytes; 0 = 7/16 of the store's memory */
@@ -165,6 +168,8 @@ uint64_t hf_state_reported_index(const struct hf_state *st);
 /* Return the path and VFS of the current database, for copying it. Loop thread; valid until a swap. */
 const char *hf_state_path(const struct hf_state *st);
 const char *hf_state_vfs(const struct hf_state *st);
+/* Returns the segment files. They outlive swaps and suspensions. */
+struct hf_records *hf_state_records(const struct hf_state *st);
 /* Returns the cluster's feature level (setting "level") as of the last entry whose effects were reported. Loop
  * thread. */
 uint32_t hf_state_level(const struct hf_state *st);

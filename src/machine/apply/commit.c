@@ -10,6 +10,9 @@
  *   - the entries since the last one would take long to replay after a crash, or
  *   - a caller requests it, as a backup does.
  *
+ * A generation is written only after the blocks that it names are synced (records/records.h): once it is committed, the
+ * journal no longer has their bytes.
+ *
  * Between generations, the writer thread advances the rewrite of the database, if there is one (rewrite.c). */
 #include "apply/internal.h"
 
@@ -51,13 +54,27 @@ static void submit_step(struct hf_state *st)
 {
     struct commits *c = &st->commits;
 
-    if (st->is_closing || st->is_failed || c->is_job_out)
+    if (st->is_closing || st->is_failed || c->is_job_out || c->awaits_blocks)
         return;
     c->is_job_out = true;
     c->job_writer = c->writer;
     c->database = st->database;
     c->stepped_ms = st->env->boot_ms(st->env);
     st->env->executor_submit(st->env, st->write_executor, &c->job);
+}
+
+static void on_blocks_synced(struct hf_records_sync *sync)
+{
+    struct hf_state *st = sync->data;
+
+    st->commits.awaits_blocks = false;
+    submit_step(st);
+}
+
+static void stop_awaiting_blocks(struct hf_state *st)
+{
+    hf_records_cancel_sync(st->records, &st->commits.sync);
+    st->commits.awaits_blocks = false;
 }
 
 static void on_retry(struct hf_timer *timer)
@@ -135,6 +152,8 @@ bool commit_is_memory_full(const struct hf_state *st)
 {
     const struct commits *c = &st->commits;
 
+    if (hf_records_unwritten_bytes(st->records) >= HF_RECORDS_UNWRITTEN_MAX)
+        return true;
     /* Writing them is what gives memory back. */
     return is_full_to(c, 7) && (c->has_changes || c->is_writing || c->is_unsettled);
 }
@@ -275,6 +294,7 @@ static void on_swap(struct hf_state *st)
     struct commits *c = &st->commits;
 
     st->env->timer_stop(st->env, &c->retry_timer);
+    stop_awaiting_blocks(st);
     c->is_writing = c->is_unsettled = c->awaits_reader = c->is_retrying = false;
     c->pause_ms = 0;
 }
@@ -301,6 +321,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
         c->is_committed = false;
         c->generation_bytes = j->frozen_bytes;
         room_note_frozen(&st->room);
+        c->awaits_blocks = !hf_records_sync(st->records, &c->sync);
         submit_step(st);
     }
     /* A read from before the commit would keep it out of the checkpoint, and the WAL would grow by the next one. */
@@ -311,6 +332,7 @@ void commit_on_job(struct hf_state *st, struct state_job *j)
     if (j->kind == JOB_SETTLE && !j->is_unfinished) {
         c->is_unsettled = false;
         redo_files_cut(st->redo, j->meta.applied_index);
+        hf_records_on_durable(st->records, j->meta.applied_index);
         if (st->events.on_durable)
             st->events.on_durable(st->events.data, &j->meta);
     }
@@ -326,6 +348,7 @@ void commit_start(struct hf_state *st, const struct hf_state_config *config)
     c->timer = (struct hf_timer){.data = st, .cb = on_timer};
     c->retry_timer = (struct hf_timer){.data = st, .cb = on_retry};
     c->job = (struct hf_job){.data = st, .run = write_step, .done = on_step};
+    c->sync = (struct hf_records_sync){.data = st, .cb = on_blocks_synced};
     c->writer = hf_store_writer(st->store);
     c->memory_max = hf_store_memory_max(st->store);
     /* What redo files have brought is committed even if no entry comes. */
@@ -363,12 +386,14 @@ static void complete_redo_file(struct hf_state *st)
 void commit_end(struct hf_state *st)
 {
     struct hf_store *store = st->store;
-    bool is_current = rewriter_close(st);
+    bool is_current = rewriter_close(st), has_blocks = hf_records_finish(st->records);
     uint64_t deadline_ms;
 
     if (!store)
         return;
-    if (!is_current) { /* the journal has the changes */
+    if (has_blocks)
+        redo_files_on_synced(st->redo);
+    if (!is_current || !has_blocks) { /* the journal has the changes */
         hf_store_abandon(store);
         return;
     }
@@ -398,7 +423,7 @@ void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes)
     st->commits.log_bytes_max = bytes != 0 && bytes < LOG_BYTES_MAX ? bytes : LOG_BYTES_MAX;
 }
 
-uint64_t hf_state_stall_ms(struct hf_state *st)
+static uint64_t writer_stall_ms(struct hf_state *st)
 {
     struct commits *c = &st->commits;
     uint64_t now_ms = st->env->boot_ms(st->env), progress;
@@ -414,9 +439,17 @@ uint64_t hf_state_stall_ms(struct hf_state *st)
     return now_ms - c->stepped_ms;
 }
 
+uint64_t hf_state_stall_ms(struct hf_state *st)
+{
+    uint64_t writer_ms = writer_stall_ms(st), records_ms = st->records ? hf_records_stall_ms(st->records) : 0;
+
+    return writer_ms > records_ms ? writer_ms : records_ms;
+}
+
 bool hf_state_is_stuck(struct hf_state *st, uint64_t patience_ms)
 {
-    return commit_is_memory_full(st) && (st->commits.is_retrying || hf_state_stall_ms(st) >= patience_ms);
+    return commit_is_memory_full(st) &&
+           (st->commits.is_retrying || hf_records_is_disk_full(st->records) || hf_state_stall_ms(st) >= patience_ms);
 }
 
 uint32_t hf_state_pressure(const struct hf_state *st)
@@ -426,11 +459,14 @@ uint32_t hf_state_pressure(const struct hf_state *st)
                                .held_bytes = c->held_bytes,
                                .changed_bytes = c->changed_bytes,
                                .frozen_bytes = c->frozen_bytes};
+    uint64_t of_blocks = hf_records_unwritten_bytes(st->records) * PRESSURE_FULL / HF_RECORDS_UNWRITTEN_MAX;
+    uint32_t of_rows;
 
     if (c->is_writing && c->writer) {
         f.stage = c->is_committed ? WRITER_CHECKPOINTS : WRITER_COMMITS;
         f.generation_bytes = c->generation_bytes;
-        f.done_permille = hf_writer_done_permille(c->writer, c->is_committed);
+        f.done_permille = c->awaits_blocks ? 0 : hf_writer_done_permille(c->writer, c->is_committed);
     }
-    return pressure_of(&f);
+    of_rows = pressure_of(&f);
+    return of_blocks <= of_rows ? of_rows : of_blocks < 1000 ? (uint32_t)of_blocks : 1000;
 }

@@ -18,14 +18,16 @@
 #include "base/buf.h"
 #include "command/feed.h"
 #include "command/monitor.h"
+#include "records/owner.h"
 
 #include <stdatomic.h>
 
-/* Like hf_apply_entry, but records the changes in `feed`, which may be NULL, and sets *are_settings_changed (never
- * clears it) if the entry may have changed settings. */
+/* Like hf_apply_entry, but records the changes in `feed` and `changes`, which may be NULL, and sets
+ * *are_settings_changed (never clears it) if the entry may have changed settings. */
 HF_MUST_CHECK int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e,
                                         struct hf_apply_result *result, struct hf_feed *feed,
-                                        bool *are_settings_changed, char *why, size_t why_size);
+                                        struct hf_records_changes *changes, bool *are_settings_changed, char *why,
+                                        size_t why_size);
 
 /* Replaces `out` with all settings of the store, sorted by name in byte order; each name and value is a u32 length and
  * bytes. Sets *level to the feature level. */
@@ -71,10 +73,11 @@ struct state_job {
     bool has_settings;            /* ITEMS, SWAP: `settings` and `level` are filled in */
     struct hf_buf settings;       /* in the format of hf_settings_list */
     uint32_t level;
-    struct hf_redo_piece piece; /* empty if none was created */
-    struct hf_feed feed;        /* ITEMS: the changes of the entries */
-    struct hf_store_meta meta;  /* SETTLE: what is durable; SWAP: of the new database. Its configuration points into the
-                                 * next field */
+    struct hf_redo_piece piece;        /* empty if none was created */
+    struct hf_feed feed;               /* ITEMS: the changes of the entries */
+    struct hf_records_changes records; /* ITEMS, SWAP: blocks to write and files to delete */
+    struct hf_store_meta meta; /* SETTLE: what is durable; SWAP: of the new database. Its configuration points into the
+                                * next field */
     struct hf_buf configuration;
     struct state_job *next; /* in the pool */
 };
@@ -84,12 +87,14 @@ struct commits {
     uint64_t interval_ms, bytes_max, log_bytes_max, step_rows;
     struct hf_timer timer, retry_timer;
     struct hf_job job;            /* the writer's job */
+    struct hf_records_sync sync;  /* of the blocks that the frozen generation names */
     struct hf_writer *writer;     /* of the current database */
     struct hf_writer *job_writer; /* the writer that the job uses */
     enum hf_written written;      /* by the last job */
     uint64_t database;            /* the database that the job was for */
     bool is_maintaining;          /* a FREEZE, SETTLE or FREE job is in progress */
     bool is_writing;              /* from FREEZE until everything is written */
+    bool awaits_blocks;           /* while writing: that sync has not finished */
     bool is_job_out;              /* the writer thread has the job */
     bool is_committed;            /* while writing: only the checkpoint remains */
     bool is_unsettled;            /* committed, but not yet taken over by the store */
@@ -144,6 +149,7 @@ struct hf_state {
     struct commits commits;
     struct rewriter *rewriter;
     struct redo_files *redo;
+    struct hf_records *records;
     struct long_reads longs;
     bool is_failed, is_closing; /* is_failed is also set during a suspension */
     bool is_suspended;
@@ -188,7 +194,7 @@ void commit_end(struct hf_state *st);
 void commit_change_writer(struct hf_state *st, struct hf_writer *old, struct hf_writer *next);
 void commit_on_job(struct hf_state *st, struct state_job *j); /* a job of the state thread is done */
 void commit_on_turn(struct hf_state *st);                     /* once per loop iteration */
-/* Reports whether changes have reached their memory limit, so that no entry should be applied until some are
+/* Reports whether changes or blocks have reached their memory limit, so that no entry should be applied until some are
  * written. */
 bool commit_is_memory_full(const struct hf_state *st);
 

@@ -28,6 +28,10 @@ struct redo_files {
     size_t n_bases;
     char *old_path; /* of a file that shrinks until it is gone */
     struct hf_timer shrink_timer;
+    struct hf_records *records;
+    struct hf_records_sync sync;
+    struct file_job *waiting, **last_waiting; /* a point that waits for that sync, and all later jobs */
+    uint32_t n_covered;                       /* of these, by that sync */
     bool is_closing;
     struct hf_counter *written;
     struct hf_gauge *index;
@@ -43,6 +47,7 @@ struct redo_files {
 struct file_job {
     struct hf_job job;
     struct redo_files *files;
+    struct file_job *next;
     char *path;
     struct hf_redo_piece piece;
     bool is_written, is_gone;
@@ -175,6 +180,43 @@ static void on_done(struct hf_job *job)
     hf_free(j);
 }
 
+static void start_waiting(struct redo_files *f, uint32_t n)
+{
+    for (; n != 0 && f->waiting; n--) {
+        struct file_job *j = f->waiting;
+
+        f->waiting = j->next;
+        f->env->executor_submit(f->env, f->executor, &j->job);
+    }
+}
+
+/* Starts the waiting jobs, or requests a sync if there is a point among them. */
+static void cover_waiting(struct redo_files *f)
+{
+    bool has_point = false;
+
+    f->n_covered = 0;
+    for (struct file_job *j = f->waiting; j; j = j->next) {
+        has_point = has_point || j->piece.point_index != 0;
+        f->n_covered++;
+    }
+    if (!has_point || !f->records || hf_records_sync(f->records, &f->sync))
+        start_waiting(f, f->n_covered);
+}
+
+static void on_blocks_synced(struct hf_records_sync *sync)
+{
+    struct redo_files *f = sync->data;
+
+    start_waiting(f, f->n_covered);
+    cover_waiting(f);
+}
+
+void redo_files_on_synced(struct redo_files *f)
+{
+    start_waiting(f, UINT32_MAX);
+}
+
 /* The job takes the path and the piece. */
 static void submit(struct redo_files *f, void (*run)(struct hf_job *), char *path, struct hf_redo_piece piece)
 {
@@ -185,7 +227,10 @@ static void submit(struct redo_files *f, void (*run)(struct hf_job *), char *pat
     j->path = path;
     j->piece = piece;
     f->queued_bytes += piece.bytes.len;
-    f->env->executor_submit(f->env, f->executor, &j->job);
+    *(f->waiting ? f->last_waiting : &f->waiting) = j;
+    f->last_waiting = &j->next;
+    if (f->waiting == j)
+        cover_waiting(f);
 }
 
 static void shrink_old(struct hf_timer *timer)
@@ -345,8 +390,8 @@ int redo_files_restore(struct redo_files *f, struct hf_store *s, struct hf_execu
     return 0;
 }
 
-int redo_files_open(struct hf_env *env, const char *database, uint64_t free_bytes_min, struct hf_stats *stats,
-                    struct redo_files **out)
+int redo_files_open(struct hf_env *env, const char *database, uint64_t free_bytes_min, struct hf_records *records,
+                    struct hf_stats *stats, struct redo_files **out)
 {
     struct redo_files *f = hf_calloc(1, sizeof *f);
     const char *slash = strrchr(database, '/');
@@ -358,6 +403,8 @@ int redo_files_open(struct hf_env *env, const char *database, uint64_t free_byte
     }
     f->env = env;
     f->shrink_timer = (struct hf_timer){.data = f, .cb = shrink_old};
+    f->records = records;
+    f->sync = (struct hf_records_sync){.data = f, .cb = on_blocks_synced};
     f->free_bytes_min = free_bytes_min;
     f->dir = slash ? hf_asprintf("%.*s", (int)(slash - database) + (slash == database), database) : hf_strdup(".");
     f->written = hf_stats_counter(stats, "state_redo_bytes_total", NULL, "Bytes written to redo files");
@@ -374,6 +421,12 @@ void redo_files_close(struct redo_files *f)
     f->is_closing = true;
     redo_files_hurry(f);
     delete_old(f);
+    while (f->waiting) {
+        struct file_job *j = f->waiting;
+
+        f->waiting = j->next;
+        on_done(&j->job);
+    }
     f->env->executor_close(f->env, f->executor);
     close_file(f);
     hf_free(f->bases);

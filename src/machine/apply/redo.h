@@ -5,13 +5,15 @@
 #define HF_APPLY_REDO_H
 
 #include "base/env.h"
+#include "records/records.h"
 #include "store/redo.h"
 
 struct redo_files;
 
-/* A file grows only while the disk has at least free_bytes_min free. */
+/* A file grows only while the disk has at least free_bytes_min free. A start skips the entries up to a point, so a
+ * point is written only after the blocks that `records` has by then are synced. `records` may be NULL. */
 HF_MUST_CHECK int redo_files_open(struct hf_env *env, const char *database, uint64_t free_bytes_min,
-                                  struct hf_stats *stats, struct redo_files **out);
+                                  struct hf_records *records, struct hf_stats *stats, struct redo_files **out);
 /* Calls hf_store_restore with the existing files and deletes those that it does not use. The work runs on the thread
  * that will use the store: malloc has one arena per thread, and the memory of these rows must be reusable for later
  * ones. */
@@ -28,7 +30,9 @@ void redo_files_cut(struct redo_files *f, uint64_t index);
 void redo_files_swap(struct redo_files *f, const char *database);
 /* Called when the node stops: later data is left to the operating system to write out. */
 void redo_files_hurry(struct redo_files *f);
-/* Waits for the thread to finish. */
+/* Reports that hf_records_finish has synced all blocks. */
+void redo_files_on_synced(struct redo_files *f);
+/* Waits for the thread to finish. Points whose blocks are not synced are discarded. */
 void redo_files_close(struct redo_files *f);
 
 #endif

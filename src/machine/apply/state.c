@@ -68,6 +68,7 @@ struct state_job *state_job_new(struct hf_state *st, enum job_kind kind)
 
 void state_job_recycle(struct state_job *j)
 {
+    hf_records_changes_free(&j->records);
     j->next = j->st->pool;
     j->st->pool = j;
 }
@@ -86,8 +87,8 @@ static void job_push(struct state_job *j, uintptr_t item)
 static int run_entry(struct state_job *j, struct hf_state_entry *req)
 {
     struct hf_apply_result *result = req->wants_replies ? &req->result : NULL;
-    int err =
-        hf_apply_entry_noting(j->st->store, req->entry, result, &j->feed, &j->has_settings, j->why, sizeof j->why);
+    int err = hf_apply_entry_noting(j->st->store, req->entry, result, &j->feed, &j->records, &j->has_settings, j->why,
+                                    sizeof j->why);
 
     if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
         /* The entry has a result that no other node has. A failed store commits nothing; the next start replays it. */
@@ -158,6 +159,7 @@ static void run_items(struct state_job *j)
         if (j->err != 0)
             break;
     }
+    hf_records_judge(j->st->store, &j->records);
     if (hf_store_changed_bytes(j->st->store) > changed_bytes)
         j->grown_bytes = hf_store_changed_bytes(j->st->store) - changed_bytes;
     if (j->entry_bytes >= MANY_BYTES)
@@ -240,6 +242,8 @@ static void run_swap(struct state_job *j)
     }
     keep_meta(j, hf_store_meta(st->store));
     hf_settings_list(st->store, &j->settings, &j->level);
+    hf_records_find_files(st->env->fs, hf_records_dir(st->records), &j->records);
+    hf_records_judge(st->store, &j->records);
     j->is_swapped = j->has_settings = true;
     st->is_noting = false;
     j->feed.index = j->meta.applied_index;
@@ -455,6 +459,7 @@ static void deliver_swap(struct state_job *j)
     hf_free(st->path);
     st->path = hf_strdup(swap->path);
     redo_files_swap(st->redo, st->path);
+    hf_records_on_durable(st->records, j->meta.applied_index);
     if (st->is_suspended)
         st->is_suspended = st->is_failed = false;
     st->applied_index = j->meta.applied_index;
@@ -513,8 +518,8 @@ static void finish_void_job(struct state_job *j)
 {
     struct hf_state *st = j->st;
 
-    if (j->piece.bytes.len != 0)
-        redo_files_append(st->redo, &j->piece);
+    hf_buf_free(&j->piece.bytes); /* its blocks are discarded */
+    j->piece = (struct hf_redo_piece){0};
     if (j->kind == JOB_ITEMS) {
         st->n_out--;
         deliver_items(j, true);
@@ -532,6 +537,17 @@ static void finish_void_job(struct state_job *j)
     state_job_recycle(j);
 }
 
+/* Before the replies, which may refer to the blocks, and before the piece of the redo file. Also after an error,
+ * because the store may still commit the earlier entries of the job. */
+static void take_records(struct state_job *j)
+{
+    struct hf_state *st = j->st;
+
+    if (j->is_swapped)
+        hf_records_keep_files(st->records);
+    hf_records_take(st->records, &j->records);
+}
+
 static void finish_job(struct hf_job *job)
 {
     struct state_job *j = job->data;
@@ -543,6 +559,7 @@ static void finish_job(struct hf_job *job)
         finish_void_job(j);
         return;
     }
+    take_records(j);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
     if (j->kind == JOB_REPORT)
@@ -676,6 +693,7 @@ void hf_state_suspend(struct hf_state *st)
     submit_open(st);
     st->is_suspended = st->is_failed = true;
     commit_stop(st);
+    hf_records_keep_files(st->records);
     st->first_due_ms = 0;
     st->suspended_database = ++st->database;
     state_submit(st, state_job_new(st, JOB_SUSPEND));
@@ -728,6 +746,11 @@ const char *hf_state_path(const struct hf_state *st)
 const char *hf_state_vfs(const struct hf_state *st)
 {
     return st->vfs;
+}
+
+struct hf_records *hf_state_records(const struct hf_state *st)
+{
+    return st->records;
 }
 
 uint32_t hf_state_level(const struct hf_state *st)
@@ -803,6 +826,37 @@ static void register_stats(struct hf_state *st, struct hf_stats *stats)
         hf_stats_gauge(stats, "state_queued_bytes", NULL, "Bytes of entries waiting to be applied");
 }
 
+static void on_records_room(void *data)
+{
+    state_give_room(data);
+}
+
+static void on_records_failed(void *data, int err, const char *why)
+{
+    stop_node(data, err, why);
+}
+
+static void open_records(struct hf_state *st, const struct hf_state_config *config, struct hf_stats *stats)
+{
+    struct hf_records_events events = {.data = st, .on_room = on_records_room, .on_failed = on_records_failed};
+    const char *path = config->store.path, *slash = strrchr(path, '/');
+    char *beside = hf_asprintf("%.*s" HF_RECORDS_DIR_NAME, slash ? (int)(slash - path) + 1 : 0, path);
+
+    st->records = hf_records_open(st->env, config->records_dir ? config->records_dir : beside, &events, stats);
+    hf_free(beside);
+}
+
+/* Finds the files whose deletion an earlier process did not complete. */
+static void clean_records(struct hf_state *st)
+{
+    struct hf_records_changes changes = {0};
+
+    hf_records_find_files(st->env->fs, hf_records_dir(st->records), &changes);
+    hf_records_judge(st->store, &changes);
+    hf_records_take(st->records, &changes);
+    hf_records_on_durable(st->records, hf_store_durable_index(st->store));
+}
+
 int hf_state_open(struct hf_env *env, const struct hf_state_config *config, const struct hf_state_events *events,
                   struct hf_stats *stats, struct hf_state **out, struct hf_store_meta *meta, char *why, size_t why_size)
 {
@@ -823,8 +877,9 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     if (err == 0)
         err = env->executor_open(env, "hf-writer", &st->write_executor);
     st->env = env;
+    open_records(st, config, stats);
     if (err == 0)
-        err = redo_files_open(env, config->store.path, config->redo_free_bytes_min, stats, &st->redo);
+        err = redo_files_open(env, config->store.path, config->redo_free_bytes_min, st->records, stats, &st->redo);
     if (err != 0)
         goto lack_threads;
     st->is_blank = st->is_suspended = st->is_failed = config->store.is_blank;
@@ -865,6 +920,8 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->first_due_ms = st->is_blank ? 0 : hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);
     hf_store_user_visit(st->store, put_user, &st->users);
+    if (!st->is_blank)
+        clean_records(st);
     env->post(env, &st->task);
     *out = st;
     return 0;
@@ -873,6 +930,7 @@ lack_threads:
     snprintf(why, why_size, "cannot start the state's threads: %s", hf_strerror(err));
 close_store:
     redo_files_close(st->redo);
+    hf_records_close(st->records);
     if (st->write_executor)
         env->executor_close(env, st->write_executor);
     if (st->executor)
@@ -909,6 +967,7 @@ void hf_state_close(struct hf_state *st)
     st->env->executor_close(st->env, st->write_executor);
     commit_end(st);
     redo_files_close(st->redo);
+    hf_records_close(st->records);
     long_reads_free(st);
     while (st->pool) {
         struct state_job *j = st->pool;

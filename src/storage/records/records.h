@@ -7,6 +7,8 @@
  *   read.c    the thread "hf-fetch"
  *   remove.c  decides when a file is deleted
  *
+ * owner.h has the functions for the state, and remote.h those for the tier.
+ *
  * Apply changes only the table, and collects the bytes in a struct hf_records_changes. The state (apply/apply.h) passes
  * them to a struct hf_records before it delivers the replies of the entry, and commits the store only after they are
  * synced. Bytes after the last block of the table mean nothing; replaying the journal writes them again.
@@ -51,6 +53,9 @@ struct hf_records_changes {
     } * blocks; /* in the order of their appends */
     uint32_t n_blocks, blocks_cap;
     struct hf_buf released; /* u64 ids of segments whose files may have become unnecessary */
+    /* private: those that need no file in the state at `index` */
+    struct hf_buf dropped, remote_only;
+    uint64_t index;
 };
 void hf_records_changes_free(struct hf_records_changes *changes);
 
@@ -140,8 +145,8 @@ struct hf_records_read {
  * been deleted meanwhile (HF_E_NOENT). A read cannot be canceled. cb is called at the latest from hf_state_close. */
 void hf_records_read(struct hf_records *r, struct hf_records_read *read);
 
-/* Sets the function that is called when a read finds a block damaged or missing in the local files, and the tier does
- * not have it. The segment may have been dropped meanwhile, so the callee must look it up. cb may be NULL. */
+/* Sets the function that is called when a read finds a block damaged or missing in the local files, unless its
+ * segment is REMOTE. The segment may have been dropped meanwhile, so the callee must look it up. cb may be NULL. */
 void hf_records_on_damage(struct hf_records *r, void (*cb)(void *data, const struct hf_block *block, int err),
                           void *data);
 
@@ -166,13 +171,13 @@ bool hf_records_sync(struct hf_records *r, struct hf_records_sync *sync);
 void hf_records_cancel_sync(struct hf_records *r, struct hf_records_sync *sync);
 
 /* While a hold exists, every file stays that the committed state named when the hold began, or that any later state
- * names. Take it before holding the database. It does not keep the files of REMOTE segments. */
+ * names. Take it before holding the database. A REMOTE segment does not count as naming its file. */
 struct hf_records_hold {
     /* private; zero it before the first use */
     struct hf_records_hold *previous, *next;
     uint64_t mark;
 };
-void hf_records_hold(struct hf_records *r, struct hf_records_hold *hold);
+void hf_records_hold(struct hf_records *r, struct hf_records_hold *hold); /* does nothing if it is taken */
 /* Does nothing if the hold is not taken. */
 void hf_records_release(struct hf_records *r, struct hf_records_hold *hold);
 

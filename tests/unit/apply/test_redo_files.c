@@ -43,7 +43,7 @@ START_TEST(test_a_redo_file_grows_only_while_the_disk_has_room)
     ck_assert_int_eq(hf_uv_env_open(&env), 0);
     env->fs->free_bytes = tell_free_bytes;
     free_bytes = disks[_i].free_bytes;
-    ck_assert_int_eq(redo_files_open(env, test_path(), disks[_i].free_bytes_min, stats, &files), 0);
+    ck_assert_int_eq(redo_files_open(env, test_path(), disks[_i].free_bytes_min, NULL, stats, &files), 0);
     for (unsigned k = 0; k < 3; k++) {
         struct hf_redo_piece piece = {.base_index = 7, .is_first = k == 0};
 
@@ -92,7 +92,7 @@ START_TEST(test_a_large_file_goes_bit_by_bit)
 
     ck_assert(file && ftruncate(fileno(file), size) == 0 && fclose(file) == 0);
     ck_assert_int_eq(hf_uv_env_open(&w.env), 0);
-    ck_assert_int_eq(redo_files_open(w.env, test_path(), 0, stats, &files), 0);
+    ck_assert_int_eq(redo_files_open(w.env, test_path(), 0, NULL, stats, &files), 0);
     hf_buf_put_u8(&piece.bytes, 1);
     redo_files_append(files, &piece);
     redo_files_cut(files, 8);

@@ -1,1 +1,3 @@
-# unit tests of src/storage/records
+# unit tests of src/storage/records: the real store, and files on a simulated disk
+test('records', executable('test_records', files('test_records.c'),
+  dependencies: [records_dep, store_dep, sim_world_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
