@@ -15,6 +15,7 @@ fuzz_targets = {
   'acl': {'deps': [acl_dep, local_dep]},
   'backup': {'deps': [base_dep, zstd_dep, jansson_dep, xxhash_dep, hiredis_tool_dep],
     'sources': files('../../src/programs/data/backup_file.c', '../../src/programs/tool/progress.c', '../../src/programs/tool/new_file.c')},
+  'batch': {'deps': [batch_dep]},
   'codec': {'deps': [consensus_dep, entry_dep, raft_dep]},
   'command': {'deps': [entry_dep, resp_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
     'sources': [fuzz_harness, files('../unit/command/fake_store.c', '../unit/command/fake_subscribers.c', '../../src/storage/store/users.c')]},
