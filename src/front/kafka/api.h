@@ -26,8 +26,8 @@
 #ifndef HF_KAFKA_API_H
 #define HF_KAFKA_API_H
 
+#include "broker/broker.h"
 #include "client/client.h"
-#include "dispatch/dispatch.h"
 #include "kafka/message.h"
 #include "topic/errors.h"
 
@@ -40,6 +40,7 @@ enum hf_kafka_api_flags {
     HF_KAFKA_BEFORE_LOGIN = 1 << 0, /* any other request closes a connection that has to authenticate */
     /* May start while earlier calls with this flag wait for the replies of their commands. Commands run in order. */
     HF_KAFKA_PIPELINED = 1 << 1,
+    HF_KAFKA_REPEATABLE = 1 << 2, /* its commands are idempotent, and are submitted again after HF_OUTCOME_UNKNOWN */
 };
 
 /* The errors of an API for commands without a result. HF_OUTCOME_TOO_LARGE is always 10. */
@@ -86,12 +87,15 @@ struct hf_kafka_session {
     struct hf_clients *clients;
     const struct hf_local_ops *node;
     struct hf_stats *stats;
+    struct hf_broker *broker;
     struct hf_client client;
     struct hf_login login;
     /* Owned by sasl.c. Both pointers are initially NULL; `sasl` is freed with hf_free. */
     struct hf_kafka_sasl *sasl;
     /* While this is set, a frame is a bare token for this step, in call->body, and has no `api` and `request`. */
     hf_kafka_step *on_token;
+    /* For transaction.c: this revision had been applied when ApiVersions was answered; 0 = it was not requested. */
+    uint64_t seen_revision;
     /* Owned by produce.c, initially 0. */
     int16_t produce_error;
     uint64_t produce_error_until;
@@ -149,11 +153,13 @@ void hf_kafka_read_skip(struct hf_kafka_call *call, uint32_t n_values);
  * not an error, and may submit another command. Otherwise the call fails with the error for the outcome, or with
  * INVALID_REQUEST for an error reply of the command itself. */
 void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next);
+/* The same without a check of permissions, for a handler that has checked them or will filter the reply. */
+void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next);
 /* Runs `next` when this node knows the users well enough to allow or refuse this command (hf_login_must_wait), which
  * may be before this function returns. Fails the call if it cannot. hf_kafka_submit includes this. */
 void hf_kafka_admit(struct hf_kafka_call *call, const struct hf_command *command, struct hf_args args,
                     hf_kafka_step *next);
-/* Runs `work` on the thread hf-kafka and then `next` on the loop. `work` may use the call, but not its session. */
+/* Runs `work` with hf_broker_work and then `next` on the loop. `work` may use the call, but not its session. */
 void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_step *next);
 /* Sends call->response after those of all earlier calls. */
 void hf_kafka_respond(struct hf_kafka_call *call);
@@ -178,7 +184,7 @@ struct hf_kafka_cluster {
     HF_KAFKA_ARRAY_OF(struct hf_kafka_broker) brokers;
     HF_KAFKA_ARRAY_OF(int32_t) voters; /* the replicas of every partition, the leader first */
     HF_KAFKA_ARRAY_OF(int32_t) in_sync;
-    bool is_leading; /* this node leads the Raft group */
+    bool is_leading; /* this node is that broker */
 };
 
 /* The result belongs to the call. */

@@ -1,1 +1,15 @@
-kafka_dep = declare_dependency(include_directories: inc, dependencies: [broker_dep, client_dep, local_dep])
+kafka_files = files(
+  'arena.c',
+  'call.c',
+  'cluster.c',
+  'conn.c',
+  'decode.c',
+  'encode.c',
+  'front.c',
+  'metadata.c',
+  'table.c',
+  'words.c',
+)
+kafka_deps = [base_dep, broker_dep, client_dep, local_dep]
+kafka_lib = static_library('hf_kafka', kafka_files, include_directories: inc, dependencies: kafka_deps)
+kafka_dep = declare_dependency(link_with: kafka_lib, include_directories: inc, dependencies: kafka_deps)

@@ -1,0 +1,467 @@
+/* call.c: one request from its frame to its response: the header, the ends of a handler's steps, and the errors for
+ * commands without a result. */
+#include "kafka/internal.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REPEATS_MAX 3u
+
+/* The reply of an earlier command, into which the response may point. */
+struct hf_kafka_kept {
+    struct hf_kafka_kept *next;
+    struct hf_reply reply;
+};
+
+struct hf_kafka_news {
+    struct hf_dispatch_req req;
+    struct hf_slice words[HF_LOGIN_NEWS_WORDS];
+};
+
+/* ---- the end of a call ---------------------------------------------------------------------------- */
+
+static void answer(struct hf_kafka_flight *f)
+{
+    f->state = HF_KAFKA_ANSWERED;
+    hf_kafka_conn_wake(f->conn);
+}
+
+static void hang_up(struct hf_kafka_flight *f)
+{
+    f->call.is_silent = f->call.closes = f->has_failed = true;
+    answer(f);
+}
+
+static void refuse(struct hf_kafka_flight *f, const char *problem, int key, int version)
+{
+    hf_kafka_conn_complain(f->conn, problem, key, version);
+    hang_up(f);
+}
+
+void hf_kafka_respond(struct hf_kafka_call *call)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    if (!call->reply.failed) {
+        answer(f);
+        return;
+    }
+    if (hf_kafka_may_warn(f->conn->kafka))
+        HF_LOG_ERROR("kafka", "client closed: a command returned an unexpected reply", "client=%" PRIu64 " command=%s",
+                     call->session->client.id, call->req.command != NULL ? call->req.command->name : "none");
+    hang_up(f);
+}
+
+void hf_kafka_respond_token(struct hf_kafka_call *call, struct hf_slice token)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    f->token = token;
+    f->has_token = true;
+    answer(f);
+}
+
+static bool lacks_login(const struct hf_kafka_call *call)
+{
+    return (call->api->flags & HF_KAFKA_BEFORE_LOGIN) == 0 && hf_login_is_needed(&call->session->login);
+}
+
+static void fail(struct hf_kafka_flight *f, int16_t error, struct hf_slice message)
+{
+    struct hf_kafka_call *call = &f->call;
+
+    if (call->api == NULL || lacks_login(call)) {
+        hang_up(f);
+        return;
+    }
+    f->has_failed = true;
+    call->api->fail(call, error, message);
+    answer(f);
+}
+
+void hf_kafka_fail(struct hf_kafka_call *call, int16_t error, const char *message)
+{
+    fail(hf_kafka_flight_of(call), error, hf_kafka_copy(call, hf_slice_str(message != NULL ? message : "")));
+}
+
+static int16_t error_for(const struct hf_kafka_api *api, enum hf_outcome outcome)
+{
+    switch (outcome) {
+    case HF_OUTCOME_REPLIED:
+        return HF_KAFKA_INVALID_REQUEST;
+    case HF_OUTCOME_UNKNOWN:
+        return api->errors.unknown;
+    case HF_OUTCOME_NO_SPACE:
+        return api->errors.no_space;
+    case HF_OUTCOME_DENIED:
+        return api->errors.denied;
+    case HF_OUTCOME_TOO_LARGE:
+        return HF_KAFKA_MESSAGE_TOO_LARGE;
+    case HF_OUTCOME_NO_LEADER:
+    case HF_OUTCOME_OVERLOADED:
+    case HF_OUTCOME_NEEDS_LEVEL:
+    case HF_OUTCOME_UNSUPPORTED:
+        break;
+    }
+    return api->errors.not_done;
+}
+
+/* Without a leader the connection is closed too, because Java's client would otherwise keep asking this node. */
+static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct hf_slice message)
+{
+    struct hf_kafka_call *call = &f->call;
+
+    call->req.outcome = outcome;
+    call->closes = call->closes || outcome == HF_OUTCOME_NO_LEADER;
+    if (outcome == HF_OUTCOME_NEEDS_LEVEL && hf_kafka_may_warn(f->conn->kafka))
+        HF_LOG_WARN("kafka", "request refused: topics need a higher feature level", "client=%" PRIu64 " addr=%s",
+                    call->session->client.id, call->session->client.addr);
+    fail(f, call->api != NULL ? error_for(call->api, outcome) : 0, message);
+}
+
+/* ---- admission ------------------------------------------------------------------------------------ */
+
+static void try_admission(struct hf_kafka_flight *f);
+
+static void on_news(struct hf_dispatch_req *req)
+{
+    struct hf_kafka_flight *f = req->data;
+
+    f->state = HF_KAFKA_IN_STEP;
+    hf_login_on_news(&f->call.session->login, hf_buf_slice(&req->reply.buf));
+    hf_reply_free(&req->reply);
+    try_admission(f);
+}
+
+static void ask_leader(struct hf_kafka_flight *f)
+{
+    if (f->news == NULL)
+        f->news = hf_kafka_alloc(&f->call, 1, sizeof *f->news);
+    hf_login_news_query(f->news->words);
+    f->news->req = (struct hf_dispatch_req){.data = f,
+                                            .cb = on_news,
+                                            .command = hf_command_internal(f->news->words[0]),
+                                            .args = {f->news->words, HF_LOGIN_NEWS_WORDS}};
+    f->state = HF_KAFKA_ASKING;
+    hf_lane_submit(f->conn->lane, &f->news->req);
+}
+
+static void try_admission(struct hf_kafka_flight *f)
+{
+    struct hf_login *login = &f->call.session->login;
+    const char *refusal;
+
+    if (hf_login_must_wait(login, f->candidate, &f->candidate_args, false)) {
+        ask_leader(f);
+        return;
+    }
+    refusal = hf_login_refusal(login, f->candidate, &f->candidate_args, false);
+    if (refusal != NULL)
+        fail_for(f, HF_OUTCOME_NO_LEADER, hf_slice_str(refusal));
+    else
+        f->admitted(&f->call);
+}
+
+void hf_kafka_admit(struct hf_kafka_call *call, const struct hf_command *command, struct hf_args args,
+                    hf_kafka_step *next)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    f->candidate = command;
+    f->candidate_args = args;
+    f->admitted = next;
+    try_admission(f);
+}
+
+/* ---- commands ------------------------------------------------------------------------------------- */
+
+/* Moves the reply from the request to the call, and makes room for the words of another command. */
+static struct hf_slice keep_reply(struct hf_kafka_flight *f)
+{
+    struct hf_kafka_kept *kept = hf_kafka_alloc(&f->call, 1, sizeof *kept);
+
+    *kept = (struct hf_kafka_kept){f->replies, f->call.req.reply};
+    f->replies = kept;
+    f->call.req.reply = (struct hf_reply){0};
+    f->call.req.args = (struct hf_args){0};
+    f->words_cap = 0;
+    return hf_buf_slice(&kept->reply.buf);
+}
+
+static struct hf_slice text_of_error(struct hf_slice flat)
+{
+    struct hf_reader in = hf_reader(flat);
+
+    return hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
+}
+
+static void audit(struct hf_kafka_call *call, struct hf_slice flat, uint64_t entry, uint64_t term)
+{
+    if (hf_login_is_audited(call->req.command))
+        hf_login_audit(&call->session->login, call->req.command, &call->req.args, flat, entry, term);
+}
+
+static void submit_admitted(struct hf_kafka_call *call);
+
+static void on_reply(struct hf_dispatch_req *req)
+{
+    struct hf_kafka_flight *f = req->data;
+    struct hf_slice flat;
+
+    f->state = HF_KAFKA_IN_STEP;
+    if (req->outcome == HF_OUTCOME_UNKNOWN && f->call.api != NULL && (f->call.api->flags & HF_KAFKA_REPEATABLE) != 0 &&
+        f->n_repeats++ < REPEATS_MAX) {
+        hf_reply_free(&req->reply);
+        hf_kafka_admit(&f->call, req->command, req->args, submit_admitted);
+        return;
+    }
+    if (req->outcome != HF_OUTCOME_REPLIED)
+        hf_dispatch_format_error(req);
+    audit(&f->call, hf_buf_slice(&req->reply.buf), req->entry, req->term);
+    flat = keep_reply(f);
+    if (req->outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(flat) != HF_REPLY_ERROR) {
+        f->call.reply = hf_reader(flat);
+        f->next_step(&f->call);
+        return;
+    }
+    hf_login_note_reply(&f->call.session->login, req->command, flat);
+    fail_for(f, req->outcome, text_of_error(flat));
+}
+
+static void submit_admitted(struct hf_kafka_call *call)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+    struct hf_kafka_session *session = call->session;
+    struct hf_dispatch_req *req = &call->req;
+
+    if (!f->is_of_node && !hf_login_may_run(&session->login, req->command, &f->candidate_args, &req->reply)) {
+        fail_for(f, HF_OUTCOME_DENIED, text_of_error(keep_reply(f)));
+        return;
+    }
+    *req = (struct hf_dispatch_req){.data = f,
+                                    .cb = on_reply,
+                                    .command = req->command,
+                                    .args = req->args,
+                                    .counts_as = req->counts_as,
+                                    .level = req->level,
+                                    .bound_ms = req->bound_ms,
+                                    .user = f->is_of_node ? NULL : session->login.user};
+    if (req->user != NULL)
+        req->rights_era = hf_rights_era(session->clients->config.rights);
+    f->state = HF_KAFKA_SUBMITTED;
+    hf_lane_submit(f->conn->lane, req);
+    if (f->conn->first_frame != NULL)
+        hf_kafka_conn_wake(f->conn);
+}
+
+static void submit(struct hf_kafka_flight *f, bool is_of_node, hf_kafka_step *next)
+{
+    struct hf_kafka_call *call = &f->call;
+    struct hf_dispatch_req *req = &call->req;
+    struct hf_reply ignored = {.discard = true};
+
+    HF_ASSERT(req->args.n != 0);
+    if (call->reply.failed) {
+        hf_kafka_respond(call);
+        return;
+    }
+    req->command = hf_command_resolve_internal(&req->args);
+    if (req->command == NULL)
+        req->command = hf_command_resolve(&req->args, &ignored);
+    if (req->command == NULL) { /* too few words */
+        hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "The request is incomplete.");
+        return;
+    }
+    f->next_step = next;
+    f->is_of_node = is_of_node;
+    f->n_repeats = 0;
+    hf_kafka_admit(call, req->command, req->args, submit_admitted);
+}
+
+void hf_kafka_submit(struct hf_kafka_call *call, hf_kafka_step *next)
+{
+    submit(hf_kafka_flight_of(call), false, next);
+}
+
+void hf_kafka_submit_unchecked(struct hf_kafka_call *call, hf_kafka_step *next)
+{
+    submit(hf_kafka_flight_of(call), true, next);
+}
+
+/* ---- the worker ----------------------------------------------------------------------------------- */
+
+static void run_work(struct hf_job *job)
+{
+    struct hf_kafka_flight *f = job->data;
+
+    f->work(&f->call);
+}
+
+static void on_worked(struct hf_job *job)
+{
+    struct hf_kafka_flight *f = job->data;
+
+    f->state = HF_KAFKA_IN_STEP;
+    if (f->conn != NULL)
+        f->next_step(&f->call);
+    else
+        hf_kafka_call_free(f);
+}
+
+void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_step *next)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+
+    f->work = work;
+    f->next_step = next;
+    f->job = (struct hf_job){.data = f, .run = run_work, .done = on_worked};
+    f->state = HF_KAFKA_WORKING;
+    hf_broker_work(call->session->broker, &f->job);
+}
+
+/* ---- life ----------------------------------------------------------------------------------------- */
+
+static void start_if_logged_in(struct hf_kafka_call *call)
+{
+    if (lacks_login(call))
+        refuse(hf_kafka_flight_of(call), "it has not authenticated with SASL", call->api->key, call->version);
+    else
+        call->api->start(call);
+}
+
+/* The certificate may name a user that has not reached this node yet. */
+static void start_after_news(struct hf_kafka_call *call)
+{
+    struct hf_slice *word = hf_kafka_alloc(call, 1, sizeof *word);
+
+    *word = hf_slice_str("ping");
+    hf_kafka_admit(call, hf_command_find(*word), (struct hf_args){word, 1}, start_if_logged_in);
+}
+
+static void start_request(struct hf_kafka_flight *f, const struct hf_kafka_header *header, struct hf_reader *in)
+{
+    struct hf_kafka_call *call = &f->call;
+    const struct hf_kafka_api *api = call->api;
+    struct hf_kafka_format format = hf_kafka_format_of(api, header->version);
+
+    call->version = header->version;
+    if (format.is_flexible)
+        hf_kafka_skip_tags(in);
+    call->body = hf_slice(in->p, hf_reader_left(in));
+    call->request = hf_kafka_decode(api->request, format, in, &call->arena);
+    if (call->request == NULL)
+        refuse(f, "its request is malformed or has too many elements", header->key, header->version);
+    else if (call->session->client.is_certificate_login && (api->flags & HF_KAFKA_BEFORE_LOGIN) == 0 &&
+             !f->conn->has_checked_certificate) {
+        f->conn->has_checked_certificate = true;
+        start_after_news(call);
+    } else
+        start_if_logged_in(call);
+}
+
+void hf_kafka_call_start(struct hf_kafka_flight *f)
+{
+    struct hf_kafka_call *call = &f->call;
+    struct hf_kafka_session *session = call->session;
+    struct hf_reader in = hf_reader(hf_slice(f->frame->bytes, f->frame->len));
+    struct hf_kafka_header header;
+
+    f->started_ns = session->env->boot_ns(session->env);
+    if (session->on_token != NULL) {
+        call->body = hf_slice(f->frame->bytes, f->frame->len);
+        session->on_token(call);
+        return;
+    }
+    if (!hf_kafka_decode_header(&in, &header)) {
+        refuse(f, "its request has no valid header", -1, -1);
+        return;
+    }
+    call->api = hf_kafka_api_find(header.key);
+    if (call->api == NULL) {
+        refuse(f, "its request is of an unsupported API", header.key, header.version);
+        return;
+    }
+    f->correlation_id = header.correlation_id;
+    call->client_id = header.client_id;
+    call->response = hf_kafka_arena_structs(&call->arena, 1, call->api->response);
+    session->client.last_command = call->api->name;
+    if (session->client.name == NULL)
+        hf_kafka_label(&session->client.name, header.client_id);
+    if (header.version >= call->api->version_min && header.version <= call->api->version_max)
+        start_request(f, &header, &in);
+    else if (header.key == HF_KAFKA_KEY_API_VERSIONS) /* the response has version 0, which every client can read */
+        hf_kafka_fail(call, HF_KAFKA_UNSUPPORTED_VERSION, "");
+    else
+        refuse(f, "its request has an unsupported version", header.key, header.version);
+}
+
+static void count(struct hf_kafka_flight *f)
+{
+    struct hf_kafka_session *session = f->call.session;
+    struct hf_kafka_api_stats *stats = &f->conn->kafka->api_stats[f->call.api->key];
+
+    if (stats->failed == NULL) {
+        char labels[64];
+
+        snprintf(labels, sizeof labels, "api=\"%s\"", f->call.api->name);
+        stats->failed = hf_stats_counter(session->stats, "kafka_requests_failed_total", labels,
+                                         "Kafka requests that failed as a whole");
+        stats->duration_us = hf_stats_histogram(session->stats, "kafka_request_duration_seconds", labels,
+                                                "Time from the start of a Kafka request to its response");
+    }
+    hf_counter_add(stats->failed, f->has_failed);
+    hf_histogram_record(stats->duration_us, (session->env->boot_ns(session->env) - f->started_ns) / 1000);
+}
+
+void hf_kafka_call_encode(struct hf_kafka_flight *f, struct hf_buf *out)
+{
+    const struct hf_kafka_call *call = &f->call;
+    size_t start = out->len;
+
+    if (call->api != NULL)
+        count(f);
+    if (call->is_silent || (call->api == NULL && !f->has_token))
+        return;
+    hf_buf_put_u32(out, 0);
+    if (f->has_token) {
+        hf_buf_put(out, f->token.ptr, f->token.len);
+    } else {
+        struct hf_kafka_format format = hf_kafka_format_of(call->api, call->version);
+
+        hf_kafka_encode_number(out, f->correlation_id, 4);
+        if (format.is_flexible && call->api->key != HF_KAFKA_KEY_API_VERSIONS)
+            hf_buf_put_u8(out, 0); /* no tagged fields */
+        hf_kafka_encode(call->api->response, format, call->response, out);
+    }
+    hf_store_u32(out->data + start, __builtin_bswap32((uint32_t)(out->len - start - 4)));
+}
+
+void hf_kafka_call_free(struct hf_kafka_flight *f)
+{
+    if (f->call.cleanup != NULL)
+        f->call.cleanup(&f->call);
+    for (struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
+        hf_reply_free(&kept->reply);
+    hf_kafka_arena_free(&f->call.arena);
+    hf_free(f->frame);
+    hf_free(f);
+}
+
+void hf_kafka_call_abandon(struct hf_kafka_flight *f)
+{
+    f->conn = NULL;
+    if (f->state == HF_KAFKA_SUBMITTED)
+        audit(&f->call, hf_slice(NULL, 0), 0, 0);
+    else if (f->state == HF_KAFKA_ANSWERED)
+        hf_kafka_call_free(f);
+}
+
+void hf_kafka_call_release(struct hf_dispatch_req *req)
+{
+    hf_reply_free(&req->reply);
+    hf_kafka_call_free(req->data);
+}

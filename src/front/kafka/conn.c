@@ -1,0 +1,336 @@
+/* conn.c: one Kafka connection. Its input is cut into frames, which wait in a queue until they may start as calls.
+ * Responses leave in the order of the calls. Reading pauses while the queue is full, and no call starts while the
+ * client has much to read, so the memory of a connection is bounded. */
+#include "kafka/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+
+#define QUEUED_BYTES_MAX (256u << 10) /* complete frames that wait */
+#define CALLS_MAX        256u         /* pipelined calls */
+#define CALL_BYTES_MAX   (8u << 20)   /* their frames */
+#define UNREAD_BYTES_MAX (256u << 10)
+#define CALLS_A_WAKE     64u
+/* A frame's memory doubles from this size as its bytes arrive, so that a length alone costs little. */
+#define FRAME_FIRST_BYTES (1100u << 10)
+#define SCRATCH_BYTES_MAX (4u << 20)
+/* How long a client may be silent in the middle of a frame, or leave its responses unread. */
+#define STALLED_MS 120000u
+/* How long a client that has closed its side may wait for a response. */
+#define ENDED_MS 10000u
+
+static void note_activity(struct hf_kafka_conn *c)
+{
+    c->active_ms = c->session.env->boot_ms(c->session.env);
+}
+
+void hf_kafka_conn_wake(struct hf_kafka_conn *c)
+{
+    if (!c->is_closing)
+        c->session.env->post(c->session.env, &c->task);
+}
+
+size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
+{
+    return c->frame_bytes + c->call_bytes + (c->partial != NULL ? c->partial->len : 0);
+}
+
+void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int key, int version)
+{
+    hf_counter_add(c->kafka->protocol_errors, 1);
+    if (hf_kafka_may_warn(c->kafka))
+        HF_LOG_WARN("kafka", "client closed", "problem=\"%s\" client=%" PRIu64 " addr=%s api_key=%d api_version=%d",
+                    problem, c->session.client.id, c->session.client.addr, key, version);
+}
+
+/* ---- input ---------------------------------------------------------------------------------------- */
+
+static size_t weight_of(const struct hf_kafka_frame *frame)
+{
+    return sizeof *frame + frame->size;
+}
+
+static void pause_if_full(struct hf_kafka_conn *c)
+{
+    bool is_full = c->frame_bytes >= QUEUED_BYTES_MAX || c->session.clients->config.is_held;
+
+    if (is_full && !c->is_paused) {
+        hf_stream_read_stop(c->stream);
+    } else if (!is_full && c->is_paused) {
+        hf_stream_read_start(c->stream);
+        note_activity(c);
+    }
+    c->is_paused = is_full;
+}
+
+static const char *explain_length(const struct hf_kafka_conn *c, bool is_stranger)
+{
+    if (c->length[0] == 0x16 && c->length[1] == 3)
+        return "it uses TLS on a port without TLS";
+    if (c->length[0] == '*' || (c->length[0] >= 'A' && c->length[0] <= 'Z'))
+        return "it does not speak Kafka's protocol";
+    return is_stranger ? "its request is too large for a client that has not authenticated"
+                       : "its request is too large";
+}
+
+static bool begin_frame(struct hf_kafka_conn *c)
+{
+    struct hf_reader in = hf_reader(hf_slice(c->length, sizeof c->length));
+    uint32_t size = (uint32_t)hf_kafka_decode_number(&in, 4), cap = size < FRAME_FIRST_BYTES ? size : FRAME_FIRST_BYTES;
+    bool is_stranger = hf_login_is_needed(&c->session.login);
+
+    c->n_length = 0;
+    if (size > (is_stranger ? HF_KAFKA_STRANGER_REQUEST_BYTES_MAX : HF_KAFKA_REQUEST_BYTES_MAX)) {
+        hf_kafka_conn_complain(c, explain_length(c, is_stranger), -1, -1);
+        return false;
+    }
+    c->partial = hf_malloc(sizeof *c->partial + cap);
+    *c->partial = (struct hf_kafka_frame){.size = size, .cap = cap};
+    return true;
+}
+
+static void fill_frame(struct hf_kafka_conn *c, struct hf_reader *in)
+{
+    struct hf_kafka_frame *frame = c->partial;
+    size_t missing = frame->size - frame->len;
+    struct hf_slice part = hf_read_bytes(in, hf_reader_left(in) < missing ? hf_reader_left(in) : missing);
+
+    if (frame->len + part.len > frame->cap) {
+        size_t cap = 2 * (frame->len + part.len);
+
+        frame->cap = cap < frame->size ? (uint32_t)cap : frame->size;
+        frame = c->partial = hf_realloc(frame, sizeof *frame + frame->cap);
+    }
+    memcpy(frame->bytes + frame->len, part.ptr, part.len);
+    frame->len += (uint32_t)part.len;
+    if (frame->len < frame->size)
+        return;
+    *(c->first_frame != NULL ? &c->last_frame->next : &c->first_frame) = frame;
+    c->last_frame = frame;
+    c->partial = NULL;
+    c->frame_bytes += weight_of(frame);
+    hf_kafka_conn_wake(c);
+}
+
+static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+{
+    struct hf_kafka_conn *c = s->data;
+    struct hf_reader in = hf_reader(hf_slice(bytes, n));
+
+    note_activity(c);
+    c->session.client.input_total += n;
+    hf_counter_add(c->kafka->input_bytes, n);
+    while (hf_reader_left(&in) != 0) {
+        if (c->partial == NULL) {
+            c->length[c->n_length++] = hf_read_u8(&in);
+            if (c->n_length < sizeof c->length)
+                continue;
+            if (!begin_frame(c)) {
+                hf_kafka_conn_close(c, true);
+                return;
+            }
+        }
+        fill_frame(c, &in);
+    }
+    pause_if_full(c);
+}
+
+/* ---- calls ---------------------------------------------------------------------------------------- */
+
+static bool is_pipelined(const struct hf_kafka_api *api)
+{
+    return api != NULL && (api->flags & HF_KAFKA_PIPELINED) != 0;
+}
+
+static bool may_start(const struct hf_kafka_conn *c)
+{
+    const struct hf_kafka_flight *last = c->last_call;
+    struct hf_reader in;
+
+    if (c->first_frame == NULL || c->session.clients->config.is_held || hf_stream_queued(c->stream) > UNREAD_BYTES_MAX)
+        return false;
+    if (c->first_call == NULL)
+        return true;
+    if (!is_pipelined(last->call.api) || last->call.closes ||
+        (last->state != HF_KAFKA_SUBMITTED && last->state != HF_KAFKA_ANSWERED))
+        return false;
+    in = hf_reader(hf_slice(c->first_frame->bytes, c->first_frame->len));
+    return c->n_calls < CALLS_MAX && c->call_bytes < CALL_BYTES_MAX &&
+           is_pipelined(hf_kafka_api_find((int16_t)hf_kafka_decode_number(&in, 2)));
+}
+
+static void start_call(struct hf_kafka_conn *c)
+{
+    struct hf_kafka_flight *f = hf_calloc(1, sizeof *f);
+
+    f->conn = c;
+    f->frame = c->first_frame;
+    f->call.session = &c->session;
+    f->call.number = ++c->session.client.commands;
+    c->session.client.last_command_ms = c->active_ms;
+    c->first_frame = f->frame->next;
+    c->frame_bytes -= weight_of(f->frame);
+    c->call_bytes += weight_of(f->frame);
+    c->n_calls++;
+    *(c->first_call != NULL ? &c->last_call->next : &c->first_call) = f;
+    c->last_call = f;
+    hf_kafka_call_start(f);
+}
+
+/* Returns false if a call has asked to close the connection. */
+static bool send_responses(struct hf_kafka_conn *c)
+{
+    struct hf_buf *out = &c->kafka->out;
+    struct hf_kafka_flight *f;
+    bool closes = false;
+
+    while (!closes && (f = c->first_call) != NULL && f->state == HF_KAFKA_ANSWERED) {
+        hf_kafka_call_encode(f, out);
+        closes = f->call.closes;
+        c->first_call = f->next;
+        c->call_bytes -= weight_of(f->frame);
+        c->n_calls--;
+        hf_kafka_call_free(f);
+        note_activity(c);
+    }
+    if (out->len != 0) {
+        c->session.client.output_total += out->len;
+        hf_counter_add(c->kafka->output_bytes, out->len);
+        (void)hf_stream_write(c->stream, out->data, out->len); /* after an error, on_close follows */
+        out->len = 0;
+    }
+    if (out->cap > SCRATCH_BYTES_MAX)
+        hf_buf_free(out);
+    return !closes;
+}
+
+static bool has_lost_user(const struct hf_kafka_conn *c)
+{
+    return c->session.login.user != NULL && c->session.login.user->acl == NULL;
+}
+
+static void attend(struct hf_task *task)
+{
+    struct hf_kafka_conn *c = task->data;
+    bool is_open = !c->session.client.killed && !has_lost_user(c) && send_responses(c);
+
+    for (unsigned n = 0; is_open && may_start(c); n++) {
+        if (n == CALLS_A_WAKE) {
+            hf_kafka_conn_wake(c);
+            break;
+        }
+        start_call(c);
+    }
+    if (!is_open)
+        hf_kafka_conn_close(c, false);
+    else if (c->has_ended && c->first_frame == NULL && c->first_call == NULL)
+        hf_kafka_conn_close(c, true);
+    else
+        pause_if_full(c);
+}
+
+void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms)
+{
+    uint64_t quiet_ms = now_ms > c->active_ms ? now_ms - c->active_ms : 0, idle_ms = c->kafka->config.idle_timeout_ms;
+    size_t unread = hf_stream_queued(c->stream);
+    bool is_stalled = (c->partial != NULL && !c->is_paused) || unread != 0;
+
+    if (unread != c->unread_at_tick) {
+        c->unread_at_tick = unread;
+        c->active_ms = now_ms;
+        quiet_ms = 0;
+    }
+    if (hf_login_is_overdue(&c->session.login, now_ms) || has_lost_user(c) || (is_stalled && quiet_ms >= STALLED_MS) ||
+        (c->has_ended && quiet_ms >= ENDED_MS) || (idle_ms != 0 && c->first_call == NULL && quiet_ms >= idle_ms))
+        hf_kafka_conn_close(c, false);
+}
+
+/* ---- life ----------------------------------------------------------------------------------------- */
+
+/* Frees all but the stream. Calls that the lane or the worker has are freed when they return. */
+static void leave(struct hf_kafka_conn *c)
+{
+    c->is_closing = true;
+    c->session.env->unpost(c->session.env, &c->task);
+    for (struct hf_kafka_flight *f = c->first_call, *next; f != NULL; f = next) {
+        next = f->next;
+        hf_kafka_call_abandon(f);
+    }
+    hf_lane_close(c->lane, hf_kafka_call_release);
+    for (struct hf_kafka_frame *frame = c->first_frame, *next; frame != NULL; frame = next) {
+        next = frame->next;
+        hf_free(frame);
+    }
+    hf_free(c->partial);
+    hf_login_leave(&c->session.login);
+    hf_gauge_add(c->kafka->connected, -1);
+    *(c->prev != NULL ? &c->prev->next : &c->kafka->first) = c->next;
+    if (c->next != NULL)
+        c->next->prev = c->prev;
+}
+
+void hf_kafka_conn_close(struct hf_kafka_conn *c, bool sends_answered)
+{
+    if (c->is_closing)
+        return;
+    if (sends_answered)
+        (void)send_responses(c);
+    leave(c);
+    hf_stream_close(c->stream, true);
+}
+
+static void on_drain(struct hf_stream *s)
+{
+    hf_kafka_conn_wake(s->data);
+}
+
+/* Requests that have arrived still run: a producer with acks 0 closes as soon as it has sent its last one. */
+static void on_end(struct hf_stream *s)
+{
+    struct hf_kafka_conn *c = s->data;
+
+    c->has_ended = true;
+    note_activity(c);
+    hf_kafka_conn_wake(c);
+}
+
+static void on_close(struct hf_stream *s, int rc)
+{
+    struct hf_kafka_conn *c = s->data;
+    struct hf_kafka *kafka = c->kafka;
+
+    (void)rc;
+    if (!c->is_closing)
+        leave(c);
+    hf_login_free(&c->session.login);
+    hf_free(c->session.sasl);
+    hf_free(c);
+    hf_kafka_stream_gone(kafka);
+}
+
+static const struct hf_stream_events events = {
+    .on_data = on_data, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
+
+void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listener, struct hf_stream *s)
+{
+    struct hf_kafka_conn *c = hf_malloc(sizeof *c);
+
+    *c = (struct hf_kafka_conn){.session = kafka->common,
+                                .kafka = kafka,
+                                .next = kafka->first,
+                                .stream = s,
+                                .lane = hf_lane_open(hf_broker_parts(kafka->common.broker)->dispatcher),
+                                .task = {.data = c, .cb = attend},
+                                .listener = listener};
+    s->events = &events;
+    s->data = c;
+    hf_login_open(&c->session.login, c->session.clients, &c->session.client, s);
+    note_activity(c);
+    if (c->next != NULL)
+        c->next->prev = c;
+    kafka->first = c;
+    kafka->n_streams++;
+    hf_gauge_add(kafka->connected, 1);
+}

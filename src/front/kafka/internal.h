@@ -1,0 +1,134 @@
+/* internal.h: the state of the front and of its connections. Handlers see only api.h.
+ *
+ * front.c   ports, the tick and shutdown
+ * conn.c    one connection: frames, the order of calls, output
+ * call.c    one call: decoding, the ends of steps, encoding
+ * words.c   the words of a command and the values of its reply
+ * table.c   the list of APIs, and ApiVersions */
+#ifndef HF_KAFKA_INTERNAL_H
+#define HF_KAFKA_INTERNAL_H
+
+#include "kafka/api.h"
+#include "kafka/codec.h"
+#include "kafka/kafka.h"
+
+#define HF_KAFKA_KEY_API_VERSIONS 18
+
+struct hf_kafka {
+    struct hf_kafka_config config;
+    struct hf_kafka_session common; /* the members that all sessions share */
+    struct hf_kafka_port {
+        struct hf_kafka *kafka;
+        enum hf_kafka_listener listener;
+    } ports[HF_KAFKA_LISTENERS];
+    struct hf_kafka_conn *first;
+    uint32_t n_streams; /* includes connections that are being closed */
+    struct hf_buf out;  /* scratch space for responses */
+    struct hf_timer tick;
+    uint64_t leaderless_since_ms; /* 0 = there was a leader at the last tick */
+    uint64_t next_warning_ms;
+    struct hf_task last_task;
+    void (*done)(void *data); /* set by hf_kafka_close */
+    void *done_data;
+    struct hf_counter *input_bytes, *output_bytes, *protocol_errors;
+    struct hf_gauge *connected;
+    struct hf_kafka_api_stats {
+        struct hf_counter *failed;
+        struct hf_histogram *duration_us;
+    } api_stats[HF_KAFKA_KEY_MAX + 1];
+};
+
+/* A request as it arrived, without its length. */
+struct hf_kafka_frame {
+    struct hf_kafka_frame *next;
+    uint32_t len, size, cap; /* received, announced and allocated bytes */
+    uint8_t bytes[];
+};
+
+struct hf_kafka_conn {
+    struct hf_kafka_session session;
+    struct hf_kafka *kafka;
+    struct hf_kafka_conn *prev, *next;
+    struct hf_stream *stream;
+    struct hf_lane *lane;
+    struct hf_task task;
+    enum hf_kafka_listener listener;
+    uint8_t length[4]; /* of the next frame */
+    uint8_t n_length;
+    struct hf_kafka_frame *partial, *first_frame, *last_frame;
+    struct hf_kafka_flight *first_call, *last_call;
+    size_t frame_bytes, call_bytes; /* of the complete frames that wait, and of those that have become calls */
+    uint32_t n_calls;
+    size_t unread_at_tick;
+    uint64_t active_ms; /* the last input or output */
+    bool is_paused, has_ended, is_closing, has_checked_certificate;
+};
+
+/* A call with what only the front needs. */
+struct hf_kafka_flight {
+    struct hf_kafka_call call;
+    struct hf_kafka_flight *next;
+    struct hf_kafka_conn *conn; /* NULL after it has closed */
+    struct hf_kafka_frame *frame;
+    enum hf_kafka_flight_state {
+        HF_KAFKA_IN_STEP,
+        HF_KAFKA_ASKING,    /* the lane has the news query */
+        HF_KAFKA_SUBMITTED, /* the lane has the command */
+        HF_KAFKA_WORKING,
+        HF_KAFKA_ANSWERED,
+    } state;
+    int32_t correlation_id;
+    uint64_t started_ns;
+    uint32_t words_cap, n_repeats;
+    hf_kafka_step *next_step, *work, *admitted;
+    struct hf_job job;
+    const struct hf_command *candidate; /* of hf_kafka_admit */
+    struct hf_args candidate_args;
+    struct hf_kafka_news *news;
+    struct hf_kafka_kept *replies;
+    struct hf_slice token;
+    bool has_token, has_failed, is_of_node;
+};
+
+static inline struct hf_kafka_flight *hf_kafka_flight_of(struct hf_kafka_call *call)
+{
+    return (struct hf_kafka_flight *)call;
+}
+
+static inline struct hf_kafka_format hf_kafka_format_of(const struct hf_kafka_api *api, int16_t version)
+{
+    return (struct hf_kafka_format){version, version >= api->first_flexible};
+}
+
+/* front.c */
+void hf_kafka_stream_gone(struct hf_kafka *kafka);
+/* Reports whether a warning about a client may be logged now; their rate is limited. */
+bool hf_kafka_may_warn(struct hf_kafka *kafka);
+
+/* conn.c */
+void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listener, struct hf_stream *s);
+/* Sends responses and starts calls later in this turn of the loop. */
+void hf_kafka_conn_wake(struct hf_kafka_conn *c);
+void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms);
+size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c);
+/* Counts and logs a violation of the protocol. The caller closes the connection. */
+void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int key, int version);
+/* Responses that have been written are flushed in any case. Not allowed inside a step. */
+void hf_kafka_conn_close(struct hf_kafka_conn *c, bool sends_answered);
+
+/* call.c */
+/* Decodes the frame and runs the first step. */
+void hf_kafka_call_start(struct hf_kafka_flight *f);
+/* Appends the frame of the response, if there is one. */
+void hf_kafka_call_encode(struct hf_kafka_flight *f, struct hf_buf *out);
+void hf_kafka_call_free(struct hf_kafka_flight *f);
+/* The connection is closing. Frees the call, unless the lane or the worker has it. */
+void hf_kafka_call_abandon(struct hf_kafka_flight *f);
+/* For hf_lane_close. */
+void hf_kafka_call_release(struct hf_dispatch_req *req);
+
+/* words.c */
+/* Sets a name that CLIENT LIST shows. Spaces and unprintable bytes are replaced. */
+void hf_kafka_label(char **field, struct hf_slice text);
+
+#endif

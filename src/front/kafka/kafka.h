@@ -1,0 +1,54 @@
+/* kafka.h: the front for Kafka's protocol. It owns the clients' streams, turns each request into commands of the table
+ * (api.h), and writes the responses in the order of the requests. Loop thread only. */
+#ifndef HF_KAFKA_KAFKA_H
+#define HF_KAFKA_KAFKA_H
+
+#include "broker/broker.h"
+#include "client/client.h"
+
+/* A larger request closes its connection. The first limit is Kafka's default of socket.request.max.bytes. */
+#define HF_KAFKA_REQUEST_BYTES_MAX          (100u << 20)
+#define HF_KAFKA_STRANGER_REQUEST_BYTES_MAX (64u << 10) /* before a required login */
+
+struct hf_kafka;
+
+/* A client receives the addresses that the members have for the listener by which it came. */
+enum hf_kafka_listener { HF_KAFKA_LISTENER_MAIN, HF_KAFKA_LISTENER_SECOND, HF_KAFKA_LISTENERS };
+
+#define HF_KAFKA_MEMBERS_MAX 16u
+struct hf_kafka_members {
+    char cluster_id[33];
+    uint64_t self, leader; /* 0 = none */
+    uint32_t n;
+    struct hf_kafka_member {
+        uint64_t id;
+        char address[256]; /* host:port; "" = it has no such listener, or has not reported it yet */
+        bool is_voter, is_connected;
+    } at[HF_KAFKA_MEMBERS_MAX];
+};
+
+/* The numbers may be changed at any time through hf_kafka_config_live; 0 turns each off. */
+struct hf_kafka_config {
+    uint64_t idle_timeout_ms;
+    uint64_t no_leader_disconnect_ms; /* time without a leader until all connections are closed */
+    uint64_t held_bytes_max;          /* of all connections' buffers; above it the largest holder is closed */
+    void (*members)(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out);
+    void *data;
+};
+
+/* All pointers except `config` are borrowed. */
+struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_clients *clients,
+                               struct hf_broker *broker, const struct hf_local_ops *node);
+/* Opens a port, as hf_clients_listen does. */
+HF_MUST_CHECK int hf_kafka_listen(struct hf_kafka *kafka, enum hf_kafka_listener listener, const char *address,
+                                  bool is_tls);
+struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka);
+/* Like hf_net_admit. */
+void hf_kafka_admit_clients(struct hf_kafka *kafka);
+/* Like hf_local_ops.clients. */
+void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct hf_client *client), void *arg);
+/* Closes all ports and connections, flushing finished responses, and frees the front. Then calls done, but never from
+ * inside this call. */
+void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data);
+
+#endif
