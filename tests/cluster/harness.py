@@ -234,7 +234,13 @@ class Node(Remote):
         self.log = os.path.join(cluster.dir, f"node{number}.log")
         self.binary, self.extra, self.env = cluster.binary or HOLDFASTD, list(extra), {}
         self.is_alone = self.is_starting = False
-        self.proc = None
+        self.proc = self.kafka_port = None
+
+    def add_kafka(self):
+        """From the next start on, the node serves Kafka's clients on kafka_port."""
+        self.kafka_port = free_ports(1)
+        self.extra += ["--kafka-listen", f"127.0.0.1:{self.kafka_port}"]
+        return self
 
     def command(self, *extra):
         who = ["--id", str(self.number), "--peers", self.cluster.peers]
@@ -352,7 +358,7 @@ class Cluster:
         self.peers = ",".join(f"{i}=127.0.0.1:{self.base + 10000 + i - 1}" for i in range(1, n + 1))
         self.nodes = [Node(self, i) for i in range(1, n + 1)]
         self.former = []  # nodes that are no members any more
-        self.expects_fatal = False
+        self.expects_fatal = self.has_kafka = False
 
     def __enter__(self):
         try:
@@ -362,6 +368,8 @@ class Cluster:
                 self.leader()
             if all(node.binary == HOLDFASTD for node in self.nodes):
                 wait_for("the first rewrite", lambda: all(node.is_past_first_rewrite() for node in self.nodes))
+                if self.has_kafka:
+                    wait_level(self)
         except BaseException:
             self.__exit__(*sys.exc_info())  # Python does not call it after a failure in here
             raise
@@ -398,6 +406,18 @@ class Cluster:
                 node.extra += ["--cluster-listen", f"127.0.0.1:{node.cluster_port}"]
         return self
 
+    def with_kafka(self, without=()):
+        """Before the start: all nodes but those with these numbers, and all that join, serve Kafka's clients."""
+        self.has_kafka = True
+        for node in self.nodes:
+            if node.number not in without:
+                node.add_kafka()
+        return self
+
+    def bootstrap(self):
+        """For bootstrap.servers of Kafka's clients."""
+        return ",".join(f"127.0.0.1:{n.kafka_port}" for n in self.nodes if n.kafka_port)
+
     def node(self, number):
         return self.nodes[number - 1]
 
@@ -410,6 +430,8 @@ class Cluster:
         assert number <= self.n + self.room, "make more room"
         join = ",".join(f"127.0.0.1:{n.peer_port}" for n in (through or self.up()))
         node = Node(self, number, name, join, extra)
+        if self.has_kafka:
+            node.add_kafka()
         self.nodes.append(node)
         return node.start() if start else node
 
