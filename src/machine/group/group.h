@@ -15,11 +15,10 @@
  *           -> [error, type, protocol, assignment]
  *         Likewise. An empty type or protocol is not checked.
  *   READ  _group-heartbeat group member instance generation       -> error
- *   WRITE _group-touch group member instance generation           -> error
- *         A heartbeat that reaches the leader through the log, for clients of other nodes.
  *   WRITE _group-leave group (member instance)...                 -> [error, [error...]]
- *   WRITE _group-commit group member instance generation (topic partition offset epoch metadata)...
+ *   WRITE _group-commit group member instance generation retention-ms (topic partition offset epoch metadata)...
  *           -> [error...], one for each partition
+ *         The offsets are kept for retention-ms if that is longer than the setting; usually it is -1.
  *   READ  _group-offsets group stable all (topic partition)...
  *           -> [[topic, partition, error, offset, epoch, metadata]...]
  *         In the order of the words; with all = 1, every offset of the group, sorted by topic and partition.
@@ -31,12 +30,14 @@
  *
  * For the leader:
  *
- *   READ  _group-due since
- *           -> [since, more, due in ms or -1, [group...], [[group, generation, [[member, stamp, session-ms]...]]...]]
- *         The groups whose time for _group-tick has come, and the groups that changed after `since`, which is 0 or the
- *         result of the previous call. Members that are waiting for a response are omitted. With more = 1, call again.
+ *   READ  _group-due now-ms cursor
+ *         The duty (broker/broker.h) that returns _group-tick commands.
  *   WRITE _group-tick retention-ms group...                       -> OK
  *         Ends rebalances that have timed out, and deletes offsets and groups that have expired.
+ *   READ  _group-sessions since
+ *           -> [since, more, [[group, generation, [[member, stamp, session-ms]...]]...]]
+ *         The groups that changed after `since`, which is 0 or the result of the previous call. Members that are
+ *         waiting for a response are omitted. With more = 1, call it again.
  *   WRITE _group-expel group generation (member stamp)...         -> the number of members removed
  *         Skips a member whose stamp has changed, which it does with every sign of life in the log.
  *
@@ -58,7 +59,8 @@
 #define HF_GROUP_SESSION_MS_MIN      1000
 #define HF_GROUP_SESSION_MS_MAX      1800000
 
-/* How long the offsets of a group without members are kept, unless configured otherwise. */
+/* A replicated setting: how long the offsets of a group without members are kept. */
+#define HF_SETTING_GROUP_RETENTION    "group-retention-ms"
 #define HF_GROUP_RETENTION_MS_DEFAULT (7ll * 24 * 3600000)
 
 /* In place of an error: the result is not known yet. */

@@ -1,1 +1,12 @@
-group_dep = declare_dependency(include_directories: inc, dependencies: [topic_dep])
+group_files = files(
+  'admin.c',
+  'client.c',
+  'membership.c',
+  'offsets.c',
+  'rebalance.c',
+  'rows.c',
+  'state.c',
+  'timeouts.c',
+)
+group_lib = static_library('hf_group', group_files, include_directories: inc, dependencies: [topic_dep])
+group_dep = declare_dependency(link_with: group_lib, include_directories: inc, dependencies: [topic_dep])

@@ -1,0 +1,83 @@
+/* admin.c: DescribeGroups, ListGroups and DeleteGroups. */
+#include "group/handlers.h"
+
+#include "base/mem.h"
+#include "group/rebalance.h"
+
+/* As in Kafka, only a stable group has a protocol, metadata and assignments to show. */
+static void describe(const struct group *g, struct hf_reply *out)
+{
+    struct hf_slice none = hf_slice(NULL, 0);
+    bool is_stable = g->state == GROUP_STABLE;
+
+    hf_reply_array(out, 5);
+    hf_reply_int(out, group_name_is_valid(g->name) ? HF_KAFKA_NONE : HF_KAFKA_INVALID_GROUP_ID);
+    hf_reply_bulk_str(out, group_state_name(g));
+    hf_reply_bulk(out, group_text(&g->type));
+    hf_reply_bulk(out, is_stable ? group_text(&g->protocol) : none);
+    hf_reply_array(out, g->n_members);
+    for (struct group_members it = {0}; group_members_next(g, &it);) {
+        struct hf_slice id = group_text(&it.m.id), metadata = none;
+
+        hf_reply_array(out, 6);
+        hf_reply_bulk(out, id);
+        hf_reply_bulk(out, group_text(&it.m.instance));
+        hf_reply_bulk(out, group_text(&it.m.client));
+        hf_reply_bulk(out, group_text(&it.m.host));
+        if (is_stable)
+            (void)group_protocols_find(group_extra_get(g, GROUP_PROTOCOLS, id), group_text(&g->protocol), &metadata);
+        hf_reply_bulk(out, metadata);
+        hf_reply_bulk(out, is_stable ? group_extra_get(g, GROUP_ASSIGNMENT, id) : none);
+    }
+}
+
+void group_read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    size_t start = out->buf.len;
+    struct group g;
+
+    hf_reply_array(out, args->n - 1);
+    for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
+        group_open_to_read(&g, cx->store, args->at[i]);
+        describe(&g, out);
+        group_close(&g);
+    }
+}
+
+void group_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    size_t start = out->buf.len, n;
+    struct hf_buf bytes = {0};
+    struct hf_slice *names = group_all_names(cx->store, &bytes, &n);
+    struct group g;
+
+    hf_reply_array(out, (uint32_t)n);
+    for (size_t i = 0; i < n && !hf_read_is_too_long(cx, out, start); i++) {
+        group_open_to_read(&g, cx->store, names[i]);
+        hf_reply_array(out, 5);
+        hf_reply_bulk(out, g.name);
+        hf_reply_bulk_str(out, group_state_name(&g));
+        hf_reply_bulk(out, group_text(&g.type));
+        hf_reply_int(out, g.n_members);
+        hf_reply_int(out, group_word_int(args, 1) != 0 ? group_lag(&g) : 0);
+        group_close(&g);
+    }
+    hf_free(names);
+    hf_buf_free(&bytes);
+}
+
+void group_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct group g;
+    uint32_t n;
+
+    if (!group_payload_is(in, GROUP_SHAPE_DELETE))
+        return;
+    n = hf_read_u32(in);
+    hf_reply_array(out, n);
+    for (; n > 0; n--) {
+        group_open(&g, cx, hf_read_slice(in));
+        hf_reply_int(out, group_delete(&g));
+        group_close(&g);
+    }
+}

@@ -1,0 +1,424 @@
+/* offsets.c: committed offsets, and those that are pending in transactions.
+ *
+ * An item's name is the topic's name, a zero byte and the partition in big-endian order, so that names sort by topic
+ * and partition. Its value is u64 topic id, i64 offset, u32 leader epoch, u64 revision, i64 log time, and the metadata.
+ * The id keeps an offset from applying to a later topic of the same name. */
+#include "group/handlers.h"
+
+#include "base/mem.h"
+#include "group/rebalance.h"
+#include "topic/topic.h"
+
+#define NAME_SUFFIX_BYTES 5u
+
+static struct hf_slice item_name(struct hf_slice topic, int32_t partition, struct group_text *name)
+{
+    group_text_set(name, topic);
+    name->bytes[name->len++] = 0;
+    for (int shift = 24; shift >= 0; shift -= 8)
+        name->bytes[name->len++] = (uint8_t)((uint32_t)partition >> shift);
+    return group_text(name);
+}
+
+static struct hf_slice pending_key(const struct group *g, int64_t producer_id, struct group_text *key)
+{
+    struct hf_slice plain = group_key(g, "cp", key);
+
+    memmove(key->bytes + 10, key->bytes + 2, plain.len - 2);
+    hf_store_u64(key->bytes + 2, (uint64_t)producer_id);
+    key->len += 8;
+    return group_text(key);
+}
+
+static struct group_commit decode(struct hf_slice name, struct hf_slice value)
+{
+    struct group_commit c = {.at.topic = hf_slice(name.ptr, name.len - NAME_SUFFIX_BYTES)};
+    struct hf_reader in = hf_reader(value);
+
+    c.at.partition = (int32_t)__builtin_bswap32(hf_load_u32(name.ptr + name.len - 4));
+    c.topic_id = hf_read_u64(&in);
+    c.at.offset = hf_payload_int64(&in);
+    c.at.leader_epoch = (int32_t)hf_read_u32(&in);
+    c.revision = hf_read_u64(&in);
+    c.time_ms = hf_payload_int64(&in);
+    c.at.metadata = hf_read_bytes(&in, hf_reader_left(&in));
+    return c;
+}
+
+/* Returns true if the item is new. */
+static bool put(struct group *g, struct hf_slice key, const struct group_commit *c)
+{
+    struct hf_buf value = {0};
+    struct group_text name;
+    struct hf_item item = {.name = item_name(c->at.topic, c->at.partition, &name)};
+    bool is_new;
+
+    hf_buf_put_u64(&value, c->topic_id);
+    hf_buf_put_u64(&value, (uint64_t)c->at.offset);
+    hf_buf_put_u32(&value, (uint32_t)c->at.leader_epoch);
+    hf_buf_put_u64(&value, c->revision);
+    hf_buf_put_u64(&value, (uint64_t)c->time_ms);
+    hf_buf_put(&value, c->at.metadata.ptr, c->at.metadata.len);
+    item.value = hf_buf_slice(&value);
+    is_new = hf_store_item_put(g->store, key, HF_TYPE_HASH, g->cx->revision, &item);
+    hf_buf_free(&value);
+    if (g->state == GROUP_EMPTY) {
+        g->active_ms = g->cx->now_ms;
+        g->is_changed = true;
+    }
+    return is_new;
+}
+
+/* Returns 0 if there is no such partition. */
+static uint64_t topic_id_of(const struct group *g, struct hf_slice topic, int64_t partition)
+{
+    struct hf_topic_info info;
+
+    return hf_topic_find(g->store, topic, &info) && partition >= 0 && partition < info.n_partitions ? info.id : 0;
+}
+
+static bool is_current(const struct group *g, const struct group_commit *c)
+{
+    return topic_id_of(g, c->at.topic, c->at.partition) == c->topic_id;
+}
+
+static enum hf_kafka_error prepare(struct group *g, const struct hf_group_offset *offset, struct group_commit *c)
+{
+    *c = (struct group_commit){*offset, topic_id_of(g, offset->topic, offset->partition), g->cx->revision,
+                               g->cx->now_ms};
+    if (c->topic_id == 0)
+        return HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    return offset->metadata.len > HF_GROUP_OFFSET_METADATA_MAX ? HF_KAFKA_OFFSET_METADATA_TOO_LARGE : group_create(g);
+}
+
+enum hf_kafka_error group_offset_put(struct group *g, const struct hf_group_offset *offset)
+{
+    struct group_commit c;
+    struct group_text key;
+    enum hf_kafka_error error = prepare(g, offset, &c);
+
+    if (error == HF_KAFKA_NONE)
+        put(g, group_key(g, "co", &key), &c);
+    return error;
+}
+
+bool group_offset_get(const struct group *g, struct hf_slice topic, int64_t partition, struct group_commit *out)
+{
+    uint64_t topic_id = topic_id_of(g, topic, partition);
+    struct group_text key, name;
+    struct hf_item item;
+
+    if (topic_id == 0 ||
+        !hf_store_item_get(g->store, group_key(g, "co", &key), item_name(topic, (int32_t)partition, &name), &item))
+        return false;
+    *out = decode(item.name, item.value);
+    out->at.topic = topic;
+    return out->topic_id == topic_id;
+}
+
+/* ---- all offsets of a group ---------------------------------------------------------------------- */
+
+/* A sorted copy of the items of a key, each as its name and its value. */
+struct commits {
+    struct hf_buf bytes;
+    struct hf_slice *at;
+    size_t n;
+};
+
+static bool collect(void *data, const struct hf_item *item)
+{
+    hf_buf_put_u32(data, (uint32_t)(item->name.len + item->value.len));
+    hf_buf_put(data, item->name.ptr, item->name.len);
+    hf_buf_put(data, item->value.ptr, item->value.len);
+    return true;
+}
+
+static struct commits commits_load(const struct group *g, struct hf_slice key)
+{
+    struct commits all = {0};
+
+    hf_store_items_visit(g->store, key, 0, UINT64_MAX, collect, &all.bytes);
+    all.at = group_sorted(&all.bytes, &all.n);
+    return all;
+}
+
+static struct group_commit commits_at(const struct commits *all, size_t i)
+{
+    struct hf_slice both = all->at[i];
+    size_t n = strnlen((const char *)both.ptr, both.len) + NAME_SUFFIX_BYTES;
+
+    return decode(hf_slice(both.ptr, n), hf_slice(both.ptr + n, both.len - n));
+}
+
+static void commits_free(struct commits *all)
+{
+    hf_buf_free(&all->bytes);
+    hf_free(all->at);
+}
+
+void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const struct group_commit *commit), void *data)
+{
+    struct group_text key;
+    struct commits all = commits_load(g, group_key(g, "co", &key));
+
+    for (size_t i = 0; i < all.n; i++) {
+        struct group_commit c = commits_at(&all, i);
+
+        if (is_current(g, &c) && !cb(data, &c))
+            break;
+    }
+    commits_free(&all);
+}
+
+uint32_t group_offsets_prune(struct group *g, struct hf_slice topic)
+{
+    struct group_text key, name;
+    struct commits all = commits_load(g, group_key(g, "co", &key));
+    uint32_t n = 0;
+
+    for (size_t i = 0; i < all.n; i++) {
+        struct group_commit c = commits_at(&all, i);
+        bool is_live = is_current(g, &c);
+
+        if (is_live && !hf_slice_eq(c.at.topic, topic))
+            continue;
+        hf_store_item_del(g->store, group_text(&key), g->cx->revision, item_name(c.at.topic, c.at.partition, &name));
+        n += is_live;
+    }
+    commits_free(&all);
+    return n;
+}
+
+int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end)
+{
+    struct hf_partition_offsets p = {0};
+    int64_t from;
+
+    (void)hf_partition_offsets(g->store, commit->topic_id, (uint32_t)commit->at.partition, &p);
+    from = commit->at.offset > p.first ? commit->at.offset : p.first;
+    *end = p.end;
+    return from < p.end ? p.end - from : 0;
+}
+
+struct lag {
+    const struct group *g;
+    int64_t sum;
+};
+
+static bool add_lag(void *data, const struct group_commit *commit)
+{
+    struct lag *lag = data;
+    int64_t end;
+
+    lag->sum += group_lag_of(lag->g, commit, &end);
+    return true;
+}
+
+int64_t group_lag(const struct group *g)
+{
+    struct lag lag = {g, 0};
+
+    group_offsets_visit(g, add_lag, &lag);
+    return lag.sum;
+}
+
+/* ---- OffsetCommit -------------------------------------------------------------------------------- */
+
+/* Old producers do not know the member for which they commit. */
+static enum hf_kafka_error check_sender(const struct group *g, const struct hf_group_sender *s, bool is_transactional)
+{
+    bool is_anonymous = s->generation < 0 && s->member.len == 0 && s->instance.len == 0;
+    enum hf_kafka_error error;
+    struct group_member m;
+
+    if (!group_name_is_valid(g->name))
+        return HF_KAFKA_INVALID_GROUP_ID;
+    if ((s->generation < 0 && g->state == GROUP_EMPTY) || (is_anonymous && is_transactional))
+        return HF_KAFKA_NONE;
+    if (!g->exists)
+        return HF_KAFKA_ILLEGAL_GENERATION;
+    error = group_find_sender(g, s, &m);
+    if (error == HF_KAFKA_NONE && g->state == GROUP_COMPLETING && !is_transactional)
+        return HF_KAFKA_REBALANCE_IN_PROGRESS;
+    return error;
+}
+
+void group_apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_group_sender sender;
+    enum hf_kafka_error error;
+    int64_t retention_ms;
+    struct group g;
+    uint32_t n;
+
+    if (!group_payload_is(in, GROUP_SHAPE_COMMIT))
+        return;
+    sender = group_sender_of_payload(in);
+    group_open(&g, cx, sender.group);
+    error = check_sender(&g, &sender, false);
+    retention_ms = hf_payload_int64(in);
+    if (error == HF_KAFKA_NONE && g.retention_ms < retention_ms) {
+        g.retention_ms = retention_ms;
+        g.is_changed = true;
+    }
+    n = hf_read_u32(in);
+    hf_reply_array(out, n);
+    for (; n > 0; n--) {
+        struct hf_group_offset offset;
+
+        offset.topic = hf_read_slice(in);
+        offset.partition = (int32_t)hf_payload_int64(in);
+        offset.offset = hf_payload_int64(in);
+        offset.leader_epoch = (int32_t)hf_payload_int64(in);
+        offset.metadata = hf_read_slice(in);
+        hf_reply_int(out, error != HF_KAFKA_NONE ? error : group_offset_put(&g, &offset));
+    }
+    group_close(&g);
+}
+
+/* ---- transactions -------------------------------------------------------------------------------- */
+
+static uint32_t count_pending(const struct group *g, struct hf_slice topic, int32_t partition)
+{
+    struct group_text key, name;
+    struct hf_item item;
+
+    if (!hf_store_item_get(g->store, group_key(g, "cn", &key), item_name(topic, partition, &name), &item))
+        return 0;
+    return hf_load_u32(item.value.ptr);
+}
+
+static void add_to_pending_count(struct group *g, const struct hf_group_offset *at, int delta)
+{
+    uint32_t n = count_pending(g, at->topic, at->partition) + (uint32_t)delta;
+    struct group_text key, name;
+    uint8_t value[4];
+    struct hf_item item = {.name = item_name(at->topic, at->partition, &name), .value = hf_slice(value, sizeof value)};
+
+    hf_store_u32(value, n);
+    if (n == 0)
+        hf_store_item_del(g->store, group_key(g, "cn", &key), g->cx->revision, item.name);
+    else
+        hf_store_item_put(g->store, group_key(g, "cn", &key), HF_TYPE_HASH, g->cx->revision, &item);
+}
+
+enum hf_kafka_error hf_group_begin_pending(struct hf_apply_ctx *cx, const struct hf_group_sender *sender)
+{
+    enum hf_kafka_error error;
+    struct group g;
+
+    group_open(&g, cx, sender->group);
+    error = check_sender(&g, sender, true);
+    if (error == HF_KAFKA_NONE)
+        error = group_create(&g);
+    group_close(&g);
+    return error;
+}
+
+enum hf_kafka_error hf_group_add_pending(struct hf_apply_ctx *cx, struct hf_slice group, int64_t producer_id,
+                                         const struct hf_group_offset *offset)
+{
+    enum hf_kafka_error error;
+    struct group_commit c;
+    struct group_text key;
+    struct group g;
+
+    group_open(&g, cx, group);
+    error = prepare(&g, offset, &c);
+    if (error == HF_KAFKA_NONE && put(&g, pending_key(&g, producer_id, &key), &c))
+        add_to_pending_count(&g, offset, 1);
+    group_close(&g);
+    return error;
+}
+
+/* As in Kafka, the offset that was sent last wins, not the one whose transaction ends last. */
+static void publish(struct group *g, const struct group_commit *pending)
+{
+    struct group_commit committed;
+    struct group_text key;
+
+    if (!is_current(g, pending))
+        return;
+    if (!group_offset_get(g, pending->at.topic, pending->at.partition, &committed) ||
+        committed.revision <= pending->revision)
+        put(g, group_key(g, "co", &key), pending);
+}
+
+void hf_group_end_pending(struct hf_apply_ctx *cx, struct hf_slice group, int64_t producer_id, bool is_commit)
+{
+    struct group_text key;
+    struct commits all;
+    struct group g;
+
+    group_open(&g, cx, group);
+    all = commits_load(&g, pending_key(&g, producer_id, &key));
+    for (size_t i = 0; i < all.n; i++) {
+        struct group_commit c = commits_at(&all, i);
+
+        add_to_pending_count(&g, &c.at, -1);
+        if (is_commit)
+            publish(&g, &c);
+    }
+    commits_free(&all);
+    hf_store_del(g.store, group_text(&key));
+    group_close(&g);
+}
+
+/* ---- OffsetFetch --------------------------------------------------------------------------------- */
+
+struct fetch {
+    struct hf_read_ctx *cx;
+    struct hf_reply *out;
+    struct group g;
+    bool wants_stable;
+    size_t start;
+    uint32_t n;
+};
+
+/* Returns false if the reply has become too long. */
+static bool reply_offset(struct fetch *f, struct hf_slice topic, int32_t partition)
+{
+    enum hf_kafka_error error = HF_KAFKA_NONE;
+    struct group_commit c;
+
+    if (hf_read_is_too_long(f->cx, f->out, f->start))
+        return false;
+    if (!group_name_is_valid(f->g.name))
+        error = HF_KAFKA_INVALID_GROUP_ID;
+    else if (f->wants_stable && count_pending(&f->g, topic, partition) != 0)
+        error = HF_KAFKA_UNSTABLE_OFFSET_COMMIT;
+    if (error != HF_KAFKA_NONE || !group_offset_get(&f->g, topic, partition, &c))
+        c.at = (struct hf_group_offset){.offset = -1, .leader_epoch = -1};
+    hf_reply_array(f->out, 6);
+    hf_reply_bulk(f->out, topic);
+    hf_reply_int(f->out, partition);
+    hf_reply_int(f->out, error);
+    hf_reply_int(f->out, c.at.offset);
+    hf_reply_int(f->out, c.at.leader_epoch);
+    hf_reply_bulk(f->out, c.at.metadata);
+    f->n++;
+    return true;
+}
+
+static bool reply_commit(void *data, const struct group_commit *commit)
+{
+    return reply_offset(data, commit->at.topic, commit->at.partition);
+}
+
+void group_read_offsets(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct fetch f = {.cx = cx, .out = out, .wants_stable = group_word_int(args, 2) != 0, .start = out->buf.len};
+    size_t mark;
+
+    if (!group_words_are(args, "sii(si)", out))
+        return;
+    group_open_to_read(&f.g, cx->store, args->at[1]);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    if (group_word_int(args, 3) != 0)
+        group_offsets_visit(&f.g, reply_commit, &f);
+    for (uint32_t i = 4; i < args->n; i += 2)
+        if (!reply_offset(&f, args->at[i], (int32_t)group_word_int(args, i + 1)))
+            break;
+    hf_reply_end(out, mark, f.n);
+    group_close(&f.g);
+}

@@ -1,0 +1,128 @@
+/* state.h: groups and their members in the broker's database. Each key is two letters and, for most, a group's name:
+ *
+ *   gr NAME      string       struct group
+ *   gt           sorted set   all groups, by the log time of their next _group-tick
+ *   gc           sorted set   the groups that have had members, by the log index of their last change
+ *   mm NAME      hash         member id -> struct group_member
+ *   mx NAME      hash         enum group_extra and a name -> its value
+ *   mn           string       u32: the members of all groups
+ *   co NAME      hash         partition -> committed offset (offsets.c)
+ *   cp ID NAME   hash         partition -> pending offset of the producer with this u64 id
+ *   cn NAME      hash         partition -> u32: the number of its pending offsets */
+#ifndef HF_GROUP_STATE_H
+#define HF_GROUP_STATE_H
+
+#include "command/args.h"
+#include "group/group.h"
+#include "store/items.h"
+
+#define GROUP_KEY_TICKS   hf_slice_str("gt")
+#define GROUP_KEY_CHANGES hf_slice_str("gc")
+
+/* Every group is checked this often for offsets that have expired or whose topic is gone. */
+#define GROUP_SWEEP_MS 3600000
+
+struct group_text {
+    uint32_t len;
+    uint8_t bytes[HF_GROUP_NAME_MAX + 16];
+};
+static inline struct hf_slice group_text(const struct group_text *t)
+{
+    return hf_slice(t->bytes, t->len);
+}
+/* Copies at most HF_GROUP_NAME_MAX bytes. */
+void group_text_set(struct group_text *t, struct hf_slice s);
+
+enum group_state {
+    GROUP_EMPTY = 0,
+    GROUP_PREPARING = 1,  /* waits for the members to join */
+    GROUP_COMPLETING = 2, /* waits for the leader's assignment */
+    GROUP_STABLE = 3,
+};
+
+struct group {
+    enum group_state state;
+    int32_t generation;
+    uint32_t n_members;   /* without those that are only invited */
+    uint32_t n_joined;    /* PREPARING: members that wait for the next generation */
+    uint64_t bytes;       /* of the members' protocols */
+    uint64_t released;    /* the revision at which waiting members last received their responses */
+    int64_t rebalance_ms; /* the longest rebalance timeout of a member */
+    int64_t deadline_ms;  /* of PREPARING and COMPLETING */
+    int64_t gather_ms;    /* the first rebalance waits for more members until then; 0 = it does not */
+    int64_t active_ms;    /* EMPTY: the last commit or departure */
+    int64_t retention_ms; /* the longest that a commit has requested */
+    int64_t sweep_ms;     /* the next check of the offsets */
+    struct group_text type, protocol, leader;
+
+    /* Not stored. */
+    struct hf_store *store;
+    struct hf_apply_ctx *cx; /* NULL in a read */
+    struct hf_slice name;
+    unsigned outer_database;
+    bool exists;
+    bool is_changed;   /* group_close stores it */
+    bool has_news;     /* group_close wakes the requests that wait for it, and the leader's duty */
+    bool has_activity; /* group_close lists it in GROUP_KEY_CHANGES */
+};
+
+struct group_member {
+    struct group_text id, instance, client, host;
+    bool is_invited; /* it has received an id, but has not joined with it */
+    int32_t joined;  /* the last generation for which it has joined */
+    int32_t synced;  /* the last generation whose assignment it has requested */
+    int32_t session_ms, rebalance_ms;
+    uint64_t stamp; /* the revision of its last request in the log */
+};
+
+bool group_name_is_valid(struct hf_slice name);
+/* Select the broker's database and load the group, if it exists. The name is borrowed until group_close. */
+void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name);
+void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice name);
+void group_close(struct group *g);
+/* Does nothing if the group exists. */
+enum hf_kafka_error group_create(struct group *g);
+/* Deletes a group with its offsets, unless it has members or pending offsets. */
+enum hf_kafka_error group_delete(struct group *g);
+/* Builds the key of this kind in `key`. */
+struct hf_slice group_key(const struct group *g, const char *kind, struct group_text *key);
+const char *group_state_name(const struct group *g);
+static inline int32_t group_next_generation(const struct group *g)
+{
+    return g->generation == INT32_MAX ? 1 : g->generation + 1;
+}
+
+/* Members, including invited ones. */
+bool group_member_get(const struct group *g, struct hf_slice id, struct group_member *m);
+/* Stores a member, with the current revision as its stamp. */
+void group_member_put(struct group *g, struct group_member *m);
+void group_member_del(struct group *g, struct hf_slice id);
+bool group_has_room(const struct group *g);
+
+/* Iterates over the members that existed at its start. The group may be changed meanwhile. */
+struct group_members {
+    struct hf_buf ids;
+    size_t at;
+    bool is_started, wants_invited;
+    struct group_member m;
+};
+/* Zero `it` first. Returns false at the end, and has then released it. */
+bool group_members_next(const struct group *g, struct group_members *it);
+
+enum group_extra {
+    GROUP_PROTOCOLS = 'd',  /* member id -> (bytes protocol, bytes metadata)... */
+    GROUP_ASSIGNMENT = 'a', /* member id -> its assignment */
+    GROUP_HOLDER = 'i',     /* instance id -> member id */
+    GROUP_SUPPORT = 'p',    /* protocol -> u32: the number of members that have it */
+};
+/* The result is empty if it is absent, and borrowed until the next call on the store. */
+struct hf_slice group_extra_get(const struct group *g, enum group_extra kind, struct hf_slice name);
+/* An empty value deletes. */
+void group_extra_put(struct group *g, enum group_extra kind, struct hf_slice name, struct hf_slice value);
+
+/* Returns the names of all groups in byte order. They point into `names`; the caller frees both. */
+struct hf_slice *group_all_names(struct hf_store *store, struct hf_buf *names, size_t *n);
+/* Returns a sorted array of the slices in a buffer filled by hf_buf_put_slice. */
+struct hf_slice *group_sorted(const struct hf_buf *slices, size_t *n);
+
+#endif

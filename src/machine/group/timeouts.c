@@ -1,0 +1,175 @@
+/* timeouts.c: the commands with which the leader ends rebalances, sessions and unused groups. */
+#include "group/handlers.h"
+
+#include "group/rebalance.h"
+#include "topic/topic.h"
+
+#define TICK_GROUPS_MAX     64u        /* in one command */
+#define SESSIONS_BYTES_SOFT (1u << 20) /* of one reply */
+
+/* ---- deadlines and expiry ------------------------------------------------------------------------ */
+
+static int64_t retention_ms(struct hf_store *s)
+{
+    struct hf_slice text;
+    int64_t ms;
+
+    if (hf_store_setting_get(s, hf_slice_str("config." HF_SETTING_GROUP_RETENTION), &text) &&
+        hf_parse_int64(text, &ms) && ms >= 0)
+        return ms;
+    return HF_GROUP_RETENTION_MS_DEFAULT;
+}
+
+static bool reply_name(void *data, const struct hf_item *item)
+{
+    hf_reply_bulk(data, item->name);
+    return true;
+}
+
+void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    int64_t now_ms = group_word_int(args, 1), again_ms = -1;
+    struct hf_bound bound = {.place = hf_score_order((double)now_ms), .is_after = true};
+    unsigned outer = hf_broker_enter(cx->store);
+    uint64_t n = hf_store_items_before(cx->store, GROUP_KEY_TICKS, &bound);
+    struct hf_item first;
+
+    if (hf_store_item_at(cx->store, GROUP_KEY_TICKS, 0, &first))
+        again_ms = n != 0 ? 0 : (int64_t)hf_item_score(&first) - now_ms;
+    n = n < TICK_GROUPS_MAX ? n : TICK_GROUPS_MAX;
+    hf_reply_array(out, 3);
+    hf_reply_int(out, again_ms);
+    hf_reply_bulk_str(out, "");
+    hf_reply_array(out, n != 0);
+    if (n != 0) {
+        hf_reply_array(out, (uint32_t)n + 2);
+        hf_reply_bulk_str(out, "_group-tick");
+        hf_reply_int(out, retention_ms(cx->store));
+        hf_store_items_walk(cx->store, GROUP_KEY_TICKS, 0, n, false, reply_name, out);
+    }
+    hf_store_select(cx->store, outer);
+}
+
+/* A retention of 0 keeps offsets for ever. A group stays while a member is about to join it. */
+static void sweep(struct group *g, int64_t retention)
+{
+    struct group_text key;
+    int64_t idle_ms = g->cx->now_ms - g->active_ms;
+    bool has_expired = retention != 0 && idle_ms >= retention && idle_ms >= g->retention_ms;
+
+    group_offsets_prune(g, hf_slice(NULL, 0));
+    if (hf_store_items(g->store, group_key(g, "mm", &key)) == 0 &&
+        (has_expired || hf_store_items(g->store, group_key(g, "co", &key)) == 0))
+        (void)group_delete(g);
+    g->sweep_ms = g->cx->now_ms + GROUP_SWEEP_MS;
+    g->is_changed = true;
+}
+
+void group_apply_tick(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    int64_t retention;
+    struct group g;
+
+    if (!group_payload_is(in, GROUP_SHAPE_TICK))
+        return;
+    retention = hf_payload_int64(in);
+    for (uint32_t n = hf_read_u32(in); n > 0; n--) {
+        group_open(&g, cx, hf_read_slice(in));
+        group_check_deadline(&g);
+        if (g.exists && cx->now_ms >= g.sweep_ms)
+            sweep(&g, retention);
+        group_close(&g);
+    }
+    hf_reply_ok(out);
+}
+
+/* ---- sessions ------------------------------------------------------------------------------------ */
+
+/* A session starts anew with each request of the member, and when the group answers those that were waiting. */
+static uint64_t stamp_of(const struct group *g, const struct group_member *m)
+{
+    return m->stamp > g->released || m->is_invited ? m->stamp : g->released;
+}
+
+static void reply_sessions(const struct group *g, struct hf_reply *out)
+{
+    uint32_t n = 0;
+    size_t mark;
+
+    hf_reply_array(out, 3);
+    hf_reply_bulk(out, g->name);
+    hf_reply_int(out, g->generation);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (struct group_members it = {.wants_invited = true}; group_members_next(g, &it);) {
+        if (group_member_is_waiting(g, &it.m))
+            continue;
+        hf_reply_array(out, 3);
+        hf_reply_bulk(out, group_text(&it.m.id));
+        hf_reply_int(out, (int64_t)stamp_of(g, &it.m));
+        hf_reply_int(out, it.m.session_ms);
+        n++;
+    }
+    hf_reply_end(out, mark, n);
+}
+
+/* A reply ends only between two log entries, so that `since` skips no group. */
+void group_read_sessions(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    int64_t since = group_word_int(args, 1);
+    struct hf_bound bound = {.place = hf_score_order((double)since), .is_after = true};
+    unsigned outer = hf_broker_enter(cx->store);
+    uint64_t rank = hf_store_items_before(cx->store, GROUP_KEY_CHANGES, &bound);
+    struct hf_reply groups = {0};
+    struct group_text name;
+    struct hf_item item;
+    struct group g;
+    uint32_t n = 0;
+    bool has_more;
+
+    while ((has_more = hf_store_item_at(cx->store, GROUP_KEY_CHANGES, rank + n, &item))) {
+        int64_t index = (int64_t)hf_item_score(&item);
+
+        if (index != since && groups.buf.len >= SESSIONS_BYTES_SOFT)
+            break;
+        since = index;
+        group_text_set(&name, item.name);
+        group_open_to_read(&g, cx->store, group_text(&name));
+        reply_sessions(&g, &groups);
+        group_close(&g);
+        n++;
+    }
+    hf_store_select(cx->store, outer);
+    hf_reply_array(out, 3);
+    hf_reply_int(out, since);
+    hf_reply_int(out, has_more);
+    hf_reply_array(out, n);
+    hf_buf_put(&out->buf, groups.buf.data, groups.buf.len);
+    hf_reply_free(&groups);
+}
+
+/* The first removal may release the members that wait, so stamps are compared with the group as it was. */
+void group_apply_expel(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct group g, before;
+    struct group_member m;
+    int64_t n_removed = 0;
+    bool is_current;
+
+    if (!group_payload_is(in, GROUP_SHAPE_EXPEL))
+        return;
+    group_open(&g, cx, hf_read_slice(in));
+    before = g;
+    is_current = hf_payload_int64(in) == g.generation;
+    for (uint32_t n = hf_read_u32(in); n > 0; n--) {
+        struct hf_slice id = hf_read_slice(in);
+        uint64_t stamp = hf_read_u64(in);
+
+        if (is_current && group_member_get(&g, id, &m) && stamp_of(&before, &m) == stamp) {
+            group_remove(&g, &m);
+            n_removed++;
+        }
+    }
+    group_try_complete(&g);
+    group_close(&g);
+    hf_reply_int(out, n_removed);
+}

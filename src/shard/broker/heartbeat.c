@@ -1,0 +1,304 @@
+/* heartbeat.c: see heartbeat.h. Each round reads the groups that have changed, and then expels the silent members. The
+ * expulsion names the generation and the member's stamp, so it has no effect on a member that has joined again. */
+#include "broker/heartbeat.h"
+
+#include "base/mem.h"
+#include "base/table.h"
+#include "group/group.h"
+
+#include <xxhash.h>
+
+#define ROUND_MS     250u /* while there are sessions */
+#define SETTLE_MS    50u
+#define STALL_MS     1000u /* a longer delay of a round is not counted against the members */
+#define NUMBER_BYTES 21
+
+struct session {
+    struct hf_table_link link;
+    struct session *next; /* of the group */
+    struct watched *group;
+    int64_t stamp;
+    uint64_t timeout_ms, heard_ms;
+    bool is_listed; /* in the latest reply */
+    size_t id_len;
+    uint8_t id[];
+};
+
+struct watched {
+    struct hf_table_link link;
+    struct session *sessions;
+    int64_t generation;
+    uint64_t due_ms; /* no session ends earlier */
+    size_t name_len;
+    uint8_t name[];
+};
+
+struct hf_heartbeats {
+    struct hf_duty duty;
+    struct hf_command_hook hook;
+    struct hf_env *env;
+    struct hf_table groups, sessions;
+    int64_t since;
+    uint64_t term, round_term;
+    uint64_t checked_ms;
+    uint64_t stalled_ms; /* excluded from the clock */
+};
+
+/* A node that has stalled has not read the heartbeats that were sent meanwhile, so its clock stops STALL_MS after a
+ * round is due. */
+static uint64_t now_ms(const struct hf_heartbeats *h)
+{
+    uint64_t now = hf_env_boot_ms(h->env) - h->stalled_ms, limit = h->checked_ms + ROUND_MS + STALL_MS;
+
+    return now < limit ? now : limit;
+}
+
+static struct watched *find_group(const struct hf_heartbeats *h, struct hf_slice name)
+{
+    struct watched *g = hf_table_find(&h->groups, XXH3_64bits(name.ptr, name.len));
+
+    while (g && !hf_slice_eq(hf_slice(g->name, g->name_len), name))
+        g = hf_table_find_next(&g->link);
+    return g;
+}
+
+static uint64_t hash_of_session(const struct watched *g, struct hf_slice id)
+{
+    return XXH3_64bits_withSeed(id.ptr, id.len, g->link.hash);
+}
+
+static struct session *find_session(const struct hf_heartbeats *h, const struct watched *g, struct hf_slice id)
+{
+    struct session *s = hf_table_find(&h->sessions, hash_of_session(g, id));
+
+    while (s && (s->group != g || !hf_slice_eq(hf_slice(s->id, s->id_len), id)))
+        s = hf_table_find_next(&s->link);
+    return s;
+}
+
+/* Frees the sessions that are not listed, and the group with its last one. */
+static void drop_unlisted(struct hf_heartbeats *h, struct watched *g)
+{
+    for (struct session **at = &g->sessions; *at;) {
+        struct session *s = *at;
+
+        if (s->is_listed) {
+            s->is_listed = false;
+            at = &s->next;
+        } else {
+            *at = s->next;
+            hf_table_remove(&h->sessions, &s->link);
+            hf_free(s);
+        }
+    }
+    if (!g->sessions) {
+        hf_table_remove(&h->groups, &g->link);
+        hf_free(g);
+    }
+}
+
+static void forget_all(struct hf_heartbeats *h)
+{
+    for (struct watched *g = hf_table_first(&h->groups), *next; g; g = next) {
+        next = hf_table_next(&h->groups, &g->link);
+        drop_unlisted(h, g);
+    }
+    hf_table_free(&h->groups);
+    hf_table_free(&h->sessions);
+    h->since = 0;
+}
+
+/* ---- the reply of _group-sessions ---------------------------------------------------------------- */
+
+static uint32_t read_array(struct hf_reader *in)
+{
+    in->failed |= hf_read_u8(in) != HF_REPLY_ARRAY;
+    return hf_read_u32(in);
+}
+
+static int64_t read_int(struct hf_reader *in)
+{
+    in->failed |= hf_read_u8(in) != HF_REPLY_INT;
+    return (int64_t)hf_read_u64(in);
+}
+
+static struct hf_slice read_bulk(struct hf_reader *in)
+{
+    in->failed |= hf_read_u8(in) != HF_REPLY_BULK;
+    return hf_read_slice(in);
+}
+
+static void update_session(struct hf_heartbeats *h, struct watched *g, struct hf_reader *in)
+{
+    struct hf_slice id = read_bulk(in);
+    struct session *s = find_session(h, g, id);
+    int64_t stamp = read_int(in);
+
+    if (!s) {
+        s = hf_calloc(1, sizeof *s + id.len);
+        s->group = g;
+        s->id_len = id.len;
+        memcpy(s->id, id.ptr, id.len);
+        s->next = g->sessions;
+        g->sessions = s;
+        hf_table_add(&h->sessions, &s->link, hash_of_session(g, id));
+    }
+    if (s->stamp != stamp)
+        s->heard_ms = now_ms(h);
+    s->stamp = stamp;
+    s->timeout_ms = (uint64_t)read_int(in);
+    s->is_listed = true;
+}
+
+static void update_group(struct hf_heartbeats *h, struct hf_reader *in)
+{
+    struct hf_slice name = read_bulk(in);
+    struct watched *g = find_group(h, name);
+
+    if (!g) {
+        g = hf_calloc(1, sizeof *g + name.len);
+        g->name_len = name.len;
+        memcpy(g->name, name.ptr, name.len);
+        hf_table_add(&h->groups, &g->link, XXH3_64bits(name.ptr, name.len));
+    }
+    g->generation = read_int(in);
+    g->due_ms = 0;
+    for (uint32_t n = read_array(in); n > 0 && read_array(in) == 3; n--)
+        update_session(h, g, in);
+    drop_unlisted(h, g);
+}
+
+/* ---- rounds -------------------------------------------------------------------------------------- */
+
+static struct hf_slice number_word(char *text, int64_t value)
+{
+    return hf_slice(text, hf_format_int64(text, value));
+}
+
+/* The sessions are forgotten at once. If the command fails, all groups are read again; if it finds another stamp, that
+ * change lists the group anew. */
+static void on_expelled(void *data, enum hf_outcome outcome, struct hf_slice reply)
+{
+    struct hf_heartbeats *h = data;
+
+    (void)reply;
+    if (outcome != HF_OUTCOME_REPLIED) {
+        h->since = 0;
+        hf_duty_wake(&h->duty, ROUND_MS);
+    }
+}
+
+static void expel_silent(struct hf_heartbeats *h, struct watched *g, uint64_t now)
+{
+    struct hf_args words = {.n = 3};
+    size_t n_silent = 0;
+    char *numbers;
+
+    g->due_ms = UINT64_MAX;
+    for (struct session *s = g->sessions; s; s = s->next) {
+        uint64_t end_ms = s->heard_ms + s->timeout_ms;
+
+        s->is_listed = now < end_ms;
+        n_silent += !s->is_listed;
+        if (s->is_listed && end_ms < g->due_ms)
+            g->due_ms = end_ms;
+    }
+    if (n_silent != 0) {
+        words.at = hf_calloc(3 + 2 * n_silent, sizeof *words.at);
+        numbers = hf_calloc(1 + n_silent, NUMBER_BYTES);
+        words.at[0] = hf_slice_str("_group-expel");
+        words.at[1] = hf_slice(g->name, g->name_len);
+        words.at[2] = number_word(numbers, g->generation);
+        for (const struct session *s = g->sessions; s; s = s->next) {
+            if (s->is_listed)
+                continue;
+            words.at[words.n] = hf_slice(s->id, s->id_len);
+            words.at[words.n + 1] = number_word(numbers + (size_t)(words.n / 2) * NUMBER_BYTES, s->stamp);
+            words.n += 2;
+        }
+        hf_duty_call(&h->duty, &words, on_expelled, h);
+        hf_free(numbers);
+        hf_free(words.at);
+    }
+    drop_unlisted(h, g);
+}
+
+static void on_sessions(void *data, enum hf_outcome outcome, struct hf_slice reply)
+{
+    struct hf_heartbeats *h = data;
+    struct hf_reader in = hf_reader(reply);
+    bool has_more;
+
+    if (outcome != HF_OUTCOME_REPLIED || h->round_term != h->term || read_array(&in) != 3) {
+        hf_duty_done(&h->duty, ROUND_MS);
+        return;
+    }
+    h->checked_ms = now_ms(h);
+    h->stalled_ms = hf_env_boot_ms(h->env) - h->checked_ms;
+    h->since = read_int(&in);
+    has_more = read_int(&in) != 0;
+    for (uint32_t n = read_array(&in); n > 0 && read_array(&in) == 3; n--)
+        update_group(h, &in);
+    for (struct watched *g = hf_table_first(&h->groups), *next; g && !has_more; g = next) {
+        next = hf_table_next(&h->groups, &g->link);
+        if (g->due_ms <= h->checked_ms)
+            expel_silent(h, g, h->checked_ms);
+    }
+    hf_duty_done(&h->duty, has_more ? 0 : h->groups.n != 0 ? ROUND_MS : HF_DUTY_IDLE);
+}
+
+static void run(struct hf_duty *duty)
+{
+    struct hf_heartbeats *h = duty->data;
+    char since[NUMBER_BYTES];
+    struct hf_slice words[] = {hf_slice_str("_group-sessions"), number_word(since, h->since)};
+
+    h->round_term = h->term;
+    hf_duty_call(duty, &(struct hf_args){words, 2}, on_sessions, h);
+}
+
+static void on_lead(struct hf_duty *duty, uint64_t term)
+{
+    struct hf_heartbeats *h = duty->data;
+
+    h->term = term;
+    forget_all(h);
+}
+
+static bool on_heartbeat(struct hf_command_hook *hook, struct hf_dispatch_req *req)
+{
+    struct hf_heartbeats *h = hook->data;
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    int64_t error = read_int(&in);
+    struct watched *g = find_group(h, req->args.at[1]);
+    struct session *s = g ? find_session(h, g, req->args.at[2]) : NULL;
+
+    if (s && !in.failed && (error == HF_KAFKA_NONE || error == HF_KAFKA_REBALANCE_IN_PROGRESS))
+        s->heard_ms = now_ms(h);
+    return false;
+}
+
+struct hf_heartbeats *hf_heartbeats_open(struct hf_broker *b)
+{
+    struct hf_heartbeats *h = hf_calloc(1, sizeof *h);
+
+    h->env = hf_broker_parts(b)->env;
+    h->duty = (struct hf_duty){.data = h, .kinds = "g", .settle_ms = SETTLE_MS, .run = run, .on_lead = on_lead};
+    h->hook = (struct hf_command_hook){.data = h,
+                                       .command = hf_command_internal(hf_slice_str("_group-heartbeat")),
+                                       .is_for_leader = true,
+                                       .on_reply = on_heartbeat};
+    if (h->hook.command) {
+        hf_broker_add_duty(b, &h->duty);
+        hf_dispatcher_add_hook(hf_broker_parts(b)->dispatcher, &h->hook);
+    }
+    return h;
+}
+
+void hf_heartbeats_close(struct hf_heartbeats *h)
+{
+    if (!h)
+        return;
+    forget_all(h);
+    hf_free(h);
+}
