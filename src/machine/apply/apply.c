@@ -87,12 +87,12 @@ static void bound_reply(struct hf_apply_result *result, size_t start, size_t *ex
 }
 
 static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, const struct hf_log_entry *e,
-                          struct hf_apply_result *result, struct hf_feed *feed, bool *are_settings_changed, char *why,
-                          size_t why_size)
+                          struct hf_apply_result *result, struct hf_feed *feed, struct hf_records_changes *changes,
+                          bool *are_settings_changed, char *why, size_t why_size)
 {
     struct hf_reply nobody = {.discard = true};
     struct hf_reply *out = result ? &result->replies : &nobody;
-    struct hf_apply_ctx cx = {.store = s, .now_ms = hf_store_log_time_ms(s), .feed = feed};
+    struct hf_apply_ctx cx = {.store = s, .now_ms = hf_store_log_time_ms(s), .feed = feed, .records = changes};
     struct hf_slice payload;
     uint16_t op;
     uint32_t position = 0;
@@ -192,7 +192,7 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
             feed->index = e->index;
         expire_first(s, is_paced, feed);
         if (e->type == HF_ENTRY_COMMAND)
-            err = apply_commands(s, &reader, e, result, feed, are_settings_changed, why, why_size);
+            err = apply_commands(s, &reader, e, result, feed, changes, are_settings_changed, why, why_size);
         else if (e->type == HF_ENTRY_CONFIGURATION)
             hf_store_set_configuration(s, e->index, bytes);
         if (err != 0) {
@@ -201,7 +201,6 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
         }
         if (is_paced)
             keep_pace(s, feed);
-        (void)changes;
         hf_store_end(s, bytes);
         err = hf_store_error(s, &text);
     }

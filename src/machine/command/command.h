@@ -57,6 +57,8 @@ struct hf_apply_ctx {
     struct hf_feed *feed;      /* receives the changes (feed.h); NULL = no listener */
     struct hf_slice user;      /* the user that scripts run as; "" = `default` */
     struct hf_reads *reads;    /* collects the keys that scripts read; NULL = not needed */
+
+    struct hf_records_changes *records; /* receives the blocks of topics (records/records.h); NULL = discarded */
 };
 
 /* ---- read ---------------------------------------------------------------------------------------- */
