@@ -48,7 +48,7 @@ struct hf_heartbeats {
  * round is due. */
 static uint64_t now_ms(const struct hf_heartbeats *h)
 {
-    uint64_t now = hf_env_boot_ms(h->env) - h->stalled_ms, limit = h->checked_ms + ROUND_MS + STALL_MS;
+    uint64_t now = h->env->boot_ms(h->env) - h->stalled_ms, limit = h->checked_ms + ROUND_MS + STALL_MS;
 
     return now < limit ? now : limit;
 }
@@ -234,7 +234,7 @@ static void on_sessions(void *data, enum hf_outcome outcome, struct hf_slice rep
         return;
     }
     h->checked_ms = now_ms(h);
-    h->stalled_ms = hf_env_boot_ms(h->env) - h->checked_ms;
+    h->stalled_ms = h->env->boot_ms(h->env) - h->checked_ms;
     h->since = read_int(&in);
     has_more = read_int(&in) != 0;
     for (uint32_t n = read_array(&in); n > 0 && read_array(&in) == 3; n--)
