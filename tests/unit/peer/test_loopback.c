@@ -267,6 +267,7 @@ Suite *loopback_suite(void)
     Suite *s = suite_create("loopback");
     TCase *t = tcase_create("loopback");
 
+    tcase_set_tags(t, "real-time");
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_large_message_and_heartbeats_over_loopback);
     tcase_add_test(t, test_join_then_state_over_loopback);
