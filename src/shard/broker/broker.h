@@ -14,10 +14,15 @@
  * never reports an offset as out of range, and a deposed leader reports "nothing new" only once.
  *
  * Blocks. The references to blocks in the replies of fetches and of searches by time are resolved on worker threads. A
- * front never sees one.
+ * front never sees one. The final replies are arrays with one element for each partition:
  *
- * Appends. Internal WRITE rows of HF_GROUP_TOPIC with HF_CMD_DENYOOM, and HF.PRODUCE, wait in their lanes while a few
- * MiB of them are in flight, so that other writes do not queue after seconds of records. */
+ *     _fetch          [error, first, stable, end, aborted, batches]       aborted: as in struct hf_fetched
+ *     _offsets        [error, offset, timestamp]                          -1 = none
+ *     HF.FETCH        [partition, next offset, [[offset, timestamp, key, value, [name, value, ...]]...]]
+ *     HF.TOPIC SEEK   offset
+ *
+ * Appends. WRITE rows of HF_GROUP_TOPIC with HF_CMD_DENYOOM wait in their lanes while a few MiB of them are in flight,
+ * so that other writes do not queue after seconds of records. */
 #ifndef HF_BROKER_BROKER_H
 #define HF_BROKER_BROKER_H
 

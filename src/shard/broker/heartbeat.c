@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "group/group.h"
 
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #define ROUND_MS     250u /* while there are sessions */

@@ -1,1 +1,11 @@
-broker_dep = declare_dependency(include_directories: inc, dependencies: [dispatch_dep, records_dep, transaction_dep])
+broker_files = files(
+  'broker.c',
+  'due.c',
+  'duty.c',
+  'fill.c',
+  'heartbeat.c',
+  'replies.c',
+)
+broker_deps = [dispatch_dep, batch_dep, records_dep, topic_dep, group_dep, transaction_dep, xxhash_dep]
+broker_lib = static_library('hf_broker', broker_files, include_directories: inc, dependencies: broker_deps)
+broker_dep = declare_dependency(link_with: broker_lib, include_directories: inc, dependencies: broker_deps)

@@ -104,6 +104,8 @@ void hf_dispatch_landed(struct hf_dispatch_req *req)
     HF_ASSERT(lane->n_in_flight > 0);
     if (lane->blocked == req)
         lane->blocked = NULL;
+    if (hf_dispatch_is_of_topics(req))
+        hf_dispatch_end_append(req);
     lane->n_in_flight--;
     lane->d->n_in_flight--;
     if (lane->n_in_flight == 0) {
@@ -356,8 +358,12 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
     case WAIT_MEMORY:
         append_lane(&d->wait_memory, lane);
         break;
+    case WAIT_APPENDS:
+        append_lane(&d->wait_appends, lane);
+        lane->is_full = true;
+        break;
     }
-    if (lane->is_full && wait != WAIT_ROOM && lane->n <= d->config.lane_queue_max / 2) {
+    if (lane->is_full && wait != WAIT_ROOM && wait != WAIT_APPENDS && lane->n <= d->config.lane_queue_max / 2) {
         lane->is_full = false;
         /* Last, because it may submit, or close the lane (which then is freed in a later round of the run). */
         if (!lane->is_closed && lane->on_ready)
@@ -404,6 +410,12 @@ static void on_run(struct hf_task *task)
             d->is_waking_room = true;
             wake(d, &d->wait_room, WAIT_ROOM, all);
             d->is_waking_room = false;
+        }
+        if (all || d->wakes_appends) {
+            d->wakes_appends = false;
+            d->is_waking_appends = true;
+            wake(d, &d->wait_appends, WAIT_APPENDS, all);
+            d->is_waking_appends = false;
         }
         while ((lane = d->ready.first) != NULL)
             move_lane(d, lane);
@@ -464,6 +476,14 @@ struct hf_lane *hf_lane_open(struct hf_dispatcher *d)
     return lane;
 }
 
+struct hf_lane *hf_lane_open_as_leader(struct hf_dispatcher *d, uint64_t term)
+{
+    struct hf_lane *lane = hf_lane_open(d);
+
+    lane->leader_term = term;
+    return lane;
+}
+
 void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
 {
     struct hf_dispatch_req *req;
@@ -484,19 +504,21 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
 void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = lane->d;
+    const struct hf_command_hook *hook;
 
     HF_ASSERT(!lane->is_closed);
     HF_ASSERT(req->command != NULL);
     HF_ASSERT(req->command->flags & (HF_CMD_WRITE | HF_CMD_READ | HF_CMD_OPERATE));
     memset(&req->reply, 0, sizeof req->reply);
     req->index = 0;
-    req->is_for_leader = false;
     req->missing_level = 0;
     req->lane = lane;
+    hook = hf_dispatch_hook(req);
+    req->is_for_leader = hook && hook->is_for_leader;
     req->seq = ++lane->seq;
     req->started_ns = req->queued_ns = d->env->boot_ns(d->env);
     req->stage_ns = req->started_ns;
-    if (!lane->is_remote)
+    if (!lane->is_remote && lane->leader_term == 0)
         req->context.trace = hf_trace_begin();
     req->outcome = HF_OUTCOME_REPLIED;
     req->cause = HF_CAUSE_NONE;

@@ -163,19 +163,18 @@ struct hf_command_hook {
     void *data;
     const struct hf_command *command;
     bool is_for_leader; /* a READ that only the leader runs */
-    /* Receives the reply of a READ that does not wait any more, or of an applied WRITE, and may replace it. For a READ
-     * with `waits` it may return true to keep the request. Nothing else starts in its lane until hf_hook_finish or
-     * hf_hook_read_again is called, which must happen after the return and before hf_dispatcher_close. */
+    bool may_keep;      /* a READ that runs alone in its lane, so that on_reply may keep it */
+    /* Receives the reply of a READ that does not wait any more, or of an applied WRITE, and may replace it. With
+     * may_keep it may return true to keep the request. It must then call hf_hook_finish, after the return and before
+     * hf_dispatcher_close. */
     bool (*on_reply)(struct hf_command_hook *hook, struct hf_dispatch_req *req);
     /* private */
     struct hf_command_hook *next;
 };
-/* The hook is borrowed until it is removed. A command has at most one. */
+/* The hook is borrowed until hf_dispatcher_close. A command has at most one. */
 void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
-void hf_dispatcher_remove_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
-/* Deliver req->reply; or discard it and repeat the read, after which on_reply is called again. */
+/* Delivers req->reply. */
 void hf_hook_finish(struct hf_dispatch_req *req);
-void hf_hook_read_again(struct hf_dispatch_req *req);
 
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
 /* Opens a lane for the decisions of the leader of this term. Its commands are never forwarded: once this node does not

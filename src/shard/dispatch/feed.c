@@ -5,7 +5,7 @@
 
 void hf_dispatch_update_wants(struct hf_dispatcher *d)
 {
-    unsigned wants = d->waiters != NULL ? HF_FEED_READY : 0;
+    unsigned wants = d->n_waiting != 0 ? HF_FEED_READY : 0;
 
     for (const struct hf_feed_listener *l = d->listeners; l; l = l->next)
         wants |= l->wants;

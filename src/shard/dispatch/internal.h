@@ -10,6 +10,7 @@
  *   rights.c     permission checks where a command takes effect
  *   feed.c       the listeners of the feed
  *   wait*.c      blocking commands (wait.h)
+ *   topic.c      hooks, and the limit on appends
  *   trace.c      spans of sampled commands
  *
  * All work happens in one task per loop turn, "the run". Callbacks from lower layers only record the result of a
@@ -37,10 +38,11 @@ enum hf_wait {
     WAIT_NOTHING = 0, /* it was started or finished */
     WAIT_LANE,        /* commands in flight of another kind or destination */
     WAIT_LEADER,
-    WAIT_LINK,   /* the link to the leader is closed or full */
-    WAIT_ROOM,   /* this node is the leader, and its queue is full */
-    WAIT_RIGHTS, /* a change of users is in progress, or not applied here yet */
-    WAIT_MEMORY, /* for its copy */
+    WAIT_LINK,    /* the link to the leader is closed or full */
+    WAIT_ROOM,    /* this node is the leader, and its queue is full */
+    WAIT_RIGHTS,  /* a change of users is in progress, or not applied here yet */
+    WAIT_MEMORY,  /* for its copy */
+    WAIT_APPENDS, /* too many bytes of appends to topics are in flight */
 };
 
 struct lane_list {
@@ -69,6 +71,7 @@ struct hf_lane {
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
+    uint64_t leader_term; /* see hf_lane_open_as_leader; 0 = an ordinary lane */
     void (*on_ready)(void *data);
     void *ready_data;
     void (*release)(struct hf_dispatch_req *req);
@@ -122,7 +125,7 @@ struct hf_dispatcher {
     struct hf_prng prng;
 
     struct hf_lane *lanes;
-    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory;
+    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory, wait_appends;
     struct req_list done;
     struct req_list gate_reads; /* started in this run: they share the next gate */
     struct gate_batch *spare_gates;
@@ -151,6 +154,11 @@ struct hf_dispatcher {
         struct hf_timer timer;
     } memory;
 
+    /* topic.c */
+    struct hf_command_hook *hooks;
+    uint64_t append_bytes; /* in flight */
+    bool wakes_appends, is_waking_appends;
+
     /* rights.c */
     struct {
         uint64_t term;        /* this node leads this term and has applied all earlier entries */
@@ -171,7 +179,8 @@ struct hf_dispatcher {
     } lines;
     uint64_t session, last_seq; /* under which results for this node's clients are kept */
     struct hf_buf known;        /* sequence numbers whose replies have arrived, to be reported to the leader */
-    int64_t n_waiting;          /* in line here */
+    int64_t n_waiting;          /* in line here for keys */
+    uint64_t topic_index;       /* of the last entry that has changed the broker's state, or may have */
     uint64_t n_blocked;         /* clients of this node */
     const struct hf_command *look, *take, *give_back;
     struct hf_lane *gifts; /* for _give-back */
@@ -298,6 +307,8 @@ const struct hf_wait_header *hf_dispatch_forward_wait(struct hf_dispatch_req *re
 void hf_dispatch_lose_wait(struct hf_dispatch_req *req);
 /* XREAD has a reply. Returns true if it has found nothing and waits. */
 bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req);
+/* The same for a read of HF_GROUP_TOPIC that has run on this node. Also returns true if a hook keeps it. */
+bool hf_dispatch_wait_for_topic(struct hf_dispatch_req *req);
 /* XREAD is about to be forwarded. */
 void hf_dispatch_leave_lines(struct hf_dispatch_req *req);
 /* The client of this lane stops waiting. */
@@ -308,6 +319,21 @@ bool hf_dispatch_is_open(const struct hf_dispatch_req *req);
 void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end);
 /* Permissions have changed: refuses the waiters that have lost theirs. */
 void hf_dispatch_look_at_waiters(struct hf_dispatcher *d);
+
+/* topic.c */
+static inline bool hf_dispatch_is_of_topics(const struct hf_dispatch_req *req)
+{
+    return req->command->doc.group == HF_GROUP_TOPIC;
+}
+/* Returns NULL if the command has none. */
+struct hf_command_hook *hf_dispatch_hook(const struct hf_dispatch_req *req);
+/* Calls the hook, if any. Returns true if it keeps the request. */
+bool hf_dispatch_call_hook(struct hf_dispatch_req *req);
+/* Reports whether the command is an append that must wait for others (WAIT_APPENDS). */
+bool hf_dispatch_must_wait_to_append(const struct hf_dispatch_req *req);
+/* A command of HF_GROUP_TOPIC has taken off; it has landed. */
+void hf_dispatch_begin_append(const struct hf_dispatch_req *req);
+void hf_dispatch_end_append(const struct hf_dispatch_req *req);
 
 /* rights.c */
 void hf_dispatch_rights_init(struct hf_dispatcher *d);

@@ -37,7 +37,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/status.h"
-#include "dispatch/internal.h"
+#include "dispatch/wait.h"
 
 /* How long a question for a read index may take before it is asked again. */
 #define QUESTION_TIMEOUT_MS 1000u
@@ -101,7 +101,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     read->cb = on_read;
     read->lane = req->lane;
     read->command = hf_dispatch_wrap(req, &read->args);
-    read->may_wait = req->waiter != NULL;
+    read->may_wait = req->waiter && !(req->waiter->is_over && hf_dispatch_is_of_topics(req));
     read->clock_ms = req->clock_ms;
     if (req->clock_ms == 0)
         read->shown_clock_ms = hf_propose_cluster_clock(d->proposer, &term);
@@ -252,6 +252,8 @@ static void on_read(struct hf_state_read *read)
         return;
     if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
         lane->is_token_behind = false;
+    if (hf_dispatch_is_of_topics(req) && hf_dispatch_wait_for_topic(req))
+        return;
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, END_RAN);
 }

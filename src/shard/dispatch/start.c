@@ -56,6 +56,8 @@ void hf_dispatch_take_off(struct hf_lane *lane, struct hf_dispatch_req *req, enu
     lane->term = term;
     lane->n_in_flight++;
     lane->d->n_in_flight++;
+    if (hf_dispatch_is_of_topics(req))
+        hf_dispatch_begin_append(req);
 }
 
 /* Ends the first waiting command of its lane. */
@@ -129,6 +131,7 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
     case HF_FATE_APPLIED:
         req->index = req->entry = op->index;
         req->term = term;
+        hf_dispatch_call_hook(req);
         hf_dispatch_finish(req, END_RAN);
         break;
     case HF_FATE_REFUSED:
@@ -456,6 +459,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         hf_dispatch_return(req);
         return WAIT_NOTHING;
     }
+    if (lane->leader_term != 0 && (!leads || term != lane->leader_term))
+        return fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
     if (!hf_dispatch_find_user(req))
         return WAIT_RIGHTS;
     /* Elsewhere the leader looks, or the read is looked at when it is answered. */
@@ -468,6 +473,10 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         return start_operate(d, lane, req);
     if (req->command->flags & HF_CMD_READ)
         return hf_dispatch_start_read(d, lane, req, leads, term);
+    if (hf_dispatch_must_wait_to_append(req)) {
+        req->queued_ns = d->env->boot_ns(d->env);
+        return WAIT_APPENDS;
+    }
     if (leads)
         return start_write(d, lane, req, term);
     if (!is_level_reached(d, req))

@@ -108,7 +108,7 @@ void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end)
         hf_waiter_settle(d, w, has_something);
         if (w->is_alone) /* what was taken away goes back, unless this node ends first */
             hf_dispatch_set_cause(req, HF_CAUSE_WAIT_LOST);
-        else if (w->unblocked == HF_UNBLOCK_ERROR && is_nothing(flat)) {
+        else if (w->unblocked == HF_UNBLOCK_ERROR && (is_nothing(flat) || hf_dispatch_is_of_topics(req))) {
             req->reply.buf.len = 0;
             hf_reply_error(&req->reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
         }
@@ -148,7 +148,7 @@ static void refuse(struct hf_waiter *w)
 /* This node does not lead any more: the next leader is asked. To refuse a command of another node's client says that
  * nothing was done for it; where that is not certain, it gets an answer without anything in it (hf_dispatch_is_open).
  */
-static void go_back(struct hf_waiter *w)
+void hf_waiter_go_back(struct hf_waiter *w)
 {
     struct hf_dispatch_req *req = w->req;
 
@@ -181,7 +181,7 @@ static bool is_leading(const struct hf_waiter *w)
 static void turn_away(struct hf_waiter *w)
 {
     if (w->req->lane->is_remote) {
-        go_back(w);
+        hf_waiter_go_back(w);
         return;
     }
     w->state = AWAY;
@@ -198,7 +198,7 @@ static void wait_on(struct hf_waiter *w)
     if (w->d->is_stopped) {
         turn_away(w);
     } else if (!(w->req->command->flags & HF_CMD_READ) && !is_leading(w)) {
-        go_back(w);
+        hf_waiter_go_back(w);
     } else if (w->is_called && !w->is_over) {
         w->is_called = false;
         w->state = WAITING;
@@ -226,7 +226,7 @@ static void on_looked(struct hf_state_read *read)
         if (w->req->command->flags & HF_CMD_READ)
             hf_waiter_read_again(w);
         else
-            go_back(w);
+            hf_waiter_go_back(w);
         return;
     }
     if (read->is_failed || w->d->is_stopped) {
@@ -327,7 +327,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     case HF_FATE_REFUSED:
         break;
     }
-    go_back(w);
+    hf_waiter_go_back(w);
 }
 
 /* What goes to the leader before the words: with the numbers that nobody needs any more. */
@@ -390,7 +390,7 @@ static void take(struct hf_waiter *w)
         w->state = TAKING;
         hf_crash_point("wait-submitted");
     } else if (rc == HF_E_NOT_LEADER && !is_leading(w)) {
-        go_back(w);
+        hf_waiter_go_back(w);
     } else if (rc == HF_E_BUSY || rc == HF_E_NOT_LEADER) { /* the latter: a handover failed just now */
         w->state = WAITING;
         call_later(w);
@@ -409,7 +409,7 @@ static void on_checked(struct hf_gate *gate, int rc)
     if (rc == 0)
         look(w);
     else
-        go_back(w);
+        hf_waiter_go_back(w);
 }
 
 /* It may have been served by a later leader already: only one that is confirmed can say that there is nothing. */
@@ -418,6 +418,10 @@ static void end_soon(struct hf_waiter *w)
     w->is_over = true;
     if (w->state != WAITING)
         return;
+    if (hf_dispatch_is_of_topics(w->req) && !w->req->lane->is_closed) {
+        hf_waiter_read_again(w);
+        return;
+    }
     if (w->req->command->flags & HF_CMD_READ || w->req->lane->is_closed) {
         finish(w);
         return;
@@ -459,19 +463,25 @@ void hf_dispatch_note_wait(struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = req->lane->d;
     const struct hf_wait_header *sent = req->context.wait;
+    const struct hf_command_hook *hook = hf_dispatch_hook(req);
     struct hf_waits waits;
     struct hf_waiter *w;
+    bool may_wait;
     uint64_t timeout_ms, term;
 
     req->context.wait = NULL;
     if (req->lane->is_remote && req->command->flags & HF_CMD_WRITE && sent == NULL)
         return; /* as if its timeout had expired */
-    if (req->command->waits == NULL || !req->command->waits(&req->args, &waits))
+    may_wait = req->command->waits && req->command->waits(&req->args, &waits);
+    if (!may_wait && !(hook && hook->may_keep))
         return;
+    if (!may_wait) /* the waiter only keeps it alone in its lane */
+        waits = (struct hf_waits){0};
     w = req->waiter = hf_calloc(1, sizeof *w);
     w->d = d;
     w->req = req;
     w->waits = waits;
+    w->is_over = !may_wait;
     w->timer = (struct hf_timer){.data = w, .cb = on_timer};
     w->ready_timer = (struct hf_timer){.data = w, .cb = on_ready_timer};
     if (sent) {
@@ -547,6 +557,8 @@ bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how)
 
     if (req == NULL || req->waiter == NULL || req->waiter->unblocked != HF_UNBLOCK_NOT)
         return false;
+    if (req->waiter->is_over && hf_dispatch_is_of_topics(req))
+        return false;
     req->waiter->unblocked = how;
     if (lane->blocked) {
         hf_dispatch_leave(lane);
@@ -586,8 +598,11 @@ void hf_dispatch_waits_on_role(struct hf_dispatcher *d)
         d->lines.term = term;
     for (struct hf_waiter *w = d->waiters, *next; w; w = next) {
         next = w->behind;
-        if (w->state == WAITING && !(w->req->command->flags & HF_CMD_READ) && !is_leading(w))
-            go_back(w);
+        if (w->state != WAITING)
+            continue;
+        if (hf_dispatch_is_of_topics(w->req) ? hf_waiter_is_misplaced(w)
+                                             : !(w->req->command->flags & HF_CMD_READ) && !is_leading(w))
+            hf_waiter_go_back(w);
     }
 }
 

@@ -18,7 +18,7 @@
 #include "dispatch/internal.h"
 
 enum waiter_state {
-    AWAY = 0, /* not started here, or XREAD is reading */
+    AWAY = 0, /* not started here, or it is a READ that is running */
     LOOKING,  /* the state thread is looking for data */
     WAITING,  /* there was none */
     TAKING,   /* the command is proposed */
@@ -68,6 +68,8 @@ struct hf_waiter {
 void hf_waiter_call(struct hf_waiter *w);
 void hf_waiter_read_again(struct hf_waiter *w);
 void hf_waiter_start_timer(struct hf_waiter *w);
+/* Returns the command to its lane, to be started again. */
+void hf_waiter_go_back(struct hf_waiter *w);
 /* Returns true if the reply is WRONGTYPE and the command has waited. The reply then remains until a look decides. */
 bool hf_waiter_look_at_wrong_type(struct hf_waiter *w);
 /* The arguments of _wait or _give-back for this waiter. */
@@ -75,6 +77,8 @@ struct hf_args hf_waiter_wrap(struct hf_waiter *w, const struct hf_command *wrap
 
 /* wait_lines.c */
 void hf_waiter_join_lines(struct hf_waiter *w);
+/* Joins the lines of these names of HF_FEED_BROKER records instead of those of its keys. */
+void hf_waiter_join_topic_lines(struct hf_waiter *w, const struct hf_slice *names, uint32_t n);
 /* Also stops its timers. */
 void hf_waiter_leave_lines(struct hf_waiter *w);
 /* Wakes the next waiter in each line for which w was called and from which it has not taken. */
@@ -86,6 +90,10 @@ struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key);
 /* wait_taken.c */
 /* The command of a local client has ended: gives back what it took, or sets req->taken, or releases its number. */
 void hf_waiter_settle(struct hf_dispatcher *d, struct hf_waiter *w, bool has_something);
+
+/* wait_topic.c */
+/* Reports whether the read cannot wait on this node any longer, and must return to its lane. */
+bool hf_waiter_is_misplaced(const struct hf_waiter *w);
 
 /* wait_read.c */
 /* Makes the arguments those of the client again, because the front uses them after the waiter is freed. */

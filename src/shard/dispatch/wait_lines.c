@@ -9,6 +9,9 @@
 
 #include <string.h>
 
+/* In place of a database, for the names of partitions, groups and transactions. */
+#define TOPIC_LINES UINT8_MAX
+
 struct line {
     struct hf_table_link link;
     struct spot *first, *last;
@@ -80,24 +83,19 @@ static void join_line(struct spot *spot)
     *(spot->behind ? &spot->behind->before : &line->last) = spot;
 }
 
-void hf_waiter_join_lines(struct hf_waiter *w)
+static void add_spot(struct hf_waiter *w, unsigned database, struct hf_slice name)
+{
+    struct spot *spot = &w->spots[w->n_spots++];
+
+    spot->waiter = w;
+    spot->line = open_line(w->d, database, (struct hf_resource){HF_RESOURCE_KEY, name});
+    get_behind(w, spot->line);
+}
+
+static void take_spots(struct hf_waiter *w)
 {
     struct hf_dispatcher *d = w->d;
-    uint32_t n = 0;
 
-    for (uint32_t i = 0; hf_command_next_key(w->req->command, &w->req->args, &i);)
-        n++;
-    if (w->waits.keys_max != 0 && n > w->waits.keys_max)
-        n = w->waits.keys_max;
-    w->spots = hf_calloc(n + 1, sizeof w->spots[0]);
-    for (uint32_t i = 0; w->n_spots < n && hf_command_next_key(w->req->command, &w->req->args, &i);) {
-        struct spot *spot = &w->spots[w->n_spots++];
-
-        spot->waiter = w;
-        spot->line =
-            open_line(d, w->req->context.carrier.database, (struct hf_resource){HF_RESOURCE_KEY, w->req->args.at[i]});
-        get_behind(w, spot->line);
-    }
     for (uint32_t i = 0; i < w->n_spots; i++)
         join_line(&w->spots[i]);
     w->has_stood = true;
@@ -110,9 +108,32 @@ void hf_waiter_join_lines(struct hf_waiter *w)
     *(w->before ? &w->before->behind : &d->waiters) = w;
     if (w->behind)
         w->behind->before = w;
+}
+
+void hf_waiter_join_lines(struct hf_waiter *w)
+{
+    struct hf_dispatcher *d = w->d;
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; hf_command_next_key(w->req->command, &w->req->args, &i);)
+        n++;
+    if (w->waits.keys_max != 0 && n > w->waits.keys_max)
+        n = w->waits.keys_max;
+    w->spots = hf_calloc(n + 1, sizeof w->spots[0]);
+    for (uint32_t i = 0; w->n_spots < n && hf_command_next_key(w->req->command, &w->req->args, &i);)
+        add_spot(w, w->req->context.carrier.database, w->req->args.at[i]);
+    take_spots(w);
     hf_gauge_set(d->waiting_gauge, ++d->n_waiting);
     if (d->n_waiting == 1)
         hf_dispatch_update_wants(d);
+}
+
+void hf_waiter_join_topic_lines(struct hf_waiter *w, const struct hf_slice *names, uint32_t n)
+{
+    w->spots = hf_calloc(n + 1, sizeof w->spots[0]);
+    for (uint32_t i = 0; i < n; i++)
+        add_spot(w, TOPIC_LINES, names[i]);
+    take_spots(w);
 }
 
 void hf_waiter_leave_lines(struct hf_waiter *w)
@@ -140,8 +161,10 @@ void hf_waiter_leave_lines(struct hf_waiter *w)
     if (w->behind)
         w->behind->before = w->before;
     w->before = w->behind = NULL;
+    if (hf_dispatch_is_of_topics(w->req))
+        return;
     hf_gauge_set(d->waiting_gauge, --d->n_waiting);
-    if (d->waiters == NULL)
+    if (d->n_waiting == 0)
         hf_dispatch_update_wants(d);
 }
 
@@ -271,10 +294,18 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
     struct hf_feed_record r;
     uint64_t index = 0;
 
-    while (d->waiters && hf_feed_next(&in, &index, &r)) {
+    while (hf_feed_next(&in, &index, &r)) {
         struct line *line;
 
-        if (r.kind == HF_FEED_GAP)
+        if ((r.kind == HF_FEED_BROKER || r.kind == HF_FEED_GAP) && r.index > d->topic_index)
+            d->topic_index = r.index;
+        if (d->waiters == NULL)
+            continue;
+        if (r.kind == HF_FEED_BROKER) {
+            line = find_line(d, TOPIC_LINES, (struct hf_resource){HF_RESOURCE_KEY, r.name});
+            if (line)
+                call_line(line, UINT64_MAX, NULL);
+        } else if (r.kind == HF_FEED_GAP)
             call_all(d, true, 0);
         else if (r.kind == HF_FEED_KEY && r.change.is_all)
             call_all(d, false, r.change.database);

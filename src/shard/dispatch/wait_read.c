@@ -45,6 +45,8 @@ bool hf_dispatch_wait_to_read(struct hf_dispatch_req *req)
 
     if (w == NULL || !(w->req->command->flags & HF_CMD_READ) || req->lane->is_remote) /* that node does the waiting */
         return false;
+    if (hf_dispatch_is_of_topics(req))
+        return false;
     if (hf_reply_first_tag(flat) != HF_REPLY_PUSH)
         return hf_waiter_look_at_wrong_type(w);
     w->has_waited = true;

@@ -29,6 +29,7 @@ struct hf_replica {
     struct hf_proposer *proposer;
     struct hf_proxy *proxy;
     struct hf_dispatcher *dispatcher;
+    struct hf_broker *broker;
     struct hf_rights *rights;
     struct hf_space *space;
     struct hf_snapshots *snapshots;
@@ -87,6 +88,7 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
         role = HF_ROLE_FOLLOWER; /* it proposes nothing */
     hf_propose_on_role(node->proposer, role, term);
     hf_dispatcher_on_role(node->dispatcher);
+    hf_broker_on_role(node->broker, role == HF_ROLE_LEADER ? term : 0);
     hf_operator_on_role(node->operator, role);
     tell_leader(node);
 }
@@ -651,6 +653,8 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
         snprintf(why, why_size, "cannot start: %s", hf_strerror(rc));
         goto fail;
     }
+    node->broker = hf_broker_open(
+        &(struct hf_broker_parts){env, node->consensus, node->state, node->proposer, node->dispatcher, stats});
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
     rc = hf_members_start(node->consensus, meta.applied_index,
@@ -734,6 +738,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_healer_close(node->healer);
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
+    hf_broker_stop(node->broker);
     hf_space_close(node->space);
     if (node->consensus)
         hf_members_close(node->consensus);
@@ -750,6 +755,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_proxy_close(node->proxy);
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
+    hf_broker_close(node->broker);
     hf_rights_close(node->rights);
     hf_compaction_close(node->compaction);
     hf_healer_free(node->healer);
@@ -768,6 +774,11 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 {
     return node->dispatcher;
+}
+
+struct hf_broker *hf_replica_broker(struct hf_replica *node)
+{
+    return node->broker;
 }
 
 struct hf_rights *hf_replica_rights(struct hf_replica *node)

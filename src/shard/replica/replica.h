@@ -8,6 +8,7 @@
 #include "apply/rewrite.h"
 #include "base/env.h"
 #include "base/stats.h"
+#include "broker/broker.h"
 #include "command/status.h"
 #include "consensus/consensus.h"
 #include "datadir/repairs.h"
@@ -65,6 +66,7 @@ void hf_replica_close(struct hf_replica *node);
 void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_policy policy);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
+struct hf_broker *hf_replica_broker(struct hf_replica *node);
 struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; valid until hf_replica_close */
 struct hf_consensus *hf_replica_consensus(struct hf_replica *node);
 struct hf_state *hf_replica_state(struct hf_replica *node);

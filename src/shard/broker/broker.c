@@ -1,0 +1,53 @@
+/* broker.c: opens and closes the parts of the broker. internal.h lists them. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "broker/heartbeat.h"
+#include "broker/internal.h"
+
+struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts)
+{
+    struct hf_broker *b = hf_calloc(1, sizeof *b);
+
+    b->parts = *parts;
+    hf_duties_open(b);
+    hf_dues_open(b);
+    b->heartbeats = hf_heartbeats_open(b);
+    return b;
+}
+
+void hf_broker_stop(struct hf_broker *b)
+{
+    if (!b)
+        return;
+    b->is_stopped = true;
+    hf_duties_stop(b);
+    if (b->executor)
+        b->parts.env->executor_close(b->parts.env, b->executor);
+    b->executor = NULL;
+}
+
+void hf_broker_close(struct hf_broker *b)
+{
+    if (!b)
+        return;
+    hf_heartbeats_close(b->heartbeats);
+    hf_dues_close(b);
+    hf_free(b);
+}
+
+const struct hf_broker_parts *hf_broker_parts(const struct hf_broker *b)
+{
+    return &b->parts;
+}
+
+void hf_broker_work(struct hf_broker *b, struct hf_job *job)
+{
+    struct hf_env *env = b->parts.env;
+    int err;
+
+    HF_ASSERT(!b->is_stopped);
+    err = b->executor ? 0 : env->executor_open(env, "hf-batches", &b->executor);
+    if (err != 0)
+        hf_fatal("cannot start the thread hf-batches: %s", hf_strerror(err));
+    env->executor_submit(env, b->executor, job);
+}

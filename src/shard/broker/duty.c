@@ -1,0 +1,232 @@
+/* duty.c: schedules the rounds of the leader's duties, and runs their commands. A duty has a lane only while it has
+ * commands, and its next round waits for them, so all commands of a lane belong to one term. */
+#include "base/mem.h"
+#include "broker/internal.h"
+#include "command/feed.h"
+
+struct call {
+    struct hf_dispatch_req req; /* first: a closed lane frees the block by it */
+    struct hf_duty_state *state;
+    struct call *next;
+    hf_duty_cb *cb;
+    void *data;
+    struct hf_slice words[]; /* followed by their bytes */
+};
+
+struct hf_duty_state {
+    struct hf_duty *duty;
+    struct hf_broker *broker;
+    struct hf_duty_state *next;
+    struct hf_timer timer;
+    uint64_t due_ms; /* of the next round, on the boot clock; HF_DUTY_IDLE = none */
+    bool is_in_round;
+    uint64_t round_term;
+    struct hf_lane *lane;
+    struct call *calls, *last_call;
+};
+
+/* ---- rounds -------------------------------------------------------------------------------------- */
+
+static void schedule(struct hf_duty_state *s)
+{
+    struct hf_env *env = s->broker->parts.env;
+    uint64_t now = env->boot_ms(env);
+
+    if (s->due_ms == HF_DUTY_IDLE || s->is_in_round || s->calls)
+        env->timer_stop(env, &s->timer);
+    else
+        env->timer_start(env, &s->timer, s->due_ms > now ? s->due_ms - now : 0);
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    struct hf_duty_state *s = timer->data;
+
+    s->due_ms = HF_DUTY_IDLE;
+    s->is_in_round = true;
+    s->round_term = s->broker->term;
+    s->duty->run(s->duty);
+}
+
+void hf_duty_wake(struct hf_duty *duty, uint64_t within_ms)
+{
+    struct hf_duty_state *s = duty->state;
+    uint64_t now;
+
+    if (s == NULL || s->broker->term == 0)
+        return;
+    now = s->broker->parts.env->boot_ms(s->broker->parts.env);
+    if (within_ms >= HF_DUTY_IDLE - now || now + within_ms >= s->due_ms)
+        return;
+    s->due_ms = now + within_ms;
+    schedule(s);
+}
+
+void hf_duty_done(struct hf_duty *duty, uint64_t again_ms)
+{
+    if (duty->state == NULL)
+        return;
+    duty->state->is_in_round = false;
+    hf_duty_wake(duty, again_ms);
+    schedule(duty->state);
+}
+
+int64_t hf_duty_now_ms(const struct hf_duty *duty)
+{
+    return duty->state ? hf_propose_clock_ms(duty->state->broker->parts.proposer) : 0;
+}
+
+static void report_term(struct hf_duty_state *s)
+{
+    s->due_ms = s->broker->term != 0 ? 0 : HF_DUTY_IDLE;
+    schedule(s);
+    if (s->duty->on_lead)
+        s->duty->on_lead(s->duty, s->broker->term);
+}
+
+void hf_broker_on_role(struct hf_broker *b, uint64_t led_term)
+{
+    if (b->is_stopped || b->term == led_term)
+        return;
+    b->term = led_term;
+    for (struct hf_duty_state *s = b->duties; s; s = s->next)
+        report_term(s);
+}
+
+static void on_feed(void *data, struct hf_slice records)
+{
+    struct hf_broker *b = data;
+    struct hf_reader in = hf_reader(records);
+    bool is_seen[UINT8_MAX + 1] = {false}, has_gap = false;
+    struct hf_feed_record r;
+    uint64_t index = 0;
+
+    if (b->term == 0)
+        return;
+    while (hf_feed_next(&in, &index, &r)) {
+        has_gap |= r.kind == HF_FEED_GAP;
+        if (r.kind == HF_FEED_BROKER && r.name.len != 0)
+            is_seen[r.name.ptr[0]] = true;
+    }
+    for (struct hf_duty_state *s = b->duties; s; s = s->next)
+        for (const char *kind = s->duty->kinds; kind && *kind; kind++)
+            if (has_gap || is_seen[(uint8_t)*kind])
+                hf_duty_wake(s->duty, s->duty->settle_ms);
+}
+
+/* ---- commands ------------------------------------------------------------------------------------ */
+
+static void on_reply(struct hf_dispatch_req *req)
+{
+    struct call *call = req->data, **at = &call->state->calls, *previous = NULL;
+    struct hf_duty_state *s = call->state;
+
+    for (; *at != call; at = &previous->next) /* one that is refused may end before earlier ones */
+        previous = *at;
+    *at = call->next;
+    if (s->last_call == call)
+        s->last_call = previous;
+    hf_dispatch_format_error(req);
+    if (call->cb)
+        call->cb(call->data, req->outcome, hf_buf_slice(&req->reply.buf));
+    hf_reply_free(&req->reply);
+    hf_free(call);
+    if (s->calls == NULL) {
+        hf_lane_close(s->lane, NULL);
+        s->lane = NULL;
+        schedule(s);
+    }
+}
+
+static struct call *copy_words(const struct hf_args *words)
+{
+    size_t bytes = sizeof(struct call) + words->n * sizeof *words->at;
+    struct call *call;
+    uint8_t *at;
+
+    for (uint32_t i = 0; i < words->n; i++)
+        bytes += words->at[i].len;
+    call = hf_calloc(1, bytes);
+    at = (uint8_t *)(call->words + words->n);
+    for (uint32_t i = 0; i < words->n; at += words->at[i++].len) {
+        call->words[i] = hf_slice(at, words->at[i].len);
+        if (words->at[i].len != 0)
+            memcpy(at, words->at[i].ptr, words->at[i].len);
+    }
+    call->req.args = (struct hf_args){call->words, words->n};
+    return call;
+}
+
+void hf_duty_call(struct hf_duty *duty, const struct hf_args *words, hf_duty_cb *cb, void *data)
+{
+    struct hf_duty_state *s = duty->state;
+    struct call *call;
+
+    if (s == NULL)
+        return;
+    call = copy_words(words);
+    call->state = s;
+    call->cb = cb;
+    call->data = data;
+    call->req.data = call;
+    call->req.cb = on_reply;
+    call->req.command = hf_command_resolve_internal(words);
+    call->req.level = HF_READ_EVENTUAL;
+    *(s->last_call ? &s->last_call->next : &s->calls) = call;
+    s->last_call = call;
+    if (s->lane == NULL)
+        s->lane = hf_lane_open_as_leader(s->broker->parts.dispatcher, s->round_term);
+    hf_lane_submit(s->lane, &call->req);
+}
+
+/* ---- life ---------------------------------------------------------------------------------------- */
+
+void hf_broker_add_duty(struct hf_broker *b, struct hf_duty *duty)
+{
+    struct hf_duty_state *s = hf_calloc(1, sizeof *s);
+
+    *s = (struct hf_duty_state){
+        .duty = duty, .broker = b, .next = b->duties, .timer = {.data = s, .cb = on_timer}, .due_ms = HF_DUTY_IDLE};
+    b->duties = duty->state = s;
+    if (b->term != 0)
+        report_term(s);
+}
+
+void hf_duties_open(struct hf_broker *b)
+{
+    b->listener = (struct hf_feed_listener){.data = b, .on_feed = on_feed};
+    hf_dispatcher_add_listener(b->parts.dispatcher, &b->listener);
+}
+
+static void stop(struct hf_duty_state *s, bool has_led)
+{
+    struct hf_reply error = {0};
+
+    s->broker->parts.env->timer_stop(s->broker->parts.env, &s->timer);
+    if (has_led && s->duty->on_lead)
+        s->duty->on_lead(s->duty, 0);
+    hf_cause_format(HF_CAUSE_NOT_COMMITTED, 0, &error);
+    for (const struct call *call = s->calls; call; call = call->next)
+        if (call->cb)
+            call->cb(call->data, HF_OUTCOME_UNKNOWN, hf_buf_slice(&error.buf));
+    hf_reply_free(&error);
+    if (s->lane)
+        hf_lane_close(s->lane, NULL);
+    hf_free(s);
+}
+
+void hf_duties_stop(struct hf_broker *b)
+{
+    bool has_led = b->term != 0;
+
+    b->term = 0;
+    hf_dispatcher_remove_listener(b->parts.dispatcher, &b->listener);
+    for (struct hf_duty_state *s = b->duties; s; s = s->next)
+        s->duty->state = NULL;
+    while (b->duties) {
+        struct hf_duty_state *s = b->duties;
+
+        b->duties = s->next;
+        stop(s, has_led);
+    }
+}

@@ -1,0 +1,227 @@
+/* fill.c: completes the replies of fetches and searches by time, which the state returns as batches and references to
+ * blocks (topic/topic.h). It works in steps of some partitions, so that the blocks in memory are bounded. A short reply
+ * without blocks is completed on the loop; all other work runs on the thread that reads the blocks. */
+#include "base/mem.h"
+#include "broker/internal.h"
+
+#define STEP_BYTES    (32u << 20) /* of blocks; a step ends with the partition that reaches this */
+#define COPIED_BYTES  (1u << 20)  /* the most that the loop copies */
+#define DECODED_BYTES (32u << 10) /* the most that it decodes */
+
+struct job {
+    struct hf_filling filling;
+    const struct hf_filler *filler;
+    struct hf_dispatch_req *req;
+    struct hf_reader rest; /* of the state's reply, from the current step on */
+    uint32_t n_left;       /* partitions in `rest` */
+    uint32_t n_in_step;
+    struct hf_buf blocks; /* struct hf_block, of the current step */
+    struct hf_records_read read;
+    struct hf_records_hold hold;
+};
+
+/* ---- any thread ---------------------------------------------------------------------------------- */
+
+static bool next_piece(struct hf_filling *f)
+{
+    struct hf_piece piece;
+
+    if (!hf_fetched_next(&f->pieces, &piece))
+        return false;
+    if (piece.batches.len == 0) {
+        piece.batches = hf_slice(f->block, piece.block.length);
+        f->block += piece.block.length;
+        f->err = f->err != 0 ? f->err : *f->block_err;
+        f->block_err++;
+    }
+    f->batches = piece.batches;
+    return true;
+}
+
+bool hf_filling_next(struct hf_filling *f, struct hf_batch *batch)
+{
+    while (f->err == 0) {
+        if (hf_batch_next(&f->batches, batch)) {
+            if (hf_batch_last_offset(batch) >= f->fetched.from)
+                return batch->base_offset < f->fetched.until;
+        } else if (f->batches.len != 0) {
+            f->err = HF_E_CORRUPT;
+        } else if (!next_piece(f)) {
+            break;
+        }
+    }
+    return false;
+}
+
+static void work(struct hf_records_read *read)
+{
+    struct job *job = read->data;
+    struct hf_filling *f = &job->filling;
+
+    f->block = read->bytes.data;
+    f->block_err = read->errors;
+    for (uint32_t i = 0; i < job->n_in_step && !f->has_failed && hf_fetched_read(&job->rest, &f->fetched); i++) {
+        f->pieces = hf_reader(f->fetched.pieces);
+        f->batches = hf_slice(NULL, 0);
+        f->err = 0;
+        job->filler->form->add_partition(f);
+        while (next_piece(f)) /* skips the blocks that it has not used */
+            continue;
+        f->position++;
+    }
+}
+
+/* ---- the loop ------------------------------------------------------------------------------------ */
+
+/* Selects the partitions of the next step and lists their blocks. */
+static void plan_step(struct job *job)
+{
+    struct hf_reader in = job->rest;
+    struct hf_fetched fetched;
+    uint64_t bytes = 0;
+
+    job->blocks.len = 0;
+    for (job->n_in_step = 0; job->n_left > 0 && bytes < STEP_BYTES; job->n_in_step++, job->n_left--) {
+        struct hf_reader pieces = hf_reader(hf_fetched_read(&in, &fetched) ? fetched.pieces : hf_slice(NULL, 0));
+        struct hf_piece piece;
+
+        while (hf_fetched_next(&pieces, &piece)) {
+            if (piece.batches.len != 0)
+                continue;
+            hf_buf_put(&job->blocks, &piece.block, sizeof piece.block);
+            bytes += piece.block.length;
+        }
+    }
+}
+
+static bool has_compressed_batch(const struct job *job)
+{
+    struct hf_reader in = job->rest;
+    struct hf_fetched fetched;
+    struct hf_piece piece;
+    struct hf_batch batch;
+
+    while (hf_fetched_read(&in, &fetched))
+        for (struct hf_reader pieces = hf_reader(fetched.pieces); hf_fetched_next(&pieces, &piece);)
+            while (hf_batch_next(&piece.batches, &batch))
+                if (hf_batch_codec(&batch) != HF_CODEC_NONE)
+                    return true;
+    return false;
+}
+
+static bool is_light(const struct job *job)
+{
+    size_t bytes = hf_reader_left(&job->rest);
+
+    if (job->blocks.len != 0)
+        return false;
+    return job->filler->form->decodes ? bytes <= DECODED_BYTES && !has_compressed_batch(job) : bytes <= COPIED_BYTES;
+}
+
+static struct hf_records *records_of(const struct job *job)
+{
+    return hf_state_records(job->filler->broker->parts.state);
+}
+
+/* Replaces the reply of the request, and frees the job. */
+static void end(struct job *job)
+{
+    struct hf_broker *b = job->filler->broker;
+    struct hf_filling *f = &job->filling;
+
+    if (!f->has_failed) {
+        hf_counter_add(b->fetched_bytes, f->bytes);
+        hf_counter_add(b->fetched_records, f->records);
+    }
+    hf_reply_free(&job->req->reply);
+    job->req->reply = f->out;
+    hf_buf_free(&f->scratch);
+    hf_buf_free(&job->blocks);
+    hf_free(job);
+}
+
+static void set_stopping(struct hf_dispatch_req *req)
+{
+    req->cause = HF_CAUSE_STOPPING;
+    req->outcome = hf_outcome_of(req->cause);
+    hf_dispatch_format_error(req);
+}
+
+static void on_read(struct hf_records_read *read);
+
+static void start_step(struct job *job)
+{
+    job->read = (struct hf_records_read){.data = job,
+                                         .blocks = (const struct hf_block *)(const void *)job->blocks.data,
+                                         .n = (uint32_t)(job->blocks.len / sizeof(struct hf_block)),
+                                         .work = work,
+                                         .cb = on_read};
+    hf_records_read(records_of(job), &job->read);
+}
+
+static void on_read(struct hf_records_read *read)
+{
+    struct job *job = read->data;
+    struct hf_dispatch_req *req = job->req;
+    struct hf_broker *b = job->filler->broker;
+
+    hf_buf_free(&read->bytes);
+    if (job->n_left > 0 && !job->filling.has_failed && !b->is_stopped) {
+        plan_step(job);
+        start_step(job);
+        return;
+    }
+    hf_records_release(records_of(job), &job->hold);
+    end(job);
+    if (b->is_stopped)
+        set_stopping(req);
+    hf_hook_finish(req);
+}
+
+static bool on_reply(struct hf_command_hook *hook, struct hf_dispatch_req *req)
+{
+    const struct hf_filler *filler = hook->data;
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    struct job *job;
+    uint32_t n;
+
+    if (!hf_fetched_begin(&in, &n))
+        return false;
+    if (filler->broker->is_stopped) {
+        set_stopping(req);
+        return false;
+    }
+    job = hf_calloc(1, sizeof *job);
+    *job = (struct job){.filling.args = &req->args, .filler = filler, .req = req, .rest = in, .n_left = n};
+    job->read.data = job;
+    hf_reply_array(&job->filling.out, n);
+    plan_step(job);
+    if (is_light(job)) {
+        work(&job->read);
+        end(job);
+        return false;
+    }
+    if (job->n_left > 0)
+        hf_records_hold(records_of(job), &job->hold);
+    start_step(job);
+    return true;
+}
+
+void hf_fillers_open(struct hf_broker *b)
+{
+    b->fetched_bytes = hf_stats_counter(b->parts.stats, "topic_fetched_bytes_total", NULL,
+                                        "Bytes that this node has returned to consumers of topics");
+    b->fetched_records = hf_stats_counter(b->parts.stats, "topic_fetched_records_total", NULL,
+                                          "Records that this node has returned to consumers of topics");
+    for (uint32_t i = 0; i < HF_FILLERS; i++) {
+        struct hf_filler *filler = &b->fillers[i];
+        struct hf_slice name = hf_slice_str(hf_reply_forms[i].command);
+        const struct hf_command *command = name.ptr[0] == '_' ? hf_command_internal(name) : hf_command_find_full(name);
+
+        filler->broker = b;
+        filler->form = &hf_reply_forms[i];
+        filler->hook =
+            (struct hf_command_hook){.data = filler, .command = command, .may_keep = true, .on_reply = on_reply};
+        hf_dispatcher_add_hook(b->parts.dispatcher, &filler->hook);
+    }
+}

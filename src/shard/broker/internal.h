@@ -1,0 +1,89 @@
+/* internal.h: the broker's state, private to this folder.
+ *
+ *   broker.c     opening and closing, and the thread "hf-batches"
+ *   duty.c       rounds of the leader's duties, and their commands
+ *   due.c        the duties that a `_*-due` row defines
+ *   heartbeat.c  the sessions of the members of groups
+ *   fill.c       reads the blocks that a reply refers to
+ *   replies.c    makes the final replies of fetches and searches from their batches */
+#ifndef HF_BROKER_INTERNAL_H
+#define HF_BROKER_INTERNAL_H
+
+#include "batch/batch.h"
+#include "broker/broker.h"
+#include "topic/topic.h"
+
+#define HF_DUES    3u
+#define HF_FILLERS 4u
+
+struct hf_due {
+    struct hf_duty duty;
+    const char *name;
+    struct hf_buf cursor;
+    bool is_new_term;  /* the cursor is of an earlier one */
+    uint64_t again_ms; /* that the current round has requested */
+    uint32_t n_commands;
+};
+
+struct hf_filler {
+    struct hf_command_hook hook;
+    struct hf_broker *broker;
+    const struct hf_reply_form *form;
+};
+
+struct hf_broker {
+    struct hf_broker_parts parts;
+    bool is_stopped;
+    struct hf_executor *executor;
+    struct hf_heartbeats *heartbeats;
+    /* duty.c */
+    uint64_t term; /* that this node leads; 0 = none */
+    struct hf_duty_state *duties;
+    struct hf_feed_listener listener;
+    /* due.c */
+    struct hf_due dues[HF_DUES];
+    /* fill.c */
+    struct hf_filler fillers[HF_FILLERS];
+    struct hf_counter *fetched_bytes, *fetched_records;
+};
+
+void hf_duties_open(struct hf_broker *b);
+void hf_duties_stop(struct hf_broker *b);
+void hf_dues_open(struct hf_broker *b);
+void hf_dues_close(struct hf_broker *b);
+void hf_fillers_open(struct hf_broker *b);
+
+/* ---- between fill.c and replies.c; any thread ---------------------------------------------------- */
+
+/* The construction of one final reply. */
+struct hf_filling {
+    const struct hf_args *args;
+    struct hf_reply out;
+    bool has_failed; /* `out` is an error for the whole command */
+    /* The current partition. */
+    uint32_t position; /* in the command, from 0 */
+    struct hf_fetched fetched;
+    int err; /* of the block at which hf_filling_next has stopped */
+    /* For replies.c. */
+    struct hf_buf scratch;
+    uint64_t bytes, records; /* returned so far */
+    uint64_t count;          /* the limit on the records of a partition */
+    uint64_t plain_bytes;    /* decompressed so far */
+    /* For fill.c. */
+    struct hf_reader pieces;
+    struct hf_slice batches; /* the rest of the current piece */
+    const uint8_t *block;    /* the bytes of the next block */
+    const int *block_err;
+};
+
+/* Gets the next batch of the current partition that counts. Returns false at the end, and if `err` is set. */
+bool hf_filling_next(struct hf_filling *f, struct hf_batch *batch);
+
+struct hf_reply_form {
+    const char *command;
+    bool decodes; /* it reads records, and not only the headers of batches */
+    void (*add_partition)(struct hf_filling *f);
+};
+extern const struct hf_reply_form hf_reply_forms[HF_FILLERS];
+
+#endif
