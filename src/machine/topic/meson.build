@@ -1,1 +1,21 @@
-topic_dep = declare_dependency(include_directories: inc, dependencies: [batch_dep, types_dep])
+topic_files = files(
+  'admin.c',
+  'append.c',
+  'catalog.c',
+  'describe.c',
+  'fetch.c',
+  'fetched.c',
+  'partition.c',
+  'producer.c',
+  'retention.c',
+  'rows.c',
+  'seal.c',
+  'search.c',
+  'settings.c',
+  'transactional.c',
+  'trim.c',
+  'words.c',
+)
+topic_deps = [batch_dep, command_dep, records_dep]
+topic_lib = static_library('hf_topic', topic_files, include_directories: inc, dependencies: topic_deps)
+topic_dep = declare_dependency(link_with: topic_lib, include_directories: inc, dependencies: topic_deps + [types_dep])

@@ -1,0 +1,371 @@
+/* admin.c: the commands that create, alter and delete topics. Each validates all of its change to a topic before it
+ * makes any. */
+#include "topic/handlers.h"
+
+/* ---- planning ------------------------------------------------------------------------------------ */
+
+static void put_setting(struct hf_plan *plan, int64_t operation, struct hf_slice name, struct hf_slice value)
+{
+    hf_buf_put_u8(&plan->payload, (uint8_t)operation);
+    hf_plan_put_bytes(plan, name);
+    hf_plan_put_bytes(plan, value);
+}
+
+/* HF.TOPIC CREATE|ALTER topic [PARTITIONS n] [SET name value | RESET name]... */
+TOPIC_PLAN(topic_plan_change)
+{
+    int64_t partitions = -1;
+    uint32_t n = 0;
+    size_t mark;
+
+    hf_plan_put_bytes(plan, args->at[2]);
+    mark = plan->payload.len;
+    hf_plan_put_int64(plan, 0);
+    hf_buf_put_u32(&plan->payload, 0);
+    for (uint32_t i = 3; i < args->n; i += 2) {
+        if (hf_arg_is(args, i, "PARTITIONS") && i + 1 < args->n && partitions < 0) {
+            if (!hf_arg_int64(args, i + 1, &partitions) || partitions < 1)
+                return hf_plan_refuse(plan, "ERR the number of partitions must be a positive integer");
+        } else if (hf_arg_is(args, i, "SET") && i + 2 < args->n) {
+            put_setting(plan, HF_SETTING_SET, args->at[i + 1], args->at[i + 2]);
+            i++;
+            n++;
+        } else if (hf_arg_is(args, i, "RESET") && i + 1 < args->n && hf_arg_is(args, 1, "ALTER")) {
+            put_setting(plan, HF_SETTING_DELETE, args->at[i + 1], hf_slice(NULL, 0));
+            n++;
+        } else {
+            return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+        }
+    }
+    hf_store_u64(plan->payload.data + mark, (uint64_t)partitions);
+    hf_store_u32(plan->payload.data + mark + 8, n);
+    return 0;
+}
+
+static bool take_int(const struct hf_args *args, uint32_t *at, int64_t min, int64_t max, int64_t *out)
+{
+    return *at < args->n && hf_arg_int64(args, (*at)++, out) && *out >= min && *out <= max;
+}
+
+/* only-validate (topic [partitions] [n ([operation] name value){n}])*. setting_words is 0, 2 or 3. */
+static int plan_many(struct hf_plan *plan, const struct hf_args *args, bool has_partitions, uint32_t setting_words)
+{
+    uint32_t at = 1;
+    int64_t flag;
+
+    if (!take_int(args, &at, 0, 1, &flag))
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    hf_buf_put_u8(&plan->payload, (uint8_t)flag);
+    while (at < args->n) {
+        int64_t partitions = -1, n = 0, operation = HF_SETTING_SET;
+
+        hf_plan_put_bytes(plan, args->at[at++]);
+        if ((has_partitions && !take_int(args, &at, INT64_MIN, INT64_MAX, &partitions)) ||
+            (setting_words != 0 && (!take_int(args, &at, 0, UINT32_MAX, &n) || n * setting_words > args->n - at)))
+            return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+        hf_plan_put_int64(plan, partitions);
+        hf_buf_put_u32(&plan->payload, (uint32_t)n);
+        for (; n != 0; n--, at += 2) {
+            if (setting_words == 3 && !take_int(args, &at, HF_SETTING_SET, HF_SETTING_SUBTRACT, &operation))
+                return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+            put_setting(plan, operation, args->at[at], args->at[at + 1]);
+        }
+    }
+    return 0;
+}
+
+TOPIC_PLAN(topic_plan_create_many)
+{
+    return plan_many(plan, args, true, 2);
+}
+
+TOPIC_PLAN(topic_plan_grow_many)
+{
+    return plan_many(plan, args, true, 0);
+}
+
+TOPIC_PLAN(topic_plan_alter_many)
+{
+    return plan_many(plan, args, false, 3);
+}
+
+/* ---- changes ------------------------------------------------------------------------------------- */
+
+enum change_kind {
+    CHANGE_CREATE,
+    CHANGE_ALTER,
+    CHANGE_GROW, /* like ALTER, but the same number of partitions is an error */
+};
+
+struct change {
+    enum change_kind kind;
+    bool only_validates;
+    struct hf_slice name;
+    int64_t partitions;
+    struct hf_slice settings; /* as in the payload, without the count */
+    /* Results. */
+    struct topic topic;
+    struct hf_buf overrides;
+    struct problem problem;
+};
+
+static void read_change(struct hf_reader *in, struct change *c)
+{
+    const uint8_t *start;
+    uint32_t n;
+
+    c->name = hf_read_slice(in);
+    c->partitions = hf_payload_int64(in);
+    n = hf_read_u32(in);
+    for (start = in->p; n != 0 && !in->failed; n--) {
+        if (hf_read_u8(in) > HF_SETTING_SUBTRACT)
+            in->failed = true;
+        (void)hf_read_slice(in);
+        (void)hf_read_slice(in);
+    }
+    c->settings = hf_slice(start, in->failed ? 0 : (size_t)(in->p - start));
+}
+
+static bool prepare_new(struct hf_store *s, struct change *c)
+{
+    if (topic_require(s, c->name, &c->topic, &c->problem))
+        return topic_fail(&c->problem, HF_KAFKA_TOPIC_ALREADY_EXISTS, "topic '%.*s' already exists", (int)c->name.len,
+                          (const char *)c->name.ptr);
+    if (c->problem.error != HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        return false;
+    if (catalog_count(s) >= HF_TOPICS_MAX)
+        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u topics",
+                          HF_TOPICS_MAX);
+    c->topic = (struct topic){.name_len = (uint8_t)c->name.len};
+    memcpy(c->topic.name, c->name.ptr, c->name.len);
+    c->overrides.len = 0;
+    if (c->partitions == -1)
+        c->partitions = cluster_partitions(s);
+    return true;
+}
+
+static bool prepare_old(struct hf_store *s, struct change *c)
+{
+    if (!topic_require(s, c->name, &c->topic, &c->problem))
+        return false;
+    topic_get_overrides(s, &c->topic, &c->overrides);
+    if (c->partitions == -1 && c->kind == CHANGE_ALTER)
+        c->partitions = c->topic.n_partitions;
+    return true;
+}
+
+static bool check_partitions(struct hf_store *s, struct change *c)
+{
+    uint32_t have = c->topic.n_partitions;
+
+    if (have != 0 && c->partitions < have + (c->kind == CHANGE_GROW))
+        return topic_fail(&c->problem, HF_KAFKA_INVALID_PARTITIONS,
+                          "the topic has %u partitions, and their number can only increase", have);
+    if (c->partitions < 1 || c->partitions > HF_TOPIC_PARTITIONS_MAX)
+        return topic_fail(&c->problem, HF_KAFKA_INVALID_PARTITIONS, "a topic must have 1 to %u partitions",
+                          HF_TOPIC_PARTITIONS_MAX);
+    if (catalog_get(s).n_partitions + c->partitions - have > HF_PARTITIONS_MAX)
+        return topic_fail(&c->problem, HF_KAFKA_POLICY_VIOLATION, "a cluster can have at most %u partitions",
+                          HF_PARTITIONS_MAX);
+    return true;
+}
+
+static bool check_settings(struct change *c)
+{
+    for (struct hf_reader in = hf_reader(c->settings); has_more(&in);) {
+        enum hf_setting_operation operation = (enum hf_setting_operation)hf_read_u8(&in);
+        struct hf_slice name = hf_read_slice(&in);
+
+        if (!settings_change(&c->overrides, operation, name, hf_read_slice(&in), &c->problem))
+            return false;
+    }
+    return settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem);
+}
+
+static bool make_change(struct hf_apply_ctx *cx, struct change *c)
+{
+    struct catalog catalog;
+    uint32_t had;
+
+    if (!(c->kind == CHANGE_CREATE ? prepare_new : prepare_old)(cx->store, c) || !check_partitions(cx->store, c) ||
+        !check_settings(c))
+        return false;
+    c->problem = (struct problem){HF_KAFKA_NONE, ""};
+    had = c->topic.n_partitions;
+    c->topic.n_partitions = (uint32_t)c->partitions;
+    if (c->only_validates)
+        return true;
+    topic_put(cx, &c->topic, hf_buf_slice(&c->overrides));
+    for (uint32_t i = had; i < c->topic.n_partitions; i++)
+        partition_put(cx, &(struct partition){.topic = c->topic.id, .index = i, .first_open = -1});
+    catalog = catalog_get(cx->store);
+    catalog.n_partitions += c->topic.n_partitions - had;
+    catalog_put(cx, &catalog);
+    return true;
+}
+
+static void change_one(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum change_kind kind)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct change c = {.kind = kind};
+
+    read_change(in, &c);
+    if (make_change(cx, &c))
+        hf_reply_ok(out);
+    else
+        topic_reply_problem(out, &c.problem);
+    hf_buf_free(&c.overrides);
+    hf_store_select(cx->store, before);
+}
+
+static void reply_created(const struct change *c, bool is_done, struct hf_reply *out)
+{
+    uint8_t uuid[HF_TOPIC_UUID_BYTES] = {0};
+
+    if (is_done)
+        topic_uuid(&c->topic, uuid);
+    hf_reply_bulk(out, hf_slice(uuid, sizeof uuid));
+    hf_reply_int(out, is_done ? c->partitions : -1);
+    if (is_done)
+        settings_reply_list(hf_buf_slice(&c->overrides), out);
+    else
+        hf_reply_array(out, 0);
+}
+
+static void change_many(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out, enum change_kind kind)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    struct change c = {.kind = kind, .only_validates = hf_read_u8(in) != 0};
+    uint32_t n = 0;
+
+    for (; has_more(in); n++) {
+        bool is_done;
+
+        read_change(in, &c);
+        is_done = make_change(cx, &c);
+        hf_reply_array(out, kind == CHANGE_CREATE ? 5 : 2);
+        hf_reply_int(out, c.problem.error);
+        hf_reply_bulk_str(out, c.problem.text);
+        if (kind == CHANGE_CREATE)
+            reply_created(&c, is_done, out);
+    }
+    hf_reply_end(out, mark, n);
+    hf_buf_free(&c.overrides);
+    hf_store_select(cx->store, before);
+}
+
+TOPIC_APPLY(topic_apply_create)
+{
+    change_one(cx, in, out, CHANGE_CREATE);
+}
+
+TOPIC_APPLY(topic_apply_alter)
+{
+    change_one(cx, in, out, CHANGE_ALTER);
+}
+
+TOPIC_APPLY(topic_apply_create_many)
+{
+    change_many(cx, in, out, CHANGE_CREATE);
+}
+
+TOPIC_APPLY(topic_apply_alter_many)
+{
+    change_many(cx, in, out, CHANGE_ALTER);
+}
+
+TOPIC_APPLY(topic_apply_grow_many)
+{
+    change_many(cx, in, out, CHANGE_GROW);
+}
+
+/* ---- creation by first use ----------------------------------------------------------------------- */
+
+bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, struct topic *out, struct problem *problem)
+{
+    struct change c;
+
+    if (topic_require(cx->store, name, out, problem))
+        return true;
+    if (!cluster_may_create(cx->store))
+        return false;
+    c = (struct change){.kind = CHANGE_CREATE, .name = name, .partitions = -1};
+    if (!make_change(cx, &c)) {
+        *problem = c.problem;
+        return false;
+    }
+    *out = c.topic;
+    return true;
+}
+
+TOPIC_APPLY(topic_apply_ensure)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    uint32_t n = 0;
+    size_t mark;
+
+    hf_reply_array(out, 2);
+    hf_reply_int(out, cluster_may_create(cx->store));
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (; has_more(in); n++) {
+        struct hf_slice name = hf_read_slice(in);
+        struct problem problem;
+        struct topic t;
+
+        if (topic_ensure(cx, name, &t, &problem))
+            topic_reply_metadata(out, HF_KAFKA_NONE, name, &t);
+        else
+            topic_reply_metadata(out, problem.error, name, NULL);
+    }
+    hf_reply_end(out, mark, n);
+    hf_store_select(cx->store, before);
+}
+
+/* ---- deletion ------------------------------------------------------------------------------------ */
+
+static bool delete_topic(struct hf_apply_ctx *cx, struct hf_slice name, struct problem *problem)
+{
+    struct catalog catalog;
+    struct partition p;
+    struct topic t;
+
+    if (!topic_require(cx->store, name, &t, problem))
+        return false;
+    for (uint32_t i = 0; i < t.n_partitions && partition_get(cx->store, t.id, i, &p); i++) {
+        partition_remove(cx, &p);
+        partition_report(cx, &t, i);
+    }
+    topic_remove(cx, &t);
+    catalog = catalog_get(cx->store);
+    catalog.n_partitions -= t.n_partitions;
+    catalog_put(cx, &catalog);
+    return true;
+}
+
+TOPIC_APPLY(topic_apply_delete)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct problem problem;
+
+    hf_reply_int(out, delete_topic(cx, hf_read_slice(in), &problem));
+    hf_store_select(cx->store, before);
+}
+
+TOPIC_APPLY(topic_apply_delete_many)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    uint32_t n = 0;
+
+    for (; has_more(in); n++) {
+        struct problem problem = {HF_KAFKA_NONE, ""};
+
+        delete_topic(cx, hf_read_slice(in), &problem);
+        hf_reply_array(out, 2);
+        hf_reply_int(out, problem.error);
+        hf_reply_bulk_str(out, problem.text);
+    }
+    hf_reply_end(out, mark, n);
+    hf_store_select(cx->store, before);
+}

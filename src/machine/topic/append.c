@@ -1,0 +1,234 @@
+/* append.c: the commands that append: _produce for Kafka's clients, and HF.PRODUCE. */
+#include "topic/handlers.h"
+
+#include "base/mem.h"
+#include "topic/ops.h"
+
+/* Whether apply can rely on the header. The records and the checksum are the front's to check. */
+static bool parse_batch(struct hf_slice bytes, struct hf_batch *batch)
+{
+    return hf_batch_parse(bytes, batch) == HF_BATCH_OK && batch->bytes.len == bytes.len && batch->count > 0 &&
+           batch->last_offset_delta == batch->count - 1 && !(batch->attributes & HF_BATCH_CONTROL) &&
+           (batch->producer_id >= 0 ? batch->producer_epoch >= 0 && batch->base_sequence >= 0
+                                    : !(batch->attributes & HF_BATCH_TRANSACTIONAL));
+}
+
+struct appended {
+    int64_t offset, time, first;
+};
+
+static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
+                                  struct hf_slice bytes, bool is_keyed, struct appended *out)
+{
+    enum hf_kafka_error error = HF_KAFKA_NONE;
+    struct hf_batch batch;
+    int64_t offset = -1, time = -1;
+
+    if (!parse_batch(bytes, &batch))
+        return HF_KAFKA_INVALID_RECORD;
+    if ((int64_t)bytes.len > t->settings[TOPIC_BATCH_BYTES])
+        error = HF_KAFKA_MESSAGE_TOO_LARGE;
+    else if (!is_keyed && (t->settings[TOPIC_CLEANUP] & CLEANUP_COMPACT))
+        error = HF_KAFKA_INVALID_RECORD;
+    else if (batch.producer_id >= 0)
+        error = transaction_check(cx->store, p, &batch);
+    /* A duplicate succeeds even if the settings have changed since it was stored. */
+    if (batch.producer_id >= 0)
+        error = producer_admit(cx, t, p, &batch, error, &offset);
+    if (error != HF_KAFKA_NONE)
+        return error;
+    if (t->settings[TOPIC_HAS_APPEND_TIME])
+        time = hf_expiry_to_wall(cx->store, cx->now_ms);
+    if (offset < 0) {
+        if (batch.attributes & HF_BATCH_TRANSACTIONAL)
+            transaction_note(cx, p, &batch);
+        offset = tail_append(cx, t, p, bytes, time);
+        partition_put(cx, p);
+        partition_report(cx, t, p->index);
+    }
+    *out = (struct appended){offset, time, p->first};
+    return HF_KAFKA_NONE;
+}
+
+/* ---- _produce ------------------------------------------------------------------------------------ */
+
+TOPIC_APPLY(topic_apply_append)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    struct topic t = {0};
+    uint32_t n = 0;
+
+    for (; has_more(in); n++) {
+        struct hf_slice name = hf_read_slice(in);
+        int64_t index = hf_payload_int64(in);
+        bool is_keyed = hf_read_u8(in) != 0;
+        struct hf_slice batch = hf_read_slice(in);
+        struct appended result = {-1, -1, -1};
+        struct problem problem;
+        struct partition p;
+
+        if (((t.id != 0 && hf_slice_eq(name, topic_name(&t))) || topic_require(cx->store, name, &t, &problem)) &&
+            partition_require(cx->store, &t, index, &p, &problem))
+            problem.error = append(cx, &t, &p, batch, is_keyed, &result);
+        hf_reply_array(out, 4);
+        hf_reply_int(out, problem.error);
+        hf_reply_int(out, result.offset);
+        hf_reply_int(out, result.time);
+        hf_reply_int(out, result.first);
+    }
+    hf_reply_end(out, mark, n);
+    hf_store_select(cx->store, before);
+}
+
+/* ---- HF.PRODUCE ---------------------------------------------------------------------------------- */
+
+struct produce {
+    struct hf_slice topic, key, value;
+    int64_t partition, timestamp;
+    uint8_t flags;
+    uint32_t n_headers;
+};
+
+/* Collects the headers in `headers`. Returns NULL or an error message. */
+static const char *parse_produce(const struct hf_args *args, struct produce *r, struct hf_buf *headers)
+{
+    bool is_tombstone = false;
+
+    for (uint32_t i = 2; i < args->n; i++) {
+        uint32_t left = args->n - 1 - i;
+
+        if (hf_arg_is(args, i, "VALUE") && left >= 1 && !(r->flags & PRODUCE_HAS_VALUE)) {
+            r->flags |= PRODUCE_HAS_VALUE;
+            r->value = args->at[++i];
+        } else if (hf_arg_is(args, i, "KEY") && left >= 1 && !(r->flags & PRODUCE_HAS_KEY)) {
+            r->flags |= PRODUCE_HAS_KEY;
+            r->key = args->at[++i];
+        } else if (hf_arg_is(args, i, "PARTITION") && left >= 1 && r->partition < 0) {
+            if (!hf_arg_int64(args, ++i, &r->partition) || r->partition < 0)
+                return "ERR the partition must be an integer from 0";
+        } else if (hf_arg_is(args, i, "TIMESTAMP") && left >= 1 && r->timestamp < 0) {
+            if (!hf_arg_int64(args, ++i, &r->timestamp) || r->timestamp < 0)
+                return "ERR the timestamp must be in milliseconds since 1970";
+        } else if (hf_arg_is(args, i, "HEADER") && left >= 2) {
+            hf_buf_put_slice(headers, args->at[++i]);
+            hf_buf_put_slice(headers, args->at[++i]);
+            r->n_headers++;
+        } else if (hf_arg_is(args, i, "TOMBSTONE")) {
+            is_tombstone = true;
+        } else {
+            return HF_ERR_SYNTAX;
+        }
+    }
+    if (is_tombstone == ((r->flags & PRODUCE_HAS_VALUE) != 0))
+        return "ERR a record needs either VALUE or TOMBSTONE";
+    return NULL;
+}
+
+TOPIC_PLAN(topic_plan_produce)
+{
+    struct produce r = {.partition = -1, .timestamp = -1};
+    struct hf_buf headers = {0};
+    const char *error = "ERR the record is larger than any topic allows (max.message.bytes)";
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < args->n; i++)
+        bytes += args->at[i].len;
+    if (bytes <= HF_TOPIC_BATCH_BYTES_MAX)
+        error = parse_produce(args, &r, &headers);
+    if (error == NULL) {
+        hf_plan_put_bytes(plan, args->at[1]);
+        hf_plan_put_int64(plan, r.partition);
+        hf_plan_put_int64(plan, r.timestamp);
+        hf_buf_put_u8(&plan->payload, r.flags);
+        hf_plan_put_bytes(plan, r.key);
+        hf_plan_put_bytes(plan, r.value);
+        hf_buf_put_u32(&plan->payload, r.n_headers);
+        hf_buf_put(&plan->payload, headers.data, headers.len);
+    }
+    hf_buf_free(&headers);
+    return error != NULL ? hf_plan_refuse(plan, error) : 0;
+}
+
+/* Reads the payload, and builds a batch of its record. */
+static void build_batch(struct hf_apply_ctx *cx, struct hf_reader *in, struct produce *r, struct hf_buf *to)
+{
+    struct hf_slice none = {0};
+    struct hf_record_header *headers = NULL;
+    struct hf_batch_writer w;
+
+    r->topic = hf_read_slice(in);
+    r->partition = hf_payload_int64(in);
+    r->timestamp = hf_payload_int64(in);
+    r->flags = hf_read_u8(in);
+    r->key = hf_read_slice(in);
+    r->value = hf_read_slice(in);
+    r->n_headers = hf_read_u32(in);
+    if (r->n_headers > hf_reader_left(in) / 8)
+        in->failed = true;
+    else if (r->n_headers != 0)
+        headers = hf_malloc(r->n_headers * sizeof *headers);
+    for (uint32_t i = 0; headers != NULL && i < r->n_headers; i++) {
+        headers[i].key = hf_read_slice(in);
+        headers[i].value = hf_read_slice(in);
+    }
+    if (!in->failed) {
+        hf_batch_begin(&w, to);
+        hf_batch_add(&w, r->timestamp >= 0 ? r->timestamp : hf_expiry_to_wall(cx->store, cx->now_ms),
+                     r->flags & PRODUCE_HAS_KEY ? r->key : none, r->flags & PRODUCE_HAS_VALUE ? r->value : none,
+                     headers, r->n_headers);
+        hf_batch_finish(&w);
+    }
+    hf_free(headers);
+}
+
+/* Records without a key share a partition within an entry, so those of one transaction stay in order. */
+static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topic *t, const struct produce *r)
+{
+    struct hf_prng prng;
+
+    if (r->partition >= 0)
+        return r->partition;
+    if (r->flags & PRODUCE_HAS_KEY)
+        return hf_partition_of_key(r->key, t->n_partitions);
+    hf_prng_seed(&prng, cx->revision >> 16);
+    return (int64_t)hf_prng_below(&prng, t->n_partitions);
+}
+
+static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice batch, struct hf_reply *out)
+{
+    struct problem problem;
+    struct appended result;
+    struct partition p;
+    struct topic t;
+
+    if (!topic_ensure(cx, r->topic, &t, &problem) ||
+        !partition_require(cx->store, &t, choose_partition(cx, &t, r), &p, &problem)) {
+        topic_reply_problem(out, &problem);
+        return;
+    }
+    problem.error = append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result);
+    if (problem.error == HF_KAFKA_NONE) {
+        hf_reply_array(out, 2);
+        hf_reply_int(out, p.index);
+        hf_reply_int(out, result.offset);
+    } else if (problem.error == HF_KAFKA_MESSAGE_TOO_LARGE) {
+        hf_reply_errorf(out, "ERR the record needs %zu bytes, and the topic's max.message.bytes is %lld", batch.len,
+                        (long long)t.settings[TOPIC_BATCH_BYTES]);
+    } else {
+        hf_reply_error(out, "ERR a record of a compacted topic needs a KEY");
+    }
+}
+
+TOPIC_APPLY(topic_apply_produce)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_buf batch = {0};
+    struct produce r;
+
+    build_batch(cx, in, &r, &batch);
+    if (!in->failed)
+        produce(cx, &r, hf_buf_slice(&batch), out);
+    hf_buf_free(&batch);
+    hf_store_select(cx->store, before);
+}

@@ -1,0 +1,216 @@
+/* catalog.c: the rows of topics, by name and by id, and the cluster's settings for topics. */
+#include "topic/state.h"
+
+#include "command/feed.h"
+
+#include <stdio.h>
+
+#define CATALOG_KEY hf_slice_str("t!")
+#define IDS_KEY     hf_slice_str("t#")
+#define ROW         ':'
+#define OVERRIDES   '='
+
+struct name_key {
+    uint8_t bytes[2 + HF_TOPIC_NAME_MAX];
+};
+
+static struct hf_slice name_key(struct name_key *key, uint8_t kind, struct hf_slice name)
+{
+    key->bytes[0] = 't';
+    key->bytes[1] = kind;
+    memcpy(key->bytes + 2, name.ptr, name.len);
+    return hf_slice(key->bytes, 2 + name.len);
+}
+
+static void put_string(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_slice value)
+{
+    hf_store_put(cx->store, key, &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = value});
+}
+
+struct catalog catalog_get(struct hf_store *s)
+{
+    struct catalog c = {0};
+    struct hf_reader in;
+    struct hf_row row;
+
+    if (!hf_store_get(s, CATALOG_KEY, &row))
+        return c;
+    in = hf_reader(row.value);
+    c.last_id = hf_read_u64(&in);
+    c.n_partitions = hf_read_u32(&in);
+    c.n_full = hf_read_u32(&in);
+    return c;
+}
+
+void catalog_put(struct hf_apply_ctx *cx, const struct catalog *c)
+{
+    uint8_t value[16];
+
+    hf_store_u64(value, c->last_id);
+    hf_store_u32(value + 8, c->n_partitions);
+    hf_store_u32(value + 12, c->n_full);
+    put_string(cx, CATALOG_KEY, hf_slice(value, sizeof value));
+}
+
+uint64_t catalog_count(struct hf_store *s)
+{
+    return hf_store_items(s, IDS_KEY);
+}
+
+void catalog_walk(struct hf_store *s, hf_store_item_cb cb, void *data)
+{
+    hf_store_items_walk(s, IDS_KEY, 0, UINT64_MAX, false, cb, data);
+}
+
+bool topic_get(struct hf_store *s, struct hf_slice name, struct topic *out)
+{
+    struct name_key key;
+    struct hf_reader in;
+    struct hf_row row;
+
+    if (name.len == 0 || name.len > HF_TOPIC_NAME_MAX || !hf_store_get(s, name_key(&key, ROW, name), &row))
+        return false;
+    in = hf_reader(row.value);
+    out->id = hf_read_u64(&in);
+    out->salt = hf_read_u64(&in);
+    out->revision = hf_read_u64(&in);
+    out->n_partitions = hf_read_u32(&in);
+    for (unsigned i = 0; i < TOPIC_SETTINGS; i++)
+        out->settings[i] = hf_payload_int64(&in);
+    out->name_len = (uint8_t)name.len;
+    memcpy(out->name, key.bytes + 2, name.len);
+    return true;
+}
+
+bool topic_require(struct hf_store *s, struct hf_slice name, struct topic *out, struct problem *problem)
+{
+    if (topic_get(s, name, out))
+        return true;
+    if (hf_topic_name_is_valid(name))
+        topic_fail(problem, HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "topic '%.*s' does not exist", (int)name.len,
+                   (const char *)name.ptr);
+    else
+        topic_fail(problem, HF_KAFKA_INVALID_TOPIC,
+                   "invalid topic name '%.*s': use 1 to %u of the characters A-Z a-z 0-9 . _ -, but not '.' or '..'",
+                   SHOWN(name), HF_TOPIC_NAME_MAX);
+    return false;
+}
+
+bool topic_next(struct hf_store *s, uint64_t id, struct topic *out)
+{
+    struct hf_item item;
+
+    /* topic_get copies the name before it calls the store. */
+    return hf_store_item_at(s, IDS_KEY, hf_store_items_before(s, IDS_KEY, &(struct hf_bound){.place = id}), &item) &&
+           topic_get(s, item.name, out);
+}
+
+bool topic_get_by_id(struct hf_store *s, uint64_t id, struct topic *out)
+{
+    return topic_next(s, id, out) && out->id == id;
+}
+
+void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to)
+{
+    struct name_key key;
+    struct hf_row row;
+
+    to->len = 0;
+    if (hf_store_get(s, name_key(&key, OVERRIDES, topic_name(t)), &row))
+        hf_buf_put(to, row.value.ptr, row.value.len);
+}
+
+void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES])
+{
+    hf_store_u64(out, t->salt);
+    hf_store_u64(out + 8, t->id);
+}
+
+void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides)
+{
+    struct hf_buf value = {0};
+    struct name_key key;
+
+    if (t->id == 0) {
+        struct catalog c = catalog_get(cx->store);
+
+        t->id = ++c.last_id;
+        t->salt = hf_prng_next(&cx->prng);
+        catalog_put(cx, &c);
+        hf_store_stream_add(cx->store, IDS_KEY, cx->revision, t->id, topic_name(t));
+    }
+    t->revision++;
+    hf_buf_put_u64(&value, t->id);
+    hf_buf_put_u64(&value, t->salt);
+    hf_buf_put_u64(&value, t->revision);
+    hf_buf_put_u32(&value, t->n_partitions);
+    for (unsigned i = 0; i < TOPIC_SETTINGS; i++)
+        hf_buf_put_u64(&value, (uint64_t)t->settings[i]);
+    put_string(cx, name_key(&key, OVERRIDES, topic_name(t)), overrides);
+    put_string(cx, name_key(&key, ROW, topic_name(t)), hf_buf_slice(&value));
+    hf_feed_broker(cx->feed, name_key(&key, ROW, topic_name(t)));
+    hf_buf_free(&value);
+}
+
+void topic_remove(struct hf_apply_ctx *cx, const struct topic *t)
+{
+    struct name_key key;
+
+    hf_store_stream_cut(cx->store, IDS_KEY, cx->revision, part_rank(cx->store, IDS_KEY, (int64_t)t->id), 1);
+    hf_store_del(cx->store, name_key(&key, OVERRIDES, topic_name(t)));
+    hf_store_del(cx->store, name_key(&key, ROW, topic_name(t)));
+    hf_feed_broker(cx->feed, name_key(&key, ROW, topic_name(t)));
+}
+
+bool hf_topic_find(struct hf_store *s, struct hf_slice name, struct hf_topic_info *out)
+{
+    struct topic t;
+
+    if (!topic_get(s, name, &t))
+        return false;
+    *out = (struct hf_topic_info){t.id, t.n_partitions};
+    return true;
+}
+
+bool hf_topic_name(struct hf_store *s, uint64_t id, struct hf_buf *to)
+{
+    struct topic t;
+
+    if (!topic_get_by_id(s, id, &t))
+        return false;
+    hf_buf_put(to, t.name, t.name_len);
+    return true;
+}
+
+/* ---- the cluster's settings ---------------------------------------------------------------------- */
+
+static uint64_t cluster_number(struct hf_store *s, const char *name, uint64_t if_none, uint64_t max)
+{
+    struct hf_slice value;
+    char text[32];
+    uint64_t n;
+
+    if (!hf_store_setting_get(s, hf_slice_str(name), &value))
+        return if_none;
+    snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.ptr);
+    return hf_parse_bytes(text, &n) && n >= 1 && n <= max ? n : if_none;
+}
+
+uint64_t cluster_block_bytes(struct hf_store *s)
+{
+    return cluster_number(s, "config." HF_SETTING_TOPIC_BLOCK_BYTES, HF_TOPIC_BLOCK_BYTES_DEFAULT,
+                          HF_TOPIC_BLOCK_BYTES_MAX);
+}
+
+uint32_t cluster_partitions(struct hf_store *s)
+{
+    return (uint32_t)cluster_number(s, "config." HF_SETTING_TOPIC_PARTITIONS, 1, HF_TOPIC_PARTITIONS_MAX);
+}
+
+bool cluster_may_create(struct hf_store *s)
+{
+    struct hf_slice value;
+
+    return !hf_store_setting_get(s, hf_slice_str("config." HF_SETTING_TOPIC_AUTO_CREATE), &value) ||
+           hf_slice_is(value, "yes");
+}

@@ -1,0 +1,232 @@
+/* describe.c: the commands that list and describe topics. */
+#include "topic/handlers.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+/* The names of all topics, in byte order. */
+struct names {
+    struct hf_buf bytes;
+    struct hf_slice *at;
+    uint32_t n;
+};
+
+static bool add_name(void *data, const struct hf_item *item)
+{
+    struct names *names = data;
+
+    hf_buf_put_slice(&names->bytes, item->name);
+    names->n++;
+    return true;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return hf_slice_cmp(*(const struct hf_slice *)a, *(const struct hf_slice *)b);
+}
+
+static struct names list_names(struct hf_store *s)
+{
+    struct names names = {0};
+    struct hf_reader in;
+
+    catalog_walk(s, add_name, &names);
+    names.at = hf_calloc(names.n + 1, sizeof *names.at);
+    in = hf_reader(hf_buf_slice(&names.bytes));
+    for (uint32_t i = 0; i < names.n; i++)
+        names.at[i] = hf_read_slice(&in);
+    qsort(names.at, names.n, sizeof *names.at, compare_names);
+    return names;
+}
+
+static void free_names(struct names *names)
+{
+    hf_buf_free(&names->bytes);
+    hf_free(names->at);
+}
+
+/* ---- for Kafka's clients ------------------------------------------------------------------------- */
+
+void topic_reply_metadata(struct hf_reply *out, enum hf_kafka_error error, struct hf_slice name, const struct topic *t)
+{
+    uint8_t uuid[HF_TOPIC_UUID_BYTES] = {0};
+
+    if (t != NULL)
+        topic_uuid(t, uuid);
+    hf_reply_array(out, 4);
+    hf_reply_int(out, error);
+    hf_reply_bulk(out, name);
+    hf_reply_bulk(out, hf_slice(uuid, sizeof uuid));
+    hf_reply_int(out, t != NULL ? t->n_partitions : 0);
+}
+
+static void reply_by_name(struct hf_store *s, struct hf_slice name, struct hf_reply *out)
+{
+    struct problem problem;
+    struct topic t;
+
+    if (topic_require(s, name, &t, &problem))
+        topic_reply_metadata(out, HF_KAFKA_NONE, name, &t);
+    else
+        topic_reply_metadata(out, problem.error, name, NULL);
+}
+
+static void reply_by_uuid(struct hf_store *s, struct hf_slice uuid, struct hf_reply *out)
+{
+    struct topic t;
+
+    if (uuid.len == HF_TOPIC_UUID_BYTES && topic_get_by_id(s, hf_load_u64(uuid.ptr + 8), &t) &&
+        t.salt == hf_load_u64(uuid.ptr)) {
+        topic_reply_metadata(out, HF_KAFKA_NONE, topic_name(&t), &t);
+        return;
+    }
+    hf_reply_array(out, 4);
+    hf_reply_int(out, HF_KAFKA_UNKNOWN_TOPIC_ID);
+    hf_reply_bulk_str(out, "");
+    hf_reply_bulk(out, uuid);
+    hf_reply_int(out, 0);
+}
+
+TOPIC_READ(topic_read_metadata)
+{
+    bool is_all = hf_arg_is(args, 1, "ALL") && args->n == 2, is_by_uuid = hf_arg_is(args, 1, "UUIDS");
+    struct names names = {.at = args->at + 2, .n = args->n - 2};
+    unsigned before;
+
+    if (!is_all && !is_by_uuid && !hf_arg_is(args, 1, "NAMES")) {
+        hf_reply_error(out, HF_ERR_SYNTAX);
+        return;
+    }
+    before = hf_broker_enter(cx->store);
+    if (is_all)
+        names = list_names(cx->store);
+    hf_reply_array(out, 2);
+    hf_reply_int(out, cluster_may_create(cx->store));
+    hf_reply_array(out, names.n);
+    for (uint32_t i = 0; i < names.n; i++)
+        (is_by_uuid ? reply_by_uuid : reply_by_name)(cx->store, names.at[i], out);
+    if (is_all)
+        free_names(&names);
+    hf_store_select(cx->store, before);
+}
+
+TOPIC_READ(topic_read_settings)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct hf_buf overrides = {0};
+    size_t start = out->buf.len;
+
+    hf_reply_array(out, args->n - 1);
+    for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
+        struct problem problem;
+        struct topic t;
+
+        hf_reply_array(out, 2);
+        if (topic_require(cx->store, args->at[i], &t, &problem)) {
+            topic_get_overrides(cx->store, &t, &overrides);
+            hf_reply_int(out, HF_KAFKA_NONE);
+            settings_reply_list(hf_buf_slice(&overrides), out);
+        } else {
+            hf_reply_int(out, problem.error);
+            hf_reply_array(out, 0);
+        }
+    }
+    hf_buf_free(&overrides);
+    hf_store_select(cx->store, before);
+}
+
+/* ---- HF.TOPIC ------------------------------------------------------------------------------------ */
+
+TOPIC_READ(topic_read_list)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct names names = list_names(cx->store);
+
+    (void)args;
+    hf_reply_array(out, names.n);
+    for (uint32_t i = 0; i < names.n; i++)
+        hf_reply_bulk(out, names.at[i]);
+    free_names(&names);
+    hf_store_select(cx->store, before);
+}
+
+static void reply_field(struct hf_reply *out, const char *name, int64_t value)
+{
+    hf_reply_bulk_str(out, name);
+    hf_reply_int(out, value);
+}
+
+static void describe(struct hf_store *s, const struct topic *t, struct hf_reply *out)
+{
+    uint8_t uuid[HF_TOPIC_UUID_BYTES];
+    char hex[2 * HF_TOPIC_UUID_BYTES + 1];
+    struct hf_buf overrides = {0};
+    struct partition p;
+    int64_t bytes = 0;
+    uint32_t n = 0;
+    size_t mark;
+
+    for (uint32_t i = 0; i < t->n_partitions && partition_get(s, t->id, i, &p); i++)
+        bytes += p.bytes;
+    topic_uuid(t, uuid);
+    hf_format_hex(hex, uuid, sizeof uuid);
+    topic_get_overrides(s, t, &overrides);
+    hf_reply_map(out, 6);
+    hf_reply_bulk_str(out, "name");
+    hf_reply_bulk(out, topic_name(t));
+    hf_reply_bulk_str(out, "id");
+    hf_reply_bulk_str(out, hex);
+    reply_field(out, "partitions", t->n_partitions);
+    reply_field(out, "bytes", bytes);
+    hf_reply_bulk_str(out, "settings");
+    settings_reply_map(hf_buf_slice(&overrides), out);
+    hf_reply_bulk_str(out, "overrides");
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&overrides)); has_more(&in); n++) {
+        hf_reply_bulk(out, hf_read_slice(&in));
+        (void)hf_read_slice(&in);
+    }
+    hf_reply_end(out, mark, n);
+    hf_buf_free(&overrides);
+}
+
+static void list_partitions(struct hf_store *s, const struct topic *t, struct hf_reply *out)
+{
+    hf_reply_array(out, t->n_partitions);
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        struct partition p;
+
+        partition_get(s, t->id, i, &p);
+        hf_reply_map(out, 5);
+        reply_field(out, "partition", i);
+        reply_field(out, "first", p.first);
+        reply_field(out, "stable", partition_stable(&p));
+        reply_field(out, "end", p.end);
+        reply_field(out, "bytes", p.bytes);
+    }
+}
+
+static void with_topic(struct hf_store *s, struct hf_slice name, struct hf_reply *out,
+                       void (*reply)(struct hf_store *s, const struct topic *t, struct hf_reply *out))
+{
+    unsigned before = hf_broker_enter(s);
+    struct problem problem;
+    struct topic t;
+
+    if (topic_require(s, name, &t, &problem))
+        reply(s, &t, out);
+    else
+        topic_reply_problem(out, &problem);
+    hf_store_select(s, before);
+}
+
+TOPIC_READ(topic_read_describe)
+{
+    with_topic(cx->store, args->at[2], out, describe);
+}
+
+TOPIC_READ(topic_read_partitions)
+{
+    with_topic(cx->store, args->at[2], out, list_partitions);
+}

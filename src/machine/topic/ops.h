@@ -1,0 +1,37 @@
+/* ops.h: the op numbers of this folder and their payloads, in the notation of command/ops.h. x... repeats to the end of
+ * the payload. */
+#ifndef HF_TOPIC_OPS_H
+#define HF_TOPIC_OPS_H
+
+#include "command/ops.h"
+
+/* change = bytes topic, i64 partitions (-1 = default or unchanged), (u8 hf_setting_operation, bytes name, bytes value)*
+ * An op of a client's command and its internal counterpart differ only in their replies. */
+enum topic_op {
+    OP_APPEND = HF_OP_FIRST_TOPIC, /* (bytes topic, i64 partition, u8 is-keyed, bytes batch)... */
+    OP_PRODUCE,         /* bytes topic, i64 partition (-1 = choose), i64 timestamp (-1 = now), u8 produce_flags,
+                         * bytes key, bytes value, (bytes name, bytes value)* */
+    OP_PRODUCER_INIT,   /* nothing */
+    OP_CREATE_MANY,     /* u8 only-validate, change... */
+    OP_CREATE,          /* change */
+    OP_ENSURE,          /* (bytes topic)... */
+    OP_GROW_MANY,       /* u8 only-validate, change... */
+    OP_ALTER_MANY,      /* u8 only-validate, change... */
+    OP_ALTER,           /* change */
+    OP_DELETE_MANY,     /* (bytes topic)... */
+    OP_DELETE,          /* bytes topic */
+    OP_TRIM_MANY,       /* (bytes topic, i64 partition, i64 offset)... */
+    OP_TRIM,            /* bytes topic, i64 partition, i64 offset */
+    OP_RETAIN,          /* (i64 topic id, i64 its revision, i64 partition, i64 first offset, i64 opened_ms)... */
+    OP_PRODUCER_EXPIRE, /* (i64 producer, i64 used_ms)... */
+    OP_COMPACT,         /* i64 each: topic id, its revision, partition, from, until, is-continued; bytes hash, bytes
+                         * batches */
+    OP_COMPACTED,       /* i64 each: topic id, partition, clean end, horizon, has-tombstones */
+};
+
+enum produce_flags {
+    PRODUCE_HAS_KEY = 1 << 0,
+    PRODUCE_HAS_VALUE = 1 << 1,
+};
+
+#endif

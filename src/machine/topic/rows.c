@@ -1,0 +1,170 @@
+/* rows.c: the commands of topics. */
+#include "topic/handlers.h"
+
+#include "command/rows.h"
+#include "topic/ops.h"
+
+#define PREFIX "topic:"
+
+static void visit_each(const struct hf_args *args, const struct hf_inside *inside, uint32_t first, uint32_t step,
+                       unsigned access)
+{
+    for (uint32_t i = first; i < args->n; i += step)
+        if ((i == first || !hf_slice_eq(args->at[i], args->at[i - step])) &&
+            !hf_broker_visit(inside, PREFIX, args->at[i], access))
+            return;
+}
+
+#define VISIT(name, first, step, access)                                                                               \
+    static void name(const struct hf_args *args, const struct hf_inside *inside)                                       \
+    {                                                                                                                  \
+        visit_each(args, inside, first, step, access);                                                                 \
+    }
+#define ONCE args->n
+
+VISIT(visit_produce, 1, ONCE, HF_ACCESS_WRITE)
+VISIT(visit_client_fetch, 1, ONCE, HF_ACCESS_READ)
+VISIT(visit_changed, 2, ONCE, HF_ACCESS_READ | HF_ACCESS_WRITE)
+VISIT(visit_described, 2, ONCE, HF_ACCESS_READ)
+VISIT(visit_append, 1, 4, HF_ACCESS_WRITE)
+VISIT(visit_fetch, 5, 4, HF_ACCESS_READ)
+
+#define PLAN(name, first, format)                                                                                      \
+    static TOPIC_PLAN(name)                                                                                            \
+    {                                                                                                                  \
+        return plan_words(plan, args, first, format);                                                                  \
+    }
+
+PLAN(plan_append, 1, "bifb")
+PLAN(plan_names, 1, "b")
+PLAN(plan_delete, 2, "b")
+PLAN(plan_trim_many, 1, "bii")
+PLAN(plan_retain, 1, "iiiii")
+PLAN(plan_producer_expire, 1, "ii")
+
+/* A full disk must not prevent a shorter retention. */
+static bool adds_partitions(const struct hf_args *args)
+{
+    for (uint32_t i = 3; i < args->n; i++)
+        if (hf_arg_is(args, i, "PARTITIONS"))
+            return true;
+    return false;
+}
+
+#define WRITES(op_, flags_, plan_, apply_)                                                                             \
+    .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | (flags_), .plan = (plan_), .apply = (apply_)
+#define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | (flags_), .read = (read_)
+#define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.1.0", complexity, args, summary)
+#define INTERNAL(name_, arity_)        .name = (name_), .arity = (arity_), .doc.group = HF_GROUP_TOPIC
+#define AUDITED                        .audit = {HF_AUDIT_ADMIN, 2, 1, 0, false}
+
+static const struct hf_command subcommands[] = {
+    {.name = "hf.topic|create",
+     .arity = -3,
+     WRITES(OP_CREATE, HF_CMD_DENYOOM, topic_plan_change, topic_apply_create),
+     .visit = visit_changed,
+     AUDITED,
+     DOC("O(N) with N the number of partitions",
+         "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
+         "Creates a topic, with settings such as retention.ms. Returns a TOPICEXISTS error if it exists.")},
+    {.name = "hf.topic|alter",
+     .arity = -5,
+     WRITES(OP_ALTER, 0, topic_plan_change, topic_apply_alter),
+     .may_grow = adds_partitions,
+     .visit = visit_changed,
+     AUDITED,
+     DOC("O(N) with N the number of new partitions",
+         "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]... [RESET setting:string]...",
+         "Increases the number of partitions of a topic, changes its settings, or restores their defaults.")},
+    {.name = "hf.topic|delete",
+     .arity = 3,
+     WRITES(OP_DELETE, 0, plan_delete, topic_apply_delete),
+     .visit = visit_changed,
+     .categories = HF_CATEGORY_DANGEROUS,
+     AUDITED,
+     DOC("O(N) with N the number of partitions and segments", "topic:string",
+         "Deletes a topic with its records and committed offsets. Returns 1, or 0 if it did not exist.")},
+    {.name = "hf.topic|trim",
+     .arity = 5,
+     WRITES(OP_TRIM, 0, topic_plan_trim, topic_apply_trim),
+     .visit = visit_changed,
+     .categories = HF_CATEGORY_DANGEROUS,
+     AUDITED,
+     DOC("O(N) with N the number of segments removed", "topic:string partition:integer (offset:integer | END)",
+         "Deletes the records of a partition before an offset, and returns its first offset.")},
+    {.name = "hf.topic|list",
+     .arity = 2,
+     READS(0, topic_read_list),
+     DOC("O(N log N) with N the number of topics", "", "Returns the names of all topics, in order.")},
+    {.name = "hf.topic|describe",
+     .arity = 3,
+     READS(0, topic_read_describe),
+     .visit = visit_described,
+     DOC("O(N) with N the number of partitions", "topic:string",
+         "Returns a map that describes a topic: name, id, partitions, bytes, settings, and as overrides the names of "
+         "the settings that were given.")},
+    {.name = "hf.topic|offsets",
+     .arity = 3,
+     READS(0, topic_read_partitions),
+     .visit = visit_described,
+     DOC("O(N) with N the number of partitions", "topic:string",
+         "Returns a map for each partition: partition, first offset, stable offset (the start of the oldest open "
+         "transaction), end and bytes.")},
+    {.name = "hf.topic|seek",
+     .arity = 4,
+     READS(HF_CMD_NO_MULTI, topic_read_seek),
+     .visit = visit_described,
+     DOC("O(N) with N the number of partitions and segments", "topic:string milliseconds:unix-time",
+         "Returns for each partition the offset of the first record with this or a later timestamp, or else its end.")},
+    HF_ROW_HELP("hf.topic", HF_GROUP_TOPIC),
+    {.name = NULL},
+};
+
+const struct hf_command hf_topic_commands[] = {
+    {.name = "hf.topic",
+     .arity = -2,
+     .subcommands = subcommands,
+     DOC("Depends on the subcommand", "", "Manages topics, which Redis and Kafka clients share.")},
+    {.name = "hf.produce",
+     .arity = -3,
+     WRITES(OP_PRODUCE, HF_CMD_DENYOOM | HF_CMD_FAST, topic_plan_produce, topic_apply_produce),
+     .visit = visit_produce,
+     DOC("O(1)",
+         "topic:string [KEY key:string] [PARTITION partition:integer] [TIMESTAMP milliseconds:unix-time] "
+         "[HEADER (name:string text:string)]... (VALUE value:string | TOMBSTONE)",
+         "Appends a record to a topic, and returns its partition and offset. A key selects the same partition as in "
+         "Kafka's Java client. An absent topic is created, unless topic-auto-create is off.")},
+    {.name = "hf.fetch",
+     .arity = -4,
+     READS(HF_CMD_NO_MULTI, topic_read_client_fetch),
+     .waits = topic_client_fetch_waits,
+     .visit = visit_client_fetch,
+     DOC("O(N) with N the size of the records returned",
+         "topic:string (partition:integer (offset:integer | FIRST | END))... [COUNT count:integer] "
+         "[BLOCK milliseconds:integer] [UNCOMMITTED]",
+         "Returns up to count records (default 100) of each partition from an offset on, and can wait for them. "
+         "Records of open and aborted transactions are returned only with UNCOMMITTED.")},
+    {.name = NULL},
+};
+
+/* The front checks the rights for each topic of a request. Only the rows for records have them checked again. */
+const struct hf_command hf_topic_internal_commands[] = {
+    {INTERNAL("_produce", -1), WRITES(OP_APPEND, HF_CMD_DENYOOM, plan_append, topic_apply_append),
+     .visit = visit_append},
+    {INTERNAL("_producer-init", 1), WRITES(OP_PRODUCER_INIT, 0, plan_names, topic_apply_producer_init)},
+    {INTERNAL("_producer-expire", -3), WRITES(OP_PRODUCER_EXPIRE, 0, plan_producer_expire, topic_apply_producer_expire)},
+    {INTERNAL("_topic-create", -2),
+     WRITES(OP_CREATE_MANY, HF_CMD_DENYOOM, topic_plan_create_many, topic_apply_create_many)},
+    {INTERNAL("_topic-ensure", -1), WRITES(OP_ENSURE, HF_CMD_DENYOOM, plan_names, topic_apply_ensure)},
+    {INTERNAL("_topic-grow", -2), WRITES(OP_GROW_MANY, HF_CMD_DENYOOM, topic_plan_grow_many, topic_apply_grow_many)},
+    {INTERNAL("_topic-alter", -2), WRITES(OP_ALTER_MANY, 0, topic_plan_alter_many, topic_apply_alter_many)},
+    {INTERNAL("_topic-delete", -1), WRITES(OP_DELETE_MANY, 0, plan_names, topic_apply_delete_many)},
+    {INTERNAL("_topic-trim", -1), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
+    {INTERNAL("_topic-retain", -6), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
+    {INTERNAL("_topic-due", 3), READS(HF_CMD_NO_MULTI, topic_read_due)},
+    {INTERNAL("_topic-settings", -1), READS(0, topic_read_settings)},
+    {INTERNAL("_metadata", -2), READS(0, topic_read_metadata)},
+    {INTERNAL("_fetch", -5), READS(HF_CMD_NO_MULTI, topic_read_fetch), .waits = topic_fetch_waits, .visit = visit_fetch},
+    {INTERNAL("_offsets", -2), READS(HF_CMD_NO_MULTI, topic_read_offsets)},
+    {.name = NULL},
+};

@@ -1,0 +1,195 @@
+/* seal.c: appends batches to the tail of a partition, and turns a full tail into blocks of a segment.
+ *
+ * Files have no undo, so only the end of an entry seals. The list of full tails is part of the state: a script that
+ * fails takes its additions back, and all nodes seal at the same entry. */
+#include "topic/state.h"
+
+#include "base/mem.h"
+
+#define FULL_KEY hf_slice_str("p!") /* a list of u64 topic, u32 partition; empty between entries */
+
+static int64_t block_bytes(struct hf_store *s, const struct topic *t)
+{
+    int64_t bytes = (int64_t)cluster_block_bytes(s);
+
+    return bytes < t->settings[TOPIC_SEGMENT_BYTES] ? bytes : t->settings[TOPIC_SEGMENT_BYTES];
+}
+
+static void note_full(struct hf_apply_ctx *cx, struct partition *p)
+{
+    struct catalog c = catalog_get(cx->store);
+    uint8_t item[12];
+
+    hf_store_u64(item, p->topic);
+    hf_store_u32(item + 8, p->index);
+    hf_store_list_insert(cx->store, FULL_KEY, cx->revision, c.n_full++, hf_slice(item, sizeof item));
+    catalog_put(cx, &c);
+    p->is_full = true;
+}
+
+int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
+                    int64_t append_time)
+{
+    uint8_t *item = hf_malloc(8 + batch.len);
+    int64_t base = p->end;
+    struct hf_batch header;
+
+    (void)hf_batch_parse(batch, &header);
+    hf_store_u64(item, (uint64_t)cx->now_ms);
+    memcpy(item + 8, batch.ptr, batch.len);
+    hf_batch_set_base_offset(item + 8, base);
+    if (append_time >= 0)
+        hf_batch_set_append_time(item + 8, append_time);
+    p->end += (int64_t)header.last_offset_delta + 1;
+    hf_store_stream_add(cx->store, PART(p, PART_TAIL), cx->revision, (uint64_t)p->end - 1,
+                        hf_slice(item, 8 + batch.len));
+    hf_free(item);
+    if (p->bytes == 0)
+        p->oldest_ms = cx->now_ms;
+    if (p->opened_ms == 0)
+        p->opened_ms = cx->now_ms > 0 ? cx->now_ms : 1;
+    p->bytes += (int64_t)batch.len;
+    p->tail_bytes += (int64_t)batch.len;
+    if (!p->is_full && p->tail_bytes >= block_bytes(cx->store, t))
+        note_full(cx, p);
+    return base;
+}
+
+void segment_add_block(struct hf_apply_ctx *cx, const struct partition *p, struct segment *g, struct hf_buf *bytes,
+                       int64_t first_ms, int64_t last_ms)
+{
+    struct block b = {.first = -1, .first_ms = first_ms, .last_ms = last_ms, .max_timestamp = -1};
+    struct hf_slice rest = hf_buf_slice(bytes);
+    struct hf_batch batch;
+
+    while (hf_batch_next(&rest, &batch)) {
+        if (b.first < 0)
+            b.first = batch.base_offset;
+        b.last = hf_batch_last_offset(&batch);
+        if (b.max_timestamp < batch_max_timestamp(&batch))
+            b.max_timestamp = batch_max_timestamp(&batch);
+    }
+    if (g->id == 0) {
+        g->id = hf_segment_create(cx->store, cx->revision);
+        g->max_timestamp = -1;
+    }
+    b.at = hf_segment_append(cx->store, cx->records, cx->revision, g->id, bytes);
+    block_add(cx, p, &b);
+    g->last = b.last;
+    g->last_ms = last_ms;
+    g->file_bytes += b.at.length;
+    g->bytes += b.at.length;
+    if (g->max_timestamp < b.max_timestamp)
+        g->max_timestamp = b.max_timestamp;
+}
+
+/* The next block of a tail. A remainder that is smaller than a block joins the last one. */
+struct gather {
+    struct hf_buf bytes;
+    int64_t block_bytes, left;
+    int64_t first_ms, last_ms;
+    uint64_t rank;
+};
+
+static bool gather_batch(void *data, const struct hf_item *item)
+{
+    struct gather *g = data;
+    struct tail_batch b = tail_decode(item);
+
+    if (g->bytes.len == 0)
+        g->first_ms = b.appended_ms;
+    g->last_ms = b.appended_ms;
+    hf_buf_put(&g->bytes, b.batch.bytes.ptr, b.batch.bytes.len);
+    g->left -= (int64_t)b.batch.bytes.len;
+    g->rank++;
+    return (int64_t)g->bytes.len < g->block_bytes || g->left < g->block_bytes;
+}
+
+/* Gets the last segment if it is open, or else a new one without an id. Returns its rank. */
+static uint64_t find_open_segment(struct hf_store *s, const struct partition *p, struct segment *out)
+{
+    uint64_t n = hf_store_items(s, PART(p, PART_SEGMENTS));
+
+    if (n != 0 && segment_at(s, p, n - 1, out) && !out->is_closed)
+        return n - 1;
+    *out = (struct segment){0};
+    return n;
+}
+
+static void seal(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p)
+{
+    struct gather next = {.block_bytes = block_bytes(cx->store, t), .left = p->tail_bytes};
+
+    while (next.left > 0) {
+        struct segment g;
+        uint64_t rank;
+        bool is_new;
+
+        hf_buf_reserve(&next.bytes, (size_t)(next.left < 2 * next.block_bytes ? next.left : 2 * next.block_bytes));
+        hf_store_items_walk(cx->store, PART(p, PART_TAIL), next.rank, UINT64_MAX, false, gather_batch, &next);
+        if (next.bytes.len == 0) /* the store has failed */
+            break;
+        rank = find_open_segment(cx->store, p, &g);
+        is_new = g.id == 0;
+        if (p->opened_ms == 0)
+            p->opened_ms = next.first_ms;
+        segment_add_block(cx, p, &g, &next.bytes, next.first_ms, next.last_ms);
+        g.is_closed = g.file_bytes >= t->settings[TOPIC_SEGMENT_BYTES];
+        if (g.is_closed)
+            p->opened_ms = 0;
+        segment_put(cx, p, rank, &g, is_new);
+    }
+    hf_buf_free(&next.bytes);
+    hf_store_del(cx->store, PART(p, PART_TAIL));
+    if (p->bytes == p->tail_bytes)
+        partition_find_oldest(cx->store, p);
+    p->tail_bytes = 0;
+}
+
+void partition_roll(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p)
+{
+    struct segment g;
+    uint64_t rank;
+
+    seal(cx, t, p);
+    rank = find_open_segment(cx->store, p, &g);
+    g.is_closed = true;
+    if (g.id != 0)
+        segment_put(cx, p, rank, &g, false);
+    p->opened_ms = 0;
+}
+
+static void seal_full(struct hf_apply_ctx *cx, struct catalog *c)
+{
+    struct topic t = {0};
+    struct hf_item item;
+
+    for (uint32_t i = 0; i < c->n_full && hf_store_item_at(cx->store, FULL_KEY, i, &item); i++) {
+        uint64_t id = hf_load_u64(item.value.ptr);
+        struct partition p;
+
+        if (!partition_get(cx->store, id, hf_load_u32(item.value.ptr + 8), &p) ||
+            (t.id != id && !topic_get_by_id(cx->store, id, &t)))
+            continue;
+        seal(cx, &t, &p);
+        p.is_full = false;
+        partition_put(cx, &p);
+    }
+    hf_store_del(cx->store, FULL_KEY);
+    c->n_full = 0;
+    catalog_put(cx, c);
+}
+
+void hf_topic_end_entry(struct hf_apply_ctx *cx)
+{
+    unsigned before = hf_broker_enter(cx->store);
+
+    /* The count spares a cluster without topics the lookup of an absent row in each entry. */
+    if (hf_store_count(cx->store) != 0) {
+        struct catalog c = catalog_get(cx->store);
+
+        if (c.n_full != 0)
+            seal_full(cx, &c);
+    }
+    hf_store_select(cx->store, before);
+}

@@ -1,0 +1,246 @@
+/* state.h: the rows of topics in HF_DATABASE_BROKER, which all functions here require to be selected.
+ * docs/internals/topics.md lists the keys and their encodings.
+ *
+ * A read that is aborted (store/pause.h) finds nothing from then on, so no function asserts that a row exists. */
+#ifndef HF_TOPIC_STATE_H
+#define HF_TOPIC_STATE_H
+
+#include "batch/batch.h"
+#include "command/args.h"
+#include "store/items.h"
+#include "topic/topic.h"
+
+/* Why a command has failed for one topic or partition. */
+struct problem {
+    enum hf_kafka_error error;
+    char text[400];
+};
+/* Sets the problem and returns false. */
+bool topic_fail(struct problem *p, enum hf_kafka_error error, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Appends the error for a Redis client. */
+void topic_reply_problem(struct hf_reply *out, const struct problem *p);
+/* The arguments of "%.*s" for a client's text in a message. */
+#define SHOWN(slice) (int)((slice).len < 100 ? (slice).len : 100), (slice).len != 0 ? (const char *)(slice).ptr : ""
+
+/* ---- settings.c ---------------------------------------------------------------------------------- */
+
+/* The settings that have an effect. The numbers are stored; new ones are appended. */
+enum topic_setting {
+    TOPIC_CLEANUP, /* enum topic_cleanup */
+    TOPIC_RETENTION_MS,
+    TOPIC_RETENTION_BYTES,
+    TOPIC_SEGMENT_MS,
+    TOPIC_SEGMENT_BYTES,
+    TOPIC_BATCH_BYTES,
+    TOPIC_HAS_APPEND_TIME,
+    TOPIC_TOMBSTONE_MS,
+    TOPIC_COMPACTION_LAG_MIN_MS,
+    TOPIC_COMPACTION_LAG_MAX_MS,
+    TOPIC_DIRTY_RATIO, /* in parts of RATIO_ONE */
+    TOPIC_IS_TIERED,
+    TOPIC_LOCAL_RETENTION_MS,    /* -2 = as TOPIC_RETENTION_MS */
+    TOPIC_LOCAL_RETENTION_BYTES, /* -2 = as TOPIC_RETENTION_BYTES */
+    TOPIC_SETTINGS
+};
+enum topic_cleanup { CLEANUP_DELETE = 1 << 0, CLEANUP_COMPACT = 1 << 1 };
+#define RATIO_ONE 1000000
+
+/* `overrides` are the settings that were given for a topic, as (bytes name, bytes value)... in a fixed order. */
+
+/* Changes one setting. Returns false if the name or the value is invalid. */
+bool settings_change(struct hf_buf *overrides, enum hf_setting_operation operation, struct hf_slice name,
+                     struct hf_slice value, struct problem *problem);
+/* Computes the values, including the defaults. Returns false if they contradict each other. */
+bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS], struct problem *problem);
+/* Appends the list of _topic-settings. */
+void settings_reply_list(struct hf_slice overrides, struct hf_reply *out);
+/* Appends a map of the settings that have an effect or an override. */
+void settings_reply_map(struct hf_slice overrides, struct hf_reply *out);
+
+/* ---- catalog.c ----------------------------------------------------------------------------------- */
+
+struct topic {
+    uint64_t id, salt; /* together the uuid */
+    uint64_t revision; /* counts the changes of its settings */
+    uint32_t n_partitions;
+    int64_t settings[TOPIC_SETTINGS];
+    uint8_t name_len;
+    uint8_t name[HF_TOPIC_NAME_MAX];
+};
+
+static inline struct hf_slice topic_name(const struct topic *t)
+{
+    return hf_slice(t->name, t->name_len);
+}
+
+/* The row that exists from the first topic on. */
+struct catalog {
+    uint64_t last_id;
+    uint32_t n_partitions;
+    uint32_t n_full; /* partitions that the end of this entry must seal */
+};
+struct catalog catalog_get(struct hf_store *s);
+void catalog_put(struct hf_apply_ctx *cx, const struct catalog *c);
+uint64_t catalog_count(struct hf_store *s);
+/* Visits all topics in the order of their ids: an item has the name, and the id as its value. */
+void catalog_walk(struct hf_store *s, hf_store_item_cb cb, void *data);
+
+bool topic_get(struct hf_store *s, struct hf_slice name, struct topic *out);
+/* Like topic_get, and reports an invalid or unknown name. */
+bool topic_require(struct hf_store *s, struct hf_slice name, struct topic *out, struct problem *problem);
+bool topic_get_by_id(struct hf_store *s, uint64_t id, struct topic *out);
+/* Gets the topic with the lowest id that is at least `id`. Returns false if there is none. */
+bool topic_next(struct hf_store *s, uint64_t id, struct topic *out);
+void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to);
+void topic_uuid(const struct topic *t, uint8_t out[HF_TOPIC_UUID_BYTES]);
+/* Stores a topic. One with id 0 is new, and gets its id here. */
+void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrides);
+/* Removes a topic whose partitions are gone. */
+void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
+
+/* The replicated settings of the cluster. */
+uint64_t cluster_block_bytes(struct hf_store *s);
+uint32_t cluster_partitions(struct hf_store *s);
+bool cluster_may_create(struct hf_store *s);
+
+/* ---- admin.c ------------------------------------------------------------------------------------- */
+
+/* Like topic_require, but creates an absent topic if the cluster allows it. */
+bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, struct topic *out, struct problem *problem);
+
+/* ---- partition.c --------------------------------------------------------------------------------- */
+
+/* The batches of a partition are in its blocks and then in its tail. Times are log times. */
+struct partition {
+    uint64_t topic;
+    uint32_t index;
+    int64_t first, end;
+    int64_t first_open; /* the first offset of the oldest open transaction; -1 = none */
+    int64_t bytes;      /* of the blocks and the tail */
+    int64_t tail_bytes;
+    int64_t oldest_ms; /* the last append to the first block, or else that of the first batch; valid if bytes != 0 */
+    int64_t opened_ms; /* the first append after the last closed segment; 0 = none */
+    int64_t is_full;   /* the end of this entry seals the tail */
+    int64_t has_aborted; /* PART_ABORTED may exist; spares fetches the lookup of an absent row */
+    /* Compaction. */
+    int64_t clean_end;           /* a pass has covered the offsets before this one */
+    int64_t horizon, horizon_ms; /* the same for an earlier pass, and the time of its end */
+    int64_t has_tombstones;      /* tombstones or markers remain before clean_end */
+};
+
+/* The rows of a partition. The numbers are stored. All but the first and the last are streams. */
+enum part {
+    PART_ROW = 'r',
+    PART_TAIL = 't',     /* place: last offset. Name: i64 time of the append, batch */
+    PART_BLOCKS = 'b',   /* place: last offset */
+    PART_SEGMENTS = 's', /* place: last offset */
+    PART_OPEN = 'o',     /* place: first offset of an open transaction. Name: i64 producer */
+    PART_ABORTED = 'a',  /* place: offset of the marker. Name: i64 producer, first offset, stable offset afterwards */
+    PART_ENLISTED = 'e', /* a hash from i64 producer to i64 epoch, i64 first offset (-1 = no batch yet) */
+};
+struct part_key {
+    uint8_t bytes[14];
+};
+struct part_key part_key(const struct partition *p, enum part part);
+/* The key as a slice, valid until the end of the enclosing block. */
+#define PART(p, part) hf_slice((struct part_key[]){part_key(p, part)}, sizeof(struct part_key))
+
+static inline uint64_t item_place(const struct hf_item *item)
+{
+    return hf_load_u64(item->value.ptr);
+}
+/* The rank of the first item of a stream whose place is at least this offset. */
+uint64_t part_rank(struct hf_store *s, struct hf_slice key, int64_t offset);
+
+bool partition_get(struct hf_store *s, uint64_t topic, uint32_t index, struct partition *out);
+/* Like partition_get for a client's number, and reports one that the topic does not have. */
+bool partition_require(struct hf_store *s, const struct topic *t, int64_t index, struct partition *out,
+                       struct problem *problem);
+void partition_put(struct hf_apply_ctx *cx, const struct partition *p);
+/* Wakes the reads that wait for the partition. */
+void partition_report(struct hf_apply_ctx *cx, const struct topic *t, uint32_t index);
+int64_t partition_stable(const struct partition *p);
+
+struct tail_batch {
+    int64_t appended_ms;
+    struct hf_batch batch; /* borrowed from the item */
+};
+struct tail_batch tail_decode(const struct hf_item *item);
+
+struct block {
+    int64_t last, first; /* offsets of its batches */
+    int64_t first_ms, last_ms;
+    int64_t max_timestamp; /* of the records that clients see; -1 = none */
+    struct hf_block at;
+};
+struct block block_decode(const struct hf_item *item);
+bool block_at(struct hf_store *s, const struct partition *p, uint64_t rank, struct block *out);
+void block_add(struct hf_apply_ctx *cx, const struct partition *p, const struct block *b);
+
+/* A segment has consecutive blocks of a partition. Trims and compaction remove them from its start. */
+struct segment {
+    int64_t last; /* offset */
+    uint64_t id;
+    int64_t file_bytes;
+    int64_t bytes; /* of the blocks that the partition still has */
+    int64_t last_ms, max_timestamp;
+    bool is_closed; /* only the last segment may be open */
+    bool is_compacted;
+};
+struct segment segment_decode(const struct hf_item *item);
+bool segment_at(struct hf_store *s, const struct partition *p, uint64_t rank, struct segment *out);
+/* Stores a segment at this rank, or inserts a new one. */
+void segment_put(struct hf_apply_ctx *cx, const struct partition *p, uint64_t rank, const struct segment *g,
+                 bool is_new);
+
+/* The greatest timestamp of the records that clients see, or -1. */
+static inline int64_t batch_max_timestamp(const struct hf_batch *batch)
+{
+    return batch->count == 0 || (batch->attributes & HF_BATCH_CONTROL) ? -1 : batch->max_timestamp;
+}
+
+/* ---- seal.c -------------------------------------------------------------------------------------- */
+
+/* The functions that take a partition to change leave it to the caller to store it. */
+
+/* Appends a valid batch to the tail and returns its base offset. append_time is -1, or replaces its timestamps. */
+int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
+                    int64_t append_time);
+/* Seals the tail and closes the last segment. Not allowed under a savepoint. */
+void partition_roll(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p);
+/* Appends consecutive batches as one block to a segment, and empties `bytes`. The caller stores the segment. */
+void segment_add_block(struct hf_apply_ctx *cx, const struct partition *p, struct segment *g, struct hf_buf *bytes,
+                       int64_t first_ms, int64_t last_ms);
+
+/* ---- trim.c -------------------------------------------------------------------------------------- */
+
+/* Removes the blocks whose last offset is in [from, until), and the segments that have no block left. The first of
+ * these blocks must be the first of its segment. */
+void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t from, int64_t until);
+void partition_find_oldest(struct hf_store *s, struct partition *p);
+/* Advances the first offset, at most to the end. */
+void partition_trim(struct hf_apply_ctx *cx, struct partition *p, int64_t offset);
+void partition_remove(struct hf_apply_ctx *cx, struct partition *p);
+
+/* ---- producer.c ---------------------------------------------------------------------------------- */
+
+/* Checks the epoch and the sequence number of a batch that has a producer. For a duplicate it sets *offset to the
+ * batch's base offset, and otherwise to -1. `veto` is the result for a batch that would be accepted as new; unless it
+ * is an error, the batch is recorded as appended at the partition's end. */
+enum hf_kafka_error producer_admit(struct hf_apply_ctx *cx, const struct topic *t, const struct partition *p,
+                                   const struct hf_batch *batch, enum hf_kafka_error veto, int64_t *offset);
+/* Gets the producer that is at this rank by its last use. */
+bool producer_at(struct hf_store *s, uint64_t rank, int64_t *id, int64_t *used_ms);
+
+/* ---- transactional.c ----------------------------------------------------------------------------- */
+
+/* Checks a batch that has a producer against the producer's transaction in this partition. */
+enum hf_kafka_error transaction_check(struct hf_store *s, const struct partition *p, const struct hf_batch *batch);
+/* Records that a transactional batch is about to be appended. */
+void transaction_note(struct hf_apply_ctx *cx, struct partition *p, const struct hf_batch *batch);
+/* Appends i64 producer and i64 first offset of each aborted transaction that overlaps [from, until). */
+void transaction_list_aborted(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
+                              struct hf_buf *to);
+
+#endif

@@ -1,0 +1,169 @@
+/* trim.c: removes batches from the start of a partition. */
+#include "topic/handlers.h"
+
+static bool add_block_bytes(void *data, const struct hf_item *item)
+{
+    *(int64_t *)data += block_decode(item).at.length;
+    return true;
+}
+
+static bool add_tail_bytes(void *data, const struct hf_item *item)
+{
+    *(int64_t *)data += (int64_t)tail_decode(item).batch.bytes.len;
+    return true;
+}
+
+/* Removes the items whose place is in [from, until). */
+static void cut(struct hf_apply_ctx *cx, struct hf_slice key, int64_t from, int64_t until)
+{
+    uint64_t rank = part_rank(cx->store, key, from), end = part_rank(cx->store, key, until);
+
+    if (end > rank)
+        hf_store_stream_cut(cx->store, key, cx->revision, rank, end - rank);
+}
+
+/* Only the blocks of the last segment are visited, so the time does not depend on the number of blocks. */
+void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t from, int64_t until)
+{
+    struct hf_slice blocks = PART(p, PART_BLOCKS), segments = PART(p, PART_SEGMENTS);
+    uint64_t rank = part_rank(cx->store, segments, from);
+    int64_t rest = from;
+    struct segment g;
+
+    for (; segment_at(cx->store, p, rank, &g); rank++) {
+        uint64_t begin;
+        int64_t bytes = 0;
+
+        if (g.last < until) {
+            hf_segment_drop(cx->store, cx->records, cx->revision, g.id);
+            p->bytes -= g.bytes;
+            rest = g.last + 1;
+            continue;
+        }
+        begin = part_rank(cx->store, blocks, rest);
+        hf_store_items_walk(cx->store, blocks, begin, part_rank(cx->store, blocks, until) - begin, false,
+                            add_block_bytes, &bytes);
+        g.bytes -= bytes;
+        p->bytes -= bytes;
+        if (bytes != 0)
+            segment_put(cx, p, rank, &g, false);
+        break;
+    }
+    cut(cx, segments, from, until);
+    cut(cx, blocks, from, until);
+}
+
+void partition_find_oldest(struct hf_store *s, struct partition *p)
+{
+    struct hf_item item;
+    struct block b;
+
+    if (block_at(s, p, 0, &b))
+        p->oldest_ms = b.last_ms;
+    else
+        p->oldest_ms = hf_store_item_at(s, PART(p, PART_TAIL), 0, &item) ? tail_decode(&item).appended_ms : 0;
+}
+
+void partition_trim(struct hf_apply_ctx *cx, struct partition *p, int64_t offset)
+{
+    struct hf_slice tail = PART(p, PART_TAIL);
+    int64_t bytes = 0;
+
+    offset = offset < p->end ? offset : p->end;
+    if (offset <= p->first)
+        return;
+    p->first = offset;
+    partition_cut_blocks(cx, p, 0, offset);
+    hf_store_items_walk(cx->store, tail, 0, part_rank(cx->store, tail, offset), false, add_tail_bytes, &bytes);
+    cut(cx, tail, 0, offset);
+    cut(cx, PART(p, PART_ABORTED), 0, offset);
+    p->bytes -= bytes;
+    p->tail_bytes -= bytes;
+    partition_find_oldest(cx->store, p);
+    if (p->bytes == 0)
+        p->opened_ms = 0;
+}
+
+void partition_remove(struct hf_apply_ctx *cx, struct partition *p)
+{
+    static const enum part parts[] = {PART_TAIL, PART_BLOCKS,  PART_SEGMENTS,
+                                      PART_OPEN, PART_ABORTED, PART_ENLISTED};
+    struct segment g;
+
+    for (uint64_t rank = 0; p->bytes != p->tail_bytes && segment_at(cx->store, p, rank, &g); rank++)
+        hf_segment_drop(cx->store, cx->records, cx->revision, g.id);
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        hf_store_del(cx->store, PART(p, parts[i]));
+    hf_store_del(cx->store, PART(p, PART_ROW));
+}
+
+/* ---- commands ------------------------------------------------------------------------------------ */
+
+/* HF.TOPIC TRIM topic partition offset|END */
+TOPIC_PLAN(topic_plan_trim)
+{
+    int64_t index, offset = -1;
+
+    if (!hf_arg_int64(args, 3, &index) ||
+        (!hf_arg_is(args, 4, "END") && (!hf_arg_int64(args, 4, &offset) || offset < 0)))
+        return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
+    hf_plan_put_bytes(plan, args->at[2]);
+    hf_plan_put_int64(plan, index);
+    hf_plan_put_int64(plan, offset);
+    return 0;
+}
+
+/* Returns the first offset, or -1 with a problem. */
+static int64_t trim(struct hf_apply_ctx *cx, struct hf_reader *in, struct problem *problem)
+{
+    struct hf_slice name = hf_read_slice(in);
+    int64_t index = hf_payload_int64(in), offset = hf_payload_int64(in);
+    struct partition p;
+    struct topic t;
+
+    if (!topic_require(cx->store, name, &t, problem) || !partition_require(cx->store, &t, index, &p, problem))
+        return -1;
+    if (!(t.settings[TOPIC_CLEANUP] & CLEANUP_DELETE)) {
+        topic_fail(problem, HF_KAFKA_POLICY_VIOLATION, "a topic can be trimmed only if its cleanup.policy has delete");
+        return -1;
+    }
+    if (offset < -1 || offset > p.end) {
+        topic_fail(problem, HF_KAFKA_OFFSET_OUT_OF_RANGE, "the partition ends at offset %lld", (long long)p.end);
+        return -1;
+    }
+    partition_trim(cx, &p, offset == -1 ? p.end : offset);
+    partition_put(cx, &p);
+    partition_report(cx, &t, p.index);
+    return p.first;
+}
+
+TOPIC_APPLY(topic_apply_trim)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct problem problem;
+    int64_t first = trim(cx, in, &problem);
+
+    if (first < 0)
+        topic_reply_problem(out, &problem);
+    else
+        hf_reply_int(out, first);
+    hf_store_select(cx->store, before);
+}
+
+TOPIC_APPLY(topic_apply_trim_many)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    uint32_t n = 0;
+
+    for (; has_more(in); n++) {
+        struct problem problem;
+        int64_t first = trim(cx, in, &problem);
+
+        hf_reply_array(out, 2);
+        hf_reply_int(out, first < 0 ? problem.error : HF_KAFKA_NONE);
+        hf_reply_int(out, first);
+    }
+    hf_reply_end(out, mark, n);
+    hf_store_select(cx->store, before);
+}
