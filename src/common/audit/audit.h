@@ -36,6 +36,7 @@ enum hf_audit_kind {
     HF_AUDIT_SCRIPTS,
     HF_AUDIT_FLUSH,
     HF_AUDIT_SHUTDOWN,
+    HF_AUDIT_TOPICS,
     HF_AUDIT_KINDS,
 };
 

@@ -9,6 +9,7 @@
 #include "apply/wrong.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "topic/topic.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -117,6 +118,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             result->end[result->n++] = (uint32_t)out->buf.len;
         }
     }
+    hf_topic_end_entry(&cx);
     if (cx.are_settings_changed)
         *are_settings_changed = true;
     return 0;

@@ -3,7 +3,7 @@
 #include "topic/handlers.h"
 
 #define COUNT_DEFAULT 100
-#define LOADED_MAX (2 * (int64_t)HF_FETCH_BYTES_MAX)
+#define LOADED_MAX    (2 * (int64_t)HF_FETCH_BYTES_MAX)
 #define FETCH_WORDS   5u /* of _fetch, before the first partition */
 
 struct fetch {
@@ -11,7 +11,7 @@ struct fetch {
     struct hf_reply *out;
     bool is_committed;
     int64_t bytes_max, bytes; /* of all partitions */
-    int64_t loaded; /* the bytes of all blocks, including the parts that do not count */
+    int64_t loaded;           /* the bytes of all blocks, including the parts that do not count */
     bool is_ready;            /* there is an error, or more than fits */
     struct hf_buf aborted;
     /* The current partition. */

@@ -7,12 +7,12 @@
 
 /* The i64 fields of the row, in order. New ones are appended; a row that lacks them has 0. */
 static const size_t fields[] = {
-    offsetof(struct partition, first),      offsetof(struct partition, end),
-    offsetof(struct partition, first_open), offsetof(struct partition, bytes),
-    offsetof(struct partition, tail_bytes), offsetof(struct partition, oldest_ms),
-    offsetof(struct partition, opened_ms),  offsetof(struct partition, is_full),
-    offsetof(struct partition, clean_end),  offsetof(struct partition, horizon),
-    offsetof(struct partition, horizon_ms), offsetof(struct partition, has_tombstones),
+    offsetof(struct partition, first),       offsetof(struct partition, end),
+    offsetof(struct partition, first_open),  offsetof(struct partition, bytes),
+    offsetof(struct partition, tail_bytes),  offsetof(struct partition, oldest_ms),
+    offsetof(struct partition, opened_ms),   offsetof(struct partition, is_full),
+    offsetof(struct partition, clean_end),   offsetof(struct partition, horizon),
+    offsetof(struct partition, horizon_ms),  offsetof(struct partition, has_tombstones),
     offsetof(struct partition, has_aborted),
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])

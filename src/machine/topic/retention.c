@@ -2,14 +2,14 @@
  * returns name what it has seen, and do nothing if that has changed. So the policy here may differ between releases. */
 #include "topic/handlers.h"
 
-#define PARTITIONS_A_ROUND 2048u
-#define PRODUCERS_A_ROUND  1024u
+#define PARTITIONS_A_ROUND   2048u
+#define PRODUCERS_A_ROUND    1024u
 #define ROLLED_BYTES_A_ROUND (8 << 20)
-#define ROLL_COST_BYTES (32 << 10) /* for the file */
-#define ITEMS_A_TRIM       4096u
-#define RECHECK_MS         250   /* after commands, which may have been lost or have left work */
-#define RESCAN_MS          5000  /* a change during a scan of several rounds may concern a partition that is done */
-#define SLACK_MS_MAX       60000 /* a busy partition is trimmed in steps of 1 % of its retention, at most this */
+#define ROLL_COST_BYTES      (32 << 10) /* for the file */
+#define ITEMS_A_TRIM         4096u
+#define RECHECK_MS           250   /* after commands, which may have been lost or have left work */
+#define RESCAN_MS            5000  /* a change during a scan of several rounds may concern a partition that is done */
+#define SLACK_MS_MAX         60000 /* a busy partition is trimmed in steps of 1 % of its retention, at most this */
 
 static int64_t later(int64_t time_ms, int64_t duration_ms)
 {

@@ -55,8 +55,9 @@ static bool adds_partitions(const struct hf_args *args)
     .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | (flags_), .plan = (plan_), .apply = (apply_)
 #define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | (flags_), .read = (read_)
 #define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.1.0", complexity, args, summary)
-#define INTERNAL(name_, arity_)        .name = (name_), .arity = (arity_), .doc.group = HF_GROUP_TOPIC
-#define AUDITED                        .audit = {HF_AUDIT_ADMIN, 2, 1, 0, false}
+#define INTERNAL(name_, arity_, for_)                                                                                  \
+    .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC
+#define AUDITED .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false}
 
 static const struct hf_command subcommands[] = {
     {.name = "hf.topic|create",
@@ -69,7 +70,7 @@ static const struct hf_command subcommands[] = {
          "Creates a topic, with settings such as retention.ms. Returns a TOPICEXISTS error if it exists.")},
     {.name = "hf.topic|alter",
      .arity = -5,
-     WRITES(OP_ALTER, 0, topic_plan_change, topic_apply_alter),
+     WRITES(OP_ALTER, HF_CMD_DENYOOM, topic_plan_change, topic_apply_alter),
      .may_grow = adds_partitions,
      .visit = visit_changed,
      AUDITED,
@@ -149,22 +150,26 @@ const struct hf_command hf_topic_commands[] = {
 
 /* The front checks the rights for each topic of a request. Only the rows for records have them checked again. */
 const struct hf_command hf_topic_internal_commands[] = {
-    {INTERNAL("_produce", -1), WRITES(OP_APPEND, HF_CMD_DENYOOM, plan_append, topic_apply_append),
+    {INTERNAL("_produce", -1, "hf.produce"), WRITES(OP_APPEND, HF_CMD_DENYOOM, plan_append, topic_apply_append),
      .visit = visit_append},
-    {INTERNAL("_producer-init", 1), WRITES(OP_PRODUCER_INIT, 0, plan_names, topic_apply_producer_init)},
-    {INTERNAL("_producer-expire", -3), WRITES(OP_PRODUCER_EXPIRE, 0, plan_producer_expire, topic_apply_producer_expire)},
-    {INTERNAL("_topic-create", -2),
+    {INTERNAL("_producer-init", 1, "hf.produce"), WRITES(OP_PRODUCER_INIT, 0, plan_names, topic_apply_producer_init)},
+    {INTERNAL("_producer-expire", -3, NULL),
+     WRITES(OP_PRODUCER_EXPIRE, 0, plan_producer_expire, topic_apply_producer_expire)},
+    {INTERNAL("_topic-create", -2, "hf.topic|create"),
      WRITES(OP_CREATE_MANY, HF_CMD_DENYOOM, topic_plan_create_many, topic_apply_create_many)},
-    {INTERNAL("_topic-ensure", -1), WRITES(OP_ENSURE, HF_CMD_DENYOOM, plan_names, topic_apply_ensure)},
-    {INTERNAL("_topic-grow", -2), WRITES(OP_GROW_MANY, HF_CMD_DENYOOM, topic_plan_grow_many, topic_apply_grow_many)},
-    {INTERNAL("_topic-alter", -2), WRITES(OP_ALTER_MANY, 0, topic_plan_alter_many, topic_apply_alter_many)},
-    {INTERNAL("_topic-delete", -1), WRITES(OP_DELETE_MANY, 0, plan_names, topic_apply_delete_many)},
-    {INTERNAL("_topic-trim", -1), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
-    {INTERNAL("_topic-retain", -6), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
-    {INTERNAL("_topic-due", 3), READS(HF_CMD_NO_MULTI, topic_read_due)},
-    {INTERNAL("_topic-settings", -1), READS(0, topic_read_settings)},
-    {INTERNAL("_metadata", -2), READS(0, topic_read_metadata)},
-    {INTERNAL("_fetch", -5), READS(HF_CMD_NO_MULTI, topic_read_fetch), .waits = topic_fetch_waits, .visit = visit_fetch},
-    {INTERNAL("_offsets", -2), READS(HF_CMD_NO_MULTI, topic_read_offsets)},
+    {INTERNAL("_topic-ensure", -1, "hf.produce"), WRITES(OP_ENSURE, HF_CMD_DENYOOM, plan_names, topic_apply_ensure)},
+    {INTERNAL("_topic-grow", -2, "hf.topic|alter"),
+     WRITES(OP_GROW_MANY, HF_CMD_DENYOOM, topic_plan_grow_many, topic_apply_grow_many)},
+    {INTERNAL("_topic-alter", -2, "hf.topic|alter"),
+     WRITES(OP_ALTER_MANY, 0, topic_plan_alter_many, topic_apply_alter_many)},
+    {INTERNAL("_topic-delete", -1, "hf.topic|delete"), WRITES(OP_DELETE_MANY, 0, plan_names, topic_apply_delete_many)},
+    {INTERNAL("_topic-trim", -1, "hf.topic|trim"), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
+    {INTERNAL("_topic-retain", -6, NULL), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
+    {INTERNAL("_topic-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_due)},
+    {INTERNAL("_topic-settings", -1, "hf.topic|describe"), READS(0, topic_read_settings)},
+    {INTERNAL("_metadata", -2, NULL), READS(0, topic_read_metadata)},
+    {INTERNAL("_fetch", -5, "hf.fetch"), READS(HF_CMD_NO_MULTI, topic_read_fetch), .waits = topic_fetch_waits,
+     .visit = visit_fetch},
+    {INTERNAL("_offsets", -2, NULL), READS(HF_CMD_NO_MULTI, topic_read_offsets)},
     {.name = NULL},
 };

@@ -119,9 +119,9 @@ struct partition {
     int64_t first_open; /* the first offset of the oldest open transaction; -1 = none */
     int64_t bytes;      /* of the blocks and the tail */
     int64_t tail_bytes;
-    int64_t oldest_ms; /* the last append to the first block, or else that of the first batch; valid if bytes != 0 */
-    int64_t opened_ms; /* the first append after the last closed segment; 0 = none */
-    int64_t is_full;   /* the end of this entry seals the tail */
+    int64_t oldest_ms;   /* the last append to the first block, or else that of the first batch; valid if bytes != 0 */
+    int64_t opened_ms;   /* the first append after the last closed segment; 0 = none */
+    int64_t is_full;     /* the end of this entry seals the tail */
     int64_t has_aborted; /* PART_ABORTED may exist; spares fetches the lookup of an absent row */
     /* Compaction. */
     int64_t clean_end;           /* a pass has covered the offsets before this one */

@@ -51,7 +51,7 @@ extern const struct hf_command hf_topic_commands[], hf_topic_internal_commands[]
 /* ---- limits, which are part of the replicated semantics ------------------------------------------ */
 
 #define HF_TOPIC_NAME_MAX        249u
-#define HF_BROKER_NAME_MAX 4096u /* for hf_broker_visit */
+#define HF_BROKER_NAME_MAX       4096u /* for hf_broker_visit */
 #define HF_TOPIC_UUID_BYTES      16u
 #define HF_TOPICS_MAX            100000u
 #define HF_TOPIC_PARTITIONS_MAX  10000u      /* of one topic */
@@ -66,7 +66,7 @@ extern const struct hf_command hf_topic_commands[], hf_topic_internal_commands[]
 #define HF_SETTING_TOPIC_PARTITIONS  "topic-partitions"
 #define HF_SETTING_TOPIC_AUTO_CREATE "topic-auto-create"
 #define HF_TOPIC_BLOCK_BYTES_DEFAULT (256u << 10)
-#define HF_TOPIC_BLOCK_BYTES_MAX (16u << 20)
+#define HF_TOPIC_BLOCK_BYTES_MAX     (16u << 20)
 
 /* Kafka's numbers. */
 enum hf_setting_operation { HF_SETTING_SET = 0, HF_SETTING_DELETE, HF_SETTING_APPEND, HF_SETTING_SUBTRACT };

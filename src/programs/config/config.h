@@ -67,7 +67,9 @@ struct hf_config {
     /* state */
     uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
     uint64_t free_disk_min;
-    uint64_t script_steps, script_memory; /* cluster-wide; scripts read them from the state */
+    uint64_t script_steps, script_memory;         /* cluster-wide; scripts read them from the state */
+    uint64_t topic_partitions, topic_block_bytes; /* cluster-wide; topics read them from the state */
+    bool topic_auto_create;                       /* likewise */
     bool enable_debug_command;
     /* integrity */
     bool auto_compact, auto_repair;

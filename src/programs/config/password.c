@@ -69,6 +69,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
 
     if (!hf_slice_is(name, "cluster-requirepass")) {
         hf_buf_put(out, value.ptr, value.len);
+        if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
+            return HF_LEVEL_TOPICS;
         if (hf_slice_is(name, "script-memory"))
             return HF_LEVEL_LONG_SCRIPTS;
         return hf_slice_is(name, "script-steps") ? HF_LEVEL_SCRIPTS : HF_LEVEL_SETTINGS;

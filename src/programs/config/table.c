@@ -229,6 +229,12 @@ const struct hf_setting hf_settings_table[] = {
      "separate limit for each of a script's Lua memory, writes and reply. Requires feature level 5"},
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
+    {"topic-auto-create", FLAG, AT(topic_auto_create), "yes", 0, 0, REPLICATED, NULL, NULL, "Topics",
+     "whether an absent topic is created when a producer uses it"},
+    {"topic-partitions", NUMBER, AT(topic_partitions), "1", 1, 10000, REPLICATED, NULL, NULL, NULL,
+     "number of partitions of a topic that is created without one"},
+    {"topic-block-bytes", BYTES, AT(topic_block_bytes), "256kb", KB, 16 * MB, REPLICATED, NULL, NULL, NULL,
+     "amount of new records at which a partition moves them from the database to its segment file"},
     {"auto-repair", FLAG, AT(auto_repair), "yes", 0, 0, LIVE, NULL, NULL, "Integrity",
      "whether this node replaces damaged or lost data with a copy from the other members; see "
      "docs/operate/integrity.md"},

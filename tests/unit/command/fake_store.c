@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 
+#include <check.h>
 #include <stdio.h>
 
 struct fake_row {
@@ -110,6 +111,12 @@ void hf_store_select(struct hf_store *s, unsigned database)
     s->rows = s->others[database].rows;
     s->n = s->others[database].n;
     s->selected = database;
+}
+
+void hf_store_fail(struct hf_store *s, int err, const char *text)
+{
+    (void)s;
+    ck_abort_msg("%s (%d)", text, err);
 }
 
 unsigned hf_store_selected(const struct hf_store *s)
