@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #define BULK_BYTES (64u << 20)
+#define PATIENCE_MS 60000
 
 struct end {
     struct hf_env *env;
@@ -85,7 +86,8 @@ static uint16_t free_port(struct hf_env *env)
 
 static void open_end(struct end *e, struct hf_env *env, uint64_t id, char address[32])
 {
-    struct hf_peers_config config = {.message_bytes_max = BULK_BYTES};
+    /* Both ends share one thread, which a sanitizer can keep in one step for longer than the default timeout. */
+    struct hf_peers_config config = {.message_bytes_max = BULK_BYTES, .silence_max_ms = PATIENCE_MS};
     struct hf_peers_events events = {e, on_hello, on_refused, on_link_up, on_link_down, on_message, on_progress};
 
     snprintf(address, 32, "127.0.0.1:%u", free_port(env));
@@ -123,7 +125,7 @@ static void wait_for(struct end *a, struct end *b, bool (*is_done)(struct end *a
 
     w.timer.data = &w;
     w.timer.cb = look;
-    w.deadline_ms = a->env->boot_ms(a->env) + 20000;
+    w.deadline_ms = a->env->boot_ms(a->env) + PATIENCE_MS;
     a->env->timer_start(a->env, &w.timer, 1);
     hf_uv_env_run(a->env);
     ck_assert(!w.is_late);
