@@ -17,11 +17,11 @@ defect("due-field-is-dead-at-once", "R4", "a read takes a due field of a hash fo
        case="schedules test_r04_a_key_that_was_seen_dead_stays_dead")
 
 defect("rename-forgets-due-fields", "", "nobody removes the fields that expire in a hash that was renamed",
-       (ITEMS, "    store_subtract(s, cell->row);\n    cache_erase(&s->cache, cell);\n    old = old ? cache_find(",
+       (ITEMS, "    store_subtract(s, cell->row);\n    cache_erase(store_cache(s), cell);\n    old = old ? cache_find(",
         "    if ($rename-forgets-due-fields && type_has_items(type)) {\n        struct item_sum sum;\n\n"
         "        sum_read(value.data, &sum);\n        sum.due = 0;\n        sum_write(value.data, &sum);\n    }\n"
         "    store_subtract(s, cell->row);\n    if ($renamed-tree-is-freed)\n        dropped_add(s, cell->row);\n"
-        "    cache_erase(&s->cache, cell);\n    old = old ? cache_find("),
+        "    cache_erase(store_cache(s), cell);\n    old = old ? cache_find("),
        case=MODEL)
 
 defect("renamed-tree-is-freed", "", "renaming a hash frees the nodes of its tree, which the new key still needs",
@@ -54,8 +54,8 @@ defect("equal-scores-unchecked", "R42", "a sorted set with wrong ranks passes ve
             "test_store test_verify_finds_scores_in_a_wrong_order")
 
 defect("numbers-of-nodes-run-out", "R43", "a node has only so many numbers for the parts of collections",
-       (TREE, "    struct row *r = node_new(s->next_node++, 0);\n",
-        "    struct row *r = node_new($numbers-of-nodes-run-out ? 1 + (s->next_node++ & 1023) : s->next_node++, 0);\n"),
+       (TREE, "    struct row *r = node_new((*next)++, 0);\n",
+        "    struct row *r = node_new($numbers-of-nodes-run-out ? 1 + ((*next)++ & 1023) : (*next)++, 0);\n"),
        case="schedules test_s14_a_busy_queue_does_not_use_up_the_numbers, "
             "test_store test_random_entries_match_arrays_in_order")
 

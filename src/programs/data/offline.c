@@ -106,9 +106,10 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
     if (state)
         hf_buf_printf(&out,
                       ",\"state\":{\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64 ",\"keys\":%" PRIu64
-                      ",\"level\":%u,\"bytes\":%" PRIu64 ",\"unapplied_writes\":%" PRIu64 "}",
-                      state->meta.applied_index, state->meta.applied_term, state->meta.keys, state->level,
-                      state->file_bytes, unapplied_writes);
+                      ",\"topic_rows\":%" PRIu64 ",\"level\":%u,\"bytes\":%" PRIu64 ",\"unapplied_writes\":%" PRIu64
+                      "}",
+                      state->meta.applied_index, state->meta.applied_term, state->meta.keys, state->broker_rows,
+                      state->level, state->file_bytes, unapplied_writes);
     hf_buf_printf(&out, ",\"members\":[");
     for (uint32_t i = 0; i < s->n_members; i++) {
         const struct hf_offline_member *m = &s->members[i];

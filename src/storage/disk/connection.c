@@ -1,6 +1,7 @@
 /* connection.c: the prepared statements of a connection, its error state, and the steps in which the state thread
  * passes statements to the writer. The schema is in open.c. */
 #include "disk/connection.h"
+#include "disk/row.h"
 
 #include "base/log.h"
 
@@ -41,6 +42,9 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_LAST_ROWID] = "SELECT max(slot) FROM keys WHERE slot BETWEEN ?1 AND ?2",
     [STMT_ROWIDS] = "SELECT slot FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
     [STMT_CLEAR] = "DELETE FROM keys",
+    [STMT_CLEAR_KEYS] = "DELETE FROM keys WHERE slot < -(1 << 59) OR slot >= 0",
+    [STMT_BROKER_ROWS] = "SELECT slot, key, type, version, expires_at, value FROM keys WHERE " SQL_IS_BROKER_ROW,
+    [STMT_KEY_COUNT] = "SELECT key_count FROM meta",
     [STMT_META] = "UPDATE meta SET applied_index = ?1, applied_term = ?2, log_time_ms = ?3, configuration_index = ?4, "
                   "configuration = ?5, digest = ?6, history = ?7, key_count = ?8, expiring_count = ?9, key_seed = ?10 "
                   "WHERE id = 1",
@@ -72,7 +76,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DROPPED_GET] = "SELECT id, nodes FROM dropped WHERE id <= ?1 ORDER BY id LIMIT 1",
     [STMT_DROPPED_PUT] = "INSERT OR REPLACE INTO dropped (id, nodes) VALUES (?1, ?2)",
     [STMT_DROPPED_DELETE] = "DELETE FROM dropped WHERE id = ?1",
-    [STMT_DROPPED_CLEAR] = "DELETE FROM dropped",
+    [STMT_DROPPED_CLEAR] = "DELETE FROM dropped WHERE NOT " SQL_IS_BROKER_TREE,
 };
 
 /* ---- errors -------------------------------------------------------------------------------------- */

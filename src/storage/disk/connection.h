@@ -33,6 +33,9 @@ enum stmt {
     STMT_LAST_ROWID, /* rowid range -> greatest rowid in use */
     STMT_ROWIDS,     /* rowid range -> rowids in use, ascending */
     STMT_CLEAR,
+    STMT_CLEAR_KEYS,  /* all rows except the broker's */
+    STMT_BROKER_ROWS, /* -> the parameters of STMT_INSERT */
+    STMT_KEY_COUNT,
     STMT_META,
     STMT_TOUCH, /* writes a page and changes nothing */
     STMT_PAGES,
@@ -60,7 +63,7 @@ enum stmt {
     STMT_DROPPED_GET, /* id -> the first row, if its id is not greater */
     STMT_DROPPED_PUT,
     STMT_DROPPED_DELETE,
-    STMT_DROPPED_CLEAR,
+    STMT_DROPPED_CLEAR, /* except the broker's trees */
     STMT_N,
 };
 

@@ -41,8 +41,9 @@ enum hf_type {
 
 /* Keys are in numbered databases, as in Redis. */
 #define HF_DATABASES_MAX 16u
-/* Topics, consumer groups, producers and transactions. Clients cannot select it. */
-#define HF_DATABASE_BROKER 15u
+/* Topics, consumer groups, producers and transactions. Clients cannot select it, and FLUSHALL spares it. Its rows are
+ * part of the digest, but are not counted as keys or recorded as changes. They cannot expire or have a lease. */
+#define HF_DATABASE_BROKER HF_DATABASES_MAX
 
 struct hf_store_config {
     const char *path;          /* e.g. DIR/state-1.db; the directory must exist. Copied */

@@ -14,7 +14,7 @@ uint64_t key_hash(uint64_t key_seed, unsigned database, struct hf_slice key)
 {
     uint64_t hash = XXH3_64bits_withSeed(key.ptr, key.len, key_seed + database);
 
-    return (hash & ~(uint64_t)(HF_DATABASES_MAX - 1)) | database;
+    return (hash & ~(uint64_t)HASH_PLACE_MASK) | database;
 }
 
 void row_free(struct row *r)

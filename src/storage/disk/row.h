@@ -17,8 +17,8 @@
  *
  *   u64 version, i64 expires_at_ms, u32 key length, u8 type (little-endian), key bytes, value bytes
  *
- * The upper four bits of the type byte are the number of the key's database. For a collection, only the first
- * SUM_DIGEST_BYTES of the value are hashed; they do not depend on the shape of the tree.
+ * The upper four bits of the type byte are the number of the key's database (0 for the broker's). For a collection,
+ * only the first SUM_DIGEST_BYTES of the value are hashed; they do not depend on the shape of the tree.
  *
  * Tree nodes are rows too. They have no type, their id is both their rowid and their 8-byte key, and their value is the
  * tree node. The patch of a leaf (store/patch.c) has the same id and one more byte in its key.
@@ -107,9 +107,18 @@ static inline int64_t row_due(const struct row *r)
 
 /* Rows are stored in the order of their keys' hashes. Database 0 uses the positive rowids: the upper 43 bits of the
  * hash, which are the scan position, and 20 bits that distinguish keys at the same position. The other databases share
- * the negative rowids: 4 bits for the database, 39 bits of the hash, and the same 20 bits. The lowest four bits of a
- * hash are replaced by the number of the database, so equal keys in two databases have different hashes. */
+ * the negative rowids: 4 bits for the database, 39 bits of the hash, and the same 20 bits. The lowest five bits of a
+ * hash are replaced by the number of the database, so equal keys in two databases have different hashes.
+ *
+ * The broker's database has the last range of negative rowids, and its tree nodes have ids from BROKER_FIRST_NODE on.
+ * FLUSHALL can thus spare both. */
 #define DATABASE_BITS       4u
+#define PLACES_MAX          (HF_DATABASE_BROKER + 1)
+#define HASH_PLACE_MASK     31u
+#define BROKER_FIRST_NODE   (UINT64_C(1) << 62)
+#define SQL_IS_BROKER_ROW   "slot BETWEEN -(1 << 59) AND -1"
+#define SQL_IS_BROKER_NODE  "id >= (1 << 62)"
+#define SQL_IS_BROKER_TREE  "substr(nodes, 9, 1) >= x'40'" /* in `dropped`: the highest byte of the first id */
 #define STORE_CLEAN_ROW_MAX (64u << 10)
 #define STORE_GROUP_BITS    43u
 #define STORE_ORDINAL_BITS  20u
@@ -122,11 +131,15 @@ static inline unsigned group_bits_in(unsigned bits, unsigned database)
 }
 static inline unsigned hash_database(uint64_t hash)
 {
-    return (unsigned)(hash & (HF_DATABASES_MAX - 1));
+    return (unsigned)(hash & HASH_PLACE_MASK);
 }
 static inline unsigned rowid_database(int64_t rowid)
 {
     return rowid >= 0 ? 0 : 1 + (unsigned)(((uint64_t)rowid & INT64_MAX) >> (OTHER_GROUP_BITS + STORE_ORDINAL_BITS));
+}
+static inline bool row_is_brokers(const struct row *r)
+{
+    return r->is_node ? hf_load_u64(row_key(r).ptr) >= BROKER_FIRST_NODE : hash_database(r->hash) == HF_DATABASE_BROKER;
 }
 /* Scan position: 1 .. 2^bits - 1; 0 becomes 1. */
 static inline uint64_t hash_group(uint64_t hash, unsigned bits)

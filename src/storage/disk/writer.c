@@ -23,6 +23,8 @@
 #define TOUCH_PAGES          8192u /* fewer than are below any page two levels above the leaves ... */
 #define TOUCH_REACH          24u   /* ... and so many times that are more than are below two of them */
 #define CUT_BYTES            (4u << 20)
+#define KEPT_BYTES_A_KEY     256u /* inserting so many bytes costs about as much as deleting a key */
+#define KEPT_BYTES_MAX       (64u << 20)
 #define RESTART_WAIT_MS      100
 #define FREED_FOR_ONE_MADE   2u      /* by each commit, as long as there is garbage ... */
 #define FREED_MIN            20000u  /* ... and this many at least: so garbage ends, however fast it is made (R36) */
@@ -284,6 +286,46 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
 
 /* ---- transactions -------------------------------------------------------------------------------- */
 
+static struct hf_slice column_slice(sqlite3_stmt *st, int i)
+{
+    const void *bytes = sqlite3_column_blob(st, i);
+
+    return hf_slice(bytes, (size_t)sqlite3_column_bytes(st, i));
+}
+
+/* Returns false if the steps that insert the broker's rows would exceed bytes_max. */
+static bool save_broker_rows(struct hf_writer *w, uint64_t bytes_max, struct hf_buf *steps)
+{
+    sqlite3_stmt *st = w->c.stmt[STMT_BROKER_ROWS];
+
+    while (steps->len <= bytes_max && connection_step(&w->c, STMT_BROKER_ROWS))
+        steps_put(steps, STMT_INSERT, "ibiiib", (int64_t)sqlite3_column_int64(st, 0), column_slice(st, 1),
+                  (int64_t)sqlite3_column_int64(st, 2), (int64_t)sqlite3_column_int64(st, 3),
+                  (int64_t)sqlite3_column_int64(st, 4), column_slice(st, 5));
+    connection_done(&w->c, STMT_BROKER_ROWS);
+    return steps->len <= bytes_max;
+}
+
+/* SQLite empties a whole table page by page, but deletes a range row by row. If the broker's rows are the smaller part,
+ * it is faster to empty the table and insert them again. They keep their rowids, which the cache knows. */
+static void clear_keys(struct hf_writer *w)
+{
+    struct hf_buf kept = {0};
+    uint64_t bytes_max = 0;
+
+    if (connection_step(&w->c, STMT_KEY_COUNT)) {
+        bytes_max = (uint64_t)sqlite3_column_int64(w->c.stmt[STMT_KEY_COUNT], 0) * KEPT_BYTES_A_KEY;
+        connection_done(&w->c, STMT_KEY_COUNT);
+    }
+    if (save_broker_rows(w, bytes_max < KEPT_BYTES_MAX ? bytes_max : KEPT_BYTES_MAX, &kept)) {
+        run(w, STMT_CLEAR);
+        steps_run(&w->c, &kept);
+    } else {
+        run(w, STMT_CLEAR_KEYS);
+    }
+    hf_buf_free(&kept);
+}
+
 static void begin(struct hf_writer *w)
 {
     vfs_gather_begin(w->c.db);
@@ -292,7 +334,7 @@ static void begin(struct hf_writer *w)
     sort_refs(w->gen.rows.at, w->gen.rows.n);
     run(w, STMT_BEGIN);
     if (w->gen.is_cleared) {
-        run(w, STMT_CLEAR);
+        clear_keys(w);
         run(w, STMT_DUE_CLEAR);
         run(w, STMT_DROPPED_CLEAR); /* theirs are among the nodes that go now */
     }

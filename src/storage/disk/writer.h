@@ -18,7 +18,7 @@ struct generation {
     struct row_vec rows;
     uint32_t n_settled;
     struct hf_buf steps;
-    bool is_cleared; /* delete all stored rows first */
+    bool is_cleared; /* delete all stored keys first */
     uint64_t nodes_made, last_dropped;
     struct hf_store_meta meta;
     struct hf_buf configuration;

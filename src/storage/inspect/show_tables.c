@@ -526,7 +526,8 @@ static int prepare_rows(struct show_cursor *c, int plan)
     if (plan & PLAN_VALUE)
         value = types ? "value" : "CASE WHEN (type & 15) >= 3 THEN value END"; /* sums, not texts */
     hf_buf_printf(&sql,
-                  "SELECT key, type & 15, version, expires_at, %s, length(value), %s, type >> 4 "
+                  "SELECT key, type & 15, version, expires_at, %s, length(value), %s, "
+                  "CASE WHEN " SQL_IS_BROKER_ROW " THEN 16 ELSE type >> 4 END "
                   "FROM main.keys AS k NOT INDEXED",
                   c->show->has_leases ? "CASE WHEN expires_at < 0 THEN "
                                         "(SELECT l.expires_at FROM main.leases AS l WHERE l.id = -k.expires_at) END"

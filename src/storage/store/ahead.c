@@ -67,6 +67,8 @@ void hf_store_expect(struct hf_store *s, unsigned database, struct hf_slice key)
 
     if (s->err != 0 || s->meta.applied_index == 0) /* the first entry brings the seed of the hash */
         return;
+    if (database == HF_DATABASE_BROKER)
+        return;
     if (a->n == a->cap) {
         a->cap = a->cap ? a->cap * 2 : 1024;
         a->keys = hf_realloc(a->keys, a->cap * sizeof a->keys[0]);

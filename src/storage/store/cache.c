@@ -12,7 +12,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define TABLE_BITS_MIN   10u
 #define STRIPES          16u
 #define STRIPE_BITS      18u /* 256 KiB of memory */
 #define STRIPED_BYTES    (16u << 20)
@@ -366,7 +365,16 @@ void cache_remove(struct row_cache *c, struct cell *cell)
 void cache_freeze(struct row_cache *c, struct row_vec *out)
 {
     HF_ASSERT(c->frozen_bytes == 0);
-    *out = c->changed;
+    if (out->at && c->changed.n != 0) {
+        out->cap = out->n + c->changed.n;
+        out->at = hf_realloc(out->at, out->cap * sizeof out->at[0]);
+        memcpy(out->at + out->n, c->changed.at, c->changed.n * sizeof out->at[0]);
+        out->n = out->cap;
+    }
+    if (out->at)
+        hf_free(c->changed.at);
+    else
+        *out = c->changed;
     c->changed = (struct row_vec){0};
     c->frozen_bytes = c->changed_bytes;
     c->changed_bytes = c->saved_bytes = 0;

@@ -36,6 +36,9 @@ struct undo {
     uint32_t n, cap;
 };
 
+#define TABLE_BITS_MIN    10u
+#define CACHE_EMPTY_BYTES (2 * sizeof(struct cell) << TABLE_BITS_MIN)
+
 /* A hand of the eviction clock. */
 struct hand {
     uint64_t at;     /* cell index; the cells of tree nodes follow those of keys */
@@ -128,7 +131,7 @@ void cache_visit_changed(const struct row_cache *c, uint64_t first_hash, uint64_
 const struct row *cache_save_next(struct row_cache *c);
 /* Marks all changed rows as saved. */
 void cache_save_all(struct row_cache *c);
-/* Freezes the changed rows and moves their list to *out. No row may be frozen yet. */
+/* Freezes the changed rows and appends them to *out. No row may be frozen yet. */
 void cache_freeze(struct row_cache *c, struct row_vec *out);
 /* Call when this frozen row has been committed. */
 void cache_settle(struct row_cache *c, struct row *r);

@@ -118,7 +118,7 @@ static void take_place(struct hf_store *s)
 {
     unsigned number = is_emptying(s, s->number) ? find_unused(s, s->number) : s->number;
 
-    s->selected = s->places.of[number];
+    s->selected = store_place_of(s, number);
 }
 
 static void changed(struct hf_store *s)
@@ -192,10 +192,11 @@ void databases_end(struct hf_store *s)
 /* The number is about to be written to: what is left of its old keys becomes somebody else's. */
 static void make_usable(struct hf_store *s, unsigned number)
 {
-    unsigned unused = find_unused(s, number);
+    unsigned unused;
 
     if (!is_emptying(s, number))
         return;
+    unused = find_unused(s, number);
     s->places.emptying = (uint16_t)(s->places.emptying & ~(1u << number));
     if (unused != 0) {
         swap_places(s, number, unused);
@@ -210,7 +211,7 @@ static void make_usable(struct hf_store *s, unsigned number)
 
 void hf_store_select(struct hf_store *s, unsigned database)
 {
-    HF_ASSERT(database < HF_DATABASES_MAX);
+    HF_ASSERT(database < PLACES_MAX);
     s->number = database;
     if (s->in_entry && s->err == 0)
         make_usable(s, database);
@@ -224,9 +225,9 @@ unsigned hf_store_selected(const struct hf_store *s)
 
 uint64_t hf_store_count_in(const struct hf_store *s, unsigned database, uint64_t *expiring)
 {
-    HF_ASSERT(database < HF_DATABASES_MAX);
+    HF_ASSERT(database < PLACES_MAX);
     if (!is_emptying(s, database))
-        return keys_at(s, s->places.of[database], expiring);
+        return keys_at(s, store_place_of(s, database), expiring);
     if (expiring)
         *expiring = 0;
     return 0;
@@ -267,7 +268,7 @@ bool hf_store_clear_selected(struct hf_store *s)
 
     if (s->err != 0)
         return true;
-    HF_ASSERT(s->in_entry);
+    HF_ASSERT(s->in_entry && s->number != HF_DATABASE_BROKER);
     keys = hf_store_count(s);
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
         others += i != s->number ? hf_store_count_in(s, i, NULL) : 0;

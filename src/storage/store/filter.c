@@ -4,7 +4,7 @@
  * The filter is built incrementally: each lookup of an absent key adds the next few rows in rowid order, and the filter
  * answers for the range covered so far. Rows that the writer inserts are added when their generation is settled; until
  * then they are in the cache. Deleted rows cannot be removed. When a filter is full a new one is started, and the old
- * one answers for the range that the new one does not cover yet. */
+ * one answers for the range that the new one does not cover yet. The broker's rows are not in it. */
 #include "disk/warm.h"
 #include "store/internal.h"
 
@@ -32,7 +32,7 @@ static void add(struct bloom *b, int64_t rowid)
 {
     uint64_t bits, *word;
 
-    if (!b->words)
+    if (!b->words || rowid_database(rowid) == HF_DATABASE_BROKER)
         return;
     word = word_of(b, rowid, &bits);
     b->n_rows += (*word & bits) != bits;
@@ -75,7 +75,7 @@ bool filter_is_absent(const struct hf_store *s, uint64_t hash)
     uint64_t bits;
     const uint64_t *word;
 
-    if (!has_passed(b, rowid))
+    if (!has_passed(b, rowid) || hash_database(hash) == HF_DATABASE_BROKER)
         return false;
     word = word_of(b, rowid, &bits);
     return (*word & bits) != bits;

@@ -14,22 +14,20 @@
 
 uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
-    return s->cache.changed_bytes + s->sessions.unsaved_bytes + s->dropped_steps.len + s->table_steps.len;
+    return store_changed_row_bytes(s) + s->sessions.unsaved_bytes + s->dropped_steps.len + s->broker_steps.len +
+           s->table_steps.len;
 }
 
 uint64_t hf_store_frozen_bytes(const struct hf_store *s)
 {
-    return s->cache.frozen_bytes;
+    return s->cache.frozen_bytes + s->broker.frozen_bytes;
 }
 
 uint64_t hf_store_held_bytes(const struct hf_store *s)
 {
-    const struct row_cache *c = &s->cache;
-    uint64_t n_rows = c->keys.n + c->nodes.n;
-
     /* A table has about two cells for each row; its size itself doubles now and then, which would be felt. */
-    return 2 * n_rows * sizeof(struct cell) + c->changed.n * sizeof c->changed.at[0] + c->changed_bytes +
-           c->frozen_bytes;
+    return 2 * store_cached_rows(s) * sizeof(struct cell) + store_changed_rows(s) * sizeof(struct row_ref) +
+           store_changed_row_bytes(s) + hf_store_frozen_bytes(s);
 }
 
 uint64_t hf_store_memory_max(const struct hf_store *s)
@@ -51,7 +49,7 @@ struct hf_writer *hf_store_writer(struct hf_store *s)
 
 static void freeze_databases(struct hf_store *s)
 {
-    for (unsigned i = 1; i < HF_DATABASES_MAX; i++) {
+    for (unsigned i = 1; i < PLACES_MAX; i++) {
         struct database *d = &s->databases[i];
         uint8_t digest[16];
 
@@ -88,8 +86,12 @@ bool hf_store_freeze(struct hf_store *s)
     s->table_steps = (struct hf_buf){0};
     hf_buf_put(&g->steps, s->dropped_steps.data, s->dropped_steps.len);
     hf_buf_free(&s->dropped_steps);
+    hf_buf_put(&g->steps, s->broker_steps.data, s->broker_steps.len);
+    hf_buf_free(&s->broker_steps);
     redo_freeze(s);
     cache_freeze(&s->cache, &g->rows);
+    cache_freeze(&s->broker, &g->rows);
+    dropped_forget_new(s);
     g->n_settled = 0;
     g->is_cleared = s->is_cleared;
     s->is_cleared = false;
@@ -133,7 +135,7 @@ bool hf_store_settle(struct hf_store *s, uint64_t n_max)
         row_vec_prefetch(&g->rows, g->n_settled);
         expiry_note_settled(s, r);
         filter_note_settled(s, r);
-        cache_settle(&s->cache, r);
+        cache_settle(store_cache_of(s, r), r);
     }
     generation_free(g);
     w->is_committed = false;

@@ -73,7 +73,7 @@ struct due_index {
 
 /* What hf_store_undo restores besides rows. */
 struct before {
-    size_t steps_len;
+    size_t steps_len, broker_steps_len;
     uint32_t n_changes;
     uint64_t next_dropped, nodes_made;
     struct hf_buf granted; /* id, ttl and expiry of leases before each change; expiry 0 = not live */
@@ -142,10 +142,10 @@ struct redo {
     uint32_t rows_min;
     enum redo_phase phase;
     uint64_t base_index, point_index;
-    uint64_t link, checksum;            /* checksum: of the last piece, or the seed */
-    bool is_base_told;                  /* a piece records that the base is committed */
-    size_t dropped_saved, tables_saved; /* bytes at the start of the store's steps that are in the file */
-    uint64_t bytes_more;                /* extra size allowed for the next piece */
+    uint64_t link, checksum;                          /* checksum: of the last piece, or the seed */
+    bool is_base_told;                                /* a piece records that the base is committed */
+    size_t dropped_saved, broker_saved, tables_saved; /* bytes at the start of the store's steps that are in the file */
+    uint64_t bytes_more;                              /* extra size allowed for the next piece */
 };
 
 struct hf_store {
@@ -165,8 +165,9 @@ struct hf_store {
     unsigned number;   /* of the selected database */
     unsigned selected; /* its place */
     struct places places;
-    uint64_t emptied_upto; /* scan position */
-    struct row_cache cache;
+    uint64_t emptied_upto;   /* scan position */
+    struct row_cache cache;  /* of the numbered databases; FLUSHALL replaces it */
+    struct row_cache broker; /* of HF_DATABASE_BROKER */
     struct before before;
     struct row_cache *old_caches; /* left by FLUSHALL; freed a few rows at a time */
     /* The last key that was found neither in the cache nor in the database, unless a row was created since. A command
@@ -185,19 +186,21 @@ struct hf_store {
 
     /* Changes since the last freeze, other than rows. */
     struct hf_buf dropped_steps; /* for table `dropped`; FLUSHALL and undo discard them */
+    struct hf_buf broker_steps;  /* the same for the broker's trees; only undo discards them */
     struct hf_buf table_steps;   /* for the other small tables; never discarded */
     bool is_cleared;             /* FLUSHALL has deleted all older rows */
-    bool hides_below;            /* all stored rows are obsolete, but the writer has not deleted them yet */
+    bool hides_below;            /* all stored keys are obsolete, but the writer has not deleted them yet */
     uint64_t nodes_made;
     struct redo redo;
 
     /* Collections. The ids of tree nodes are local and differ between members. */
     uint64_t position_mask;  /* 48 one bits; tests use fewer */
     uint32_t node_bytes_max; /* a larger tree node is split */
-    uint64_t next_node, next_dropped;
-    bool has_garbage;   /* committed trees remain to be freed */
-    struct hf_buf item; /* an item being inserted into a leaf */
-    struct hf_buf leaf; /* a leaf being loaded, with its patch applied */
+    uint64_t next_node, next_broker_node, next_dropped;
+    uint64_t first_new_node, first_new_broker_node; /* from these on, they were created after the last freeze */
+    bool has_garbage;                               /* committed trees remain to be freed */
+    struct hf_buf item;                             /* an item being inserted into a leaf */
+    struct hf_buf leaf;                             /* a leaf being loaded, with its patch applied */
 
     struct hf_store_meta meta, durable_meta;
     struct hf_buf configuration, durable_configuration;
@@ -206,9 +209,9 @@ struct hf_store {
     struct sessions sessions;
     uint64_t work;
     uint64_t expiries_set; /* by this entry */
-    uint64_t digest[2];    /* of rows and settings; meta.digest adds leases and sessions */
+    uint64_t digest[2];    /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
     uint64_t keys_expiring;
-    struct database databases[HF_DATABASES_MAX];
+    struct database databases[PLACES_MAX];
 
     struct due_index due_keys, due_items, due_lease_keys;
     uint64_t due_lease; /* the lease that due_lease_keys refers to; 0 = none */
@@ -224,6 +227,37 @@ struct hf_store {
 #define NODE_BYTES_MIN  400u
 #define REDO_ROWS_MIN   (128u << 10) /* fewer rows are replayed in under a second */
 #define FILTER_ROWS_MIN (128u << 10) /* fewer rows fit into SQLite's page cache */
+
+static inline struct row_cache *store_cache_at(struct hf_store *s, unsigned place)
+{
+    return place == HF_DATABASE_BROKER ? &s->broker : &s->cache;
+}
+/* The cache of the selected database. */
+static inline struct row_cache *store_cache(struct hf_store *s)
+{
+    return store_cache_at(s, s->selected);
+}
+static inline struct row_cache *store_cache_of(struct hf_store *s, const struct row *r)
+{
+    return row_is_brokers(r) ? &s->broker : &s->cache;
+}
+static inline unsigned store_place_of(const struct hf_store *s, unsigned database)
+{
+    return database == HF_DATABASE_BROKER ? database : s->places.of[database];
+}
+/* Sums over both caches. */
+static inline uint64_t store_changed_rows(const struct hf_store *s)
+{
+    return (uint64_t)s->cache.changed.n + s->broker.changed.n;
+}
+static inline uint64_t store_changed_row_bytes(const struct hf_store *s)
+{
+    return s->cache.changed_bytes + s->broker.changed_bytes;
+}
+static inline uint64_t store_cached_rows(const struct hf_store *s)
+{
+    return s->cache.keys.n + s->cache.nodes.n + s->broker.keys.n + s->broker.nodes.n;
+}
 
 /* The hash of a key in the selected database. */
 uint64_t hf_store_hash_key(const struct hf_store *s, struct hf_slice key);
@@ -245,7 +279,7 @@ static inline int64_t store_first_rowid(const struct hf_store *s, uint64_t hash)
 void store_poison(struct hf_store *s, int sqlite_rc, const char *doing);
 /* Poisons the store because the database has invalid content. */
 void store_damaged(struct hf_store *s, const char *what);
-/* Returns NULL if the store is poisoned or hides_below is set; the caller then treats the table as empty. */
+/* Returns NULL if the store is poisoned or hides_below applies; the caller then treats the table as empty. */
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which);
 bool store_step(struct hf_store *s, enum stmt which);
 void store_done(struct hf_store *s, enum stmt which);
@@ -344,6 +378,10 @@ void dropped_add(struct hf_store *s, const struct row *r);
 /* The same for a subtree; `first` is the first byte of its top tree node. */
 void dropped_add_child(struct hf_store *s, const struct child *child, uint8_t first);
 void dropped_add_all(struct hf_store *s); /* hf_store_clear */
+/* Deletes one cached tree node. A new one leaves no tombstone. */
+void dropped_erase_node(struct hf_store *s, struct cell *cell);
+/* From now on, all existing tree nodes may be in the database. */
+void dropped_forget_new(struct hf_store *s);
 
 /* Replaces the key's value (`old`, which may be NULL) with an empty collection. It enters the state with
  * items_finish. */
@@ -421,6 +459,12 @@ static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, 
     lease = grants_find(&s->leases.t, row->lease);
     row->expires_at_ms = lease ? lease->expires_at_ms : 0;
     return lease && !lease->is_ended;
+}
+/* One half of meta.digest. */
+static inline uint64_t store_digest(const struct hf_store *s, unsigned half)
+{
+    return s->digest[half] + s->leases.t.digest[half] + s->sessions.t.digest[half] +
+           s->databases[HF_DATABASE_BROKER].digest[half];
 }
 /* Update the digest and the counters when a row leaves or enters the logical state. */
 void store_subtract(struct hf_store *s, const struct row *r);

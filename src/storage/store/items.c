@@ -240,10 +240,10 @@ void items_finish(struct hf_store *s, struct row *root, uint64_t version)
         return;
     sum_read(row_value(root).ptr, &sum);
     if (sum.count == 0)
-        cache_erase(&s->cache, cache_cell_of(&s->cache, root));
+        cache_erase(store_cache(s), cache_cell_of(store_cache(s), root));
     else
-        store_add(
-            s, cache_set(&s->cache, cache_cell_of(&s->cache, root), version, row_expires(root), row_type(root), NULL));
+        store_add(s, cache_set(store_cache(s), cache_cell_of(store_cache(s), root), version, row_expires(root),
+                               row_type(root), NULL));
 }
 
 /* What the key holds (old, may be NULL) leaves the state, and the row with the new value is still to be added. */
@@ -254,12 +254,12 @@ static struct row *replace_row(struct hf_store *s, uint64_t hash, struct hf_slic
         store_subtract(s, old->row);
         dropped_add(s, old->row);
     } else {
-        old = cache_find(&s->cache, hash, key); /* a tombstone knows the place in the database */
+        old = cache_find(store_cache(s), hash, key); /* a tombstone knows the place in the database */
         if (!old)
-            old = cache_insert(&s->cache, row_new(hash, key, (uint32_t)value.len));
+            old = cache_insert(store_cache(s), row_new(hash, key, (uint32_t)value.len));
     }
     s->has_absent = false;
-    return cache_set(&s->cache, old, version, expires, type, &value);
+    return cache_set(store_cache(s), old, version, expires, type, &value);
 }
 
 struct row *items_make_root(struct hf_store *s, uint64_t hash, struct hf_slice key, struct cell *old, enum hf_type type,
@@ -521,7 +521,7 @@ void hf_store_rename(struct hf_store *s, struct hf_slice from, struct hf_slice t
 
 void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, struct hf_slice to, uint64_t version)
 {
-    uint64_t hash = key_hash(s->key_seed, s->places.of[database], to);
+    uint64_t hash = key_hash(s->key_seed, store_place_of(s, database), to);
     struct cell *cell, *old;
     struct hf_buf value = {0};
     enum hf_type type;
@@ -531,6 +531,7 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry);
+    HF_ASSERT((database == HF_DATABASE_BROKER) == (s->number == HF_DATABASE_BROKER));
     old = store_fetch_for_write(s, hash, to);
     if (s->err != 0)
         return;
@@ -543,8 +544,8 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
     expires = row_expires(cell->row);
     hf_buf_put(&value, row_value(cell->row).ptr, cell->row->value_len);
     store_subtract(s, cell->row);
-    cache_erase(&s->cache, cell);
-    old = old ? cache_find(&s->cache, hash, to) : NULL; /* cells have moved */
+    cache_erase(store_cache(s), cell);
+    old = old ? cache_find(store_cache(s), hash, to) : NULL; /* cells have moved */
     store_add(s, replace_row(s, hash, to, old, type, version, expires, hf_buf_slice(&value)));
     hf_buf_free(&value);
     store_make_room(s, NULL);
@@ -552,10 +553,14 @@ void hf_store_move(struct hf_store *s, struct hf_slice from, unsigned database, 
 
 bool items_remove_due(struct hf_store *s, struct row *root)
 {
+    unsigned selected = s->selected;
     struct path p;
+    bool is_found;
 
-    if (!tree_find_due(s, root, &p))
-        return false;
-    remove_item(s, &p, row_version(root));
-    return s->err == 0;
+    s->selected = hash_database(root->hash);
+    is_found = tree_find_due(s, root, &p);
+    if (is_found)
+        remove_item(s, &p, row_version(root));
+    s->selected = selected;
+    return is_found && s->err == 0;
 }

@@ -61,7 +61,7 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
         int64_t id = sqlite3_column_int64(st, 0);
         uint8_t digest[16];
 
-        if (id <= 0 || id >= HF_DATABASES_MAX || !disk_column_hash(st, 3, digest)) {
+        if (id <= 0 || id >= PLACES_MAX || !disk_column_hash(st, 3, digest)) {
             err = disk_refuse(r, HF_E_CORRUPT, "table databases holds what no release writes");
             break;
         }
@@ -73,6 +73,8 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
     if (err == 0 && rc != SQLITE_DONE)
         err = disk_refuse_sqlite(r, rc, "cannot read table databases");
     sqlite3_finalize(st);
+    for (unsigned i = 0; i < 2; i++)
+        s->digest[i] -= s->databases[HF_DATABASE_BROKER].digest[i];
     return err;
 }
 
@@ -80,12 +82,12 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
 static int read_trees(const struct refusal *r, struct hf_store *s)
 {
     struct tree_check trees;
-    int64_t node = 0, dropped = 0, keys_due_ms = 0, items_due_ms = 0;
+    int64_t broker_node = 0, dropped = 0, keys_due_ms = 0, items_due_ms = 0;
     int rc, err = trees_start(r, s->key_seed, &trees);
 
     if (err != 0)
         return err;
-    rc = disk_query_int(r->db, "SELECT max(id) FROM nodes", &node);
+    rc = disk_query_int(r->db, "SELECT max(id) FROM nodes WHERE " SQL_IS_BROKER_NODE, &broker_node);
     if (rc == SQLITE_OK)
         rc = disk_query_int(r->db, "SELECT max(id) FROM dropped", &dropped);
     if (rc == SQLITE_OK)
@@ -95,7 +97,9 @@ static int read_trees(const struct refusal *r, struct hf_store *s)
         rc = disk_query_int(r->db, "SELECT due_at FROM due ORDER BY due_at LIMIT 1", &items_due_ms);
     if (rc != SQLITE_OK)
         return disk_refuse_sqlite(r, rc, "cannot read the state database");
-    s->next_node = (uint64_t)(node < trees.first_node ? trees.first_node : node + 1);
+    s->next_node = (uint64_t)(trees.last_node < trees.first_node ? trees.first_node : trees.last_node + 1);
+    s->next_broker_node = broker_node != 0 ? (uint64_t)broker_node + 1 : BROKER_FIRST_NODE;
+    dropped_forget_new(s);
     s->writer->committed_dropped = (uint64_t)dropped;
     s->next_dropped = (uint64_t)dropped + 1;
     s->has_garbage = s->writer->has_garbage = dropped != 0;
@@ -164,6 +168,7 @@ static void release(struct hf_store *s)
     connection_reset(&s->c);
     connection_close(&s->c);
     cache_free(&s->cache);
+    cache_free(&s->broker);
     leases_free(&s->leases);
     sessions_free(&s->sessions);
     settings_free(&s->settings);
@@ -173,6 +178,7 @@ static void release(struct hf_store *s)
     changes_free(&s->changes);
     row_free(s->loaded);
     hf_buf_free(&s->dropped_steps);
+    hf_buf_free(&s->broker_steps);
     hf_buf_free(&s->table_steps);
     hf_buf_free(&s->scratch);
     hf_buf_free(&s->item);
@@ -211,6 +217,7 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
         stats = s->own_stats = hf_stats_new();
     register_stats(s, stats);
     cache_init(&s->cache, &s->leases);
+    cache_init(&s->broker, &s->leases);
     if (config->is_blank)
         hf_store_fail(s, HF_E_CANCELED, "there is no usable state");
     err = config->is_blank ? 0 : open_database(&r, s, config);
@@ -262,13 +269,15 @@ void hf_store_abandon(struct hf_store *s)
 void hf_store_leave(struct hf_store *s)
 {
     static struct {
-        struct row_cache rows;
+        struct row_cache rows, broker_rows;
         struct generation generation;
     } left; /* where tools that look for lost memory find it */
 
     HF_ASSERT(!left.rows.keys.cells);
     left.rows = s->cache;
     cache_init(&s->cache, &s->leases);
+    left.broker_rows = s->broker;
+    cache_init(&s->broker, &s->leases);
     left.generation = s->writer->gen;
     s->writer->gen = (struct generation){0};
     hf_store_abandon(s);

@@ -43,7 +43,7 @@ static uint32_t kept_bytes(const struct row_cache *c, const struct row *old)
 /* Return the leaf's patch, changed, with n more bytes at its end for the caller to fill. */
 static struct row *extend(struct hf_store *s, const struct row *leaf, struct cell *cell, uint32_t n)
 {
-    struct row_cache *c = &s->cache;
+    struct row_cache *c = store_cache(s);
     const struct row *old = cell ? cell->row : NULL;
     uint32_t kept = kept_bytes(c, old);
     bool is_new = !old || !old->present, is_frozen = !is_new && row_is_frozen(c, old);
@@ -63,16 +63,16 @@ static struct row *extend(struct hf_store *s, const struct row *leaf, struct cel
     return patch;
 }
 
-static bool is_patchable(const struct hf_store *s, const struct row *r)
+static bool is_patchable(struct hf_store *s, const struct row *r)
 {
     /* Undoing puts whole rows back. */
-    return r->is_node && row_is_clean(r) && !s->cache.undo.is_open && r->value_len != 0 &&
+    return r->is_node && row_is_clean(r) && !store_cache(s)->undo.is_open && r->value_len != 0 &&
            r->value_len <= LEAF_BYTES_MAX && node_height(row_value(r)) == 0;
 }
 
 struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint32_t n_old, struct hf_slice bytes)
 {
-    struct row_cache *c = &s->cache;
+    struct row_cache *c = store_cache(s);
     uint64_t n = SPLICE_BYTES + bytes.len + HASH_BYTES;
     uint32_t len = leaf->value_len, new_len = len - n_old + (uint32_t)bytes.len;
     struct cell *cell;
@@ -103,7 +103,7 @@ struct row *patch_splice(struct hf_store *s, struct row *leaf, uint32_t at, uint
 
 void patch_drop(struct hf_store *s, const struct row *node)
 {
-    struct row_cache *c = &s->cache;
+    struct row_cache *c = store_cache(s);
     struct cell *cell = node->is_node && row_is_clean(node) ? cache_find_patch(c, (uint64_t)node->rowid) : NULL;
     bool is_open = c->undo.is_open;
 

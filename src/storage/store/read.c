@@ -45,9 +45,15 @@ void store_damaged(struct hf_store *s, const char *what)
 
 /* ---- statements ---------------------------------------------------------------------------------- */
 
+static bool reads_broker(const struct hf_store *s, enum stmt which)
+{
+    return s->selected == HF_DATABASE_BROKER &&
+           (which == STMT_GET || which == STMT_PEEK || which == STMT_SCAN || which == STMT_NODE);
+}
+
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which)
 {
-    if (s->err != 0 || s->hides_below)
+    if (s->err != 0 || (s->hides_below && !reads_broker(s, which)))
         return NULL;
     if (!s->is_reading) {
         store_step(s, STMT_READ);
@@ -120,29 +126,43 @@ struct row *store_load(struct hf_store *s, uint64_t hash, struct hf_slice key)
     return r;
 }
 
+static uint64_t cells_of(const struct row_cache *c)
+{
+    return (1ull << c->keys.bits) + (1ull << c->nodes.bits);
+}
+
+static uint64_t clean_bytes(const struct row_cache *c)
+{
+    return c->bytes - cells_of(c) * sizeof(struct cell) - c->changed_bytes - c->frozen_bytes;
+}
+
+static uint64_t broker_bytes(const struct hf_store *s)
+{
+    return s->broker.bytes - CACHE_EMPTY_BYTES;
+}
+
 void store_make_room(struct hf_store *s, const struct row *keep)
 {
-    struct row_cache *c = &s->cache;
-    uint64_t n_cells = (1ull << c->keys.bits) + (1ull << c->nodes.bits);
     uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter), n_vain = 0;
 
-    while (c->bytes > bytes_max) {
-        uint64_t taken = n_cells * sizeof(struct cell) + c->changed_bytes + c->frozen_bytes;
+    while (s->cache.bytes + broker_bytes(s) > bytes_max) {
+        struct row_cache *c = clean_bytes(&s->broker) > clean_bytes(&s->cache) ? &s->broker : &s->cache;
 
         /* With little left that is clean the hand would walk far for each row: the writer is to make more room. */
-        if (taken + s->memory_max / 16 > c->bytes)
+        if (clean_bytes(c) < s->memory_max / 16)
             break;
-        if (!cache_evict_one(c, keep, false) && ++n_vain > n_cells / 16) /* `keep` is all that is left */
+        if (!cache_evict_one(c, keep, false) && ++n_vain > cells_of(c) / 16) /* `keep` is all that is left */
             break;
     }
-    while (cache_is_crowded(c, bytes_max) && cache_evict_one(c, keep, true))
+    bytes_max -= broker_bytes(s) < bytes_max / 2 ? broker_bytes(s) : bytes_max / 2;
+    while (cache_is_crowded(&s->cache, bytes_max) && cache_evict_one(&s->cache, keep, true))
         continue;
 }
 
 void store_update_gauges(struct hf_store *s)
 {
     hf_gauge_set(s->stats.dirty_bytes, (int64_t)(hf_store_changed_bytes(s) + hf_store_frozen_bytes(s)));
-    hf_gauge_set(s->stats.cache_bytes, (int64_t)s->cache.bytes);
-    hf_gauge_set(s->stats.cache_rows, (int64_t)(s->cache.keys.n + s->cache.nodes.n));
+    hf_gauge_set(s->stats.cache_bytes, (int64_t)(s->cache.bytes + broker_bytes(s)));
+    hf_gauge_set(s->stats.cache_rows, (int64_t)store_cached_rows(s));
     hf_gauge_set(s->stats.keys, (int64_t)s->meta.keys);
 }

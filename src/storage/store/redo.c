@@ -86,12 +86,13 @@ void redo_next_file(struct hf_store *s, uint64_t link, bool is_wanted)
     r->checksum = redo_seed(s);
     r->is_base_told = false;
     r->dropped_saved = s->dropped_steps.len;
+    r->broker_saved = s->broker_steps.len;
     r->tables_saved = s->table_steps.len;
 }
 
 static bool has_many_rows(const struct hf_store *s)
 {
-    return s->cache.changed.n >= s->redo.rows_min;
+    return store_changed_rows(s) >= s->redo.rows_min;
 }
 
 void redo_freeze(struct hf_store *s)
@@ -128,16 +129,20 @@ static uint64_t piece_bytes(const struct hf_store *s)
     return bytes > PIECE_BYTES_MIN ? bytes : PIECE_BYTES_MIN;
 }
 
+static uint64_t unsaved_rows(const struct hf_store *s)
+{
+    return store_changed_rows(s) - s->cache.n_saved - s->broker.n_saved;
+}
+
 bool hf_store_redo_is_due(const struct hf_store *s)
 {
-    const struct row_cache *c = &s->cache;
-    uint64_t n = c->changed.n - c->n_saved;
+    uint64_t n = unsaved_rows(s), bytes = store_changed_row_bytes(s) - s->cache.saved_bytes - s->broker.saved_bytes;
 
     if (!is_wanted(s))
         return false;
-    if (has_news_of_base(s) || c->removed.len >= piece_bytes(s))
+    if (has_news_of_base(s) || s->cache.removed.len + s->broker.removed.len >= piece_bytes(s))
         return true;
-    return n > s->redo.rows_min / PIECES_IN_FIRST && c->changed_bytes - c->saved_bytes <= n * ROW_BYTES_MAX;
+    return n > s->redo.rows_min / PIECES_IN_FIRST && bytes <= n * ROW_BYTES_MAX;
 }
 
 bool hf_store_redo_is_behind(const struct hf_store *s)
@@ -165,14 +170,29 @@ static void put_row(struct hf_buf *out, const struct row *r)
     hf_buf_put(out, r->canon, CANON_HEADER + (size_t)row_key_len(r) + r->value_len);
 }
 
-static void put_rows(struct hf_buf *out, struct row_cache *c, uint64_t bytes_max)
+static void put_removed(struct hf_buf *out, struct hf_store *s)
+{
+    hf_buf_put_u32(out, (uint32_t)(s->cache.removed.len + s->broker.removed.len));
+    hf_buf_put(out, s->cache.removed.data, s->cache.removed.len);
+    hf_buf_put(out, s->broker.removed.data, s->broker.removed.len);
+    s->cache.removed.len = s->broker.removed.len = 0;
+}
+
+static const struct row *save_next(struct hf_store *s)
+{
+    const struct row *r = cache_save_next(&s->cache);
+
+    return r ? r : cache_save_next(&s->broker);
+}
+
+static void put_rows(struct hf_buf *out, struct hf_store *s, uint64_t bytes_max)
 {
     size_t count_at = out->len;
     const struct row *r;
     uint32_t n = 0;
 
     hf_buf_put_u32(out, 0);
-    for (; out->len - count_at <= bytes_max && (r = cache_save_next(c)) != NULL; n++)
+    for (; out->len - count_at <= bytes_max && (r = save_next(s)) != NULL; n++)
         put_row(out, r);
     hf_store_u32(out->data + count_at, n);
 }
@@ -190,19 +210,20 @@ static void put_rest(struct hf_buf *out, struct hf_store *s)
 
     redo_put_facts(out, s);
     hf_buf_put_u64(out, s->next_node);
+    hf_buf_put_u64(out, s->next_broker_node);
     hf_buf_put_u64(out, s->next_dropped);
     hf_buf_put_u64(out, s->nodes_made);
-    hf_buf_put_u64(out, s->cache.changed_bytes + s->cache.frozen_bytes);
+    hf_buf_put_u64(out, store_changed_row_bytes(s) + hf_store_frozen_bytes(s));
     hf_buf_put_u64(out, redo_tables_sum(s));
     generation_freeze_tables(s);
     put_steps(out, &s->dropped_steps, &r->dropped_saved);
+    put_steps(out, &s->broker_steps, &r->broker_saved);
     put_steps(out, &s->table_steps, &r->tables_saved);
     r->point_index = s->meta.applied_index;
 }
 
 void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece *out)
 {
-    struct row_cache *c = &s->cache;
     struct hf_buf *b = &out->bytes;
     struct redo *r = &s->redo;
     uint8_t flags = is_base_committed(s) ? REDO_BASE_IS_COMMITTED : 0;
@@ -213,11 +234,10 @@ void hf_store_redo_piece(struct hf_store *s, bool is_last, struct hf_redo_piece 
     b->len = REDO_HEADER_BYTES;
     hf_buf_put_u8(b, 0);
     hf_buf_put_u64(b, r->link);
-    hf_buf_put_slice(b, hf_buf_slice(&c->removed));
-    c->removed.len = 0;
-    put_rows(b, c, piece_bytes(s) * (is_last ? LAST_FACTOR : 1) + r->bytes_more);
+    put_removed(b, s);
+    put_rows(b, s, piece_bytes(s) * (is_last ? LAST_FACTOR : 1) + r->bytes_more);
     r->bytes_more = 0;
-    if (c->n_saved == c->changed.n) {
+    if (unsaved_rows(s) == 0) {
         flags |= REDO_IS_POINT;
         put_rest(b, s);
         out->point_index = r->point_index;

@@ -16,8 +16,8 @@
 /* What a point has beside rows. */
 struct rest {
     struct facts facts;
-    uint64_t next_node, next_dropped, nodes_made, held_bytes, tables_sum;
-    struct hf_slice dropped, tables; /* steps; borrowed from the piece */
+    uint64_t next_node, next_broker_node, next_dropped, nodes_made, held_bytes, tables_sum;
+    struct hf_slice dropped, broker, tables; /* steps; borrowed from the piece */
 };
 
 struct restore {
@@ -63,6 +63,7 @@ static bool read_removed(struct restore *t, struct hf_slice bytes)
 
         r->is_node = is_node;
         add_waiting(t, r);
+        in.failed = in.failed || (is_node && row_key_len(r) < NODE_KEY_BYTES);
     }
     return !in.failed;
 }
@@ -124,15 +125,17 @@ static bool read_rest(struct restore *t, struct hf_reader *in)
 
     redo_read_facts(in, &r->facts);
     r->next_node = hf_read_u64(in);
+    r->next_broker_node = hf_read_u64(in);
     r->next_dropped = hf_read_u64(in);
     r->nodes_made = hf_read_u64(in);
     r->held_bytes = hf_read_u64(in);
     r->tables_sum = hf_read_u64(in);
     r->dropped = hf_read_slice(in);
+    r->broker = hf_read_slice(in);
     r->tables = hf_read_slice(in);
-    return hf_reader_done(in) && steps_are_whole(r->dropped) && steps_are_whole(r->tables) &&
-           r->facts.meta.applied_index >= t->s->meta.applied_index && r->facts.meta.applied_index <= t->index_max &&
-           r->held_bytes <= t->s->memory_max;
+    return hf_reader_done(in) && steps_are_whole(r->dropped) && steps_are_whole(r->broker) &&
+           steps_are_whole(r->tables) && r->facts.meta.applied_index >= t->s->meta.applied_index &&
+           r->facts.meta.applied_index <= t->index_max && r->held_bytes <= t->s->memory_max;
 }
 
 static void reach_point(struct restore *t)
@@ -143,7 +146,7 @@ static void reach_point(struct restore *t)
     for (size_t i = 0; i < t->n_waiting; i++) {
         if (i + PREFETCH_ROWS < t->n_waiting)
             cache_prefetch(&s->cache, t->waiting[i + PREFETCH_ROWS]);
-        take_row(&s->cache, t->waiting[i]);
+        take_row(store_cache_of(s, t->waiting[i]), t->waiting[i]);
     }
     t->n_waiting = 0;
     disk_copy_meta(&s->meta, &s->configuration, &r->facts.meta);
@@ -151,9 +154,11 @@ static void reach_point(struct restore *t)
     s->key_seed = r->facts.key_seed;
     t->tables_sum = r->tables_sum;
     s->next_node = r->next_node;
+    s->next_broker_node = r->next_broker_node;
     s->next_dropped = r->next_dropped;
     s->nodes_made = t->nodes_made_before + r->nodes_made;
     hf_buf_put(&s->dropped_steps, r->dropped.ptr, r->dropped.len);
+    hf_buf_put(&s->broker_steps, r->broker.ptr, r->broker.len);
     hf_buf_put(&s->table_steps, r->tables.ptr, r->tables.len);
 }
 
@@ -244,7 +249,10 @@ static int go_back(const struct refusal *r, struct hf_store *s, const char *reas
     s->writer->c.err = 0;
     cache_free(&s->cache);
     cache_init(&s->cache, &s->leases);
+    cache_free(&s->broker);
+    cache_init(&s->broker, &s->leases);
     hf_buf_free(&s->dropped_steps);
+    hf_buf_free(&s->broker_steps);
     hf_buf_free(&s->table_steps);
     s->nodes_made = 0;
     return store_read_tables(r, s);
@@ -255,10 +263,10 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
 {
     struct refusal refusal = {s->path, s->writer->c.db, true, why, why_size};
     struct restore t = {.s = s, .source = source, .index_max = index_max};
-    uint64_t next_node, next_dropped;
+    uint64_t next_node, next_broker_node, next_dropped;
     int err;
 
-    HF_ASSERT(hf_store_is_durable(s) && s->cache.keys.n + s->cache.nodes.n == 0);
+    HF_ASSERT(hf_store_is_durable(s) && store_cached_rows(s) == 0);
     while (take_file(&t) && t.is_base_committed)
         continue;
     hf_free(t.waiting);
@@ -267,6 +275,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     if (t.link == 0)
         return 0;
     next_node = s->next_node;
+    next_broker_node = s->next_broker_node;
     next_dropped = s->next_dropped;
     if (!t.is_base_committed || hf_store_is_durable(s))
         return go_back(&refusal, s, "they do not follow from the last commit");
@@ -279,8 +288,11 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     if (err != 0 || redo_tables_sum(s) != t.tables_sum || !fill_heaps(s))
         return go_back(&refusal, s, "their settings, leases or sessions are not those that were saved");
     s->next_node = next_node;
+    s->next_broker_node = next_broker_node;
     s->next_dropped = next_dropped;
+    dropped_forget_new(s);
     cache_save_all(&s->cache);
+    cache_save_all(&s->broker);
     redo_next_file(s, t.link, true);
     store_update_gauges(s);
     return 0;

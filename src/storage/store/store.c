@@ -64,13 +64,17 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
     HF_ASSERT(r->present);
     if (s->scan)
         scan_touch(s, r, sign != 1);
-    if (s->changes.is_on)
-        changes_note(s, r, sign != 1);
     row_digest(r, digest);
-    for (unsigned i = 0; i < 2; i++)
-        s->digest[i] += sign * digest[i];
-    s->meta.keys += sign;
-    s->keys_expiring += expiring;
+    if (database == HF_DATABASE_BROKER) {
+        HF_ASSERT(expiring == 0 && row_due(r) == 0);
+    } else {
+        if (s->changes.is_on)
+            changes_note(s, r, sign != 1);
+        for (unsigned i = 0; i < 2; i++)
+            s->digest[i] += sign * digest[i];
+        s->meta.keys += sign;
+        s->keys_expiring += expiring;
+    }
     if (database != 0) {
         for (unsigned i = 0; i < 2; i++)
             d->digest[i] += sign * digest[i];
@@ -84,7 +88,7 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
 
 void store_subtract(struct hf_store *s, const struct row *r)
 {
-    HF_ASSERT(s->meta.keys > 0);
+    HF_ASSERT((row_is_brokers(r) ? s->databases[HF_DATABASE_BROKER].keys : s->meta.keys) > 0);
     count(s, r, UINT64_MAX);
 }
 
@@ -93,30 +97,38 @@ void store_add(struct hf_store *s, const struct row *r)
     count(s, r, 1);
 }
 
-void store_check(struct hf_store *s)
+static void check_cache(struct hf_store *s, const struct row_cache *c)
 {
-    const struct table *t = &s->cache.keys;
+    const struct table *t = &c->keys;
 
-    cache_check(&s->cache);
-    leases_check(s);
-    sessions_check(s);
-    HF_ASSERT(s->keys_expiring <= s->meta.keys);
-    HF_ASSERT(s->durable_meta.applied_index <= s->meta.applied_index);
-    HF_ASSERT(s->durable_meta.log_time_ms <= s->meta.log_time_ms);
+    cache_check(c);
     for (uint64_t i = 0; i >> t->bits == 0; i++) {
         const struct row *r = t->cells[i].row;
 
         if (!r)
             continue;
         HF_ASSERT(r->hash == key_hash(s->key_seed, hash_database(r->hash), row_key(r)));
+        HF_ASSERT(store_cache_of(s, r) == c);
         if (!r->present)
             continue;
-        HF_ASSERT(r->canon[20] >> DATABASE_BITS == hash_database(r->hash));
+        HF_ASSERT(r->canon[20] >> DATABASE_BITS == hash_database(r->hash) % HF_DATABASES_MAX);
         if (row_is_clean(r))
             HF_ASSERT(((uint64_t)r->rowid & ~(uint64_t)STORE_ORDINAL_MAX) ==
                       (uint64_t)rowid_at(hash_database(r->hash),
                                          hash_group(r->hash, store_group_bits(s, hash_database(r->hash))), 0));
     }
+}
+
+void store_check(struct hf_store *s)
+{
+    check_cache(s, &s->cache);
+    if (s->broker.keys.n + s->broker.nodes.n != 0)
+        check_cache(s, &s->broker);
+    leases_check(s);
+    sessions_check(s);
+    HF_ASSERT(s->keys_expiring <= s->meta.keys);
+    HF_ASSERT(s->durable_meta.applied_index <= s->meta.applied_index);
+    HF_ASSERT(s->durable_meta.log_time_ms <= s->meta.log_time_ms);
 }
 
 void hf_store_narrow_groups(struct hf_store *s, unsigned bits)
@@ -186,11 +198,11 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
     hf_store_u64(s->meta.history, h.low64);
     hf_store_u64(s->meta.history + 8, h.high64);
     for (unsigned i = 0; i < 2; i++)
-        hf_store_u64(s->meta.digest + i * 8, s->digest[i] + s->leases.t.digest[i] + s->sessions.t.digest[i]);
+        hf_store_u64(s->meta.digest + i * 8, store_digest(s, i));
     s->meta.applied_index++;
     s->in_entry = false;
 #ifdef HF_SLOW_ASSERTS
-    if (s->cache.keys.n + s->cache.nodes.n < 500 || s->meta.applied_index % 1024 == 0)
+    if (store_cached_rows(s) < 500 || s->meta.applied_index % 1024 == 0)
         store_check(s);
 #endif
 }
@@ -225,7 +237,8 @@ static bool needs_no_lookup(struct hf_store *s, uint64_t hash)
 
 struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
-    struct cell *cell = cache_find(&s->cache, hash, key);
+    struct row_cache *c = store_cache_at(s, hash_database(hash));
+    struct cell *cell = cache_find(c, hash, key);
     struct row *r;
 
     if (cell) {
@@ -236,7 +249,7 @@ struct cell *store_fetch_for_write(struct hf_store *s, uint64_t hash, struct hf_
         return NULL;
     hf_counter_add(s->stats.misses, 1);
     r = store_load(s, hash, key);
-    return r ? cache_insert(&s->cache, r) : NULL;
+    return r ? cache_insert(c, r) : NULL;
 }
 
 /* False when the row is dead. */
@@ -250,7 +263,7 @@ static bool fill(const struct hf_store *s, struct hf_row *out, const struct row 
 
 static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
 {
-    struct cell *cell = cache_find(&s->cache, hash, key);
+    struct cell *cell = cache_find(store_cache(s), hash, key);
     struct row *r;
 
     if (s->err != 0)
@@ -275,7 +288,7 @@ static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
         row_free(s->loaded);
         s->loaded = r;
     } else {
-        cache_insert(&s->cache, r);
+        cache_insert(store_cache(s), r);
         store_make_room(s, r);
     }
     return s->err == 0 ? r : NULL;
@@ -304,7 +317,7 @@ bool hf_store_get(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct hf_row *row)
 {
     uint64_t group = hash_group(hash, store_group_bits(s, s->selected));
-    struct cell *cell = cache_find(&s->cache, hash, key);
+    struct cell *cell = cache_find(store_cache(s), hash, key);
     sqlite3_stmt *st;
     bool found;
 
@@ -375,11 +388,11 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
         store_subtract(s, cell->row);
         dropped_add(s, cell->row);
     } else {
-        cell = cache_find(&s->cache, hash, key); /* a tombstone knows the place in the database */
+        cell = cache_find(store_cache(s), hash, key); /* a tombstone knows the place in the database */
         if (!cell)
-            cell = cache_insert(&s->cache, row_new(hash, key, (uint32_t)row->value.len));
+            cell = cache_insert(store_cache(s), row_new(hash, key, (uint32_t)row->value.len));
     }
-    store_add(s, cache_set(&s->cache, cell, row->version, row->lease ? -(int64_t)row->lease : row->expires_at_ms,
+    store_add(s, cache_set(store_cache(s), cell, row->version, row->lease ? -(int64_t)row->lease : row->expires_at_ms,
                            row->type, &row->value));
     store_make_room(s, NULL);
 }
@@ -399,7 +412,7 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     HF_ASSERT(store_is_live(s, row_expires(cell->row)));
     s->expiries_set += expires != 0;
     store_subtract(s, cell->row);
-    store_add(s, cache_set(&s->cache, cell, version, expires, row_type(cell->row), NULL));
+    store_add(s, cache_set(store_cache(s), cell, version, expires, row_type(cell->row), NULL));
     store_make_room(s, NULL);
 }
 
@@ -430,7 +443,7 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     was_live = store_is_live(s, row_expires(cell->row));
     store_subtract(s, cell->row);
     dropped_add(s, cell->row);
-    cache_erase(&s->cache, cell);
+    cache_erase(store_cache(s), cell);
     store_make_room(s, NULL);
     return was_live;
 }

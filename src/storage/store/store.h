@@ -106,7 +106,7 @@ void hf_store_touch(struct hf_store *s, struct hf_slice key, uint64_t version, i
 void hf_store_attach(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t lease);
 /* Returns false if the key was absent or had expired. An expired row is removed too. */
 bool hf_store_del(struct hf_store *s, struct hf_slice key);
-/* Deletes the keys of all databases in O(1). */
+/* Deletes the keys of all databases except HF_DATABASE_BROKER in O(1). */
 void hf_store_clear(struct hf_store *s);
 /* Deletes the keys of the selected database. For many keys it takes O(1), and each later entry removes a few rows.
  * Returns false and does nothing if there are more than a million keys and no database is unused. */
@@ -295,8 +295,9 @@ uint32_t hf_store_lease_count(const struct hf_store *s);
 struct hf_store_info {
     struct hf_store_meta meta; /* its configuration points into `configuration` */
     struct hf_buf configuration;
-    uint32_t level;      /* setting "level" (decimal digits), 1 when absent */
-    uint64_t file_bytes; /* of the main file */
+    uint32_t level;       /* setting "level" (decimal digits), 1 when absent */
+    uint64_t file_bytes;  /* of the main file */
+    uint64_t broker_rows; /* in HF_DATABASE_BROKER */
 };
 void hf_store_info_free(struct hf_store_info *info);
 

@@ -23,7 +23,7 @@ struct hf_slice step_body(const struct step *step)
 /* Return a detached node from what the database has of it; NULL when poisoned. */
 static struct row *node_from(struct hf_store *s, uint64_t id, struct hf_slice bytes)
 {
-    const struct cell *patch = cache_find_patch(&s->cache, id);
+    const struct cell *patch = cache_find_patch(store_cache(s), id);
     struct row *r;
 
     if (patch && patch->row->present) {
@@ -58,7 +58,7 @@ static struct row *load_node(struct hf_store *s, uint64_t id)
 
 struct row *tree_node(struct hf_store *s, uint64_t id, unsigned first)
 {
-    struct cell *cell = cache_find_node(&s->cache, id);
+    struct cell *cell = cache_find_node(store_cache(s), id);
     struct row *r;
     struct child sum;
 
@@ -80,7 +80,7 @@ struct row *tree_node(struct hf_store *s, uint64_t id, unsigned first)
         store_damaged(s, "a node of a collection is not right");
         return NULL;
     }
-    cache_insert(&s->cache, r);
+    cache_insert(store_cache(s), r);
     return r;
 }
 
@@ -164,7 +164,7 @@ static bool open_item(struct hf_store *s, const struct item *item, bool is_kept,
         out->value = hf_slice(item->value, item->value_len);
         return true;
     }
-    cell = cache_find_node(&s->cache, item->outside);
+    cell = cache_find_node(store_cache(s), item->outside);
     r = cell ? cell->row : load_node(s, item->outside);
     if (!r)
         return false;
@@ -172,7 +172,7 @@ static bool open_item(struct hf_store *s, const struct item *item, bool is_kept,
         row_free(s->loaded);
         s->loaded = r;
     } else if (!cell) {
-        cache_insert(&s->cache, r);
+        cache_insert(store_cache(s), r);
     }
     if (item_open(row_value(r), &expires_at_ms, &out->name, &out->value) && out->name.len == item->name_len &&
         out->value.len == item->value_len)

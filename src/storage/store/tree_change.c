@@ -18,33 +18,34 @@ static uint8_t *bytes_of(const struct step *step)
 /* A new one with these bytes, changed. */
 static struct row *make_node(struct hf_store *s, const uint8_t *bytes, uint32_t len, uint32_t more_len)
 {
-    struct row *r = node_new(s->next_node++, 0);
+    uint64_t *next = s->selected == HF_DATABASE_BROKER ? &s->next_broker_node : &s->next_node;
+    struct row *r = node_new((*next)++, 0);
 
     s->nodes_made++;
-    cache_insert(&s->cache, r);
-    r = cache_resize(&s->cache, r, (uint64_t)len + more_len);
+    cache_insert(store_cache(s), r);
+    r = cache_resize(store_cache(s), r, (uint64_t)len + more_len);
     memcpy(r->canon + CANON_HEADER + row_key_len(r), bytes, len);
     return r;
 }
 
 static void free_node(struct hf_store *s, uint64_t id)
 {
-    struct cell *cell = cache_find_node(&s->cache, id);
+    struct cell *cell = cache_find_node(store_cache(s), id);
 
     if (!cell)
-        cell = cache_insert(&s->cache, node_new(id, 0));
+        cell = cache_insert(store_cache(s), node_new(id, 0));
     patch_drop(s, cell->row); /* it moves no cell */
-    cache_erase(&s->cache, cell);
+    dropped_erase_node(s, cell);
 }
 
 /* The node of a large item; its bytes need not be there. In a damaged tree it may name a node that is being changed:
  * NULL. */
 static struct row *item_node(struct hf_store *s, uint64_t id)
 {
-    struct cell *cell = cache_find_node(&s->cache, id);
+    struct cell *cell = cache_find_node(store_cache(s), id);
 
     if (!cell)
-        cell = cache_insert(&s->cache, node_new(id, 0));
+        cell = cache_insert(store_cache(s), node_new(id, 0));
     else if (!cell->row->present || !node_is_item(row_value(cell->row)))
         return NULL;
     return cell->row;
@@ -75,11 +76,11 @@ static void splice(struct hf_store *s, struct step *step, uint32_t at, uint32_t 
         return;
     }
     patch_drop(s, step->row);
-    step->row = cache_resize(&s->cache, step->row, n_new > n_old ? (uint64_t)len + n_new - n_old : len);
+    step->row = cache_resize(store_cache(s), step->row, n_new > n_old ? (uint64_t)len + n_new - n_old : len);
     if (rest != 0 && n_new != n_old)
         memmove(bytes_of(step) + at + n_new, bytes_of(step) + at + n_old, rest);
     if (n_new < n_old)
-        step->row = cache_resize(&s->cache, step->row, (uint64_t)len - (n_old - n_new));
+        step->row = cache_resize(store_cache(s), step->row, (uint64_t)len - (n_old - n_new));
     if (n_new != 0)
         memcpy(bytes_of(step) + at, bytes, n_new);
     if (is_root_of_scores(step))
@@ -317,7 +318,7 @@ static void settle(struct hf_store *s, struct path *p, const struct changed *cha
             return;
         }
         part = (struct part){was, child.sum};
-        parent->row = cache_resize(&s->cache, parent->row, parent->row->value_len);
+        parent->row = cache_resize(store_cache(s), parent->row, parent->row->value_len);
         write_child(parent, parent->index, &child);
         if (len > s->node_bytes_max)
             split(s, parent, parent->index, step, changed->place);
@@ -366,7 +367,7 @@ static uint64_t keep_outside(struct hf_store *s, uint64_t old, const struct hf_i
         store_damaged(s, "a large item of a collection is not right");
         return old;
     }
-    r = cache_resize(&s->cache, r, len);
+    r = cache_resize(store_cache(s), r, len);
     p = r->canon + CANON_HEADER + row_key_len(r);
     p[0] = kind;
     hf_store_u64(p + 1, (uint64_t)item->expires_at_ms);

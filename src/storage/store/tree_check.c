@@ -7,16 +7,19 @@
  * expiries are then right from the leaves to the root. The hash includes the height, which rules out cycles. */
 #include "store/tree_check.h"
 
+#include "disk/row.h"
+
 #include <string.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-/* What the newest FLUSHALL has left is the first row. */
+/* What the newest FLUSHALL has left is the first row that is not the broker's. */
 static int read_first_node(const struct refusal *r, struct tree_check *out)
 {
     sqlite3_stmt *st = NULL;
-    int rc = sqlite3_prepare_v2(r->db, "SELECT nodes FROM dropped ORDER BY id LIMIT 1", -1, &st, NULL);
+    int rc = sqlite3_prepare_v2(r->db, "SELECT nodes FROM dropped WHERE NOT " SQL_IS_BROKER_TREE " ORDER BY id LIMIT 1",
+                                -1, &st, NULL);
 
     if (rc == SQLITE_OK)
         rc = sqlite3_step(st);
@@ -27,7 +30,7 @@ static int read_first_node(const struct refusal *r, struct tree_check *out)
             out->first_node = (int64_t)ref.id;
     }
     if (rc == SQLITE_ROW || rc == SQLITE_DONE)
-        rc = disk_query_int(r->db, "SELECT max(id) FROM nodes", &out->last_node);
+        rc = disk_query_int(r->db, "SELECT max(id) FROM nodes WHERE id < (1 << 62)", &out->last_node);
     sqlite3_finalize(st);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the tables of collections");
 }

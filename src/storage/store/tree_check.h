@@ -17,7 +17,7 @@ struct tree_check {
     struct tree_sums sums;
     bool has_tables;
     int64_t first_node; /* all tree nodes with a lower id are garbage */
-    int64_t last_node;
+    int64_t last_node;  /* of the numbered databases */
     uint64_t position_mask;
 };
 int trees_start(const struct refusal *r, uint64_t key_seed, struct tree_check *out);

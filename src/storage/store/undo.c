@@ -63,15 +63,19 @@ void undo_save_lease(struct hf_store *s, uint64_t id)
     hf_buf_put_u64(to, g ? (uint64_t)g->expires_at_ms : 0);
 }
 
-void undo_free(struct hf_store *s)
+static void free_rows(struct undo *u)
 {
-    struct undo *u = &s->cache.undo;
-
     while (u->n != 0)
         row_free(u->rows[--u->n]);
     hf_free(u->rows);
     u->rows = NULL;
     u->cap = 0;
+}
+
+void undo_free(struct hf_store *s)
+{
+    free_rows(&s->cache.undo);
+    free_rows(&s->broker.undo);
     hf_buf_free(&s->before.steps);
     hf_buf_free(&s->before.leases);
     hf_buf_free(&s->before.granted);
@@ -84,9 +88,10 @@ void hf_store_save(struct hf_store *s)
     if (s->err != 0)
         return;
     HF_ASSERT(s->in_entry && !u->is_open);
-    u->is_open = true;
-    u->mark++;
+    u->is_open = s->broker.undo.is_open = true;
+    s->broker.undo.mark = ++u->mark;
     s->before = (struct before){.steps_len = s->dropped_steps.len,
+                                .broker_steps_len = s->broker_steps.len,
                                 .n_changes = s->changes.n,
                                 .next_dropped = s->next_dropped,
                                 .nodes_made = s->nodes_made,
@@ -95,7 +100,7 @@ void hf_store_save(struct hf_store *s)
 
 void hf_store_keep(struct hf_store *s)
 {
-    s->cache.undo.is_open = false;
+    s->cache.undo.is_open = s->broker.undo.is_open = false;
     undo_free(s);
 }
 
@@ -124,7 +129,7 @@ static void put_back_cleared(struct hf_store *s)
         s->digest[i] = b->digest[i] + s->settings.digest[i] - b->settings_digest[i];
     s->meta.keys = b->keys;
     s->keys_expiring = b->keys_expiring;
-    memcpy(s->databases, b->databases, sizeof s->databases);
+    memcpy(s->databases, b->databases, sizeof b->databases);
     s->is_cleared = b->is_cleared;
     s->hides_below = b->hides_below;
     s->due_keys.due_ms = b->keys_due_ms;
@@ -176,7 +181,7 @@ static void remove_undone_leases(struct hf_store *s)
 /* Takes the copy. */
 static void put_back(struct hf_store *s, struct row *was)
 {
-    struct row_cache *c = &s->cache;
+    struct row_cache *c = store_cache_of(s, was);
     struct cell *cell =
         was->is_node ? cache_find_node(c, (uint64_t)was->rowid) : cache_find(c, was->hash, row_key(was));
     /* A node without a value was made since, or not in the cache: the database has it, if it is to be anywhere. */
@@ -201,13 +206,16 @@ void hf_store_undo(struct hf_store *s)
 
     if (s->err == 0) {
         HF_ASSERT(u->is_open);
-        u->is_open = false;
+        u->is_open = s->broker.undo.is_open = false;
         s->changes.is_paused = true;
         put_back_leases(s);
         if (s->before.cleared)
             put_back_cleared(s);
         while (u->n != 0)
             put_back(s, u->rows[--u->n]);
+        while (s->broker.undo.n != 0)
+            put_back(s, s->broker.undo.rows[--s->broker.undo.n]);
+        s->broker_steps.len = s->before.broker_steps_len;
         remove_undone_leases(s);
         s->dropped_steps.len = s->before.steps_len;
         s->next_dropped = s->before.next_dropped;

@@ -42,7 +42,7 @@ static void free_state(struct file_state *f)
 
 static int read_state(const struct refusal *r, struct file_state *f, struct hf_store_info *info)
 {
-    int64_t pages = 0, page_bytes = 0;
+    int64_t pages = 0, page_bytes = 0, broker_rows = 0;
     int rc, err = disk_read_facts(r, &f->facts);
 
     if (err == 0)
@@ -54,8 +54,11 @@ static int read_state(const struct refusal *r, struct file_state *f, struct hf_s
     rc = disk_query_int(r->db, "PRAGMA page_count", &pages);
     if (rc == SQLITE_OK)
         rc = disk_query_int(r->db, "PRAGMA page_size", &page_bytes);
+    if (rc == SQLITE_OK)
+        rc = disk_query_int(r->db, "SELECT count(*) FROM keys WHERE " SQL_IS_BROKER_ROW, &broker_rows);
     if (rc != SQLITE_OK)
         return disk_refuse_sqlite(r, rc, "cannot read the state database");
+    info->broker_rows = (uint64_t)broker_rows;
     info->file_bytes = (uint64_t)pages * (uint64_t)page_bytes;
     disk_copy_meta(&info->meta, &info->configuration, &f->facts.meta);
     return 0;
@@ -78,7 +81,7 @@ struct verify {
     void *data;
     uint64_t total;
     bool is_canceled;
-    struct database databases[HF_DATABASES_MAX]; /* number 0 has those of all */
+    struct database databases[PLACES_MAX]; /* number 0 has those of all */
     struct tree_check trees;
     uint64_t expiry_sum; /* of (rowid, expires_at, key) of the rows that expire: the index must hold the same */
 };
@@ -134,7 +137,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     uint8_t *p;
     XXH128_hash_t h;
 
-    if (database >= HF_DATABASES_MAX || (type_has_items(type) && !trees_add_row(&v->trees, database, type, key, value)))
+    if (type_has_items(type) && !trees_add_row(&v->trees, database, type, key, value))
         return false;
     value.len = type_digest_len(type, value.len);
     canon->len = 0;
@@ -154,7 +157,7 @@ static bool add_row(struct verify *v, const struct facts *facts, sqlite3_stmt *s
     if (expires_at_ms != 0) {
         v->expiry_sum += expiry_summand(rowid, expires_at_ms, key);
     }
-    return type_byte >> DATABASE_BITS == database &&
+    return type_byte >> DATABASE_BITS == database % HF_DATABASES_MAX &&
            ((uint64_t)rowid & ~(uint64_t)STORE_ORDINAL_MAX) == (uint64_t)rowid_at(database, group, 0);
 }
 
@@ -264,7 +267,7 @@ static int check_databases(struct verify *v)
         int64_t id = sqlite3_column_int64(st, 0);
         const uint8_t *digest = sqlite3_column_blob(st, 3);
 
-        is_right = id > 0 && id < HF_DATABASES_MAX && sqlite3_column_bytes(st, 3) == 16;
+        is_right = id > 0 && id < PLACES_MAX && sqlite3_column_bytes(st, 3) == 16;
         if (!is_right)
             break;
         v->databases[id].keys -= (uint64_t)sqlite3_column_int64(st, 1);
@@ -276,7 +279,7 @@ static int check_databases(struct verify *v)
     if (is_right && rc != SQLITE_OK && rc != SQLITE_DONE)
         return disk_refuse_sqlite(v->r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc,
                                   "cannot read table databases");
-    for (unsigned i = 1; i < HF_DATABASES_MAX; i++) {
+    for (unsigned i = 1; i < PLACES_MAX; i++) {
         const struct database *d = &v->databases[i];
         is_right = is_right && (d->keys | d->expiring | d->digest[0] | d->digest[1]) == 0;
     }
@@ -295,7 +298,8 @@ static int check_sums(struct verify *v, const struct file_state *f)
         return err;
     for (unsigned i = 0; i < 2; i++)
         hf_store_u64(digest + i * 8, v->databases[0].digest[i] + f->settings.digest[i] + leases[i] + sessions[i]);
-    if (v->databases[0].keys != f->facts.meta.keys || v->databases[0].expiring != f->facts.keys_expiring)
+    if (v->databases[0].keys - v->databases[HF_DATABASE_BROKER].keys != f->facts.meta.keys ||
+        v->databases[0].expiring != f->facts.keys_expiring)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the number of rows is not what table meta says");
     if (memcmp(digest, f->facts.meta.digest, sizeof digest) != 0)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows is not what table meta says");
@@ -342,7 +346,7 @@ int hf_store_verify(const char *path, const char *vfs, struct hf_store_info *inf
     err = disk_open_closed(&r, vfs);
     if (err == 0)
         err = read_state(&r, &state, info);
-    v.total = info->meta.keys;
+    v.total = info->meta.keys + info->broker_rows;
     if (err == 0)
         err = check_structure(&v);
     if (err == 0)
@@ -375,7 +379,7 @@ struct hf_store_digest {
     _Atomic unsigned next_share, done_shares;
     struct {
         _Atomic uint64_t digest[2], keys, expiring;
-    } databases[HF_DATABASES_MAX];           /* as in struct verify */
+    } databases[PLACES_MAX];                 /* as in struct verify */
     _Atomic uint64_t rows;                   /* for progress, as they are read */
     _Atomic uint64_t nodes, node_check, due; /* struct tree_sums */
 };
@@ -401,13 +405,12 @@ void hf_store_digest_free(struct hf_store_digest *d)
     hf_free(d);
 }
 
-/* A share has equally many positions of each database, so about equally many rows. What lies behind those of the last
- * one, in a damaged file, counts as one more. */
+/* A share has equally many positions of each database, so about equally many rows. */
 static int check_share(struct verify *v, const struct facts *facts, unsigned share, bool has_others)
 {
     int err = 0;
 
-    for (unsigned i = 0; err == 0 && i <= (has_others ? HF_DATABASES_MAX : 0); i++) {
+    for (unsigned i = 0; err == 0 && i < (has_others ? PLACES_MAX : 1); i++) {
         int64_t n = INT64_C(1) << (STORE_ORDINAL_BITS + (i == 0 ? STORE_GROUP_BITS : OTHER_GROUP_BITS) - SHARE_BITS);
         int64_t first = rowid_at(i, 0, 0) + n * share;
 
@@ -416,7 +419,7 @@ static int check_share(struct verify *v, const struct facts *facts, unsigned sha
     return err;
 }
 
-/* Shares of the nodes: equally many ids. */
+/* Shares of the nodes: equally many ids. The last share includes those of the broker. */
 static int64_t first_node(const struct verify *v, unsigned share)
 {
     if (share == 0)
@@ -455,7 +458,7 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
     if (err == 0 && disk_query_int(r.db, "SELECT min(slot) FROM keys", &least_rowid) != SQLITE_OK)
         err = disk_refuse_sqlite(&r, sqlite3_errcode(r.db), "cannot read table keys");
     while (err == 0 && (share = atomic_fetch_add(&d->next_share, 1)) < SHARES) {
-        struct verify v = {.r = &r, .progress = tell, .data = &w, .total = info.meta.keys};
+        struct verify v = {.r = &r, .progress = tell, .data = &w, .total = info.meta.keys + info.broker_rows};
 
         w.told = 0;
         err = trees_start(&r, state.facts.key_seed, &v.trees);
@@ -467,7 +470,7 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
             err = canceled(&v);
         if (err != 0)
             break;
-        for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+        for (unsigned i = 0; i < PLACES_MAX; i++) {
             atomic_fetch_add(&d->databases[i].digest[0], v.databases[i].digest[0]);
             atomic_fetch_add(&d->databases[i].digest[1], v.databases[i].digest[1]);
             atomic_fetch_add(&d->databases[i].keys, v.databases[i].keys);
@@ -494,7 +497,7 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
     int err;
 
     HF_ASSERT(atomic_load(&d->done_shares) == SHARES);
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+    for (unsigned i = 0; i < PLACES_MAX; i++)
         v.databases[i] = (struct database){
             .keys = atomic_load(&d->databases[i].keys),
             .expiring = atomic_load(&d->databases[i].expiring),

@@ -79,9 +79,9 @@ static bool is_covered(struct hf_store *s, struct hf_slice key)
 {
     const struct cell *cell;
 
-    if (s->cache.changed_bytes + s->cache.frozen_bytes == 0)
+    if (store_cache(s)->changed_bytes + store_cache(s)->frozen_bytes == 0)
         return false;
-    cell = cache_find(&s->cache, hf_store_hash_key(s, key), key);
+    cell = cache_find(store_cache(s), hf_store_hash_key(s, key), key);
     return cell && !row_is_clean(cell->row);
 }
 
@@ -107,7 +107,7 @@ static void gather(struct hf_store *s, struct range *g)
                       (uint64_t)sqlite3_column_int64(st, 2), sqlite3_column_int64(st, 3));
     }
     /* Position 1 has the hashes of position 0, too. */
-    cache_visit_changed(&s->cache, g->from <= 1 ? 0 : g->from << shift, (g->to << shift) - 1, add_changed, g);
+    cache_visit_changed(store_cache(s), g->from <= 1 ? 0 : g->from << shift, (g->to << shift) - 1, add_changed, g);
     if (g->n > 1)
         qsort_r(g->rows, g->n, sizeof g->rows[0], compare_found, g);
 }
@@ -340,7 +340,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
         row_digest(r, digest);
         sum[0] += digest[0];
         sum[1] += digest[1];
-        keys++;
+        keys += !row_is_brokers(r);
         expiring += row_expires(r) != 0;
         is_right = is_right && (!type_has_items(row_type(r)) ||
                                 trees_add_row(&trees, hash_database(r->hash), row_type(r), key, row_value(r)));
@@ -351,7 +351,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     if (!is_right || s->err != 0 || trees_finish(&refusal, &trees) != 0)
         return false;
     for (unsigned i = 0; i < 2; i++)
-        if (sum[i] + leases[i] + sessions[i] != s->digest[i] + s->leases.t.digest[i] + s->sessions.t.digest[i])
+        if (sum[i] + leases[i] + sessions[i] != store_digest(s, i))
             return false;
     return s->err == 0 && keys == s->meta.keys && expiring == s->keys_expiring;
 }

@@ -47,7 +47,7 @@ struct fake_script {
 struct hf_store {
     struct fake_row *rows; /* of the selected database */
     size_t n;
-    struct shelf others[HF_DATABASES_MAX]; /* and of those that are not */
+    struct shelf others[HF_DATABASE_BROKER + 1]; /* and of those that are not */
     unsigned selected;
     struct fake_lease *leases; /* in order of id */
     size_t n_leases;
@@ -57,7 +57,7 @@ struct hf_store {
     size_t n_settings;
     struct fake_script *scripts; /* in order of the names */
     size_t n_scripts;
-    struct shelf saved[HF_DATABASES_MAX]; /* copies, from hf_store_save on */
+    struct shelf saved[HF_DATABASE_BROKER + 1]; /* copies, from hf_store_save on */
     struct fake_lease *saved_leases;
     size_t n_saved_leases;
     struct hf_store_meta meta;
@@ -124,11 +124,11 @@ unsigned hf_store_selected(const struct hf_store *s)
     return s->selected;
 }
 
-static void remove_all(struct hf_store *s)
+static void remove_up_to(struct hf_store *s, unsigned last_database)
 {
     unsigned before = s->selected;
 
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+    for (unsigned i = 0; i <= last_database; i++) {
         hf_store_select(s, i);
         while (s->n > 0)
             remove_at(s, s->n - 1);
@@ -156,7 +156,7 @@ void hf_store_save(struct hf_store *s)
 {
     unsigned before = s->selected;
 
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+    for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++) {
         hf_store_select(s, i);
         s->saved[i] = (struct shelf){hf_malloc((s->n + 1) * sizeof(s->rows[0])), s->n};
         for (size_t at = 0; at < s->n; at++)
@@ -174,8 +174,8 @@ void hf_store_undo(struct hf_store *s)
 {
     unsigned before = s->selected;
 
-    remove_all(s);
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+    remove_up_to(s, HF_DATABASE_BROKER);
+    for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++) {
         hf_store_select(s, i);
         hf_free(s->rows);
         s->rows = s->saved[i].rows;
@@ -194,7 +194,7 @@ void hf_store_keep(struct hf_store *s)
 {
     unsigned before = s->selected;
 
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+    for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++) {
         struct shelf now;
 
         hf_store_select(s, i);
@@ -299,8 +299,8 @@ void hf_store_close(struct hf_store *s)
         (void)hf_store_script_delete(s, s->scripts[0].name);
     hf_free(s->scripts);
     end_loans(s);
-    remove_all(s);
-    for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+    remove_up_to(s, HF_DATABASE_BROKER);
+    for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++)
         if (i != s->selected)
             hf_free(s->others[i].rows);
     while (s->n_sessions > 0)
@@ -626,7 +626,7 @@ void hf_store_clear(struct hf_store *s)
 {
     HF_ASSERT(s->is_applying);
     end_loans(s);
-    remove_all(s);
+    remove_up_to(s, HF_DATABASES_MAX - 1);
 }
 
 bool hf_store_clear_selected(struct hf_store *s)

@@ -82,6 +82,7 @@ Suite *suite_show(void);
 Suite *suite_long(void);
 Suite *suite_undo(void);
 Suite *suite_databases(void);
+Suite *suite_broker(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);
 Suite *suite_warm(void);

@@ -23,6 +23,7 @@ int main(void)
     srunner_add_suite(runner, suite_long());
     srunner_add_suite(runner, suite_undo());
     srunner_add_suite(runner, suite_databases());
+    srunner_add_suite(runner, suite_broker());
     srunner_add_suite(runner, suite_writer());
     srunner_add_suite(runner, suite_redo());
     srunner_add_suite(runner, suite_warm());

@@ -568,17 +568,17 @@ START_TEST(test_commits_free_more_than_they_add)
 
     for (unsigned i = 0; i < 40; i++) {
         begin(s, 1);
-        fill(s, "k", 300, 0);
         if (i % 8 == 7)
             hf_store_clear(s);
         else
             hf_store_del(s, hf_slice_str("k"));
+        fill(s, "k", 300, 0);
         end(s);
         ck_assert_int_eq(hf_store_commit(s), 0);
         if (i == 2)
             most = query(s, "SELECT count(*) FROM nodes");
-        if (i > 2)
-            ck_assert_int_le(query(s, "SELECT count(*) FROM nodes"), most);
+        if (i > 2) /* two trees; FLUSHALL queues the previous garbage again, which makes three */
+            ck_assert_int_le(query(s, "SELECT count(*) FROM nodes"), i % 8 == 7 ? most / 2 * 3 : most);
     }
     ck_assert_int_gt(most, 20);
     hf_store_close(s);
