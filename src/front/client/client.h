@@ -121,6 +121,9 @@ void hf_login_reset(struct hf_login *l);
 bool hf_login_readmit(struct hf_login *l);
 /* Switches to this user if the password is right. A failure is recorded in ACL LOG. */
 bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_slice password);
+/* The same after a challenge, in which the client has proved that it knows the password with this hash (hf_acl_hash).
+ * An empty hash means that it has failed to. */
+bool hf_login_with_proof(struct hf_login *l, struct hf_slice name, struct hf_slice hash);
 /* With must_have_password: reports whether the client is logged in as a user that has none. */
 bool hf_login_lacks_password(const struct hf_login *l);
 
@@ -148,6 +151,8 @@ const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *
 /* Checks the user's permissions. If it returns false, `reply` contains the error and the refusal has been logged. */
 bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *reply);
+/* Logs a refusal that the front has determined itself. */
+void hf_login_note_refusal(const struct hf_login *l, const struct hf_acl_refusal *refusal);
 /* Logs a refusal if this flat reply, which comes from a script or another node, is one. */
 void hf_login_note_reply(struct hf_login *l, const struct hf_command *command, struct hf_slice flat);
 

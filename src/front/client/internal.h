@@ -12,7 +12,6 @@
 
 /* refused.c */
 void hf_refused_login(const struct hf_login *l, struct hf_slice user);
-void hf_refused_command(const struct hf_login *l, const struct hf_acl_refusal *refusal);
 
 /* audit.c */
 struct hf_audit_client hf_login_audit_client(const struct hf_login *l);

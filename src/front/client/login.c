@@ -127,16 +127,10 @@ bool hf_clients_has_user(const struct hf_clients *clients, struct hf_slice name)
                                   : hf_slice_eq(name, hf_slice_str("default"));
 }
 
-bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_slice password)
+static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_rights_user *user, bool is_in)
 {
     const struct hf_clients *clients = l->clients;
-    const struct hf_local_ops *node = clients->node;
-    struct hf_rights_user *user = NULL;
-    bool is_in;
 
-    if (clients->config.rights)
-        user = judge(clients, name, password);
-    is_in = clients->config.rights ? user != NULL : node->auth(node->data, name, password);
     if (user)
         become(l, user);
     l->is_certificate_open = l->is_certificate_open && !is_in;
@@ -146,6 +140,25 @@ bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_
     if (hf_audit_wants(HF_AUDIT_LOGIN))
         hf_login_audit_attempt(l, name, is_in || hf_clients_has_user(clients, name), is_in);
     return is_in;
+}
+
+bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_slice password)
+{
+    const struct hf_clients *clients = l->clients;
+    const struct hf_local_ops *node = clients->node;
+    struct hf_rights_user *user = clients->config.rights ? judge(clients, name, password) : NULL;
+
+    return end_attempt(l, name, user, clients->config.rights ? user != NULL : node->auth(node->data, name, password));
+}
+
+bool hf_login_with_proof(struct hf_login *l, struct hf_slice name, struct hf_slice hash)
+{
+    struct hf_rights *rights = l->clients->config.rights;
+    struct hf_rights_user *user = rights ? hf_rights_find(rights, name) : NULL;
+
+    if (user && !(hf_acl_user_is_on(user->acl) && hf_acl_user_has_hash(user->acl, hash)))
+        user = NULL;
+    return end_attempt(l, name, user, user != NULL);
 }
 
 /* ---- news queries --------------------------------------------------------------------------------- */
@@ -324,7 +337,7 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
     if (l->user == NULL || l->user->may_all || l->allowed == args || hf_rights_allow(l->user, command, args, &refusal))
         return true;
     hf_acl_refuse(hf_rights_name(l->user), &refusal, reply);
-    hf_refused_command(l, &refusal);
+    hf_login_note_refusal(l, &refusal);
     return false;
 }
 

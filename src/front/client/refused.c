@@ -139,7 +139,7 @@ static void note(const struct hf_login *l, const struct hf_acl_refusal *refusal,
         hf_audit_denied(&who, refusal->command->name, reasons[refusal->what], refusal->object);
 }
 
-void hf_refused_command(const struct hf_login *l, const struct hf_acl_refusal *refusal)
+void hf_login_note_refusal(const struct hf_login *l, const struct hf_acl_refusal *refusal)
 {
     note(l, refusal, l->client->is_in_multi ? "multi" : "toplevel");
 }

@@ -52,6 +52,8 @@ bool hf_acl_user_is_on(const struct hf_acl_user *u);
 bool hf_acl_user_needs_password(const struct hf_acl_user *u); /* false: nopass */
 /* Checks a password in constant time. Returns false for a user that is off. */
 bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password);
+/* Reports whether the user has the password with this hash. Not in constant time. */
+bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash);
 /* Reports whether the user may run all commands on all keys and channels, so that no check is needed. */
 bool hf_acl_user_may_all(const struct hf_acl_user *u);
 
@@ -63,10 +65,15 @@ struct hf_acl_refusal {
 };
 /* Checks whether the user may run the command, with args as passed to dispatch. Commands nested in EXEC (_exec),
  * HF.TXN, HF.ONCE, HF.FENCED, HF.READ and the carriers (_in, _in-read, _wait) are checked individually, with their own
- * keys. For a script, only the declared keys are checked here; its commands are checked when it calls them. Internal
- * rows that contain no other command are allowed. Fills in `refusal` unless the result is HF_ACL_ALLOWED. */
+ * keys. For a script, only the declared keys are checked here; its commands are checked when it calls them. An
+ * internal row needs the permission for its `stands_for`, if it has one, and each of its keys is then checked as by
+ * hf_acl_check_key. Fills in `refusal` unless the result is HF_ACL_ALLOWED. */
 enum hf_acl_verdict hf_acl_check(const struct hf_acl_user *u, const struct hf_command *command,
                                  const struct hf_args *args, struct hf_acl_refusal *refusal);
+/* Checks one key of an internal row. With `access` 0, any access to the key suffices. u may be NULL, for a deleted
+ * user. */
+enum hf_acl_verdict hf_acl_check_key(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key,
+                                     unsigned access, struct hf_acl_refusal *refusal);
 /* Appends the Redis error, such as "NOPERM No permissions to access a key". */
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out);
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key);

@@ -2,6 +2,7 @@
  * command's keys and channels. The user needs one such selector. */
 #include "acl/internal.h"
 
+#include "base/assert.h"
 #include "base/util.h"
 #include "command/subscription.h"
 
@@ -172,6 +173,62 @@ static enum hf_acl_verdict check_outer(const struct hf_acl_user *u, const struct
     return refusal->what;
 }
 
+/* ---- internal commands that stand for public ones ------------------------------------------------ */
+
+/* One such command serves many topics or groups, so different selectors may allow its keys. key NULL: it has none. */
+static enum hf_acl_verdict check_stand_in(const struct hf_acl_user *u, const struct hf_command *command,
+                                          const struct hf_slice *key, bool is_prefix, unsigned access,
+                                          struct hf_acl_refusal *refusal)
+{
+    static const struct hf_args no_args;
+    const struct hf_command *row =
+        command->stands_for ? hf_command_find_full(hf_slice_str(command->stands_for)) : command;
+
+    HF_ASSERT(row != NULL);
+    *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, row, hf_slice_str(row->name)};
+    for (uint32_t i = 0; u != NULL && i < u->n; i++) {
+        if (!may_run(&u->selectors[i], row, &no_args))
+            continue;
+        if (key == NULL || may_use_key(&u->selectors[i], *key, is_prefix, access))
+            return refusal->what = HF_ACL_ALLOWED;
+        *refusal = (struct hf_acl_refusal){HF_ACL_KEY, row, *key};
+    }
+    return refusal->what;
+}
+
+enum hf_acl_verdict hf_acl_check_key(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key,
+                                     unsigned access, struct hf_acl_refusal *refusal)
+{
+    return check_stand_in(u, command, &key, false, access, refusal);
+}
+
+struct stand_in {
+    const struct hf_acl_user *u;
+    const struct hf_command *command;
+    struct hf_acl_refusal *refusal;
+};
+
+static bool check_key_of_stand_in(void *data, struct hf_slice key, bool is_prefix, unsigned access)
+{
+    const struct stand_in *s = data;
+
+    return check_stand_in(s->u, s->command, &key, is_prefix, access, s->refusal) == HF_ACL_ALLOWED;
+}
+
+static bool is_stand_in(const struct hf_command *command)
+{
+    return command->id == UINT16_MAX && (command->stands_for != NULL || command->doc.group == HF_GROUP_TOPIC);
+}
+
+static enum hf_acl_verdict check_keys_of_stand_in(struct stand_in s, const struct hf_args *args)
+{
+    if (check_stand_in(s.u, s.command, NULL, false, 0, s.refusal) == HF_ACL_ALLOWED && s.command->visit != NULL)
+        s.command->visit(args, &(struct hf_inside){.data = &s, .on_key = check_key_of_stand_in});
+    return s.refusal->what;
+}
+
+/* ---- nested commands ----------------------------------------------------------------------------- */
+
 struct inner {
     const struct hf_acl_user *u;
     struct hf_acl_refusal *refusal;
@@ -204,6 +261,8 @@ static enum hf_acl_verdict check(const struct hf_acl_user *u, const struct hf_co
         *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, command, hf_slice_str(command->name)};
         return HF_ACL_COMMAND;
     }
+    if (is_stand_in(command))
+        return check_keys_of_stand_in((struct stand_in){u, command, refusal}, args);
     inner.verdict = check_outer(u, command, args, refusal);
     if (inner.verdict == HF_ACL_ALLOWED && command->visit != NULL)
         command->visit(args, &(struct hf_inside){.data = &inner, .on_command = check_inner});

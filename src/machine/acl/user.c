@@ -287,6 +287,11 @@ bool hf_acl_user_needs_password(const struct hf_acl_user *u)
     return !u->is_without_password;
 }
 
+bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash)
+{
+    return acl_list_find(&u->passwords, hash) != NULL;
+}
+
 bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password)
 {
     char hash[HF_ACL_HASH_CHARS + 1];
