@@ -31,7 +31,7 @@ static bool look_for(void *arg, struct hf_client *c)
 {
     struct lookup *l = arg;
 
-    l->is_found = c->id == l->id;
+    l->is_found = c->id == l->id && c->protocol != 0; /* 0: not a Redis client */
     return !l->is_found;
 }
 

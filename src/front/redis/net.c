@@ -37,8 +37,10 @@ static void local_clients(void *data, bool (*cb)(void *arg, struct hf_client *cl
         if (c->client.killed || c->client.close_after_reply)
             hf_net_conn_mark(c);
         if (!more)
-            break;
+            return;
     }
+    if (node_ops(data)->clients != NULL) /* those of other protocols */
+        node_ops(data)->clients(node_ops(data)->data, cb, arg);
 }
 
 static const struct hf_node_status *local_status(void *data)

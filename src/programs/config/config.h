@@ -30,6 +30,7 @@ struct hf_config {
     char *name, *join, *replaces, *peer_advertise;
     bool join_as_learner;
     char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
+    char *kafka_listen, *kafka_advertise, *kafka_second_listen, *kafka_second_advertise;
     char *listen, *advertise, *peer_listen, *http_listen, *peers, *cluster_id, *dir;
     /* between nodes */
     char *peer_secret, *peer_secret_former; /* read from the file, if there is one; "" = none */
@@ -55,7 +56,7 @@ struct hf_config {
         *tls_client_key_pass, *tls_ca_file, *tls_ca_dir, *tls_auth_clients, *tls_auth_user, *tls_protocols,
         *tls_ciphers, *tls_ciphersuites;
     uint64_t tls_port, tls_sessions_max, tls_session_s;
-    bool tls_prefers_own_ciphers, tls_keeps_sessions, cluster_tls, http_tls, ui;
+    bool tls_prefers_own_ciphers, tls_keeps_sessions, cluster_tls, kafka_tls, kafka_second_tls, http_tls, ui;
     /* commands */
     uint64_t users_age_s;
     uint64_t no_leader_timeout_ms, read_wait_ms, unknown_timeout_ms, entry_bytes_max, entries_in_flight,

@@ -13,6 +13,8 @@ static void admit(struct hf_server *s, const char *refusal)
     s->clients->config.is_held = false;
     s->clients->config.refusal = refusal;
     hf_net_admit(s->net);
+    if (s->kafka != NULL)
+        hf_kafka_admit_clients(s->kafka);
 }
 
 void hf_server_confirm_passwords(void *data)

@@ -1,4 +1,4 @@
-/* ports.c: opens the Redis front with its ports, and the HTTP port with the page. */
+/* ports.c: opens the Redis and Kafka fronts with their ports, and the HTTP port with the page. */
 #include "server/server.h"
 
 #include "http/https.h"
@@ -7,7 +7,28 @@
 
 #include <stdio.h>
 
-static void open_net(struct hf_server *s)
+static void list_members(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out)
+{
+    const struct hf_server *s = data;
+    uint8_t protocol = listener == HF_KAFKA_LISTENER_MAIN ? HF_PROTOCOL_KAFKA : HF_PROTOCOL_KAFKA_SECOND;
+    struct hf_consensus_status st;
+
+    hf_consensus_status(hf_replica_consensus(s->node), &st);
+    memcpy(out->cluster_id, st.cluster_id, sizeof out->cluster_id);
+    out->self = st.node_id;
+    out->leader = st.leader_id;
+    for (out->n = 0; out->n < st.n_members && out->n < HF_KAFKA_MEMBERS_MAX; out->n++) {
+        const struct hf_consensus_member *from = &st.members[out->n];
+        struct hf_kafka_member *to = &out->at[out->n];
+
+        to->id = from->id;
+        to->is_voter = strcmp(from->role, "voter") == 0;
+        to->is_connected = from->is_connected;
+        snprintf(to->address, sizeof to->address, "%s", hf_endpoints_find(&from->endpoints, protocol));
+    }
+}
+
+static void open_fronts(struct hf_server *s)
 {
     const struct hf_config *c = &s->config;
     struct hf_clients_config clients = {
@@ -22,6 +43,9 @@ static void open_net(struct hf_server *s)
     s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
     s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
     s->net = hf_net_open(s->env, &net, s->clients, hf_replica_dispatcher(s->node), &s->ops, s->stats);
+    if (*c->kafka_listen || *c->kafka_second_listen)
+        s->kafka = hf_kafka_open(&(struct hf_kafka_config){.members = list_members, .data = s}, s->clients,
+                                 hf_replica_broker(s->node), &s->ops);
     hf_server_apply_client_settings(s);
 }
 
@@ -54,6 +78,22 @@ static int listen_for_clients(struct hf_server *s, char *why, size_t why_size)
     return rc;
 }
 
+static int listen_for_kafka(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    const char *const addresses[HF_KAFKA_LISTENERS] = {c->kafka_listen, c->kafka_second_listen};
+    const bool is_tls[HF_KAFKA_LISTENERS] = {c->kafka_tls, c->kafka_second_tls};
+    int rc = 0;
+
+    for (enum hf_kafka_listener i = 0; rc == 0 && i < HF_KAFKA_LISTENERS; i++) {
+        if (*addresses[i])
+            rc = hf_kafka_listen(s->kafka, i, addresses[i], is_tls[i]);
+        if (rc < 0)
+            snprintf(why, why_size, "cannot listen for Kafka clients on %s: %s", addresses[i], hf_strerror(rc));
+    }
+    return rc;
+}
+
 static int open_http(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -82,7 +122,9 @@ int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
 {
     int rc;
 
-    open_net(s);
+    open_fronts(s);
     rc = listen_for_clients(s, why, why_size);
+    if (rc == 0)
+        rc = listen_for_kafka(s, why, why_size);
     return rc == 0 && *s->config.http_listen ? open_http(s, why, why_size) : rc;
 }

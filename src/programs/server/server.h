@@ -15,6 +15,7 @@
 #include "client/certificates.h"
 #include "command/local_ops.h"
 #include "config/config.h"
+#include "kafka/kafka.h"
 #include "redis/net.h"
 #include "replica/replica.h"
 #include "ui/ui.h"
@@ -29,7 +30,8 @@ struct hf_server {
     struct hf_stats *stats;
     struct hf_replica *node;
     struct hf_clients *clients;
-    struct hf_net *net; /* NULL before it is opened and after it is closed */
+    struct hf_net *net;     /* NULL before it is opened and after it is closed */
+    struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
     struct hf_admin *admin;
     struct hf_https *https;
     struct hf_local_ops ops;
@@ -77,7 +79,7 @@ void hf_server_on_restart(void *data, bool has_failed);
 void hf_server_open_settings(struct hf_server *s);
 /* Passes the current settings to all parts that are open. Idempotent. */
 void hf_server_apply_settings(struct hf_server *s);
-/* The same for `clients` and `net` alone. */
+/* The same for `clients` and the fronts alone. */
 void hf_server_apply_client_settings(struct hf_server *s);
 /* hf_local_ops.config_get. */
 void hf_server_get_settings(void *data, struct hf_slice pattern,

@@ -43,6 +43,13 @@ static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
     net->limits.args_max = (uint32_t)c->args_max;
 }
 
+static void set_kafka_limits(const struct hf_config *c, struct hf_kafka_config *kafka)
+{
+    kafka->idle_timeout_ms = c->timeout_s * 1000;
+    kafka->no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000;
+    kafka->held_bytes_max = c->clients_bytes_max;
+}
+
 struct hf_repair_policy hf_server_repair_policy(const struct hf_config *c)
 {
     return (struct hf_repair_policy){.is_enabled = c->auto_repair, .limit = (uint32_t)c->auto_repair_limit};
@@ -100,6 +107,8 @@ void hf_server_apply_client_settings(struct hf_server *s)
     s->clients->config.is_certificate_login = strcmp(s->config.tls_auth_user, "CN") == 0;
     set_net_limits(&s->config, hf_net_config_live(s->net));
     hf_net_want_events(s->net, hf_notify_event_classes(s->config.events));
+    if (s->kafka != NULL)
+        set_kafka_limits(&s->config, hf_kafka_config_live(s->kafka));
 }
 
 void hf_server_apply_settings(struct hf_server *s)

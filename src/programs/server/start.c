@@ -30,7 +30,7 @@
 
 /* ---- the replica ---------------------------------------------------------------------------------- */
 
-/* Advertises the cluster port or the Sentinel port to the other nodes, if it is enabled. */
+/* Advertises a further port for clients to the other nodes, if it is enabled. */
 static void add_port(struct hf_endpoints *list, enum hf_protocol protocol, const struct hf_config *c,
                      const char *listen, const char *advertise)
 {
@@ -210,6 +210,8 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     hf_endpoints_add(&nc.consensus.endpoints, HF_PROTOCOL_REDIS, s->client_address);
     add_port(&nc.consensus.endpoints, HF_PROTOCOL_REDIS_CLUSTER, c, c->cluster_listen, c->cluster_advertise);
     add_port(&nc.consensus.endpoints, HF_PROTOCOL_SENTINEL, c, c->sentinel_listen, c->sentinel_advertise);
+    add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA, c, c->kafka_listen, c->kafka_advertise);
+    add_port(&nc.consensus.endpoints, HF_PROTOCOL_KAFKA_SECOND, c, c->kafka_second_listen, c->kafka_second_advertise);
     hf_server_open_settings(s);
     return hf_replica_open(s->env, &nc, s->stats, &s->node, why, why_size);
 }

@@ -59,6 +59,14 @@ static const struct hf_node_status *lend_status(void *data)
 
 /* ---- hf_local_ops ------------------------------------------------------------------------------------- */
 
+static void other_clients(void *data, bool (*cb)(void *arg, struct hf_client *client), void *arg)
+{
+    struct hf_server *s = data;
+
+    if (s->kafka != NULL)
+        hf_kafka_visit_clients(s->kafka, cb, arg);
+}
+
 static void config_resetstat(void *data)
 {
     hf_stats_mark(((struct hf_server *)data)->stats);
@@ -137,6 +145,7 @@ struct hf_local_ops hf_server_local_ops(struct hf_server *s)
                                  .config_get = hf_server_get_settings,
                                  .config_resetstat = config_resetstat,
                                  .history = history,
+                                 .clients = other_clients,
                                  .auth = auth,
                                  .auth_required = auth_required,
                                  .shutdown = shutdown_command,

@@ -33,11 +33,23 @@ static void on_net_closed(void *data)
     hf_uv_env_stop(s->env);
 }
 
-static void on_retired(void *data)
+static void on_kafka_closed(void *data)
 {
     struct hf_server *s = data;
 
     hf_net_close(s->net, on_net_closed, s);
+}
+
+static void close_fronts(void *data)
+{
+    struct hf_server *s = data;
+    struct hf_kafka *kafka = s->kafka;
+
+    s->kafka = NULL;
+    if (kafka != NULL)
+        hf_kafka_close(kafka, on_kafka_closed, s);
+    else
+        on_kafka_closed(s);
 }
 
 static void on_stop_timeout(struct hf_timer *timer)
@@ -59,7 +71,7 @@ void hf_server_stop(struct hf_server *s, const char *why)
     s->stop_timer = (struct hf_timer){.data = s, .cb = on_stop_timeout};
     s->env->timer_start(s->env, &s->stop_timer, STOP_MS);
     hf_clients_stop_accepting(s->clients);
-    hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, on_retired, s);
+    hf_replica_retire(s->node, s->config.election_timeout_ms * 2 + 500, close_fronts, s);
 }
 
 static void on_signal(void *data, int signum)
@@ -147,7 +159,7 @@ void hf_server_close(struct hf_server *s)
 
     s->is_stopping = true;
     if (has_start_failed && s->net) {
-        hf_net_close(s->net, on_net_closed, s);
+        close_fronts(s);
         hf_uv_env_run(s->env);
     }
     s->env->timer_stop(s->env, &s->name_timer);

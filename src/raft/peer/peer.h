@@ -54,7 +54,13 @@ struct hf_peer_probes {
 };
 
 /* The protocols in which a node serves clients. The numbers are on the wire. */
-enum hf_protocol { HF_PROTOCOL_REDIS = 1, HF_PROTOCOL_REDIS_CLUSTER = 2, HF_PROTOCOL_SENTINEL = 3 };
+enum hf_protocol {
+    HF_PROTOCOL_REDIS = 1,
+    HF_PROTOCOL_REDIS_CLUSTER = 2,
+    HF_PROTOCOL_SENTINEL = 3,
+    HF_PROTOCOL_KAFKA = 4,
+    HF_PROTOCOL_KAFKA_SECOND = 5,
+};
 
 /* Where a node serves clients: at most one address per protocol. */
 #define HF_ENDPOINTS_MAX 6u
