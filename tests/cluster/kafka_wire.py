@@ -3,23 +3,33 @@
 Messages are described by layouts, one letter for each field:
     ? bool   b int8   h int16   i int32   q int64   u UUID   s string   y bytes
     [...] an array of structures, as a list of tuples      {.} an array of single values, as a list
-None is null. The client knows which versions are flexible, and adds the compact lengths and tagged fields.
+None is null, and ~ marks a field that may be null. The client adds the compact lengths and the tagged fields of
+flexible versions.
 
     error, apis = Kafka(node.kafka_port).call(API_VERSIONS, 0, "", (), "h[hhh]")
 """
 import io
+import os
 import socket
 import struct
 
 from harness import PATIENCE
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, FIND_COORDINATOR, API_VERSIONS, INIT_PRODUCER_ID = 0, 1, 2, 3, 10, 18, 22
-FIRST_FLEXIBLE = {0: 9, 1: 12, 2: 6, 3: 9, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5, 16: 3, 18: 3, 19: 5,
-                  20: 4, 21: 2, 22: 2, 24: 3, 25: 3, 26: 3, 28: 3, 32: 4, 36: 2, 37: 2, 42: 2, 44: 1, 60: 0}
+
+
+def read_layouts():
+    with open(os.path.join(os.path.dirname(__file__), "../golden/kafka/layouts.txt"), encoding="ascii") as f:
+        rows = [line.replace("-", "").strip().split(" ")[1:] for line in f if not line.startswith("#")]
+    return {(int(key), version): (flexible == "1", *layouts) for key, first, last, flexible, *layouts in rows
+            for version in range(int(first), int(last) + 1)}
+
+
+LAYOUTS = read_layouts()  # {(key, version): (is flexible, request, response)}
 
 
 def is_flexible(key, version):
-    return key in FIRST_FLEXIBLE and version >= FIRST_FLEXIBLE[key]
+    return (key, version) in LAYOUTS and LAYOUTS[key, version][0]
 
 
 def varint(n):
@@ -34,7 +44,7 @@ def read_varint(f):
 def fields_of(layout):
     """Splits a layout into its top-level fields."""
     fields, depth = [], 0
-    for letter in layout.replace(" ", ""):
+    for letter in layout.replace(" ", "").replace("~", ""):
         if depth == 0:
             fields.append("")
         fields[-1] += letter
@@ -184,6 +194,11 @@ class Kafka:
     def call(self, key, version, layout, values, response_layout):
         self.send(key, version, layout, values)
         return self.receive(response_layout)
+
+    def ask(self, key, version, *values):
+        """`call` with Kafka's own layouts."""
+        _, layout, response_layout = LAYOUTS[key, version]
+        return self.call(key, version, layout, values, response_layout)
 
     def is_closed(self):
         """Waits for a response or for the end of the connection."""

@@ -26,6 +26,7 @@ fuzz_targets = {
   'heal': {'deps': [integrity_dep, local_dep]},
   'history': {'deps': [jepsen_check_dep]},
   'journal': {'deps': [journal_dep, sim_world_dep]},
+  'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
   'proxy': {'deps': [proxy_dep, resp_dep, apply_dep, consensus_dep], 'inc': [propose_doubles_inc],
     'sources': propose_doubles},
