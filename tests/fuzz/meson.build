@@ -35,7 +35,7 @@ fuzz_targets = {
   'reply': {'deps': [resp_dep]},
   'resp': {'deps': [resp_dep]},
   'script': {'deps': [script_dep, resp_dep]},
-  'snapshot': {'deps': [snapshot_dep, sim_world_dep]},
+  'snapshot': {'deps': [snapshot_dep, sim_world_dep], 'sources': files('../unit/snapshot/no_blocks.c')},
   'state': {'deps': [entry_dep, resp_dep, inspect_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],
     'sources': fuzz_harness},
   'ui': {'deps': [ui_dep, jansson_dep]},

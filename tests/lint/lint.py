@@ -108,7 +108,7 @@ PUBLIC = {
     "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
     "store": "items long pause redo rewrite settings subscribers verify",
     "records": "owner remote",
-    "inspect": "scrub show",
+    "inspect": "blocks scrub show",
 
     "command": "args carrier client doc events feed hidden local_ops metrics monitor nest operation ops redis resource "
                "rows status subscription",

@@ -69,6 +69,8 @@ void hf_healer_on_send_failed(struct hf_healer *h, uint64_t member, const char *
 /* snapshots.may_receive, unless consensus has refused. has_room: the disk has space for the copy. False with `why`. */
 bool hf_healer_may_receive(struct hf_healer *h, uint64_t member, const struct hf_snapshot_info *info, bool has_room,
                            char *why, size_t why_size);
+/* snapshots.next_lender */
+uint64_t hf_healer_next_lender(struct hf_healer *h, uint64_t member);
 /* A swap has ended, possibly by failing and leaving the state suspended. Returns true if on_placed requested it. */
 bool hf_healer_on_swapped(struct hf_healer *h);
 /* state.on_durable */

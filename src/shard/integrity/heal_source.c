@@ -170,3 +170,22 @@ void hf_healer_on_durable(struct hf_healer *h, uint64_t index)
 {
     h->durable_index = index;
 }
+
+uint64_t hf_healer_next_lender(struct hf_healer *h, uint64_t member)
+{
+    struct hf_consensus_status status;
+    uint64_t first = 0, next = 0;
+
+    if (h->is_closed || !h->parts.policy->is_enabled)
+        return 0;
+    hf_consensus_status(h->parts.consensus, &status);
+    for (const struct hf_consensus_member *m = status.members; m < status.members + status.n_members; m++) {
+        if (m->id == status.node_id || !m->is_connected)
+            continue;
+        if (first == 0 || m->id < first)
+            first = m->id;
+        if (m->id > member && (next == 0 || m->id < next))
+            next = m->id;
+    }
+    return next != 0 ? next : first;
+}

@@ -1,11 +1,12 @@
-/* scrub.c: the schedule of the scrub and its steps. The journal is read by its own thread, a piece at a time; every
- * other step is one job. A step that reads the database holds it (inspect/scrub.h) for its own duration only, so an
- * interruption costs one step and not the whole scrub. */
+/* scrub.c: the schedule of the scrub and its steps. The journal is read by its own thread, a piece at a time, and
+ * the blocks of topics by one job for each piece; every other step is one job. A step that reads the database holds it
+ * (inspect/scrub.h) for its own duration only, so an interruption costs one step and not the whole scrub. */
 #include "integrity/scrub.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "inspect/blocks.h"
 #include "inspect/scrub.h"
 
 #include <inttypes.h>
@@ -18,16 +19,19 @@
 #define RETRY_MS       600000u /* after a scrub that did not complete */
 #define ATTEMPTS_MAX   10u     /* of one step */
 #define PIECE_BYTES    (256u << 10) /* of the journal */
+#define PAGE_BLOCKS    1024u        /* listed at one time */
+#define BLOCKS_BYTES   (1u << 20)   /* of blocks in one job */
 #define RECORD_BYTES   16u          /* i64 completed_ms, u64 verified_index */
 
-enum step { STEP_IDLE = 0, STEP_JOURNAL, STEP_PAGES, STEP_STRUCTURE, STEP_ROWS, STEP_RECORD };
+enum step { STEP_IDLE = 0, STEP_JOURNAL, STEP_PAGES, STEP_STRUCTURE, STEP_ROWS, STEP_BLOCKS, STEP_RECORD };
 
 static const struct {
     const char *name;
     uint32_t from_percent;
 } steps[] = {[STEP_IDLE] = {"idle", 0},   [STEP_JOURNAL] = {"journal", 0},
              [STEP_PAGES] = {"pages", 5}, [STEP_STRUCTURE] = {"structure", 25},
-             [STEP_ROWS] = {"rows", 70},  [STEP_RECORD] = {"rows", 99}};
+             [STEP_ROWS] = {"rows", 70},  [STEP_BLOCKS] = {"blocks", 99},
+             [STEP_RECORD] = {"rows", 99}};
 
 struct hf_scrub {
     struct hf_env *env;
@@ -61,12 +65,17 @@ struct hf_scrub {
     uint32_t percent;
     struct hf_log_check log;
     uint64_t next_piece_ms;
+    struct hf_records_hold files; /* while a page of `blocks` is in use */
+    uint64_t n_bad_blocks, reported_segment;
 
     /* These belong to the job while is_reading. */
     struct hf_job job;
     struct hf_throttle throttle;
     char *path;
     uint64_t first_offset, offset, index;
+    struct hf_block_list blocks;
+    uint32_t n_checked, n_bad; /* of that page; n_bad: in this job */
+    uint64_t piece_bytes;
     int rc;
     char why[HF_FAULT_TEXT_BYTES];
 
@@ -109,6 +118,40 @@ static int check_database(struct hf_scrub *s)
     return rc;
 }
 
+/* A piece lies within one segment. The hold on the files began before the page was listed, so none of them can have
+ * been deleted. */
+static int check_blocks(struct hf_scrub *s)
+{
+    struct hf_block_list *list = &s->blocks;
+    struct hf_buf bytes = {0};
+    int rc = 0;
+
+    s->n_bad = 0;
+    s->piece_bytes = 0;
+    if (s->n_checked == list->n) {
+        s->n_checked = list->n = 0;
+        rc = hf_block_list_live(list, s->path, s->config.vfs, s->why, sizeof s->why);
+    }
+    while (rc == 0 && s->n_checked < list->n && s->piece_bytes < BLOCKS_BYTES) {
+        const struct hf_block *b = &list->blocks[s->n_checked];
+
+        if (s->piece_bytes != 0 && b->segment != b[-1].segment)
+            break;
+        bytes.len = 0;
+        rc = hf_block_load(s->env->fs, hf_records_dir(s->config.records), b, &bytes);
+        if (rc == HF_E_NOENT || rc == HF_E_CORRUPT || rc == HF_E_IO) {
+            s->n_bad++;
+            rc = 0;
+        } else if (rc != 0) {
+            snprintf(s->why, sizeof s->why, "cannot read segment %" PRIu64 ": %s", b->segment, hf_strerror(rc));
+        }
+        s->n_checked++;
+        s->piece_bytes += b->length;
+    }
+    hf_buf_free(&bytes);
+    return rc;
+}
+
 static void run_step(struct hf_job *job)
 {
     struct hf_scrub *s = job->data;
@@ -119,6 +162,8 @@ static void run_step(struct hf_job *job)
         hf_store_u64(record, (uint64_t)s->start_wall_ms);
         hf_store_u64(record + 8, s->index);
         s->rc = hf_fs_write_small(s->env->fs, s->record_path, record, sizeof record);
+    } else if (s->step == STEP_BLOCKS) {
+        s->rc = check_blocks(s);
     } else {
         s->rc = check_database(s);
     }
@@ -126,8 +171,19 @@ static void run_step(struct hf_job *job)
 
 /* ---- one scrub ----------------------------------------------------------------------------------- */
 
+static void release_files(struct hf_scrub *s)
+{
+    if (s->config.records)
+        hf_records_release(s->config.records, &s->files);
+}
+
 static void enter(struct hf_scrub *s, enum step step)
 {
+    release_files(s);
+    hf_block_list_free(&s->blocks);
+    s->blocks = (struct hf_block_list){.n_max = PAGE_BLOCKS};
+    s->n_checked = 0;
+    s->n_bad_blocks = s->reported_segment = 0;
     s->step = step;
     s->attempts = 0;
     s->offset = 0;
@@ -208,6 +264,41 @@ static void show_progress(struct hf_scrub *s)
     }
 }
 
+static uint64_t pause_after(struct hf_scrub *s, uint64_t bytes)
+{
+    uint64_t rate = atomic_load(&s->throttle.rate_bytes), pause_ms = rate != 0 ? (bytes * 1000 + rate - 1) / rate : 0;
+
+    hf_counter_add(s->read_bytes, bytes);
+    s->next_piece_ms = now_ms(s) + pause_ms;
+    return smaller(pause_ms, TICK_MS);
+}
+
+/* The scrub continues after a bad block, so that one pass has all of them repaired. */
+static void blocks_done(struct hf_scrub *s)
+{
+    bool is_page_done = s->n_checked == s->blocks.n;
+
+    s->env->timer_start(s->env, &s->timer, pause_after(s, s->piece_bytes));
+    s->n_bad_blocks += s->n_bad;
+    if (s->n_bad != 0 && s->reported_segment != s->blocks.blocks[s->n_checked - 1].segment) {
+        s->reported_segment = s->blocks.blocks[s->n_checked - 1].segment;
+        s->events.on_bad_segment(s->events.data, s->reported_segment);
+    }
+    if (is_page_done)
+        release_files(s);
+    if (s->rc != 0 && is_file_replaced(s)) {
+        enter(s, STEP_BLOCKS);
+    } else if (s->rc != 0) {
+        end(s, HF_SCRUB_FAILED, s->why);
+    } else if (is_page_done && s->blocks.is_last && s->n_bad_blocks == 0) {
+        enter(s, STEP_RECORD);
+    } else if (is_page_done && s->blocks.is_last) {
+        snprintf(s->why, sizeof s->why, "%s: %" PRIu64 " blocks of topics are damaged or missing",
+                 hf_records_dir(s->config.records), s->n_bad_blocks);
+        end(s, HF_SCRUB_DAMAGED, s->why);
+    }
+}
+
 static void step_done(struct hf_job *job)
 {
     struct hf_scrub *s = job->data;
@@ -216,6 +307,10 @@ static void step_done(struct hf_job *job)
     if (s->is_closing)
         return;
     show_progress(s);
+    if (s->step == STEP_BLOCKS) {
+        blocks_done(s);
+        return;
+    }
     if (s->step == STEP_RECORD) {
         if (s->rc != 0)
             HF_LOG_WARN("scrub", "cannot record the scrub; the next start repeats it", "file=%s error=\"%s\"",
@@ -224,7 +319,7 @@ static void step_done(struct hf_job *job)
     } else if (needs_hold(s->step) && is_file_replaced(s)) {
         enter(s, STEP_PAGES);
     } else if (s->rc == 0) {
-        enter(s, s->step + 1);
+        enter(s, s->step == STEP_ROWS && !s->config.records ? STEP_RECORD : s->step + 1);
     } else if (s->rc == HF_E_CORRUPT) {
         report(s);
     } else if (s->rc != HF_E_CANCELED && s->offset == s->first_offset && ++s->attempts >= ATTEMPTS_MAX) {
@@ -246,14 +341,12 @@ static void set_rate(struct hf_scrub *s)
 static void piece_done(struct hf_log_check *log, int rc)
 {
     struct hf_scrub *s = log->data;
-    uint64_t rate = atomic_load(&s->throttle.rate_bytes),
-             pause_ms = rate != 0 ? (log->bytes * 1000 + rate - 1) / rate : 0;
+    uint64_t pause_ms;
 
     s->is_reading = false;
     if (rc == HF_E_CLOSED)
         return;
-    hf_counter_add(s->read_bytes, log->bytes);
-    s->next_piece_ms = now_ms(s) + pause_ms;
+    pause_ms = pause_after(s, log->bytes);
     snprintf(s->why, sizeof s->why, "%s", rc != 0 ? log->why : "");
     if (rc == HF_E_CORRUPT)
         report(s);
@@ -261,7 +354,7 @@ static void piece_done(struct hf_log_check *log, int rc)
         end(s, HF_SCRUB_FAILED, s->why);
     else if (log->is_done)
         enter(s, STEP_PAGES);
-    s->env->timer_start(s->env, &s->timer, smaller(pause_ms, TICK_MS));
+    s->env->timer_start(s->env, &s->timer, pause_ms);
 }
 
 static void start_step(struct hf_scrub *s)
@@ -274,6 +367,15 @@ static void start_step(struct hf_scrub *s)
         if (s->is_reading)
             hf_consensus_check_log(s->consensus, &s->log);
         return;
+    }
+    if (s->step == STEP_BLOCKS) {
+        const char *live = s->events.live_path(s->events.data);
+
+        if (!live || now_ms(s) < s->next_piece_ms)
+            return;
+        hf_free(s->path);
+        s->path = hf_strdup(live);
+        hf_records_hold(s->config.records, &s->files);
     }
     if (needs_hold(s->step)) {
         const char *live = s->events.live_path(s->events.data);
@@ -421,6 +523,8 @@ void hf_scrub_close(struct hf_scrub *s)
     atomic_store(&s->throttle.is_canceled, true);
     if (s->executor)
         s->env->executor_close(s->env, s->executor);
+    release_files(s);
+    hf_block_list_free(&s->blocks);
     hf_free(s->vfs);
     hf_free(s->record_path);
     hf_free(s->path);

@@ -17,6 +17,7 @@ struct hf_scrub_config {
     const char *dir; /* the data directory; borrowed */
     const char *vfs; /* SQLite VFS or NULL; copied */
     struct hf_scrub_policy policy;
+    struct hf_records *records; /* borrowed; NULL = the node has no blocks */
 };
 
 struct hf_scrub_events {
@@ -25,6 +26,8 @@ struct hf_scrub_events {
     const char *(*live_path)(void *data);
     /* Whether the scrub may hold the database now: only one holder at a time is possible. */
     bool (*may_hold)(void *data);
+    /* A segment has damaged or missing blocks. This is not a fault of the state. Required with `records`. */
+    void (*on_bad_segment)(void *data, uint64_t segment);
 };
 
 /* Reads DIR/scrubbed, the record of the last completed scrub. */
@@ -51,7 +54,7 @@ enum hf_scrub_result { HF_SCRUB_NONE = 0, HF_SCRUB_OK, HF_SCRUB_DAMAGED, HF_SCRU
 const char *hf_scrub_result_name(enum hf_scrub_result result);
 
 struct hf_scrub_status {
-    const char *step; /* "idle", "waiting", "journal", "pages", "structure" or "rows" */
+    const char *step; /* "idle", "waiting", "journal", "pages", "structure", "rows" or "blocks" */
     uint32_t percent;
     int64_t completed_ms; /* wall clock: the start of the last scrub or check that found no damage; 0 = never */
     /* The numbers of the last requested check and of the last finished one, and the latter's result. */

@@ -433,6 +433,16 @@ static bool may_receive(void *data, uint64_t member, const struct hf_snapshot_in
     return hf_healer_may_receive(node->healer, member, info, has_room, why, why_size);
 }
 
+static uint64_t next_lender(void *data, uint64_t member)
+{
+    return hf_healer_next_lender(((struct hf_replica *)data)->healer, member);
+}
+
+static void on_bad_segment(void *data, uint64_t segment)
+{
+    hf_snapshots_mend(((struct hf_replica *)data)->snapshots, segment);
+}
+
 static struct hf_link *state_link(void *data, uint64_t member)
 {
     return hf_consensus_state_link(((struct hf_replica *)data)->consensus, member);
@@ -554,13 +564,15 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
                                       .on_pin = on_pin,
                                       .on_delivered = on_delivered,
                                       .on_send_failed = on_send_failed,
-                                      .may_receive = may_receive};
+                                      .may_receive = may_receive,
+                                      .next_lender = next_lender};
     struct hf_snapshots_config snc = {.dir = config->consensus.dir,
                                       .vfs = config->state.store.vfs,
                                       .rate_bytes = config->snapshot_rate,
                                       .chunk_bytes = config->snapshot_chunk_bytes,
                                       .window_bytes = config->snapshot_window_bytes};
-    struct hf_scrub_events sce = {.data = node, .live_path = live_path, .may_hold = may_hold_for_scrub};
+    struct hf_scrub_events sce = {
+        .data = node, .live_path = live_path, .may_hold = may_hold_for_scrub, .on_bad_segment = on_bad_segment};
     struct hf_dispatch_config dc = config->dispatch;
     struct hf_state_events se = {.data = node,
                                  .on_durable = on_durable,
@@ -621,6 +633,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     hf_state_set_level_before(node->state, hf_consensus_level_before(node->consensus));
     node->durable_index = meta.applied_index;
     hf_gauge_set(node->durable_gauge, (int64_t)meta.applied_index);
+    snc.records = hf_state_records(node->state);
     rc = hf_snapshots_open(env, &snc, &sne, stats, &node->snapshots, why, why_size);
     if (rc < 0)
         goto fail;
@@ -631,8 +644,9 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->healer = hf_healer_open(env, &parts, &he);
     hf_healer_on_durable(node->healer, meta.applied_index);
     hf_snapshots_set_free_min(node->snapshots, config->free_bytes_min);
-    node->scrub = hf_scrub_open(env, &(struct hf_scrub_config){node->dir, config->state.store.vfs, config->scrub}, &sce,
-                                node->consensus, node->integrity, stats);
+    node->scrub =
+        hf_scrub_open(env, &(struct hf_scrub_config){node->dir, config->state.store.vfs, config->scrub, snc.records},
+                      &sce, node->consensus, node->integrity, stats);
     oc.scrub = node->scrub;
     oc.integrity = node->integrity;
     rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, hf_state_time_ms(node->state),
@@ -868,6 +882,7 @@ static struct status_block *new_status_block(struct hf_replica *node)
     hf_integrity_put_info(node->integrity, &lines);
     hf_compare_put_info(node->compare, &lines);
     hf_scrub_put_info(node->scrub, &lines);
+    hf_snapshots_put_info(node->snapshots, &lines);
     b = hf_calloc(1, sizeof *b + lines.len);
     b->status.integrity = hf_slice(memcpy(b->integrity, lines.data, lines.len), lines.len);
     hf_buf_free(&lines);

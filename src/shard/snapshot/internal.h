@@ -4,6 +4,11 @@
  *   local_copy.c  holding, sharing, reading and deleting copies, and moving them to separate files
  *   source.c      transfers to members
  *   target.c      receiving and verifying a copy
+ *   lend.c        lists and sends blocks at the request of a member
+ *   fill.c        finds the blocks of a list that this node lacks, and fetches them
+ *   rounds.c      the target's rounds of fills before a copy
+ *   mend.c        fills that repair damaged segments
+ *   backup_blocks.c  the blocks that follow the database in a backup
  *   wire.c        messages
  *   hash.c        the hash of a file
  *
@@ -19,8 +24,11 @@
 
 #include "base/mem.h"
 #include "base/sync_steps.h"
+#include "base/table.h"
 #include "base/util.h"
+#include "inspect/blocks.h"
 #include "inspect/scrub.h"
+#include "snapshot/fill.h"
 #include "snapshot/hash.h"
 #include "snapshot/snapshot.h"
 #include "snapshot/wire.h"
@@ -81,6 +89,8 @@ struct copy {
     struct hf_copy_wants wants; /* options for the job that prepares it */
     bool is_prepared;           /* that job was started */
     bool is_clean;              /* its result: `hold` reads a rewritten file, not the live database */
+    bool has_blocks;            /* of a copy for a backup; set by the job that takes the hold */
+    struct hf_records_hold files;
     struct hf_throttle throttle;
     uint32_t users;
     uint64_t idle_ms; /* when the last user left */
@@ -114,11 +124,29 @@ struct hf_snapshot_reader {
     uint8_t *buf;
     size_t cap, n, got;
     int rc;
+    /* backup_blocks.c */
+    struct hf_snapshot_request *request; /* until the blocks are counted */
+    struct hf_snapshot_blocks blocks;
+    struct hf_buf pages;                         /* a struct page_start for each page of the list */
+    struct hf_block_list list;                   /* one page */
+    uint64_t list_start, list_end, loaded_start; /* offsets within the blocks */
+    struct hf_records_read loading;
+    struct hf_buf loaded;
+    char why[256];
 };
 
 /* ---- source -------------------------------------------------------------------------------------- */
 
-enum send_phase { SEND_COPYING = 1, SEND_CONNECTING, SEND_OFFERED, SEND_SENDING, SEND_VERIFYING, SEND_DELIVERED };
+enum send_phase {
+    SEND_LOOKING = 1,
+    SEND_SEGMENTS,
+    SEND_COPYING,
+    SEND_CONNECTING,
+    SEND_OFFERED,
+    SEND_SENDING,
+    SEND_VERIFYING,
+    SEND_DELIVERED
+};
 
 struct transfer {
     struct transfer *next;
@@ -127,7 +155,7 @@ struct transfer {
     enum send_phase phase;
     unsigned attempts;
     struct copy *copy;    /* from SEND_CONNECTING on; counted in `users` */
-    struct hf_link *link; /* from SEND_OFFERED on */
+    struct hf_link *link; /* in SEND_SEGMENTS once that is sent, and from SEND_OFFERED on */
     uint64_t offer, window, sent, acked;
     uint64_t verify_done, verify_total;
     uint64_t progress_ms; /* time of the last progress; a new link alone does not count */
@@ -149,6 +177,8 @@ struct transfer {
     int rc;
     bool read_has_hash;
     uint8_t read_hash[16];
+    char *live; /* SEND_LOOKING */
+    bool has_blocks;
 };
 
 struct owed_failure {
@@ -189,6 +219,7 @@ struct incoming {
     struct hf_held_info next_held;
     struct hf_link *next_link;
     uint64_t next_member, next_store_id;
+    bool is_filling; /* the database is verified, and s->fill fetches its remaining blocks */
     /* writing */
     struct hf_buf filling, writing;
     bool is_dropped; /* the job's result is no longer wanted; remove the file */
@@ -210,6 +241,34 @@ struct incoming {
     unsigned verifiers; /* unfinished jobs */
     int sync_rc;
     char sync_why[256];
+};
+
+struct rounds {
+    struct hf_link *link; /* NULL = none are in progress */
+    uint64_t offer;
+    uint64_t fetched_before; /* in the previous round */
+    uint64_t used_ms;        /* when s->fill last worked; 0 = it remembers nothing */
+};
+
+/* ---- repair -------------------------------------------------------------------------------------- */
+
+struct damage {
+    struct hf_table_link link;
+    struct damage *next;
+    uint64_t segment;
+    uint64_t n_blocks; /* that were bad at the last check */
+    uint64_t member;   /* asked last */
+    uint64_t not_before_ms;
+    unsigned attempts;
+};
+
+struct mender {
+    struct hf_table by_segment;
+    struct damage *first, *last; /* waiting */
+    struct damage *current;
+    uint64_t n_blocks; /* the sum over all */
+    struct hf_fill fill;
+    struct hf_records_hold files;
 };
 
 /* ---- all of it ----------------------------------------------------------------------------------- */
@@ -242,12 +301,20 @@ struct hf_snapshots {
     uint64_t last_offer, pin;
     int64_t tokens; /* bytes that may be sent now; negative = overdrawn */
     uint64_t tokens_ns;
+    bool is_lenders_turn; /* to take tokens */
+    struct lender *lenders;
     /* target */
     struct incoming in;
+    struct rounds rounds;
+    struct hf_fill fill;
+    uint64_t last_request;
+    struct mender mender;
     struct {
         struct hf_counter *copies, *settled, *copies_failed, *sent_bytes, *received_bytes;
         struct hf_counter *send_started, *send_completed, *send_failed;
         struct hf_counter *receive_started, *receive_completed, *receive_failed;
+        struct hf_counter *repaired_blocks;
+        struct hf_gauge *damaged_blocks;
     } stats;
 };
 
@@ -266,6 +333,8 @@ void hf_snapshots_poke_in(struct hf_snapshots *s, uint64_t ms);
 int hf_snapshots_unlink(struct hf_fs *fs, const char *path);
 /* Sends one whole message. Returns the link's errors, such as HF_E_CLOSED and HF_E_BUSY. */
 HF_MUST_CHECK int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w);
+/* Sends FAILED. If that is not possible, the other end times out. */
+void hf_snapshots_say_failed(struct hf_link *link, uint64_t offer, enum hf_transfer_reason reason, const char *why);
 
 /* ---- local_copy.c -------------------------------------------------------------------------------------- */
 
@@ -286,8 +355,45 @@ void hf_copies_cancel(struct hf_snapshots *s);
 /* Call after the executors are closed. */
 void hf_copies_close(struct hf_snapshots *s);
 
+/* Completes the current read of a reader. */
+void hf_reader_finish(struct hf_snapshot_reader *r, int rc);
+
+/* ---- backup_blocks.c ----------------------------------------------------------------------------- */
+
+/* Counts the blocks that a new reader includes, and then passes the reader to the request. */
+void hf_reader_count_blocks(struct hf_snapshot_reader *r, struct hf_snapshot_request *req);
+/* Fills r->buf for the current read, which begins after the database. */
+void hf_reader_read_blocks(struct hf_snapshot_reader *r);
+
+/* ---- lend.c -------------------------------------------------------------------------------------- */
+
+/* Takes LIST and READ. */
+void hf_lend_message(struct hf_snapshots *s, struct hf_link *link, const struct hf_transfer_wire *w);
+/* With NULL: all links. */
+void hf_lend_link_down(struct hf_snapshots *s, struct hf_link *link);
+void hf_lend_work(struct hf_snapshots *s);
+
+/* ---- rounds.c ------------------------------------------------------------------------------------ */
+
+/* Takes SEGMENTS and FAILED. */
+void hf_rounds_message(struct hf_snapshots *s, struct hf_link *link, const struct hf_transfer_wire *w);
+/* Ends the rounds, if any, and lets their source continue. */
+void hf_rounds_finish(struct hf_snapshots *s);
+void hf_rounds_link_down(struct hf_snapshots *s, struct hf_link *link);
+void hf_rounds_work(struct hf_snapshots *s);
+void hf_rounds_tick(struct hf_snapshots *s, uint64_t now_ms);
+
+/* ---- mend.c -------------------------------------------------------------------------------------- */
+
+void hf_mend_open(struct hf_snapshots *s, struct hf_stats *stats);
+void hf_mend_work(struct hf_snapshots *s);
+/* Call after the executors are closed. */
+void hf_mend_close(struct hf_snapshots *s);
+
 /* ---- source.c ------------------------------------------------------------------------------------ */
 
+/* Whether the rate limit allows sending now. If not, the work task runs again when it does. */
+bool hf_source_has_tokens(struct hf_snapshots *s);
 /* Whether some transfer waits for a copy. */
 bool hf_source_wants_copy(const struct hf_snapshots *s);
 /* Gives each waiting transfer a suitable ready copy, if there is one. */

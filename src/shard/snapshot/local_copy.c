@@ -8,6 +8,8 @@
  * ends before it is read. For any other copy, each page is verified when it is read, and the target recomputes the
  * digest. The source verifies such a copy in advance if the file has no checksums, or if a target refused the last one.
  *
+ * The segment files that a copy names are kept for as long as it exists.
+ *
  * All readers share a copy. It is reused while it is recent enough, and deleted after it has been unused for
  * keep_ms. */
 #include "snapshot/internal.h"
@@ -25,6 +27,8 @@ static void free_copy(struct copy *c)
 {
     HF_ASSERT(c->file == NULL);
     HF_ASSERT(c->hold == NULL);
+    if (c->s->config.records != NULL)
+        hf_records_release(c->s->config.records, &c->files);
     hf_held_info_free(&c->held);
     hf_file_hash_free(c->hash);
     hf_free(c->path);
@@ -94,6 +98,13 @@ static void make_run(struct hf_job *job)
     if (info.configuration.len > HF_COPY_CONFIGURATION_MAX || info.index == 0 || info.bytes == 0) {
         snprintf(c->why, sizeof(c->why), "nothing was applied to the database yet");
         c->rc = HF_E_AGAIN;
+    }
+    if (c->rc == 0 && c->wants.is_clean && c->s->config.records != NULL) {
+        struct hf_block_list list = {.n_max = 1, .with_remote = true};
+
+        c->rc = hf_block_list_held(&list, c->hold, c->why, sizeof(c->why));
+        c->has_blocks = list.n != 0;
+        hf_block_list_free(&list);
     }
     c->wal_bytes_before = hf_store_hold_wal_bytes(c->hold);
 }
@@ -255,6 +266,8 @@ static void start_copy(struct hf_snapshots *s, const char *live)
     c->next = s->copies;
     s->copies = c;
     s->n_copies++;
+    if (s->config.records != NULL)
+        hf_records_hold(s->config.records, &c->files);
     c->job = (struct hf_job){.data = c, .run = make_run, .done = make_done};
     s->env->executor_submit(s->env, s->executor, &c->job);
 }
@@ -599,7 +612,11 @@ static void serve_requests(struct hf_snapshots *s)
         hf_held_info_set(&r->held, &c->held.info);
         r->next = s->readers;
         s->readers = r;
-        req->cb(req, 0, r, NULL);
+        r->blocks.are_any = c->has_blocks;
+        if (c->has_blocks && req->blocks != HF_BLOCKS_NONE)
+            hf_reader_count_blocks(r, req);
+        else
+            req->cb(req, 0, r, NULL);
         c = s->requests != NULL ? recent_copy(s, s->requests->at_least) : NULL;
     }
 }
@@ -685,6 +702,11 @@ bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
     return r->copy != NULL && r->copy->is_clean;
 }
 
+struct hf_snapshot_blocks hf_snapshot_reader_blocks(const struct hf_snapshot_reader *r)
+{
+    return r->blocks;
+}
+
 static void reader_run(struct hf_job *job)
 {
     struct hf_snapshot_reader *r = job->data;
@@ -692,27 +714,33 @@ static void reader_run(struct hf_job *job)
     r->rc = r->got == 0 ? 0 : hf_copies_read(r->copy, r->read->offset, r->buf, r->got);
 }
 
-static void reader_done(struct hf_job *job)
+void hf_reader_finish(struct hf_snapshot_reader *r, int rc)
 {
-    struct hf_snapshot_reader *r = job->data;
     struct hf_snapshot_read *read = r->read;
 
     r->read = NULL;
-    if (r->s == NULL || r->s->is_closing)
-        return;
-    if (r->rc != 0)
+    if (r->s != NULL && !r->s->is_closing)
+        read->cb(read, rc, hf_slice(r->buf, rc == 0 ? r->got : 0));
+}
+
+static void reader_done(struct hf_job *job)
+{
+    struct hf_snapshot_reader *r = job->data;
+
+    if (r->rc != 0 && r->s != NULL)
         hf_copies_unreadable(r->copy, r->rc);
-    read->cb(read, r->rc, hf_slice(r->buf, r->rc == 0 ? r->got : 0));
+    hf_reader_finish(r, r->rc);
 }
 
 void hf_snapshot_reader_read(struct hf_snapshot_reader *r, struct hf_snapshot_read *read)
 {
-    uint64_t left;
+    uint64_t end, left;
 
     HF_ASSERT(r->read == NULL);
     if (r->s == NULL)
         return;
-    left = read->offset < r->copy->bytes ? r->copy->bytes - read->offset : 0;
+    end = r->copy->bytes + (read->offset < r->copy->bytes ? 0 : r->blocks.bytes);
+    left = read->offset < end ? end - read->offset : 0;
     r->got = read->n < left ? read->n : (size_t)left;
     if (r->got > r->cap) {
         hf_free(r->buf);
@@ -720,6 +748,10 @@ void hf_snapshot_reader_read(struct hf_snapshot_reader *r, struct hf_snapshot_re
         r->cap = r->got;
     }
     r->read = read;
+    if (r->got != 0 && read->offset >= r->copy->bytes) {
+        hf_reader_read_blocks(r);
+        return;
+    }
     r->job = (struct hf_job){.data = r, .run = reader_run, .done = reader_done};
     r->s->env->executor_submit(r->s->env, r->s->executor, &r->job);
 }
@@ -736,6 +768,9 @@ void hf_snapshot_reader_close(struct hf_snapshot_reader *r)
         hf_copies_release(r->copy);
     }
     hf_held_info_free(&r->held);
+    hf_buf_free(&r->pages);
+    hf_block_list_free(&r->list);
+    hf_buf_free(&r->loaded);
     hf_free(r->buf);
     hf_free(r);
 }

@@ -87,11 +87,20 @@ int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w)
     return rc;
 }
 
+void hf_snapshots_say_failed(struct hf_link *link, uint64_t offer, enum hf_transfer_reason reason, const char *why)
+{
+    struct hf_transfer_wire w = {.type = HF_TRANSFER_FAILED, .offer = offer, .reason = reason};
+
+    snprintf(w.why, sizeof(w.why), "%s", why);
+    (void)!hf_snapshots_say(link, &w);
+}
+
 /* ---- the clock ----------------------------------------------------------------------------------- */
 
 static bool is_idle(const struct hf_snapshots *s)
 {
-    return s->transfers == NULL && s->requests == NULL && s->copies == NULL && !hf_target_is_busy(s);
+    return s->transfers == NULL && s->requests == NULL && s->copies == NULL && !hf_target_is_busy(s) &&
+           s->rounds.used_ms == 0 && s->mender.by_segment.n == 0;
 }
 
 /* Everything that can be done now. */
@@ -102,8 +111,13 @@ static void work(struct hf_task *task)
     if (s->is_closing)
         return;
     hf_copies_work(s);
+    if (s->is_lenders_turn)
+        hf_lend_work(s);
     hf_source_work(s);
+    hf_lend_work(s);
+    hf_rounds_work(s);
     hf_target_work(s);
+    hf_mend_work(s);
     hf_source_tell(s);
     if (!is_idle(s) && !hf_timer_is_active(&s->tick))
         s->env->timer_start(s->env, &s->tick, HF_COPY_TICK_MS);
@@ -116,6 +130,7 @@ static void tick_cb(struct hf_timer *timer)
 
     hf_copies_tick(s);
     hf_source_tick(s, now);
+    hf_rounds_tick(s, now);
     hf_target_tick(s, now);
     hf_snapshots_poke(s);
 }
@@ -295,6 +310,8 @@ int hf_snapshots_open(struct hf_env *env, const struct hf_snapshots_config *conf
     s->retry.cb = retry_cb;
     register_stats(s, stats);
     hf_target_open(s);
+    hf_fill_init(&s->fill, s, true);
+    hf_mend_open(s, stats);
     *out = s;
     return 0;
 }
@@ -314,6 +331,9 @@ void hf_snapshots_close(struct hf_snapshots *s)
     env->timer_stop(env, &s->retry);
     env->executor_close(env, s->executor);
     env->executor_close(env, s->syncer);
+    hf_lend_link_down(s, NULL);
+    hf_mend_close(s);
+    hf_fill_free(&s->fill);
     hf_source_close(s);
     hf_target_close(s);
     hf_copies_close(s);
@@ -345,6 +365,10 @@ void hf_snapshots_on_link_up(struct hf_snapshots *s, struct hf_link *link)
 
 void hf_snapshots_on_link_down(struct hf_snapshots *s, struct hf_link *link)
 {
+    hf_lend_link_down(s, link);
+    hf_rounds_link_down(s, link);
+    hf_fill_link_down(&s->fill, link);
+    hf_fill_link_down(&s->mender.fill, link);
     if (hf_link_is_dialed(link))
         hf_source_link_down(s, link);
     else
@@ -361,10 +385,16 @@ void hf_snapshots_on_message(struct hf_snapshots *s, struct hf_link *link, uint8
         hf_link_close(link);
         return;
     }
-    if (hf_link_is_dialed(link))
+    if (w.type == HF_TRANSFER_LIST || w.type == HF_TRANSFER_READ) {
+        hf_lend_message(s, link, &w);
+    } else if (w.type == HF_TRANSFER_BLOCKS || w.type == HF_TRANSFER_BYTES) {
+        hf_fill_message(&s->fill, link, &w);
+        hf_fill_message(&s->mender.fill, link, &w);
+    } else if (hf_link_is_dialed(link)) {
         hf_source_message(s, link, &w);
-    else
+    } else {
         hf_target_message(s, link, &w);
+    }
 }
 
 uint32_t hf_snapshots_progress(const struct hf_snapshots *s, struct hf_snapshot_progress *out, uint32_t n)

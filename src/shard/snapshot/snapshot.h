@@ -13,6 +13,9 @@
  * and opens the file, recomputes the state digest, and replies VERIFIED. A broken transfer resumes at the target's
  * offset. snapshot/wire.h describes the wire format.
  *
+ * The blocks of topics travel separately. The target fetches most of them before the copy is made, while no journal is
+ * pinned, and the rest before it replies VERIFIED. The same mechanism repairs a node's damaged blocks.
+ *
  * The target writes to DIR/incoming.db. A verified file stays there until it is taken for an install, or another offer
  * replaces it. Files left by a crash are removed at open. */
 #ifndef HF_SNAPSHOT_SNAPSHOT_H
@@ -21,6 +24,7 @@
 #include "base/env.h"
 #include "base/stats.h"
 #include "peer/peer.h"
+#include "records/records.h"
 #include "store/store.h"
 
 #include <stdbool.h>
@@ -29,12 +33,13 @@
 struct hf_snapshots;
 
 struct hf_snapshots_config {
-    const char *dir;         /* the node's data directory: copies are DIR/copy-*.db, DIR/incoming.db. Copied. */
-    const char *vfs;         /* SQLite VFS or NULL. Copied. */
-    uint64_t rate_bytes;     /* bytes per second, for all targets together; 0 = unlimited */
-    uint64_t chunk_bytes;    /* default 252 KiB, which fits one peer frame with its header */
-    uint64_t window_bytes;   /* unacknowledged bytes of one transfer (default 8 MiB) */
-    uint64_t copy_ms_max;    /* a local copy that takes longer is abandoned (default 600 s; R14) */
+    const char *dir;            /* the node's data directory: copies are DIR/copy-*.db, DIR/incoming.db. Copied. */
+    const char *vfs;            /* SQLite VFS or NULL. Copied. */
+    struct hf_records *records; /* borrowed; NULL = the node has no blocks */
+    uint64_t rate_bytes;        /* bytes per second, for all targets together; 0 = unlimited */
+    uint64_t chunk_bytes;       /* default 252 KiB, which fits one peer frame with its header */
+    uint64_t window_bytes;      /* unacknowledged bytes of one transfer (default 8 MiB) */
+    uint64_t copy_ms_max;       /* a local copy that takes longer is abandoned (default 600 s; R14) */
     uint64_t hold_wal_bytes; /* a hold ends when the WAL has grown by more than this, and also by more than the smaller
                                 of the database's size and four times this (default 256 MiB; R14) */
     uint64_t idle_ms_max;    /* a transfer fails after this long without progress (default 30 s; R17) */
@@ -72,6 +77,9 @@ struct hf_snapshots_events {
      * short. info->bytes is the amount still to come: less than the file when a transfer resumes, and 0 if it is
      * complete. Unlike the other events, this one is called from inside hf_snapshots_on_message. */
     bool (*may_receive)(void *data, uint64_t member, const struct hf_snapshot_info *info, char *why, size_t why_size);
+    /* Returns the member to ask for a damaged block after this one (0 at first), in a cycle over the reachable members.
+     * Returns 0 if there is none, or if repairs are not allowed. Required with `records`. */
+    uint64_t (*next_lender)(void *data, uint64_t member);
 };
 
 /* Also removes files left by an earlier process. */
@@ -109,18 +117,27 @@ void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes);
 
 /* Requests a verified local copy for a backup. cb is called once, with 0 and a reader, or with an error and `why`. */
 struct hf_snapshot_reader;
+enum hf_backup_blocks { HF_BLOCKS_NONE = 0, HF_BLOCKS_LOCAL, HF_BLOCKS_ALL /* also from the tier */ };
 struct hf_snapshot_request {
     void *data;
     void (*cb)(struct hf_snapshot_request *req, int rc, struct hf_snapshot_reader *reader, const char *why);
     uint64_t at_least; /* minimum index of the copy; the live database must have committed it */
-    void *impl;        /* private */
+    enum hf_backup_blocks blocks;
+    void *impl; /* private */
 };
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req);
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r);
 /* Whether the copy contains live rows only. If disk space was too short for a rewrite, it is the database file
  * unchanged. */
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
-/* Reads n bytes at `offset` on the executor. cb borrows the bytes. A reader allows one read at a time. */
+struct hf_snapshot_blocks {
+    bool are_any;      /* the state has blocks, whether or not they were requested */
+    uint64_t bytes;    /* of the requested ones, which follow the database in the order of inspect/blocks.h */
+    uint64_t n_remote; /* segments that HF_BLOCKS_LOCAL leaves out */
+};
+struct hf_snapshot_blocks hf_snapshot_reader_blocks(const struct hf_snapshot_reader *r);
+/* Reads n bytes at `offset`, or fewer at the end of the database and of the blocks. cb borrows the bytes. A reader
+ * allows one read at a time. */
 struct hf_snapshot_read {
     void *data;
     void (*cb)(struct hf_snapshot_read *read, int rc, struct hf_slice bytes);
@@ -140,12 +157,21 @@ bool hf_snapshots_received(const struct hf_snapshots *s, uint64_t index, uint64_
 /* Returns the path of that file, DIR/incoming.db. The file now belongs to the caller, which renames it. */
 const char *hf_snapshots_take(struct hf_snapshots *s);
 
+/* ---- repair of blocks --------------------------------------------------------------------------------- */
+
+/* Checks all blocks of this segment that the last commit names, and replaces the damaged or missing ones with those of
+ * other members. Repeats that until it succeeds or the segment is dropped. */
+void hf_snapshots_mend(struct hf_snapshots *s, uint64_t segment);
+/* Appends lines for INFO. */
+void hf_snapshots_put_info(const struct hf_snapshots *s, struct hf_buf *out);
+
 /* ---- looking ------------------------------------------------------------------------------------------ */
 
 struct hf_snapshot_progress {
     uint64_t member; /* the other end */
     bool is_sending;
-    const char *phase; /* "copying", "connecting", "sending", "receiving", "verifying", "delivered", "received" */
+    const char
+        *phase; /* "segments", "copying", "connecting", "sending", "receiving", "verifying", "delivered", "received" */
     uint64_t index, done_bytes, total_bytes, bytes_per_second;
 };
 /* Describes up to n transfers, and returns the total number. */

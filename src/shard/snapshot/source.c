@@ -1,5 +1,7 @@
 /* source.c: transfers of a local copy to members. wire.h describes the protocol.
  *
+ *   LOOKING     a job finds out whether the state has blocks
+ *   SEGMENTS    the target fetches them in rounds. The journal is not pinned, because this may take hours
  *   COPYING     waiting for a copy that is recent enough
  *   CONNECTING  waiting for the link
  *   OFFERED     waiting for the target's reply
@@ -7,7 +9,7 @@
  *   VERIFYING   END was sent, or the target already had everything; the target is verifying
  *   DELIVERED   the target has a verified file; the owner is notified about once a second
  *
- * A broken link leads back to CONNECTING from every phase except COPYING. A failed transfer is discarded; the owner
+ * A broken link leads back to CONNECTING from every later phase. A failed transfer is discarded; the owner
  * receives the reason and may request another. */
 #include "snapshot/internal.h"
 
@@ -37,6 +39,7 @@ static void free_transfer(struct transfer *t)
         hf_copies_release(t->copy);
     hf_held_info_free(&t->delivered);
     hf_free(t->buf);
+    hf_free(t->live);
     hf_free(t);
 }
 
@@ -119,6 +122,45 @@ static void lose_delivered(struct transfer *t)
     set_progress(t);
 }
 
+/* An error is left to the copy, which reads the same pages. */
+static void look_run(struct hf_job *job)
+{
+    struct transfer *t = job->data;
+    struct hf_block_list list = {.n_max = 1};
+    char why[256];
+
+    t->has_blocks = hf_block_list_live(&list, t->live, t->s->config.vfs, why, sizeof(why)) == 0 && list.n != 0;
+    hf_block_list_free(&list);
+}
+
+static void look_done(struct hf_job *job)
+{
+    struct transfer *t = job->data;
+
+    t->is_reading = false;
+    if (t->is_ended) {
+        free_transfer(t);
+        return;
+    }
+    set_phase(t, t->has_blocks ? SEND_SEGMENTS : SEND_COPYING);
+    set_progress(t);
+    hf_snapshots_poke(t->s);
+}
+
+static void look_for_blocks(struct transfer *t)
+{
+    struct hf_snapshots *s = t->s;
+    const char *live = s->config.records != NULL ? s->events.live_path(s->events.data) : NULL;
+
+    set_phase(t, live != NULL ? SEND_LOOKING : SEND_COPYING);
+    if (live == NULL)
+        return;
+    t->live = hf_strdup(live);
+    t->is_reading = true;
+    t->job = (struct hf_job){.data = t, .run = look_run, .done = look_done};
+    s->env->executor_submit(s->env, s->executor, &t->job);
+}
+
 void hf_snapshots_send(struct hf_snapshots *s, uint64_t member, uint64_t at_least)
 {
     struct transfer *t = find_transfer(s, member);
@@ -130,7 +172,7 @@ void hf_snapshots_send(struct hf_snapshots *s, uint64_t member, uint64_t at_leas
         t->at_least = at_least;
         t->next = s->transfers;
         s->transfers = t;
-        set_phase(t, SEND_COPYING);
+        look_for_blocks(t);
         set_progress(t);
         hf_counter_add(s->stats.send_started, 1);
         HF_LOG_INFO(HF_COPY_LOG, "transfer begins", "member=%" PRIu64 " at_least=%" PRIu64, member, at_least);
@@ -236,6 +278,18 @@ static void offer(struct transfer *t)
     set_phase(t, SEND_OFFERED);
 }
 
+static void announce_segments(struct transfer *t)
+{
+    struct hf_snapshots *s = t->s;
+    struct hf_link *link = s->link_of != NULL ? s->link_of(s->link_of_data, t->member) : NULL;
+    struct hf_transfer_wire w = {.type = HF_TRANSFER_SEGMENTS, .offer = s->last_offer + 1};
+
+    if (link == NULL || hf_snapshots_say(link, &w) != 0)
+        return;
+    t->offer = ++s->last_offer;
+    t->link = link;
+}
+
 void hf_source_link_down(struct hf_snapshots *s, struct hf_link *link)
 {
     for (struct transfer *t = s->transfers; t != NULL; t = t->next) {
@@ -247,7 +301,7 @@ void hf_source_link_down(struct hf_snapshots *s, struct hf_link *link)
         t->is_stale = t->is_reading;
         if (t->phase == SEND_DELIVERED)
             lose_delivered(t);
-        else
+        else if (t->phase != SEND_SEGMENTS)
             set_phase(t, SEND_CONNECTING);
     }
     hf_snapshots_poke(s);
@@ -267,7 +321,7 @@ static uint64_t slice_bytes(const struct hf_snapshots *s)
 
 /* The bucket holds one slice at most and may be overdrawn by one: in any time no more than rate * time plus two slices
  * are sent. */
-static bool has_tokens(struct hf_snapshots *s)
+bool hf_source_has_tokens(struct hf_snapshots *s)
 {
     uint64_t rate = s->config.rate_bytes, now_ns = s->env->boot_ns(s->env), slice = slice_bytes(s);
     uint64_t elapsed_ns = now_ns - s->tokens_ns, add, wait_ms;
@@ -421,8 +475,10 @@ static void pump(struct transfer *t)
         return;
     }
     /* Not for every small acknowledgement a small read. */
-    if (room < smaller(left, t->window / 4 + 1) || hf_link_queued(t->link) > HF_COPY_QUEUE_BYTES_MAX || !has_tokens(s))
+    if (room < smaller(left, t->window / 4 + 1) || hf_link_queued(t->link) > HF_COPY_QUEUE_BYTES_MAX ||
+        !hf_source_has_tokens(s))
         return;
+    s->is_lenders_turn = true;
     start_read(t, smaller(slice_bytes(s), smaller(left, room)), false);
 }
 
@@ -448,6 +504,8 @@ static void tell_pin(struct hf_snapshots *s)
         /* The copy's index is known once it is complete; it is at least what was asked for. */
         uint64_t index = t->copy != NULL ? t->copy->held.info.index : t->at_least;
 
+        if (t->phase == SEND_SEGMENTS)
+            continue;
         if (t->delivered.info.index != 0 && t->delivered.info.index < index)
             index = t->delivered.info.index;
         if (index == 0)
@@ -464,6 +522,8 @@ static void tell_pin(struct hf_snapshots *s)
 void hf_source_work(struct hf_snapshots *s)
 {
     for (struct transfer *t = s->transfers; t != NULL; t = t->next) {
+        if (t->phase == SEND_SEGMENTS && t->link == NULL)
+            announce_segments(t);
         if (t->phase == SEND_CONNECTING)
             offer(t);
         if (t->phase == SEND_SENDING)
@@ -515,15 +575,25 @@ static void on_ack(struct transfer *t, struct hf_link *link, const struct hf_tra
                     t->speed.tenth * 10, t->acked, t->copy->bytes);
 }
 
+static void on_ready(struct transfer *t, struct hf_link *link)
+{
+    if (t->phase != SEND_SEGMENTS) {
+        violation(t, link, "READY");
+        return;
+    }
+    start_over(t);
+}
+
 static void on_verifying(struct transfer *t, struct hf_link *link, const struct hf_transfer_wire *w)
 {
-    if (t->phase != SEND_OFFERED && t->phase != SEND_VERIFYING) {
+    if (t->phase != SEND_SEGMENTS && t->phase != SEND_OFFERED && t->phase != SEND_VERIFYING) {
         violation(t, link, "VERIFYING");
         return;
     }
     if (t->phase == SEND_OFFERED)
         t->sent = t->acked = t->copy->bytes;
-    set_phase(t, SEND_VERIFYING);
+    if (t->phase != SEND_SEGMENTS)
+        set_phase(t, SEND_VERIFYING);
     set_progress(t);
     t->verify_done = w->done;
     t->verify_total = w->total;
@@ -549,7 +619,7 @@ static void on_failed(struct transfer *t, const struct hf_transfer_wire *w)
 {
     char why[HF_COPY_WHY_MAX + 32];
 
-    if (w->reason == HF_TRANSFER_DAMAGED)
+    if (w->reason == HF_TRANSFER_DAMAGED && t->copy != NULL)
         t->copy->is_suspect = t->s->is_doubted = true; /* the damage may be this node's */
     snprintf(why, sizeof(why), "member %" PRIu64 ": %s", t->member, w->why);
     fail_transfer(t, NULL, why);
@@ -585,9 +655,17 @@ void hf_source_message(struct hf_snapshots *s, struct hf_link *link, const struc
     case HF_TRANSFER_FAILED:
         on_failed(t, w);
         break;
+    case HF_TRANSFER_READY:
+        on_ready(t, link);
+        break;
     case HF_TRANSFER_OFFER:
     case HF_TRANSFER_DATA:
     case HF_TRANSFER_END:
+    case HF_TRANSFER_SEGMENTS:
+    case HF_TRANSFER_LIST:
+    case HF_TRANSFER_BLOCKS:
+    case HF_TRANSFER_READ:
+    case HF_TRANSFER_BYTES:
         violation(t, link, "a source's message from the target");
         break;
     }
@@ -648,8 +726,9 @@ void hf_source_tell(struct hf_snapshots *s)
 uint32_t hf_source_progress(const struct hf_snapshots *s, struct hf_snapshot_progress *out, uint32_t n)
 {
     static const char *const phases[] = {
-        [SEND_COPYING] = "copying", [SEND_CONNECTING] = "connecting", [SEND_OFFERED] = "connecting",
-        [SEND_SENDING] = "sending", [SEND_VERIFYING] = "verifying",   [SEND_DELIVERED] = "delivered",
+        [SEND_LOOKING] = "copying",       [SEND_SEGMENTS] = "segments",   [SEND_COPYING] = "copying",
+        [SEND_CONNECTING] = "connecting", [SEND_OFFERED] = "connecting",  [SEND_SENDING] = "sending",
+        [SEND_VERIFYING] = "verifying",   [SEND_DELIVERED] = "delivered",
     };
     uint32_t count = 0;
 
@@ -659,6 +738,9 @@ uint32_t hf_source_progress(const struct hf_snapshots *s, struct hf_snapshot_pro
         if (t->phase == SEND_DELIVERED) {
             p.index = t->delivered.info.index;
             p.done_bytes = p.total_bytes = t->delivered.info.bytes;
+        } else if (t->phase == SEND_SEGMENTS) {
+            p.done_bytes = t->verify_done;
+            p.total_bytes = t->verify_total;
         } else if (t->copy != NULL) {
             p.index = t->copy->held.info.index;
             p.done_bytes = t->acked;
@@ -683,6 +765,7 @@ void hf_source_close(struct hf_snapshots *s)
             t->copy->users--;
         hf_held_info_free(&t->delivered);
         hf_free(t->buf);
+        hf_free(t->live);
         hf_free(t);
     }
     while ((f = s->failures) != NULL) {

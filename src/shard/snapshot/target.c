@@ -4,7 +4,7 @@
  *   OPENING    an empty file is being created
  *   GOING      bytes arrive in one buffer while the other is written and hashed; then the buffers swap
  *   CHECKING   END has arrived; the rest is written, and the hash compared
- *   VERIFYING  the file is synced, read as a database, and compared with the offer
+ *   VERIFYING  the file is synced, read as a database, and compared with the offer; then its missing blocks are fetched
  *   VERIFIED   the file waits to be taken
  *
  * One job at a time works on the file. Another offer or a cancellation is recorded, and handled after that job. The
@@ -26,15 +26,6 @@ void hf_target_open(struct hf_snapshots *s)
 }
 
 /* ---- what we say --------------------------------------------------------------------------------- */
-
-static void say_failed(struct hf_link *link, uint64_t offer, enum hf_transfer_reason reason, const char *why)
-{
-    struct hf_transfer_wire w = {.type = HF_TRANSFER_FAILED, .offer = offer, .reason = reason};
-
-    snprintf(w.why, sizeof(w.why), "%s", why);
-    /* If it cannot be said, the source finds out by its own clock. */
-    (void)!hf_snapshots_say(link, &w);
-}
 
 static void say_verifying(struct hf_snapshots *s)
 {
@@ -80,6 +71,9 @@ static void drop(struct hf_snapshots *s, const char *why)
         HF_LOG_WARN(HF_COPY_LOG, "receiving ended", "member=%" PRIu64 " index=%" PRIu64 " bytes=%" PRIu64 " why=\"%s\"",
                     in->member, in->held.info.index, in->received, why);
     }
+    if (in->is_filling)
+        hf_fill_stop(&s->fill);
+    in->is_filling = false;
     in->phase = RECEIVE_NONE;
     in->link = NULL;
     in->owes_want = false;
@@ -93,7 +87,7 @@ static void drop(struct hf_snapshots *s, const char *why)
 static void fail(struct hf_snapshots *s, enum hf_transfer_reason reason, const char *why)
 {
     if (s->in.link != NULL)
-        say_failed(s->in.link, s->in.offer, reason, why);
+        hf_snapshots_say_failed(s->in.link, s->in.offer, reason, why);
     drop(s, why);
 }
 
@@ -338,19 +332,11 @@ static void after_write(struct hf_snapshots *s)
     acknowledge(s);
 }
 
-static void after_verify(struct hf_snapshots *s)
+static void set_verified(struct hf_snapshots *s)
 {
     struct incoming *in = &s->in;
     uint64_t now = hf_snapshots_now(s);
 
-    if (in->rc == HF_E_CORRUPT || in->rc == HF_E_VERSION || in->rc == HF_E_INVALID) {
-        fail(s, HF_TRANSFER_DAMAGED, in->why[0] != '\0' ? in->why : hf_strerror(in->rc));
-        return;
-    }
-    if (in->rc != 0) {
-        fail_rc(s, in->why[0] != '\0' ? in->why : "the copy cannot be verified");
-        return;
-    }
     in->phase = RECEIVE_VERIFIED;
     in->progress_ms = now;
     hf_buf_free(&in->filling);
@@ -360,6 +346,43 @@ static void after_verify(struct hf_snapshots *s)
                 "member=%" PRIu64 " index=%" PRIu64 " term=%" PRIu64 " bytes=%" PRIu64 " MBps=%.0f", in->member,
                 in->held.info.index, in->held.info.term, in->received, hf_speed_mean(&in->speed, now, in->received));
     say_verified(s);
+}
+
+static void after_verify(struct hf_snapshots *s)
+{
+    struct incoming *in = &s->in;
+
+    if (in->rc == HF_E_CORRUPT || in->rc == HF_E_VERSION || in->rc == HF_E_INVALID) {
+        fail(s, HF_TRANSFER_DAMAGED, in->why[0] != '\0' ? in->why : hf_strerror(in->rc));
+        return;
+    }
+    if (in->rc != 0) {
+        fail_rc(s, in->why[0] != '\0' ? in->why : "the copy cannot be verified");
+        return;
+    }
+    if (s->config.records == NULL) {
+        set_verified(s);
+        return;
+    }
+    hf_rounds_finish(s);
+    in->is_filling = true;
+    hf_fill_start(&s->fill, HF_FILL_INCOMING, 0);
+}
+
+/* A member counts as having the state only when it has all of its blocks on disk. */
+static void go_on_filling(struct hf_snapshots *s)
+{
+    struct hf_fill *f = &s->fill;
+
+    if (!hf_fill_work(f, s->in.link))
+        return;
+    s->in.is_filling = false;
+    if (f->rc != 0)
+        fail(s, reason_of(f->rc), f->why);
+    else if (f->n_missed != 0)
+        fail(s, HF_TRANSFER_IO, "the source cannot read some blocks of its topics");
+    else
+        set_verified(s);
 }
 
 static void job_done(struct hf_job *job)
@@ -549,9 +572,12 @@ void hf_target_work(struct hf_snapshots *s)
         else
             check_hash(s);
         break;
+    case RECEIVE_VERIFYING:
+        if (in->is_filling)
+            go_on_filling(s);
+        break;
     case RECEIVE_NONE:
     case RECEIVE_OPENING:
-    case RECEIVE_VERIFYING:
     case RECEIVE_VERIFIED:
         break;
     }
@@ -575,7 +601,7 @@ static bool may_receive(struct hf_snapshots *s, struct hf_link *link, const stru
 static void adopt(struct incoming *in, struct hf_link *link, uint64_t offer)
 {
     if (in->link != NULL && in->link != link)
-        say_failed(in->link, in->offer, HF_TRANSFER_REPLACED, "another node sends the same now");
+        hf_snapshots_say_failed(in->link, in->offer, HF_TRANSFER_REPLACED, "another node sends the same now");
     in->link = link;
     in->offer = offer;
     in->member = hf_link_node_id(link);
@@ -625,7 +651,7 @@ static void on_offer(struct hf_snapshots *s, struct hf_link *link, const struct 
     if (!may_receive(s, link, &w->info, is_same ? in->written : 0, why, sizeof(why))) {
         HF_LOG_INFO(HF_COPY_LOG, "offer refused", "member=%" PRIu64 " index=%" PRIu64 " why=\"%s\"",
                     hf_link_node_id(link), w->info.index, why);
-        say_failed(link, w->offer, HF_TRANSFER_REFUSED, why);
+        hf_snapshots_say_failed(link, w->offer, HF_TRANSFER_REFUSED, why);
         if (is_same)
             drop(s, why);
         return;
@@ -635,9 +661,9 @@ static void on_offer(struct hf_snapshots *s, struct hf_link *link, const struct 
         return;
     }
     if (in->link != NULL && in->link != link)
-        say_failed(in->link, in->offer, HF_TRANSFER_REPLACED, "another node sends a copy now");
+        hf_snapshots_say_failed(in->link, in->offer, HF_TRANSFER_REPLACED, "another node sends a copy now");
     if (in->has_next && in->next_link != NULL && in->next_link != link)
-        say_failed(in->next_link, in->next.offer, HF_TRANSFER_REPLACED, "another node sends a copy now");
+        hf_snapshots_say_failed(in->next_link, in->next.offer, HF_TRANSFER_REPLACED, "another node sends a copy now");
     if (in->phase != RECEIVE_NONE)
         drop(s, "another copy is offered");
     in->has_next = true;
@@ -702,11 +728,20 @@ void hf_target_message(struct hf_snapshots *s, struct hf_link *link, const struc
     case HF_TRANSFER_FAILED:
         if (is_current && is_coming(in))
             drop(s, w->why);
+        hf_rounds_message(s, link, w);
+        break;
+    case HF_TRANSFER_SEGMENTS:
+        hf_rounds_message(s, link, w);
         break;
     case HF_TRANSFER_WANT:
     case HF_TRANSFER_ACK:
     case HF_TRANSFER_VERIFYING:
     case HF_TRANSFER_VERIFIED:
+    case HF_TRANSFER_READY:
+    case HF_TRANSFER_LIST:
+    case HF_TRANSFER_BLOCKS:
+    case HF_TRANSFER_READ:
+    case HF_TRANSFER_BYTES:
         violation(link, "a target's message from the source");
         break;
     }
@@ -761,10 +796,17 @@ uint32_t hf_target_progress(const struct hf_snapshots *s, struct hf_snapshot_pro
     };
     const struct incoming *in = &s->in;
 
-    if (in->phase == RECEIVE_NONE)
+    if (in->phase == RECEIVE_NONE && s->rounds.link == NULL)
         return 0;
     if (n == 0)
         return 1;
+    if (s->rounds.link != NULL) {
+        *out = (struct hf_snapshot_progress){.member = hf_link_node_id(s->rounds.link),
+                                             .phase = "segments",
+                                             .done_bytes = s->fill.done_bytes,
+                                             .total_bytes = s->fill.listed_bytes};
+        return 1;
+    }
     *out = (struct hf_snapshot_progress){.member = in->member,
                                          .phase = phases[in->phase],
                                          .index = in->held.info.index,
@@ -797,6 +839,9 @@ const char *hf_snapshots_take(struct hf_snapshots *s)
     HF_ASSERT(s->in.phase == RECEIVE_VERIFIED);
     s->in.phase = RECEIVE_NONE;
     s->in.link = NULL;
+    hf_rounds_finish(s);
+    hf_fill_forget(&s->fill);
+    s->rounds.used_ms = 0;
     return s->incoming_path;
 }
 

@@ -49,6 +49,20 @@ void hf_transfer_put(struct hf_buf *out, const struct hf_transfer_wire *w)
         hf_buf_put_u8(out, (uint8_t)w->reason);
         hf_buf_put(out, w->why, strnlen(w->why, HF_COPY_WHY_MAX));
         break;
+    case HF_TRANSFER_LIST:
+    case HF_TRANSFER_BLOCKS:
+        if (w->type == HF_TRANSFER_BLOCKS)
+            hf_buf_put_u8(out, (uint8_t)w->page);
+        hf_buf_put_u64(out, w->block.segment);
+        hf_buf_put_u64(out, w->block.position);
+        break;
+    case HF_TRANSFER_READ:
+        hf_block_put(out, &w->block);
+        break;
+    case HF_TRANSFER_SEGMENTS:
+    case HF_TRANSFER_READY:
+    case HF_TRANSFER_BYTES:
+        break;
     }
 }
 
@@ -90,6 +104,32 @@ static bool read_failed(struct hf_reader *in, struct hf_transfer_wire *w)
     return true;
 }
 
+static bool read_block(struct hf_reader *in, struct hf_block *block)
+{
+    hf_block_read(in, block);
+    return !in->failed && block->segment != 0 && block->length != 0 && block->length <= HF_COPY_BLOCK_BYTES_MAX &&
+           block->position <= (uint64_t)INT64_MAX - block->length;
+}
+
+static bool read_page(struct hf_reader *in, struct hf_transfer_wire *w)
+{
+    uint8_t page = hf_read_u8(in);
+    struct hf_reader references;
+    struct hf_block block;
+
+    w->block.segment = hf_read_u64(in);
+    w->block.position = hf_read_u64(in);
+    w->bytes = hf_read_bytes(in, hf_reader_left(in));
+    if (page > HF_TRANSFER_UNREADABLE || w->bytes.len > HF_COPY_PAGE_BLOCKS * HF_BLOCK_REFERENCE_BYTES)
+        return false;
+    w->page = (enum hf_transfer_page)page;
+    for (references = hf_reader(w->bytes); hf_reader_left(&references) != 0;) {
+        if (!read_block(&references, &block))
+            return false;
+    }
+    return true;
+}
+
 static bool read_body(struct hf_reader *in, struct hf_transfer_wire *w)
 {
     switch (w->type) {
@@ -121,6 +161,20 @@ static bool read_body(struct hf_reader *in, struct hf_transfer_wire *w)
         return read_info(in, &w->info);
     case HF_TRANSFER_FAILED:
         return read_failed(in, w);
+    case HF_TRANSFER_SEGMENTS:
+    case HF_TRANSFER_READY:
+        return true;
+    case HF_TRANSFER_LIST:
+        w->block.segment = hf_read_u64(in);
+        w->block.position = hf_read_u64(in);
+        return true;
+    case HF_TRANSFER_BLOCKS:
+        return read_page(in, w);
+    case HF_TRANSFER_READ:
+        return read_block(in, &w->block);
+    case HF_TRANSFER_BYTES:
+        w->bytes = hf_read_bytes(in, hf_reader_left(in));
+        return true;
     }
     return false;
 }
@@ -129,7 +183,7 @@ int hf_transfer_decode(uint8_t type, struct hf_slice payload, struct hf_transfer
 {
     struct hf_reader in = hf_reader(payload);
 
-    if (type < HF_TRANSFER_OFFER || type > HF_TRANSFER_FAILED)
+    if (type < HF_TRANSFER_OFFER || type > HF_TRANSFER_BYTES)
         return HF_E_INVALID;
     *out = (struct hf_transfer_wire){.type = (enum hf_transfer_message)type};
     out->offer = hf_read_u64(&in);

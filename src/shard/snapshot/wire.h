@@ -14,6 +14,8 @@
  *   0x06 VERIFYING  target   offer, u64 rows done, u64 total rows (0 = not known yet)
  *   0x07 VERIFIED   target   offer, then INFO
  *   0x08 FAILED     both     offer, u8 reason (enum hf_transfer_reason), text (printable ASCII, at most 200 bytes)
+ *   0x09 SEGMENTS   source   offer
+ *   0x0a READY      target   offer
  *
  *   INFO            u64 index, u64 term, u64 configuration index, u64 file bytes, u32 level, 16 digest, 16 history,
  *                   u32 length + configuration (at most HF_COPY_CONFIGURATION_MAX)
@@ -38,7 +40,20 @@
  * VERIFIED then describes that file.
  *
  * FAILED from the source, which has given up or whose target no longer needs the copy, makes the target discard what it
- * has received. A source that loses leadership sends nothing, because the next leader may be able to use it. */
+ * has received. A source that loses leadership sends nothing, because the next leader may be able to use it.
+ *
+ * The blocks of topics are not in the database. Either end of a link may request them, and the other end replies in the
+ * order of the requests. The first field is then a number that the requester chooses. Only a state of HF_LEVEL_TOPICS
+ * has blocks, so an older release never receives these messages, or SEGMENTS.
+ *
+ *   0x0b LIST       number, u64 segment, u64 position: requests the next page of the blocks that the last commit names
+ *   0x0c BLOCKS     number, u8 enum hf_transfer_page, u64 segment and u64 position of the next page, references
+ *   0x0d READ       number, a reference (hf_block_put)
+ *   0x0e BYTES      number, the next bytes of that block; none if the block cannot be read
+ *
+ * A source whose state has blocks begins with SEGMENTS. The target fetches what it lacks in rounds, repeats VERIFYING
+ * meanwhile, and replies READY when little is left. Only then does the source pin its journal and make a copy. The
+ * target fetches the remaining blocks of that copy before it replies VERIFIED. */
 #ifndef HF_SNAPSHOT_WIRE_H
 #define HF_SNAPSHOT_WIRE_H
 
@@ -49,6 +64,8 @@
 #define HF_COPY_CONFIGURATION_MAX (64u << 10)
 #define HF_COPY_WHY_MAX           200u
 #define HF_COPY_DATA_HEADER       16u /* the bytes of a DATA message before its data */
+#define HF_COPY_PAGE_BLOCKS       4096u
+#define HF_COPY_BLOCK_BYTES_MAX   (UINT32_C(1) << 31) /* more than any entry can append */
 
 enum hf_transfer_message {
     HF_TRANSFER_OFFER = 1,
@@ -58,8 +75,16 @@ enum hf_transfer_message {
     HF_TRANSFER_END = 5,
     HF_TRANSFER_VERIFYING = 6,
     HF_TRANSFER_VERIFIED = 7,
-    HF_TRANSFER_FAILED = 8
+    HF_TRANSFER_FAILED = 8,
+    HF_TRANSFER_SEGMENTS = 9,
+    HF_TRANSFER_READY = 10,
+    HF_TRANSFER_LIST = 11,
+    HF_TRANSFER_BLOCKS = 12,
+    HF_TRANSFER_READ = 13,
+    HF_TRANSFER_BYTES = 14,
 };
+
+enum hf_transfer_page { HF_TRANSFER_MORE = 0, HF_TRANSFER_LAST = 1, HF_TRANSFER_UNREADABLE = 2 };
 
 enum hf_transfer_reason {
     HF_TRANSFER_REFUSED = 1, /* the target does not want it */
@@ -79,13 +104,15 @@ struct hf_transfer_wire {
     uint64_t offset;                   /* WANT, DATA, ACK */
     uint64_t done, total;              /* VERIFYING */
     uint8_t hash[16];                  /* END */
-    struct hf_slice bytes;             /* DATA */
+    struct hf_slice bytes;             /* DATA, BYTES; BLOCKS: the references */
+    struct hf_block block;             /* READ; LIST and BLOCKS: only segment and position */
+    enum hf_transfer_page page;        /* BLOCKS */
     struct hf_snapshot_info info;      /* OFFER, VERIFIED */
     enum hf_transfer_reason reason;    /* FAILED */
     char why[HF_COPY_WHY_MAX + 1];     /* FAILED */
 };
 
-/* Encodes everything except the bytes of DATA, which the caller sends as a second part. */
+/* Encodes everything except `bytes`, which the caller sends as a second part. */
 void hf_transfer_put(struct hf_buf *out, const struct hf_transfer_wire *w);
 /* HF_E_INVALID: malformed. */
 HF_MUST_CHECK int hf_transfer_decode(uint8_t type, struct hf_slice payload, struct hf_transfer_wire *out);

@@ -69,28 +69,36 @@ static int fail_source(const struct hf_store_hold *h, int err, const char *what)
     return disk_refuse(&r, err, what);
 }
 
-/* Never checkpoints by itself, also not when it is closed. */
-static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
+int hold_connect(struct refusal *r, const char *vfs_name, int flags)
 {
-    int rc = vfs_connect(h->path, out, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, h->vfs);
+    int rc = vfs_connect(r->path, &r->db, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, vfs_name);
     char sql[200];
 
     if (rc != SQLITE_OK) {
-        sqlite3_vfs *vfs = sqlite3_vfs_find(h->vfs);
-        int is_there = 1, err = fail(h, *out, rc, "cannot open the state database");
+        sqlite3_vfs *vfs = sqlite3_vfs_find(vfs_name);
+        int is_there = 1, err = disk_refuse_sqlite(r, rc, "cannot open the state database");
 
-        if (vfs && vfs->xAccess(vfs, h->path, SQLITE_ACCESS_EXISTS, &is_there) == SQLITE_OK && !is_there)
+        if (vfs && vfs->xAccess(vfs, r->path, SQLITE_ACCESS_EXISTS, &is_there) == SQLITE_OK && !is_there)
             err = HF_E_NOENT;
         return err;
     }
-    sqlite3_busy_timeout(*out, STORE_BUSY_TIMEOUT_MS);
-    sqlite3_db_config(*out, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    sqlite3_busy_timeout(r->db, STORE_BUSY_TIMEOUT_MS);
+    sqlite3_db_config(r->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof sql,
              "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0; PRAGMA mmap_size = 0; PRAGMA cache_size = -%d;"
              "PRAGMA cell_size_check = ON",
              HOLD_CACHE_KIB);
-    rc = execute(*out, sql);
-    return rc == SQLITE_OK ? 0 : fail(h, *out, rc, "cannot read the state database");
+    rc = execute(r->db, sql);
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
+}
+
+static int open_connection(struct hf_store_hold *h, int flags, sqlite3 **out)
+{
+    struct refusal r = {h->path, NULL, false, h->why, h->why_size};
+    int err = hold_connect(&r, h->vfs, flags);
+
+    *out = r.db;
+    return err;
 }
 
 /* In steps like the writer's, but without rests: the writer cannot begin the WAL again meanwhile. */

@@ -1,9 +1,14 @@
-/* hold.h: the parts of hold.c that scrub.c uses. inspect.h declares the others. */
+/* hold.h: the connections that hold.c, scrub.c and blocks.c share. inspect.h declares the rest of hold.c. */
 #ifndef HF_INSPECT_HOLD_H
 #define HF_INSPECT_HOLD_H
 
 #include "disk/file.h"
 #include "inspect/inspect.h"
+
+/* Both open r->path; close r->db even after an error. The first connects to a live database, and never checkpoints by
+ * itself. The second reads the database of a node that did not stop cleanly, with its WAL. */
+int hold_connect(struct refusal *r, const char *vfs_name, int flags);
+int inspect_open_with_wal(struct refusal *r);
 
 /* The connection whose read transaction is the hold. */
 struct refusal hold_connection(const struct hf_store_hold *h, char *why, size_t why_size);

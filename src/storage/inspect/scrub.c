@@ -306,7 +306,7 @@ int hf_store_hold_prepare(struct hf_store_hold *h, const char *clean_path, struc
 /* ---- files of tools ------------------------------------------------------------------------------ */
 
 /* As in show.c: without locks, with the index of the WAL in memory, and without a checkpoint at the end. */
-static int open_with_wal(struct refusal *r)
+int inspect_open_with_wal(struct refusal *r)
 {
     char *uri = disk_make_uri(r->path, "mode=ro");
     int rc, err = synced_check_wal(r, NULL, store_verify_closed);
@@ -333,7 +333,7 @@ int hf_store_scrub_stopped(const char *path, bool is_quick, struct hf_store_info
 
     memset(info, 0, sizeof *info);
     if (has_wal)
-        err = open_with_wal(&g.r);
+        err = inspect_open_with_wal(&g.r);
     if (err == 0)
         err = store_read_info(&g.r, info);
     if (err == 0 && !is_quick) {

@@ -33,7 +33,7 @@ struct hf_show {
 /* ---- items --------------------------------------------------------------------------------------------- */
 
 struct show_items {
-    struct hf_show *show;
+    sqlite3 *db;
     sqlite3_stmt *node, *outside; /* NULL until one is needed */
     struct {
         struct hf_buf body;

@@ -14,7 +14,7 @@ static int fetch(struct show_items *w, sqlite3_stmt **st, uint64_t id)
     int rc = SQLITE_OK;
 
     if (!*st)
-        rc = sqlite3_prepare_v2(w->show->db, "SELECT bytes FROM main.nodes WHERE id = ?1", -1, st, NULL);
+        rc = sqlite3_prepare_v2(w->db, "SELECT bytes FROM main.nodes WHERE id = ?1", -1, st, NULL);
     if (rc != SQLITE_OK)
         return rc;
     sqlite3_reset(*st);

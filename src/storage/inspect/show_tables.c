@@ -477,7 +477,8 @@ static int open_cursor(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
     const struct table_of_sqlite *t = (const struct table_of_sqlite *)base;
     struct show_cursor *c = hf_calloc(1, sizeof *c);
 
-    c->show = c->items.show = t->show;
+    c->show = t->show;
+    c->items.db = t->show->db;
     c->table = t->table;
     *out = &c->base;
     return SQLITE_OK;

@@ -1,5 +1,5 @@
 # unit tests of src/shard/snapshot, with a store of their own
-unit_snapshot = executable('unit_snapshot', files('fake_store.c', 'harness.c', 'main.c', 'test_copy.c',
+unit_snapshot = executable('unit_snapshot', files('fake_store.c', 'harness.c', 'main.c', 'no_blocks.c', 'test_copy.c',
   'test_transfer.c', 'test_trouble.c'),
   dependencies: [snapshot_dep, peer_dep, base_dep, sim_world_dep, check_dep])
 test('snapshot', unit_snapshot, suite: 'unit', env: ['CK_FORK=no'], timeout: 180)
