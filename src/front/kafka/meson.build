@@ -7,6 +7,7 @@ kafka_files = files(
   'encode.c',
   'front.c',
   'metadata.c',
+  'rights.c',
   'table.c',
   'words.c',
 )

@@ -4,6 +4,7 @@
  * former leader. Leader epochs are -1, which turns off the clients' checks for truncation: no offset is ever reused. */
 #include "kafka/api.h"
 
+#include "kafka/rights.h"
 #include "topic/topic.h"
 
 #include <stdlib.h>
@@ -59,6 +60,7 @@ struct topic {
     bool is_internal;
     HF_KAFKA_ARRAY_OF(struct partition) partitions;
     int32_t operations;
+    bool is_pending; /* the current command names it */
 };
 HF_KAFKA_SCHEMA(topic_schema, struct topic,
                 HF_KAFKA_FIELD(struct topic, error, HF_V_ALL),
@@ -115,7 +117,7 @@ static bool is_by_id(const struct request *request)
     return false;
 }
 
-/* Lists each requested topic once in the response, as unknown. Repetitions would multiply its size. */
+/* Lists each requested topic once in the response. Repetitions would multiply its size. */
 static void list_wanted(struct hf_kafka_call *call)
 {
     struct request *request = call->request;
@@ -133,7 +135,7 @@ static void list_wanted(struct hf_kafka_call *call)
 
         if ((i > 0 && compare(w - 1, w) == 0) || (by_id && !has_id(w)))
             continue;
-        t->error = HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        t->is_pending = true;
         t->id = w->id;
         if (!by_id)
             t->name = w->name;
@@ -192,13 +194,8 @@ static void respond(struct hf_kafka_call *call)
     hf_kafka_respond(call);
 }
 
-static bool is_absent(const struct topic *t)
-{
-    return t->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-}
-
-/* Reads the reply to a command that has named the absent topics. Returns its may-create. */
-static bool read_absent(struct hf_kafka_call *call)
+/* Reads the reply to a command that has named the pending topics. Returns its may-create. */
+static bool read_pending(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
     bool may_create;
@@ -207,27 +204,43 @@ static bool read_absent(struct hf_kafka_call *call)
     may_create = hf_kafka_read_int(call) != 0;
     (void)hf_kafka_read_array(call);
     for (uint32_t i = 0; i < response->topics.n; i++)
-        if (is_absent(&response->topics.at[i]))
+        if (response->topics.at[i].is_pending)
             read_topic(call, &response->topics.at[i]);
     return may_create;
 }
 
 static void on_created(struct hf_kafka_call *call)
 {
-    (void)read_absent(call);
+    (void)read_pending(call);
     respond(call);
+}
+
+/* The error does not reveal whether a name exists, or which name belongs to an id. */
+static void check_rights(struct hf_kafka_call *call, struct topic *t, bool by_id)
+{
+    if (t->name.ptr == NULL || hf_kafka_may(call, "_metadata", "topic:", t->name, HF_KAFKA_DESCRIBE))
+        return;
+    t->error = HF_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    t->partitions.n = 0;
+    if (by_id)
+        t->name = hf_slice(NULL, 0);
+    else
+        t->id = (struct hf_kafka_uuid){0};
 }
 
 static void on_found(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
-    const struct response *response = call->response;
+    struct response *response = call->response;
+    bool by_id = is_by_id(request), may_create = read_pending(call) && request->may_create && !by_id;
 
-    if (read_absent(call) && request->may_create && !is_by_id(request)) {
-        hf_kafka_word_str(call, "_topic-ensure");
-        for (uint32_t i = 0; i < response->topics.n; i++)
-            if (is_absent(&response->topics.at[i]))
-                hf_kafka_word(call, response->topics.at[i].name);
+    hf_kafka_word_str(call, "_topic-ensure");
+    for (struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++) {
+        check_rights(call, t, by_id);
+        t->is_pending = may_create && t->error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+                        hf_kafka_may(call, "_topic-ensure", "topic:", t->name, HF_ACCESS_WRITE);
+        if (t->is_pending)
+            hf_kafka_word(call, t->name);
     }
     if (call->req.args.n > 1)
         hf_kafka_submit(call, on_created);
@@ -238,12 +251,18 @@ static void on_found(struct hf_kafka_call *call)
 static void on_listed(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
+    uint32_t n;
 
     (void)hf_kafka_read_array(call);
     (void)hf_kafka_read_int(call);
-    HF_KAFKA_MAKE(call, response->topics, hf_kafka_read_array(call), topic_schema);
-    for (uint32_t i = 0; i < response->topics.n; i++)
-        read_topic(call, &response->topics.at[i]);
+    n = hf_kafka_read_array(call);
+    HF_KAFKA_MAKE(call, response->topics, n, topic_schema);
+    for (response->topics.n = 0; n > 0; n--) {
+        struct topic *t = &response->topics.at[response->topics.n];
+
+        read_topic(call, t);
+        response->topics.n += hf_kafka_sees(call, "_metadata", "topic:", t->name);
+    }
     respond(call);
 }
 
@@ -272,7 +291,7 @@ static void fail_metadata(struct hf_kafka_call *call, int16_t error, struct hf_s
     if (wants_all(call) && call->req.outcome != HF_OUTCOME_NEEDS_LEVEL && call->req.outcome != HF_OUTCOME_UNSUPPORTED)
         call->is_silent = call->closes = true;
     for (uint32_t i = 0; i < response->topics.n; i++)
-        if (is_absent(&response->topics.at[i]))
+        if (response->topics.at[i].is_pending)
             response->topics.at[i].error = error;
     describe_cluster(call);
 }
