@@ -590,7 +590,7 @@ START_TEST(test_malformed_message_hangs_up)
     struct hf_link *link = rude_link(rude, b);
 
     ck_assert_int_eq(
-        hf_link_send(link, _i % 10 == 9 ? HF_TRANSFER_BYTES + 1 : (uint8_t)(_i % 10), false, &malformed[_i / 10], 1),
+        hf_link_send(link, (uint8_t)(_i % 10 == 9 ? HF_TRANSFER_BYTES + 1 : _i % 10), false, &malformed[_i / 10], 1),
         0);
     run(30);
     ck_assert_ptr_ne(link_between(rude, b), link);
