@@ -3,7 +3,10 @@
 
 /* clang-format off */
 #define SOURCES(X) \
+    X(hf_kafka_fetch_apis) \
     X(hf_kafka_metadata_apis) \
+    X(hf_kafka_offsets_apis) \
+    X(hf_kafka_produce_apis) \
     X(hf_kafka_table_apis)
 /* clang-format on */
 

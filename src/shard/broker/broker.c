@@ -11,6 +11,7 @@ struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts)
     b->parts = *parts;
     hf_duties_open(b);
     hf_dues_open(b);
+    hf_fillers_open(b);
     b->heartbeats = hf_heartbeats_open(b);
     return b;
 }

@@ -1,0 +1,141 @@
+/* offsets.c: ListOffsets. */
+#include "kafka/rights.h"
+
+struct question {
+    int32_t partition, leader_epoch;
+    int64_t time;
+};
+HF_KAFKA_SCHEMA(question_schema, struct question,
+                HF_KAFKA_FIELD(struct question, partition, HF_V_ALL),
+                HF_KAFKA_FIELD(struct question, leader_epoch, HF_V_FROM(4)),
+                HF_KAFKA_FIELD(struct question, time, HF_V_ALL));
+
+struct topic {
+    struct hf_slice name;
+    HF_KAFKA_ARRAY_OF(struct question) questions;
+};
+HF_KAFKA_SCHEMA(topic_schema, struct topic,
+                HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct topic, questions, HF_V_ALL, question_schema));
+
+struct request {
+    int32_t replica;
+    int8_t isolation;
+    HF_KAFKA_ARRAY_OF(struct topic) topics;
+};
+HF_KAFKA_SCHEMA(request_schema, struct request,
+                HF_KAFKA_FIELD(struct request, replica, HF_V_ALL),
+                HF_KAFKA_FIELD(struct request, isolation, HF_V_FROM(2)),
+                HF_KAFKA_ARRAY(struct request, topics, HF_V_ALL, topic_schema));
+
+struct result {
+    int32_t partition;
+    int16_t error;
+    int64_t timestamp, offset;
+    int32_t leader_epoch;
+    int64_t time;
+};
+HF_KAFKA_SCHEMA(result_schema, struct result,
+                HF_KAFKA_FIELD(struct result, partition, HF_V_ALL),
+                HF_KAFKA_FIELD(struct result, error, HF_V_ALL),
+                HF_KAFKA_FIELD(struct result, timestamp, HF_V_ALL, .preset = -1),
+                HF_KAFKA_FIELD(struct result, offset, HF_V_ALL, .preset = -1),
+                HF_KAFKA_FIELD(struct result, leader_epoch, HF_V_FROM(4), .preset = -1));
+
+struct topic_result {
+    struct hf_slice name;
+    HF_KAFKA_ARRAY_OF(struct result) results;
+};
+HF_KAFKA_SCHEMA(topic_result_schema, struct topic_result,
+                HF_KAFKA_FIELD(struct topic_result, name, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct topic_result, results, HF_V_ALL, result_schema));
+
+struct response {
+    int32_t throttle_ms;
+    HF_KAFKA_ARRAY_OF(struct topic_result) topics;
+};
+HF_KAFKA_SCHEMA(response_schema, struct response,
+                HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(2)),
+                HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema));
+
+/* Visits the results that have no error yet. */
+#define EACH_OPEN(response, t, r)                                                                                      \
+    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
+            if (r->error == HF_KAFKA_NONE)
+
+static struct response *begin_response(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct response *response = call->response;
+
+    if (response->topics.at != NULL)
+        return response;
+    HF_KAFKA_MAKE(call, response->topics, request->topics.n, topic_result_schema);
+    for (uint32_t i = 0; i < request->topics.n; i++) {
+        const struct topic *topic = &request->topics.at[i];
+        struct topic_result *t = &response->topics.at[i];
+
+        t->name = topic->name;
+        HF_KAFKA_MAKE(call, t->results, topic->questions.n, result_schema);
+        for (uint32_t k = 0; k < topic->questions.n; k++) {
+            t->results.at[k].partition = topic->questions.at[k].partition;
+            t->results.at[k].time = topic->questions.at[k].time;
+        }
+    }
+    return response;
+}
+
+static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    struct response *response = begin_response(call);
+
+    (void)message;
+    EACH_OPEN (response, t, r) {
+        r->error = error;
+    }
+}
+
+static void finish(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+
+    (void)hf_kafka_read_array(call);
+    EACH_OPEN (response, t, r) {
+        (void)hf_kafka_read_array(call);
+        r->error = (int16_t)hf_kafka_read_int(call);
+        r->offset = hf_kafka_read_int(call);
+        r->timestamp = hf_kafka_read_int(call);
+    }
+    hf_kafka_respond(call);
+}
+
+static void submit(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct response *response = begin_response(call);
+
+    for (struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
+        if (!hf_kafka_may(call, "_offsets", "topic:", t->name, HF_KAFKA_DESCRIBE))
+            for (uint32_t k = 0; k < t->results.n; k++)
+                t->results.at[k].error = HF_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    hf_kafka_word_str(call, "_offsets");
+    hf_kafka_word_int(call, request->isolation != 0);
+    EACH_OPEN (response, t, r) {
+        hf_kafka_word(call, t->name);
+        hf_kafka_word_int(call, r->partition);
+        hf_kafka_word_int(call, r->time);
+    }
+    hf_kafka_submit_unchecked(call, finish);
+}
+
+static void start(struct hf_kafka_call *call)
+{
+    hf_kafka_refresh_rights(call, submit);
+}
+
+const struct hf_kafka_api hf_kafka_offsets_apis[] = {
+    {"ListOffsets", 2, 1, 7, 6, &request_schema, &response_schema, 0,
+     HF_KAFKA_ERRORS(NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, NOT_LEADER_OR_FOLLOWER, TOPIC), start, fail},
+    {0},
+};

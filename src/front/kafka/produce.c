@@ -1,0 +1,286 @@
+/* produce.c: Produce. The client's node checks every batch before the log, because one malformed batch would stop all
+ * consumers of its partition. */
+#include "batch/batch.h"
+#include "kafka/rights.h"
+
+#define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
+#define REQUEST_PLAIN_BYTES_MAX (1u << 30)   /* all batches of a request, after decompression */
+/* More requests than an idempotent producer sends before it reads a response. */
+#define IN_FLIGHT_MAX 32u
+
+struct batch {
+    int32_t partition;
+    struct hf_slice bytes;
+    bool is_keyed;
+};
+HF_KAFKA_SCHEMA(batch_schema, struct batch,
+                HF_KAFKA_FIELD(struct batch, partition, HF_V_ALL),
+                HF_KAFKA_BYTES(struct batch, bytes, HF_V_ALL, .nullable = HF_V_ALL));
+
+struct topic {
+    struct hf_slice name;
+    HF_KAFKA_ARRAY_OF(struct batch) batches;
+};
+HF_KAFKA_SCHEMA(topic_schema, struct topic,
+                HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct topic, batches, HF_V_ALL, batch_schema));
+
+struct request {
+    struct hf_slice transactional_id;
+    int16_t acks;
+    int32_t timeout_ms;
+    HF_KAFKA_ARRAY_OF(struct topic) topics;
+    bool may_transact;
+};
+HF_KAFKA_SCHEMA(request_schema, struct request,
+                HF_KAFKA_FIELD(struct request, transactional_id, HF_V_FROM(3), .nullable = HF_V_ALL),
+                HF_KAFKA_FIELD(struct request, acks, HF_V_ALL),
+                HF_KAFKA_FIELD(struct request, timeout_ms, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct request, topics, HF_V_ALL, topic_schema));
+
+struct record_error {
+    int32_t index;
+    struct hf_slice message;
+};
+HF_KAFKA_SCHEMA(record_error_schema, struct record_error,
+                HF_KAFKA_FIELD(struct record_error, index, HF_V_ALL),
+                HF_KAFKA_FIELD(struct record_error, message, HF_V_ALL, .nullable = HF_V_ALL));
+
+struct result {
+    int32_t partition;
+    int16_t error;
+    int64_t offset, append_time, first;
+    HF_KAFKA_ARRAY_OF(struct record_error) record_errors;
+    struct hf_slice message;
+    struct batch *batch;
+};
+HF_KAFKA_SCHEMA(result_schema, struct result,
+                HF_KAFKA_FIELD(struct result, partition, HF_V_ALL),
+                HF_KAFKA_FIELD(struct result, error, HF_V_ALL),
+                HF_KAFKA_FIELD(struct result, offset, HF_V_ALL, .preset = -1),
+                HF_KAFKA_FIELD(struct result, append_time, HF_V_FROM(2), .preset = -1),
+                HF_KAFKA_FIELD(struct result, first, HF_V_FROM(5), .preset = -1),
+                HF_KAFKA_ARRAY(struct result, record_errors, HF_V_FROM(8), record_error_schema),
+                HF_KAFKA_FIELD(struct result, message, HF_V_FROM(8), .nullable = HF_V_ALL));
+
+struct topic_result {
+    struct hf_slice name;
+    HF_KAFKA_ARRAY_OF(struct result) results;
+};
+HF_KAFKA_SCHEMA(topic_result_schema, struct topic_result,
+                HF_KAFKA_FIELD(struct topic_result, name, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct topic_result, results, HF_V_ALL, result_schema));
+
+struct response {
+    HF_KAFKA_ARRAY_OF(struct topic_result) topics;
+    int32_t throttle_ms;
+};
+HF_KAFKA_SCHEMA(response_schema, struct response,
+                HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema),
+                HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)));
+
+/* Visits the results that have no error yet. */
+#define EACH_OPEN(response, t, r)                                                                                      \
+    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
+            if (r->error == HF_KAFKA_NONE)
+
+static struct response *begin_response(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct response *response = call->response;
+
+    if (response->topics.at != NULL)
+        return response;
+    call->is_silent = request->acks == 0;
+    HF_KAFKA_MAKE(call, response->topics, request->topics.n, topic_result_schema);
+    for (uint32_t i = 0; i < request->topics.n; i++) {
+        const struct topic *topic = &request->topics.at[i];
+        struct topic_result *t = &response->topics.at[i];
+
+        t->name = topic->name;
+        HF_KAFKA_MAKE(call, t->results, topic->batches.n, result_schema);
+        for (uint32_t k = 0; k < topic->batches.n; k++) {
+            t->results.at[k].batch = &topic->batches.at[k];
+            t->results.at[k].partition = topic->batches.at[k].partition;
+        }
+    }
+    return response;
+}
+
+static bool is_retriable(int16_t error)
+{
+    return error == HF_KAFKA_CORRUPT_MESSAGE || error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER || error == HF_KAFKA_REQUEST_TIMED_OUT ||
+           error == HF_KAFKA_STORAGE_ERROR;
+}
+
+/* A batch that follows a refused one is out of order. librdkafka answers that error by raising its epoch and sending
+ * all unacknowledged batches again, including one that was stored despite a timeout. So the batches that were in flight
+ * with a retriable failure get its error instead. */
+static void adjust_error(struct hf_kafka_call *call, struct result *r)
+{
+    struct hf_kafka_session *session = call->session;
+
+    if (is_retriable(r->error)) {
+        session->produce_error = r->error;
+        session->produce_error_until = call->number + IN_FLIGHT_MAX;
+    } else if (r->error == HF_KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && call->number <= session->produce_error_until) {
+        r->error = session->produce_error;
+    }
+    if (r->error == HF_KAFKA_STORAGE_ERROR && call->version < 4)
+        r->error = HF_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    call->closes |= call->is_silent && r->error != HF_KAFKA_NONE;
+}
+
+static void adjust_errors(struct hf_kafka_call *call)
+{
+    const struct response *response = call->response;
+
+    for (uint32_t i = 0; i < response->topics.n; i++)
+        for (uint32_t k = 0; k < response->topics.at[i].results.n; k++)
+            adjust_error(call, &response->topics.at[i].results.at[k]);
+}
+
+static void refuse(struct result *r, int error, const char *message)
+{
+    r->error = (int16_t)error;
+    r->message = message != NULL ? hf_slice_str(message) : hf_slice(NULL, 0);
+}
+
+static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    struct response *response = begin_response(call);
+
+    EACH_OPEN (response, t, r) {
+        r->error = error;
+        r->message = message.len != 0 ? message : hf_slice(NULL, 0);
+    }
+    adjust_errors(call);
+}
+
+static void finish(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+
+    (void)hf_kafka_read_array(call);
+    EACH_OPEN (response, t, r) {
+        (void)hf_kafka_read_array(call);
+        r->error = (int16_t)hf_kafka_read_int(call);
+        r->offset = hf_kafka_read_int(call);
+        r->append_time = hf_kafka_read_int(call);
+        r->first = hf_kafka_read_int(call);
+        if (r->error == HF_KAFKA_INVALID_RECORD && !r->batch->is_keyed)
+            r->message = hf_slice_str("Every record of a compacted topic needs a key.");
+    }
+    adjust_errors(call);
+    hf_kafka_respond(call);
+}
+
+static void submit(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+
+    hf_kafka_word_str(call, "_produce");
+    EACH_OPEN (response, t, r) {
+        hf_kafka_word(call, t->name);
+        hf_kafka_word_int(call, r->partition);
+        hf_kafka_word_str(call, r->batch->is_keyed ? "1" : "0");
+        hf_kafka_word(call, r->batch->bytes);
+    }
+    if (call->req.args.n > 1) {
+        hf_kafka_submit(call, finish);
+        return;
+    }
+    adjust_errors(call);
+    hf_kafka_respond(call);
+}
+
+/* Returns the bytes that it has decompressed or read. */
+static size_t check_batch(const struct request *request, struct result *r, struct hf_buf *scratch)
+{
+    struct hf_batch_check check = {0};
+    enum hf_batch_error error = hf_batch_check(r->batch->bytes, scratch, &check);
+
+    if (error != HF_BATCH_OK) {
+        refuse(r, (int)error, check.problem);
+        return error == HF_BATCH_TOO_LARGE ? HF_BATCH_PLAIN_BYTES_MAX : scratch->len;
+    }
+    if ((check.batch.attributes & HF_BATCH_TRANSACTIONAL) && !request->may_transact)
+        refuse(r, HF_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+               "A transactional batch needs a transactional id that the user may use.");
+    else if (check.batch.max_timestamp != check.max_timestamp)
+        hf_batch_set_max_timestamp((uint8_t *)r->batch->bytes.ptr, check.max_timestamp);
+    r->batch->is_keyed = !check.has_keyless;
+    return check.plain_bytes;
+}
+
+/* Any thread. */
+static void check_batches(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+    struct hf_buf scratch = {0};
+    uint64_t plain_bytes = 0;
+
+    EACH_OPEN (response, t, r) {
+        scratch.len = 0;
+        if (plain_bytes < REQUEST_PLAIN_BYTES_MAX)
+            plain_bytes += check_batch(call->request, r, &scratch);
+        else
+            refuse(r, HF_KAFKA_MESSAGE_TOO_LARGE, "The request exceeds 1 GiB after decompression.");
+    }
+    hf_buf_free(&scratch);
+}
+
+static bool needs_worker(const struct hf_kafka_call *call)
+{
+    const struct response *response = call->response;
+    struct hf_batch batch;
+
+    EACH_OPEN (response, t, r) {
+        if (hf_batch_parse(r->batch->bytes, &batch) == HF_BATCH_OK && hf_batch_codec(&batch) != HF_CODEC_NONE)
+            return true;
+    }
+    return call->body.len > LOOP_BYTES_MAX;
+}
+
+static void check_rights(struct hf_kafka_call *call)
+{
+    struct request *request = call->request;
+    struct response *response = call->response;
+
+    request->may_transact = request->transactional_id.len != 0 &&
+                            hf_kafka_may(call, "_produce", "txn:", request->transactional_id, HF_ACCESS_WRITE);
+    for (struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
+        if (!hf_kafka_may(call, "_produce", "topic:", t->name, HF_ACCESS_WRITE))
+            for (uint32_t k = 0; k < t->results.n; k++)
+                refuse(&t->results.at[k], HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, NULL);
+}
+
+static void start(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+
+    if (call->version < 3) { /* advertised only because librdkafka does not compress otherwise */
+        hf_kafka_fail(call, HF_KAFKA_UNSUPPORTED_VERSION, "");
+        return;
+    }
+    if (request->acks < -1 || request->acks > 1) {
+        hf_kafka_fail(call, HF_KAFKA_INVALID_REQUIRED_ACKS, "acks must be 0, 1 or all.");
+        return;
+    }
+    begin_response(call);
+    check_rights(call);
+    if (needs_worker(call)) {
+        hf_kafka_work(call, check_batches, submit);
+        return;
+    }
+    check_batches(call);
+    submit(call);
+}
+
+const struct hf_kafka_api hf_kafka_produce_apis[] = {
+    {"Produce", 0, 0, 11, 9, &request_schema, &response_schema, HF_KAFKA_PIPELINED, HF_KAFKA_ERRORS_OF_PARTITIONS,
+     start, fail},
+    {0},
+};
