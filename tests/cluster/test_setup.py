@@ -118,7 +118,8 @@ def test_what_is_written():
     with folder() as f:
         with open(f.at("some.deb"), "wb") as package:
             package.write(b"\0package" * 99999)
-        code, out, err = f.setup("berlin=198.51.100.1,198.51.100.2", "[2001:db8::3]", "--package", f.at("some.deb"))
+        code, out, err = f.setup("berlin=198.51.100.1,198.51.100.2", "[2001:db8::3]", "--package", f.at("some.deb"),
+                                 "--kafka-port", "9092", "--tls")
         assert (code, err) == (0, ""), err
         assert re.findall(r"&& ssh -t (\S+) sh (\S+)", out) == [
             (THREE[0], "berlin/install"), (THREE[1], "node2/install"), ("2001:db8::3", "node3/install")], out
@@ -134,14 +135,14 @@ def test_what_is_written():
         assert (code, err) == (0, "") and "ca.key" not in out, err
         for name in ("berlin", "node2", "node3", "rome", "node5"):
             text = f.text("s", name, "holdfast.conf")
-            assert f'requirepass "{password}"' in text
+            assert f'requirepass "{password}"' in text and re.search(r"kafka-listen \S+:9092\nkafka-tls yes\n", text)
             with open(f.at("check"), "w", encoding="utf-8") as settings:
                 settings.write(re.sub(r"/etc/holdfast/(\S+)", lambda m: f'"{f.at("s", name, m[1])}"', text))
             p = subprocess.run([HOLDFASTD, "--check", f.at("check")], capture_output=True, text=True, env=CLEAN)
             assert p.returncode == 0 and "tls-replication yes" in p.stdout, (name, p)
         assert f"join {THREE[0]}:17379,{THREE[1]}:17379,[2001:db8::3]:17379\n" in f.text("s", "rome", "holdfast.conf")
         assert f.setup(*THREE, "--no-password", "--port", "7000", out="open")[0] == 0
-        assert "requirepass" not in f.text("open", "node1", "holdfast.conf")
+        assert not re.search("requirepass|kafka", f.text("open", "node1", "holdfast.conf"))
         assert not os.path.exists(f.at("open", "password"))
 
 
@@ -153,6 +154,7 @@ def test_nonsense_writes_nothing():
                 (["a b;reboot"], "address"), (["$(reboot)"], "address"), ([f"x/y={THREE[0]}"], "name"),
                 (["a=-oProxyCommand=x"], "address"), (["fe80::1%eth0"], "address"), (NOBODY[1:], "16"),
                 ([*THREE, "--port", "0"], "--port"), ([*THREE, "--port", "17379"], "ports of their own"),
+                ([*THREE, "--kafka-port", "7379"], "ports of their own"),
                 ([*THREE, "--password", ""], "--no-password"), ([*THREE, "--password", "a\nid 7"], "one line"),
                 ([*THREE, "--package", "/no/such.deb"], "/no/such.deb"), ([*THREE, "--add"], "no cluster"),
                 ([*THREE, "--fly"], "--fly"), (["--replace", "node1"], "no cluster"),

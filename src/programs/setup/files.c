@@ -121,6 +121,10 @@ static void print_settings(const struct hf_setup *s, const struct hf_setup_machi
         put_listen(out, "listen", "advertise", m->host, s->port);
     }
     put_listen(out, "http-listen", NULL, m->host, s->http_port);
+    if (s->kafka_port != 0)
+        put_listen(out, "kafka-listen", NULL, m->host, s->kafka_port);
+    if (s->kafka_port != 0 && s->has_tls)
+        hf_buf_printf(out, "kafka-tls yes\n");
     if (*s->password) {
         hf_buf_printf(out, "requirepass ");
         put_quoted(out, s->password);

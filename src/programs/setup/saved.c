@@ -31,6 +31,8 @@ bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size)
     hf_buf_printf(&text, "# The cluster as holdfast setup wrote it. Later calls read this file.\n");
     hf_buf_printf(&text, "port %" PRIu64 "\npeer-port %" PRIu64 "\nhttp-port %" PRIu64 "\ntls %s\n", s->port,
                   s->peer_port, s->http_port, s->has_tls ? "yes" : "no");
+    if (s->kafka_port != 0)
+        hf_buf_printf(&text, "kafka-port %" PRIu64 "\n", s->kafka_port);
     for (uint32_t i = 0; i < s->n; i++) {
         const struct hf_setup_machine *m = &s->machines[i];
 
@@ -91,6 +93,8 @@ static bool take_line(struct hf_setup *s, char *line)
         return take_number(value, UINT16_MAX, &s->peer_port);
     if (strcmp(word, "http-port") == 0)
         return take_number(value, UINT16_MAX, &s->http_port);
+    if (strcmp(word, "kafka-port") == 0)
+        return take_number(value, UINT16_MAX, &s->kafka_port);
     if (strcmp(word, "tls") == 0) {
         s->has_tls = strcmp(value, "yes") == 0;
         return s->has_tls || strcmp(value, "no") == 0;

@@ -46,7 +46,8 @@ static void print_help(void)
            "      --tls                   use TLS for clients (nodes always use it)\n"
            "      --port N                client port (%d)\n"
            "      --peer-port N           port for the other nodes (%d)\n"
-           "      --http-port N           port for the web page, metrics and health checks (%d)\n",
+           "      --http-port N           port for the web page, metrics and health checks (%d)\n"
+           "      --kafka-port N          port for Kafka clients, usually 9092 (none)\n",
            PORT, PEER_PORT, HTTP_PORT);
 }
 
@@ -326,7 +327,8 @@ static int check(struct hf_setup *s, struct call *c)
     }
     snprintf(s->dir, sizeof s->dir, "%.*s", (int)n, c->dir);
     c->is_new = s->task == HF_SETUP_FORM || (s->task == HF_SETUP_RESTORE && !hf_setup_is_there(s));
-    if (!c->is_new && (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port)) {
+    if (!c->is_new &&
+        (c->is_open || c->password || s->has_tls || s->port || s->peer_port || s->http_port || s->kafka_port)) {
         fprintf(stderr, "holdfast: ports, password and TLS are those of the cluster in %s\n", s->dir);
         return HF_TOOL_USAGE;
     }
@@ -361,7 +363,8 @@ static int run(struct hf_setup *s, struct call *c)
     s->port = s->port ? s->port : PORT;
     s->peer_port = s->peer_port ? s->peer_port : PEER_PORT;
     s->http_port = s->http_port ? s->http_port : HTTP_PORT;
-    if (s->port == s->peer_port || s->port == s->http_port || s->peer_port == s->http_port) {
+    if (s->port == s->peer_port || s->port == s->http_port || s->peer_port == s->http_port ||
+        s->kafka_port == s->port || s->kafka_port == s->peer_port || s->kafka_port == s->http_port) {
         fprintf(stderr, "holdfast: clients, nodes and HTTP need ports of their own\n");
         return HF_TOOL_USAGE;
     }
@@ -393,6 +396,7 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
         {"--port", .number = &setup.port, .low = 1, .high = UINT16_MAX},
         {"--peer-port", .number = &setup.peer_port, .low = 1, .high = UINT16_MAX},
         {"--http-port", .number = &setup.http_port, .low = 1, .high = UINT16_MAX},
+        {"--kafka-port", .number = &setup.kafka_port, .low = 1, .high = UINT16_MAX},
         {0},
     };
     int code;

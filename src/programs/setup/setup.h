@@ -44,6 +44,7 @@ struct hf_setup {
     struct hf_setup_machine former[HF_SETUP_MACHINES_MAX]; /* the machines that this call removes */
     uint32_t n_former;
     uint64_t port, peer_port, http_port;        /* the same on all machines; 0 = not given */
+    uint64_t kafka_port;                        /* 0 = none */
     bool has_tls;                               /* clients connect with TLS */
     char password[HF_SETUP_PASSWORD_BYTES + 1]; /* of clients; "" = none */
     const char *package;                        /* a .deb for every machine; NULL = none */
