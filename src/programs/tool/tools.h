@@ -70,6 +70,10 @@ struct hf_tool {
 /* A subcommand: argv[0] is its name. Returns the exit code. */
 int hf_tool_cli(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_topic(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_produce(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_consume(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_group(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_bench(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv);

@@ -1,0 +1,394 @@
+/* consume.c: `holdfast consume`, which prints the records of a topic. */
+#include "topics/internal.h"
+
+#include "base/mem.h"
+#include "base/util.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <unistd.h>
+
+#define FETCH_RECORDS_MAX 5000 /* of each partition */
+#define REFRESH_MS        5000 /* --follow looks for new partitions this often */
+#define DONE              (-1) /* in place of an exit code: stop with success */
+
+enum start { START_FIRST, START_LAST, START_OFFSET, START_TIME };
+
+struct position {
+    int64_t next, end; /* end: as of the start */
+    int64_t committed;
+};
+
+struct consumer {
+    struct topics_request request;
+    const char *topic, *group, *separator;
+    uint64_t partition, n_left;
+    enum start start;
+    int64_t start_at; /* a number of offsets before the end, an offset or a time */
+    bool follows, wants_uncommitted, has_zeros, is_verbose, is_terminal;
+    struct position *positions;
+    size_t n_partitions, turn; /* turn: the partition that is requested first */
+    uint64_t refreshed_ms;
+    struct hf_buf out;
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast consume [options] TOPIC\n\n"
+           "Prints the value of each record of a topic on a line, and exits at the end that the topic had at the\n"
+           "start. The records of each partition are in order. With --json, each line is an object with partition,\n"
+           "offset, timestamp, key, value and headers.\n\n"
+           "  -f, --follow                wait for new records instead of exiting\n"
+           "      --from first|end|OFFSET where to start in each partition (first)\n"
+           "      --last N                start N offsets before the end of each partition\n"
+           "      --since TIME            start at the first record with this or a later timestamp\n"
+           "      --group NAME            start at the group's offsets, if it has any, and commit after printing\n"
+           "      --partition N           read only this partition\n"
+           "  -n, --count N               exit after N records\n"
+           "      --uncommitted           include the records of open and aborted transactions\n"
+           "  -K SEPARATOR                print the key and this separator before the value\n"
+           "  -v, --verbose               print the partition, offset and time before each record, with tabs\n"
+           "  -z                          end each record with a zero byte instead of a newline\n"
+           "%s\n" TOPICS_TIME_HELP,
+           hf_tool_options_help);
+}
+
+static bool is_selected(const struct consumer *c, size_t partition)
+{
+    return c->partition == TOPICS_NO_PARTITION || c->partition == partition;
+}
+
+/* ---- positions ----------------------------------------------------------------------------------- */
+
+static int64_t first_of(const redisReply *partitions, size_t i)
+{
+    return topics_int(hf_tool_field(topics_at(partitions, i), "first"));
+}
+
+/* Takes the reply of HF.TOPIC OFFSETS. New partitions start at their first record. */
+static void add_partitions(struct consumer *c, const redisReply *partitions)
+{
+    size_t n = topics_count(partitions);
+
+    c->refreshed_ms = hf_tool_now_ms();
+    if (n <= c->n_partitions)
+        return;
+    c->positions = hf_realloc(c->positions, n * sizeof *c->positions);
+    for (; c->n_partitions < n; c->n_partitions++) {
+        const redisReply *end =
+            hf_tool_field(topics_at(partitions, c->n_partitions), c->wants_uncommitted ? "end" : "stable");
+
+        c->positions[c->n_partitions] = (struct position){first_of(partitions, c->n_partitions), topics_int(end), -1};
+    }
+}
+
+/* Retention may delete records before they are read. Sets *has_skipped if it has. */
+static void skip_deleted(struct consumer *c, const redisReply *partitions, bool *has_skipped)
+{
+    for (size_t i = 0; i < c->n_partitions; i++) {
+        int64_t first = first_of(partitions, i);
+
+        if (!is_selected(c, i) || c->positions[i].next >= first)
+            continue;
+        topics_fail(0, "partition %zu: offsets %" PRId64 " to %" PRId64 " have been deleted", i, c->positions[i].next,
+                    first - 1);
+        c->positions[i].next = first;
+        *has_skipped = true;
+    }
+}
+
+static int refresh(struct consumer *c, bool *has_skipped)
+{
+    struct topics_request *r = &c->request;
+    int code;
+
+    topics_add(&r->words, "sss", "HF.TOPIC", "OFFSETS", c->topic);
+    code = topics_send(r, TOPICS_REPEATABLE);
+    if (code == HF_TOOL_OK) {
+        add_partitions(c, r->replies[0]);
+        skip_deleted(c, r->replies[0], has_skipped);
+    }
+    return code;
+}
+
+static int seek(struct consumer *c)
+{
+    struct topics_request *r = &c->request;
+    int code = HF_TOOL_OK;
+
+    if (c->start == START_TIME) {
+        topics_add(&r->words, "sssi", "HF.TOPIC", "SEEK", c->topic, c->start_at);
+        code = topics_send(r, TOPICS_REPEATABLE);
+    }
+    for (size_t i = 0; i < c->n_partitions && code == HF_TOOL_OK; i++) {
+        struct position *p = &c->positions[i];
+
+        if (c->start == START_TIME)
+            p->next = topics_int(topics_at(r->replies[0], i));
+        else if (c->start == START_OFFSET)
+            p->next = c->start_at < p->end ? c->start_at : p->end;
+        else if (c->start == START_LAST && p->end - c->start_at > p->next)
+            p->next = p->end - c->start_at;
+    }
+    return code;
+}
+
+static int resume_group(struct consumer *c)
+{
+    struct topics_request *r = &c->request;
+    int code;
+
+    topics_add(&r->words, "sss", "HF.GROUP", "DESCRIBE", c->group);
+    topics_end_command(r);
+    topics_add(&r->words, "ssss", "HF.GROUP", "OFFSETS", c->group, c->topic);
+    code = topics_send(r, TOPICS_REPEATABLE);
+    if (code != HF_TOOL_OK)
+        return code;
+    if (topics_count(hf_tool_field(r->replies[0], "members")) != 0)
+        return topics_fail(HF_TOOL_FAILED, "the group has members; stop its consumers first");
+    for (size_t i = 0; i < topics_count(r->replies[1]); i++) {
+        const redisReply *commit = topics_at(r->replies[1], i);
+        uint64_t partition = hf_tool_uint(commit, "partition");
+        int64_t offset = topics_int(hf_tool_field(commit, "offset"));
+
+        if (partition < c->n_partitions && offset >= 0)
+            c->positions[partition].next = c->positions[partition].committed = offset;
+    }
+    return HF_TOOL_OK;
+}
+
+static int commit(struct consumer *c)
+{
+    struct topics_request *r = &c->request;
+
+    for (size_t i = 0; c->group && i < c->n_partitions; i++) {
+        struct position *p = &c->positions[i];
+
+        if (!is_selected(c, i) || p->committed == p->next)
+            continue;
+        topics_add(&r->words, "ssssii", "HF.GROUP", "COMMIT", c->group, c->topic, (int64_t)i, p->next);
+        topics_end_command(r);
+        p->committed = p->next;
+    }
+    return r->n_commands != 0 ? topics_send(r, TOPICS_REPEATABLE) : HF_TOOL_OK;
+}
+
+/* ---- records ------------------------------------------------------------------------------------- */
+
+enum { RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_KEY, RECORD_VALUE, RECORD_HEADERS };
+
+static void put_object(struct hf_buf *out, size_t partition, const redisReply *record)
+{
+    const redisReply *headers = topics_at(record, RECORD_HEADERS);
+
+    hf_buf_printf(out, "{\"partition\":%zu,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",\"key\":", partition,
+                  topics_int(topics_at(record, RECORD_OFFSET)), topics_int(topics_at(record, RECORD_TIMESTAMP)));
+    topics_put_json(out, topics_bytes(topics_at(record, RECORD_KEY)));
+    hf_buf_printf(out, ",\"value\":");
+    topics_put_json(out, topics_bytes(topics_at(record, RECORD_VALUE)));
+    hf_buf_printf(out, ",\"headers\":[");
+    for (size_t i = 0; i < topics_count(headers); i += 2) {
+        hf_buf_printf(out, i == 0 ? "[" : ",[");
+        topics_put_json(out, topics_bytes(topics_at(headers, i)));
+        hf_buf_put_u8(out, ',');
+        topics_put_json(out, topics_bytes(topics_at(headers, i + 1)));
+        hf_buf_put_u8(out, ']');
+    }
+    hf_buf_printf(out, "]}");
+}
+
+static void put_bytes(struct consumer *c, const redisReply *reply)
+{
+    struct hf_slice bytes = topics_bytes(reply);
+
+    if (c->is_terminal)
+        topics_put_visible(&c->out, bytes, true);
+    else
+        hf_buf_put(&c->out, bytes.ptr, bytes.len);
+}
+
+static void put_line(struct consumer *c, size_t partition, const redisReply *record)
+{
+    if (c->is_verbose) {
+        hf_buf_printf(&c->out, "%zu\t%" PRId64 "\t", partition, topics_int(topics_at(record, RECORD_OFFSET)));
+        topics_put_time(&c->out, topics_int(topics_at(record, RECORD_TIMESTAMP)));
+        hf_buf_put_u8(&c->out, '\t');
+    }
+    if (c->separator) {
+        put_bytes(c, topics_at(record, RECORD_KEY));
+        hf_buf_put(&c->out, c->separator, strlen(c->separator));
+    }
+    put_bytes(c, topics_at(record, RECORD_VALUE));
+}
+
+/* `fetched` is [partition, next offset, records]. */
+static void put_partition(struct consumer *c, const redisReply *fetched)
+{
+    size_t partition = (size_t)topics_int(topics_at(fetched, 0));
+    const redisReply *records = topics_at(fetched, 2);
+    struct position *p;
+
+    if (partition >= c->n_partitions)
+        return;
+    p = &c->positions[partition];
+    for (size_t i = 0; i < topics_count(records); i++, c->n_left--) {
+        const redisReply *record = topics_at(records, i);
+
+        p->next = topics_int(topics_at(record, RECORD_OFFSET));
+        if (c->n_left == 0 || (!c->follows && p->next >= p->end))
+            return;
+        if (c->request.tool->style == HF_TOOL_JSON)
+            put_object(&c->out, partition, record);
+        else
+            put_line(c, partition, record);
+        hf_buf_put_u8(&c->out, c->has_zeros ? 0 : '\n');
+    }
+    p->next = topics_int(topics_at(fetched, 1));
+}
+
+/* A reply has limited size, so the partitions take turns at being first. Returns false if there is nothing to read. */
+static bool add_fetch(struct consumer *c)
+{
+    struct topics_words *w = &c->request.words;
+    int64_t block_ms = (int64_t)c->request.tool->timeout_ms / 2 + 1;
+
+    for (size_t k = 0; k < c->n_partitions && c->n_left != 0; k++) {
+        size_t i = (c->turn + k) % c->n_partitions;
+
+        if (!is_selected(c, i) || (!c->follows && c->positions[i].next >= c->positions[i].end))
+            continue;
+        if (w->n == 0)
+            topics_add(w, "ss", "HF.FETCH", c->topic);
+        topics_add(w, "ii", (int64_t)i, c->positions[i].next);
+    }
+    if (w->n == 0)
+        return false;
+    c->turn++;
+    topics_add(w, "si", "COUNT", c->n_left < FETCH_RECORDS_MAX ? (int64_t)c->n_left : (int64_t)FETCH_RECORDS_MAX);
+    if (c->follows)
+        topics_add(w, "si", "BLOCK", block_ms < REFRESH_MS ? block_ms : (int64_t)REFRESH_MS);
+    if (c->wants_uncommitted)
+        topics_add(w, "s", "UNCOMMITTED");
+    return true;
+}
+
+static int on_out_of_range(struct consumer *c)
+{
+    char *error = hf_strdup(c->request.replies[0]->str);
+    bool has_skipped = false;
+    int code = refresh(c, &has_skipped);
+
+    if (code == HF_TOOL_OK && !has_skipped)
+        code = topics_fail(HF_TOOL_FAILED, "%s", error);
+    hf_free(error);
+    return code;
+}
+
+static int fetch(struct consumer *c)
+{
+    struct topics_request *r = &c->request;
+    int code;
+
+    if (!add_fetch(c))
+        return DONE;
+    code = topics_send(r, TOPICS_REPEATABLE | TOPICS_KEEPS_ERRORS);
+    if (code != HF_TOOL_OK)
+        return code;
+    if (topics_is_error(r->replies[0], ""))
+        return topics_is_error(r->replies[0], "OUTOFRANGE ") ? on_out_of_range(c) : topics_check(r->replies[0]);
+    for (size_t i = 0; i < topics_count(r->replies[0]); i++)
+        put_partition(c, topics_at(r->replies[0], i));
+    if (!topics_flush(&c->out))
+        return errno == EPIPE ? DONE : HF_TOOL_FAILED;
+    return commit(c);
+}
+
+/* `consume --follow | head -1` must end even if no further record arrives. */
+static bool is_output_closed(void)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+
+    return poll(&output, 1, 0) == 1 && (output.revents & (POLLERR | POLLHUP));
+}
+
+static int consume(struct consumer *c)
+{
+    bool has_skipped;
+    int code = refresh(c, &has_skipped);
+
+    if (code == HF_TOOL_OK && c->partition != TOPICS_NO_PARTITION && c->partition >= c->n_partitions)
+        return topics_fail(HF_TOOL_FAILED, "the topic has the partitions 0 to %zu", c->n_partitions - 1);
+    if (code == HF_TOOL_OK)
+        code = seek(c);
+    if (code == HF_TOOL_OK && c->group)
+        code = resume_group(c);
+    if (code == HF_TOOL_OK)
+        code = commit(c); /* the next run must not start at a later end */
+    while (code == HF_TOOL_OK && !is_output_closed()) {
+        code = fetch(c);
+        if (code == HF_TOOL_OK && c->follows && hf_tool_now_ms() - c->refreshed_ms >= REFRESH_MS)
+            code = refresh(c, &has_skipped);
+    }
+    return code == DONE ? HF_TOOL_OK : code;
+}
+
+/* ---- the command line ---------------------------------------------------------------------------- */
+
+static bool choose_start(struct consumer *c, const char *from, uint64_t last, const char *since)
+{
+    if ((from != NULL) + (last != UINT64_MAX) + (since != NULL) > 1)
+        return topics_fail(false, "--from, --last and --since exclude each other");
+    if (since) {
+        c->start = START_TIME;
+        return topics_parse_time(since, &c->start_at);
+    }
+    if (last != UINT64_MAX || (from && strcmp(from, "end") == 0)) {
+        c->start = START_LAST;
+        c->start_at = from ? 0 : (int64_t)last;
+    } else if (from && strcmp(from, "first") != 0) {
+        c->start = START_OFFSET;
+        if (!hf_parse_int64(hf_slice_str(from), &c->start_at) || c->start_at < 0)
+            return topics_fail(false, "--from must be first, end or an offset, not '%s' (--since takes a time)", from);
+    }
+    return true;
+}
+
+int hf_tool_consume(struct hf_tool *tool, int argc, char **argv)
+{
+    struct consumer c = {.request.tool = tool, .partition = TOPICS_NO_PARTITION, .n_left = UINT64_MAX};
+    const char *from = NULL, *since = NULL;
+    uint64_t last = UINT64_MAX;
+    const struct hf_option options[] = {
+        {"-f", .flag = &c.follows},
+        {"--follow", .flag = &c.follows},
+        {"--from", .text = &from},
+        {"--last", .number = &last, .high = INT64_MAX},
+        {"--since", .text = &since},
+        {"--group", .text = &c.group},
+        TOPICS_OPTION_PARTITION(&c.partition),
+        {"-n", .number = &c.n_left, .high = INT64_MAX},
+        {"--count", .number = &c.n_left, .high = INT64_MAX},
+        {"--uncommitted", .flag = &c.wants_uncommitted},
+        {"-K", .text = &c.separator},
+        {"-v", .flag = &c.is_verbose},
+        {"--verbose", .flag = &c.is_verbose},
+        {"-z", .flag = &c.has_zeros},
+        {0},
+    };
+    int code = HF_TOOL_USAGE;
+
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &c.topic, 1, &code))
+        return code;
+    if (!c.topic)
+        return topics_fail(HF_TOOL_USAGE, "consume needs a topic (try holdfast consume --help)");
+    if (tool->style == HF_TOOL_JSON && c.separator)
+        return topics_fail(HF_TOOL_USAGE, "--json excludes -K");
+    if (!choose_start(&c, from, last, since) || !hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    c.is_terminal = isatty(STDOUT_FILENO);
+    code = consume(&c);
+    hf_free(c.positions);
+    hf_buf_free(&c.out);
+    return topics_finish(&c.request, code);
+}

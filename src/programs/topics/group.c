@@ -1,0 +1,260 @@
+/* group.c: `holdfast group`, which shows consumer groups and their lag, and resets their offsets. */
+#include "topics/internal.h"
+
+#include "base/util.h"
+
+struct call {
+    struct topics_request request;
+    const char *operands[3]; /* the command, the group and the topic */
+    const char *to, *shift, *since;
+    uint64_t partition;
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast group [options] COMMAND\n\n"
+           "  list [PREFIX]               list the groups with their state, members and total lag\n"
+           "  describe GROUP              show a group, its members with their partitions, and its offsets\n"
+           "  lag GROUP [TOPIC]           show the committed offset, the end and the lag of each partition\n"
+           "  reset GROUP TOPIC           move the offsets, as given by --to, --shift or --since\n"
+           "  delete GROUP [TOPIC]        delete a group, or only its offsets in a topic\n\n"
+           "A group must have no members for reset and delete.\n\n"
+           "      --to first|end|OFFSET   the new offset, limited to the range of each partition\n"
+           "      --shift N               move by N offsets; a negative number moves back\n"
+           "      --since TIME            move to the first record with this or a later timestamp\n"
+           "      --partition N           reset only this partition\n"
+           "%s\n" TOPICS_TIME_HELP,
+           hf_tool_options_help);
+}
+
+static int fail_absent(const struct call *c)
+{
+    return topics_fail(HF_TOOL_FAILED, "there is no group '%s'", c->operands[1]);
+}
+
+/* ---- list, lag, describe ------------------------------------------------------------------------- */
+
+static const char *const offset_columns[] = {"topic", "partition", "offset", "end", "lag", NULL};
+
+static struct topics_table table_of(const struct call *c, const char *const *columns, const redisReply *maps)
+{
+    struct topics_table table = {c->request.tool, columns, {0}};
+
+    for (size_t i = 0; i < topics_count(maps); i++)
+        topics_row(&table, topics_at(maps, i));
+    return table;
+}
+
+static int print_table(struct topics_table table)
+{
+    struct hf_buf out = {0};
+
+    topics_put_table(&out, &table);
+    return topics_print(&out);
+}
+
+static int run_list(struct call *c)
+{
+    static const char *const columns[] = {"name", "state", "members", "lag", NULL};
+    struct topics_request *r = &c->request;
+    int code;
+
+    topics_add(&r->words, c->operands[1] ? "sss" : "ss", "HF.GROUP", "LIST", c->operands[1]);
+    code = topics_send(r, TOPICS_REPEATABLE);
+    return code == HF_TOOL_OK ? print_table(table_of(c, columns, r->replies[0])) : code;
+}
+
+/* The replies are the group and its offsets. */
+static int ask_group(struct call *c)
+{
+    struct topics_request *r = &c->request;
+    int code;
+
+    topics_add(&r->words, "sss", "HF.GROUP", "DESCRIBE", c->operands[1]);
+    topics_end_command(r);
+    topics_add(&r->words, c->operands[2] ? "ssss" : "sss", "HF.GROUP", "OFFSETS", c->operands[1], c->operands[2]);
+    code = topics_send(r, TOPICS_REPEATABLE);
+    return code == HF_TOOL_OK && topics_count(r->replies[0]) == 0 ? fail_absent(c) : code;
+}
+
+static int run_lag(struct call *c)
+{
+    int code = ask_group(c);
+
+    return code == HF_TOOL_OK ? print_table(table_of(c, offset_columns, c->request.replies[1])) : code;
+}
+
+/* The assignment becomes text such as "orders:0,2 payments:1". */
+static void add_member(struct topics_table *table, const redisReply *member)
+{
+    const redisReply *assignment = hf_tool_field(member, "assignment");
+    struct hf_buf text = {0};
+
+    for (const char *const *column = table->columns; column[1]; column++)
+        topics_cell(table, hf_tool_field(member, *column));
+    for (size_t i = 0; i < topics_count(assignment); i += 2) {
+        struct hf_slice topic = topics_bytes(topics_at(assignment, i));
+        const redisReply *partitions = topics_at(assignment, i + 1);
+
+        hf_buf_put(&text, " ", i != 0);
+        hf_buf_put(&text, topic.ptr, topic.len);
+        for (size_t k = 0; k < topics_count(partitions); k++)
+            hf_buf_printf(&text, "%c%lld", k == 0 ? ':' : ',', (long long)topics_int(topics_at(partitions, k)));
+    }
+    topics_cell_text(table, text.len != 0 ? hf_buf_slice(&text) : hf_slice_str(""));
+    hf_buf_free(&text);
+}
+
+static int run_describe(struct call *c)
+{
+    static const char *const fields[] = {"name", "state", "generation", "protocol", "lag", NULL};
+    static const char *const of_member[] = {"id", "instance", "host", "assignment", NULL};
+    struct topics_request *r = &c->request;
+    struct topics_table members = {r->tool, of_member, {0}}, offsets;
+    struct hf_buf out = {0};
+    const redisReply *list;
+    int code = ask_group(c);
+
+    if (code != HF_TOOL_OK)
+        return code;
+    list = hf_tool_field(r->replies[0], "members");
+    for (size_t i = 0; i < topics_count(list); i++)
+        add_member(&members, topics_at(list, i));
+    offsets = table_of(c, offset_columns, r->replies[1]);
+    topics_put_fields(&out, r->tool, r->replies[0], fields);
+    topics_put_part(&out, "members", &members);
+    topics_put_part(&out, "offsets", &offsets);
+    return topics_print_parts(&out, r->tool);
+}
+
+/* ---- reset, delete ------------------------------------------------------------------------------- */
+
+static void begin_reset(struct topics_words *w, const struct call *c, uint64_t partition)
+{
+    topics_add(w, "ssss", "HF.GROUP", "RESET", c->operands[1], c->operands[2]);
+    if (partition != TOPICS_NO_PARTITION)
+        topics_add(w, "si", "PARTITION", (int64_t)partition);
+}
+
+/* One transaction resets all partitions. */
+static int reset_to_time(struct call *c)
+{
+    struct topics_request *r = &c->request;
+    bool is_one = c->partition != TOPICS_NO_PARTITION;
+    struct topics_words command = {0};
+    int64_t ms;
+    size_t n;
+    int code;
+
+    if (!topics_parse_time(c->since, &ms))
+        return HF_TOOL_USAGE;
+    topics_add(&r->words, "sssi", "HF.TOPIC", "SEEK", c->operands[2], ms);
+    code = topics_send(r, TOPICS_REPEATABLE);
+    if (code != HF_TOOL_OK)
+        return code;
+    n = is_one ? 1 : topics_count(r->replies[0]);
+    topics_add(&r->words, "ssi", "HF.TXN", "THEN", (int64_t)n);
+    for (size_t i = 0; i < n; i++) {
+        uint64_t partition = is_one ? c->partition : i;
+
+        begin_reset(&command, c, partition);
+        topics_add(&command, "si", "OFFSET", topics_int(topics_at(r->replies[0], partition)));
+        topics_nest(&r->words, &command);
+    }
+    hf_buf_free(&command.bytes);
+    code = topics_send(r, 0);
+    return code == HF_TOOL_OK ? topics_check(topics_at(topics_at(r->replies[0], 1), 0)) : code;
+}
+
+static int reset_to_offset(struct call *c)
+{
+    struct topics_request *r = &c->request;
+    int64_t number;
+
+    begin_reset(&r->words, c, c->partition);
+    if (c->to && (strcmp(c->to, "first") == 0 || strcmp(c->to, "end") == 0))
+        topics_add(&r->words, "s", c->to);
+    else if (c->to && hf_parse_int64(hf_slice_str(c->to), &number) && number >= 0)
+        topics_add(&r->words, "si", "OFFSET", number);
+    else if (c->to)
+        return topics_fail(HF_TOOL_USAGE, "--to must be first, end or an offset, not '%s'", c->to);
+    else if (hf_parse_int64(hf_slice_str(c->shift + (c->shift[0] == '+')), &number))
+        topics_add(&r->words, "si", "SHIFT", number);
+    else
+        return topics_fail(HF_TOOL_USAGE, "--shift must be a number, not '%s'", c->shift);
+    return topics_send(r, 0);
+}
+
+static int run_reset(struct call *c)
+{
+    int code = c->since ? reset_to_time(c) : reset_to_offset(c);
+
+    return code == HF_TOOL_OK ? run_lag(c) : code;
+}
+
+static int run_delete(struct call *c)
+{
+    struct topics_request *r = &c->request;
+    struct hf_buf out = {0};
+    int code;
+
+    topics_add(&r->words, c->operands[2] ? "sssss" : "sss", "HF.GROUP", "DELETE", c->operands[1], "TOPIC",
+               c->operands[2]);
+    code = topics_send(r, 0);
+    if (code != HF_TOOL_OK)
+        return code;
+    if (!c->operands[2] && topics_int(r->replies[0]) == 0)
+        return fail_absent(c);
+    hf_tool_print_reply(&out, r->replies[0], HF_TOOL_RAW);
+    return topics_print(&out);
+}
+
+/* ---- the command line ---------------------------------------------------------------------------- */
+
+static int run(struct call *c)
+{
+    static const struct {
+        const char *name, *usage;
+        int n_min, n_max;
+        int (*run)(struct call *c);
+    } commands[] = {
+        {"list", "[PREFIX]", 1, 2, run_list},
+        {"describe", "GROUP", 2, 2, run_describe},
+        {"lag", "GROUP [TOPIC]", 2, 3, run_lag},
+        {"reset", "GROUP TOPIC [--partition N] --to first|end|OFFSET | --shift N | --since TIME", 3, 3, run_reset},
+        {"delete", "GROUP [TOPIC]", 2, 3, run_delete},
+    };
+    int n = 0, n_targets = (c->to != NULL) + (c->shift != NULL) + (c->since != NULL);
+
+    while (n < 3 && c->operands[n])
+        n++;
+    for (size_t i = 0; n > 0 && i < sizeof commands / sizeof commands[0]; i++) {
+        bool is_reset = commands[i].run == run_reset;
+
+        if (strcmp(c->operands[0], commands[i].name) != 0)
+            continue;
+        if (n >= commands[i].n_min && n <= commands[i].n_max && n_targets == is_reset &&
+            (is_reset || c->partition == TOPICS_NO_PARTITION))
+            return hf_tool_default_server(c->request.tool) ? commands[i].run(c) : HF_TOOL_USAGE;
+        fprintf(stderr, "usage: holdfast group %s %s\n", commands[i].name, commands[i].usage);
+        return HF_TOOL_USAGE;
+    }
+    return topics_fail(HF_TOOL_USAGE, "group takes list, describe, lag, reset or delete (try holdfast group --help)");
+}
+
+int hf_tool_group(struct hf_tool *tool, int argc, char **argv)
+{
+    struct call c = {.request.tool = tool, .partition = TOPICS_NO_PARTITION};
+    const struct hf_option options[] = {
+        {"--to", .text = &c.to},
+        {"--shift", .text = &c.shift},
+        {"--since", .text = &c.since},
+        TOPICS_OPTION_PARTITION(&c.partition),
+        {0},
+    };
+    int code = HF_TOOL_USAGE;
+
+    if (hf_options_parse(tool, options, argc, argv, print_help, c.operands, 3, &code))
+        code = run(&c);
+    return topics_finish(&c.request, code);
+}

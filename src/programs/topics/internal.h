@@ -1,0 +1,121 @@
+/* internal.h: declarations shared by `holdfast topic`, `produce`, `consume` and `group`. They use the Redis port, and
+ * only commands that any client may send. Single-threaded; all calls block. */
+#ifndef HF_TOPICS_INTERNAL_H
+#define HF_TOPICS_INTERNAL_H
+
+#include "tool/options.h"
+#include "tool/tools.h"
+
+#define TOPICS_NO_PARTITION UINT64_MAX
+#define TOPICS_OPTION_PARTITION(to)                                                                                    \
+    {                                                                                                                  \
+        "--partition", .number = (to), .high = INT32_MAX                                                               \
+    }
+
+/* ---- request.c ----------------------------------------------------------------------------------- */
+
+/* Words in the form of RESP. */
+struct topics_words {
+    struct hf_buf bytes;
+    uint32_t n;
+};
+void topics_word(struct topics_words *w, struct hf_slice word);
+/* Appends one word for each letter: s is a C string and i an int64_t. */
+void topics_add(struct topics_words *w, const char *letters, ...);
+/* Appends the number of words of `command` and then the words, as HF.TXN expects. Empties `command`. */
+void topics_nest(struct topics_words *w, struct topics_words *command);
+
+enum topics_request_flags {
+    TOPICS_REPEATABLE = 1 << 0,   /* after a failover it is sent again, until --timeout is over */
+    TOPICS_KEEPS_ERRORS = 1 << 1, /* the caller handles error replies */
+};
+
+/* Commands that are sent together, and their replies. Zero it and set `tool`. */
+struct topics_request {
+    struct hf_tool *tool;
+    struct topics_words words; /* of the next command */
+    struct hf_buf commands;
+    uint32_t n_commands;
+    redisReply **replies;
+    uint32_t n_replies;
+    bool was_repeated; /* an earlier attempt may have been executed */
+};
+/* Ends a command. topics_send ends the last one itself. */
+void topics_end_command(struct topics_request *r);
+/* Sends the commands and replaces the replies. Returns the exit code, after printing an error if it is not 0. */
+int topics_send(struct topics_request *r, unsigned flags);
+/* Returns `code`. */
+int topics_finish(struct topics_request *r, int code);
+
+/* Accessors that return an empty value if the reply, which may be NULL, has another form. */
+size_t topics_count(const redisReply *array);
+const redisReply *topics_at(const redisReply *array, size_t i);
+int64_t topics_int(const redisReply *reply);
+struct hf_slice topics_bytes(const redisReply *reply); /* the pointer is NULL unless it is a string */
+/* Reports whether the reply is an error that begins with this text. */
+bool topics_is_error(const redisReply *reply, const char *start);
+/* Prints the reply and returns HF_TOOL_FAILED if it is an error; otherwise returns HF_TOOL_OK. */
+int topics_check(const redisReply *reply);
+/* Prints "holdfast: " and the message on stderr, and returns the code. */
+int topics_fail(int code, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* ---- output.c ------------------------------------------------------------------------------------ */
+
+/* Appends text for a terminal: control characters and bytes that are not UTF-8 become \xNN. Tabs are kept if
+ * keeps_tabs is set. */
+void topics_put_visible(struct hf_buf *out, struct hf_slice text, bool keeps_tabs);
+/* Appends a JSON string, null for a NULL pointer, or {"hex":"..."} for bytes that are not UTF-8. */
+void topics_put_json(struct hf_buf *out, struct hf_slice bytes);
+/* Writes the buffer to standard output and empties it. Returns false on failure, after printing an error unless errno
+ * is EPIPE. */
+bool topics_flush(struct hf_buf *out);
+/* The same, but frees the buffer and returns the exit code. */
+int topics_print(struct hf_buf *out);
+
+/* A table for people or, in JSON, an array of objects. `columns` ends with NULL. Add the cells row by row. */
+struct topics_table {
+    const struct hf_tool *tool;
+    const char *const *columns;
+    struct hf_buf cells;
+};
+void topics_cell_text(struct topics_table *t, struct hf_slice text);
+void topics_cell_int(struct topics_table *t, int64_t value);
+/* A string or an integer; anything else is unknown. */
+void topics_cell(struct topics_table *t, const redisReply *value);
+/* Adds the fields of a map that the columns name. */
+void topics_row(struct topics_table *t, const redisReply *map);
+/* Appends the table and frees its cells. */
+void topics_put_table(struct hf_buf *out, struct topics_table *t);
+/* Appends the fields of a map as lines, or as the start of a JSON object. topics_put_part adds a table to them, and
+ * topics_print_parts ends the object and prints it. */
+void topics_put_fields(struct hf_buf *out, const struct hf_tool *tool, const redisReply *map, const char *const *names);
+void topics_put_part(struct hf_buf *out, const char *name, struct topics_table *t);
+int topics_print_parts(struct hf_buf *out, const struct hf_tool *tool);
+
+/* ---- time.c -------------------------------------------------------------------------------------- */
+
+#define TOPICS_TIME_HELP                                                                                               \
+    "TIME is an age (90s, 15m, 2h, 7d), a date with an optional time (2026-03-01, 2026-03-01T14:30,\n"                 \
+    "2026-03-01T14:30:05.250+01:00; UTC unless an offset is given), or milliseconds since 1970.\n"
+/* Parses such a time into milliseconds since 1970. Prints an error and returns false if it is invalid. */
+bool topics_parse_time(const char *text, int64_t *ms);
+void topics_put_time(struct hf_buf *out, int64_t ms);
+
+/* ---- input.c ------------------------------------------------------------------------------------- */
+
+/* Standard input, split into records. Zero it and set `delimiter`. */
+struct topics_input {
+    int delimiter;   /* '\n', 0, or -1 for a single record */
+    uint64_t number; /* of the record returned last, from 1 */
+    struct hf_buf bytes;
+    size_t at, searched;
+    bool has_ended;
+};
+enum topics_input_result { TOPICS_RECORD, TOPICS_NOT_YET, TOPICS_END, TOPICS_UNREADABLE };
+/* The record is valid until the next call. TOPICS_NOT_YET is returned only without may_wait, and TOPICS_UNREADABLE
+ * after printing an error. */
+enum topics_input_result topics_read(struct topics_input *in, bool may_wait, struct hf_slice *record);
+/* Appends the arguments of HF.PRODUCE for a line of `holdfast consume --json`. Returns NULL or what is wrong. */
+const char *topics_add_json_record(struct topics_words *w, struct hf_slice line);
+
+#endif
