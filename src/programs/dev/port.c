@@ -19,7 +19,7 @@
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
 {
     static const uint32_t shifts[] = {
-        [HF_DEV_CLIENT] = 0, [HF_DEV_TLS] = 250, [HF_DEV_CLUSTER] = 500, [HF_DEV_HTTP] = 1000};
+        [HF_DEV_CLIENT] = 0, [HF_DEV_TLS] = 250, [HF_DEV_CLUSTER] = 500, [HF_DEV_HTTP] = 1000, [HF_DEV_KAFKA] = 2000};
 
     if (kind == HF_DEV_PEER)
         return (uint32_t)d->peer_port + n - 1;
@@ -30,7 +30,7 @@ uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
  * lasts, and a minute longer. */
 static int64_t choose_peer_port(int64_t base)
 {
-    static const int64_t shifts[] = {10000, 2000, -1000, -10000, -20000, -30000};
+    static const int64_t shifts[] = {10000, 3000, -1000, -10000, -20000, -30000};
     int64_t low = 32768, high = 60999;
     char line[64] = "", *end;
     FILE *f = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re");
@@ -112,8 +112,8 @@ bool hf_dev_find_other(uint32_t port, char *out, size_t size)
     return is_found;
 }
 
-/* Whether a server could listen there; a reason other than that somebody does is for the server to tell. */
-static bool is_port_free(uint32_t port)
+/* The server itself reports any obstacle other than another listener. */
+bool hf_dev_is_port_free(uint32_t port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), yes = 1;
@@ -135,7 +135,7 @@ static uint32_t find_taken(const struct hf_dev *d, uint32_t n)
     static const enum hf_dev_port kinds[] = {HF_DEV_CLIENT, HF_DEV_CLUSTER, HF_DEV_PEER, HF_DEV_HTTP};
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
-        if (!is_port_free(hf_dev_port(d, n, kinds[i])))
+        if (!hf_dev_is_port_free(hf_dev_port(d, n, kinds[i])))
             return hf_dev_port(d, n, kinds[i]);
     return 0;
 }

@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define KAFKA_VARIABLE   "HOLDFAST_KAFKA_LISTEN"
 #define WORDS_MAX        256  /* of a node's command line */
 #define LAST_WORDS       15   /* lines */
 #define LAST_WORDS_BYTES 8192 /* of the log, at most */
@@ -135,6 +136,17 @@ bool hf_dev_is_alive(pid_t pid)
 bool hf_dev_is_paused(pid_t pid)
 {
     return state_of(pid) == 'T';
+}
+
+bool hf_dev_serves_kafka(const struct hf_dev *d, uint32_t n)
+{
+    uint32_t port = hf_dev_port(d, n, HF_DEV_KAFKA);
+    char path[64], wanted[64], first[64];
+
+    snprintf(path, sizeof path, "/proc/%d/environ", (int)hf_dev_pid(d, n));
+    snprintf(wanted, sizeof wanted, KAFKA_VARIABLE "=127.0.0.1:%u", port);
+    hf_dev_read(path, first, sizeof first);
+    return strcmp(first, wanted) == 0 && !hf_dev_is_port_free(port);
 }
 
 bool hf_dev_is_outdated(const struct hf_dev *d, pid_t pid)
@@ -261,6 +273,28 @@ static bool add_words(const struct hf_dev *d, uint32_t n, struct words *w)
     return w->n < WORDS_MAX || hf_dev_fail(d, "HOLDFASTD_FLAGS has too many words");
 }
 
+/* The address for Kafka's clients is the first variable of the environment. As an option, it would keep a server of an
+ * earlier release from starting. The caller frees the array, and *added. */
+static char **make_environment(const struct hf_dev *d, uint32_t n, char **added)
+{
+    uint32_t port = hf_dev_port(d, n, HF_DEV_KAFKA);
+    bool is_for_peers = port >= d->peer_port && port < d->peer_port + HF_DEV_NODES_MAX;
+    size_t count = 0;
+    char **all;
+
+    *added = NULL;
+    if (!getenv(KAFKA_VARIABLE) && !is_for_peers && hf_dev_is_port_free(port))
+        *added = hf_asprintf(KAFKA_VARIABLE "=127.0.0.1:%u", port);
+    else if (!getenv(KAFKA_VARIABLE))
+        printf("node %u does not serve Kafka clients: port %u is in use\n", n, port);
+    while (environ[count])
+        count++;
+    all = hf_calloc(count + 2, sizeof *all);
+    all[0] = *added;
+    memcpy(all + (*added != NULL), environ, count * sizeof *all);
+    return all;
+}
+
 /* A process that has just begun to run a program shows no command line for a moment, by which hf_dev_pid knows it. */
 static void wait_for_command_line(pid_t pid)
 {
@@ -273,7 +307,7 @@ static void wait_for_command_line(pid_t pid)
 
 /* Starts a program in a session of its own, with the signals as they are by default and without standard input. What it
  * prints goes to the file `out`, its errors as well if all_out. 0 = no process, and errno says why. */
-static pid_t spawn(const char *program, char **words, const char *out, bool all_out)
+static pid_t spawn(const char *program, char **words, char **environment, const char *out, bool all_out)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
@@ -298,7 +332,7 @@ static pid_t spawn(const char *program, char **words, const char *out, bool all_
     if (rc == 0)
         rc = posix_spawnattr_setsigmask(&how, &none);
     if (rc == 0)
-        rc = posix_spawn(&pid, program, &files, &how, words, environ);
+        rc = posix_spawn(&pid, program, &files, &how, words, environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     if (rc == 0)
@@ -318,9 +352,13 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
     snprintf(path, sizeof path, "%.4000s/node%u", d->dir, n);
     ok = hf_dev_check_free(d, n) && hf_dev_make_dir(d, path) && add_words(d, n, &w);
     if (ok) {
+        char *added, **environment = make_environment(d, n, &added);
+
         snprintf(path, sizeof path, "%.4000s/node%u/log", d->dir, n);
-        pid = spawn(d->server, w.at, path, true);
+        pid = spawn(d->server, w.at, environment, path, true);
         ok = pid != 0 || hf_dev_fail(d, "cannot start %s: %s", d->server, hf_strerror(hf_err_from_errno(errno)));
+        hf_free(added);
+        hf_free(environment);
     }
     free_words(&w);
     if (!ok)
@@ -344,7 +382,7 @@ bool hf_dev_run_tool(const struct hf_dev *d, const char *const *words)
     add_word(&w, hf_strdup("holdfast"));
     for (size_t i = 0; words[i]; i++)
         add_word(&w, hf_strdup(words[i]));
-    pid = spawn(self, w.at, "/dev/null", false);
+    pid = spawn(self, w.at, environ, "/dev/null", false);
     free_words(&w);
     if (pid == 0)
         return hf_dev_fail(d, "cannot start %s: %s", self, hf_strerror(hf_err_from_errno(errno)));

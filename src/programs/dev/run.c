@@ -69,6 +69,20 @@ static bool start_missing(const struct hf_dev *d)
     return true;
 }
 
+static void print_kafka_addresses(const struct hf_dev *d)
+{
+    bool has_any = false;
+
+    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
+        if (!hf_dev_serves_kafka(d, n))
+            continue;
+        printf("%s127.0.0.1:%u", has_any ? "," : "for Kafka clients: ", hf_dev_port(d, n, HF_DEV_KAFKA));
+        has_any = true;
+    }
+    if (has_any)
+        printf("\n");
+}
+
 int hf_dev_up(struct hf_dev *d)
 {
     char outdated[HF_DEV_NODES_MAX * 4 + 1];
@@ -82,6 +96,7 @@ int hf_dev_up(struct hf_dev *d)
         return HF_TOOL_FAILED;
     }
     printf("ready: node %u leads\n", leader);
+    print_kafka_addresses(d);
     if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
         printf("for holdfast: export HOLDFAST_SERVER=");
         for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)
