@@ -2,7 +2,18 @@
 import assert from 'node:assert/strict';
 import { browser, cluster, until, url_of } from './browser.js';
 
-const VIEWS = ['overview', 'activity', 'members', 'keys?db=5', 'keys?db=5&key=wide', 'console'];
+const WIDE = 'w'.repeat(240);
+const VIEWS = [
+    'overview',
+    'activity',
+    'members',
+    'keys?db=5',
+    'keys?db=5&key=wide',
+    'topics',
+    `topics?topic=${WIDE}`,
+    `topics?group=${WIDE}`,
+    'console',
+];
 
 /* Texts that nothing may widen a page with. */
 async function put_wide_texts() {
@@ -10,6 +21,8 @@ async function put_wide_texts() {
         ['SELECT', 5],
         ['HSET', 'wide', 'f'.repeat(900), 'v'.repeat(900)],
         ['SET', 'w'.repeat(900), 'x'],
+        ['HF.PRODUCE', WIDE, 'KEY', 'k'.repeat(900), 'VALUE', 'v'.repeat(900)],
+        ['HF.GROUP', 'COMMIT', WIDE, WIDE, 0, 0],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 0],
         ['ECHO', 'e'.repeat(900)],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 10000],

@@ -7,11 +7,12 @@ import * as faults from './faults.js';
 import * as keys from './keys.js';
 import * as look from './look.js';
 import * as rights from './rights.js';
+import * as topics from './topics.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [look, keys, rights, failover, faults, copies];
+    : [look, keys, topics, rights, failover, faults, copies];
 let passed = 0,
     failed = 0;
 

@@ -9,8 +9,9 @@ import { members_view } from './members.js';
 import { overview } from './overview.js';
 import { is_new, log_in, log_out, who } from './server.js';
 import { clock, duration } from './text.js';
+import { topics } from './topics.js';
 
-const VIEWS = [overview, activity, members_view, keys, console_view];
+const VIEWS = [overview, activity, members_view, keys, topics, console_view];
 /* How soon to look again while something is wrong. */
 const SOON_MS = 1000;
 
