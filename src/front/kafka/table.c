@@ -4,6 +4,9 @@
 /* clang-format off */
 #define SOURCES(X) \
     X(hf_kafka_fetch_apis) \
+    X(hf_kafka_group_admin_apis) \
+    X(hf_kafka_group_member_apis) \
+    X(hf_kafka_group_offset_apis) \
     X(hf_kafka_metadata_apis) \
     X(hf_kafka_offsets_apis) \
     X(hf_kafka_produce_apis) \

@@ -1,0 +1,284 @@
+/* group_offsets.c: OffsetCommit and OffsetFetch. */
+#include "kafka/api.h"
+
+#include "group/group.h"
+#include "kafka/rights.h"
+#include "topic/topic.h"
+
+/* These two structures serve the requests and the responses, each with its own schema. */
+struct partition {
+    int32_t index, leader_epoch;
+    int64_t offset;
+    struct hf_slice metadata;
+    int16_t error;
+};
+
+struct topic {
+    struct hf_slice name;
+    HF_KAFKA_ARRAY_OF(struct partition) partitions;
+    HF_KAFKA_ARRAY_OF(int32_t) indexes; /* in OffsetFetch requests */
+    bool is_denied;
+};
+#define TOPIC_SCHEMA(name_, partition_schema)                                                                          \
+    HF_KAFKA_SCHEMA(name_, struct topic, HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),                                 \
+                    HF_KAFKA_ARRAY(struct topic, partitions, HF_V_ALL, partition_schema))
+
+struct response {
+    int32_t throttle_ms;
+    HF_KAFKA_ARRAY_OF(struct topic) topics;
+    int16_t error;
+};
+
+/* A command repeats a topic's name for each partition, so a name that cannot exist is not passed on at full length. */
+static void add_partition(struct hf_kafka_call *call, const struct topic *topic, const struct partition *partition)
+{
+    hf_kafka_word(call,
+                  topic->name.len > HF_TOPIC_NAME_MAX ? hf_slice(topic->name.ptr, HF_TOPIC_NAME_MAX + 1) : topic->name);
+    hf_kafka_word_int(call, partition->index);
+}
+
+/* Sets the error for the partitions of refused topics. With `error`, sets it for the others too; otherwise reads their
+ * results. */
+static void set_results(struct hf_kafka_call *call, int16_t error,
+                        void (*read)(struct hf_kafka_call *call, struct partition *partition))
+{
+    struct response *response = call->response;
+
+    for (uint32_t i = 0; i < response->topics.n; i++) {
+        const struct topic *topic = &response->topics.at[i];
+
+        for (uint32_t j = 0; j < topic->partitions.n; j++) {
+            if (topic->is_denied)
+                topic->partitions.at[j].error = HF_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+            else if (read == NULL)
+                topic->partitions.at[j].error = error;
+            else
+                read(call, &topic->partitions.at[j]);
+        }
+    }
+}
+
+/* ---- OffsetCommit --------------------------------------------------------------------------------- */
+
+HF_KAFKA_SCHEMA(commit_partition_schema, struct partition, HF_KAFKA_FIELD(struct partition, index, HF_V_ALL),
+                HF_KAFKA_FIELD(struct partition, offset, HF_V_ALL),
+                HF_KAFKA_FIELD(struct partition, leader_epoch, HF_V_FROM(6), .preset = -1),
+                HF_KAFKA_FIELD(struct partition, metadata, HF_V_ALL, .nullable = HF_V_ALL));
+TOPIC_SCHEMA(commit_topic_schema, commit_partition_schema);
+
+struct commit_request {
+    struct hf_slice group, member, instance;
+    int32_t generation;
+    int64_t retention_ms;
+    HF_KAFKA_ARRAY_OF(struct topic) topics;
+};
+HF_KAFKA_SCHEMA(commit_request_schema, struct commit_request, HF_KAFKA_FIELD(struct commit_request, group, HF_V_ALL),
+                HF_KAFKA_FIELD(struct commit_request, generation, HF_V_ALL),
+                HF_KAFKA_FIELD(struct commit_request, member, HF_V_ALL),
+                HF_KAFKA_FIELD(struct commit_request, instance, HF_V_FROM(7), .nullable = HF_V_ALL),
+                HF_KAFKA_FIELD(struct commit_request, retention_ms, HF_V(2, 4), .preset = -1),
+                HF_KAFKA_ARRAY(struct commit_request, topics, HF_V_ALL, commit_topic_schema));
+
+HF_KAFKA_SCHEMA(committed_partition_schema, struct partition, HF_KAFKA_FIELD(struct partition, index, HF_V_ALL),
+                HF_KAFKA_FIELD(struct partition, error, HF_V_ALL));
+TOPIC_SCHEMA(committed_topic_schema, committed_partition_schema);
+HF_KAFKA_SCHEMA(commit_response_schema, struct response, HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(3)),
+                HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, committed_topic_schema));
+
+static void make_commit_response(struct hf_kafka_call *call)
+{
+    const struct commit_request *request = call->request;
+    struct response *response = call->response;
+
+    response->topics.at = request->topics.at;
+    response->topics.n = request->topics.n;
+}
+
+static void fail_commit(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    (void)message;
+    make_commit_response(call);
+    set_results(call, error, NULL);
+}
+
+static void read_committed(struct hf_kafka_call *call, struct partition *partition)
+{
+    partition->error = (int16_t)hf_kafka_read_int(call);
+}
+
+static void finish_commit(struct hf_kafka_call *call)
+{
+    make_commit_response(call);
+    hf_kafka_read_array(call);
+    set_results(call, HF_KAFKA_NONE, read_committed);
+    hf_kafka_respond(call);
+}
+
+static void submit_commit(struct hf_kafka_call *call)
+{
+    const struct commit_request *request = call->request;
+
+    if (!hf_kafka_may(call, "_group-commit", "group:", request->group, HF_ACCESS_WRITE)) {
+        hf_kafka_fail(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED, "");
+        return;
+    }
+    hf_kafka_word_str(call, "_group-commit");
+    hf_kafka_word(call, request->group);
+    hf_kafka_word(call, request->member);
+    hf_kafka_word(call, request->instance);
+    hf_kafka_word_int(call, request->generation);
+    hf_kafka_word_int(call, request->retention_ms);
+    for (uint32_t i = 0; i < request->topics.n; i++) {
+        struct topic *topic = &request->topics.at[i];
+
+        topic->is_denied = !hf_kafka_may(call, "_group-commit", "topic:", topic->name, HF_ACCESS_READ);
+        for (uint32_t j = 0; j < topic->partitions.n && !topic->is_denied; j++) {
+            const struct partition *partition = &topic->partitions.at[j];
+
+            add_partition(call, topic, partition);
+            hf_kafka_word_int(call, partition->offset);
+            hf_kafka_word_int(call, partition->leader_epoch);
+            hf_kafka_word(call, partition->metadata);
+        }
+    }
+    hf_kafka_submit(call, finish_commit);
+}
+
+static void start_commit(struct hf_kafka_call *call)
+{
+    hf_kafka_refresh_rights(call, submit_commit);
+}
+
+/* ---- OffsetFetch ---------------------------------------------------------------------------------- */
+
+HF_KAFKA_SCHEMA(fetch_topic_schema, struct topic, HF_KAFKA_FIELD(struct topic, name, HF_V_ALL),
+                HF_KAFKA_LIST(struct topic, indexes, HF_V_ALL));
+
+struct fetch_request {
+    struct hf_slice group;
+    HF_KAFKA_ARRAY_OF(struct topic) topics; /* null = all */
+    bool requires_stable;
+};
+HF_KAFKA_SCHEMA(fetch_request_schema, struct fetch_request, HF_KAFKA_FIELD(struct fetch_request, group, HF_V_ALL),
+                HF_KAFKA_ARRAY(struct fetch_request, topics, HF_V_ALL, fetch_topic_schema, .nullable = HF_V_FROM(2)),
+                HF_KAFKA_FIELD(struct fetch_request, requires_stable, HF_V_FROM(7)));
+
+HF_KAFKA_SCHEMA(fetched_partition_schema, struct partition, HF_KAFKA_FIELD(struct partition, index, HF_V_ALL),
+                HF_KAFKA_FIELD(struct partition, offset, HF_V_ALL, .preset = -1),
+                HF_KAFKA_FIELD(struct partition, leader_epoch, HF_V_FROM(5), .preset = -1),
+                HF_KAFKA_FIELD(struct partition, metadata, HF_V_ALL, .nullable = HF_V_ALL),
+                HF_KAFKA_FIELD(struct partition, error, HF_V_ALL));
+TOPIC_SCHEMA(fetched_topic_schema, fetched_partition_schema);
+HF_KAFKA_SCHEMA(fetch_response_schema, struct response, HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(3)),
+                HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, fetched_topic_schema),
+                HF_KAFKA_FIELD(struct response, error, HF_V_FROM(2)));
+
+static void make_fetch_response(struct hf_kafka_call *call)
+{
+    const struct fetch_request *request = call->request;
+    struct response *response = call->response;
+
+    if (response->topics.at != NULL)
+        return;
+    response->topics.at = request->topics.at;
+    response->topics.n = request->topics.n;
+    for (uint32_t i = 0; i < response->topics.n; i++) {
+        struct topic *topic = &response->topics.at[i];
+
+        HF_KAFKA_MAKE(call, topic->partitions, topic->indexes.n, fetched_partition_schema);
+        for (uint32_t j = 0; j < topic->indexes.n; j++)
+            topic->partitions.at[j].index = topic->indexes.at[j];
+    }
+}
+
+/* Some clients read only the errors of the partitions, and would take offset -1 to mean that nothing was committed. */
+static void fail_fetch(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
+{
+    (void)message;
+    make_fetch_response(call);
+    set_results(call, error, NULL);
+    ((struct response *)call->response)->error = error;
+}
+
+static struct hf_slice read_offset(struct hf_kafka_call *call, struct partition *partition)
+{
+    struct hf_slice topic;
+
+    hf_kafka_read_array(call);
+    topic = hf_kafka_read_bytes(call);
+    partition->index = (int32_t)hf_kafka_read_int(call);
+    partition->error = (int16_t)hf_kafka_read_int(call);
+    partition->offset = hf_kafka_read_int(call);
+    partition->leader_epoch = (int32_t)hf_kafka_read_int(call);
+    partition->metadata = hf_kafka_read_bytes(call);
+    return topic;
+}
+
+static void read_fetched(struct hf_kafka_call *call, struct partition *partition)
+{
+    (void)read_offset(call, partition);
+}
+
+static void finish_fetch(struct hf_kafka_call *call)
+{
+    hf_kafka_read_array(call);
+    set_results(call, HF_KAFKA_NONE, read_fetched);
+    hf_kafka_respond(call);
+}
+
+static void finish_fetch_all(struct hf_kafka_call *call)
+{
+    struct response *response = call->response;
+    uint32_t n = hf_kafka_read_array(call);
+    struct partition *partitions = hf_kafka_alloc(call, n, sizeof *partitions);
+    struct topic *topic = NULL;
+
+    response->topics.at = hf_kafka_alloc(call, n, sizeof *response->topics.at);
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_slice name = read_offset(call, &partitions[i]);
+
+        if (topic == NULL || !hf_slice_eq(name, topic->name)) {
+            topic = &response->topics.at[response->topics.n];
+            *topic = (struct topic){.name = name, .partitions.at = &partitions[i]};
+            response->topics.n += hf_kafka_sees(call, "_group-offsets", "topic:", name);
+        }
+        topic->partitions.n++;
+    }
+    hf_kafka_respond(call);
+}
+
+static void submit_fetch(struct hf_kafka_call *call)
+{
+    const struct fetch_request *request = call->request;
+
+    if (!hf_kafka_may(call, "_group-offsets", "group:", request->group, HF_KAFKA_DESCRIBE)) {
+        hf_kafka_fail(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED, "");
+        return;
+    }
+    make_fetch_response(call);
+    hf_kafka_word_str(call, "_group-offsets");
+    hf_kafka_word(call, request->group);
+    hf_kafka_word_int(call, request->requires_stable);
+    hf_kafka_word_int(call, request->topics.at == NULL);
+    for (uint32_t i = 0; i < request->topics.n; i++) {
+        struct topic *topic = &request->topics.at[i];
+
+        topic->is_denied = !hf_kafka_may(call, "_group-offsets", "topic:", topic->name, HF_KAFKA_DESCRIBE);
+        for (uint32_t j = 0; j < topic->partitions.n && !topic->is_denied; j++)
+            add_partition(call, topic, &topic->partitions.at[j]);
+    }
+    hf_kafka_submit(call, request->topics.at == NULL ? finish_fetch_all : finish_fetch);
+}
+
+static void start_fetch(struct hf_kafka_call *call)
+{
+    hf_kafka_refresh_rights(call, submit_fetch);
+}
+
+const struct hf_kafka_api hf_kafka_group_offset_apis[] = {
+    {"OffsetCommit", 8, 2, 8, 8, &commit_request_schema, &commit_response_schema, HF_KAFKA_REPEATABLE,
+     HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_commit, fail_commit},
+    {"OffsetFetch", 9, 1, 7, 6, &fetch_request_schema, &fetch_response_schema, 0, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),
+     start_fetch, fail_fetch},
+    {0},
+};
