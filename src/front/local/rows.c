@@ -3,6 +3,7 @@
 
 #include "coord/coord.h"
 #include "dump/dump.h"
+#include "group/group.h"
 #include "local/local.h"
 #include "script/script.h"
 #include "stream/rows.h"
@@ -12,60 +13,36 @@
 void hf_commands_init(void)
 {
     static const struct hf_command *const rows[] = {
-        hf_commands_connection,
-        hf_commands_key,
-        hf_commands_database,
-        hf_commands_string,
-        hf_commands_hash,
-        hf_commands_hash_expiry,
-        hf_commands_import,
-        hf_commands_list,
-        hf_commands_set,
-        hf_commands_set_algebra,
-        hf_commands_zset,
-        hf_commands_zset_range,
-        hf_commands_zset_algebra,
-        hf_commands_bitmap,
-        hf_commands_bitfield,
-        hf_commands_hyperlog,
-        hf_commands_lcs,
-        hf_commands_geo,
-        hf_commands_sort,
-        hf_commands_conditional,
-        hf_commands_dump,
-        hf_commands_blocking,
-        hf_commands_stream,
-        hf_commands_stream_admin,
-        hf_commands_stream_read,
-        hf_commands_stream_pending,
-        hf_commands_stream_info,
-        hf_commands_publish,
-        hf_commands_pubsub,
-        hf_commands_server,
-        hf_commands_holdfast,
-        hf_commands_watch,
-        hf_commands_unwatch,
-        hf_commands_member,
-        hf_commands_compact,
-        hf_commands_check,
-        hf_commands_observe,
-        hf_commands_consistency,
-        hf_commands_txn,
-        hf_commands_once,
-        hf_commands_lease,
-        hf_commands_lock,
-        hf_commands_cluster,
-        hf_commands_sentinel,
-        hf_commands_script,
-        hf_commands_function,
-        hf_commands_user,
-        hf_topic_commands,
-        NULL,
+        hf_commands_connection,   hf_commands_key,
+        hf_commands_database,     hf_commands_string,
+        hf_commands_hash,         hf_commands_hash_expiry,
+        hf_commands_import,       hf_commands_list,
+        hf_commands_set,          hf_commands_set_algebra,
+        hf_commands_zset,         hf_commands_zset_range,
+        hf_commands_zset_algebra, hf_commands_bitmap,
+        hf_commands_bitfield,     hf_commands_hyperlog,
+        hf_commands_lcs,          hf_commands_geo,
+        hf_commands_sort,         hf_commands_conditional,
+        hf_commands_dump,         hf_commands_blocking,
+        hf_commands_stream,       hf_commands_stream_admin,
+        hf_commands_stream_read,  hf_commands_stream_pending,
+        hf_commands_stream_info,  hf_commands_publish,
+        hf_commands_pubsub,       hf_commands_server,
+        hf_commands_holdfast,     hf_commands_watch,
+        hf_commands_unwatch,      hf_commands_member,
+        hf_commands_compact,      hf_commands_check,
+        hf_commands_observe,      hf_commands_consistency,
+        hf_commands_txn,          hf_commands_once,
+        hf_commands_lease,        hf_commands_lock,
+        hf_commands_cluster,      hf_commands_sentinel,
+        hf_commands_script,       hf_commands_function,
+        hf_commands_user,         hf_topic_commands,
+        hf_commands_group,        NULL,
     };
-    static const struct hf_command *const internal[] = {hf_commands_internal,          hf_commands_internal_txn,
-                                                        hf_commands_internal_database, hf_commands_internal_take,
-                                                        hf_commands_internal_user,     hf_commands_internal_publish,
-                                                        hf_topic_internal_commands,    NULL};
+    static const struct hf_command *const internal[] = {
+        hf_commands_internal,       hf_commands_internal_txn,   hf_commands_internal_database,
+        hf_commands_internal_take,  hf_commands_internal_user,  hf_commands_internal_publish,
+        hf_topic_internal_commands, hf_commands_group_internal, NULL};
 
     hf_command_table_init(rows, internal);
 }

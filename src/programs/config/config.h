@@ -71,6 +71,7 @@ struct hf_config {
     uint64_t script_steps, script_memory;         /* cluster-wide; scripts read them from the state */
     uint64_t topic_partitions, topic_block_bytes; /* cluster-wide; topics read them from the state */
     bool topic_auto_create;                       /* likewise */
+    uint64_t topic_offsets_retention_ms;          /* likewise */
     bool enable_debug_command;
     /* integrity */
     bool auto_compact, auto_repair;

@@ -1,1 +1,4 @@
-# unit tests of src/machine/group
+test('group', executable('test_group',
+  files('test_group.c', '../command/harness.c', '../command/harness_listen.c', '../command/harness_multi.c'),
+  dependencies: [base_dep, entry_dep, resp_dep, store_dep, local_dep, check_dep]),
+  suite: 'unit', env: ['CK_FORK=no'], timeout: 120)

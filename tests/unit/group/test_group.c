@@ -1,0 +1,439 @@
+/* test_group.c: the rules of consumer groups, through their commands. Every test ends by replaying its log on other
+ * stores. Member ids are written as $1, $2 and so on, in the order of their first appearance. */
+#include "../command/harness.h"
+
+#include "base/mem.h"
+
+#include <check.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define IDS_MAX   1100
+#define ID_SUFFIX 37 /* a hyphen and a UUID */
+#define HOUR_MS   3600000ll
+
+/* The words of _group-join after the instance id: a session of 10 s and a rebalance timeout of 60 s. */
+#define AS    " c h consumer 0 10000 60000 "
+#define RANGE AS "range m"
+
+static struct harness h;
+static char ids[IDS_MAX][64];
+static int n_ids;
+static struct hf_buf text;
+
+static void put_bulk(struct hf_slice bytes)
+{
+    int i = 0;
+
+    if (bytes.len <= ID_SUFFIX || bytes.len >= sizeof ids[0] || bytes.ptr[bytes.len - ID_SUFFIX] != '-') {
+        hf_buf_printf(&text, "%.*s%s", (int)bytes.len, (const char *)bytes.ptr, bytes.len == 0 ? "''" : "");
+        return;
+    }
+    while (i < n_ids && !hf_slice_eq(bytes, hf_slice_str(ids[i])))
+        i++;
+    if (i == n_ids)
+        snprintf(ids[n_ids++], sizeof ids[0], "%.*s", (int)bytes.len, (const char *)bytes.ptr);
+    hf_buf_printf(&text, "$%d", i + 1);
+}
+
+static void put_value(struct hf_reader *in)
+{
+    uint8_t tag = hf_read_u8(in);
+
+    if (tag == HF_REPLY_INT) {
+        hf_buf_printf(&text, "%lld", (long long)hf_read_u64(in));
+    } else if (tag == HF_REPLY_NULL) {
+        hf_buf_printf(&text, "nil");
+    } else if (tag == HF_REPLY_ARRAY || tag == HF_REPLY_MAP) {
+        hf_buf_put_u8(&text, '[');
+        for (uint32_t n = hf_read_u32(in) * (tag == HF_REPLY_MAP ? 2 : 1); n > 0; n--) {
+            put_value(in);
+            hf_buf_put(&text, " ", n > 1);
+        }
+        hf_buf_put_u8(&text, ']');
+    } else {
+        put_bulk(hf_read_slice(in));
+    }
+}
+
+/* Words are separated by spaces, and '' is the empty word. */
+__attribute__((format(printf, 1, 2))) static const char *ask(const char *format, ...)
+{
+    struct hf_slice words[40];
+    struct hf_args args = {words, 0};
+    struct hf_reader reply;
+    char line[6000], *rest = line;
+    va_list list;
+
+    va_start(list, format);
+    vsnprintf(line, sizeof line, format, list);
+    va_end(list);
+    for (const char *word; (word = strsep(&rest, " "));)
+        words[args.n++] = hf_slice_str(word[0] == '$'    ? ids[strtol(word + 1, NULL, 10) - 1]
+                                       : word[0] == '\'' ? ""
+                                                         : word);
+    h.seed++;
+    reply = hf_reader(harness_run(&h, &args));
+    text.len = 0;
+    put_value(&reply);
+    hf_buf_put_u8(&text, 0);
+    return (const char *)text.data;
+}
+
+#define ASK(wanted, ...) ck_assert_str_eq(ask(__VA_ARGS__), wanted)
+#define HAS(part, ...)   ck_assert_msg(strstr(ask(__VA_ARGS__), part), "%s", (const char *)text.data)
+
+/* Advances the clock and does what the leader's duty would. */
+static void pass(int64_t ms)
+{
+    h.clock_ms += ms;
+    if (strstr(ask("_group-due %lld ''", (long long)h.clock_ms), "_group-tick")) {
+        char *command = hf_strdup(strstr((const char *)text.data, "_group-tick"));
+
+        *strchr(command, ']') = 0;
+        ASK("OK", "%s", command);
+        hf_free(command);
+    }
+}
+
+static void setup(void)
+{
+    harness_open(&h);
+    n_ids = 0;
+    ask("_level %u", HF_LEVEL_TOPICS);
+    ASK("OK", "HF.TOPIC CREATE t PARTITIONS 2");
+}
+
+static void teardown(void)
+{
+    harness_check_replay(&h);
+    harness_close(&h);
+    hf_buf_free(&text);
+}
+
+/* The group g in generation 1, with the leader $1 and the member $2. */
+static void form(const char *first_instance, const char *second_instance)
+{
+    HAS("[-2 $1 1 ", "_group-join g '' %s" RANGE, first_instance);
+    HAS("[-2 $2 1 ", "_group-join g '' %s" RANGE, second_instance);
+    pass(300);
+    ASK("[-2 '' '' '']", "_group-sync g $2 %s 1 '' ''", second_instance);
+    ASK("[0 consumer range A]", "_group-sync g $1 %s 1 '' '' $1 A $2 B", first_instance);
+    ASK("[0 consumer range B]", "_group-synced g $2 %s 1", second_instance);
+}
+
+static long long stamp_of(const char *member)
+{
+    const char *at = strstr(ask("_group-sessions 0"), member);
+
+    ck_assert_ptr_nonnull(at);
+    return strtoll(at + strlen(member), NULL, 10);
+}
+
+/* ---- membership ---------------------------------------------------------------------------------- */
+
+START_TEST(test_op_numbers_are_permanent)
+{
+    static const char *const names[] = {"_group-join",    "_group-sync",    "_group-leave", "_group-commit",
+                                        "_group-delete",  "_group-tick",    "_group-expel", "hf.group|commit",
+                                        "hf.group|reset", "hf.group|delete"};
+
+    for (uint16_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        ck_assert_str_eq(hf_command_by_op(195 + i)->name, names[i]);
+}
+END_TEST
+
+START_TEST(test_members_that_start_together_share_the_first_generation)
+{
+    ASK("[79 $1 -1 '' '' '' 0 []]", "_group-join g '' '' c h consumer 1 10000 60000 range m1");
+    HAS("[-2 $1 1 ", "_group-join g $1 ''" AS "range m1");
+    pass(200);
+    HAS("[-2 $2 1 ", "_group-join g '' ''" AS "range m2");
+    pass(200);
+    HAS("PreparingRebalance", "_group-describe g");
+    pass(100);
+    ASK("[0 $2 1 consumer range $1 0 []]", "_group-joined g $2 '' 1");
+    HAS("[$1 '' m1]", "_group-joined g $1 '' 1");
+    HAS("[$2 '' m2]", "_group-joined g $1 '' 1");
+    ASK("[0 consumer range '']", "_group-sync g $1 '' 1 consumer range $2 B stranger C");
+    ASK("[0 consumer range B]", "_group-sync g $2 '' 1 '' ''");
+    ASK("[[g Stable consumer 2 0]]", "_group-list 1");
+}
+END_TEST
+
+START_TEST(test_a_newcomer_starts_a_rebalance)
+{
+    form("''", "''");
+    ASK("0", "_group-heartbeat g $2 '' 1");
+    HAS("[-2 $3 2 ", "_group-join g '' ''" RANGE);
+    ASK("27", "_group-heartbeat g $2 '' 1");
+    ASK("[0]", "_group-commit g $2 '' 1 -1 t 0 5 -1 ''");
+    HAS("[27 ", "_group-sync g $2 '' 1 '' ''");
+    HAS("[-2 $1 2 ", "_group-join g $1 ''" RANGE);
+    HAS("[-2 $1 2 ", "_group-join g $1 ''" RANGE); /* a repetition does not count twice */
+    ASK("[0 $2 2 consumer range $1 0 []]", "_group-join g $2 ''" RANGE);
+    ASK("22", "_group-heartbeat g $2 '' 1");
+    ASK("[22]", "_group-commit g $2 '' 1 -1 t 0 6 -1 ''");
+    ASK("[27]", "_group-commit g $2 '' 2 -1 t 0 6 -1 ''");
+    ASK("[0 consumer range '']", "_group-sync g $1 '' 2 '' '' $3 C");
+    ASK("[0 consumer range '']", "_group-sync g $2 '' 2 '' ''");
+    ASK("5", "HF.GROUP OFFSET g t 0");
+}
+END_TEST
+
+/* Cooperative members join again with other metadata after they have revoked partitions. */
+START_TEST(test_only_a_change_or_the_leader_rebalances_a_stable_group)
+{
+    form("''", "''");
+    ASK("[0 $2 1 consumer range $1 0 []]", "_group-join g $2 ''" RANGE);
+    ASK("0", "_group-heartbeat g $1 '' 1");
+    HAS("[-2 ", _i ? "_group-join g $1 ''" RANGE : "_group-join g $2 ''" AS "range other");
+    ASK("27", "_group-heartbeat g %s '' 1", _i ? "$2" : "$1");
+}
+END_TEST
+
+START_TEST(test_the_protocol_is_common_and_preferred_by_most)
+{
+    HAS("[-2 $1 ", "_group-join g '' ''" AS "own a range b sticky c");
+    HAS("[-2 $2 ", "_group-join g '' ''" AS "sticky d range e");
+    HAS("[-2 $3 ", "_group-join g '' ''" AS "sticky f sticky g range h");
+    HAS("[23 ", "_group-join g '' ''" AS "own a");
+    HAS("[23 ", "_group-join g '' '' c h connect 0 10000 60000 range m");
+    pass(300);
+    HAS("[0 $1 1 consumer sticky $1 ", "_group-joined g $1 '' 1");
+    HAS("[$3 '' f]", "_group-joined g $1 '' 1");
+    HAS("[23 ", "_group-sync g $1 '' 1 consumer range");
+    ASK("[0 [0 0]]", "_group-leave g $2 '' $3 ''");
+    HAS("[0 $1 2 consumer new $1 ", "_group-join g $1 ''" AS "new x");
+}
+END_TEST
+
+START_TEST(test_invalid_requests_create_nothing)
+{
+    HAS("[24 ", "_group-join '' '' ''" RANGE);
+    HAS("[24 ", "_group-join %01025d '' ''" RANGE, 0);
+    HAS("[42 ", "_group-join g '' %01025d" RANGE, 0);
+    HAS("[25 ", "_group-join g stranger ''" RANGE);
+    HAS("[26 ", "_group-join g '' '' c h consumer 0 999 60000 range m");
+    HAS("[26 ", "_group-join g '' '' c h consumer 0 1800001 60000 range m");
+    HAS("[23 ", "_group-join g '' '' c h consumer 0 10000 60000");
+    HAS("ERR", "_group-join g '' ''" AS "range");
+    ASK("25", "_group-heartbeat g stranger '' 1");
+    ASK("[0 [25]]", "_group-leave g stranger ''");
+    ASK("[3 3 12]", "_group-commit g '' '' -1 -1 none 0 1 -1 '' t 2 1 -1 '' t 0 1 -1 %04097d", 0);
+    ASK("[]", "_group-list 0");
+    ASK("[[0 Dead '' '' []]]", "_group-describe g");
+    ASK("[-1 '' []]", "_group-due 0 ''");
+}
+END_TEST
+
+START_TEST(test_a_rebalance_ends_without_those_that_do_not_join)
+{
+    form("''", "''");
+    HAS("[-2 $2 2 ", "_group-join g $2 ''" AS "range other");
+    pass(59999);
+    ASK("27", "_group-heartbeat g $1 '' 1");
+    pass(1);
+    ASK("[0 $2 2 consumer range $2 0 [[$2 '' other]]]", "_group-joined g $2 '' 2");
+    ASK("25", "_group-heartbeat g $1 '' 1");
+}
+END_TEST
+
+START_TEST(test_a_leader_that_does_not_assign_is_removed)
+{
+    HAS("[-2 $1 ", "_group-join g '' ''" RANGE);
+    HAS("[-2 $2 ", "_group-join g '' ''" RANGE);
+    pass(300);
+    HAS("[-2 ", "_group-sync g $2 '' 1 '' ''");
+    pass(60000);
+    HAS("[27 ", "_group-synced g $2 '' 1");
+    HAS("[25 ", "_group-sync g $1 '' 1 '' '' $1 A $2 B");
+    HAS("[0 $2 2 consumer range $2 ", "_group-join g $2 ''" RANGE);
+}
+END_TEST
+
+START_TEST(test_a_static_member_returns_without_a_rebalance)
+{
+    form("one", "two");
+    ASK("[0 $3 1 consumer range $1 0 []]", "_group-join g '' two" AS "range other");
+    ASK("[0 consumer range B]", "_group-sync g $3 two 1 '' ''");
+    ASK("82", "_group-heartbeat g $2 two 1");
+    ASK("[82]", "_group-commit g $2 two 1 -1 t 0 1 -1 ''");
+    HAS("[82 ", "_group-join g $2 two" RANGE);
+    ASK("[0 [82]]", "_group-leave g $2 two");
+    ASK("[0 $4 1 consumer range $1 0 []]", "_group-join g '' one" RANGE);
+    HAS("[0 $5 1 consumer range $5 1 [[", "_group-join g '' one c h consumer 3 10000 60000 range m");
+    ASK("[0 consumer range A]", "_group-sync g $5 one 1 '' ''");
+    ASK("0", "_group-heartbeat g $3 two 1");
+    ASK("[0 [0 25]]", "_group-leave g '' two '' three");
+    ASK("27", "_group-heartbeat g $5 one 1");
+}
+END_TEST
+
+START_TEST(test_a_static_member_outlasts_the_rebalance_timeout)
+{
+    form("one", "''");
+    HAS("[-2 $2 2 ", "_group-join g $2 ''" AS "range other");
+    pass(60000);
+    HAS("[$1 one m]", "_group-joined g $2 '' 2");
+    ASK("[0 consumer range B]", "_group-sync g $2 '' 2 '' '' $1 A $2 B");
+    ASK("[0 $1 2 consumer range $2 0 []]", "_group-join g $1 one" RANGE);
+}
+END_TEST
+
+START_TEST(test_an_expulsion_spares_a_member_that_has_been_heard_since)
+{
+    long long stamp;
+
+    form("''", "''");
+    stamp = stamp_of("[$2 ");
+    ASK("0", "_group-expel g 0 $2 %lld", stamp);
+    HAS("[0 $2 1 ", "_group-join g $2 ''" RANGE);
+    ASK("0", "_group-expel g 1 $2 %lld", stamp);
+    ASK("1", "_group-expel g 1 $2 %lld", stamp_of("[$2 "));
+    ASK("27", "_group-heartbeat g $1 '' 1");
+    ASK("1", "_group-expel g 1 $1 %lld", stamp_of("[$1 "));
+    ASK("[[g Empty consumer 0 0]]", "_group-list 0");
+}
+END_TEST
+
+START_TEST(test_a_member_that_waits_has_no_session)
+{
+    form("''", "''");
+    HAS("[-2 ", "_group-join g $1 ''" RANGE);
+    ck_assert_ptr_null(strstr(ask("_group-sessions 0"), "$1"));
+    HAS("[0 $2 2 ", "_group-join g $2 ''" RANGE);
+    ck_assert_int_eq(stamp_of("[$1 "), stamp_of("[$2 "));
+}
+END_TEST
+
+START_TEST(test_a_thousand_members)
+{
+    for (int i = 0; i < 1000; i++)
+        HAS("[-2 ", "_group-join g '' ''" RANGE);
+    pass(300);
+    HAS("[$1000 '' m]", "_group-joined g $1 '' 1");
+    ASK("[0 consumer range '']", "_group-sync g $1 '' 1 '' '' $1000 Z");
+    ASK("[0 consumer range Z]", "_group-sync g $1000 '' 1 '' ''");
+}
+END_TEST
+
+/* ---- offsets ------------------------------------------------------------------------------------- */
+
+START_TEST(test_only_members_commit_for_a_group_that_has_some)
+{
+    ASK("[22]", "_group-commit g stranger '' 1 -1 t 0 1 -1 ''");
+    ASK("[0 0]", "_group-commit g '' '' -1 -1 t 1 7 3 note t 0 1 -1 ''");
+    ASK("[[t 0 0 1 -1 ''] [t 1 0 7 3 note]]", "_group-offsets g 0 1");
+    ASK("[[t 1 0 7 3 note] [none 0 0 -1 -1 '']]", "_group-offsets g 1 0 t 1 none 0");
+    form("''", "''");
+    ASK("[25]", "_group-commit g '' '' -1 -1 t 0 2 -1 ''");
+    HAS("GROUPBUSY", "HF.GROUP COMMIT g t 0 2");
+    HAS("GROUPBUSY", "HF.GROUP RESET g t END");
+    HAS("GROUPBUSY", "HF.GROUP DELETE g");
+    ASK("[68 69]", "_group-delete g none");
+    ASK("[0 [0 0]]", "_group-leave g $1 '' $2 ''");
+    ASK("1", "HF.GROUP OFFSET g t 0");
+    ASK("[0]", "_group-delete g");
+    ASK("nil", "HF.GROUP OFFSET g t 0");
+}
+END_TEST
+
+START_TEST(test_offsets_do_not_apply_to_a_new_topic_of_the_same_name)
+{
+    ASK("OK", "HF.GROUP COMMIT g t 0 9");
+    ASK("1", "HF.TOPIC DELETE t");
+    ASK("OK", "HF.TOPIC CREATE t");
+    ASK("[[t 0 0 -1 -1 '']]", "_group-offsets g 0 0 t 0");
+    ASK("[]", "HF.GROUP OFFSETS g");
+    pass(HOUR_MS);
+    ASK("[]", "_group-list 0");
+}
+END_TEST
+
+START_TEST(test_offsets_expire_a_week_after_the_last_use)
+{
+    form("''", "''");
+    ASK("[0]", "_group-commit g $1 '' 1 -1 t 0 1 -1 ''");
+    ASK("[0]", "_group-commit idle '' '' -1 -1 t 0 1 -1 ''");
+    ASK("[0]", "_group-commit longer '' '' -1 %lld t 0 1 -1 ''", 200 * HOUR_MS);
+    ASK("OK", "HF.GROUP COMMIT redis t 0 1");
+    pass(167 * HOUR_MS);
+    ASK("1", "HF.GROUP OFFSET idle t 0");
+    pass(HOUR_MS);
+    ASK("[[g Stable consumer 2 0] [longer Empty '' 0 0] [redis Empty '' 0 0]]", "_group-list 0");
+    ASK("[0 [0 0]]", "_group-leave g $1 '' $2 ''");
+    pass(167 * HOUR_MS);
+    ASK("[[g Empty consumer 0 0] [redis Empty '' 0 0]]", "_group-list 0");
+    pass(HOUR_MS);
+    ASK("[[redis Empty '' 0 0]]", "_group-list 0");
+}
+END_TEST
+
+START_TEST(test_resets_stay_within_the_partition)
+{
+    for (int i = 0; i < 10; i++)
+        ask("HF.PRODUCE t PARTITION 1 VALUE v");
+    ASK("2", "HF.TOPIC TRIM t 1 2");
+    ASK("[0 2]", "HF.GROUP RESET g t FIRST");
+    ASK("[[name g state Empty members 0 lag 8]]", "HF.GROUP LIST");
+    ASK("[0 5]", "HF.GROUP RESET g t SHIFT 3");
+    ASK("[0 10]", "HF.GROUP RESET g t SHIFT 9223372036854775807");
+    ASK("[2]", "HF.GROUP RESET g t PARTITION 1 OFFSET 1");
+    ASK("[0 10]", "HF.GROUP RESET g t END");
+    HAS("NOTOPIC", "HF.GROUP RESET g t PARTITION 2 END");
+    ASK("[]", "HF.GROUP LIST other");
+    ASK("2", "HF.GROUP DELETE g TOPIC t");
+}
+END_TEST
+
+START_TEST(test_a_commit_is_atomic_with_keys)
+{
+    static const char *const script[] = {
+        "EVAL", "redis.call('INCR', 'n'); return redis.call('HF.GROUP', 'COMMIT', 'g', 't', 0, 2, 'IFEQ', 1)", "0"};
+    struct hf_slice words[3];
+
+    HAS("[1 [OK 1] ", "HF.TXN THEN 2 8 HF.GROUP COMMIT g t 0 1 IFEQ -1 2 INCR n");
+    for (int i = 0; i < 3; i++)
+        words[i] = hf_slice_str(script[i]);
+    ck_assert_int_eq(hf_reply_first_tag(harness_run(&h, &(struct hf_args){words, 3})), HF_REPLY_STATUS);
+    ck_assert_int_eq(hf_reply_first_tag(harness_run(&h, &(struct hf_args){words, 3})), HF_REPLY_ERROR);
+    ASK("2", "GET n");
+    ASK("2", "HF.GROUP OFFSET g t 0");
+    ASK("1", "DBSIZE");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("group");
+    TCase *tc = tcase_create("group");
+    SRunner *runner = srunner_create(suite);
+    int n_failed;
+
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, test_op_numbers_are_permanent);
+    tcase_add_test(tc, test_members_that_start_together_share_the_first_generation);
+    tcase_add_test(tc, test_a_newcomer_starts_a_rebalance);
+    tcase_add_loop_test(tc, test_only_a_change_or_the_leader_rebalances_a_stable_group, 0, 2);
+    tcase_add_test(tc, test_the_protocol_is_common_and_preferred_by_most);
+    tcase_add_test(tc, test_invalid_requests_create_nothing);
+    tcase_add_test(tc, test_a_rebalance_ends_without_those_that_do_not_join);
+    tcase_add_test(tc, test_a_leader_that_does_not_assign_is_removed);
+    tcase_add_test(tc, test_a_static_member_returns_without_a_rebalance);
+    tcase_add_test(tc, test_a_static_member_outlasts_the_rebalance_timeout);
+    tcase_add_test(tc, test_an_expulsion_spares_a_member_that_has_been_heard_since);
+    tcase_add_test(tc, test_a_member_that_waits_has_no_session);
+    tcase_add_test(tc, test_a_thousand_members);
+    tcase_add_test(tc, test_only_members_commit_for_a_group_that_has_some);
+    tcase_add_test(tc, test_offsets_do_not_apply_to_a_new_topic_of_the_same_name);
+    tcase_add_test(tc, test_offsets_expire_a_week_after_the_last_use);
+    tcase_add_test(tc, test_resets_stay_within_the_partition);
+    tcase_add_test(tc, test_a_commit_is_atomic_with_keys);
+    suite_add_tcase(suite, tc);
+    srunner_run_all(runner, CK_NORMAL);
+    n_failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return n_failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
