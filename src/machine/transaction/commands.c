@@ -71,15 +71,20 @@ static bool is_same(struct hf_producer_epoch a, struct hf_producer_epoch b)
     return a.producer == b.producer && a.epoch == b.epoch;
 }
 
-/* Reads id, producer and epoch, and loads the row. Returns an error unless the sender holds the current epoch. */
+/* Returns an error unless the sender holds the current epoch. t is NULL for an unknown id. */
+static enum hf_kafka_error check_sender(const struct hf_transaction *t, struct hf_producer_epoch sender)
+{
+    if (t == NULL || sender.producer != t->current.producer)
+        return HF_KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    return sender.epoch == t->current.epoch ? HF_KAFKA_NONE : HF_KAFKA_PRODUCER_FENCED;
+}
+
+/* Reads id, producer and epoch, loads the row, and checks the sender. */
 static enum hf_kafka_error load_for_sender(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_transaction *t)
 {
     bool is_known = hf_transaction_load(cx->store, hf_read_slice(in), t);
-    struct hf_producer_epoch sender = read_producer(in);
 
-    if (!is_known || sender.producer != t->current.producer)
-        return HF_KAFKA_INVALID_PRODUCER_ID_MAPPING;
-    return sender.epoch == t->current.epoch ? HF_KAFKA_NONE : HF_KAFKA_PRODUCER_FENCED;
+    return check_sender(is_known ? t : NULL, read_producer(in));
 }
 
 static void begin_reply(const struct hf_apply_ctx *cx, struct hf_reply *out, uint32_t n_errors)
@@ -285,10 +290,16 @@ static int plan_end(struct hf_plan *plan, const struct hf_args *args)
 static enum hf_kafka_error end(struct hf_apply_ctx *cx, struct hf_reader *in)
 {
     struct hf_transaction t;
-    enum hf_kafka_error error = load_for_sender(cx, in, &t);
+    bool is_known = hf_transaction_load(cx->store, hf_read_slice(in), &t);
+    struct hf_producer_epoch sender = read_producer(in);
+    enum hf_kafka_error error = check_sender(is_known ? &t : NULL, sender);
     uint64_t seen = hf_read_u64(in);
     bool is_commit = hf_payload_int64(in) != 0;
 
+    /* There is nothing to abort: the transaction has not begun, or it has timed out. */
+    if (is_known && !is_commit && t.state == HF_TRANSACTION_NONE &&
+        (error == HF_KAFKA_NONE || (sender.producer >= 0 && is_same(sender, t.previous))))
+        return HF_KAFKA_NONE;
     if (error != HF_KAFKA_NONE)
         return error;
     if (t.state == HF_TRANSACTION_OPEN) {
@@ -366,20 +377,20 @@ static void visit_offsets(const struct hf_args *args, const struct hf_inside *in
         visit_id(args, inside);
 }
 
-#define WRITE_ROW(name_, op_, arity_, handler, visit_)                                                                 \
+#define WRITE_ROW(name_, op_, arity_, handler, visit_, stands_for_)                                                    \
     {                                                                                                                  \
         .name = (name_), .op = (op_), .arity = (arity_), .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,                      \
         .level = HF_LEVEL_TOPICS, .plan = plan_##handler, .apply = apply_##handler, .visit = (visit_),                 \
-        .doc.group = HF_GROUP_TOPIC                                                                                    \
+        .stands_for = (stands_for_), .doc.group = HF_GROUP_TOPIC                                                       \
     }
 
 const struct hf_command hf_commands_transaction_internal[] = {
-    WRITE_ROW("_txn-init", HF_OP_TRANSACTION_INIT, 5, init, visit_id),
-    WRITE_ROW("_txn-add", HF_OP_TRANSACTION_ADD, -4, add, visit_add),
-    WRITE_ROW("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, add_group, visit_add_group),
-    WRITE_ROW("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, offsets, visit_offsets),
-    WRITE_ROW("_txn-end", HF_OP_TRANSACTION_END, 6, end, visit_id),
-    WRITE_ROW("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, expire, visit_id),
+    WRITE_ROW("_txn-init", HF_OP_TRANSACTION_INIT, 5, init, visit_id, "hf.produce"),
+    WRITE_ROW("_txn-add", HF_OP_TRANSACTION_ADD, -4, add, visit_add, "hf.produce"),
+    WRITE_ROW("_txn-add-group", HF_OP_TRANSACTION_ADD_GROUP, 5, add_group, visit_add_group, "hf.group|commit"),
+    WRITE_ROW("_txn-offsets", HF_OP_TRANSACTION_OFFSETS, -9, offsets, visit_offsets, "hf.group|commit"),
+    WRITE_ROW("_txn-end", HF_OP_TRANSACTION_END, 6, end, visit_id, "hf.produce"),
+    WRITE_ROW("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, expire, visit_id, NULL),
     {.name = "_txn-due",
      .arity = 3,
      .flags = HF_CMD_READ | HF_CMD_NO_MULTI,

@@ -245,7 +245,10 @@ bool hf_transaction_expire(struct hf_apply_ctx *cx, struct hf_slice id)
         (int64_t)hf_item_score(&deadline) > cx->now_ms)
         return false;
     if (is_open) {
+        struct hf_producer_epoch late = t.current;
+
         hf_transaction_next_epoch(cx, &t, false);
+        t.previous = late;
         hf_transaction_save(cx, &t);
     } else {
         delete_idle(cx, id);

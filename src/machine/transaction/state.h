@@ -30,7 +30,7 @@ struct hf_transaction {
     struct hf_slice id; /* borrowed from the caller */
     enum hf_transaction_state state;
     struct hf_producer_epoch current;
-    struct hf_producer_epoch previous; /* of the instance that asked for `current`, which may ask again; else -1 */
+    struct hf_producer_epoch previous; /* of the instance that asked for `current` or timed out; else -1 */
     uint32_t timeout_ms;
     uint32_t n_groups;                 /* in the open transaction */
     uint64_t end_floor, offsets_floor; /* a request with a lower `seen` may be a delayed one */

@@ -9,6 +9,7 @@
  *
  *   WRITE _txn-init id producer epoch timeout-ms                  -> [error, producer, epoch]
  *         A new instance passes -1 for producer and epoch; one that only needs a new epoch passes its own.
+ *         It may do so after a timeout too, unless another instance has started.
  *   WRITE _txn-add id producer epoch (topic partition)...         -> [revision, error...], one for each partition
  *   WRITE _txn-add-group id producer epoch group                  -> [revision, error]
  *   WRITE _txn-offsets id producer epoch seen group member instance generation
