@@ -21,5 +21,6 @@ TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *stream_cases(void);
 TCase *heal_cases(void);
+TCase *transaction_cases(void);
 
 #endif

@@ -15,6 +15,7 @@ kafka_files = files(
   'produce.c',
   'rights.c',
   'table.c',
+  'transaction.c',
   'words.c',
 )
 kafka_deps = [base_dep, broker_dep, client_dep, local_dep]

@@ -10,7 +10,8 @@
     X(hf_kafka_metadata_apis) \
     X(hf_kafka_offsets_apis) \
     X(hf_kafka_produce_apis) \
-    X(hf_kafka_table_apis)
+    X(hf_kafka_table_apis) \
+    X(hf_kafka_transaction_apis)
 /* clang-format on */
 
 #define DECLARE(apis) extern const struct hf_kafka_api apis[];

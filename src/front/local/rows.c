@@ -8,6 +8,7 @@
 #include "script/script.h"
 #include "stream/rows.h"
 #include "topic/topic.h"
+#include "transaction/transaction.h"
 #include "types/types.h"
 
 void hf_commands_init(void)
@@ -39,10 +40,11 @@ void hf_commands_init(void)
         hf_commands_user,         hf_topic_commands,
         hf_commands_group,        NULL,
     };
-    static const struct hf_command *const internal[] = {
-        hf_commands_internal,       hf_commands_internal_txn,   hf_commands_internal_database,
-        hf_commands_internal_take,  hf_commands_internal_user,  hf_commands_internal_publish,
-        hf_topic_internal_commands, hf_commands_group_internal, NULL};
+    static const struct hf_command *const internal[] = {hf_commands_internal,          hf_commands_internal_txn,
+                                                        hf_commands_internal_database, hf_commands_internal_take,
+                                                        hf_commands_internal_user,     hf_commands_internal_publish,
+                                                        hf_topic_internal_commands,    hf_commands_transaction_internal,
+                                                        hf_commands_group_internal,    NULL};
 
     hf_command_table_init(rows, internal);
 }
