@@ -115,7 +115,7 @@ PUBLIC = {
     "acl": "passwords rights",
     "types": "collection trig",
     "stream": "rows",
-    "topic": "errors",
+    "topic": "compact errors",
     "apply": "rewrite",
 
     "integrity": "compare heal scrub",

@@ -196,10 +196,12 @@ static uint64_t cluster_number(struct hf_store *s, const char *name, uint64_t if
     return hf_parse_bytes(text, &n) && n >= 1 && n <= max ? n : if_none;
 }
 
-uint64_t cluster_block_bytes(struct hf_store *s)
+int64_t topic_block_bytes(struct hf_store *s, const struct topic *t)
 {
-    return cluster_number(s, "config." HF_SETTING_TOPIC_BLOCK_BYTES, HF_TOPIC_BLOCK_BYTES_DEFAULT,
-                          HF_TOPIC_BLOCK_BYTES_MAX);
+    int64_t bytes = (int64_t)cluster_number(s, "config." HF_SETTING_TOPIC_BLOCK_BYTES, HF_TOPIC_BLOCK_BYTES_DEFAULT,
+                                            HF_TOPIC_BLOCK_BYTES_MAX);
+
+    return bytes < t->settings[TOPIC_SEGMENT_BYTES] ? bytes : t->settings[TOPIC_SEGMENT_BYTES];
 }
 
 uint32_t cluster_partitions(struct hf_store *s)

@@ -63,6 +63,12 @@ TOPIC_APPLY(topic_apply_trim_many);
 TOPIC_READ(topic_read_due);
 TOPIC_APPLY(topic_apply_retain);
 
+/* compact.c */
+TOPIC_READ(topic_read_compact_due);
+TOPIC_READ(topic_read_compact_blocks);
+TOPIC_APPLY(topic_apply_compact_step);
+TOPIC_APPLY(topic_apply_compact_end);
+
 /* fetch.c */
 bool topic_fetch_waits(const struct hf_args *args, struct hf_waits *out);
 bool topic_client_fetch_waits(const struct hf_args *args, struct hf_waits *out);

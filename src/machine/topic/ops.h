@@ -24,9 +24,8 @@ enum topic_op {
     OP_TRIM,            /* bytes topic, i64 partition, i64 offset */
     OP_RETAIN,          /* (i64 topic id, i64 its revision, i64 partition, i64 first offset, i64 opened_ms)... */
     OP_PRODUCER_EXPIRE, /* (i64 producer, i64 used_ms)... */
-    OP_COMPACT,         /* i64 each: topic id, its revision, partition, from, until, is-continued; bytes hash, bytes
-                         * batches */
-    OP_COMPACTED,       /* i64 each: topic id, partition, clean end, horizon, has-tombstones */
+    OP_COMPACT_STEP,    /* i64 topic id, i64 its revision, i64 partition, i64 from, bytes old, bytes new */
+    OP_COMPACT_END,     /* i64 each: topic id, partition, clean end, until, horizon; u8 has-tombstones */
 };
 
 enum produce_flags {

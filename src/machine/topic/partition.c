@@ -7,13 +7,12 @@
 
 /* The i64 fields of the row, in order. New ones are appended; a row that lacks them has 0. */
 static const size_t fields[] = {
-    offsetof(struct partition, first),       offsetof(struct partition, end),
-    offsetof(struct partition, first_open),  offsetof(struct partition, bytes),
-    offsetof(struct partition, tail_bytes),  offsetof(struct partition, oldest_ms),
-    offsetof(struct partition, opened_ms),   offsetof(struct partition, is_full),
-    offsetof(struct partition, clean_end),   offsetof(struct partition, horizon),
-    offsetof(struct partition, horizon_ms),  offsetof(struct partition, has_tombstones),
-    offsetof(struct partition, has_aborted),
+    offsetof(struct partition, first),      offsetof(struct partition, end),
+    offsetof(struct partition, first_open), offsetof(struct partition, bytes),
+    offsetof(struct partition, tail_bytes), offsetof(struct partition, oldest_ms),
+    offsetof(struct partition, opened_ms),  offsetof(struct partition, is_full),
+    offsetof(struct partition, clean_end),  offsetof(struct partition, horizon),
+    offsetof(struct partition, horizon_ms), offsetof(struct partition, has_aborted),
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
 
@@ -31,6 +30,14 @@ struct part_key part_key(const struct partition *p, enum part part)
 uint64_t part_rank(struct hf_store *s, struct hf_slice key, int64_t offset)
 {
     return hf_store_items_before(s, key, &(struct hf_bound){.place = offset > 0 ? (uint64_t)offset : 0});
+}
+
+void part_cut(struct hf_apply_ctx *cx, struct hf_slice key, int64_t from, int64_t until)
+{
+    uint64_t rank = part_rank(cx->store, key, from), end = part_rank(cx->store, key, until);
+
+    if (end > rank)
+        hf_store_stream_cut(cx->store, key, cx->revision, rank, end - rank);
 }
 
 bool partition_get(struct hf_store *s, uint64_t topic, uint32_t index, struct partition *out)

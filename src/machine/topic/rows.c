@@ -41,6 +41,8 @@ PLAN(plan_delete, 2, "b")
 PLAN(plan_trim_many, 1, "bii")
 PLAN(plan_retain, 1, "iiiii")
 PLAN(plan_producer_expire, 1, "ii")
+PLAN(plan_compact_step, 1, "iiiibb")
+PLAN(plan_compact_end, 1, "iiiiif")
 
 /* A full disk must not prevent a shorter retention. */
 static bool adds_partitions(const struct hf_args *args)
@@ -166,6 +168,12 @@ const struct hf_command hf_topic_internal_commands[] = {
     {INTERNAL("_topic-trim", -1, "hf.topic|trim"), WRITES(OP_TRIM_MANY, 0, plan_trim_many, topic_apply_trim_many)},
     {INTERNAL("_topic-retain", -6, NULL), WRITES(OP_RETAIN, HF_CMD_NO_MULTI, plan_retain, topic_apply_retain)},
     {INTERNAL("_topic-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_due)},
+    {INTERNAL("_compact-due", 3, NULL), READS(HF_CMD_NO_MULTI, topic_read_compact_due)},
+    {INTERNAL("_compact-blocks", 5, NULL), READS(HF_CMD_NO_MULTI, topic_read_compact_blocks)},
+    {INTERNAL("_compact-step", 7, NULL),
+     WRITES(OP_COMPACT_STEP, HF_CMD_NO_MULTI | HF_CMD_DENYOOM, plan_compact_step, topic_apply_compact_step)},
+    {INTERNAL("_compact-end", 7, NULL),
+     WRITES(OP_COMPACT_END, HF_CMD_NO_MULTI, plan_compact_end, topic_apply_compact_end)},
     {INTERNAL("_topic-settings", -1, "hf.topic|describe"), READS(0, topic_read_settings)},
     {INTERNAL("_metadata", -2, NULL), READS(0, topic_read_metadata)},
     {INTERNAL("_fetch", -5, "hf.fetch"), READS(HF_CMD_NO_MULTI, topic_read_fetch), .waits = topic_fetch_waits,

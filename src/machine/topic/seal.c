@@ -8,13 +8,6 @@
 
 #define FULL_KEY hf_slice_str("p!") /* a list of u64 topic, u32 partition; empty between entries */
 
-static int64_t block_bytes(struct hf_store *s, const struct topic *t)
-{
-    int64_t bytes = (int64_t)cluster_block_bytes(s);
-
-    return bytes < t->settings[TOPIC_SEGMENT_BYTES] ? bytes : t->settings[TOPIC_SEGMENT_BYTES];
-}
-
 static void note_full(struct hf_apply_ctx *cx, struct partition *p)
 {
     struct catalog c = catalog_get(cx->store);
@@ -50,7 +43,7 @@ int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct parti
         p->opened_ms = cx->now_ms > 0 ? cx->now_ms : 1;
     p->bytes += (int64_t)batch.len;
     p->tail_bytes += (int64_t)batch.len;
-    if (!p->is_full && p->tail_bytes >= block_bytes(cx->store, t))
+    if (!p->is_full && p->tail_bytes >= topic_block_bytes(cx->store, t))
         note_full(cx, p);
     return base;
 }
@@ -118,7 +111,7 @@ static uint64_t find_open_segment(struct hf_store *s, const struct partition *p,
 
 static void seal(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p)
 {
-    struct gather next = {.block_bytes = block_bytes(cx->store, t), .left = p->tail_bytes};
+    struct gather next = {.block_bytes = topic_block_bytes(cx->store, t), .left = p->tail_bytes};
 
     while (next.left > 0) {
         struct segment g;

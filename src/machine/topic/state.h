@@ -99,8 +99,9 @@ void topic_put(struct hf_apply_ctx *cx, struct topic *t, struct hf_slice overrid
 /* Removes a topic whose partitions are gone. */
 void topic_remove(struct hf_apply_ctx *cx, const struct topic *t);
 
+/* The size at which a tail is sealed. */
+int64_t topic_block_bytes(struct hf_store *s, const struct topic *t);
 /* The replicated settings of the cluster. */
-uint64_t cluster_block_bytes(struct hf_store *s);
 uint32_t cluster_partitions(struct hf_store *s);
 bool cluster_may_create(struct hf_store *s);
 
@@ -125,8 +126,7 @@ struct partition {
     int64_t has_aborted; /* PART_ABORTED may exist; spares fetches the lookup of an absent row */
     /* Compaction. */
     int64_t clean_end;           /* a pass has covered the offsets before this one */
-    int64_t horizon, horizon_ms; /* the same for an earlier pass, and the time of its end */
-    int64_t has_tombstones;      /* tombstones or markers remain before clean_end */
+    int64_t horizon, horizon_ms; /* the same for a pass that has left tombstones, and its time; 0 = none */
 };
 
 /* The rows of a partition. The numbers are stored. All but the first and the last are streams. */
@@ -152,6 +152,8 @@ static inline uint64_t item_place(const struct hf_item *item)
 }
 /* The rank of the first item of a stream whose place is at least this offset. */
 uint64_t part_rank(struct hf_store *s, struct hf_slice key, int64_t offset);
+/* Removes the items whose place is in [from, until). */
+void part_cut(struct hf_apply_ctx *cx, struct hf_slice key, int64_t from, int64_t until);
 
 bool partition_get(struct hf_store *s, uint64_t topic, uint32_t index, struct partition *out);
 /* Like partition_get for a client's number, and reports one that the topic does not have. */
@@ -242,5 +244,30 @@ void transaction_note(struct hf_apply_ctx *cx, struct partition *p, const struct
 /* Appends i64 producer and i64 first offset of each aborted transaction that overlaps [from, until). */
 void transaction_list_aborted(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
                               struct hf_buf *to);
+/* The same as struct hf_aborted (compact.h). */
+void transaction_list_ranges(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
+                             struct hf_buf *to);
+
+/* ---- sweep.c ------------------------------------------------------------------------------------- */
+
+struct sweep {
+    struct hf_store *store;
+    int64_t now_ms;
+    int64_t due_ms;     /* the earliest future time that sweep_is_due has seen in this sweep; INT64_MAX = none */
+    struct topic topic; /* of the last partition */
+    bool is_done;
+    uint32_t n_left; /* in this read */
+    uint64_t id;     /* with `index`, the next partition */
+    uint32_t index;
+};
+/* Begins a sweep, or continues the one of a cursor. */
+void sweep_begin(struct sweep *sweep, struct hf_store *s, int64_t now_ms, struct hf_slice cursor, uint32_t n_max);
+/* Gets the next partition of a topic that `wants`, which may be NULL, accepts. Returns false at the end of the sweep or
+ * of this read. */
+bool sweep_next(struct sweep *sweep, bool (*wants)(const struct topic *t), struct partition *out);
+/* Reports whether this duration has passed. Neither number may be negative. */
+bool sweep_is_due(struct sweep *sweep, int64_t since_ms, int64_t duration_ms);
+/* Appends the cursor, which is empty at the end of the sweep. */
+void sweep_reply_cursor(const struct sweep *sweep, struct hf_reply *out);
 
 #endif

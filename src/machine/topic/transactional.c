@@ -1,5 +1,6 @@
 /* transactional.c: what a partition knows of transactions: the open ones, which bound its stable offset, and the
  * aborted ones, which consumers skip. machine/transaction begins and ends them. */
+#include "topic/compact.h"
 #include "topic/state.h"
 
 struct enlisted {
@@ -119,25 +120,40 @@ void hf_partition_end(struct hf_apply_ctx *cx, uint64_t topic, uint32_t partitio
 
 struct listing {
     int64_t until;
+    bool has_markers;
     struct hf_buf *to;
 };
 
 /* A transaction that ends later began at or after the stable offset that this one has left. */
-static bool list_aborted(void *data, const struct hf_item *item)
+static bool list_one(void *data, const struct hf_item *item)
 {
     const struct listing *l = data;
+    struct hf_aborted a = {(int64_t)hf_load_u64(item->name.ptr), (int64_t)hf_load_u64(item->name.ptr + 8),
+                           (int64_t)item_place(item)};
 
-    if ((int64_t)hf_load_u64(item->name.ptr + 8) < l->until)
+    if (a.first < l->until && l->has_markers)
+        hf_buf_put(l->to, &a, sizeof a);
+    else if (a.first < l->until)
         hf_buf_put(l->to, item->name.ptr, 16);
     return (int64_t)hf_load_u64(item->name.ptr + 16) < l->until;
+}
+
+static void list_aborted(struct hf_store *s, const struct partition *p, int64_t from, struct listing l)
+{
+    struct hf_slice key = PART(p, PART_ABORTED);
+
+    if (p->has_aborted)
+        hf_store_items_walk(s, key, part_rank(s, key, from), UINT64_MAX, false, list_one, &l);
 }
 
 void transaction_list_aborted(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
                               struct hf_buf *to)
 {
-    struct hf_slice key = PART(p, PART_ABORTED);
+    list_aborted(s, p, from, (struct listing){until, false, to});
+}
 
-    if (p->has_aborted)
-        hf_store_items_walk(s, key, part_rank(s, key, from), UINT64_MAX, false, list_aborted,
-                            &(struct listing){until, to});
+void transaction_list_ranges(struct hf_store *s, const struct partition *p, int64_t from, int64_t until,
+                             struct hf_buf *to)
+{
+    list_aborted(s, p, from, (struct listing){until, true, to});
 }

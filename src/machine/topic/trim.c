@@ -13,15 +13,6 @@ static bool add_tail_bytes(void *data, const struct hf_item *item)
     return true;
 }
 
-/* Removes the items whose place is in [from, until). */
-static void cut(struct hf_apply_ctx *cx, struct hf_slice key, int64_t from, int64_t until)
-{
-    uint64_t rank = part_rank(cx->store, key, from), end = part_rank(cx->store, key, until);
-
-    if (end > rank)
-        hf_store_stream_cut(cx->store, key, cx->revision, rank, end - rank);
-}
-
 /* Only the blocks of the last segment are visited, so the time does not depend on the number of blocks. */
 void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t from, int64_t until)
 {
@@ -49,8 +40,8 @@ void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t 
             segment_put(cx, p, rank, &g, false);
         break;
     }
-    cut(cx, segments, from, until);
-    cut(cx, blocks, from, until);
+    part_cut(cx, segments, from, until);
+    part_cut(cx, blocks, from, until);
 }
 
 void partition_find_oldest(struct hf_store *s, struct partition *p)
@@ -75,8 +66,8 @@ void partition_trim(struct hf_apply_ctx *cx, struct partition *p, int64_t offset
     p->first = offset;
     partition_cut_blocks(cx, p, 0, offset);
     hf_store_items_walk(cx->store, tail, 0, part_rank(cx->store, tail, offset), false, add_tail_bytes, &bytes);
-    cut(cx, tail, 0, offset);
-    cut(cx, PART(p, PART_ABORTED), 0, offset);
+    part_cut(cx, tail, 0, offset);
+    part_cut(cx, PART(p, PART_ABORTED), 0, offset);
     p->bytes -= bytes;
     p->tail_bytes -= bytes;
     partition_find_oldest(cx->store, p);

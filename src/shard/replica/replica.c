@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "compactor/compactor.h"
 #include "command/operation.h"
 #include "command/status.h"
 #include "integrity/compare.h"
@@ -30,6 +31,7 @@ struct hf_replica {
     struct hf_proxy *proxy;
     struct hf_dispatcher *dispatcher;
     struct hf_broker *broker;
+    struct hf_compactor *compactor;
     struct hf_rights *rights;
     struct hf_space *space;
     struct hf_snapshots *snapshots;
@@ -669,6 +671,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     }
     node->broker = hf_broker_open(
         &(struct hf_broker_parts){env, node->consensus, node->state, node->proposer, node->dispatcher, stats});
+    node->compactor = hf_compactor_open(node->broker);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
     rc = hf_members_start(node->consensus, meta.applied_index,
@@ -769,6 +772,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_proxy_close(node->proxy);
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
+    hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);
     hf_rights_close(node->rights);
     hf_compaction_close(node->compaction);
