@@ -68,7 +68,7 @@ LAYERS = {
         "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
-        "tier": "broker command dispatch object records topic",
+        "tier": "apply broker command consensus dispatch object records topic",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store broker compactor records tier",
     },
@@ -115,7 +115,7 @@ PUBLIC = {
     "acl": "passwords rights",
     "types": "collection trig",
     "stream": "rows",
-    "topic": "compact errors",
+    "topic": "compact errors tier",
     "apply": "rewrite",
 
     "integrity": "compare heal scrub",

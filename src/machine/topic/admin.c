@@ -1,6 +1,7 @@
 /* admin.c: the commands that create, alter and delete topics. Each validates all of its change to a topic before it
  * makes any. */
 #include "topic/handlers.h"
+#include "topic/tier.h"
 
 /* ---- planning ------------------------------------------------------------------------------------ */
 
@@ -170,8 +171,10 @@ static bool check_partitions(struct hf_store *s, struct change *c)
     return true;
 }
 
-static bool check_settings(struct change *c)
+static bool check_settings(struct hf_store *s, struct change *c)
 {
+    bool was_tiered = c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_IS_TIERED];
+
     for (struct hf_reader in = hf_reader(c->settings); has_more(&in);) {
         enum hf_setting_operation operation = (enum hf_setting_operation)hf_read_u8(&in);
         struct hf_slice name = hf_read_slice(&in);
@@ -179,7 +182,12 @@ static bool check_settings(struct change *c)
         if (!settings_change(&c->overrides, operation, name, hf_read_slice(&in), &c->problem))
             return false;
     }
-    return settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem);
+    if (!settings_resolve(hf_buf_slice(&c->overrides), c->topic.settings, &c->problem))
+        return false;
+    if (c->topic.settings[TOPIC_IS_TIERED] && !was_tiered && !hf_tier_state(s).has_tier)
+        return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG,
+                          "remote.storage.enable needs a tier: set tier-url on all nodes");
+    return true;
 }
 
 static bool make_change(struct hf_apply_ctx *cx, struct change *c)
@@ -188,7 +196,7 @@ static bool make_change(struct hf_apply_ctx *cx, struct change *c)
     uint32_t had;
 
     if (!(c->kind == CHANGE_CREATE ? prepare_new : prepare_old)(cx->store, c) || !check_partitions(cx->store, c) ||
-        !check_settings(c))
+        !check_settings(cx->store, c))
         return false;
     c->problem = (struct problem){HF_KAFKA_NONE, ""};
     had = c->topic.n_partitions;

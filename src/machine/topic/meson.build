@@ -14,6 +14,8 @@ topic_files = files(
   'search.c',
   'settings.c',
   'sweep.c',
+  'tier.c',
+  'tier_plan.c',
   'transactional.c',
   'trim.c',
   'words.c',

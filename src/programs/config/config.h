@@ -72,6 +72,8 @@ struct hf_config {
     uint64_t topic_partitions, topic_block_bytes; /* cluster-wide; topics read them from the state */
     bool topic_auto_create;                       /* likewise */
     uint64_t topic_offsets_retention_ms;          /* likewise */
+    char *topics_dir, *tier_url, *tier_region, *tier_access_key, *tier_secret_key, *tier_ca_file;
+    uint64_t tier_grace_s;
     bool enable_debug_command;
     /* integrity */
     bool auto_compact, auto_repair;

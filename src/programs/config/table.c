@@ -249,6 +249,21 @@ const struct hf_setting hf_settings_table[] = {
      NULL, NULL, "how long a consumer group without members keeps its offsets, checked hourly; 0 = for ever"},
     {"topic-block-bytes", BYTES, AT(topic_block_bytes), "256kb", KB, 16 * MB, REPLICATED, NULL, NULL, NULL,
      "amount of new records at which a partition moves them from the database to its segment file"},
+    {"topics-dir", TEXT, AT(topics_dir), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "directory for this node's segment files, preferably on a disk of its own; empty = topics in dir. See "
+     "docs/operate/topics.md"},
+    {"tier-url", TEXT, AT(tier_url), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "object store for old segments, the same for all nodes: https://HOST/BUCKET/PREFIX of an S3-compatible service, "
+     "or the absolute path of a shared directory; empty = none"},
+    {"tier-region", WORD, AT(tier_region), "us-east-1", 0, 64, FIXED, NULL, NULL, NULL, "region of the tier's bucket"},
+    {"tier-access-key", TEXT, AT(tier_access_key), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "access key for the tier's bucket; empty = requests are not signed"},
+    {"tier-secret-key", SECRET, AT(tier_secret_key), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "secret key that belongs to tier-access-key"},
+    {"tier-ca-file", TEXT, AT(tier_ca_file), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "PEM file with the authorities that are trusted for tier-url; empty = those of the system"},
+    {"tier-grace", SECONDS, AT(tier_grace_s), "604800", 0, 3153600000, CLUSTER, NULL, NULL, NULL,
+     "time for which an object stays in the tier after its records are deleted, so that older backups remain complete"},
     {"auto-repair", FLAG, AT(auto_repair), "yes", 0, 0, LIVE, NULL, NULL, "Integrity",
      "whether this node replaces damaged or lost data with a copy from the other members; see "
      "docs/operate/integrity.md"},

@@ -5,9 +5,9 @@
 
 #include <stdint.h>
 
-/* About 30 files, two connections in each direction with each of 15 members, and HF_ADMIN_CONNECTIONS_MAX. If the limit
- * is less than twice this number, half of the limit is reserved. */
-#define HF_DESCRIPTORS_RESERVED 128u
+/* About 30 files, 40 segment files, 24 for the tier, two connections in each direction with each of 15 members, and
+ * HF_ADMIN_CONNECTIONS_MAX. If the limit is less than twice this number, half of the limit is reserved. */
+#define HF_DESCRIPTORS_RESERVED 192u
 
 /* Raises the limit until `clients` fit, or as far as permitted. Returns the number that fit, from 1 to `clients`. */
 uint64_t hf_descriptors_make_room(uint64_t clients);

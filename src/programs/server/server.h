@@ -38,6 +38,7 @@ struct hf_server {
     struct hf_settings_ops settings_ops;
     struct hf_keeper *keeper;
     struct hf_certificates *certificates;
+    struct hf_object_store *tier; /* NULL = none */
     struct hf_pages *pages;
     struct hf_ui *ui;
     struct hf_history *history;

@@ -162,6 +162,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                       .snapshot_journal_bytes = c->snapshot_journal_bytes,
                       .lease_ms = (uint32_t)c->lease_ms},
         .state = {.ends_with_process = true,
+                  .records_dir = *c->topics_dir ? c->topics_dir : NULL,
                   .store = {.memory_max = hf_memory_for_rows(
                                 hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes, hf_memory_there()),
                                 c->page_cache_bytes),
@@ -189,6 +190,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .repair = hf_server_repair_policy(c),
         .rewrite = {.is_automatic = c->auto_compact},
         .scrub = hf_server_scrub_policy(c),
+        .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000},
         .settings = &s->settings_ops,
         .status = hf_server_status,
         .status_data = s,
@@ -276,6 +278,22 @@ static uint64_t wall_ns(void)
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
+static int open_tier(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    struct hf_object_config config = {.url = c->tier_url,
+                                      .region = c->tier_region,
+                                      .access_key = c->tier_access_key,
+                                      .secret_key = c->tier_secret_key,
+                                      .ca_file = c->tier_ca_file};
+    char reason[256];
+    int rc = *c->tier_url ? hf_object_store_open(s->env->fs, &config, &s->tier, reason, sizeof reason) : 0;
+
+    if (rc < 0)
+        snprintf(why, why_size, "tier-url cannot be used: %s", reason);
+    return rc;
+}
+
 static int open_traces(struct hf_server *s, char *why, size_t why_size)
 {
     struct hf_trace_config config = {.endpoint = s->config.otlp_endpoint,
@@ -351,6 +369,8 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
         rc = read_users(s, &first_users, why, why_size);
     if (rc == 0)
         rc = open_traces(s, why, why_size);
+    if (rc == 0)
+        rc = open_tier(s, why, why_size);
     if (rc == 0)
         rc = hf_certificates_open(s->env, &certificates, s->stats, &s->certificates, why, why_size);
     if (rc == 0)

@@ -188,6 +188,8 @@ void hf_server_close(struct hf_server *s)
     s->node = NULL;
     hf_clients_close(s->clients);
     hf_certificates_close(s->certificates);
+    if (s->tier)
+        s->tier->close(s->tier);
     hf_trace_close();
     hf_audit_close();
     hf_uv_env_close(s->env);

@@ -262,7 +262,7 @@ struct hf_consensus_status {
     uint64_t journal_bytes, journal_tail_bytes;
     uint32_t n_members;
     struct hf_consensus_member members[16]; /* including this node */
-    char cluster_id[33];                    /* hex */
+    char cluster_id[33], incarnation[33];   /* hex */
     char voters[128];                       /* "1,2,3" */
     bool is_formed;
     char name[HF_NODE_NAME_BYTES];

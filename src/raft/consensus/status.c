@@ -91,6 +91,7 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
     out->is_formed = c->identity.is_formed;
     out->has_lease = hf_consensus_has_lease(c);
     hf_format_hex(out->cluster_id, c->identity.cluster_id, sizeof c->identity.cluster_id);
+    hf_format_hex(out->incarnation, c->identity.incarnation, sizeof c->identity.incarnation);
     memcpy(out->problem, c->problem, sizeof out->problem);
     hf_consensus_describe_pace(c, out->pace, sizeof out->pace);
     if (!out->problem[0] && c->is_disk_hung)

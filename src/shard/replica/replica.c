@@ -11,6 +11,7 @@
 #include "command/status.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
+#include "records/owner.h"
 #include "replica/compaction.h"
 #include "replica/space.h"
 
@@ -32,6 +33,8 @@ struct hf_replica {
     struct hf_dispatcher *dispatcher;
     struct hf_broker *broker;
     struct hf_compactor *compactor;
+    struct hf_tier *tier;
+    struct hf_file *records_lock; /* of topics-dir; may be NULL */
     struct hf_rights *rights;
     struct hf_space *space;
     struct hf_snapshots *snapshots;
@@ -595,7 +598,9 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
                                   .on_failed = on_state_failed};
     struct hf_healer_parts parts = {.repairs = &node->repairs, .policy = &node->config.repair};
     struct hf_compare_events cme = {.data = node, .members = list_members, .send = send_note};
-    struct hf_space_config space = {.dir = config->consensus.dir, .free_bytes_min = config->free_bytes_min};
+    struct hf_space_config space = {.dir = config->consensus.dir,
+                                    .topics_dir = config->state.records_dir,
+                                    .free_bytes_min = config->free_bytes_min};
     struct hf_state_config sc = config->state;
     struct hf_operator_config oc = config->operate;
     struct hf_store_meta meta;
@@ -618,6 +623,9 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->config.consensus.repair = &node->config.repair;
     node->config.consensus.repairs = &node->repairs;
     rc = hf_members_open(env, &node->config.consensus, &ce, stats, &node->consensus, why, why_size);
+    if (rc == 0)
+        rc = hf_records_claim(env->fs, node->dir, sc.records_dir, config->consensus.seed, &node->records_lock, why,
+                              why_size);
     if (rc < 0)
         goto fail;
     node->compare = hf_compare_open(env, node->dir, node->integrity, &cme, stats);
@@ -672,6 +680,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->broker = hf_broker_open(
         &(struct hf_broker_parts){env, node->consensus, node->state, node->proposer, node->dispatcher, stats});
     node->compactor = hf_compactor_open(node->broker);
+    node->tier = hf_tier_open(node->broker, &config->tier);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
     rc = hf_members_start(node->consensus, meta.applied_index,
@@ -756,6 +765,7 @@ void hf_replica_close(struct hf_replica *node)
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
     hf_broker_stop(node->broker);
+    hf_tier_stop(node->tier);
     hf_space_close(node->space);
     if (node->consensus)
         hf_members_close(node->consensus);
@@ -774,6 +784,9 @@ void hf_replica_close(struct hf_replica *node)
         hf_dispatcher_close(node->dispatcher);
     hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);
+    hf_tier_close(node->tier);
+    if (node->records_lock)
+        node->env->fs->close(node->env->fs, node->records_lock);
     hf_rights_close(node->rights);
     hf_compaction_close(node->compaction);
     hf_healer_free(node->healer);
@@ -797,6 +810,11 @@ struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 struct hf_broker *hf_replica_broker(struct hf_replica *node)
 {
     return node->broker;
+}
+
+struct hf_tier *hf_replica_tier(struct hf_replica *node)
+{
+    return node->tier;
 }
 
 struct hf_rights *hf_replica_rights(struct hf_replica *node)

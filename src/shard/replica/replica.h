@@ -20,6 +20,7 @@
 #include "propose/propose.h"
 #include "proxy/proxy.h"
 #include "resp/resp.h"
+#include "tier/tier.h"
 
 struct hf_replica;
 
@@ -36,6 +37,7 @@ struct hf_replica_config {
     struct hf_repair_policy repair;
     struct hf_rewrite_policy rewrite;
     struct hf_scrub_policy scrub;
+    struct hf_tier_config tier;
     const struct hf_settings_ops *settings; /* implements CONFIG SET; borrowed. NULL refuses the command */
     /* Returns a self-contained, hf_malloc'ed status for INFO and similar commands, which free it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
@@ -67,6 +69,7 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
+struct hf_tier *hf_replica_tier(struct hf_replica *node);
 struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; valid until hf_replica_close */
 struct hf_consensus *hf_replica_consensus(struct hf_replica *node);
 struct hf_state *hf_replica_state(struct hf_replica *node);

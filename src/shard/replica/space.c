@@ -17,6 +17,7 @@
 #include "base/diskwait.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "records/owner.h"
 #include "store/store.h"
 
 #include <inttypes.h>
@@ -26,10 +27,10 @@
 #define HF_SPACE_CHECK_MS 100u
 #define MIB               (UINT64_C(1) << 20)
 
-/* One look at the disk; on the executor's thread while it runs. */
+/* The last sample of one directory's disk; owned by the executor's thread while it runs. */
 struct look {
-    struct hf_job job;
-    uint64_t free_bytes_min;
+    char *dir, *ballast_path;
+    bool has_complained;
     uint64_t free_bytes;
     uint64_t ballast_bytes; /* of the file, 0 = there is none */
     bool is_released, is_made;
@@ -39,19 +40,22 @@ struct look {
 
 struct hf_space {
     struct hf_env *env;
-    char *dir, *ballast_path;
     struct hf_consensus *consensus;
     struct hf_dispatcher *dispatcher;
     uint64_t free_bytes_min;
     struct hf_timer timer;
     struct hf_executor *executor;
-    struct look look;
-    bool is_looking, is_closing, has_complained;
+    struct hf_job job;
+    uint64_t job_bytes_min;
+    struct look looks[2]; /* the data directory, and perhaps topics-dir */
+    uint32_t n_looks;
+    bool is_looking, is_closing;
     enum hf_space_level level;
-    uint64_t free_bytes;
+    uint64_t free_bytes, topics_free_bytes;
     uint64_t low_on; /* member for whose sake writes are refused, 0 = none */
     char problem[HF_SPACE_PROBLEM_BYTES];
     struct hf_gauge *free_gauge, *level_gauge, *reserve_gauge, *reusable_gauge;
+    struct hf_gauge *unwritten_gauge, *topics_free_gauge;
 };
 
 static uint64_t ballast_size(uint64_t free_bytes_min)
@@ -101,31 +105,36 @@ static int make_ballast(struct hf_fs *fs, const char *dir, const char *path, uin
     return rc;
 }
 
-static void run_look(struct hf_job *job)
+static void look_at(struct hf_fs *fs, struct look *l, uint64_t free_bytes_min)
 {
-    struct hf_space *space = job->data;
-    struct look *l = &space->look;
-    struct hf_fs *fs = space->env->fs;
-    uint64_t wanted = ballast_size(l->free_bytes_min);
+    uint64_t wanted = ballast_size(free_bytes_min);
 
     l->is_released = l->is_made = false;
     l->ballast_rc = 0;
-    l->ballast_bytes = size_of(fs, space->ballast_path);
-    l->rc = fs->free_bytes(fs, space->dir, &l->free_bytes);
+    l->ballast_bytes = size_of(fs, l->ballast_path);
+    l->rc = fs->free_bytes(fs, l->dir, &l->free_bytes);
     if (l->rc != 0)
         return;
     /* Larger than wanted: min-free-disk was lowered, perhaps just for this space. */
     if (l->ballast_bytes > wanted || (l->ballast_bytes > 0 && l->free_bytes < wanted)) {
-        l->ballast_rc = release_ballast(fs, space->dir, space->ballast_path);
+        l->ballast_rc = release_ballast(fs, l->dir, l->ballast_path);
         l->is_released = l->ballast_rc == 0;
-    } else if (l->ballast_bytes < wanted && l->free_bytes >= l->free_bytes_min + l->free_bytes_min / 10 + wanted) {
-        l->ballast_rc = make_ballast(fs, space->dir, space->ballast_path, wanted);
+    } else if (l->ballast_bytes < wanted && l->free_bytes >= free_bytes_min + free_bytes_min / 10 + wanted) {
+        l->ballast_rc = make_ballast(fs, l->dir, l->ballast_path, wanted);
         l->is_made = l->ballast_rc == 0;
     }
     if (l->is_released || l->is_made) {
         l->ballast_bytes = l->is_made ? wanted : 0;
-        l->rc = fs->free_bytes(fs, space->dir, &l->free_bytes);
+        l->rc = fs->free_bytes(fs, l->dir, &l->free_bytes);
     }
+}
+
+static void run_look(struct hf_job *job)
+{
+    struct hf_space *space = job->data;
+
+    for (uint32_t i = 0; i < space->n_looks; i++)
+        look_at(space->env->fs, &space->looks[i], space->job_bytes_min);
 }
 
 void hf_space_make_room(struct hf_env *env, const struct hf_space_config *config)
@@ -149,8 +158,8 @@ void hf_space_give_up(struct hf_space *space)
     if (!space || space->free_bytes_min == 0)
         return;
     hf_diskwait_begin("the node has failed: it serves nobody any more, and ends next");
-    if (release_ballast(space->env->fs, space->dir, space->ballast_path) == 0)
-        HF_LOG_WARN("node", "the reserve was given up for the next start", "reserve=%s", space->ballast_path);
+    if (release_ballast(space->env->fs, space->looks[0].dir, space->looks[0].ballast_path) == 0)
+        HF_LOG_WARN("node", "the reserve was given up for the next start", "reserve=%s", space->looks[0].ballast_path);
     hf_diskwait_end();
 }
 
@@ -190,14 +199,24 @@ static uint64_t mark_of(const struct hf_space *space, enum hf_space_level level)
     return 0;
 }
 
-/* The space that writes can still take. */
-static uint64_t usable_bytes(const struct hf_space *space)
+/* The space that writes can still take in the data directory. */
+static uint64_t usable_data_bytes(const struct hf_space *space)
 {
     uint64_t floor = space->free_bytes_min / 2, reusable = (uint64_t)hf_gauge_get(space->reusable_gauge);
 
     if (space->level >= HF_SPACE_LOW)
         floor += space->free_bytes_min / 10;
     return space->free_bytes < floor ? space->free_bytes : space->free_bytes + reusable;
+}
+
+static bool is_topics_dir_fuller(const struct hf_space *space)
+{
+    return space->n_looks > 1 && space->topics_free_bytes < usable_data_bytes(space);
+}
+
+static uint64_t usable_bytes(const struct hf_space *space)
+{
+    return is_topics_dir_fuller(space) ? space->topics_free_bytes : usable_data_bytes(space);
 }
 
 static enum hf_space_level level_for(const struct hf_space *space, uint64_t free_bytes)
@@ -216,21 +235,24 @@ static enum hf_space_level level_for(const struct hf_space *space, uint64_t free
 
 static void describe(struct hf_space *space)
 {
+    bool is_topics = is_topics_dir_fuller(space);
+    const char *where = is_topics ? " in topics-dir" : "";
+
     switch (space->level) {
     case HF_SPACE_ENOUGH:
         space->problem[0] = 0;
         return;
     case HF_SPACE_WARNING:
         snprintf(space->problem, sizeof space->problem,
-                 "disk space is getting low: %" PRIu64 " MiB are free, below %" PRIu64 " MiB writes are refused",
-                 usable_bytes(space) / MIB, space->free_bytes_min / MIB);
+                 "disk space is getting low%s: %" PRIu64 " MiB are free, below %" PRIu64 " MiB writes are refused",
+                 where, usable_bytes(space) / MIB, space->free_bytes_min / MIB);
         return;
     case HF_SPACE_LOW:
     case HF_SPACE_CRITICAL:
         snprintf(space->problem, sizeof space->problem,
-                 "disk space is low: %" PRIu64 " MiB are free, less than min-free-disk (%" PRIu64
+                 "disk space is low%s: %" PRIu64 " MiB are free, less than min-free-disk (%" PRIu64
                  " MiB): writes that grow the state are refused",
-                 space->free_bytes / MIB, space->free_bytes_min / MIB);
+                 where, (is_topics ? space->topics_free_bytes : space->free_bytes) / MIB, space->free_bytes_min / MIB);
         return;
     }
 }
@@ -238,45 +260,54 @@ static void describe(struct hf_space *space)
 static void judge_level(struct hf_space *space)
 {
     enum hf_space_level level = level_for(space, usable_bytes(space));
+    const struct look *l = &space->looks[is_topics_dir_fuller(space)];
 
     if (level > space->level && level == HF_SPACE_WARNING)
         HF_LOG_WARN("node", "disk space is getting low", "free=%" PRIu64 " refusing_below=%" PRIu64 " dir=%s",
-                    space->free_bytes, space->free_bytes_min, space->dir);
+                    l->free_bytes, space->free_bytes_min, l->dir);
     if (level == HF_SPACE_ENOUGH && space->level != HF_SPACE_ENOUGH)
-        HF_LOG_INFO("node", "there is enough disk space again", "free=%" PRIu64 " dir=%s", space->free_bytes,
-                    space->dir);
+        HF_LOG_INFO("node", "there is enough disk space again", "free=%" PRIu64 " dir=%s", l->free_bytes, l->dir);
     space->level = level;
     describe(space);
     hf_gauge_set(space->level_gauge, level);
 }
 
-static void tell_ballast(struct hf_space *space)
+static void tell_ballast(const struct hf_space *space, struct look *l)
 {
-    struct look *l = &space->look;
-
-    hf_gauge_set(space->reserve_gauge, (int64_t)l->ballast_bytes);
     if (l->is_released && l->free_bytes < 2 * space->free_bytes_min)
         HF_LOG_WARN("node", "disk space is critical, the reserve was given up", "free=%" PRIu64 " reserve=%s",
-                    l->free_bytes, space->ballast_path);
+                    l->free_bytes, l->ballast_path);
     if (l->is_made)
-        HF_LOG_INFO("node", "disk space reserve", "bytes=%" PRIu64 " reserve=%s", l->ballast_bytes,
-                    space->ballast_path);
-    if (l->ballast_rc != 0 && !space->has_complained)
-        HF_LOG_WARN("node", "cannot change the disk space reserve", "reserve=%s error=\"%s\"", space->ballast_path,
+        HF_LOG_INFO("node", "disk space reserve", "bytes=%" PRIu64 " reserve=%s", l->ballast_bytes, l->ballast_path);
+    if (l->ballast_rc != 0 && !l->has_complained)
+        HF_LOG_WARN("node", "cannot change the disk space reserve", "reserve=%s error=\"%s\"", l->ballast_path,
                     hf_strerror(l->ballast_rc));
-    space->has_complained = l->ballast_rc != 0;
+    l->has_complained = l->ballast_rc != 0;
+}
+
+static uint64_t less(uint64_t bytes, uint64_t used)
+{
+    return bytes > used ? bytes - used : 0;
 }
 
 static void judge(struct hf_job *job)
 {
     struct hf_space *space = job->data;
+    const struct look *data = &space->looks[0], *topics = &space->looks[space->n_looks - 1];
+    uint64_t unwritten = (uint64_t)hf_gauge_get(space->unwritten_gauge);
 
     space->is_looking = false;
     if (space->is_closing)
         return;
-    tell_ballast(space);
-    if (space->look.rc == 0) {
-        space->free_bytes = space->look.free_bytes;
+    for (uint32_t i = 0; i < space->n_looks; i++)
+        tell_ballast(space, &space->looks[i]);
+    hf_gauge_set(space->reserve_gauge, (int64_t)data->ballast_bytes);
+    if (topics->rc == 0) {
+        space->topics_free_bytes = less(topics->free_bytes, unwritten);
+        hf_gauge_set(space->topics_free_gauge, (int64_t)space->topics_free_bytes);
+    }
+    if (data->rc == 0) {
+        space->free_bytes = data == topics ? space->topics_free_bytes : data->free_bytes;
         hf_gauge_set(space->free_gauge, (int64_t)space->free_bytes);
         judge_level(space);
         hf_consensus_set_space_low(space->consensus, hf_space_is_low(space));
@@ -290,13 +321,19 @@ static void on_timer(struct hf_timer *timer)
 
     if (!space->is_looking) {
         space->is_looking = true;
-        space->look.free_bytes_min = space->free_bytes_min;
-        space->env->executor_submit(space->env, space->executor, &space->look.job);
+        space->job_bytes_min = space->free_bytes_min;
+        space->env->executor_submit(space->env, space->executor, &space->job);
     }
     space->env->timer_start(space->env, timer, HF_SPACE_CHECK_MS);
 }
 
 /* ---- life ---------------------------------------------------------------------------------------------- */
+
+static void add_look(struct hf_space *space, const char *dir)
+{
+    space->looks[space->n_looks++] =
+        (struct look){.dir = hf_strdup(dir), .ballast_path = hf_asprintf("%s/ballast", dir)};
+}
 
 int hf_space_open(struct hf_env *env, const struct hf_space_config *config, struct hf_consensus *consensus,
                   struct hf_dispatcher *dispatcher, struct hf_stats *stats, struct hf_space **out)
@@ -306,8 +343,10 @@ int hf_space_open(struct hf_env *env, const struct hf_space_config *config, stru
 
     space->env = env;
     space->free_bytes_min = config->free_bytes_min;
-    space->dir = hf_strdup(config->dir);
-    space->ballast_path = hf_asprintf("%s/ballast", config->dir);
+    space->topics_free_bytes = UINT64_MAX;
+    add_look(space, config->dir);
+    if (config->topics_dir)
+        add_look(space, config->topics_dir);
     space->consensus = consensus;
     space->dispatcher = dispatcher;
     space->free_gauge = hf_stats_gauge(stats, "disk_free_bytes", NULL, "Free bytes on the data directory's disk");
@@ -317,12 +356,15 @@ int hf_space_open(struct hf_env *env, const struct hf_space_config *config, stru
     space->reserve_gauge =
         hf_stats_gauge(stats, "disk_reserve_bytes", NULL, "Bytes of the reserve for the database, 0 once given up");
     space->reusable_gauge = hf_stats_gauge(stats, "store_reusable_bytes", NULL, HF_STORE_REUSABLE_HELP);
+    space->unwritten_gauge = hf_stats_gauge(stats, "segment_unwritten_bytes", NULL, HF_RECORDS_UNWRITTEN_HELP);
+    space->topics_free_gauge =
+        hf_stats_gauge(stats, "segment_disk_free_bytes", NULL, "Free bytes on the disk that has the segment files");
     rc = env->executor_open(env, "hf-space", &space->executor);
     if (rc < 0) {
         hf_space_close(space);
         return rc;
     }
-    space->look.job = (struct hf_job){.data = space, .run = run_look, .done = judge};
+    space->job = (struct hf_job){.data = space, .run = run_look, .done = judge};
     space->timer.data = space;
     space->timer.cb = on_timer;
     if (config->free_bytes_min > 0)
@@ -339,8 +381,10 @@ void hf_space_close(struct hf_space *space)
     space->env->timer_stop(space->env, &space->timer);
     if (space->executor)
         space->env->executor_close(space->env, space->executor);
-    hf_free(space->ballast_path);
-    hf_free(space->dir);
+    for (uint32_t i = 0; i < space->n_looks; i++) {
+        hf_free(space->looks[i].ballast_path);
+        hf_free(space->looks[i].dir);
+    }
     hf_free(space);
 }
 

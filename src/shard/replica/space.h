@@ -11,6 +11,9 @@
  * A level is left only at a tenth above its threshold, so that it does not flap. The reserve is recreated as soon as it
  * fits above the threshold of level 2. No restart is needed, and the file may be deleted by hand at any time.
  *
+ * A separate topics-dir is monitored in the same way and has its own reserve; the fuller disk determines the level.
+ * Blocks that wait in memory count as used space.
+ *
  * A node also deletes the reserve when it stops for lack of space or starts on a full disk, so that it can come back.
  *
  * The replica opens this part last and closes it first. Loop thread only; a separate thread queries the file system,
@@ -36,6 +39,7 @@ enum hf_space_level {
 
 struct hf_space_config {
     const char *dir;         /* data directory; copied */
+    const char *topics_dir;  /* of the segment files, if it is separate, or else NULL; copied */
     uint64_t free_bytes_min; /* threshold of level 2 (min-free-disk); 0 = no monitoring and no reserve */
 };
 

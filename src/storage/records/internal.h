@@ -77,6 +77,7 @@ struct hf_records {
     /* remove.c */
     struct segment_queue dropped, remote_only; /* numbered by the index that must be durable */
     struct segment_queue spare;
+    uint64_t examined;        /* the spare segment that the tier has taken, or 0 */
     struct segment_queue due; /* numbered by n_due */
     uint64_t n_due;
     struct hf_records_hold holds; /* the head of a ring, oldest first */

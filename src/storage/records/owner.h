@@ -12,6 +12,13 @@ struct hf_records_events {
     void *data;
 };
 
+/* Checks that `dir` (NULL = the default) belongs to this data directory, which must exist and be locked, and locks it.
+ * Creates and claims a new one. The caller closes *lock, which is NULL if the node has never had a separate directory.
+ * Blocks on the disk. */
+#define HF_RECORDS_OWNER_NAME "topics-owner"
+HF_MUST_CHECK int hf_records_claim(struct hf_fs *fs, const char *data_dir, const char *dir, uint64_t seed,
+                                   struct hf_file **lock, char *why, size_t why_size);
+
 /* Accesses no file. `dir` is copied, and its parent must exist. */
 struct hf_records *hf_records_open(struct hf_env *env, const char *dir, const struct hf_records_events *events,
                                    struct hf_stats *stats);
@@ -31,6 +38,8 @@ void hf_records_take(struct hf_records *r, struct hf_records_changes *changes);
 void hf_records_on_durable(struct hf_records *r, uint64_t index);
 /* Cancels all deletions that have not begun, because the store is replaced. */
 void hf_records_keep_files(struct hf_records *r);
+
+#define HF_RECORDS_UNWRITTEN_HELP "Bytes of blocks that wait in memory to be written"
 
 /* How long the thread has been working on its current step, or 0. */
 uint64_t hf_records_stall_ms(const struct hf_records *r);

@@ -6,10 +6,15 @@
 
 /* ---- the state; as the functions of the segment table -------------------------------------------- */
 
-/* Gives a LOCAL or UPLOADING segment this object and makes it UPLOADING. Its previous object is abandoned. */
+/* Gives a segment this object and makes it UPLOADING, unless it is REMOTE or has the object already. Its previous
+ * object is abandoned. */
 void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segment, const char *object);
-/* Advances a segment that has an object to UPLOADED or REMOTE. */
-void hf_segment_advance(struct hf_store *s, uint64_t version, uint64_t segment, enum hf_segment_place place);
+/* Advances a segment that has an object to UPLOADED or REMOTE. changes may be NULL. */
+void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t segment,
+                        enum hf_segment_place place);
+
+/* Returns false if there is no such segment, or it is empty. */
+bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out);
 
 /* An object that no segment uses any more, and that remains to be deleted. */
 struct hf_abandoned_object {
@@ -19,6 +24,7 @@ struct hf_abandoned_object {
 /* Gets the first abandoned object after `after` in the order of (since_ms, name), or the oldest if that is NULL. The
  * two may be the same. Returns false if there is none. */
 bool hf_abandoned_next(struct hf_store *s, const struct hf_abandoned_object *after, struct hf_abandoned_object *out);
+uint64_t hf_abandoned_count(struct hf_store *s);
 /* Does nothing if the object is not listed. */
 void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_abandoned_object *object);
 
@@ -29,7 +35,7 @@ struct hf_remote_read {
     const struct hf_block *block;
     uint8_t *into; /* has room for the block */
     /* Results. */
-    enum hf_segment_place place; /* LOCAL also if there is no such segment */
+    enum hf_segment_place place; /* REMOTE also if there is no such segment */
     int err;                     /* for UPLOADED and REMOTE: 0 if `into` has the block and its hash is right */
     void *impl;                  /* private */
 };
@@ -47,7 +53,12 @@ void hf_records_set_remote(struct hf_records *r, const struct hf_remote *remote)
 
 /* Removes and returns a segment that the committed state has as REMOTE and whose file may exist, or returns 0. */
 uint64_t hf_records_next_spare(struct hf_records *r);
-/* Deletes the file of such a segment after its last reader. */
-void hf_records_delete_spare(struct hf_records *r, uint64_t segment);
+enum hf_spare_fate {
+    HF_SPARE_DELETE, /* after its last reader */
+    HF_SPARE_LATER,  /* the segment goes to the end of the queue */
+    HF_SPARE_KEEP,   /* until the segment is dropped or the node starts again */
+};
+/* Decides about the file of the segment that was returned last. Does nothing if the store was replaced meanwhile. */
+void hf_records_end_spare(struct hf_records *r, enum hf_spare_fate fate);
 
 #endif

@@ -83,16 +83,22 @@ void hf_records_keep_files(struct hf_records *r)
     clear(&r->remote_only);
     clear(&r->spare);
     clear(&r->due);
+    r->examined = 0;
 }
 
 uint64_t hf_records_next_spare(struct hf_records *r)
 {
-    return pop(&r->spare, 0);
+    r->examined = pop(&r->spare, 0);
+    return r->examined;
 }
 
-void hf_records_delete_spare(struct hf_records *r, uint64_t segment)
+void hf_records_end_spare(struct hf_records *r, enum hf_spare_fate fate)
 {
-    push(&r->due, segment, ++r->n_due);
+    if (r->examined != 0 && fate == HF_SPARE_DELETE)
+        push(&r->due, r->examined, ++r->n_due);
+    else if (r->examined != 0 && fate == HF_SPARE_LATER)
+        push(&r->spare, r->examined, 0);
+    r->examined = 0;
     records_go_on(r);
 }
 

@@ -285,7 +285,7 @@ void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segme
     struct hf_segment found;
     uint64_t rank;
 
-    if (find(s, segment, &found, &rank) && found.place <= HF_SEGMENT_UPLOADING) {
+    if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_REMOTE && strcmp(found.object, object) != 0) {
         abandon_object(s, version, &found);
         found.place = HF_SEGMENT_UPLOADING;
         copy_name(found.object, hf_slice_str(object));
@@ -294,7 +294,8 @@ void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segme
     hf_store_select(s, before);
 }
 
-void hf_segment_advance(struct hf_store *s, uint64_t version, uint64_t segment, enum hf_segment_place place)
+void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t segment,
+                        enum hf_segment_place place)
 {
     unsigned before = enter(s);
     struct hf_segment found;
@@ -303,8 +304,31 @@ void hf_segment_advance(struct hf_store *s, uint64_t version, uint64_t segment, 
     if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL && found.place < place) {
         found.place = place;
         set_segment(s, version, rank, &found);
+        if (changes && place == HF_SEGMENT_REMOTE)
+            hf_buf_put_u64(&changes->released, segment);
     }
     hf_store_select(s, before);
+}
+
+bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out)
+{
+    unsigned before = enter(s);
+    struct hf_segment found;
+    uint64_t rank;
+    bool is_found =
+        find(s, segment, &found, &rank) && item_at(s, rank + found.n_blocks, &found, out) == HF_SEGMENT_ITEM_BLOCK;
+
+    hf_store_select(s, before);
+    return is_found;
+}
+
+uint64_t hf_abandoned_count(struct hf_store *s)
+{
+    unsigned before = enter(s);
+    uint64_t n = hf_store_items(s, ABANDONED);
+
+    hf_store_select(s, before);
+    return n;
 }
 
 static uint64_t rank_of_abandoned(struct hf_store *s, const struct hf_abandoned_object *object, bool is_after)

@@ -385,8 +385,7 @@ struct hf_records *hf_records_open(struct hf_env *env, const char *dir, const st
     r->stats.damaged = hf_stats_counter(stats, "segment_read_errors_total", NULL,
                                         "Reads of a block that was damaged or missing in the local files");
     r->stats.deleted = hf_stats_counter(stats, "segment_deleted_files_total", NULL, "Segment files deleted");
-    r->stats.unwritten =
-        hf_stats_gauge(stats, "segment_unwritten_bytes", NULL, "Bytes of blocks that wait in memory to be written");
+    r->stats.unwritten = hf_stats_gauge(stats, "segment_unwritten_bytes", NULL, HF_RECORDS_UNWRITTEN_HELP);
     r->stats.sync_us = hf_stats_histogram(stats, "segment_sync_us", NULL, "Sync of all segment files before a commit");
     return r;
 }

@@ -393,12 +393,12 @@ START_TEST(objects_are_abandoned_when_replaced_or_dropped)
     struct hf_abandoned_object first, second;
     struct hf_segment segment;
 
-    hf_segment_advance(store, 1, id, HF_SEGMENT_REMOTE);
+    hf_segment_advance(store, &changes, 1, id, HF_SEGMENT_REMOTE);
     ck_assert(hf_segment_get(store, id, &segment) && segment.place == HF_SEGMENT_LOCAL);
     hf_segment_name_object(store, 1, id, "stale");
     hf_segment_name_object(store, 1, id, "used");
-    hf_segment_advance(store, 1, id, HF_SEGMENT_UPLOADED);
-    hf_segment_name_object(store, 1, id, "late");
+    hf_segment_advance(store, &changes, 1, id, HF_SEGMENT_UPLOADED);
+    hf_segment_name_object(store, 1, id, "used");
     ck_assert(hf_segment_get(store, id, &segment) && segment.place == HF_SEGMENT_UPLOADED && segment.length == 6);
     ck_assert_str_eq(segment.object, "used");
     next_entry();
@@ -420,15 +420,20 @@ START_TEST(the_file_of_a_remote_segment_waits_for_the_tier)
     uint64_t index;
 
     hf_segment_name_object(store, 1, block.segment, "object");
-    hf_segment_advance(store, 1, block.segment, HF_SEGMENT_REMOTE);
-    hf_buf_put_u64(&changes.released, block.segment);
+    hf_segment_advance(store, &changes, 1, block.segment, HF_SEGMENT_REMOTE);
+    hf_segment_name_object(store, 1, block.segment, "late");
+    ck_assert_uint_eq(hf_abandoned_count(store), 0);
     index = next_entry();
     ck_assert_uint_eq(hf_records_next_spare(records), 0);
     hf_records_on_durable(records, index);
     run();
     ck_assert_int_eq(load(&block), 0);
     ck_assert_uint_eq(hf_records_next_spare(records), block.segment);
-    hf_records_delete_spare(records, block.segment);
+    hf_records_end_spare(records, HF_SPARE_LATER);
+    run();
+    ck_assert_int_eq(load(&block), 0);
+    ck_assert_uint_eq(hf_records_next_spare(records), block.segment);
+    hf_records_end_spare(records, HF_SPARE_DELETE);
     run();
     ck_assert_int_eq(load(&block), HF_E_NOENT);
 }

@@ -1,0 +1,61 @@
+/* tier.h: the part of the state that concerns the tier, an object store for closed segments. shard/tier does the
+ * transfers. A segment advances through the places of records/records.h by these internal WRITE commands, which reply
+ * OK, and do nothing for a segment that is not as they describe it:
+ *
+ *   _tier-announce owner has-tier                          who runs the cluster, and whether its leader has a tier
+ *   _tier-name (segment object)*                           to UPLOADING; a previous object is abandoned
+ *   _tier-uploaded (segment object length)*                to UPLOADED
+ *   _tier-release (segment object topic-id revision)*      to REMOTE, unless the topic's settings have changed
+ *   _tier-forget (since_ms object)*                        these abandoned objects were deleted
+ *
+ * The owner is the incarnation of the cluster in hex, and the name of an object begins with the owner that wrote it. A
+ * cluster that was restored or recovered has a new incarnation. It reads the objects of other owners, but neither
+ * deletes them nor gives up a file for them until HF.TIER ADOPT, because their owner may still be running. */
+#ifndef HF_TOPIC_TIER_H
+#define HF_TOPIC_TIER_H
+
+#include "command/command.h"
+#include "records/remote.h"
+
+extern const struct hf_command hf_tier_commands[], hf_tier_internal_commands[];
+
+#define HF_TIER_OWNER_BYTES  33u /* including the terminator */
+#define HF_TIER_UPLOADS_MAX  8u  /* in one plan */
+#define HF_TIER_RELEASES_MAX 64u
+
+/* The functions below only read. They select HF_DATABASE_BROKER themselves and restore the selection. */
+
+/* What the last leader has announced. All zero in a cluster that never had a tier. */
+struct hf_tier_state {
+    char owner[HF_TIER_OWNER_BYTES];
+    bool has_tier;
+    bool has_adopted; /* a new owner clears it */
+};
+struct hf_tier_state hf_tier_state(struct hf_store *s);
+/* Whether the cluster with this incarnation may rely on the object, and delete it. */
+bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object);
+
+/* The position of a scan of all partitions. Zero it to begin one. */
+struct hf_tier_cursor {
+    uint64_t topic;
+    uint32_t partition;
+};
+
+struct hf_tier_segment {
+    uint64_t topic, revision;
+    uint32_t partition;
+    struct hf_segment segment;
+};
+
+/* The work that one step of a scan has found. The segments of a partition are in order. */
+struct hf_tier_plan {
+    struct hf_tier_segment uploads[HF_TIER_UPLOADS_MAX], releases[HF_TIER_RELEASES_MAX];
+    uint32_t n_uploads, n_releases;
+    int64_t due_ms;             /* when these partitions need another scan, unless they change; INT64_MAX = never */
+    struct hf_tier_cursor next; /* all zero if the scan is complete */
+};
+/* Does a bounded amount of work. uploads_max is from 1 to HF_TIER_UPLOADS_MAX. The policy is not replicated. */
+void hf_tier_plan(struct hf_store *s, const char *owner, int64_t now_ms, struct hf_tier_cursor from,
+                  uint32_t uploads_max, struct hf_tier_plan *out);
+
+#endif

@@ -1,0 +1,89 @@
+/* internal.h: declarations private to this folder. */
+#ifndef HF_TIER_INTERNAL_H
+#define HF_TIER_INTERNAL_H
+
+#include "tier/tier.h"
+#include "topic/tier.h"
+
+#define POOL_THREADS 4u
+#define RUN_BYTES    (4u << 20) /* consecutive blocks are read with one request, up to about this size */
+
+/* A request to run a function on this node's state. */
+struct look {
+    struct hf_state_read read;
+    struct hf_slice word;
+    void *data;
+    void (*run)(void *data, struct hf_store *s); /* on another thread; may be abandoned and repeated */
+    void (*done)(void *data, bool is_valid);     /* at the latest while the state is closed */
+};
+
+struct pool {
+    const char *name;
+    bool gives_way;
+    struct hf_executor *executors[POOL_THREADS];
+    uint32_t n_jobs[POOL_THREADS];
+};
+
+/* A job for a pool. */
+struct transfer {
+    struct hf_job job;
+    struct hf_object_call call;
+    int err;
+    uint32_t *n_jobs;
+};
+
+/* Doubles the pause after each failure in a row. Zero it after a success. */
+struct backoff {
+    uint64_t pause_ms, until_ms;
+};
+
+enum operation { OPERATION_UPLOAD, OPERATION_READ, OPERATION_DELETE, OPERATIONS };
+
+struct hf_tier {
+    struct hf_broker *broker;
+    struct hf_broker_parts parts;
+    struct hf_records *records;
+    struct hf_tier_config config;
+    atomic_bool is_stopped;
+    struct uploader *uploader;
+    struct reader *reader;
+    struct sweeper *sweeper;
+    struct hf_counter *errors[OPERATIONS];
+};
+
+/* tier.c */
+void tier_look(struct hf_tier *t, struct look *look);
+void tier_owner(const struct hf_tier *t, char owner[HF_TIER_OWNER_BYTES]);
+/* The job's `done` must call tier_finish first. */
+void tier_submit(struct hf_tier *t, struct pool *pool, struct transfer *transfer);
+/* Reports an error of the transfer, and returns whether it has succeeded. */
+bool tier_finish(struct hf_tier *t, struct transfer *transfer, enum operation operation);
+void tier_close_pool(struct hf_tier *t, struct pool *pool);
+/* Reads consecutive blocks of an object into `into` and checks them. Any thread. */
+int tier_get(struct hf_tier *t, const char *object, const struct hf_block *blocks, uint32_t n, uint8_t *into,
+             struct hf_object_call *call);
+/* Returns the pause after one more failure. */
+uint64_t tier_back_off(const struct hf_tier *t, struct backoff *b);
+/* Returns the rest of the pause. */
+uint64_t tier_pause_left(const struct hf_tier *t, const struct backoff *b);
+
+/* The words of a command are collected with hf_buf_put_slice. */
+void tier_put_text(struct hf_buf *words, const char *text);
+void tier_put_number(struct hf_buf *words, uint64_t number);
+/* Like hf_duty_call, and frees the words. */
+void tier_call(struct hf_duty *duty, struct hf_buf *words, hf_duty_cb *cb, void *data);
+static inline bool tier_is_ok(enum hf_outcome outcome, struct hf_slice reply)
+{
+    return outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(reply) == HF_REPLY_STATUS;
+}
+
+/* hf_free releases each of these after its stop and the state's close. */
+struct uploader *tier_uploader_open(struct hf_tier *t);
+void tier_uploader_stop(struct uploader *u);
+struct reader *tier_reader_open(struct hf_tier *t);
+void tier_reader_stop(struct reader *r);
+struct sweeper *tier_sweeper_open(struct hf_tier *t);
+void tier_sweeper_wake(struct sweeper *w);
+void tier_sweeper_stop(struct sweeper *w);
+
+#endif

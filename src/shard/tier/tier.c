@@ -1,0 +1,203 @@
+/* tier.c: opening and closing, and what the parts share. */
+#include "tier/internal.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/util.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define PAUSE_MS_MIN 250u
+#define PAUSE_MS_MAX 30000u
+
+static const char *const operation_names[OPERATIONS] = {"upload", "read", "delete"};
+
+/* ---- the state ----------------------------------------------------------------------------------- */
+
+static void run_look(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    const struct look *look = (const struct look *)(const void *)args->at[0].ptr;
+
+    look->run(look->data, cx->store);
+    hf_reply_ok(out);
+}
+
+static void on_look(struct hf_state_read *read)
+{
+    struct look *look = read->data;
+    bool is_valid = !read->is_failed && hf_reply_first_tag(hf_buf_slice(&read->reply.buf)) == HF_REPLY_STATUS;
+
+    hf_reply_free(&read->reply);
+    look->done(look->data, is_valid);
+}
+
+void tier_look(struct hf_tier *t, struct look *look)
+{
+    static const struct hf_command row = {.name = "_tier-look", .arity = 1, .flags = HF_CMD_READ, .read = run_look};
+
+    look->word = hf_slice(look, 0);
+    look->read = (struct hf_state_read){.data = look, .cb = on_look, .command = &row, .args = {&look->word, 1}};
+    hf_state_read(t->parts.state, &look->read);
+}
+
+void tier_owner(const struct hf_tier *t, char owner[HF_TIER_OWNER_BYTES])
+{
+    struct hf_consensus_status status;
+
+    hf_consensus_status(t->parts.consensus, &status);
+    snprintf(owner, HF_TIER_OWNER_BYTES, "%s", status.incarnation);
+}
+
+void tier_put_text(struct hf_buf *words, const char *text)
+{
+    hf_buf_put_slice(words, hf_slice_str(text));
+}
+
+void tier_put_number(struct hf_buf *words, uint64_t number)
+{
+    char text[21];
+
+    hf_buf_put_slice(words, hf_slice(text, hf_format_int64(text, (int64_t)number)));
+}
+
+void tier_call(struct hf_duty *duty, struct hf_buf *words, hf_duty_cb *cb, void *data)
+{
+    struct hf_args args = {.at = hf_calloc(words->len / 4, sizeof *args.at)};
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(words)); hf_reader_left(&in) != 0;)
+        args.at[args.n++] = hf_read_slice(&in);
+    hf_duty_call(duty, &args, cb, data);
+    hf_free(args.at);
+    hf_buf_free(words);
+}
+
+/* ---- transfers ----------------------------------------------------------------------------------- */
+
+void tier_submit(struct hf_tier *t, struct pool *pool, struct transfer *transfer)
+{
+    struct hf_env *env = t->parts.env;
+    uint32_t best = 0;
+
+    for (uint32_t i = 1; i < POOL_THREADS; i++) {
+        if (pool->n_jobs[i] < pool->n_jobs[best])
+            best = i;
+    }
+    if (!pool->executors[best]) {
+        int err = env->executor_open(env, pool->name, &pool->executors[best]);
+
+        if (err != 0)
+            hf_fatal("cannot start the thread %s: %s", pool->name, hf_strerror(err));
+        if (pool->gives_way)
+            env->executor_give_way(env, pool->executors[best]);
+    }
+    transfer->n_jobs = &pool->n_jobs[best];
+    ++*transfer->n_jobs;
+    env->executor_submit(env, pool->executors[best], &transfer->job);
+}
+
+bool tier_finish(struct hf_tier *t, struct transfer *transfer, enum operation operation)
+{
+    --*transfer->n_jobs;
+    if (transfer->err != 0 && transfer->err != HF_E_CANCELED) {
+        hf_counter_add(t->errors[operation], 1);
+        HF_LOG_WARN("tier", "a request to the tier has failed", "operation=%s error=\"%s\"", operation_names[operation],
+                    transfer->call.why);
+    }
+    return transfer->err == 0;
+}
+
+void tier_close_pool(struct hf_tier *t, struct pool *pool)
+{
+    for (uint32_t i = 0; i < POOL_THREADS; i++) {
+        if (pool->executors[i])
+            t->parts.env->executor_close(t->parts.env, pool->executors[i]);
+        pool->executors[i] = NULL;
+    }
+}
+
+int tier_get(struct hf_tier *t, const char *object, const struct hf_block *blocks, uint32_t n, uint8_t *into,
+             struct hf_object_call *call)
+{
+    struct hf_object_store *objects = t->config.objects;
+    size_t length = (size_t)(blocks[n - 1].position + blocks[n - 1].length - blocks[0].position);
+    int err;
+
+    if (!objects) {
+        snprintf(call->why, sizeof call->why, "%s is in the tier, but this node has no tier-url", object);
+        return HF_E_CONN;
+    }
+    err = objects->get(objects, object, blocks[0].position, into, length, call);
+    for (uint32_t i = 0; i < n && err == 0; into += blocks[i++].length) {
+        if (hf_block_matches(&blocks[i], hf_slice(into, blocks[i].length)))
+            continue;
+        snprintf(call->why, sizeof call->why, "%s is damaged at byte %" PRIu64, object, blocks[i].position);
+        err = HF_E_CORRUPT;
+    }
+    return err;
+}
+
+uint64_t tier_back_off(const struct hf_tier *t, struct backoff *b)
+{
+    b->pause_ms = b->pause_ms == 0 ? PAUSE_MS_MIN : 2 * b->pause_ms < PAUSE_MS_MAX ? 2 * b->pause_ms : PAUSE_MS_MAX;
+    b->until_ms = t->parts.env->boot_ms(t->parts.env) + b->pause_ms;
+    return b->pause_ms;
+}
+
+uint64_t tier_pause_left(const struct hf_tier *t, const struct backoff *b)
+{
+    uint64_t now_ms = t->parts.env->boot_ms(t->parts.env);
+
+    return b->until_ms > now_ms ? b->until_ms - now_ms : 0;
+}
+
+/* ---- life ---------------------------------------------------------------------------------------- */
+
+struct hf_tier *hf_tier_open(struct hf_broker *broker, const struct hf_tier_config *config)
+{
+    struct hf_tier *t = hf_calloc(1, sizeof *t);
+
+    t->broker = broker;
+    t->parts = *hf_broker_parts(broker);
+    t->records = hf_state_records(t->parts.state);
+    t->config = *config;
+    for (unsigned i = 0; i < OPERATIONS; i++) {
+        char labels[32];
+
+        snprintf(labels, sizeof labels, "operation=\"%s\"", operation_names[i]);
+        t->errors[i] = hf_stats_counter(t->parts.stats, "tier_errors_total", labels, "Failed requests to the tier");
+    }
+    t->uploader = tier_uploader_open(t);
+    t->reader = tier_reader_open(t);
+    t->sweeper = tier_sweeper_open(t);
+    return t;
+}
+
+void hf_tier_set_grace(struct hf_tier *t, uint64_t grace_ms)
+{
+    if (t->config.grace_ms == grace_ms)
+        return;
+    t->config.grace_ms = grace_ms;
+    tier_sweeper_wake(t->sweeper);
+}
+
+void hf_tier_stop(struct hf_tier *t)
+{
+    if (!t)
+        return;
+    atomic_store(&t->is_stopped, true);
+    tier_uploader_stop(t->uploader);
+    tier_reader_stop(t->reader);
+    tier_sweeper_stop(t->sweeper);
+}
+
+void hf_tier_close(struct hf_tier *t)
+{
+    if (!t)
+        return;
+    hf_free(t->uploader);
+    hf_free(t->reader);
+    hf_free(t->sweeper);
+    hf_free(t);
+}

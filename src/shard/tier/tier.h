@@ -1,0 +1,30 @@
+/* tier.h: moves closed segments to an object store, reads them from there, and deletes the objects that are no longer
+ * used. topic/tier.h describes the state. Loop thread only.
+ *
+ *   upload.c  the leader uploads segments, and ends their local retention
+ *   read.c    every node reads blocks that its files lack, and deletes the files that it no longer needs
+ *   sweep.c   the leader deletes abandoned objects
+ *
+ * While the object store is unavailable, files stay, and only the reads of REMOTE segments fail. */
+#ifndef HF_TIER_TIER_H
+#define HF_TIER_TIER_H
+
+#include "broker/broker.h"
+#include "object/object.h"
+
+struct hf_tier;
+
+struct hf_tier_config {
+    struct hf_object_store *objects; /* borrowed; NULL = this node has no tier */
+    uint64_t grace_ms;               /* how long an abandoned object stays, for the backups that refer to it */
+};
+
+/* The threads start at their first use. */
+struct hf_tier *hf_tier_open(struct hf_broker *broker, const struct hf_tier_config *config);
+void hf_tier_set_grace(struct hf_tier *t, uint64_t grace_ms);
+/* Cancels the transfers and ends the threads. Call it after hf_broker_stop, and before the state is closed. */
+void hf_tier_stop(struct hf_tier *t);
+/* Call it after the state is closed. Both accept NULL. */
+void hf_tier_close(struct hf_tier *t);
+
+#endif

@@ -1,0 +1,222 @@
+#!/usr/bin/env python3
+"""The segment files of topics under real processes: the tier in minio and in a directory, topics-dir, and a full disk.
+Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_tier.py [part of a test's name ...]"""
+import glob
+import os
+import shutil
+import subprocess
+import tempfile
+import urllib.request
+
+from harness import Cluster, Node, ReplyError, Skip, free_ports, run_tests, wait_for, wait_level
+from test_disk import MIB, ShimCluster, metric
+
+MINIO = os.environ.get("MINIO") or shutil.which("minio")
+KEY, SECRET = "holdfast-test", "a/secret+of:the-test"
+QUICK = ["--commit-interval", "50", "--tier-grace", "0"]
+
+
+class Minio:
+    def __init__(self):
+        if not MINIO:
+            raise Skip("needs minio: set MINIO")
+        self.dir, self.port, self.proc = tempfile.mkdtemp(prefix="holdfast-minio-"), free_ports(2), None
+        os.makedirs(f"{self.dir}/data/bucket")
+        self.flags = ["--tier-url", f"http://127.0.0.1:{self.port}/bucket/prefix", "--tier-access-key", KEY]
+
+    def start(self):
+        env = {"HOME": self.dir, "PATH": os.environ["PATH"], "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET,
+               "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
+        self.proc = subprocess.Popen([MINIO, "server", "--address", f"127.0.0.1:{self.port}", "--console-address",
+                                      f"127.0.0.1:{self.port + 1}", f"{self.dir}/data"],
+                                     env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        health = f"http://127.0.0.1:{self.port}/minio/health/cluster"
+        wait_for("minio", lambda: urllib.request.urlopen(health).status == 200, 120, 0.1)
+
+    def kill(self):
+        self.proc.kill()
+        self.proc.wait()
+
+    def objects(self):
+        return objects_in(f"{self.dir}/data/bucket/prefix")
+
+    def __enter__(self):
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
+        shutil.rmtree(self.dir)
+
+
+def objects_in(folder):
+    return {os.path.relpath(path, folder) for path in glob.glob(f"{folder}/*/*.seg")}
+
+
+def files_of(node, folder=None):
+    return {int(os.path.basename(path)[:-4]) for path in glob.glob(f"{folder or node.dir + '/topics'}/*.seg")}
+
+
+def value(offset):
+    return b"%08d" % offset * 250
+
+
+def create(c, *settings):
+    """A block has 2 records, and a segment 8."""
+    wait_level(c)
+    c.leader().call("CONFIG", "SET", "topic-block-bytes", "4000")
+    words = [word for pair in zip(settings[::2], settings[1::2]) for word in ("SET", *pair)]
+    c.leader().call("HF.TOPIC", "CREATE", "t", "SET", "segment.bytes", 16000, *words)
+
+
+def create_tiered(c, *settings):
+    wait_for("the tier to be announced", lambda: status(c.leader())["configured"])
+    create(c, "remote.storage.enable", "true", *settings)
+
+
+def produce(node, first, end):
+    conn = node.conn()
+    for offset in range(first, end):
+        assert conn.call("HF.PRODUCE", "t", "VALUE", value(offset)) == [0, offset]
+    conn.close()
+
+
+def check(node, first, end):
+    records = node.call("HF.FETCH", "t", 0, first, "COUNT", end - first)[0][2]
+    assert [(r[0], r[3]) for r in records] == [(offset, value(offset)) for offset in range(first, end)]
+
+
+def as_map(flat):
+    return {k.decode(): v.decode() if isinstance(v, bytes) else v for k, v in zip(flat[::2], flat[1::2])}
+
+
+def status(node):
+    return as_map(node.call("HF.TIER", "STATUS"))
+
+
+def segments(node):
+    return [as_map(s) for s in node.call("HF.TIER", "SEGMENTS", "t", 0)]
+
+
+def wait_states(node, *states):
+    wait_for(f"segments {states}", lambda: tuple(s["state"] for s in segments(node)) == states)
+
+
+def error_of(node, *words):
+    try:
+        reply = node.call(*words)
+    except ReplyError as e:
+        return str(e)
+    raise AssertionError(f"{words} returned {reply}")
+
+
+def test_records_move_to_minio_and_are_read_from_there():
+    with Minio() as minio, Cluster(3, extra=QUICK + minio.flags + ["--tier-secret-key", SECRET]) as c:
+        create_tiered(c, "local.retention.bytes", 16000)
+        leader, wrong = c.leader(), c.followers()[0]
+        wrong.stop()
+        wrong.start("--tier-secret-key", "a-wrong-secret")
+        produce(leader, 0, 32)
+        wait_states(leader, "remote", "remote", "remote", "uploaded")
+        assert minio.objects() == {s["object"] for s in segments(leader)}
+        for node in c.nodes:
+            wait_for("the files to go", lambda: files_of(node) == {4} or "SignatureDoesNotMatch" in node.log_text())
+            check(node, 0, 32)
+        assert files_of(wrong) == {1, 2, 3, 4} and "a-wrong-secret" not in wrong.log_text()
+        assert metric(leader, "tier_read_bytes_total") > 0 and metric(leader, "segment_read_errors_total") == 0
+        wrong.stop()
+        wrong.start()
+        wait_for("the files to go after the correction", lambda: files_of(wrong) == {4})
+
+        minio.kill()
+        produce(leader, 32, 48)
+        wait_states(leader, "remote", "remote", "remote", "remote", "uploading", "uploading")
+        assert error_of(leader, "HF.FETCH", "t", 0, 0).startswith("TRYAGAIN")
+        check(leader, 24, 48)
+        leader.kill()
+        minio.start()
+        successor = c.leader()
+        wait_states(successor, *["remote"] * 5, "uploaded")
+        check(successor, 0, 48)
+
+        successor.call("HF.TOPIC", "TRIM", "t", 0, 20)
+        wait_for("the trimmed objects to go", lambda: minio.objects() == {s["object"] for s in segments(successor)})
+        assert len(minio.objects()) == 4
+        leader.start().wait_ready()
+        check(leader, 20, 48)
+        wait_for("the former leader's files to go", lambda: files_of(leader) == {6})
+        c.same_digest()
+
+
+def test_a_tier_must_be_configured():
+    with Cluster(1) as c:
+        node = c.nodes[0]
+        wait_level(c)
+        assert "tier-url" in error_of(node, "HF.TOPIC", "CREATE", "t", "SET", "remote.storage.enable", "true")
+        assert "tier-url" in error_of(node, "HF.TIER", "ADOPT")
+        node.stop()
+        code, said = node.run("--tier-url", "s3://bucket")
+        assert code != 0 and "https://HOST/BUCKET" in said, said
+
+
+def test_topics_dir_belongs_to_one_node():
+    with Cluster(1, extra=QUICK) as c, Cluster(0, room=1) as second:
+        node, other, folder = c.nodes[0], Node(second, 1), f"{c.dir}/records"
+        other.is_alone = True
+
+        def refusal(which, *flags):
+            code, said = which.run(*flags)
+            assert code != 0, said
+            return said
+
+        create(c)
+        produce(node, 0, 12)
+        node.stop()
+        assert "move its files" in refusal(node, "--topics-dir", folder)
+        for path in glob.glob(f"{node.dir}/topics/*"):
+            shutil.move(path, folder)
+        node.start("--topics-dir", folder).wait_ready()
+        produce(node, 12, 20)
+        check(node, 0, 20)
+        assert "locked" in refusal(other, "--topics-dir", folder)
+        node.stop()
+        assert files_of(node, folder) == {1, 2, 3} and not files_of(node)
+        assert "another data directory" in refusal(other, "--topics-dir", folder)
+        assert "check topics-dir" in refusal(node)
+        assert "check topics-dir" in refusal(node, "--topics-dir", f"{c.dir}/not-mounted")
+
+
+def test_a_full_topics_dir_refuses_appends_and_can_be_trimmed():
+    c = ShimCluster(1, QUICK + ["--min-free-disk", "16mb"])
+    node, folder = c.nodes[0], f"{c.dir}/records"
+    node.extra += ["--topics-dir", folder]
+    with c:
+        create(c)
+        produce(node, 0, 16)
+        wait_for("the files and the reserve", lambda: files_of(node, folder) == {1, 2} and os.path.exists(
+            f"{folder}/ballast"))
+        node.rules("write */records/*.seg ENOSPC")
+        produce(node, 16, 20)
+        wait_for("a failed write", lambda: "records cannot be written now" in node.log_text())
+        check(node, 0, 20)
+        node.rules("write */records/*.seg ENOSPC", f"free */records {MIB}")
+        wait_for("the shortage to be known", lambda: "in topics-dir" in node.http("/readyz")[1])
+        assert error_of(node, "HF.PRODUCE", "t", "VALUE", "x").startswith("NOSPACE")
+        wait_for("the reserve to be given up", lambda: not os.path.exists(f"{folder}/ballast"))
+        node.rules(f"free */records {5 * MIB}")
+        node.call("HF.TOPIC", "TRIM", "t", 0, 16)
+        wait_for("the trimmed files to go", lambda: files_of(node, folder) == {3})
+        node.rules()
+        node.wait_ready()
+        produce(node, 20, 24)
+        node.kill()
+        node.start().wait_ready()
+        check(node, 16, 24)
+
+
+if __name__ == "__main__":
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
