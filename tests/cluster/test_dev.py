@@ -13,6 +13,7 @@ import subprocess
 import tempfile
 
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Conn, Skip, free_ports, run_tests, tool, wait_for
+from kafka_wire import Kafka
 from test_docs import Shell
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -79,7 +80,10 @@ class deployed:
 
 def test_it_does_what_it_says():
     with deployed() as d:
-        out = d.ok("up")
+        with socket.create_server(("127.0.0.1", d.base + 2001)):
+            out = d.ok("up")
+        assert f"node 2 does not serve Kafka clients: port {d.base + 2001} is in use" in out, out
+        assert f"for Kafka clients: 127.0.0.1:{d.base + 2000},127.0.0.1:{d.base + 2002}\n" in out, out
         assert re.search(r"^ready: node \d leads$", out, re.M), out
         for n in (1, 2, 3):
             assert d.call(n, "SET", f"k{n}", n) == "OK"
@@ -94,6 +98,7 @@ def test_it_does_what_it_says():
         assert d.pid(2) != pid and d.process(2) == "running"
         d.refused("runs already", "start", "2")
         wait_for("node 2 to serve", lambda: d.call(2, "GET", "k1") == b"1")
+        wait_for("three brokers", lambda: len(Kafka(d.base + 2001).metadata()[0]) == 3)
         d.ok("pause", "3")
         assert d.process(3) == "paused"
         d.ok("resume", "3")

@@ -11,6 +11,7 @@ TCase *command_cases(void);
 TCase *compaction_cases(void);
 TCase *copy_cases(void);
 TCase *generation_cases(void);
+TCase *group_cases(void);
 TCase *tree_cases(void);
 TCase *core_cases(void);
 TCase *member_cases(void);

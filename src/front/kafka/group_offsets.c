@@ -186,8 +186,10 @@ static void make_fetch_response(struct hf_kafka_call *call)
         struct topic *topic = &response->topics.at[i];
 
         HF_KAFKA_MAKE(call, topic->partitions, topic->indexes.n, fetched_partition_schema);
-        for (uint32_t j = 0; j < topic->indexes.n; j++)
+        for (uint32_t j = 0; j < topic->indexes.n; j++) {
             topic->partitions.at[j].index = topic->indexes.at[j];
+            topic->partitions.at[j].metadata = hf_slice_str("");
+        }
     }
 }
 

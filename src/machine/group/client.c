@@ -28,7 +28,7 @@ static void reply_field(struct hf_reply *out, const char *name, struct hf_slice 
 static int plan_names(struct hf_plan *plan, struct hf_slice group, struct hf_slice topic)
 {
     if (!group_name_is_valid(group)) {
-        hf_reply_errorf(&plan->refusal, "ERR the name of a group must have 1 to %u bytes", HF_GROUP_NAME_MAX);
+        hf_reply_errorf(&plan->refusal, "ERR the name of a group must have 1 to %u bytes of UTF-8", HF_GROUP_NAME_MAX);
         return HF_E_INVALID;
     }
     hf_plan_put_bytes(plan, group);
@@ -490,6 +490,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_WRITE,
         .plan = plan_reset,
         .apply = apply_reset,
+        .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
         .visit = visit_commit,
         GROUP_DOC("O(N) with N the number of partitions",
                   "group:string topic:string [PARTITION partition:integer] (FIRST | END | OFFSET offset:integer | "
@@ -505,6 +506,8 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_WRITE,
         .plan = plan_delete,
         .apply = apply_delete,
+        .categories = HF_CATEGORY_DANGEROUS,
+        .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false},
         .visit = visit_delete,
         GROUP_DOC("O(1); with TOPIC, O(N log N) with N the number of the group's offsets",
                   "group:string [TOPIC topic:string]",

@@ -1,6 +1,7 @@
 /* membership.c: the requests of members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 #include "group/handlers.h"
 
+#include "base/utf8.h"
 #include "group/rebalance.h"
 
 #define ID_PREFIX_BYTES_MAX 200u
@@ -70,15 +71,18 @@ static void reply_joined(const struct group *g, struct hf_slice member, struct h
         hf_reply_array(out, 0);
 }
 
-/* The prefix is cut between characters, because clients decode the id and encode it again. */
+/* Returns the longest prefix that is valid UTF-8 and has at most bytes_max. */
+static struct hf_slice valid_prefix(struct hf_slice text, size_t bytes_max)
+{
+    text.len = hf_utf8_valid_len(hf_slice(text.ptr, text.len < bytes_max ? text.len : bytes_max));
+    return text;
+}
+
 static void make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group_text *id)
 {
     static const uint8_t digits[] = {8, 4, 4, 4, 12};
-    size_t n = prefix.len < ID_PREFIX_BYTES_MAX ? prefix.len : ID_PREFIX_BYTES_MAX;
 
-    while (n > 0 && n < prefix.len && (prefix.ptr[n] & 0xc0) == 0x80)
-        n--;
-    group_text_set(id, hf_slice(prefix.ptr, n));
+    group_text_set(id, valid_prefix(prefix, ID_PREFIX_BYTES_MAX));
     for (size_t i = 0; i < sizeof digits; i++) {
         uint64_t bits = hf_prng_next(&cx->prng);
 
@@ -98,11 +102,10 @@ static enum hf_kafka_error check_request(const struct group *g, const struct joi
         return HF_KAFKA_INVALID_SESSION_TIMEOUT;
     if (j->type.len == 0 || j->n_protocols == 0)
         return HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (j->instance.len > HF_GROUP_NAME_MAX || j->type.len > HF_GROUP_NAME_MAX ||
-        j->n_protocols > HF_GROUP_PROTOCOLS_MAX)
+    if (!group_text_is_valid(j->instance) || !group_text_is_valid(j->type) || j->n_protocols > HF_GROUP_PROTOCOLS_MAX)
         return HF_KAFKA_INVALID_REQUEST;
     for (uint32_t i = 0; i < j->n_protocols; i++) {
-        if (hf_read_slice(&in).len > HF_GROUP_NAME_MAX)
+        if (!group_text_is_valid(hf_read_slice(&in)))
             return HF_KAFKA_INVALID_REQUEST;
         (void)hf_read_slice(&in);
     }
@@ -246,7 +249,7 @@ static void handle_join(struct group *g, const struct join *j, struct hf_reply *
     }
     m.session_ms = (int32_t)j->session_ms;
     m.rebalance_ms = (int32_t)(j->rebalance_ms < 0 ? j->session_ms : j->rebalance_ms);
-    group_text_set(&m.client, j->client);
+    group_text_set(&m.client, valid_prefix(j->client, HF_GROUP_NAME_MAX));
     group_text_set(&m.host, j->host);
     if (m.id.len == 0)
         make_id(g->cx, j->instance.len != 0 ? j->instance : j->client, &m.id);

@@ -2,6 +2,8 @@
  * joined, the generation rises and the group is COMPLETING, or EMPTY. The leader's assignment makes it STABLE. */
 #include "group/rebalance.h"
 
+#define RECHECK_MS_MIN 1000 /* of a rebalance that no member has joined */
+
 /* ---- protocols ----------------------------------------------------------------------------------- */
 
 static bool next_protocol(struct hf_reader *in, struct hf_slice *name, struct hf_slice *metadata)
@@ -219,7 +221,7 @@ static void end_joining(struct group *g)
     if (g->n_joined != 0 || g->n_members == 0)
         complete(g);
     else
-        g->deadline_ms = g->cx->now_ms + g->rebalance_ms;
+        g->deadline_ms = g->cx->now_ms + (g->rebalance_ms > RECHECK_MS_MIN ? g->rebalance_ms : RECHECK_MS_MIN);
 }
 
 static void end_syncing(struct group *g)

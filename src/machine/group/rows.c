@@ -129,6 +129,8 @@ static bool waits_for_phase(const struct hf_args *args, struct hf_waits *out)
 
 /* ---- rights -------------------------------------------------------------------------------------- */
 
+#define ANY_ACCESS 0u /* read or write */
+
 static bool visit_names(const struct hf_args *args, const struct hf_inside *inside, const char *prefix, uint32_t first,
                         uint32_t step, unsigned access)
 {
@@ -151,12 +153,12 @@ static void visit_commit(const struct hf_args *args, const struct hf_inside *ins
 
 static void visit_offsets(const struct hf_args *args, const struct hf_inside *inside)
 {
-    (void)hf_broker_visit(inside, "group:", args->at[1], HF_ACCESS_READ);
+    (void)hf_broker_visit(inside, "group:", args->at[1], ANY_ACCESS);
 }
 
 static void visit_describe(const struct hf_args *args, const struct hf_inside *inside)
 {
-    (void)visit_names(args, inside, "group:", 1, 1, HF_ACCESS_READ);
+    (void)visit_names(args, inside, "group:", 1, 1, ANY_ACCESS);
 }
 
 static void visit_delete(const struct hf_args *args, const struct hf_inside *inside)
@@ -188,7 +190,7 @@ const struct hf_command hf_commands_group_internal[] = {
     {READS("_group-describe", -1, group_read_describe), .visit = visit_describe, .stands_for = "hf.group|describe"},
     {READS("_group-list", 2, group_read_list), .stands_for = "hf.group|list"},
     {WRITES("_group-delete", -1, HF_OP_GROUP_DELETE, plan_words, group_apply_delete), .visit = visit_delete,
-     .stands_for = "hf.group|delete"},
+     .stands_for = "hf.group|delete", .audit = {HF_AUDIT_TOPICS, 1, 0, 0, false}},
     {READS("_group-due", 3, group_read_due)},
     {WRITES("_group-tick", -2, HF_OP_GROUP_TICK, plan_words, group_apply_tick)},
     {READS("_group-sessions", 2, group_read_sessions)},

@@ -2,6 +2,7 @@
 #include "group/state.h"
 
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "command/feed.h"
 
 #include <stdlib.h>
@@ -24,14 +25,19 @@ void group_text_set(struct group_text *t, struct hf_slice s)
 struct hf_slice group_key(const struct group *g, const char *kind, struct group_text *key)
 {
     group_text_set(key, hf_slice_str(kind));
-    if (group_name_is_valid(g->name))
+    if (g->name.len <= HF_GROUP_NAME_MAX)
         text_add(key, g->name);
     return group_text(key);
 }
 
+bool group_text_is_valid(struct hf_slice text)
+{
+    return text.len <= HF_GROUP_NAME_MAX && hf_utf8_valid_len(text) == text.len;
+}
+
 bool group_name_is_valid(struct hf_slice name)
 {
-    return name.len != 0 && name.len <= HF_GROUP_NAME_MAX;
+    return name.len != 0 && group_text_is_valid(name);
 }
 
 const char *group_state_name(const struct group *g)

@@ -75,6 +75,8 @@ struct group_member {
     uint64_t stamp; /* the revision of its last request in the log */
 };
 
+/* Kafka's clients decode names as UTF-8, and some fail on a whole response if one is invalid. */
+bool group_text_is_valid(struct hf_slice text);
 bool group_name_is_valid(struct hf_slice name);
 /* Select the broker's database and load the group, if it exists. The name is borrowed until group_close. */
 void group_open(struct group *g, struct hf_apply_ctx *cx, struct hf_slice name);

@@ -3,6 +3,8 @@
 
 #include "base/util.h"
 
+#include <stdlib.h>
+
 struct call {
     struct topics_request request;
     const char *operands[3]; /* the command, the group and the topic */
@@ -84,6 +86,13 @@ static int run_lag(struct call *c)
     return code == HF_TOOL_OK ? print_table(table_of(c, offset_columns, c->request.replies[1])) : code;
 }
 
+static int compare_numbers(const void *left, const void *right)
+{
+    int64_t a = topics_int(*(redisReply *const *)left), b = topics_int(*(redisReply *const *)right);
+
+    return (a > b) - (a < b);
+}
+
 /* The assignment becomes text such as "orders:0,2 payments:1". */
 static void add_member(struct topics_table *table, const redisReply *member)
 {
@@ -96,6 +105,8 @@ static void add_member(struct topics_table *table, const redisReply *member)
         struct hf_slice topic = topics_bytes(topics_at(assignment, i));
         const redisReply *partitions = topics_at(assignment, i + 1);
 
+        if (topics_count(partitions) > 1)
+            qsort(partitions->element, partitions->elements, sizeof(redisReply *), compare_numbers);
         hf_buf_put(&text, " ", i != 0);
         hf_buf_put(&text, topic.ptr, topic.len);
         for (size_t k = 0; k < topics_count(partitions); k++)

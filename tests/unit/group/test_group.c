@@ -213,6 +213,9 @@ START_TEST(test_invalid_requests_create_nothing)
 {
     HAS("[24 ", "_group-join '' '' ''" RANGE);
     HAS("[24 ", "_group-join %01025d '' ''" RANGE, 0);
+    HAS("[24 ", "_group-join \xff '' ''" RANGE);
+    HAS("UTF-8", "HF.GROUP COMMIT \xff t 0 1");
+    HAS("[42 ", "_group-join g '' \xff" RANGE);
     HAS("[42 ", "_group-join g '' %01025d" RANGE, 0);
     HAS("[25 ", "_group-join g stranger ''" RANGE);
     HAS("[26 ", "_group-join g '' '' c h consumer 0 999 60000 range m");

@@ -184,7 +184,9 @@ const MEMBERS = [
         title: 'Partitions',
         class: 'wide',
         cell: (m) =>
-            pairs(m.assignment).map(([topic, numbers]) => h('div', null, name_of(topic), `: ${numbers.join(', ')}`)),
+            pairs(m.assignment).map(([topic, numbers]) =>
+                h('div', null, name_of(topic), `: ${numbers.sort((a, b) => a - b).join(', ')}`),
+            ),
     },
 ];
 const OFFSETS = [
