@@ -13,7 +13,6 @@ import subprocess
 import tempfile
 
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Conn, Skip, free_ports, run_tests, tool, wait_for
-from kafka_wire import Kafka
 from test_docs import Shell
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -28,7 +27,8 @@ class Deploy:
 
     def __init__(self, base, directory, program=None, env=None):
         self.base, self.dir, self.program = base, directory, program or DEV
-        self.env = {**CLEAN, "HOLDFASTD": SERVER, **(env or {})}
+        # The ports for Kafka's clients would lie in the range of another suite.
+        self.env = {**CLEAN, "HOLDFASTD": SERVER, "HOLDFAST_KAFKA_LISTEN": "", **(env or {})}
 
     def command(self, *words, base=True):
         return [*self.program, "--dir", self.dir, *(["--base-port", str(self.base)] if base else []), *words]
@@ -80,10 +80,7 @@ class deployed:
 
 def test_it_does_what_it_says():
     with deployed() as d:
-        with socket.create_server(("127.0.0.1", d.base + 2001)):
-            out = d.ok("up")
-        assert f"node 2 does not serve Kafka clients: port {d.base + 2001} is in use" in out, out
-        assert f"for Kafka clients: 127.0.0.1:{d.base + 2000},127.0.0.1:{d.base + 2002}\n" in out, out
+        out = d.ok("up")
         assert re.search(r"^ready: node \d leads$", out, re.M), out
         for n in (1, 2, 3):
             assert d.call(n, "SET", f"k{n}", n) == "OK"
@@ -98,7 +95,6 @@ def test_it_does_what_it_says():
         assert d.pid(2) != pid and d.process(2) == "running"
         d.refused("runs already", "start", "2")
         wait_for("node 2 to serve", lambda: d.call(2, "GET", "k1") == b"1")
-        wait_for("three brokers", lambda: len(Kafka(d.base + 2001).metadata()[0]) == 3)
         d.ok("pause", "3")
         assert d.process(3) == "paused"
         d.ok("resume", "3")
@@ -310,10 +306,13 @@ def test_it_finds_ports_beside_the_service():
     """Where the package is installed, its service has the default ports. The old name goes with these ports only."""
     shell = Shell()
     try:
-        shell.run("holdfastd --dir \"$PWD/service\" >log 2>&1 & until holdfast cli PING; do sleep 0.02; done")
+        shell.run("holdfastd --dir \"$PWD/service\" --kafka-listen 127.0.0.1:9480 >log 2>&1 &"
+                  "until holdfast cli PING; do sleep 0.02; done")
         assert "port 7379 is in use" in shell.run("deploy/cluster up")
         out = shell.run("holdfast dev up")
         assert out.startswith("port 7379 is in use") and "HOLDFAST_SERVER=127.0.0.1:7479,127.0.0.1:7480," in out, out
+        assert "node 2 does not serve Kafka clients: port 9480 is in use" in out, out
+        assert "for Kafka clients: 127.0.0.1:9479,127.0.0.1:9481\n" in out, out
         assert "running" in shell.run("deploy/cluster status")
         out = shell.run("mkdir other; cd other; holdfast dev up")
         assert "HOLDFAST_SERVER=127.0.0.1:7579," in out, out

@@ -15,7 +15,7 @@ defect("sessions-outlive-the-term", "I2", "a node that leads again continues the
         "    h->term = term;\n    if (!$sessions-outlive-the-term)\n        forget_all(h);\n"),
        case="schedules test_a_leader_that_returns_has_forgotten_its_sessions")
 
-defect("stall-counts-against-members", "I2", "a leader that has stalled expels members whose heartbeats it has not read",
+defect("stall-counts-against-members", "I2", "after a stall, the leader expels members with unread heartbeats",
        (HEARTBEAT, "    return now < limit ? now : limit;",
         "    return now < limit || $stall-counts-against-members ? now : limit;"),
        case="schedules test_a_stall_of_the_leader_expels_nobody")

@@ -39,6 +39,7 @@ struct hf_heartbeats {
     struct hf_command_hook hook;
     struct hf_env *env;
     struct hf_table groups, sessions;
+    uint64_t seed; /* of both tables */
     int64_t since;
     uint64_t term, round_term;
     uint64_t checked_ms;
@@ -56,7 +57,7 @@ static uint64_t now_ms(const struct hf_heartbeats *h)
 
 static struct watched *find_group(const struct hf_heartbeats *h, struct hf_slice name)
 {
-    struct watched *g = hf_table_find(&h->groups, XXH3_64bits(name.ptr, name.len));
+    struct watched *g = hf_table_find(&h->groups, XXH3_64bits_withSeed(name.ptr, name.len, h->seed));
 
     while (g && !hf_slice_eq(hf_slice(g->name, g->name_len), name))
         g = hf_table_find_next(&g->link);
@@ -160,7 +161,7 @@ static void update_group(struct hf_heartbeats *h, struct hf_reader *in)
         g = hf_calloc(1, sizeof *g + name.len);
         g->name_len = name.len;
         memcpy(g->name, name.ptr, name.len);
-        hf_table_add(&h->groups, &g->link, XXH3_64bits(name.ptr, name.len));
+        hf_table_add(&h->groups, &g->link, XXH3_64bits_withSeed(name.ptr, name.len, h->seed));
     }
     g->generation = read_int(in);
     g->due_ms = 0;
@@ -284,6 +285,7 @@ struct hf_heartbeats *hf_heartbeats_open(struct hf_broker *b)
     struct hf_heartbeats *h = hf_calloc(1, sizeof *h);
 
     h->env = hf_broker_parts(b)->env;
+    h->seed = h->env->boot_ns(h->env);
     h->duty = (struct hf_duty){.data = h, .kinds = "g", .settle_ms = SETTLE_MS, .run = run, .on_lead = on_lead};
     h->hook = (struct hf_command_hook){.data = h,
                                        .command = hf_command_internal(hf_slice_str("_group-heartbeat")),
