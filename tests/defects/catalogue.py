@@ -18,6 +18,7 @@ import defects_rights  # noqa: F401
 import defects_lua  # noqa: F401
 import defects_vfs  # noqa: F401
 import defects_heal  # noqa: F401
+import defects_topics  # noqa: F401
 import defects_compare  # noqa: F401
 import defects_verify  # noqa: F401
 import defects_rejoin  # noqa: F401

@@ -12,6 +12,7 @@ TCase *compaction_cases(void);
 TCase *copy_cases(void);
 TCase *generation_cases(void);
 TCase *group_cases(void);
+TCase *topic_cases(void);
 TCase *tree_cases(void);
 TCase *core_cases(void);
 TCase *member_cases(void);

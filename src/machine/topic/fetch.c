@@ -18,12 +18,12 @@ struct fetch {
     struct fetched_writer writer;
     int64_t from, until;
     int64_t room;    /* bytes */
-    int64_t count;   /* offsets that are still wanted */
+    int64_t count;   /* records that are still wanted */
     int64_t covered; /* the offset after the last piece */
 };
 
 /* Accounts for a piece with these offsets. Returns false if it is not wanted. */
-static bool takes(struct fetch *f, int64_t first, int64_t last, int64_t bytes, bool is_block)
+static bool takes(struct fetch *f, int64_t first, int64_t last, int64_t n_records, int64_t bytes, bool is_block)
 {
     int64_t start = first > f->from ? first : f->from, end = last < f->until ? last + 1 : f->until;
 
@@ -39,7 +39,8 @@ static bool takes(struct fetch *f, int64_t first, int64_t last, int64_t bytes, b
     }
     f->room -= bytes;
     f->bytes += bytes;
-    f->count -= end - start;
+    n_records -= (last + 1 - first) - (end - start); /* those that are certain to be within the range */
+    f->count -= n_records > 0 ? n_records : 0;
     f->covered = end;
     return true;
 }
@@ -49,7 +50,7 @@ static bool take_block(void *data, const struct hf_item *item)
     struct fetch *f = data;
     struct block b = block_decode(item);
 
-    if (!takes(f, b.first, b.last, b.at.length, true))
+    if (!takes(f, b.first, b.last, b.n_records, b.at.length, true))
         return false;
     f->loaded += b.at.length;
     fetched_add_block(&f->writer, &b.at);
@@ -61,7 +62,8 @@ static bool take_batch(void *data, const struct hf_item *item)
     struct fetch *f = data;
     struct hf_batch batch = tail_decode(item).batch;
 
-    if (!takes(f, batch.base_offset, hf_batch_last_offset(&batch), (int64_t)batch.bytes.len, false))
+    if (!takes(f, batch.base_offset, hf_batch_last_offset(&batch), batch_records(&batch), (int64_t)batch.bytes.len,
+               false))
         return false;
     fetched_add_batch(&f->writer, batch.bytes);
     return true;

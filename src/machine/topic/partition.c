@@ -125,6 +125,7 @@ struct block block_decode(const struct hf_item *item)
     b.first_ms = hf_payload_int64(&in);
     b.last_ms = hf_payload_int64(&in);
     b.max_timestamp = hf_payload_int64(&in);
+    b.n_records = hf_payload_int64(&in);
     hf_block_read(&in, &b.at);
     return b;
 }
@@ -147,6 +148,7 @@ void block_add(struct hf_apply_ctx *cx, const struct partition *p, const struct 
     hf_buf_put_u64(&name, (uint64_t)b->first_ms);
     hf_buf_put_u64(&name, (uint64_t)b->last_ms);
     hf_buf_put_u64(&name, (uint64_t)b->max_timestamp);
+    hf_buf_put_u64(&name, (uint64_t)b->n_records);
     hf_block_put(&name, &b->at);
     hf_store_stream_add(cx->store, PART(p, PART_BLOCKS), cx->revision, (uint64_t)b->last, hf_buf_slice(&name));
     hf_buf_free(&name);

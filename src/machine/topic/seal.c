@@ -59,6 +59,7 @@ void segment_add_block(struct hf_apply_ctx *cx, const struct partition *p, struc
         if (b.first < 0)
             b.first = batch.base_offset;
         b.last = hf_batch_last_offset(&batch);
+        b.n_records += batch_records(&batch);
         if (b.max_timestamp < batch_max_timestamp(&batch))
             b.max_timestamp = batch_max_timestamp(&batch);
     }

@@ -174,6 +174,7 @@ struct block {
     int64_t last, first; /* offsets of its batches */
     int64_t first_ms, last_ms;
     int64_t max_timestamp; /* of the records that clients see; -1 = none */
+    int64_t n_records;     /* that clients see; markers and compaction leave gaps in the offsets */
     struct hf_block at;
 };
 struct block block_decode(const struct hf_item *item);
@@ -196,10 +197,15 @@ bool segment_at(struct hf_store *s, const struct partition *p, uint64_t rank, st
 void segment_put(struct hf_apply_ctx *cx, const struct partition *p, uint64_t rank, const struct segment *g,
                  bool is_new);
 
+static inline int64_t batch_records(const struct hf_batch *batch)
+{
+    return batch->attributes & HF_BATCH_CONTROL ? 0 : batch->count;
+}
+
 /* The greatest timestamp of the records that clients see, or -1. */
 static inline int64_t batch_max_timestamp(const struct hf_batch *batch)
 {
-    return batch->count == 0 || (batch->attributes & HF_BATCH_CONTROL) ? -1 : batch->max_timestamp;
+    return batch_records(batch) == 0 ? -1 : batch->max_timestamp;
 }
 
 /* ---- seal.c -------------------------------------------------------------------------------------- */

@@ -123,6 +123,8 @@ START_TEST(test_transactions)
     ck_assert_str_eq(records(0, false), "0:a 1:p1 2:q1 3:b 4:p2 5:commit 6:abort 7:p3 8:commit");
     ck_assert_str_eq(records(0, true), "0:a 2:q1 3:b 7:p3");
     ck_assert_str_eq(records(3, true), "3:b 7:p3");
+    run("HF.FETCH t 0 5 COUNT 1"); /* markers do not count */
+    ck_assert_uint_ge(count_batches(0), 3);
     expect("4", "HF.TOPIC TRIM t 0 4");
     ck_assert_str_eq(records(4, true), "7:p3");
     ck_assert_str_eq(records(7, true), "7:p3");
