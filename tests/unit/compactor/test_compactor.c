@@ -260,28 +260,30 @@ END_TEST
 
 START_TEST(test_a_step_for_another_state_does_nothing)
 {
-    static const char *const left[] = {"1:b=1 2:a=2", "2:a=2", "0:a=1 1:b=1 2:a=2", "0:a=1 1:c=1 2:a=2"};
+    static const char *const left[] = {"2:c=1 3:a=2 4:b=2", "3:a=2", "0:a=1 1:b=1 2:c=1 3:a=2",
+                                       "0:a=1 1:d=1 2:e=1 3:a=2"};
     struct pass *late;
 
     create("SET cleanup.policy compact,delete");
-    append("a=1 b=1");
+    append("a=1 b=1 c=1");
     append("a=2");
     late = begin_pass(PASS_KEYS_MAX);
     step_until_write(late);
     if (_i == 0) {
+        append("b=2");
         compact();
     } else if (_i == 1) {
-        expect("2", "HF.TOPIC TRIM t 0 2");
+        expect("3", "HF.TOPIC TRIM t 0 3");
     } else if (_i == 2) {
         expect("OK", "HF.TOPIC ALTER t SET min.compaction.lag.ms 1000");
     } else {
         expect("1", "HF.TOPIC DELETE t");
         create("");
-        append("a=1 c=1");
+        append("a=1 d=1 e=1");
         append("a=2");
     }
     ck_assert_int_eq(finish(late).outcome, PASS_REFUSED);
-    ck_assert_str_eq(records(_i == 1 ? 2 : 0, false), left[_i]);
+    ck_assert_str_eq(records(_i == 1 ? 3 : 0, false), left[_i]);
 }
 END_TEST
 
