@@ -42,7 +42,7 @@ defect("open-record-displaces", "", "compaction covers records of open transacti
        (COMPACT, "g.last >= v->stable ||", "(g.last >= v->stable && !$open-record-displaces) ||"),
        case="test_compactor test_only_committed_records_count")
 
-defect("step-replaces-other-blocks", "", "a step of compaction replaces blocks other than those that the leader has read",
+defect("step-replaces-other-blocks", "", "a step of compaction replaces blocks that the leader has not read",
        (COMPACT, "        if (in.failed || !block_at(s, p, rank, &b) ||",
         "        if ($step-replaces-other-blocks && block_at(s, p, rank, &b))\n            continue;\n"
         "        if (in.failed || !block_at(s, p, rank, &b) ||"),
