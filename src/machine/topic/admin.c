@@ -290,7 +290,8 @@ TOPIC_APPLY(topic_apply_grow_many)
 
 /* ---- creation by first use ----------------------------------------------------------------------- */
 
-bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, struct topic *out, struct problem *problem)
+bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
+                  struct problem *problem)
 {
     struct change c;
 
@@ -298,7 +299,7 @@ bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, struct topic *o
         return true;
     if (!cluster_may_create(cx->store))
         return false;
-    c = (struct change){.kind = CHANGE_CREATE, .name = name, .partitions = -1};
+    c = (struct change){.kind = CHANGE_CREATE, .only_validates = only_validates, .name = name, .partitions = -1};
     if (!make_change(cx, &c)) {
         *problem = c.problem;
         return false;
@@ -321,7 +322,7 @@ TOPIC_APPLY(topic_apply_ensure)
         struct problem problem;
         struct topic t;
 
-        if (topic_ensure(cx, name, &t, &problem))
+        if (topic_ensure(cx, name, false, &t, &problem))
             topic_reply_metadata(out, HF_KAFKA_NONE, name, &t);
         else
             topic_reply_metadata(out, problem.error, name, NULL);

@@ -195,28 +195,39 @@ static int64_t choose_partition(const struct hf_apply_ctx *cx, const struct topi
     return (int64_t)hf_prng_below(&prng, t->n_partitions);
 }
 
+/* Creates an absent topic only if the append will succeed, because a command that fails must change nothing. */
+static bool find_partition(struct hf_apply_ctx *cx, const struct produce *r, size_t bytes, struct topic *t,
+                           struct partition *p, struct problem *problem)
+{
+    int64_t index;
+
+    if (!topic_ensure(cx, r->topic, true, t, problem))
+        return false;
+    if ((int64_t)bytes > t->settings[TOPIC_BATCH_BYTES])
+        return topic_fail(problem, HF_KAFKA_MESSAGE_TOO_LARGE,
+                          "the record needs %zu bytes, and the topic's max.message.bytes is %lld", bytes,
+                          (long long)t->settings[TOPIC_BATCH_BYTES]);
+    index = choose_partition(cx, t, r);
+    if (t->id == 0 && index < t->n_partitions && !topic_ensure(cx, r->topic, false, t, problem))
+        return false;
+    return partition_require(cx->store, t, index, p, problem);
+}
+
 static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice batch, struct hf_reply *out)
 {
     struct problem problem;
     struct appended result;
-    struct partition p;
+    struct partition p = {0};
     struct topic t;
 
-    if (!topic_ensure(cx, r->topic, &t, &problem) ||
-        !partition_require(cx->store, &t, choose_partition(cx, &t, r), &p, &problem)) {
+    if (!find_partition(cx, r, batch.len, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
-        return;
-    }
-    problem.error = append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result);
-    if (problem.error == HF_KAFKA_NONE) {
+    } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, &result) != HF_KAFKA_NONE) {
+        hf_reply_error(out, "ERR a record of a compacted topic needs a KEY");
+    } else {
         hf_reply_array(out, 2);
         hf_reply_int(out, p.index);
         hf_reply_int(out, result.offset);
-    } else if (problem.error == HF_KAFKA_MESSAGE_TOO_LARGE) {
-        hf_reply_errorf(out, "ERR the record needs %zu bytes, and the topic's max.message.bytes is %lld", batch.len,
-                        (long long)t.settings[TOPIC_BATCH_BYTES]);
-    } else {
-        hf_reply_error(out, "ERR a record of a compacted topic needs a KEY");
     }
 }
 

@@ -107,8 +107,10 @@ bool cluster_may_create(struct hf_store *s);
 
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 
-/* Like topic_require, but creates an absent topic if the cluster allows it. */
-bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, struct topic *out, struct problem *problem);
+/* Like topic_require, but creates an absent topic if the cluster allows it. With only_validates, the result for an
+ * absent topic has id 0. */
+bool topic_ensure(struct hf_apply_ctx *cx, struct hf_slice name, bool only_validates, struct topic *out,
+                  struct problem *problem);
 
 /* ---- partition.c --------------------------------------------------------------------------------- */
 

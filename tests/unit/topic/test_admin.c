@@ -95,6 +95,7 @@ START_TEST(test_creation_by_first_use)
     set_cluster("topic-partitions", "3");
     expect_part(" 3]]]", "_topic-ensure a");
     expect("[2 0]", "HF.PRODUCE b PARTITION 2 VALUE v");
+    expect_part("NOTOPIC", "HF.PRODUCE c PARTITION 3 VALUE v");
     set_cluster("topic-auto-create", "no");
     expect_part("[0 [[3 c ", "_topic-ensure c");
     expect_part("NOTOPIC", "HF.PRODUCE c VALUE v");
