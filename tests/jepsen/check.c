@@ -140,6 +140,8 @@ bool hj_check(const struct hj_history *h, struct hj_verdict *v)
         hj_check_pop(h, v);
     else if (strcmp(w, "news") == 0)
         hj_check_news(h, v);
+    else if (strcmp(w, "broker") == 0)
+        hj_check_broker(h, v);
     else
         return false;
     if (v->result == HJ_UNDECIDED)

@@ -126,6 +126,14 @@ void hj_check_counter(const struct hj_history *h, struct hj_verdict *v);
  * anomalies: "garbage message", "aborted message", "from the future". */
 void hj_check_news(const struct hj_history *h, struct hj_verdict *v);
 
+/* Topics with Kafka's producers and read_committed consumers. An offset has one record and a record one offset
+ * ("inconsistent offsets", "duplicate"), in real-time order ("reordered"). Consumers see every record that was
+ * acknowledged and committed ("lost write", "stale read", "stuck"), none before its commit or without one ("dirty
+ * read", "aborted read", "garbage read"), and all or nothing of a transaction of unknown outcome ("torn transaction").
+ * The same holds for a group's offset in a transaction ("lost commit"). A producer cannot commit after another has
+ * taken its id ("zombie commit"). Other anomalies: "keys and records differ", "unexpected response". */
+void hj_check_broker(const struct hj_history *h, struct hj_verdict *v);
+
 /* Availability, over any workload. */
 struct hj_availability {
     uint64_t ok, fail, info;

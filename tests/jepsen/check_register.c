@@ -61,6 +61,13 @@ static bool normalise(const struct hj_history *h, uint32_t i, struct hj_reg_op *
     case HJ_PUBLISH:
     case HJ_SUBSCRIBE:
     case HJ_HEAR:
+    case HJ_INIT:
+    case HJ_SEND:
+    case HJ_JOIN:
+    case HJ_PEND:
+    case HJ_END:
+    case HJ_FETCH:
+    case HJ_EMIT:
     case HJ_FN_COUNT:
         break;
     }

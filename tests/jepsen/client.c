@@ -43,12 +43,19 @@ static redisContext *connect_to(const struct hj_node *node, const char *password
 
 /* Some are patient, some not: a request that was sent to a stopped node after others gave up on it finds that node as
  * it was when it wakes. */
-bool hj_connect(struct hj_client *c)
+unsigned hj_choose_timeout(struct hj_client *c)
 {
     unsigned timeout = c->cluster->o->timeout_ms;
 
     if (hf_prng_below(&c->rng, 2))
         timeout = timeout / 10 + (unsigned)hf_prng_below(&c->rng, timeout / 4 + 1);
+    return timeout;
+}
+
+bool hj_connect(struct hj_client *c)
+{
+    unsigned timeout = hj_choose_timeout(c);
+
     if (!c->conn) {
         c->conn = connect_to(&c->cluster->nodes[c->node], c->cluster->o->password, timeout);
         c->connections += c->conn != NULL;
@@ -64,6 +71,7 @@ void hj_disconnect(struct hj_client *c)
     if (c->conn)
         redisFree(c->conn);
     c->conn = NULL;
+    hj_kafka_close(c);
 }
 
 void hj_move(struct hj_client *c)

@@ -186,7 +186,7 @@ bool hj_has_short_journals(const struct hj_options *o)
 
 bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
 {
-    char listen[96], peer_listen[96], id[16], *extra = NULL, *argv[64], join[512] = "";
+    char listen[96], peer_listen[96], kafka_listen[96], id[16], *extra = NULL, *argv[64], join[512] = "";
     unsigned n = 0;
     int log;
 
@@ -217,6 +217,11 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
     argv[n++] = listen;
     argv[n++] = "--peer-listen";
     argv[n++] = peer_listen;
+    if (c->o->workloads >> HJ_W_BROKER & 1) {
+        snprintf(kafka_listen, sizeof kafka_listen, "%s:%d", node->host, node->kafka_port);
+        argv[n++] = "--kafka-listen";
+        argv[n++] = kafka_listen;
+    }
     argv[n++] = "--http-listen";
     argv[n++] = "";
     argv[n++] = "--dir";

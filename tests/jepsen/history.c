@@ -44,6 +44,13 @@ const struct hj_function hj_functions[HJ_FN_COUNT] = {
     [HJ_PUBLISH] = {"publish", 1, 1, false, false},
     [HJ_SUBSCRIBE] = {"subscribe", 1, 0, false, true},
     [HJ_HEAR] = {"hear", 1, 0, true, true},
+    [HJ_INIT] = {"init", 1, 0, false, false},
+    [HJ_SEND] = {"send", 2, 1, false, false},
+    [HJ_JOIN] = {"join", 1, 0, false, false},
+    [HJ_PEND] = {"pend", 1, 0, false, false},
+    [HJ_END] = {"end", 3, 0, false, false},
+    [HJ_FETCH] = {"fetch", 2, 1, true, true},
+    [HJ_EMIT] = {"emit", 1, 2, false, false},
 };
 
 #define GROW(array, n, cap)                                                                                            \

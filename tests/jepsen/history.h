@@ -21,6 +21,8 @@
 #define HJ_NIL   INT64_MIN /* "no value"; written as nil */
 #define HJ_NEVER INT64_MAX
 #define HJ_NOKEY 0u /* key number of functions without a key; written as - */
+/* Begins the reason for a response that a correct broker never sends to this client. */
+#define HJ_UNEXPECTED "UNEXPECTED"
 
 /* hj_functions defines IN and OUT. Some functions (txn, balances, log) have micro-operations instead. */
 enum hj_fn {
@@ -60,6 +62,13 @@ enum hj_fn {
     HJ_PUBLISH,   /* value                    => number of receivers */
     HJ_SUBSCRIBE, /* subscription: receives what is published to the channel from now on */
     HJ_HEAR,      /* subscription, r:CHANNEL:VALUES: the messages received since the last call */
+    HJ_INIT,      /* instance: starts a producer; the key is its transactional id, if any */
+    HJ_SEND,      /* value txn (0: none)      => offset; sent again with the same value: a retry */
+    HJ_JOIN,      /* txn: adds the key, a topic or a group, to the transaction */
+    HJ_PEND,      /* txn: commits this number as the group's offset, in that transaction */
+    HJ_END,       /* txn instance is-commit; the key is the transactional id */
+    HJ_FETCH,     /* offset is-final, r:TOPIC:VALUES => end; nil for a marker or an aborted record */
+    HJ_EMIT,      /* value                    => offset count: appends a record and increments a key, atomically */
     HJ_FN_COUNT
 };
 

@@ -45,6 +45,7 @@ static const char help[] =
     "      list, zset    lists and sorted sets as queues: nothing is lost, popped twice or out of order\n"
     "      wait          blocking pops: no element is lost or returned twice\n"
     "      group, topic  Redis streams, read by a consumer group or with XREAD\n"
+    "      broker        Kafka's producers, transactions and consumers; records together with keys\n"
     "      news          messages and key changes arrive in order\n"
     "      set, counter, unique, ttl\n"
     "                    a growing set; a sum; unique numbers; values that expire\n"
@@ -62,7 +63,8 @@ static const char help[] =
     "  --clients N       clients, each with one operation in flight (24)\n"
     "  --seed N          seed of the random choices (1)\n"
     "  --level LEVEL     read level in place of the workload's own: linearizable, session, eventual or\n"
-    "                    \"bounded MS\"; register is still checked for linearizability\n"
+    "                    \"bounded MS\"; register is still checked for linearizability. With eventual,\n"
+    "                    broker reads uncommitted records\n"
     "  --timeout MS      timeout of a client; half of the clients use a shorter one (3000)\n"
     "  --quiet S         longest time between two faults (3)\n"
     "  --recover S       time allowed for the first success after the last fault (20)\n"
@@ -285,6 +287,10 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
         return usage("faults in a cluster that is not ours need --hook", "");
     if (o->cluster && o->faults >> HJ_F_MEMBER)
         return usage("members, disks and the quality of networks are changed only in a cluster of our own", "");
+    if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
+        o->workloads &= ~(1u << HJ_W_BROKER);
+    if (o->cluster && o->workloads >> HJ_W_BROKER & 1)
+        return usage("the workload broker changes settings, and cannot be used with --cluster", "");
     if (o->use_relay && (o->faults >> HJ_F_MEMBER & 1))
         return usage("relays know the first members only: no --faults member with --relay", "");
     if (o->faults >> HJ_F_DAMAGE & 1 && o->faults != (1u << HJ_F_COUNT) - 1 && (o->use_relay || o->nodes < 3))

@@ -28,7 +28,7 @@ JEPSEN = os.environ.get("HOLDFAST_JEPSEN", "build/tests/jepsen/holdfast-jepsen")
 VALID, INVALID, UNDECIDED, WRONG_USE, BROKEN = 0, 1, 2, 64, 70
 TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
-             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache")
+             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
 
 # Name, expected verdict, what it must say, arguments. Every workload and every fault is in one of them.
@@ -41,6 +41,8 @@ SHORT = [
      "--workload once,lock,queue,unique,list,zset --faults kill,partition,pause --time 10 --seed 3"),
     ("waiting", VALID, "",
      "--workload wait,group,topic,news --faults kill,partition,pause,net --time 10 --seed 8"),
+    ("broker", VALID, "[1-9][0-9]* transactions committed",
+     "--workload broker --faults kill,pause,partition --time 10 --seed 10"),
     ("members", VALID, "", "--workload all --faults member,clock --time 12 --seed 4"),
     ("disks", VALID, "[1-9][0-9]* unsynced writes lost",
      "--workload register,stream,queue,set,append,list,zset --faults disk --quiet 1 --time 14 --seed 4"),
@@ -57,6 +59,7 @@ SHORT = [
      "--workload register,session,cache --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
     ("eventual streams", INVALID, r"stream +INVALID",
      "--workload stream --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
+    ("uncommitted", INVALID, "aborted read", "--workload broker --level eventual --time 1 --seed 6"),
 ]
 
 

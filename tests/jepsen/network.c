@@ -158,6 +158,7 @@ bool hj_network_open(struct hj_cluster *c)
         snprintf(node->host, sizeof node->host, "10.231.0.%u", node->number);
         node->port = 7379;
         node->peer_port = 17379;
+        node->kafka_port = 9379;
     }
     return true;
 }

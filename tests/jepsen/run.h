@@ -12,9 +12,10 @@
  *     damage.c    damage to one place in a file
  *     faults.c    the fault schedule; with fault_disk.c, fault_damage.c, fault_net.c, fault_member.c
  *     client.c    connections, and the classification of replies
+ *     kafka.c     connections that use Kafka's protocol
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
- *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c
+ *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c
  *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
@@ -51,6 +52,7 @@ enum hj_workload {
     HJ_W_TOPIC,
     HJ_W_NEWS,
     HJ_W_CACHE,
+    HJ_W_BROKER,
     HJ_W_COUNT,
 };
 extern const char *const hj_workload_names[HJ_W_COUNT];
@@ -101,7 +103,7 @@ enum hj_mode {
 struct hj_node {
     unsigned number;
     char host[64];
-    int port, peer_port;
+    int port, peer_port, kafka_port;
     char *dir, *log, *name, *clock_file;
     int64_t *clock_ns; /* memory-mapped offset of the node's wall clock */
     _Atomic pid_t pid; /* 0: not running; also read by the relays */
@@ -226,6 +228,7 @@ struct hj_client {
     unsigned node;        /* index of the node that it uses */
     unsigned connections; /* number of connections made so far */
     struct redisContext *conn;
+    struct hj_kafka *kafka;   /* a second connection to the same node, or NULL; see kafka.h */
     struct redisReply *reply; /* the last reply, valid until the next request */
     char why[128];            /* the reason for FAILED and UNKNOWN */
 };
@@ -245,8 +248,12 @@ struct hj_answer {
 /* Reads one more message or reply from the same connection. */
 enum hj_fate hj_next(struct hj_client *c);
 void hj_ask_many(struct hj_client *c, const char *commands, unsigned n, struct hj_answer *answers);
+/* Returns the timeout for a new connection, in milliseconds. */
+unsigned hj_choose_timeout(struct hj_client *c);
 bool hj_connect(struct hj_client *c);
+/* Also calls hj_kafka_close. */
 void hj_disconnect(struct hj_client *c);
+void hj_kafka_close(struct hj_client *c);
 /* Switches to another node for the next request. */
 void hj_move(struct hj_client *c);
 /* Sends a command without a client. Returns the reply as text (a bulk string, status or number; for a map, its numbers
@@ -299,6 +306,16 @@ struct hj_cache {
     int64_t values[HJ_CACHED], versions[HJ_CACHED];
 };
 
+/* Workload broker: one instance of a producer. */
+#define HJ_PRODUCER_TOPICS 4u
+struct hj_producer {
+    int64_t instance; /* 0 = it must be initialized */
+    int64_t id, txn /* 0 = none is open */;
+    int16_t epoch;
+    int32_t sequences[HJ_PRODUCER_TOPICS];
+    unsigned joined; /* bit set of the transaction's topics and group */
+};
+
 /* A client's state between its steps. */
 struct hj_worker {
     struct hj_load *load;
@@ -313,6 +330,7 @@ struct hj_worker {
     bool is_held_by_lease;
     int64_t element, place; /* queue: the claimed element and its position */
     struct hj_cache cache;
+    struct hj_producer idempotent, transactional;
     char name[64];
     int64_t subscription; /* news: 0 = it publishes */
     unsigned slot, connections /* stream, news: the client's count when its process or subscription began */;

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const hj_workload_names[HJ_W_COUNT] = {"register", "append", "bank",  "session", "bounded", "once", "lock",
-                                                   "stream",   "queue",  "set",   "counter", "unique",  "ttl",  "list",
-                                                   "zset",     "wait",   "group", "topic",   "news",    "cache"};
+const char *const hj_workload_names[HJ_W_COUNT] = {
+    "register", "append", "bank", "session", "bounded", "once",  "lock",  "stream", "queue", "set",   "counter",
+    "unique",   "ttl",    "list", "zset",    "wait",    "group", "topic", "news",   "cache", "broker"};
 
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder)
 {
@@ -164,6 +164,8 @@ const char *hj_level_words(const struct hj_options *o, const char *otherwise, ch
 bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_client *c)
 {
     (void)s;
+    if (w == HJ_W_BROKER)
+        return hj_prepare_broker(c);
     return w != HJ_W_BANK || hj_prepare_bank(c);
 }
 
@@ -222,6 +224,9 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_CACHE:
         hj_step_cache(s, c, worker);
         break;
+    case HJ_W_BROKER:
+        hj_step_broker(s, c, worker);
+        break;
     case HJ_W_COUNT:
         HF_UNREACHABLE();
     }
@@ -263,6 +268,8 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_WAIT:
     case HJ_W_GROUP:
         return hj_last_items(c, key);
+    case HJ_W_BROKER:
+        return hj_last_broker(s, c, key);
     case HJ_W_BANK:
         hj_read_bank(c);
         break;

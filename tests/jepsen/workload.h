@@ -10,6 +10,7 @@
  *     work_set.c   sets, counters, unique numbers
  *     work_news.c  pub/sub
  *     work_cache.c client-side caching
+ *     work_broker.c topics, through Kafka's protocol
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
  * number of operations, so that the history of each key stays short. */
@@ -33,6 +34,7 @@ struct hj_shared {
     /* The last observed state of each slot's key, or HJ_NIL: a register's value, a topic's length, the position before
      * which a queue is empty, or (for locks) the lease whose attached key should exist. */
     int64_t recent[HJ_SLOTS];
+    int64_t final_offset; /* broker: the progress of the final read of a topic */
 };
 
 /* Chooses the key of one of n slots, favouring the first, and returns the slot. ops: how often a key is used. */
@@ -101,10 +103,13 @@ void hj_step_cache(struct hj_shared *s, struct hj_client *c, struct hj_worker *w
 void hj_step_counter(struct hj_shared *s, struct hj_client *c);
 void hj_step_unique(struct hj_shared *s, struct hj_client *c);
 void hj_step_news(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
+bool hj_prepare_broker(struct hj_client *c);
+void hj_step_broker(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 /* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_items(struct hj_client *c, const char *key);
 bool hj_last_elements(struct hj_shared *s, struct hj_client *c, const char *key);
+bool hj_last_broker(struct hj_shared *s, struct hj_client *c, const char *key);
 
 #endif
