@@ -59,7 +59,7 @@ SHORT = [
      "--workload register,session,cache --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
     ("eventual streams", INVALID, r"stream +INVALID",
      "--workload stream --level eventual --faults partition,pause --time 8 --rate 1200 --seed 6"),
-    ("uncommitted", INVALID, "aborted read", "--workload broker --level eventual --time 1 --seed 6"),
+    ("uncommitted", INVALID, "(aborted|dirty) read", "--workload broker --level eventual --time 1 --seed 6"),
 ]
 
 

@@ -1,11 +1,12 @@
 """Turns each order into one invoice, with Kafka's transactions. Usage: billing.py NAME KAFKA-HOST:PORT..."""
 import json
 import sys
+from collections.abc import Callable
 
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Message, Producer
 
 
-def until_done(call):
+def until_done(call: Callable[[], None]) -> None:
     while True:
         try:
             return call()
@@ -14,7 +15,7 @@ def until_done(call):
                 raise
 
 
-def bill(consumer, producer, orders):
+def bill(consumer: Consumer, producer: Producer, orders: list[Message]) -> None:
     """The invoices and the consumer's offsets become visible together, or not at all."""
     producer.begin_transaction()
     for order in orders:
@@ -26,20 +27,20 @@ def bill(consumer, producer, orders):
     until_done(producer.commit_transaction)
 
 
-def rewind(consumer):
+def rewind(consumer: Consumer) -> None:
     for partition in consumer.committed(consumer.assignment()):
         partition.offset = max(partition.offset, 0)
         consumer.seek(partition)
 
 
-def main():
+def main() -> None:
     name, *addresses = sys.argv[1:]
     common = {"bootstrap.servers": ",".join(addresses), "log_level": 2}
     producer = Producer({**common, "transactional.id": name})
     until_done(producer.init_transactions)  # aborts what an earlier process of this name has left open
     consumer = Consumer({**common, "group.id": "billing", "group.instance.id": name, "enable.auto.commit": False,
                          "auto.offset.reset": "earliest"})
-    taken = []
+    taken: list[Message] = []
     consumer.subscribe(["orders"], on_revoke=lambda *_: taken.clear())  # their next owner reads them again
     while True:
         message = consumer.poll(0.05)

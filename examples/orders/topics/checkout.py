@@ -13,7 +13,7 @@ if redis.call('SET', KEYS[1], ARGV[2], 'NX') then
 end"""
 
 
-def main():
+def main() -> None:
     name, count, *addresses = sys.argv[1:]
     cluster = Cluster(addresses)
     for i in range(1, int(count) + 1):

@@ -1,6 +1,7 @@
 """Counts the item of each invoice as shipped. Usage: shipping.py PARTITION HOST:PORT..."""
 import json
 import sys
+from typing import Any
 
 from cluster import Cluster
 
@@ -12,7 +13,7 @@ for i = 4, #ARGV do
 end"""
 
 
-def ship(node, partition):
+def ship(node: Any, partition: str) -> None:
     committed = node.execute_command("HF.GROUP", "OFFSET", "shipping", "invoices", partition)
     (_, following, records), = node.execute_command("HF.FETCH", "invoices", partition, committed or 0, "BLOCK", 500)
     items = [json.loads(value)["item"] for _offset, _time, _key, value, _headers in records]
@@ -20,7 +21,7 @@ def ship(node, partition):
         node.eval(SHIP, 1, "shipped", partition, -1 if committed is None else committed, following, *items)
 
 
-def main():
+def main() -> None:
     partition, *addresses = sys.argv[1:]
     cluster = Cluster(addresses)
     while True:
