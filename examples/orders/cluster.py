@@ -1,6 +1,8 @@
 """Work that is repeated at the next node until it is done."""
 import itertools
 import time
+from collections.abc import Callable
+from typing import Any
 
 import redis
 
@@ -8,15 +10,15 @@ NOT_DONE = ("UNKNOWN", "NOLEADER", "OVERLOADED")  # errors that say nothing abou
 
 
 class Cluster:
-    def __init__(self, addresses):
+    def __init__(self, addresses: list[str]):
         self.addresses = itertools.cycle(address.split(":") for address in addresses)
         self.connect()
 
-    def connect(self):
+    def connect(self) -> None:
         host, port = next(self.addresses)
         self.node = redis.Redis(host, int(port), decode_responses=True, socket_connect_timeout=2, socket_timeout=10)
 
-    def until_done(self, work):
+    def until_done(self, work: Callable[[Any], Any]) -> Any:
         """Returns what work(node) returns. It may run several times, so it must be safe to repeat."""
         while True:
             try:

@@ -2,6 +2,7 @@
 import json
 import sys
 from collections.abc import Callable
+from typing import Any
 
 from confluent_kafka import Consumer, KafkaException, Message, Producer
 
@@ -9,7 +10,8 @@ from confluent_kafka import Consumer, KafkaException, Message, Producer
 def until_done(call: Callable[[], None]) -> None:
     while True:
         try:
-            return call()
+            call()
+            return
         except KafkaException as exception:
             if not exception.args[0].retriable():
                 raise
@@ -35,7 +37,7 @@ def rewind(consumer: Consumer) -> None:
 
 def main() -> None:
     name, *addresses = sys.argv[1:]
-    common = {"bootstrap.servers": ",".join(addresses), "log_level": 2}
+    common: dict[str, Any] = {"bootstrap.servers": ",".join(addresses), "log_level": 2}
     producer = Producer({**common, "transactional.id": name})
     until_done(producer.init_transactions)  # aborts what an earlier process of this name has left open
     consumer = Consumer({**common, "group.id": "billing", "group.instance.id": name, "enable.auto.commit": False,
