@@ -140,13 +140,24 @@ def test_rq():
     through_a_failover([debian_python("rq", "python3-rq"), "rq_test.py"])
 
 
-def test_the_order_pipeline():
-    """The example of docs/use/order-pipeline.md checks itself."""
-    example = os.path.join(HERE, "..", "..", "examples", "orders", "run")
+def run_example(name):
+    """An example checks itself."""
+    example = os.path.join(HERE, "..", "..", "examples", "orders", name)
     out = subprocess.run([debian_python("redis", "python3-redis"), example], capture_output=True, text=True,
                          timeout=PATIENCE * 20, env={**CLEAN, "HOLDFASTD": os.path.abspath(HOLDFASTD)})
     assert out.returncode == 0, out.stdout + out.stderr
     print("     " + out.stdout.splitlines()[-1])
+
+
+def test_the_order_pipeline():
+    run_example("run")
+
+
+def test_the_order_pipeline_on_topics():
+    """Includes exactly-once processing with confluent-kafka."""
+    if not os.environ.get("KAFKA_PYTHON"):
+        raise Skip("KAFKA_PYTHON does not name an interpreter with confluent-kafka")
+    run_example("run-topics")
 
 
 def cli(port, *args, stdin=None):

@@ -170,6 +170,13 @@ def test_examples_for_clients():
         check(name, before=up, is_exact=True)
 
 
+def test_examples_for_topics():
+    if shutil.which("kcat") is None:
+        raise Skip("no kcat here")
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
+    check("use/topics.md", before=up, is_exact=True)
+
+
 def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")

@@ -7,7 +7,7 @@ from typing import Any
 from confluent_kafka import Consumer, KafkaException, Message, Producer
 
 
-def until_done(call: Callable[[], None]) -> None:
+def until_done(call: Callable[[], Any]) -> None:
     while True:
         try:
             call()

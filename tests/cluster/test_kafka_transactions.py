@@ -1,0 +1,130 @@
+#!/usr/bin/env python3
+"""Transactions through Kafka's protocol: every version of their five APIs, errors, and permissions.
+Run: HOLDFASTD=build/holdfastd test_kafka_transactions.py [part of a test's name ...]"""
+from harness import Cluster, run_tests
+from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
+
+OFFSET_FETCH, ADD_PARTITIONS, ADD_OFFSETS, END_TXN, TXN_OFFSET_COMMIT = 9, 24, 25, 26, 28
+TRANSACTIONAL = 0x10
+
+
+def errors_of(response):
+    return [error for _, partitions in response[1] for _, error in partitions]
+
+
+class Producer:
+    """Uses this version of each API, or the highest one."""
+
+    def __init__(self, node, name, version=4):
+        self.kafka, self.name, self.init_version, self.version = Kafka(node.kafka_port), name, version, min(version, 3)
+        self.id, self.epoch, self.sequence = -1, -1, 0
+        self.kafka.call(API_VERSIONS, 0, "", (), "h[hhh]")
+
+    def init(self, timeout_ms=600000):
+        layout = "siqh" if self.init_version >= 3 else "si"
+        values = (self.name, timeout_ms, self.id, self.epoch)[:len(layout)]
+        _, error, *producer = self.kafka.call(INIT_PRODUCER_ID, self.init_version, layout, values, "ihqh")
+        if error == 0:
+            self.id, self.epoch, self.sequence = *producer, 0
+        else:
+            assert producer == [-1, -1]
+        return error
+
+    def call(self, key, layout, values, response):
+        return self.kafka.call(key, self.version, "sqh" + layout, (self.name, self.id, self.epoch, *values), response)
+
+    def add(self, *topics):
+        return errors_of(self.call(ADD_PARTITIONS, "[s{i}]", [topics], "i[s[ih]]"))
+
+    def produce(self, value):
+        data = batch([value], self.id, self.epoch, self.sequence, TRANSACTIONAL)
+        self.sequence += 1
+        return self.kafka.produce("t", 0, data, self.name)[0]
+
+    def add_group(self, group="g"):
+        return self.call(ADD_OFFSETS, "s", [group], "ih")[1]
+
+    def pend(self, offset, topics=("t",)):
+        sender = (-1, "", None) if self.version >= 3 else ()
+        partition = (0, offset, 7, "text") if self.version >= 2 else (0, offset, "text")
+        layout = "ssqh" + ("iss" if sender else "") + ("[s[iqis]]" if self.version >= 2 else "[s[iqs]]")
+        values = (self.name, "g", self.id, self.epoch, *sender, [(topic, [partition]) for topic in topics])
+        return errors_of(self.kafka.call(TXN_OFFSET_COMMIT, self.version, layout, values, "i[s[ih]]"))
+
+    def end(self, is_commit):
+        return self.call(END_TXN, "?", [is_commit], "ih")[1]
+
+
+def committed(node):
+    return [value for _, _, _, value, _ in node.call("HF.FETCH", "t", 0, 0)[0][2]]
+
+
+def test_every_version_through_a_follower():
+    with Cluster(3).with_kafka() as c:
+        node, values = c.followers()[0], []
+        node.call("HF.TOPIC", "CREATE", "t")
+        for version in range(5):
+            p = Producer(node, "x", version)
+            assert p.init() == 0 and p.epoch == 2 * version
+            for is_commit in True, False:
+                assert p.add(("t", [0])) == [0] and p.produce(b"%d %d" % (version, is_commit)) == 0
+                assert p.add_group() == 0 and p.pend(version if is_commit else 99) == [0]
+                assert committed(node) == values
+                assert (p.end(is_commit), p.end(is_commit), p.end(not is_commit)) == (0, 0, 48)
+                values += [b"%d 1" % version] * is_commit
+            assert committed(node) == values
+            offsets = p.kafka.call(OFFSET_FETCH, 5, "s[s{i}]", ("g", [("t", [0])]), "i[s[iqish]]h")[1]
+            assert offsets == [("t", [(0, version, 7 if version >= 2 else -1, "text", 0)])], offsets
+
+            assert Producer(node, "x").init() == 0
+            fenced = 90 if version >= 2 else 47
+            assert (p.add(("t", [0])), p.add_group(), p.pend(1), p.end(True)) == ([fenced], fenced, [47], fenced)
+            assert version < 3 or p.init() == (90 if version == 4 else 47)
+        c.same_digest()
+
+
+def test_bad_requests():
+    with Cluster(1).with_kafka() as c:
+        node = c.leader()
+        node.call("HF.TOPIC", "CREATE", "t")
+        assert [Producer(node, name).init() for name in ("", "x" * 1025, "x" * 1024, None)] == [42, 42, 0, 0]
+        p = Producer(node, "x")
+        assert (p.add(("t", [0])), p.add_group(), p.pend(1), p.end(True)) == ([49], 49, [49], 49)
+        assert [p.init(timeout_ms) for timeout_ms in (0, -1, 3600001, 3600000)] == [50, 50, 50, 0]
+        assert p.add(("t", [0, 1, -1]), ("n" * 30000, [0])) == [55, 3, 3, 3] and p.add() == []
+        assert (p.produce(b"v"), p.pend(1), p.end(True), p.end(False)) == (48, [48], 48, 0)
+        assert (p.add_group(""), p.add_group("g" * 1025), p.add_group()) == (24, 24, 0)
+        assert p.pend(1, ["absent", "t"]) == [3, 0] and p.pend(1, []) == []
+
+
+def test_a_commit_on_an_old_connection_does_not_end_the_next_transaction():
+    with Cluster(1).with_kafka() as c:
+        node = c.leader()
+        node.call("HF.TOPIC", "CREATE", "t")
+        old = Producer(node, "x")
+        assert old.init() == 0 and old.add(("t", [0])) == [0] and old.produce(b"first") == 0
+        new = Producer(node, "x")
+        new.id, new.epoch, new.sequence = old.id, old.epoch, old.sequence
+        assert new.end(True) == 0 and new.add(("t", [0])) == [0] and new.produce(b"second") == 0
+        assert old.end(True) == 14
+        assert new.end(False) == 0 and committed(node) == [b"first"]
+
+
+def test_permissions():
+    with Cluster(1).with_kafka() as c:
+        node = c.leader()
+        for topic in "t", "other":
+            node.call("HF.TOPIC", "CREATE", topic)
+        node.call("ACL", "SETUSER", "default", "resetkeys", "~topic:t", "~txn:x", "~group:g", "-hf.produce")
+        p = Producer(node, "x")
+        assert p.init() == 53
+        node.call("ACL", "SETUSER", "default", "+hf.produce")
+        assert Producer(node, "y").init() == 53
+        assert p.init() == 0 and p.add(("t", [0]), ("other", [0])) == [55, 29] and p.add(("t", [0])) == [0]
+        assert (p.add_group("other"), p.add_group(), p.pend(1, ["other", "t"])) == (30, 0, [29, 0])
+        node.call("ACL", "SETUSER", "default", "resetkeys", "~topic:t", "~group:g")
+        assert (p.add(("t", [0])), p.add_group(), p.pend(1), p.end(True)) == ([53], 53, [53], 53)
+
+
+if __name__ == "__main__":
+    run_tests([v for k, v in list(globals().items()) if k.startswith("test_")])
