@@ -47,7 +47,8 @@ struct options {
 
 static void print_help(void)
 {
-    printf("usage: holdfast bench [options] [COMMAND ...]\n\n"
+    printf("usage: holdfast bench [options] [COMMAND ...]\n"
+           "       holdfast bench topic [options]          measures topics; it has its own --help\n\n"
            "Sends requests and reports their throughput and latency. Without a command, it runs the tests set and\n"
            "get. It also works with Redis servers. It writes to the server: to keys that begin with \"bench:\", or\n"
            "to those of your command.\n\n"
@@ -98,7 +99,7 @@ static void print_help(void)
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
-static bool take_seconds(const struct hf_option *option, char *text)
+bool hf_bench_take_seconds(const struct hf_option *option, char *text)
 {
     char *end;
     double seconds = strtod(text, &end);
@@ -145,8 +146,8 @@ static int read_options(struct hf_tool *tool, struct options *o, int argc, char 
         {"-c", .number = &o->clients, .low = 1, .high = CLIENTS_MAX},
         {"-P", .number = &o->pipeline, .low = 1, .high = PIPELINE_MAX},
         {"-n", .number = &o->plan.requests, .low = 1, .high = REQUESTS_MAX},
-        {"--time", .needs = "a value", .take = take_seconds, .data = &o->plan.ns},
-        {"--warmup", .needs = "a value", .take = take_seconds, .data = &o->plan.warmup_ns},
+        {"--time", .needs = "a value", .take = hf_bench_take_seconds, .data = &o->plan.ns},
+        {"--warmup", .needs = "a value", .take = hf_bench_take_seconds, .data = &o->plan.warmup_ns},
         {"--rate", .number = &o->plan.rate, .low = 1, .high = RATE_MAX},
         {"--spread", .flag = &o->is_spread},
         {"--all", .flag = &o->is_all},
@@ -412,6 +413,12 @@ static void add_versus(struct options *o, const struct hf_tool *tool)
     hf_tool_change_server(&side->tool, o->versus);
 }
 
+static int misplaced_topic(void)
+{
+    fprintf(stderr, "holdfast: the options must follow 'bench topic'\n");
+    return HF_TOOL_USAGE;
+}
+
 int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
 {
     struct options o = {
@@ -420,6 +427,8 @@ int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
 
     if (i < 0)
         return HF_TOOL_USAGE;
+    if (i < argc && strcmp(argv[i], "topic") == 0)
+        return i == 1 ? hf_bench_topic(tool, argc - 1, argv + 1) : misplaced_topic();
     if (i < argc && (argv[i][0] == '-' || !argv[i][0]))
         return hf_options_unknown(argc, argv, i, print_help);
     if (o.is_listing) {

@@ -10,6 +10,12 @@
 
 #define HF_BENCH_MIX_MAX 32u /* commands in one load */
 
+/* `holdfast bench topic`; argv[0] is "topic". */
+int hf_bench_topic(struct hf_tool *tool, int argc, char **argv);
+/* Takes an option in seconds; its `data` is a uint64_t for nanoseconds. */
+struct hf_option;
+bool hf_bench_take_seconds(const struct hf_option *option, char *text);
+
 /* ---- keys.c: key distributions ------------------------------------------------------------------------- */
 
 /* The number of digits in a key, as in redis-benchmark. */
@@ -161,6 +167,7 @@ struct hf_bench_latency {
     uint64_t bucket[HF_BENCH_BUCKETS];
 };
 void hf_bench_latency_add(struct hf_bench_latency *l, uint64_t ns, uint64_t times);
+void hf_bench_latency_merge(struct hf_bench_latency *l, const struct hf_bench_latency *other);
 /* Returns the latency at this quantile (0 to 1). */
 double hf_bench_latency_ms(const struct hf_bench_latency *l, double share);
 double hf_bench_latency_mean_ms(const struct hf_bench_latency *l);

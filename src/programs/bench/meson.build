@@ -2,6 +2,7 @@ tool_files += files(
   'answer.c',
   'bench.c',
   'fill.c',
+  'kafka.c',
   'keys.c',
   'link.c',
   'report.c',
@@ -10,4 +11,6 @@ tool_files += files(
   'run.c',
   'servers.c',
   'tests.c',
+  'topic.c',
+  'topic_load.c',
 )

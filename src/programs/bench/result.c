@@ -36,6 +36,18 @@ void hf_bench_latency_add(struct hf_bench_latency *l, uint64_t ns, uint64_t time
         l->most = ns;
 }
 
+void hf_bench_latency_merge(struct hf_bench_latency *l, const struct hf_bench_latency *other)
+{
+    if (other->n == 0)
+        return;
+    for (uint32_t i = 0; i < HF_BENCH_BUCKETS; i++)
+        l->bucket[i] += other->bucket[i];
+    l->sum += other->sum;
+    l->least = l->n == 0 || other->least < l->least ? other->least : l->least;
+    l->most = other->most > l->most ? other->most : l->most;
+    l->n += other->n;
+}
+
 double hf_bench_latency_ms(const struct hf_bench_latency *l, double share)
 {
     double want = share * (double)l->n;
