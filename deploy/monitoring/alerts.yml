@@ -250,3 +250,22 @@ groups:
         annotations:
           summary: Copies of the state fail on {{ $labels.instance }}
           description: Members that lag far behind cannot catch up without one. The node's log has the reason.
+  - name: holdfast-topics
+    rules:
+      - alert: HoldfastGroupFallsBehind
+        # Even its lowest lag of the last 15 minutes exceeds the highest from 35 to 20 minutes ago.
+        expr: |
+          min by (cluster, group) (min_over_time(holdfast_consumer_group_lag[15m]))
+            > max by (cluster, group) (max_over_time(holdfast_consumer_group_lag[15m] offset 20m))
+          and max by (cluster, group) (holdfast_consumer_group_members) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The consumer group {{ $labels.group }} falls behind
+          description: Its consumers are stuck or too slow. `holdfast group` shows the lag of each partition.
+      - alert: HoldfastRecordsUnreadable
+        expr: increase(holdfast_segment_read_errors_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Records of topics are damaged or missing on {{ $labels.instance }}
+          description: Consumers retry until the node has fetched the blocks from another member. Check its disk.

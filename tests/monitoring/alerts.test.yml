@@ -292,3 +292,31 @@ tests:
               summary: No majority has confirmed the state of a for an hour
               description: >-
                 Divergence could go unnoticed. Start the voters that are down, and finish a pending upgrade.
+
+  - name: only the group that has members and keeps falling behind is reported, also after a change of the leader
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_consumer_group_lag{cluster="main", instance="a", group="slow"}', values: 0+10x19 stale}
+      - {series: 'holdfast_consumer_group_lag{cluster="main", instance="b", group="slow"}', values: _x20 200+10x40}
+      - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="slow"}', values: _x20 2x40}
+      - {series: 'holdfast_consumer_group_lag{cluster="main", instance="b", group="steady"}', values: 5000x60}
+      - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="steady"}', values: 1x60}
+      - {series: 'holdfast_consumer_group_lag{cluster="main", instance="b", group="retired"}', values: 0+10x60}
+      - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="retired"}', values: 0x60}
+      - {series: 'holdfast_segment_read_errors_total{cluster="main", instance="a"}', values: 0x40 1x20}
+    alert_rule_test:
+      - alertname: HoldfastGroupFallsBehind
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, group: slow}
+            exp_annotations:
+              summary: The consumer group slow falls behind
+              description: Its consumers are stuck or too slow. `holdfast group` shows the lag of each partition.
+      - {alertname: HoldfastRecordsUnreadable, eval_time: 30m, exp_alerts: []}
+      - alertname: HoldfastRecordsUnreadable
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: Records of topics are damaged or missing on a
+              description: Consumers retry until the node has fetched the blocks from another member. Check its disk.

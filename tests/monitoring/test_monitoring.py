@@ -136,6 +136,9 @@ def test_every_panel_shows_something():
             wait_for("Prometheus to see all nodes", is_ready)
             code, _, err = tool("backup", *at(c.node(2)), "--out", os.path.join(where, "backup"))
             assert code == 0, err
+            wait_level(c)
+            c.leader().call("HF.PRODUCE", "events", "VALUE", "v")
+            c.leader().call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
             for title, query in queries():
                 def has_values():
                     work()

@@ -4,12 +4,13 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/series.h"
 
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 
-enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
+enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM, METRIC_SERIES };
 
 struct metric {
     struct metric *next; /* order of registration */
@@ -21,6 +22,7 @@ struct metric {
             struct hf_counter counter, counter_mark;
         };
         struct hf_gauge gauge;
+        struct hf_buf series; /* their lines, guarded by the mutex */
         struct {
             struct hf_histogram histogram, histogram_mark;
         };
@@ -49,6 +51,8 @@ void hf_stats_free(struct hf_stats *st)
         struct metric *m = st->first;
 
         st->first = m->next;
+        if (m->kind == METRIC_SERIES)
+            hf_buf_free(&m->series);
         hf_free(m->labels);
         hf_free(m);
     }
@@ -97,6 +101,30 @@ struct hf_gauge *hf_stats_gauge(struct hf_stats *st, const char *name, const cha
 struct hf_histogram *hf_stats_histogram(struct hf_stats *st, const char *name, const char *labels, const char *help)
 {
     return &find_or_add(st, METRIC_HISTOGRAM, name, labels, help)->histogram;
+}
+
+void hf_stats_set_series(struct hf_stats *st, const char *name, const char *label_name, const char *help,
+                         const struct hf_sample *samples, size_t n)
+{
+    struct metric *m = find_or_add(st, METRIC_SERIES, name, NULL, help);
+    struct hf_buf lines = {0};
+
+    for (size_t i = 0; i < n; i++) {
+        hf_buf_printf(&lines, "holdfast_%s{%s=\"", name, label_name);
+        for (size_t k = 0; k < samples[i].label.len; k++) {
+            uint8_t c = samples[i].label.ptr[k];
+
+            if (c < ' ' || c > '~' || c == '"' || c == '\\' || c == '%')
+                hf_buf_printf(&lines, "%%%02X", c);
+            else
+                hf_buf_put_u8(&lines, c);
+        }
+        hf_buf_printf(&lines, "\"} %" PRId64 "\n", samples[i].value);
+    }
+    pthread_mutex_lock(&st->lock);
+    hf_buf_free(&m->series);
+    m->series = lines;
+    pthread_mutex_unlock(&st->lock);
 }
 
 void hf_stats_histograms(struct hf_stats *st, const char *name,
@@ -200,6 +228,7 @@ void hf_stats_mark(struct hf_stats *st)
             mark(&m->counter_mark.v, &m->counter.v);
             break;
         case METRIC_GAUGE:
+        case METRIC_SERIES:
             break;
         case METRIC_HISTOGRAM:
             mark(&m->histogram_mark.count, &m->histogram.count);
@@ -304,6 +333,9 @@ static void print_metric(struct hf_buf *out, const struct metric *m)
     case METRIC_HISTOGRAM:
         print_histogram(out, m);
         break;
+    case METRIC_SERIES:
+        hf_buf_put(out, m->series.data, m->series.len);
+        break;
     }
 }
 
@@ -313,6 +345,7 @@ static const char *kind_name(enum metric_kind kind)
     case METRIC_COUNTER:
         return "counter";
     case METRIC_GAUGE:
+    case METRIC_SERIES:
         return "gauge";
     case METRIC_HISTOGRAM:
         return "histogram";

@@ -415,6 +415,14 @@ static void put_integrity(struct info *info)
     hf_buf_put(&info->text, info->st->integrity.ptr, info->st->integrity.len);
 }
 
+static void put_topics(struct info *info)
+{
+    put(info, "topic_appended_records", counter(info, HF_METRIC_APPENDED_RECORDS, HF_METRIC_APPENDED_RECORDS_HELP));
+    put(info, "topic_appended_bytes", counter(info, HF_METRIC_APPENDED_BYTES, HF_METRIC_APPENDED_BYTES_HELP));
+    put(info, "topic_fetched_records", counter(info, HF_METRIC_FETCHED_RECORDS, HF_METRIC_FETCHED_RECORDS_HELP));
+    put(info, "topic_fetched_bytes", counter(info, HF_METRIC_FETCHED_BYTES, HF_METRIC_FETCHED_BYTES_HELP));
+}
+
 static void put_errorstats(struct info *info)
 {
     struct hf_error_stats errors = hf_error_stats(info->st->stats);
@@ -448,6 +456,7 @@ static const struct info_section {
     {"latencystats", "Latencystats", false, put_latencystats},
     {"cluster", "Cluster", true, put_cluster},
     {"keyspace", "Keyspace", true, put_keyspace},
+    {"topics", "Topics", true, put_topics},
     {"store", "Store", true, put_store},
     {"raft", "Raft", true, put_raft},
     {"members", "Members", true, put_members},

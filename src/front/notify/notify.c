@@ -62,6 +62,7 @@ static void on_feed(void *data, struct hf_slice records)
             break;
         case HF_FEED_ENTRY:
         case HF_FEED_BROKER:
+        case HF_FEED_APPEND:
             break;
         }
     }

@@ -129,6 +129,15 @@ void hf_feed_broker(struct hf_feed *f, struct hf_slice name)
     hf_buf_put_slice(&f->records, name);
 }
 
+void hf_feed_append(struct hf_feed *f, uint32_t records, uint32_t bytes)
+{
+    if (!f)
+        return;
+    begin(f, HF_FEED_APPEND);
+    hf_buf_put_u32(&f->records, records);
+    hf_buf_put_u32(&f->records, bytes);
+}
+
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
 {
     if (!f)
@@ -178,6 +187,10 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
             return true;
         case HF_FEED_BROKER:
             out->name = hf_read_slice(in);
+            return true;
+        case HF_FEED_APPEND:
+            out->append.records = hf_read_u32(in);
+            out->append.bytes = hf_read_u32(in);
             return true;
         case HF_FEED_GAP:
         case HF_FEED_REPORTERS:

@@ -22,6 +22,7 @@ enum hf_feed_kind {
     HF_FEED_GAP = 4,       /* entries were skipped: the node has installed a copy of the state */
     HF_FEED_REPORTERS = 5, /* a node's session for subscriber counts began or ended; always produced */
     HF_FEED_BROKER = 6,    /* a partition, group or transaction has changed; always produced */
+    HF_FEED_APPEND = 7,    /* the size of a batch that was appended to a topic; always produced */
 };
 
 struct hf_feed {
@@ -42,7 +43,10 @@ struct hf_feed_record {
     bool is_shard;           /* MESSAGE: sent by SPUBLISH */
     struct hf_slice channel, message;
     struct hf_slice name; /* BROKER */
-    uint64_t origin;      /* KEY: the client that made the change (hf_carrier), 0 = unknown */
+    struct {
+        uint32_t records, bytes;
+    } append;
+    uint64_t origin; /* KEY: the client that made the change (hf_carrier), 0 = unknown */
 };
 
 /* Moves the changes that the store has recorded into the feed and attributes them to this command. f may be NULL. */
@@ -55,6 +59,8 @@ void hf_feed_reporters(struct hf_feed *f);
  * the kind. It wakes the reads that wait for this name, and the leader's duties for this kind. A record without a
  * change is harmless. f may be NULL. */
 void hf_feed_broker(struct hf_feed *f, struct hf_slice name);
+/* f may be NULL. */
+void hf_feed_append(struct hf_feed *f, uint32_t records, uint32_t bytes);
 /* Records the new text of a user ("" = deleted), regardless of `wants`. f may be NULL. */
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text);
 

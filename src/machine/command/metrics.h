@@ -34,6 +34,15 @@
 #define HF_METRIC_HITS                  "keyspace_hits_total"    /* counter: sum of hf_read_ctx.hits */
 #define HF_METRIC_MISSES                "keyspace_misses_total"  /* counter: sum of hf_read_ctx.misses */
 #define HF_METRIC_EXPIRED               "keyspace_expired_total" /* counter: keys removed by expiry */
+/* Counters of shard/broker. */
+#define HF_METRIC_APPENDED_RECORDS      "topic_appended_records_total"
+#define HF_METRIC_APPENDED_RECORDS_HELP "Records appended to topics; every node counts all of them"
+#define HF_METRIC_APPENDED_BYTES        "topic_appended_bytes_total"
+#define HF_METRIC_APPENDED_BYTES_HELP   "Bytes of batches appended to topics; every node counts all of them"
+#define HF_METRIC_FETCHED_RECORDS       "topic_fetched_records_total"
+#define HF_METRIC_FETCHED_RECORDS_HELP  "Records that this node has read for consumers of topics"
+#define HF_METRIC_FETCHED_BYTES         "topic_fetched_bytes_total"
+#define HF_METRIC_FETCHED_BYTES_HELP    "Bytes that this node has read for consumers of topics"
 
 /* Error replies by first word (INFO errorstats). The list of words is fixed, with "other" for the rest, so neither
  * clients nor other nodes can make it grow. */

@@ -2,6 +2,7 @@
 #include "topic/handlers.h"
 
 #include "base/mem.h"
+#include "command/feed.h"
 #include "topic/ops.h"
 
 /* Whether apply can rely on the header. The records and the checksum are the front's to check. */
@@ -45,6 +46,7 @@ static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t
         offset = tail_append(cx, t, p, bytes, time);
         partition_put(cx, p);
         partition_report(cx, t, p->index);
+        hf_feed_append(cx->feed, (uint32_t)batch.count, (uint32_t)bytes.len);
     }
     *out = (struct appended){offset, time, p->first};
     return HF_KAFKA_NONE;

@@ -12,6 +12,7 @@ struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts)
     hf_duties_open(b);
     hf_dues_open(b);
     hf_fillers_open(b);
+    hf_broker_metrics_open(b);
     b->heartbeats = hf_heartbeats_open(b);
     return b;
 }
@@ -22,6 +23,7 @@ void hf_broker_stop(struct hf_broker *b)
         return;
     b->is_stopped = true;
     hf_duties_stop(b);
+    hf_dispatcher_remove_listener(b->parts.dispatcher, &b->metrics.listener);
     if (b->executor)
         b->parts.env->executor_close(b->parts.env, b->executor);
     b->executor = NULL;

@@ -130,8 +130,8 @@ static void end(struct job *job)
     struct hf_filling *f = &job->filling;
 
     if (!f->has_failed) {
-        hf_counter_add(b->fetched_bytes, f->bytes);
-        hf_counter_add(b->fetched_records, f->records);
+        hf_counter_add(b->metrics.fetched_bytes, f->bytes);
+        hf_counter_add(b->metrics.fetched_records, f->records);
     }
     hf_reply_free(&job->req->reply);
     job->req->reply = f->out;
@@ -209,10 +209,6 @@ static bool on_reply(struct hf_command_hook *hook, struct hf_dispatch_req *req)
 
 void hf_fillers_open(struct hf_broker *b)
 {
-    b->fetched_bytes = hf_stats_counter(b->parts.stats, "topic_fetched_bytes_total", NULL,
-                                        "Bytes that this node has returned to consumers of topics");
-    b->fetched_records = hf_stats_counter(b->parts.stats, "topic_fetched_records_total", NULL,
-                                          "Records that this node has returned to consumers of topics");
     for (uint32_t i = 0; i < HF_FILLERS; i++) {
         struct hf_filler *filler = &b->fillers[i];
         struct hf_slice name = hf_slice_str(hf_reply_forms[i].command);

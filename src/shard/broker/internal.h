@@ -4,6 +4,7 @@
  *   duty.c       rounds of the leader's duties, and their commands
  *   due.c        the duties that a `_*-due` row defines
  *   heartbeat.c  the sessions of the members of groups
+ *   metrics.c    counters, and the lag of groups
  *   fill.c       reads the blocks that a reply refers to
  *   replies.c    makes the final replies of fetches and searches from their batches */
 #ifndef HF_BROKER_INTERNAL_H
@@ -31,6 +32,13 @@ struct hf_filler {
     const struct hf_reply_form *form;
 };
 
+struct hf_broker_metrics {
+    struct hf_counter *appended_records, *appended_bytes, *fetched_records, *fetched_bytes;
+    struct hf_feed_listener listener;
+    struct hf_duty duty;
+    uint64_t began_ms; /* of its round */
+};
+
 struct hf_broker {
     struct hf_broker_parts parts;
     bool is_stopped;
@@ -44,7 +52,7 @@ struct hf_broker {
     struct hf_due dues[HF_DUES];
     /* fill.c */
     struct hf_filler fillers[HF_FILLERS];
-    struct hf_counter *fetched_bytes, *fetched_records;
+    struct hf_broker_metrics metrics;
 };
 
 void hf_duties_open(struct hf_broker *b);
@@ -52,6 +60,7 @@ void hf_duties_stop(struct hf_broker *b);
 void hf_dues_open(struct hf_broker *b);
 void hf_dues_close(struct hf_broker *b);
 void hf_fillers_open(struct hf_broker *b);
+void hf_broker_metrics_open(struct hf_broker *b);
 
 /* ---- between fill.c and replies.c; any thread ---------------------------------------------------- */
 

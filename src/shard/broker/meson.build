@@ -4,6 +4,7 @@ broker_files = files(
   'duty.c',
   'fill.c',
   'heartbeat.c',
+  'metrics.c',
   'replies.c',
 )
 broker_deps = [dispatch_dep, batch_dep, records_dep, topic_dep, group_dep, transaction_dep, xxhash_dep]

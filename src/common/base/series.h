@@ -1,0 +1,18 @@
+/* series.h: gauges whose labels come and go, such as one for each consumer group. They are part of a registry of
+ * stats.h, and are replaced all at once. */
+#ifndef HF_BASE_SERIES_H
+#define HF_BASE_SERIES_H
+
+#include "base/stats.h"
+
+struct hf_sample {
+    struct hf_slice label; /* any bytes. Those that are not printable ASCII, and `"`, `\` and `%`, are shown as %XX */
+    int64_t value;
+};
+
+/* Replaces all series of a gauge that has one label. The strings must be static, and the labels distinct. n may be 0.
+ * Thread-safe. */
+void hf_stats_set_series(struct hf_stats *st, const char *name, const char *label_name, const char *help,
+                         const struct hf_sample *samples, size_t n);
+
+#endif
