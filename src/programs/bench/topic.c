@@ -5,7 +5,7 @@
 #include "tool/options.h"
 
 #include <inttypes.h>
-#include <unistd.h>
+#include <poll.h>
 
 #define KEY_METADATA      3
 #define NAME_BYTES_MAX    249u
@@ -13,7 +13,7 @@
 #define DATA_BYTES_MAX    (32u << 20)
 #define REQUEST_BYTES_MAX (64u << 20)
 #define CLIENTS_MAX       500u
-#define LOOK_US           20000u
+#define LOOK_MS           10
 
 struct run {
     struct hf_tool *tool;
@@ -278,8 +278,8 @@ static void measure(struct run *r)
             break;
         }
     }
-    while (hf_bench_now() + 1000ull * LOOK_US < t->end && t->n_running > 0 && !t->is_over && !hf_tool_is_stopped())
-        usleep(LOOK_US);
+    while (hf_bench_now() + 1000000ull * LOOK_MS < t->end && t->n_running > 0 && !t->is_over && !hf_tool_is_stopped())
+        poll(NULL, 0, LOOK_MS);
     if (hf_tool_is_stopped())
         t->is_over = true;
     ended = t->is_over ? hf_bench_now() : t->end;
