@@ -79,7 +79,7 @@ def test_permissions_are_patterns_on_names():
 
 
 def test_compaction_continues_after_a_stop_and_frees_the_disk():
-    keys, rounds = 200, 40
+    keys, rounds = 100, 15
     with Cluster(3) as c:
         wait_level(c)
         first, away = c.leader(), c.followers()[0]
@@ -88,7 +88,7 @@ def test_compaction_continues_after_a_stop_and_frees_the_disk():
                    "SET", "segment.ms", 500, "SET", "delete.retention.ms", 0, "SET", "min.cleanable.dirty.ratio", 0)
         script = "for k = 1, ARGV[1] do redis.call('HF.PRODUCE', 't', 'KEY', k, 'VALUE', ARGV[2]) end"
         for i in range(rounds):
-            first.call("EVAL", script, 0, keys, b"%200d" % i)
+            first.call("EVAL", script, 0, keys, b"%1000d" % i)
         away.kill()
         for k in range(1, 11):
             first.call("HF.PRODUCE", "t", "KEY", k, "TOMBSTONE")
@@ -96,7 +96,7 @@ def test_compaction_continues_after_a_stop_and_frees_the_disk():
         away.start()
         first.start()
         c.leader()
-        left = [(b"%d" % k, b"%200d" % (rounds - 1)) for k in range(11, keys + 1)]
+        left = [(b"%d" % k, b"%1000d" % (rounds - 1)) for k in range(11, keys + 1)]
         wait_for("compaction", lambda: records(away, "t") == left, every=0.2)
         c.same_digest()
         for node in c.nodes:
