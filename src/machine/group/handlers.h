@@ -48,6 +48,8 @@ struct group_commit {
 bool group_offset_get(const struct group *g, struct hf_slice topic, int64_t partition, struct group_commit *out);
 /* Creates the group if necessary. */
 enum hf_kafka_error group_offset_put(struct group *g, const struct hf_group_offset *offset);
+/* Includes those of deleted topics that have not been pruned yet. */
+uint64_t group_offsets_count(const struct group *g);
 /* Calls cb for the offsets of existing topics, by topic and partition, until it returns false. cb may call the store,
  * which does not invalidate the commit. */
 void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const struct group_commit *commit), void *data);

@@ -77,11 +77,6 @@ static uint64_t topic_id_of(const struct group *g, struct hf_slice topic, int64_
     return hf_topic_find(g->store, topic, &info) && partition >= 0 && partition < info.n_partitions ? info.id : 0;
 }
 
-static bool is_current(const struct group *g, const struct group_commit *c)
-{
-    return topic_id_of(g, c->at.topic, c->at.partition) == c->topic_id;
-}
-
 static enum hf_kafka_error prepare(struct group *g, const struct hf_group_offset *offset, struct group_commit *c)
 {
     *c = (struct group_commit){*offset, topic_id_of(g, offset->topic, offset->partition), g->cx->revision,
@@ -123,6 +118,8 @@ struct commits {
     struct hf_buf bytes;
     struct hf_slice *at;
     size_t n;
+    struct hf_slice topic; /* the last one that was looked up */
+    uint64_t topic_id;
 };
 
 static bool collect(void *data, const struct hf_item *item)
@@ -150,10 +147,27 @@ static struct group_commit commits_at(const struct commits *all, size_t i)
     return decode(hf_slice(both.ptr, n), hf_slice(both.ptr + n, both.len - n));
 }
 
+/* Reports whether the topic of one of these commits still exists. */
+static bool is_current(const struct group *g, struct commits *all, const struct group_commit *c)
+{
+    if (!hf_slice_eq(all->topic, c->at.topic)) {
+        all->topic = c->at.topic;
+        all->topic_id = topic_id_of(g, c->at.topic, 0);
+    }
+    return all->topic_id == c->topic_id;
+}
+
 static void commits_free(struct commits *all)
 {
     hf_buf_free(&all->bytes);
     hf_free(all->at);
+}
+
+uint64_t group_offsets_count(const struct group *g)
+{
+    struct group_text key;
+
+    return hf_store_items(g->store, group_key(g, "co", &key));
 }
 
 void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const struct group_commit *commit), void *data)
@@ -164,7 +178,7 @@ void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const str
     for (size_t i = 0; i < all.n; i++) {
         struct group_commit c = commits_at(&all, i);
 
-        if (is_current(g, &c) && !cb(data, &c))
+        if (is_current(g, &all, &c) && !cb(data, &c))
             break;
     }
     commits_free(&all);
@@ -178,7 +192,7 @@ uint32_t group_offsets_prune(struct group *g, struct hf_slice topic)
 
     for (size_t i = 0; i < all.n; i++) {
         struct group_commit c = commits_at(&all, i);
-        bool is_live = is_current(g, &c);
+        bool is_live = is_current(g, &all, &c);
 
         if (is_live && !hf_slice_eq(c.at.topic, topic))
             continue;
@@ -337,8 +351,6 @@ static void publish(struct group *g, const struct group_commit *pending)
     struct group_commit committed;
     struct group_text key;
 
-    if (!is_current(g, pending))
-        return;
     if (!group_offset_get(g, pending->at.topic, pending->at.partition, &committed) ||
         committed.revision <= pending->revision)
         put(g, group_key(g, "co", &key), pending);
@@ -356,7 +368,7 @@ void hf_group_end_pending(struct hf_apply_ctx *cx, struct hf_slice group, int64_
         struct group_commit c = commits_at(&all, i);
 
         add_to_pending_count(&g, &c.at, -1);
-        if (is_commit)
+        if (is_commit && is_current(&g, &all, &c))
             publish(&g, &c);
     }
     commits_free(&all);

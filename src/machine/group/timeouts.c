@@ -5,6 +5,7 @@
 #include "topic/topic.h"
 
 #define TICK_GROUPS_MAX     64u        /* in one command */
+#define TICK_OFFSETS_SOFT   2000u      /* of those groups */
 #define SESSIONS_BYTES_SOFT (1u << 20) /* of one reply */
 
 /* ---- deadlines and expiry ------------------------------------------------------------------------ */
@@ -26,6 +27,25 @@ static bool reply_name(void *data, const struct hf_item *item)
     return true;
 }
 
+/* Returns how many of the n groups that are due fit into one command. */
+static uint64_t limit_tick(struct hf_store *s, uint64_t n)
+{
+    uint64_t i = 0, n_offsets = 0;
+    struct group_text name;
+    struct hf_item item;
+    struct group g;
+
+    while (i < n && i < TICK_GROUPS_MAX && n_offsets < TICK_OFFSETS_SOFT &&
+           hf_store_item_at(s, GROUP_KEY_TICKS, i, &item)) {
+        group_text_set(&name, item.name);
+        group_open_to_read(&g, s, group_text(&name));
+        n_offsets += group_offsets_count(&g);
+        group_close(&g);
+        i++;
+    }
+    return i;
+}
+
 void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     int64_t now_ms = group_word_int(args, 1), again_ms = -1;
@@ -36,7 +56,7 @@ void group_read_due(struct hf_read_ctx *cx, const struct hf_args *args, struct h
 
     if (hf_store_item_at(cx->store, GROUP_KEY_TICKS, 0, &first))
         again_ms = n != 0 ? 0 : (int64_t)hf_item_score(&first) - now_ms;
-    n = n < TICK_GROUPS_MAX ? n : TICK_GROUPS_MAX;
+    n = limit_tick(cx->store, n);
     hf_reply_array(out, 3);
     hf_reply_int(out, again_ms);
     hf_reply_bulk_str(out, "");
@@ -58,8 +78,7 @@ static void sweep(struct group *g, int64_t retention)
     bool has_expired = retention != 0 && idle_ms >= retention && idle_ms >= g->retention_ms;
 
     group_offsets_prune(g, hf_slice(NULL, 0));
-    if (hf_store_items(g->store, group_key(g, "mm", &key)) == 0 &&
-        (has_expired || hf_store_items(g->store, group_key(g, "co", &key)) == 0))
+    if (hf_store_items(g->store, group_key(g, "mm", &key)) == 0 && (has_expired || group_offsets_count(g) == 0))
         (void)group_delete(g);
     g->sweep_ms = g->cx->now_ms + GROUP_SWEEP_MS;
     g->is_changed = true;

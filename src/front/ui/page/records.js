@@ -48,7 +48,7 @@ function go(event) {
 function build(element) {
     parts = {
         partition: h('input', { type: 'number', min: 0, required: true }),
-        from: h('input', { id: 'topics-from', placeholder: 'the latest, an offset or a time', autocomplete: 'off' }),
+        from: h('input', { id: 'topics-from', placeholder: 'offset or time', autocomplete: 'off' }),
         list: h('div', null),
     };
     element.append(

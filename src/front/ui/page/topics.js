@@ -11,6 +11,10 @@ import { word } from './words.js';
 
 /* Of one table; the rest is reached by the filter or by paging. */
 const ROWS = 200;
+/* The lag of many groups is expensive, so the view waits this multiple of the time that it took to read. */
+const PAUSE_FACTOR = 20,
+    PAUSE_MS_MIN = 3000,
+    PAUSE_MS_MAX = 30000;
 
 let parts;
 let query = new URLSearchParams();
@@ -240,7 +244,7 @@ function find(event) {
 export const topics = {
     name: 'topics',
     title: 'Topics',
-    every_ms: 3000,
+    every_ms: PAUSE_MS_MIN,
 
     build(section) {
         parts = {
@@ -277,10 +281,11 @@ export const topics = {
     },
 
     async refresh() {
-        const mine = query;
+        const [mine, began_ms] = [query, Date.now()];
         const [topic, group] = [mine.get('topic'), take_text(mine, 'group')];
         const found = await (topic !== null ? one_topic(topic) : group !== null ? one_group(group) : lists());
 
+        this.every_ms = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (Date.now() - began_ms)));
         if (mine !== query) return;
         const was_open = parts.top.querySelector('details')?.open;
 
