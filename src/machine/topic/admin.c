@@ -1,6 +1,10 @@
 /* admin.c: the commands that create, alter and delete topics. Each validates all of its change to a topic before it
  * makes any. */
 #include "topic/handlers.h"
+
+/* These bound the time and the reply of one command. */
+#define TOPICS_A_COMMAND  10000u
+#define SETTINGS_A_CHANGE 1000u
 #include "topic/tier.h"
 
 /* ---- planning ------------------------------------------------------------------------------------ */
@@ -175,10 +179,15 @@ static bool check_settings(struct hf_store *s, struct change *c)
 {
     bool was_tiered = c->kind != CHANGE_CREATE && c->topic.settings[TOPIC_IS_TIERED];
 
+    uint32_t n = 0;
+
     for (struct hf_reader in = hf_reader(c->settings); has_more(&in);) {
         enum hf_setting_operation operation = (enum hf_setting_operation)hf_read_u8(&in);
         struct hf_slice name = hf_read_slice(&in);
 
+        if (++n > SETTINGS_A_CHANGE)
+            return topic_fail(&c->problem, HF_KAFKA_INVALID_CONFIG, "a change can have at most %u settings",
+                              SETTINGS_A_CHANGE);
         if (!settings_change(&c->overrides, operation, name, hf_read_slice(&in), &c->problem))
             return false;
     }
@@ -251,7 +260,9 @@ static void change_many(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         bool is_done;
 
         read_change(in, &c);
-        is_done = make_change(cx, &c);
+        is_done = n < TOPICS_A_COMMAND ? make_change(cx, &c)
+                                       : topic_fail(&c.problem, HF_KAFKA_POLICY_VIOLATION,
+                                                    "a request can change at most %u topics", TOPICS_A_COMMAND);
         hf_reply_array(out, kind == CHANGE_CREATE ? 5 : 2);
         hf_reply_int(out, c.problem.error);
         hf_reply_bulk_str(out, c.problem.text);

@@ -5,6 +5,9 @@
  * is therefore returned together with the best piece that lies within the range. */
 #include "topic/handlers.h"
 
+#include "base/mem.h"
+#include "base/table.h"
+
 struct search {
     struct fetched_writer writer;
     int64_t from, until;
@@ -99,8 +102,21 @@ static void search(struct hf_store *store, const struct partition *p, bool is_co
     fetched_end(&s.writer, hf_slice(NULL, 0));
 }
 
+/* A search makes the node decode a block, so a command may search each partition only once, as in Kafka. */
+static bool is_first_search(struct hf_table *searched, struct hf_table_link *links, const struct partition *p)
+{
+    uint64_t unique = p->topic * (HF_TOPIC_PARTITIONS_MAX + 1) + p->index;
+
+    if (hf_table_find(searched, unique) != NULL)
+        return false;
+    hf_table_add(searched, &links[searched->n], unique);
+    return true;
+}
+
 TOPIC_READ(topic_read_offsets)
 {
+    struct hf_table searched = {0};
+    struct hf_table_link *links;
     size_t start = out->buf.len;
     unsigned before;
 
@@ -109,6 +125,7 @@ TOPIC_READ(topic_read_offsets)
         return;
     }
     before = hf_broker_enter(cx->store);
+    links = hf_calloc(args->n / 3 + 1, sizeof *links);
     hf_reply_array(out, (args->n - 2) / 3);
     for (uint32_t i = 2; i < args->n && !hf_read_is_too_long(cx, out, start); i += 3) {
         int64_t index = word_int(args, i + 1), time = word_int(args, i + 2);
@@ -120,12 +137,17 @@ TOPIC_READ(topic_read_offsets)
         if (time < HF_TIME_GREATEST) {
             problem.error = HF_KAFKA_UNSUPPORTED_VERSION;
         } else if (topic_get(cx->store, args->at[i], &t) && partition_require(cx->store, &t, index, &p, &problem)) {
-            search(cx->store, &p, word_int(args, 1) != 0, time, out);
-            continue;
+            if (time == HF_TIME_END || time == HF_TIME_FIRST || is_first_search(&searched, links, &p)) {
+                search(cx->store, &p, word_int(args, 1) != 0, time, out);
+                continue;
+            }
+            problem.error = HF_KAFKA_INVALID_REQUEST;
         }
         fetched_begin(&w, out, problem.error, index, NULL, -1, -1);
         fetched_end(&w, hf_slice(NULL, 0));
     }
+    hf_table_free(&searched);
+    hf_free(links);
     hf_store_select(cx->store, before);
 }
 

@@ -137,6 +137,28 @@ START_TEST(test_a_topic_that_is_created_again_is_new)
 }
 END_TEST
 
+START_TEST(test_the_size_of_a_change_is_limited)
+{
+    enum { N = 10001 };
+    static struct hf_slice words[2 + 3 * N];
+    static const char *const topic[] = {"t", "0", "0"}, *const setting[] = {"SET", "segment.ms", "1"};
+    struct hf_slice reply;
+
+    words[0] = hf_slice_str("_topic-create");
+    words[1] = hf_slice_str("0");
+    for (int i = 0; i < 3 * N; i++)
+        words[2 + i] = hf_slice_str(topic[i % 3]);
+    reply = run_words(&(struct hf_args){words, 2 + 3 * N});
+    ck_assert_ptr_nonnull(memmem(reply.ptr + reply.len - 100, 100, "at most 10000 topics", 20));
+    words[0] = hf_slice_str("HF.TOPIC");
+    words[1] = hf_slice_str("CREATE");
+    for (int i = 0; i < 3 * 1001; i++)
+        words[3 + i] = hf_slice_str(setting[i % 3]);
+    ck_assert_int_eq(run_words(&(struct hf_args){words, 3 + 3 * 1001}).ptr[0], HF_REPLY_ERROR);
+    ck_assert_int_eq(run_words(&(struct hf_args){words, 3 + 3 * 1000}).ptr[0], HF_REPLY_STATUS);
+}
+END_TEST
+
 START_TEST(test_malformed_words)
 {
     static const char *const lines[] = {
@@ -159,5 +181,6 @@ void add_admin_tests(TCase *tc)
     tcase_add_test(tc, test_operations_on_settings);
     tcase_add_test(tc, test_creation_by_first_use);
     tcase_add_test(tc, test_a_topic_that_is_created_again_is_new);
+    tcase_add_test(tc, test_the_size_of_a_change_is_limited);
     tcase_add_test(tc, test_malformed_words);
 }

@@ -44,6 +44,9 @@ START_TEST(test_range_and_limits)
     run("_fetch 0 0 0 240 t 0 1 160 t 1 0 160");
     ck_assert_uint_eq(count_batches(0), 2);
     ck_assert_uint_eq(count_batches(1), 1);
+    run("_offsets 0 t 0 -1 t 0 5 t 1 5 t 0 -3 t 0 -2 t 2 5 t 1 -4");
+    for (uint32_t i = 0; i < 7; i++)
+        ck_assert_int_eq(error_of(i), ((int[]){0, 0, 0, 42, 0, 3, 35})[i]);
     expect_part("OUTOFRANGE partition 0 begins at offset 1 and ends at 6", "HF.FETCH t 1 0 0 0");
     run("HF.FETCH t 0 FIRST 1 END 1 0 COUNT 2");
     ck_assert_uint_eq(count_batches(0), 2);
