@@ -16,6 +16,7 @@ import defects_streams  # noqa: F401
 import defects_groups  # noqa: F401
 import defects_rights  # noqa: F401
 import defects_lua  # noqa: F401
+import defects_tier  # noqa: F401
 import defects_vfs  # noqa: F401
 import defects_heal  # noqa: F401
 import defects_topics  # noqa: F401

@@ -1,0 +1,313 @@
+/* test_tier.c: segments move to an object store in memory, whose requests fail, arrive late or change the bytes. */
+#include "suites.h"
+#include "topics.h"
+
+#include "base/mem.h"
+
+#include <stdio.h>
+
+#define OBJECTS_MAX 64u
+#define WAIT_MS     120000u
+#define RECORDS     24u /* three segments */
+
+static struct object {
+    char name[HF_SEGMENT_OBJECT_BYTES];
+    struct hf_buf bytes;
+    bool exists;
+} objects[OBJECTS_MAX];
+static unsigned n_objects;
+static enum { PUTS_WORK, PUTS_ARE_LATE, PUTS_ARE_GARBLED } puts_mode;
+static struct hf_object_store *next_store; /* of the nodes that start from now on */
+static uint64_t grace_ms;
+
+static struct object *find(const char *name)
+{
+    for (unsigned i = 0; i < n_objects; i++)
+        if (strcmp(objects[i].name, name) == 0)
+            return &objects[i];
+    ck_assert_uint_lt(n_objects, OBJECTS_MAX);
+    snprintf(objects[n_objects].name, sizeof objects[0].name, "%s", name);
+    return &objects[n_objects++];
+}
+
+static int refuse(struct hf_object_call *call, int err)
+{
+    snprintf(call->why, sizeof call->why, "%s", hf_strerror(err));
+    return err;
+}
+
+static int put(struct hf_object_store *store, const char *name, const struct hf_object_source *source,
+               struct hf_object_call *call)
+{
+    struct object *o = find(name);
+    struct hf_slice piece;
+
+    (void)store;
+    o->exists = false;
+    for (o->bytes.len = 0; o->bytes.len < source->length; hf_buf_put(&o->bytes, piece.ptr, piece.len)) {
+        int err = source->read(source->data, o->bytes.len, &piece);
+
+        if (err != 0)
+            return refuse(call, err);
+    }
+    if (puts_mode == PUTS_ARE_GARBLED)
+        o->bytes.data[100] ^= 1;
+    o->exists = puts_mode != PUTS_ARE_LATE;
+    return o->exists ? 0 : refuse(call, HF_E_TIMEOUT);
+}
+
+static int get(struct hf_object_store *store, const char *name, uint64_t offset, void *into, size_t n,
+               struct hf_object_call *call)
+{
+    const struct object *o = find(name);
+
+    (void)store;
+    if (!o->exists || offset + n > o->bytes.len)
+        return refuse(call, HF_E_NOENT);
+    memcpy(into, o->bytes.data + offset, n);
+    return 0;
+}
+
+static int remove_object(struct hf_object_store *store, const char *name, struct hf_object_call *call)
+{
+    (void)store, (void)call;
+    find(name)->exists = false;
+    return 0;
+}
+
+static int get_nothing(struct hf_object_store *store, const char *name, uint64_t offset, void *into, size_t n,
+                       struct hf_object_call *call)
+{
+    (void)store, (void)name, (void)offset, (void)into, (void)n;
+    return refuse(call, HF_E_PERM);
+}
+
+static struct hf_object_store working = {.put = put, .get = get, .remove = remove_object};
+static struct hf_object_store unreadable = {.put = put, .get = get_nothing, .remove = remove_object};
+
+static void configure(const struct sim *s, struct hf_replica_config *c)
+{
+    (void)s;
+    c->tier = (struct hf_tier_config){.objects = next_store, .grace_ms = grace_ms};
+}
+
+static void set_up(void)
+{
+    next_store = &working;
+    puts_mode = PUTS_WORK;
+    grace_ms = 0;
+}
+
+static void tear_down(void)
+{
+    for (unsigned i = 0; i < n_objects; i++)
+        hf_buf_free(&objects[i].bytes);
+    memset(objects, 0, sizeof objects);
+    n_objects = 0;
+}
+
+/* ---- helpers ------------------------------------------------------------------------------------------ */
+
+static unsigned count_objects(void)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < n_objects; i++)
+        n += objects[i].exists;
+    return n;
+}
+
+static void count_file(void *data, const char *path, uint64_t size)
+{
+    (void)size;
+    *(unsigned *)data += strstr(path, "/" HF_RECORDS_DIR_NAME "/") != NULL;
+}
+
+static unsigned count_files(const struct node *n)
+{
+    unsigned count = 0;
+
+    hf_sim_disk_each(hf_sim_node_fs(n->fake), count_file, &count);
+    return count;
+}
+
+static unsigned count_segments(struct sim *s, const char *state)
+{
+    const char *at = topics_ask(s, 0, "HF.TIER SEGMENTS t 0");
+    unsigned n = 0;
+
+    for (; (at = strstr(at, state)) != NULL; at++)
+        n++;
+    return n;
+}
+
+#define RUN_UNTIL(s, condition)                                                                                        \
+    for (unsigned waited_ms = 0; !(condition); waited_ms += 200) {                                                     \
+        ck_assert_msg(waited_ms < WAIT_MS, "never happened: " #condition);                                             \
+        story_run(s, 200);                                                                                             \
+    }
+
+static struct sim *begin(uint64_t seed, const char *settings)
+{
+    struct sim *s = story_new(seed);
+
+    s->sizes = configure;
+    s->heals = true;
+    topics_begin(s, 3, 3);
+    RUN_UNTIL(s, strstr(topics_ask(s, 0, "HF.TIER STATUS"), "configured 1"));
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE t SET segment.bytes 2000 %s", settings), "OK");
+    return s;
+}
+
+#define AT_ONCE "SET remote.storage.enable true SET local.retention.bytes 0"
+
+static void end_with_all_remote(struct sim *s)
+{
+    RUN_UNTIL(s, count_segments(s, "remote") == 3);
+    story_run(s, 5000);
+    for (unsigned i = 0; i < 3; i++) {
+        topics_check(s, &s->nodes[i], "t", 0, RECORDS);
+        RUN_UNTIL(s, count_files(&s->nodes[i]) == 0);
+    }
+    ck_assert_uint_eq(count_objects(), 3);
+    story_end(s);
+}
+
+/* ---- cases -------------------------------------------------------------------------------------------- */
+
+START_TEST(test_the_objects_of_a_deposed_leader_are_not_its_successors)
+{
+    struct sim *s;
+    struct node *old;
+    unsigned n_late;
+
+    grace_ms = 20000;
+    s = begin(2201, AT_ONCE);
+    old = story_leader_now(s);
+    puts_mode = PUTS_ARE_LATE;
+    topics_fill(s, "t", 0, RECORDS);
+    RUN_UNTIL(s, n_objects != 0);
+    story_isolate(s, old);
+    story_pause(s, old);
+    n_late = n_objects;
+    puts_mode = PUTS_WORK;
+    story_connect(s, 0, story_leader(s, old, WAIT_MS));
+    RUN_UNTIL(s, count_segments(s, "remote") == 3);
+    for (unsigned i = 0; i < n_late; i++)
+        objects[i].exists = true;
+    story_resume(old);
+    story_heal_links(s);
+    RUN_UNTIL(s, strstr(topics_ask(s, 0, "HF.TIER STATUS"), "unused-objects 0"));
+    end_with_all_remote(s);
+}
+END_TEST
+
+START_TEST(test_an_upload_counts_only_after_it_was_read_back)
+{
+    struct sim *s = begin(2202, AT_ONCE);
+
+    puts_mode = PUTS_ARE_GARBLED;
+    topics_fill(s, "t", 0, RECORDS);
+    story_run(s, 5000);
+    ck_assert_uint_gt(count_objects(), 0);
+    ck_assert_uint_eq(count_segments(s, "remote") + count_segments(s, "uploaded"), 0);
+    puts_mode = PUTS_WORK;
+    end_with_all_remote(s);
+}
+END_TEST
+
+START_TEST(test_a_node_that_cannot_read_the_tier_keeps_its_files)
+{
+    struct sim *s = begin(2203, AT_ONCE);
+    struct node *blind = story_other(s, story_leader_now(s), NULL);
+
+    next_store = _i == 0 ? &unreadable : NULL;
+    story_crash(s, blind);
+    story_start(s, blind);
+    story_run(s, 1000);
+    puts_mode = PUTS_ARE_LATE; /* until it has the files; a copy would omit those of REMOTE segments */
+    topics_fill(s, "t", 0, RECORDS);
+    RUN_UNTIL(s, count_files(blind) == 3);
+    puts_mode = PUTS_WORK;
+    RUN_UNTIL(s, count_files(story_leader_now(s)) == 0);
+    story_run(s, 5000);
+    topics_check(s, blind, "t", 0, RECORDS);
+    next_store = &working;
+    story_crash(s, blind);
+    story_start(s, blind);
+    end_with_all_remote(s);
+}
+END_TEST
+
+START_TEST(test_a_damaged_file_is_repaired_for_its_upload)
+{
+    struct sim *s = begin(2204, "");
+    struct node *leader = story_leader_now(s);
+    char dir[32], *path;
+
+    topics_fill(s, "t", 0, RECORDS);
+    story_run(s, 3000);
+    snprintf(dir, sizeof dir, "/n%u/" HF_RECORDS_DIR_NAME, leader->number + 1);
+    path = hf_segment_path(dir, 2);
+    ck_assert(hf_sim_disk_flip(hf_sim_node_fs(leader->fake), path, 100, 0));
+    hf_free(path);
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC ALTER t " AT_ONCE), "OK");
+    end_with_all_remote(s);
+}
+END_TEST
+
+START_TEST(test_local_and_total_retention_and_the_grace_period_follow_each_other)
+{
+    struct sim *s;
+
+    grace_ms = 20000;
+    s = begin(2205, "SET remote.storage.enable true SET local.retention.ms 20000 SET retention.ms 40000");
+    topics_fill(s, "t", 0, RECORDS);
+    story_run(s, 15000);
+    ck_assert(count_segments(s, "uploaded") == 3 && count_files(&s->nodes[0]) == 3);
+    story_run(s, 15000);
+    ck_assert(count_segments(s, "remote") == 3 && count_files(&s->nodes[0]) == 0);
+    story_run(s, 20000);
+    ck_assert(count_segments(s, "state") == 0 && count_objects() == 3);
+    story_run(s, 20000);
+    ck_assert_uint_eq(count_objects(), 0);
+    story_end(s);
+}
+END_TEST
+
+/* The commands give the cluster the state of a restored backup, in which its predecessor had adopted objects too. */
+START_TEST(test_the_objects_of_another_owner_stay_until_they_are_adopted)
+{
+    struct sim *s = begin(2301, "");
+
+    topics_fill(s, "t", 0, RECORDS);
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TIER ADOPT"), "OK");
+    ck_assert_str_eq(topics_ask(s, 0, "_tier-announce predecessor 1"), "OK");
+    ck_assert_str_eq(topics_ask(s, 0, "_tier-name 1 predecessor/1 2 predecessor/2"), "OK");
+    find("predecessor/1")->exists = find("predecessor/2")->exists = true;
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC ALTER t " AT_ONCE), "OK");
+    RUN_UNTIL(s, count_segments(s, "remote") == 3);
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC DELETE t"), "1");
+    story_run(s, 10000);
+    ck_assert(count_objects() == 2 && find("predecessor/1")->exists && find("predecessor/2")->exists);
+    ck_assert_ptr_nonnull(strstr(topics_ask(s, 0, "HF.TIER STATUS"), "adopted 0 unused-objects 2"));
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TIER ADOPT"), "OK");
+    RUN_UNTIL(s, count_objects() == 0);
+    story_end(s);
+}
+END_TEST
+
+TCase *tier_cases(void)
+{
+    TCase *tc = tcase_create("tier");
+
+    tcase_set_timeout(tc, 20);
+    tcase_add_checked_fixture(tc, set_up, tear_down);
+    tcase_add_test(tc, test_the_objects_of_a_deposed_leader_are_not_its_successors);
+    tcase_add_test(tc, test_an_upload_counts_only_after_it_was_read_back);
+    tcase_add_loop_test(tc, test_a_node_that_cannot_read_the_tier_keeps_its_files, 0, 2);
+    tcase_add_test(tc, test_a_damaged_file_is_repaired_for_its_upload);
+    tcase_add_test(tc, test_local_and_total_retention_and_the_grace_period_follow_each_other);
+    tcase_add_test(tc, test_the_objects_of_another_owner_stay_until_they_are_adopted);
+    return tc;
+}
