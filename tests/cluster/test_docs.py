@@ -186,7 +186,7 @@ def test_examples_with_redis():
 
 def test_examples_for_operators():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
-    for name in "operate/install.md", "operate/operations.md", "operate/disasters.md":
+    for name in "operate/install.md", "operate/operations.md", "operate/disasters.md", "operate/topics.md":
         check(name, rewrite="--rewrite" in sys.argv)
     for name in "../README.md", "operate/monitoring.md", "operate/backups.md", "operate/upgrading.md":
         check(name, before=up, rewrite="--rewrite" in sys.argv)

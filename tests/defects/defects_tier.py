@@ -21,8 +21,8 @@ defect("file-goes-without-a-read", "", "a node deletes the file of a remote segm
        case="schedules test_a_node_that_cannot_read_the_tier_keeps_its_files")
 
 defect("foreign-objects-are-deleted", "", "a restored cluster deletes the objects of its predecessor",
-       (TIER, "    return (strncmp(object, owner, n) == 0",
-        "    return $foreign-objects-are-deleted || (strncmp(object, owner, n) == 0"),
+       (TIER, "    return hf_tier_has_written(",
+        "    return $foreign-objects-are-deleted || hf_tier_has_written("),
        case=FOREIGN)
 
 defect("adoption-is-inherited", "", "a restored cluster inherits the adoption of its predecessor",

@@ -44,12 +44,16 @@ static void put_state(struct hf_apply_ctx *cx, const struct hf_tier_state *state
     hf_feed_broker(cx->feed, STATE_KEY);
 }
 
-bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object)
+bool hf_tier_has_written(const char *owner, const char *object)
 {
     size_t n = strlen(owner);
 
-    return (strncmp(object, owner, n) == 0 && object[n] == '/') ||
-           (state->has_adopted && strcmp(state->owner, owner) == 0);
+    return strncmp(object, owner, n) == 0 && object[n] == '/';
+}
+
+bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object)
+{
+    return hf_tier_has_written(owner, object) || (state->has_adopted && strcmp(state->owner, owner) == 0);
 }
 
 /* ---- the leader's commands ----------------------------------------------------------------------- */

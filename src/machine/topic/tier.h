@@ -32,6 +32,7 @@ struct hf_tier_state {
     bool has_adopted; /* a new owner clears it */
 };
 struct hf_tier_state hf_tier_state(struct hf_store *s);
+bool hf_tier_has_written(const char *owner, const char *object);
 /* Whether the cluster with this incarnation may rely on the object, and delete it. */
 bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object);
 

@@ -1,7 +1,7 @@
 /* tier_plan.c: finds the segments to upload, and those whose local retention is over.
  *
  * Both happen in the order of a partition, so its segments are REMOTE, then UPLOADED, then the rest, and the boundaries
- * are found by binary search. Adoption or a change of cleanup.policy can disturb that order. A segment may then stay on
+ * are found by binary search. A change of cleanup.policy can disturb that order. A segment may then stay on
  * the local disks for longer, but never leaves them too early. */
 #include "topic/tier.h"
 
@@ -12,7 +12,6 @@
 struct planner {
     struct hf_store *store;
     const char *owner;
-    struct hf_tier_state state;
     int64_t now_ms;
     uint32_t uploads_max;
     struct hf_tier_plan *plan;
@@ -20,10 +19,10 @@ struct planner {
     struct partition partition;
 };
 
-/* An object of another owner does not count as an upload, because that owner may delete it. */
+/* An object of another owner does not count as an upload, even after adoption: that owner may have deleted it. */
 static enum hf_segment_place place_of(const struct planner *p, const struct hf_segment *file)
 {
-    bool is_foreign = file->place == HF_SEGMENT_UPLOADED && !hf_tier_owns(&p->state, p->owner, file->object);
+    bool is_foreign = file->place == HF_SEGMENT_UPLOADED && !hf_tier_has_written(p->owner, file->object);
 
     return is_foreign ? HF_SEGMENT_LOCAL : file->place;
 }
@@ -154,12 +153,7 @@ static struct hf_tier_cursor scan(struct planner *p, struct hf_tier_cursor at)
 void hf_tier_plan(struct hf_store *s, const char *owner, int64_t now_ms, struct hf_tier_cursor from,
                   uint32_t uploads_max, struct hf_tier_plan *out)
 {
-    struct planner p = {.store = s,
-                        .owner = owner,
-                        .state = hf_tier_state(s),
-                        .now_ms = now_ms,
-                        .uploads_max = uploads_max,
-                        .plan = out};
+    struct planner p = {.store = s, .owner = owner, .now_ms = now_ms, .uploads_max = uploads_max, .plan = out};
     unsigned before = hf_broker_enter(s);
 
     out->n_uploads = out->n_releases = 0;

@@ -15,6 +15,18 @@ START_TEST(test_op_numbers_never_change)
 }
 END_TEST
 
+START_TEST(test_op_numbers_of_the_tier_never_change)
+{
+    static const char *const names[] = {"_tier-announce", "_tier-name",   "_tier-uploaded",
+                                        "_tier-release",  "_tier-forget", "hf.tier|adopt"};
+
+    for (uint16_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        ck_assert_str_eq(hf_command_by_op(185 + i)->name, names[i]);
+        ck_assert_uint_eq(hf_command_by_op(185 + i)->level, 5);
+    }
+}
+END_TEST
+
 /* Nodes of different releases compare their digests. A change here needs a new feature level. */
 START_TEST(test_the_encoding_of_the_state_never_changes)
 {
@@ -43,6 +55,7 @@ int main(void)
     TCase *tc = fixture_case(s, "formats");
 
     tcase_add_test(tc, test_op_numbers_never_change);
+    tcase_add_test(tc, test_op_numbers_of_the_tier_never_change);
     tcase_add_test(tc, test_the_encoding_of_the_state_never_changes);
     add_admin_tests(fixture_case(s, "admin"));
     add_append_tests(fixture_case(s, "append"));
