@@ -29,12 +29,15 @@ defect("delayed-offsets-of-a-transaction", "", "a delayed TxnOffsetCommit replac
        case="schedules test_delayed_offsets_do_not_replace_later_ones")
 
 defect("only-aborts-that-begin-in-a-fetch", "", "a fetch omits the aborted transactions that began before its offset",
-       (PARTITION, "struct listing {\n    int64_t until;\n    struct hf_buf *to;\n",
-        "struct listing {\n    int64_t until;\n    struct hf_buf *to;\n    int64_t from;\n"),
-       (PARTITION, "&(struct listing){until, to}", "&(struct listing){until, to, from}"),
-       (PARTITION, "    if ((int64_t)hf_load_u64(item->name.ptr + 8) < l->until)\n",
-        "    if ((int64_t)hf_load_u64(item->name.ptr + 8) < l->until &&\n"
-        "        !($only-aborts-that-begin-in-a-fetch && (int64_t)hf_load_u64(item->name.ptr + 8) < l->from))\n"),
+       (PARTITION, "    list_aborted(s, p, from, (struct listing){until, false, to});\n",
+        "    size_t kept = to->len, at = kept;\n\n"
+        "    list_aborted(s, p, from, (struct listing){until, false, to});\n"
+        "    for (; at < to->len; at += 16) {\n"
+        "        memmove(to->data + kept, to->data + at, 16);\n"
+        "        if (!$only-aborts-that-begin-in-a-fetch || (int64_t)hf_load_u64(to->data + kept + 8) >= from)\n"
+        "            kept += 16;\n"
+        "    }\n"
+        "    to->len = kept;\n"),
        case="schedules test_a_fetch_begins_inside_an_aborted_transaction",
        jepsen="--workload broker --faults pause")
 
