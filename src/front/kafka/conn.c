@@ -34,7 +34,12 @@ void hf_kafka_conn_wake(struct hf_kafka_conn *c)
 
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
 {
-    return c->frame_bytes + c->call_bytes + (c->partial != NULL ? c->partial->len : 0);
+    size_t bytes = c->frame_bytes + c->call_bytes + (c->partial != NULL ? c->partial->len : 0);
+
+    for (const struct hf_kafka_flight *f = c->first_call; f != NULL; f = f->next)
+        if (f->state != HF_KAFKA_WORKING) /* the worker may be allocating */
+            bytes += f->call.arena.bytes;
+    return bytes;
 }
 
 void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int key, int version)
@@ -144,12 +149,26 @@ static bool is_pipelined(const struct hf_kafka_api *api)
     return api != NULL && (api->flags & HF_KAFKA_PIPELINED) != 0;
 }
 
+static bool is_stopping(const struct hf_kafka_conn *c)
+{
+    return c->kafka->done != NULL;
+}
+
+/* A node that stops still answers the appends that it has started, because their producer would send them again. */
+static bool is_finished(const struct hf_kafka_conn *c)
+{
+    if (is_stopping(c))
+        return c->first_call == NULL || !is_pipelined(c->first_call->call.api);
+    return c->has_ended && c->first_frame == NULL && c->first_call == NULL;
+}
+
 static bool may_start(const struct hf_kafka_conn *c)
 {
     const struct hf_kafka_flight *last = c->last_call;
     struct hf_reader in;
 
-    if (c->first_frame == NULL || c->session.clients->config.is_held || hf_stream_queued(c->stream) > UNREAD_BYTES_MAX)
+    if (c->first_frame == NULL || is_stopping(c) || c->session.clients->config.is_held ||
+        hf_stream_queued(c->stream) > UNREAD_BYTES_MAX)
         return false;
     if (c->first_call == NULL)
         return true;
@@ -225,7 +244,7 @@ static void attend(struct hf_task *task)
     }
     if (!is_open)
         hf_kafka_conn_close(c, false);
-    else if (c->has_ended && c->first_frame == NULL && c->first_call == NULL)
+    else if (is_finished(c))
         hf_kafka_conn_close(c, true);
     else
         pause_if_full(c);

@@ -9,6 +9,7 @@
 
 #define TICK_MS          500u
 #define WARNING_PAUSE_MS 1000u
+#define STOP_MS          2000u /* for the responses to appends that have started */
 
 bool hf_kafka_may_warn(struct hf_kafka *kafka)
 {
@@ -77,6 +78,8 @@ static void on_tick(struct hf_timer *timer)
     struct hf_env *env = kafka->common.env;
     uint64_t now_ms = env->boot_ms(env);
 
+    while (kafka->done != NULL && now_ms >= kafka->stop_deadline_ms && kafka->first != NULL)
+        hf_kafka_conn_close(kafka->first, true);
     close_leaderless(kafka, now_ms);
     close_largest(kafka);
     for (struct hf_kafka_conn *c = kafka->first, *next; c != NULL; c = next) {
@@ -190,7 +193,8 @@ void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data
     hf_clients_stop_accepting(kafka->common.clients);
     kafka->done = done;
     kafka->done_data = data;
-    while (kafka->first != NULL)
-        hf_kafka_conn_close(kafka->first, true);
+    kafka->stop_deadline_ms = kafka->common.env->boot_ms(kafka->common.env) + STOP_MS;
+    for (struct hf_kafka_conn *c = kafka->first; c != NULL; c = c->next)
+        hf_kafka_conn_wake(c);
     finish_if_closed(kafka);
 }

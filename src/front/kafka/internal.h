@@ -30,6 +30,7 @@ struct hf_kafka {
     struct hf_task last_task;
     void (*done)(void *data); /* set by hf_kafka_close */
     void *done_data;
+    uint64_t stop_deadline_ms;
     struct hf_counter *input_bytes, *output_bytes, *protocol_errors;
     struct hf_gauge *connected;
     struct hf_kafka_api_stats {

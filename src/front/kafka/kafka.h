@@ -47,8 +47,8 @@ struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka);
 void hf_kafka_admit_clients(struct hf_kafka *kafka);
 /* Like hf_local_ops.clients. */
 void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct hf_client *client), void *arg);
-/* Closes all ports and connections, flushing finished responses, and frees the front. Then calls done, but never from
- * inside this call. */
+/* Closes all ports and connections, after a short wait for the responses to appends that have started, and frees the
+ * front. Then calls done, but never from inside this call. */
 void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data);
 
 #endif
