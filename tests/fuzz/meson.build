@@ -34,6 +34,7 @@ fuzz_targets = {
   'redo': {'deps': [store_dep]},
   'reply': {'deps': [resp_dep]},
   'resp': {'deps': [resp_dep]},
+  'scram': {'deps': [kafka_dep]},
   'script': {'deps': [script_dep, resp_dep]},
   'snapshot': {'deps': [snapshot_dep, sim_world_dep], 'sources': files('../unit/snapshot/no_blocks.c')},
   'state': {'deps': [entry_dep, resp_dep, inspect_dep, local_dep, check_names_dep], 'inc': [fuzz_harness_inc],

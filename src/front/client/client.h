@@ -28,6 +28,12 @@ extern const char hf_clients_no_rights[];
 
 /* ---- all clients of a node ------------------------------------------------------------------------ */
 
+/* Work in progress after ACL SETUSER. The front sets both members, and clears cb if its client leaves. */
+struct hf_verifiers_wait {
+    void (*cb)(void *data, bool is_stored);
+    void *data;
+};
+
 struct hf_clients_config {
     uint32_t clients_max;
     bool is_held;              /* clients may connect, but fronts must not run their commands yet */
@@ -36,6 +42,11 @@ struct hf_clients_config {
     const char *refusal;       /* static error text for all commands except INFO and similar ones; NULL = none */
     struct hf_rights *rights;  /* borrowed. NULL: the only user is `default`, which may do everything */
     struct hf_certificates *certificates; /* borrowed; needed for ports with TLS */
+    /* Set by a front with a login by challenge. Other fronts call it when ACL SETUSER, or a command that may contain
+     * it, has succeeded. Unless it returns NULL, they hold the reply until the new passwords work for such a login. */
+    struct hf_verifiers_wait *(*make_verifiers)(void *data, const struct hf_command *command,
+                                                const struct hf_args *args);
+    void *verifiers_data;
 };
 
 struct hf_clients {

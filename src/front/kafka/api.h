@@ -109,11 +109,12 @@ struct hf_kafka_call {
     struct hf_slice client_id; /* empty if it is null */
     struct hf_slice body;      /* the encoded request. The call owns these bytes, and a handler may change them */
     void *request;
-    void *response;         /* has its preset values */
-    void *data;             /* for the handler */
-    hf_kafka_step *cleanup; /* optional; runs when the call is freed, possibly after the session */
-    bool is_silent;         /* no response is sent (Produce with acks 0) */
-    bool closes;            /* the connection is closed after this call and its response */
+    void *response;            /* has its preset values */
+    void *data;                /* for the handler */
+    hf_kafka_step *cleanup;    /* optional; runs when the call is freed, possibly after the session */
+    hf_kafka_step *on_abandon; /* optional; runs if the connection closes while a command is in flight */
+    bool is_silent;            /* no response is sent (Produce with acks 0) */
+    bool closes;               /* the connection is closed after this call and its response */
     struct hf_kafka_arena arena;
     /* The next command. Handlers may set options, such as `level`, before hf_kafka_submit. */
     struct hf_dispatch_req req;

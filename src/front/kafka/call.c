@@ -454,6 +454,8 @@ void hf_kafka_call_free(struct hf_kafka_flight *f)
 void hf_kafka_call_abandon(struct hf_kafka_flight *f)
 {
     f->conn = NULL;
+    if (f->state == HF_KAFKA_SUBMITTED && f->call.on_abandon != NULL)
+        f->call.on_abandon(&f->call);
     if (f->state == HF_KAFKA_SUBMITTED)
         audit(&f->call, hf_slice(NULL, 0), 0, 0);
     else if (f->state == HF_KAFKA_ANSWERED)

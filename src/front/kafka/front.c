@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/metrics.h"
+#include "kafka/scram_maker.h"
 
 #include <inttypes.h>
 
@@ -173,6 +174,7 @@ struct hf_kafka *hf_kafka_open(const struct hf_kafka_config *config, struct hf_c
     kafka->config = *config;
     kafka->common =
         (struct hf_kafka_session){.env = parts->env, .clients = clients, .node = node, .stats = st, .broker = broker};
+    kafka->scram_maker = hf_scram_maker_open(&kafka->common);
     kafka->tick = (struct hf_timer){.data = kafka, .cb = on_tick};
     kafka->last_task = (struct hf_task){.data = kafka, .cb = on_last_task};
     kafka->input_bytes = hf_stats_counter(st, HF_METRIC_INPUT_BYTES, NULL, "Bytes received from clients");
@@ -191,6 +193,7 @@ struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka)
 void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data)
 {
     hf_clients_stop_accepting(kafka->common.clients);
+    hf_scram_maker_close(kafka->scram_maker);
     kafka->done = done;
     kafka->done_data = data;
     kafka->stop_deadline_ms = kafka->common.env->boot_ms(kafka->common.env) + STOP_MS;

@@ -17,6 +17,7 @@
 struct hf_kafka {
     struct hf_kafka_config config;
     struct hf_kafka_session common; /* the members that all sessions share */
+    struct hf_scram_maker *scram_maker;
     struct hf_kafka_port {
         struct hf_kafka *kafka;
         enum hf_kafka_listener listener;

@@ -1,4 +1,8 @@
 kafka_files = files(
+  'admin.c',
+  'admin_cluster.c',
+  'admin_settings.c',
+  'admin_topics.c',
   'arena.c',
   'call.c',
   'cluster.c',
@@ -14,6 +18,9 @@ kafka_files = files(
   'offsets.c',
   'produce.c',
   'rights.c',
+  'sasl.c',
+  'scram.c',
+  'scram_maker.c',
   'table.c',
   'transaction.c',
   'words.c',

@@ -3,6 +3,9 @@
 
 /* clang-format off */
 #define SOURCES(X) \
+    X(hf_kafka_admin_cluster_apis) \
+    X(hf_kafka_admin_settings_apis) \
+    X(hf_kafka_admin_topics_apis) \
     X(hf_kafka_fetch_apis) \
     X(hf_kafka_group_admin_apis) \
     X(hf_kafka_group_member_apis) \
@@ -10,6 +13,7 @@
     X(hf_kafka_metadata_apis) \
     X(hf_kafka_offsets_apis) \
     X(hf_kafka_produce_apis) \
+    X(hf_kafka_sasl_apis) \
     X(hf_kafka_table_apis) \
     X(hf_kafka_transaction_apis)
 /* clang-format on */

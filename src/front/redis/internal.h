@@ -87,16 +87,17 @@ struct hf_net_request {
     struct hf_dispatch_req req; /* must be first: the lane frees the block if the client disconnects */
     struct hf_net_conn *conn;
     struct hf_net_request *next;
-    struct hf_net_txn *txn;            /* EXEC: owns the bytes of the words; otherwise NULL */
-    uint8_t *input;                    /* a large command: the owned input buffer with its words; else NULL */
-    size_t bytes, input_bytes;         /* of the block, and of that input */
-    size_t in_flight_bytes;            /* the block and the memory that it owns */
-    int protocol;                      /* in effect when the command was read */
-    uint32_t watch_era;                /* WATCH: the connection's era when it was read; otherwise 0 */
-    struct hf_notify_reading *reading; /* the keys on which the reply depends; NULL if they are not tracked */
-    struct hf_resp_place place;        /* how much of the reply is encoded */
-    uint64_t awaited_change;           /* see hf_notify_is_confirmed */
-    bool is_done;                      /* req.reply is complete and waits for the earlier replies */
+    struct hf_net_txn *txn;              /* EXEC: owns the bytes of the words; otherwise NULL */
+    uint8_t *input;                      /* a large command: the owned input buffer with its words; else NULL */
+    size_t bytes, input_bytes;           /* of the block, and of that input */
+    size_t in_flight_bytes;              /* the block and the memory that it owns */
+    int protocol;                        /* in effect when the command was read */
+    uint32_t watch_era;                  /* WATCH: the connection's era when it was read; otherwise 0 */
+    struct hf_notify_reading *reading;   /* the keys on which the reply depends; NULL if they are not tracked */
+    struct hf_resp_place place;          /* how much of the reply is encoded */
+    uint64_t awaited_change;             /* see hf_notify_is_confirmed */
+    struct hf_verifiers_wait *verifiers; /* the reply waits for them; usually NULL */
+    bool is_done;                        /* req.reply is complete and waits for the earlier replies */
     bool is_muted;
     bool wants_index;
     bool is_own; /* submitted by the node, not by the client */
@@ -311,7 +312,7 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
 /* Reports whether the first reply can be sent. */
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
-    return c->head != NULL && c->head->is_done &&
+    return c->head != NULL && c->head->is_done && c->head->verifiers == NULL &&
            (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->net->notify, c->head->awaited_change));
 }
 /* Encodes the replies that can be sent, up to the limit of one part; with is_all, without that limit. */

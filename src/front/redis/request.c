@@ -38,6 +38,8 @@ static void free_request(struct hf_net *net, struct hf_net_request *request)
 {
     if (request->req.taken != NULL) /* the answer was never written */
         hf_taken_return(request->req.taken);
+    if (request->verifiers != NULL)
+        request->verifiers->cb = NULL;
     hf_reply_free(&request->req.reply);
     hf_net_txn_free(request->txn);
     hf_notify_reading_free(request->reading);
@@ -201,6 +203,35 @@ static void audit_request(const struct hf_net_request *request, struct hf_slice 
         hf_login_audit(&request->conn->login, command, &req->args, answer, req->entry, req->term);
 }
 
+static void on_verifiers(void *data, bool is_stored)
+{
+    struct hf_net_request *request = data;
+    struct hf_net_conn *c = request->conn;
+
+    request->verifiers = NULL;
+    if (!is_stored && request->req.reply.buf.len != 0) {
+        hold(c, -held_bytes_of(request));
+        hf_reply_free(&request->req.reply);
+        hf_reply_error(&request->req.reply,
+                       "UNKNOWN outcome: the command was executed, but its passwords may not work with SCRAM");
+        hold(c, held_bytes_of(request));
+    }
+    hf_net_requests_encode(c, false);
+    hf_net_conn_mark(c);
+}
+
+static void await_verifiers(struct hf_net_request *request, const struct hf_clients_config *config)
+{
+    const struct hf_dispatch_req *req = &request->req;
+
+    if ((req->command->audit.kind != HF_AUDIT_USERS && (req->command->flags & HF_CMD_WRAPS) == 0) ||
+        hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR)
+        return;
+    request->verifiers = config->make_verifiers(config->verifiers_data, req->command, &req->args);
+    if (request->verifiers != NULL)
+        *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
+}
+
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
@@ -219,6 +250,8 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_login_on_news(&c->login, hf_buf_slice(&req->reply.buf));
     if (hf_audit_wanted != 0)
         audit_request(request, hf_buf_slice(&req->reply.buf));
+    if (c->net->clients->config.make_verifiers != NULL)
+        await_verifiers(request, &c->net->clients->config);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)

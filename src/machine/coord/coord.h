@@ -14,4 +14,16 @@ extern const struct hf_command hf_commands_user[];
 extern const struct hf_command hf_commands_internal_txn[];
 extern const struct hf_command hf_commands_internal_user[];
 
+/* SCRAM verifiers. `_verifiers user` returns a bulk string with the user's salt and verifiers, newest first, or an
+ * empty one. `_verifiers-add user bytes` adds those in such a string whose passwords the user has; with another salt
+ * they replace the old ones. */
+#define HF_COMMAND_VERIFIERS     "_verifiers"
+#define HF_COMMAND_VERIFIERS_ADD "_verifiers-add"
+#define HF_VERIFIER_SALT_BYTES   16u
+#define HF_VERIFIERS_MAX         16u /* of one user; a further one displaces the oldest */
+struct hf_verifier {
+    uint8_t hash[64];                         /* of the password, as from hf_acl_hash */
+    uint8_t sha_256[2 * 32], sha_512[2 * 64]; /* each: the stored key and the server key */
+};
+
 #endif

@@ -5,6 +5,7 @@ coord_files = files(
   'once.c',
   'txn.c',
   'user.c',
+  'verifier.c',
 )
 coord_deps = [types_dep, acl_dep]
 coord_lib = static_library('hf_coord', coord_files, include_directories: inc, dependencies: coord_deps)

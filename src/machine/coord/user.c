@@ -8,7 +8,7 @@
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "coord/coord.h"
+#include "coord/verifier.h"
 
 #include "base/assert.h"
 #include "base/util.h"
@@ -89,6 +89,7 @@ static void apply_setuser(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_reply_errorf(out, ERR_ROOM, HF_USERS_MAX, HF_USERS_BYTES_MAX);
     else
         hf_reply_errorf(out, "ERR %.*s", (int)error.len, (const char *)error.data);
+    hf_verifiers_prune(cx, name);
     hf_acl_user_free(u);
     hf_buf_free(&error);
 }
@@ -116,6 +117,7 @@ static void apply_deluser(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
             continue;
         (void)hf_store_user_put(cx->store, name, hf_slice("", 0));
         hf_feed_user(cx->feed, name, hf_slice("", 0));
+        hf_verifiers_prune(cx, name);
         n_deleted++;
     }
     hf_reply_int(out, n_deleted);
@@ -170,6 +172,7 @@ static void change_user(struct hf_apply_ctx *cx, struct hf_slice name, struct hf
         return;
     (void)hf_store_user_put(cx->store, name, text);
     hf_feed_user(cx->feed, name, text);
+    hf_verifiers_prune(cx, name);
 }
 
 /* First those that go, so that there is room. */
@@ -675,5 +678,13 @@ const struct hf_command hf_commands_internal_user[] = {
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
      .plan = plan_node_password,
      .apply = apply_node_password},
+    {.name = HF_COMMAND_VERIFIERS, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = hf_verifiers_read},
+    {.name = HF_COMMAND_VERIFIERS_ADD,
+     .op = OP_VERIFIERS_ADD,
+     .level = HF_LEVEL_TOPICS,
+     .arity = 3,
+     .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,
+     .plan = hf_verifiers_plan,
+     .apply = hf_verifiers_apply},
     {.name = NULL},
 };

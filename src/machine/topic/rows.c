@@ -78,7 +78,8 @@ static const struct hf_command subcommands[] = {
      AUDITED,
      DOC("O(N) with N the number of new partitions",
          "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]... [RESET setting:string]...",
-         "Increases the number of partitions of a topic, changes its settings, or restores their defaults.")},
+         "Increases the number of partitions of a topic, changes its settings, or restores their defaults "
+         "(* for all).")},
     {.name = "hf.topic|delete",
      .arity = 3,
      WRITES(OP_DELETE, 0, plan_delete, topic_apply_delete),

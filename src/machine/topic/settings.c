@@ -248,6 +248,10 @@ bool settings_change(struct hf_buf *overrides, enum hf_setting_operation operati
     struct hf_buf result = {0};
     int64_t number = 0;
 
+    if (operation == HF_SETTING_DELETE && hf_slice_eq(name, hf_slice_str("*"))) {
+        overrides->len = 0;
+        return true;
+    }
     while (changed < settings + N_SETTINGS && !hf_slice_eq(name, hf_slice_str(changed->name)))
         changed++;
     if (changed == settings + N_SETTINGS)

@@ -1,0 +1,250 @@
+/* scram_maker.c: see scram_maker.h. For each ACL SETUSER that has succeeded, it reads the user's salt, computes the
+ * verifiers on the broker's worker, and adds them. It does so for one command at a time, so that thousands of new users
+ * do not hold up the checks of record batches. */
+#include "kafka/scram_maker.h"
+
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/ops.h"
+#include "command/status.h"
+#include "kafka/scram.h"
+
+#include <openssl/crypto.h>
+
+#define ATTEMPTS_MAX 4u
+
+/* The work for one request, which may be a transaction with several ACL SETUSER. */
+struct order {
+    struct hf_verifiers_wait wait;
+    struct order *next;
+    struct hf_scram_maker *maker; /* NULL after it has closed */
+    struct hf_buf users;          /* for each: bytes name, and bytes that list its passwords as bytes */
+    struct hf_reader left;
+    /* The current user. */
+    struct hf_slice passwords, words[3];
+    struct hf_buf value; /* its salt and new verifiers */
+    unsigned n_attempts;
+    struct hf_dispatch_req req;
+    struct hf_job job;
+};
+
+struct hf_scram_maker {
+    const struct hf_kafka_session *common;
+    struct hf_lane *lane;
+    struct order *first, *last;
+};
+
+static void free_order(struct order *o)
+{
+    OPENSSL_cleanse(o->users.data, o->users.len);
+    hf_buf_free(&o->users);
+    hf_buf_free(&o->value);
+    hf_reply_free(&o->req.reply);
+    hf_free(o);
+}
+
+static void report(struct order *o, bool is_stored)
+{
+    if (o->wait.cb != NULL)
+        o->wait.cb(o->wait.data, is_stored);
+}
+
+/* ---- the steps of an order ------------------------------------------------------------------------ */
+
+static void begin_user(struct order *o);
+
+static void finish(struct order *o, bool is_stored)
+{
+    struct hf_scram_maker *maker = o->maker;
+
+    maker->first = o->next;
+    if (maker->first != NULL)
+        begin_user(maker->first);
+    report(o, is_stored);
+    free_order(o);
+}
+
+static void submit(struct order *o, const char *command, uint32_t n_words, void (*cb)(struct hf_dispatch_req *req))
+{
+    o->words[0] = hf_slice_str(command);
+    hf_reply_free(&o->req.reply);
+    o->req = (struct hf_dispatch_req){
+        .data = o, .cb = cb, .command = hf_command_internal(o->words[0]), .args = {o->words, n_words}};
+    hf_lane_submit(o->maker->lane, &o->req);
+}
+
+/* Returns false after it has repeated the command, which is idempotent, or ended the order. Below the feature level of
+ * topics nothing can be stored, and ACL SETUSER works as it did. */
+static bool has_succeeded(struct order *o)
+{
+    struct hf_dispatch_req *req = &o->req;
+
+    if (req->outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) != HF_REPLY_ERROR)
+        return true;
+    if (req->outcome == HF_OUTCOME_UNKNOWN && ++o->n_attempts < ATTEMPTS_MAX)
+        submit(o, req->command->name, req->args.n, req->cb);
+    else
+        finish(o, req->outcome == HF_OUTCOME_NEEDS_LEVEL || req->outcome == HF_OUTCOME_UNSUPPORTED);
+    return false;
+}
+
+static void on_added(struct hf_dispatch_req *req)
+{
+    struct order *o = req->data;
+
+    if (!has_succeeded(o))
+        return;
+    if (hf_reader_left(&o->left) != 0)
+        begin_user(o);
+    else
+        finish(o, true);
+}
+
+static void compute(struct hf_job *job)
+{
+    struct order *o = job->data;
+    struct hf_verifier verifier;
+
+    for (struct hf_reader in = hf_reader(o->passwords); hf_reader_left(&in) != 0;) {
+        hf_scram_make_verifier(hf_read_slice(&in), o->value.data, &verifier);
+        hf_buf_put(&o->value, &verifier, sizeof verifier);
+    }
+}
+
+static void on_computed(struct hf_job *job)
+{
+    struct order *o = job->data;
+
+    o->words[2] = hf_buf_slice(&o->value);
+    if (o->maker != NULL)
+        submit(o, HF_COMMAND_VERIFIERS_ADD, 3, on_added);
+    else
+        free_order(o);
+}
+
+static void on_salt(struct hf_dispatch_req *req)
+{
+    struct order *o = req->data;
+    const struct hf_kafka_session *common = o->maker->common;
+    struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
+    uint8_t salt[HF_VERIFIER_SALT_BYTES];
+
+    if (!has_succeeded(o))
+        return;
+    (void)hf_read_u8(&in);
+    hf_scram_salt(hf_read_slice(&in), common->node->status(common->node->data)->cluster_id, o->words[1], salt);
+    o->value.len = 0;
+    hf_buf_put(&o->value, salt, sizeof salt);
+    o->job = (struct hf_job){.data = o, .run = compute, .done = on_computed};
+    hf_broker_work(common->broker, &o->job);
+}
+
+static void begin_user(struct order *o)
+{
+    o->words[1] = hf_read_slice(&o->left);
+    o->passwords = hf_read_slice(&o->left);
+    o->n_attempts = 0;
+    submit(o, HF_COMMAND_VERIFIERS, 2, on_salt);
+}
+
+/* ---- finding passwords ---------------------------------------------------------------------------- */
+
+/* Takes the last HF_VERIFIERS_MAX. */
+static void put_user(struct hf_buf *users, const struct hf_args *args)
+{
+    struct hf_buf passwords = {0};
+    uint32_t n = 0;
+
+    for (uint32_t i = args->n - 1; i >= 3 && n < HF_VERIFIERS_MAX; i--) {
+        if (args->at[i].len == 0 || args->at[i].ptr[0] != '>')
+            continue;
+        hf_buf_put_slice(&passwords, hf_slice(args->at[i].ptr + 1, args->at[i].len - 1));
+        n++;
+    }
+    if (n == 0)
+        return;
+    hf_buf_put_slice(users, args->at[2]);
+    hf_buf_put_slice(users, hf_buf_slice(&passwords));
+    OPENSSL_cleanse(passwords.data, passwords.len);
+    hf_buf_free(&passwords);
+}
+
+static bool skip_key(void *data, struct hf_slice key, bool is_prefix, unsigned access)
+{
+    (void)data;
+    (void)key;
+    (void)is_prefix;
+    (void)access;
+    return true;
+}
+
+static bool search_nested(void *users, const struct hf_args *words);
+
+static void search(struct hf_buf *users, const struct hf_command *command, const struct hf_args *args)
+{
+    if (command->op == HF_OP_ACL_SETUSER && args->at[2].len <= HF_ACL_NAME_MAX)
+        put_user(users, args);
+    else if ((command->flags & HF_CMD_WRAPS) != 0 && command->visit != NULL)
+        command->visit(args, &(struct hf_inside){.data = users, .on_command = search_nested, .on_key = skip_key});
+}
+
+static bool search_nested(void *users, const struct hf_args *words)
+{
+    struct hf_reply ignored = {.discard = true};
+    const struct hf_command *command = hf_command_resolve(words, &ignored);
+
+    if (command != NULL)
+        search(users, command, words);
+    return true;
+}
+
+static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_command *command,
+                                                const struct hf_args *args)
+{
+    struct hf_scram_maker *maker = data;
+    struct hf_buf users = {0};
+    struct order *o;
+
+    search(&users, command, args);
+    if (users.len == 0)
+        return NULL;
+    o = hf_malloc(sizeof *o);
+    *o = (struct order){.maker = maker, .users = users, .left = hf_reader(hf_buf_slice(&users))};
+    *(maker->first != NULL ? &maker->last->next : &maker->first) = o;
+    maker->last = o;
+    if (maker->first == o)
+        begin_user(o);
+    return &o->wait;
+}
+
+/* ---- life ----------------------------------------------------------------------------------------- */
+
+struct hf_scram_maker *hf_scram_maker_open(const struct hf_kafka_session *common)
+{
+    struct hf_scram_maker *maker = hf_calloc(1, sizeof *maker);
+
+    maker->common = common;
+    maker->lane = hf_lane_open(hf_broker_parts(common->broker)->dispatcher);
+    common->clients->config.make_verifiers = make_verifiers;
+    common->clients->config.verifiers_data = maker;
+    return maker;
+}
+
+static void release(struct hf_dispatch_req *req)
+{
+    free_order(req->data);
+}
+
+void hf_scram_maker_close(struct hf_scram_maker *maker)
+{
+    maker->common->clients->config.make_verifiers = NULL;
+    for (struct order *o = maker->first, *next; o != NULL; o = next) {
+        next = o->next;
+        o->maker = NULL;
+        report(o, false);
+        if (o != maker->first) /* the lane or the worker has the first */
+            free_order(o);
+    }
+    hf_lane_close(maker->lane, release);
+    hf_free(maker);
+}
