@@ -49,13 +49,13 @@ def check_creation(k):
 
 def check_settings(k):
     assert alter(k, "orders", ("cleanup.policy", APPEND, "compact"), ("retention.ms", RESET, None)) == 0
-    assert overrides(k, "orders") == {"cleanup.policy": "delete,compact"}
+    assert overrides(k, "orders") == {"cleanup.policy": "compact,delete"}
     assert alter(k, "orders", ("segment.ms", SET, "5000"), ("no.such", SET, "1")) == 40
     assert alter(k, "orders", ("segment.ms", SET, "5000"), only_validates=True) == 0
     assert alter(k, "orders", ("segment.ms", SET, None)) == alter(k, "orders", ("segment.ms", 9, "1")) == 42
     assert alter(k, "1", ("num.partitions", SET, "2"), kind=BROKER) == 42
     assert alter(k, "absent") == 3
-    assert overrides(k, "orders") == {"cleanup.policy": "delete,compact"}
+    assert overrides(k, "orders") == {"cleanup.policy": "compact,delete"}
     assert k.ask(REPLACE, 0, [(TOPIC, "orders", [("segment.ms", "900000")])], False)[1] == [(0, None, TOPIC, "orders")]
     assert overrides(k, "orders") == {"segment.ms": "900000"}
 

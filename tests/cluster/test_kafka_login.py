@@ -197,7 +197,7 @@ def test_permissions_are_checked_and_audited_topic_by_topic():
 
 
 def test_a_certificate_logs_its_user_in():
-    tls = test_tls.settings(free_ports(1)[0], auth="optional") + ["--tls-auth-clients-user", "CN", "--kafka-tls", "yes"]
+    tls = test_tls.settings(free_ports(1), auth="optional") + ["--tls-auth-clients-user", "CN", "--kafka-tls", "yes"]
     with Cluster(1, extra=tls).with_kafka() as c:
         wait_level(c)
         admin = c.leader().conn()
