@@ -88,8 +88,7 @@ def test_passwords_work_at_once_on_all_nodes_and_end_with_their_revocation():
         assert accepted(other, user, "first") == accepted(other, user, "first", is_bare=True) == MECHANISMS
         assert accepted(other, user, "wrong") == accepted(leader, "nobody", "first", is_bare=True) == []
 
-        for words in (["MULTI"], ["ACL", "SETUSER", user, ">second", "#" + hashlib.sha256(b"third").hexdigest()], ["EXEC"]):
-            admin.call(*words)
+        admin.call("ACL", "SETUSER", user, ">second", "#" + hashlib.sha256(b"third").hexdigest())
         admin.call("FLUSHALL")
         assert accepted(leader, user, "first") == accepted(leader, user, "second") == MECHANISMS
         assert accepted(leader, user, "third") == ["PLAIN"]
@@ -125,9 +124,9 @@ def test_passwords_work_at_once_on_all_nodes_and_end_with_their_revocation():
 
 
 def test_a_required_login_comes_first_and_only_once():
-    with Cluster(1, extra=["--requirepass", "secret"]).with_kafka() as c:
+    with Cluster(1).with_kafka() as c:
         node = c.node(1)
-        node.wait_ready()
+        node.call("CONFIG", "SET", "requirepass", "secret")
         assert accepted(node, "default", "secret") == ["PLAIN"]
 
         def ends_with(k, key, version, *values):

@@ -185,18 +185,13 @@ static bool check_rights(struct hf_kafka_call *call, struct response *response)
     return may_all;
 }
 
-static void start(struct hf_kafka_call *call)
+static void submit(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
     struct response *response = call->response;
     uint32_t n_words;
     bool may_all;
 
-    if (request->session_epoch > 0) { /* an incremental request */
-        response->error = HF_KAFKA_FETCH_SESSION_ID_NOT_FOUND;
-        hf_kafka_respond(call);
-        return;
-    }
     may_all = check_rights(call, begin_response(call));
     hf_kafka_word_str(call, "_fetch");
     hf_kafka_word_int(call, request->isolation != 0);
@@ -214,6 +209,25 @@ static void start(struct hf_kafka_call *call)
         hf_kafka_respond(call);
     else
         hf_kafka_submit(call, finish);
+}
+
+static void start(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct response *response = call->response;
+
+    if (request->session_epoch > 0) { /* an incremental request */
+        response->error = HF_KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+        hf_kafka_respond(call);
+        return;
+    }
+    for (uint32_t i = 0; i < request->topics.n; i++) {
+        if (!hf_kafka_seems_allowed(call, "_fetch", "topic:", request->topics.at[i].name, HF_ACCESS_READ)) {
+            hf_kafka_refresh_rights(call, submit);
+            return;
+        }
+    }
+    submit(call);
 }
 
 /* Consumers retry after NOT_LEADER_OR_FOLLOWER, but Java's takes REQUEST_TIMED_OUT for a fatal error. */

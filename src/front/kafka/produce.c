@@ -257,6 +257,27 @@ static void check_rights(struct hf_kafka_call *call)
                 refuse(&t->results.at[k], HF_KAFKA_TOPIC_AUTHORIZATION_FAILED, NULL);
 }
 
+static void check_and_submit(struct hf_kafka_call *call)
+{
+    begin_response(call);
+    check_rights(call);
+    if (needs_worker(call)) {
+        hf_kafka_work(call, check_batches, submit);
+        return;
+    }
+    check_batches(call);
+    submit(call);
+}
+
+static bool seems_allowed(struct hf_kafka_call *call, const struct request *request)
+{
+    for (uint32_t i = 0; i < request->topics.n; i++)
+        if (!hf_kafka_seems_allowed(call, "_produce", "topic:", request->topics.at[i].name, HF_ACCESS_WRITE))
+            return false;
+    return request->transactional_id.len == 0 ||
+           hf_kafka_seems_allowed(call, "_produce", "txn:", request->transactional_id, HF_ACCESS_WRITE);
+}
+
 static void start(struct hf_kafka_call *call)
 {
     const struct request *request = call->request;
@@ -269,14 +290,10 @@ static void start(struct hf_kafka_call *call)
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUIRED_ACKS, "acks must be 0, 1 or all.");
         return;
     }
-    begin_response(call);
-    check_rights(call);
-    if (needs_worker(call)) {
-        hf_kafka_work(call, check_batches, submit);
-        return;
-    }
-    check_batches(call);
-    submit(call);
+    if (seems_allowed(call, request))
+        check_and_submit(call);
+    else
+        hf_kafka_refresh_rights(call, check_and_submit);
 }
 
 const struct hf_kafka_api hf_kafka_produce_apis[] = {

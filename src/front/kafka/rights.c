@@ -2,7 +2,6 @@
 #include "kafka/rights.h"
 
 #include "base/assert.h"
-#include "command/status.h"
 
 static bool may_all(const struct hf_login *login)
 {
@@ -39,23 +38,30 @@ bool hf_kafka_may(struct hf_kafka_call *call, const char *command, const char *p
     return check(call, command, prefix, name, access, true);
 }
 
+bool hf_kafka_seems_allowed(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name,
+                            unsigned access)
+{
+    return check(call, command, prefix, name, access, false);
+}
+
 bool hf_kafka_sees(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name)
 {
     return check(call, command, prefix, name, HF_KAFKA_DESCRIBE, false);
 }
 
+bool hf_kafka_may_run(struct hf_kafka_call *call, const char *command)
+{
+    struct hf_slice name = hf_slice_str(command);
+    struct hf_reply ignored = {.discard = true};
+
+    return hf_login_may_run(&call->session->login, hf_command_find_full(name), &(struct hf_args){&name, 1}, &ignored);
+}
+
+/* A login has to wait for the same. */
 void hf_kafka_refresh_rights(struct hf_kafka_call *call, hf_kafka_step *next)
 {
-    const struct hf_local_ops *node = call->session->node;
-    struct hf_slice words[HF_LOGIN_NEWS_WORDS];
-    const struct hf_node_status *status = node->status(node->data);
+    struct hf_slice *words = hf_kafka_alloc(call, 2, sizeof *words);
 
-    if (status->leader_id == status->node_id) {
-        next(call);
-        return;
-    }
-    hf_login_news_query(words);
-    for (unsigned i = 0; i < HF_LOGIN_NEWS_WORDS; i++)
-        hf_kafka_word(call, words[i]);
-    hf_kafka_submit(call, next);
+    words[0] = words[1] = hf_slice_str("auth");
+    hf_kafka_admit(call, hf_command_find(words[0]), (struct hf_args){words, 2}, next);
 }

@@ -16,11 +16,17 @@
  * is an enum hf_access or HF_KAFKA_DESCRIBE. A refusal is recorded in ACL LOG and in the audit log. */
 bool hf_kafka_may(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name,
                   unsigned access);
-/* The same without recording a refusal, for lists that omit what the user may not see. Call it after the read that has
+/* The same without recording a refusal. Frequent requests refresh the rights only if this returns false for a key: the
+ * leader checks their commands again, so only a recent grant can matter. */
+bool hf_kafka_seems_allowed(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name,
+                            unsigned access);
+/* The same for lists that omit what the user may not see. Call it after the read that has
  * returned the list, when this node knows the users that were in effect for it. */
 bool hf_kafka_sees(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name);
+/* The same as hf_kafka_may for a public command without keys, such as "config|get". */
+bool hf_kafka_may_run(struct hf_kafka_call *call, const char *command);
 /* Ends a step. Runs `next` when this node knows all permissions that were changed before the request; immediately on
- * the leader. Not for APIs with HF_KAFKA_PIPELINED, whose order it could change. */
+ * the leader. */
 void hf_kafka_refresh_rights(struct hf_kafka_call *call, hf_kafka_step *next);
 
 #endif

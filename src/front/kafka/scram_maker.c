@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/ops.h"
 #include "command/status.h"
 #include "kafka/scram.h"
 
@@ -13,16 +12,13 @@
 
 #define ATTEMPTS_MAX 4u
 
-/* The work for one request, which may be a transaction with several ACL SETUSER. */
 struct order {
     struct hf_verifiers_wait wait;
     struct order *next;
-    struct hf_scram_maker *maker; /* NULL after it has closed */
-    struct hf_buf users;          /* for each: bytes name, and bytes that list its passwords as bytes */
-    struct hf_reader left;
-    /* The current user. */
-    struct hf_slice passwords, words[3];
-    struct hf_buf value; /* its salt and new verifiers */
+    struct hf_scram_maker *maker;  /* NULL after it has closed */
+    struct hf_buf user, passwords; /* the latter encoded by hf_buf_put_slice */
+    struct hf_buf value;           /* the salt and the new verifiers */
+    struct hf_slice words[3];
     unsigned n_attempts;
     struct hf_dispatch_req req;
     struct hf_job job;
@@ -36,8 +32,9 @@ struct hf_scram_maker {
 
 static void free_order(struct order *o)
 {
-    OPENSSL_cleanse(o->users.data, o->users.len);
-    hf_buf_free(&o->users);
+    OPENSSL_cleanse(o->passwords.data, o->passwords.len);
+    hf_buf_free(&o->passwords);
+    hf_buf_free(&o->user);
     hf_buf_free(&o->value);
     hf_reply_free(&o->req.reply);
     hf_free(o);
@@ -51,7 +48,7 @@ static void report(struct order *o, bool is_stored)
 
 /* ---- the steps of an order ------------------------------------------------------------------------ */
 
-static void begin_user(struct order *o);
+static void begin(struct order *o);
 
 static void finish(struct order *o, bool is_stored)
 {
@@ -59,7 +56,7 @@ static void finish(struct order *o, bool is_stored)
 
     maker->first = o->next;
     if (maker->first != NULL)
-        begin_user(maker->first);
+        begin(maker->first);
     report(o, is_stored);
     free_order(o);
 }
@@ -90,14 +87,8 @@ static bool has_succeeded(struct order *o)
 
 static void on_added(struct hf_dispatch_req *req)
 {
-    struct order *o = req->data;
-
-    if (!has_succeeded(o))
-        return;
-    if (hf_reader_left(&o->left) != 0)
-        begin_user(o);
-    else
-        finish(o, true);
+    if (has_succeeded(req->data))
+        finish(req->data, true);
 }
 
 static void compute(struct hf_job *job)
@@ -105,7 +96,7 @@ static void compute(struct hf_job *job)
     struct order *o = job->data;
     struct hf_verifier verifier;
 
-    for (struct hf_reader in = hf_reader(o->passwords); hf_reader_left(&in) != 0;) {
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&o->passwords)); hf_reader_left(&in) != 0;) {
         hf_scram_make_verifier(hf_read_slice(&in), o->value.data, &verifier);
         hf_buf_put(&o->value, &verifier, sizeof verifier);
     }
@@ -133,87 +124,38 @@ static void on_salt(struct hf_dispatch_req *req)
         return;
     (void)hf_read_u8(&in);
     hf_scram_salt(hf_read_slice(&in), common->node->status(common->node->data)->cluster_id, o->words[1], salt);
-    o->value.len = 0;
     hf_buf_put(&o->value, salt, sizeof salt);
     o->job = (struct hf_job){.data = o, .run = compute, .done = on_computed};
     hf_broker_work(common->broker, &o->job);
 }
 
-static void begin_user(struct order *o)
+static void begin(struct order *o)
 {
-    o->words[1] = hf_read_slice(&o->left);
-    o->passwords = hf_read_slice(&o->left);
-    o->n_attempts = 0;
+    o->words[1] = hf_buf_slice(&o->user);
     submit(o, HF_COMMAND_VERIFIERS, 2, on_salt);
 }
 
-/* ---- finding passwords ---------------------------------------------------------------------------- */
-
-/* Takes the last HF_VERIFIERS_MAX. */
-static void put_user(struct hf_buf *users, const struct hf_args *args)
-{
-    struct hf_buf passwords = {0};
-    uint32_t n = 0;
-
-    for (uint32_t i = args->n - 1; i >= 3 && n < HF_VERIFIERS_MAX; i--) {
-        if (args->at[i].len == 0 || args->at[i].ptr[0] != '>')
-            continue;
-        hf_buf_put_slice(&passwords, hf_slice(args->at[i].ptr + 1, args->at[i].len - 1));
-        n++;
-    }
-    if (n == 0)
-        return;
-    hf_buf_put_slice(users, args->at[2]);
-    hf_buf_put_slice(users, hf_buf_slice(&passwords));
-    OPENSSL_cleanse(passwords.data, passwords.len);
-    hf_buf_free(&passwords);
-}
-
-static bool skip_key(void *data, struct hf_slice key, bool is_prefix, unsigned access)
-{
-    (void)data;
-    (void)key;
-    (void)is_prefix;
-    (void)access;
-    return true;
-}
-
-static bool search_nested(void *users, const struct hf_args *words);
-
-static void search(struct hf_buf *users, const struct hf_command *command, const struct hf_args *args)
-{
-    if (command->op == HF_OP_ACL_SETUSER && args->at[2].len <= HF_ACL_NAME_MAX)
-        put_user(users, args);
-    else if ((command->flags & HF_CMD_WRAPS) != 0 && command->visit != NULL)
-        command->visit(args, &(struct hf_inside){.data = users, .on_command = search_nested, .on_key = skip_key});
-}
-
-static bool search_nested(void *users, const struct hf_args *words)
-{
-    struct hf_reply ignored = {.discard = true};
-    const struct hf_command *command = hf_command_resolve(words, &ignored);
-
-    if (command != NULL)
-        search(users, command, words);
-    return true;
-}
-
-static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_command *command,
-                                                const struct hf_args *args)
+static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_args *args)
 {
     struct hf_scram_maker *maker = data;
-    struct hf_buf users = {0};
+    struct hf_buf passwords = {0};
     struct order *o;
 
-    search(&users, command, args);
-    if (users.len == 0)
+    for (uint32_t i = args->n - 1, n = 0; i >= 3 && n < HF_VERIFIERS_MAX; i--) {
+        if (args->at[i].len != 0 && args->at[i].ptr[0] == '>') {
+            hf_buf_put_slice(&passwords, hf_slice(args->at[i].ptr + 1, args->at[i].len - 1));
+            n++;
+        }
+    }
+    if (passwords.len == 0)
         return NULL;
     o = hf_malloc(sizeof *o);
-    *o = (struct order){.maker = maker, .users = users, .left = hf_reader(hf_buf_slice(&users))};
+    *o = (struct order){.maker = maker, .passwords = passwords};
+    hf_buf_put(&o->user, args->at[2].ptr, args->at[2].len);
     *(maker->first != NULL ? &maker->last->next : &maker->first) = o;
     maker->last = o;
     if (maker->first == o)
-        begin_user(o);
+        begin(o);
     return &o->wait;
 }
 

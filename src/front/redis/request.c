@@ -11,6 +11,7 @@
 #include "base/util.h"
 #include "command/carrier.h"
 #include "command/metrics.h"
+#include "command/ops.h"
 
 #include <inttypes.h>
 
@@ -222,12 +223,8 @@ static void on_verifiers(void *data, bool is_stored)
 
 static void await_verifiers(struct hf_net_request *request, const struct hf_clients_config *config)
 {
-    const struct hf_dispatch_req *req = &request->req;
-
-    if ((req->command->audit.kind != HF_AUDIT_USERS && (req->command->flags & HF_CMD_WRAPS) == 0) ||
-        hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR)
-        return;
-    request->verifiers = config->make_verifiers(config->verifiers_data, req->command, &req->args);
+    if (config->make_verifiers != NULL && hf_reply_first_tag(hf_buf_slice(&request->req.reply.buf)) != HF_REPLY_ERROR)
+        request->verifiers = config->make_verifiers(config->verifiers_data, &request->req.args);
     if (request->verifiers != NULL)
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
 }
@@ -250,7 +247,7 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_login_on_news(&c->login, hf_buf_slice(&req->reply.buf));
     if (hf_audit_wanted != 0)
         audit_request(request, hf_buf_slice(&req->reply.buf));
-    if (c->net->clients->config.make_verifiers != NULL)
+    if (req->command->op == HF_OP_ACL_SETUSER)
         await_verifiers(request, &c->net->clients->config);
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
