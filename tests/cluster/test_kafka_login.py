@@ -5,11 +5,11 @@ import base64
 import hashlib
 import hmac
 
-import test_tls
 from harness import HOLDFASTD, Cluster, free_ports, run_tests, wait_for, wait_level
 from kafka_wire import Kafka, batch, frame
 from test_audit import Audited
 from test_kafka_admin import ALTER, BROKER, CREATE, DELETE, DESCRIBE, GROW, TOPIC, TRIM, create, new
+from test_tls import context as tls_context, settings as tls_settings
 
 HANDSHAKE, AUTHENTICATE, JOIN_GROUP, INIT_PRODUCER_ID = 17, 36, 11, 22
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
@@ -82,7 +82,6 @@ def test_passwords_work_at_once_on_all_nodes_and_end_with_their_revocation():
         wait_level(c)
         leader, (one, other) = c.leader(), c.followers()
         admin = one.conn()
-        digest = admin.call("INFO", "raft").split(b"digest:")[1][:16]
         user = "a,b=ü"
         admin.call("ACL", "SETUSER", user, "on", ">first", *ALL)
         assert accepted(other, user, "first") == accepted(other, user, "first", is_bare=True) == MECHANISMS
@@ -109,8 +108,9 @@ def test_passwords_work_at_once_on_all_nodes_and_end_with_their_revocation():
         k = Login(leader, "SCRAM-SHA-512")
         assert k.challenge(user)["s"] == fields["s"], "the challenge reveals whether the user exists"
         k.close()
+        admin.call("ACL", "SETUSER", user, "on", "#" + hashlib.sha256(b"second").hexdigest(), *ALL)
+        assert accepted(leader, user, "second") == ["PLAIN"], "a verifier has outlived its user"
         c.same_digest()
-        assert admin.call("INFO", "raft").split(b"digest:")[1][:16] == digest, "verifiers have outlived their user"
 
         leaver = one.conn()
         leaver.raw(b"".join(leaver.encode("ACL", "SETUSER", f"u{i}", "on", f">p{i}", *ALL) for i in range(20)))
@@ -196,7 +196,7 @@ def test_permissions_are_checked_and_audited_topic_by_topic():
 
 
 def test_a_certificate_logs_its_user_in():
-    tls = test_tls.settings(free_ports(1), auth="optional") + ["--tls-auth-clients-user", "CN", "--kafka-tls", "yes"]
+    tls = tls_settings(free_ports(1), auth="optional") + ["--tls-auth-clients-user", "CN", "--kafka-tls", "yes"]
     with Cluster(1, extra=tls).with_kafka() as c:
         wait_level(c)
         admin = c.leader().conn()
@@ -204,7 +204,7 @@ def test_a_certificate_logs_its_user_in():
         admin.call("ACL", "SETUSER", "default", ">secret")
 
         def connect(certificate):
-            context = test_tls.context(certificate)
+            context = tls_context(certificate)
             return Kafka(c.node(1).kafka_port, wrap=lambda sock: context.wrap_socket(sock, server_hostname="localhost"))
 
         k, stranger = connect("alice"), connect(None)
