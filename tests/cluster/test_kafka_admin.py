@@ -41,8 +41,8 @@ def check_creation(k):
     assert create(k) == []
     assert sorted(k.metadata()[2]) == ["orders", "plain"]
 
-    grown = k.ask(GROW, 2, [("orders", 5, None), ("plain", 1, None), ("absent", 2, None), ("x", 2, [([1],)])], 1000, False)
-    assert [t[1] for t in grown[1]] == [0, 37, 3, 39]
+    wanted = [("orders", 5, None), ("plain", 1, None), ("absent", 2, None), ("x", 2, [([1],)])]
+    assert [t[1] for t in k.ask(GROW, 2, wanted, 1000, False)[1]] == [0, 37, 3, 39]
     assert k.ask(GROW, 0, [("orders", 9, None)], 1000, True)[1] == [("orders", 0, None)]
     assert len(k.metadata("orders")[2]["orders"][1]) == 5
 
@@ -60,7 +60,8 @@ def check_settings(k):
     assert overrides(k, "orders") == {"segment.ms": "900000"}
 
     wanted = [(BROKER, "2", ["num.partitions", "auto.create.topics.enable"]), (TOPIC, "absent", None),
-              (TOPIC, "orders", ["segment.ms", "no.such"]), (LOGGER, "2", None), (BROKER, "", None), (BROKER, "x", None)]
+              (TOPIC, "orders", ["segment.ms", "no.such"]), (LOGGER, "2", None), (BROKER, "", None),
+              (BROKER, "x", None)]
     found = k.ask(DESCRIBE, 4, wanted, True, True)[1]
     assert [r[0] for r in found] == [0, 3, 0, 42, 0, 42]
     assert [s[:3] for s in found[0][4]] == [("auto.create.topics.enable", "true", True), ("num.partitions", "1", True)]
@@ -73,7 +74,8 @@ def check_removal(k):
     assert k.produce("orders", 1, batch([b"a", b"b", b"c"])) == (0, 0)
     trims = [("orders", [(1, 2), (0, 1), (7, 0)]), ("plain", []), ("absent", [(0, 0)]), ("orders", [(1, -1)])]
     assert k.ask(TRIM, 2, trims, 1000)[1] == [
-        ("orders", [(1, 2, 0), (0, -1, 1), (7, -1, 3)]), ("plain", []), ("absent", [(0, -1, 3)]), ("orders", [(1, 3, 0)])]
+        ("orders", [(1, 2, 0), (0, -1, 1), (7, -1, 3)]), ("plain", []), ("absent", [(0, -1, 3)]),
+        ("orders", [(1, 3, 0)])]
     assert [t[:2] for t in k.ask(DELETE, 5, ["orders", "absent"], 1000)[1]] == [("orders", 0), ("absent", 3)]
     assert list(k.metadata()[2]) == ["plain"]
 

@@ -6,7 +6,7 @@ import hashlib
 import hmac
 
 from harness import HOLDFASTD, Cluster, free_ports, run_tests, wait_for, wait_level
-from kafka_wire import Kafka, batch, frame
+from kafka_wire import METADATA, Kafka, batch, frame
 from test_audit import Audited
 from test_kafka_admin import ALTER, BROKER, CREATE, DELETE, DESCRIBE, GROW, TOPIC, TRIM, create, new
 from test_tls import context as tls_context, settings as tls_settings
@@ -53,7 +53,8 @@ class Login(Kafka):
         text = f"{self.first},{self.server_first},{final}".encode()
         proof = bytes(a ^ b for a, b in zip(key, hmac.digest(hashlib.new(name, key).digest(), text, name)))
         signature = hmac.digest(hmac.digest(salted, b"Server Key", name), text, name)
-        assert self.exchange(f"{final},p={base64.b64encode(proof).decode()}") == "v=" + base64.b64encode(signature).decode()
+        server_final = self.exchange(f"{final},p={base64.b64encode(proof).decode()}")
+        assert server_final == "v=" + base64.b64encode(signature).decode()
 
     def enter(self, user, password):
         if self.mechanism == "PLAIN":
@@ -153,14 +154,16 @@ def test_permissions_are_checked_and_audited_topic_by_topic():
         admin, node = c.leader().conn(), c.followers()[0]
         for topic in ("shop.old", "prices", "salaries"):
             admin.call("HF.TOPIC", "CREATE", topic)
-        admin.call("ACL", "SETUSER", "shop", "on", ">pw", "~topic:shop.*", "%R~topic:prices", "~group:shop", "~txn:shop",
-                   "+hf.produce", "+hf.fetch", "+hf.group", "+hf.topic", "-hf.topic|delete")
+        admin.call("ACL", "SETUSER", "shop", "on", ">pw", "~topic:shop.*", "%R~topic:prices", "~group:shop",
+                   "~txn:shop", "+hf.produce", "+hf.fetch", "+hf.group", "+hf.topic", "-hf.topic|delete")
         k = Login(node, "SCRAM-SHA-512").enter("shop", "pw")
 
         assert create(k, new("shop.new"), new("other"), new("shop.old")) == [0, 29, 36]
         assert sorted(k.metadata()[2]) == ["prices", "shop.new", "shop.old"]
         assert {name: t[0] for name, t in k.metadata("salaries", "absent", create=True)[2].items()} == {
             "salaries": 29, "absent": 29}
+        *_, topics, of_cluster = k.ask(METADATA, 8, [("prices",)], False, True, True)
+        assert (topics[0][-1], of_cluster) == (1 << 3 | 1 << 8 | 1 << 10, 1 << 8 | 1 << 12)  # authorized operations
         assert [k.produce(t, 0, batch([b"x"]))[0] for t in ("shop.new", "prices", "salaries")] == [0, 29, 29]
         assert [k.fetch(t, 0, 0)[0] for t in ("shop.new", "prices", "salaries")] == [0, 0, 29]
         described = k.ask(DESCRIBE, 0, [(TOPIC, "prices", None), (TOPIC, "salaries", None), (BROKER, "1", None)])[1]
@@ -170,7 +173,8 @@ def test_permissions_are_checked_and_audited_topic_by_topic():
         assert k.ask(TRIM, 0, [("prices", [(0, 0)]), ("shop.new", [(0, 1)])], 1000)[1] == [
             ("prices", [(0, -1, 29)]), ("shop.new", [(0, 1, 0)])]
         assert k.ask(DELETE, 0, ["shop.old"], 1000) == ([("shop.old", 29)],)
-        assert [k.ask(JOIN_GROUP, 4, g, 10000, 10000, "", "consumer", [("range", b"")])[1] for g in ("shop", "hr")] == [79, 30]
+        assert [k.ask(JOIN_GROUP, 4, g, 10000, 10000, "", "consumer", [("range", b"")])[1]
+                for g in ("shop", "hr")] == [79, 30]
         assert [k.ask(INIT_PRODUCER_ID, 0, name, 10000)[1] for name in ("shop", "hr")] == [0, 53]
 
         admin.call("ACL", "SETUSER", "shop", "+hf.topic|delete", "~topic:prices")
@@ -188,8 +192,10 @@ def test_permissions_are_checked_and_audited_topic_by_topic():
 
         wait_for("the audit log", lambda: len(events("topics")) == 4)
         assert [(e["user"], e["command"], e["objects"], e["result"], e["index"] > 0) for e in events("topics")] == [
-            ("shop", "hf.topic|create", ["shop.new"], "ok", True), ("shop", "hf.topic|create", ["shop.old"], "failed", True),
-            ("shop", "hf.topic|trim", ["shop.new"], "ok", True), ("shop", "hf.topic|delete", ["shop.old"], "ok", True)]
+            ("shop", "hf.topic|create", ["shop.new"], "ok", True),
+            ("shop", "hf.topic|create", ["shop.old"], "failed", True),
+            ("shop", "hf.topic|trim", ["shop.new"], "ok", True),
+            ("shop", "hf.topic|delete", ["shop.old"], "ok", True)]
         assert [(e["user"], e["result"]) for e in events("login")] == [("shop", "ok")]
         assert (events("denied")[0]["command"], events("denied")[0]["objects"]) == ("hf.topic|create", ["topic:other"])
         admin.close()

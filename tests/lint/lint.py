@@ -77,7 +77,7 @@ LAYERS = {
         "client": "acl audit command local tls",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify",
-        "kafka": "acl audit batch broker client command dispatch group local topic transaction",
+        "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",
         "http": "audit command local tls uv",
         "ui": "command http redis uv",
     },

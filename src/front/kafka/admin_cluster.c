@@ -1,5 +1,5 @@
 /* admin_cluster.c: DescribeCluster. Like Metadata, it first makes sure that this node still has its leader. */
-#include "kafka/api.h"
+#include "kafka/rights.h"
 
 struct request {
     bool wants_operations;
@@ -36,6 +36,8 @@ static void respond(struct hf_kafka_call *call)
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
     struct response *response = call->response;
 
+    if (((const struct request *)call->request)->wants_operations)
+        response->operations = hf_kafka_cluster_operations(call);
     response->id = cluster->id;
     response->controller = cluster->leader;
     HF_KAFKA_MAKE(call, response->brokers, cluster->brokers.n, broker_schema);

@@ -116,12 +116,15 @@ static void read_member(struct hf_kafka_call *call, struct member *member)
 
 static void finish_describe(struct hf_kafka_call *call)
 {
+    const struct request *request = call->request;
     struct response *response = call->response;
 
     hf_kafka_read_array(call);
     for (uint32_t i = 0; i < response->groups.n; i++) {
         struct group *group = &response->groups.at[i];
 
+        if (request->wants_operations)
+            group->operations = hf_kafka_group_operations(call, group->name);
         if (group->error != HF_KAFKA_NONE)
             continue;
         hf_kafka_read_array(call);

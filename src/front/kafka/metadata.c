@@ -165,6 +165,18 @@ static void read_topic(struct hf_kafka_call *call, struct topic *t)
     HF_KAFKA_MAKE(call, t->partitions, n_partitions, partition_schema);
 }
 
+/* kafka-python asks for these, and cannot read the value that stands for "omitted". */
+static void describe_operations(struct hf_kafka_call *call)
+{
+    const struct request *request = call->request;
+    struct response *response = call->response;
+
+    if (request->wants_cluster_operations)
+        response->operations = hf_kafka_cluster_operations(call);
+    for (uint32_t i = 0; request->wants_topic_operations && i < response->topics.n; i++)
+        response->topics.at[i].operations = hf_kafka_topic_operations(call, response->topics.at[i].name);
+}
+
 static void describe_cluster(struct hf_kafka_call *call)
 {
     const struct hf_kafka_cluster *cluster = hf_kafka_cluster(call);
@@ -186,6 +198,7 @@ static void describe_cluster(struct hf_kafka_call *call)
     for (struct topic *t = response->topics.at; t < response->topics.at + response->topics.n; t++)
         for (model.index = 0; (uint32_t)model.index < t->partitions.n; model.index++)
             t->partitions.at[model.index] = model;
+    describe_operations(call);
 }
 
 static void respond(struct hf_kafka_call *call)

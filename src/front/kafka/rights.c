@@ -65,3 +65,79 @@ void hf_kafka_refresh_rights(struct hf_kafka_call *call, hf_kafka_step *next)
     words[0] = words[1] = hf_slice_str("auth");
     hf_kafka_admit(call, hf_command_find(words[0]), (struct hf_args){words, 2}, next);
 }
+
+/* ---- authorized operations ------------------------------------------------------------------------ */
+
+/* Kafka's numbers, as bits. */
+enum {
+    READ = 1 << 3,
+    WRITE = 1 << 4,
+    CREATE = 1 << 5,
+    DELETE = 1 << 6,
+    ALTER = 1 << 7,
+    DESCRIBE = 1 << 8,
+    DESCRIBE_CONFIGS = 1 << 10,
+    ALTER_CONFIGS = 1 << 11,
+    IDEMPOTENT_WRITE = 1 << 12,
+};
+
+struct operation {
+    int32_t bits;
+    unsigned access;
+    const char *command;
+};
+
+static int32_t allowed_of(struct hf_kafka_call *call, const struct operation *o, const char *prefix,
+                          struct hf_slice name)
+{
+    int32_t bits = 0;
+
+    for (; o->command != NULL; o++)
+        if (check(call, o->command, prefix, name, o->access, false))
+            bits |= o->bits;
+    return bits;
+}
+
+int32_t hf_kafka_topic_operations(struct hf_kafka_call *call, struct hf_slice name)
+{
+    static const struct operation operations[] = {
+        {READ, HF_ACCESS_READ, "hf.fetch"},
+        {WRITE, HF_ACCESS_WRITE, "hf.produce"},
+        {CREATE, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|create"},
+        {DELETE, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|delete"},
+        {ALTER | ALTER_CONFIGS, HF_ACCESS_READ | HF_ACCESS_WRITE, "hf.topic|alter"},
+        {DESCRIBE, HF_KAFKA_DESCRIBE, "_metadata"},
+        {DESCRIBE_CONFIGS, HF_ACCESS_READ, "hf.topic|describe"},
+        {0},
+    };
+
+    return allowed_of(call, operations, "topic:", name);
+}
+
+int32_t hf_kafka_group_operations(struct hf_kafka_call *call, struct hf_slice name)
+{
+    static const struct operation operations[] = {
+        {READ, HF_ACCESS_WRITE, "hf.group|commit"},
+        {DELETE, HF_ACCESS_WRITE, "hf.group|delete"},
+        {DESCRIBE, HF_ACCESS_READ, "hf.group|describe"},
+        {0},
+    };
+
+    return allowed_of(call, operations, "group:", name);
+}
+
+static bool holds(const struct hf_kafka_call *call, const char *command)
+{
+    const struct hf_login *login = &call->session->login;
+    struct hf_slice name = hf_slice_str(command);
+
+    return may_all(login) ||
+           hf_rights_allow(login->user, hf_command_find_full(name), &(struct hf_args){&name, 1}, NULL);
+}
+
+int32_t hf_kafka_cluster_operations(struct hf_kafka_call *call)
+{
+    return DESCRIBE | (holds(call, "config|get") ? DESCRIBE_CONFIGS : 0) |
+           (holds(call, "hf.produce") ? IDEMPOTENT_WRITE : 0) |
+           (hf_kafka_topic_operations(call, hf_slice_str("*")) & CREATE);
+}

@@ -25,6 +25,10 @@ bool hf_kafka_seems_allowed(struct hf_kafka_call *call, const char *command, con
 bool hf_kafka_sees(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name);
 /* The same as hf_kafka_may for a public command without keys, such as "config|get". */
 bool hf_kafka_may_run(struct hf_kafka_call *call, const char *command);
+/* Return what the user may do, as the bits of a response's "authorized operations". */
+int32_t hf_kafka_topic_operations(struct hf_kafka_call *call, struct hf_slice name);
+int32_t hf_kafka_group_operations(struct hf_kafka_call *call, struct hf_slice name);
+int32_t hf_kafka_cluster_operations(struct hf_kafka_call *call);
 /* Ends a step. Runs `next` when this node knows all permissions that were changed before the request; immediately on
  * the leader. */
 void hf_kafka_refresh_rights(struct hf_kafka_call *call, hf_kafka_step *next);
