@@ -74,7 +74,7 @@ START_TEST(test_a_new_leader_starts_all_sessions_anew)
     story_run(s, SESSION_MS - 1000);
     keep_alive(s, &m, 2, 2 * SESSION_MS);
     story_run(s, SESSION_MS + 1000);
-    ck_assert_str_eq(topics_ask(s, 1, "_group-list 0"), "[[g Empty consumer 0 0]]");
+    ck_assert_str_eq(topics_ask(s, 1, "_group-list"), "[[g Empty consumer]]");
     story_end(s);
 }
 END_TEST

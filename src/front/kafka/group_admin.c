@@ -202,7 +202,6 @@ static void finish_list(struct hf_kafka_call *call)
         group->name = hf_kafka_read_bytes(call);
         group->state = hf_kafka_read_bytes(call);
         group->type = hf_kafka_read_bytes(call);
-        hf_kafka_read_skip(call, 2);
         response->groups.n +=
             is_wanted(call->request, group->state) && hf_kafka_sees(call, "_group-list", "group:", group->name);
     }
@@ -223,7 +222,6 @@ static void start_list(struct hf_kafka_call *call)
         hf_kafka_respond(call);
     } else {
         hf_kafka_word_str(call, "_group-list");
-        hf_kafka_word_int(call, 0);
         hf_kafka_submit_unchecked(call, finish_list);
     }
 }

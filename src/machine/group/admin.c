@@ -1,8 +1,11 @@
-/* admin.c: DescribeGroups, ListGroups and DeleteGroups. */
+/* admin.c: DescribeGroups, ListGroups and DeleteGroups, and the lag of all groups for metrics. */
 #include "group/handlers.h"
 
 #include "base/mem.h"
 #include "group/rebalance.h"
+#include "topic/topic.h"
+
+#define LAGS_WORK_SOFT 500u /* groups and offsets in one reply */
 
 /* As in Kafka, only a stable group has a protocol, metadata and assignments to show. */
 static void describe(const struct group *g, struct hf_reply *out)
@@ -51,19 +54,48 @@ void group_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     struct hf_slice *names = group_all_names(cx->store, &bytes, &n);
     struct group g;
 
+    (void)args;
     hf_reply_array(out, (uint32_t)n);
     for (size_t i = 0; i < n && !hf_read_is_too_long(cx, out, start); i++) {
         group_open_to_read(&g, cx->store, names[i]);
-        hf_reply_array(out, 5);
+        hf_reply_array(out, 3);
         hf_reply_bulk(out, g.name);
         hf_reply_bulk_str(out, group_state_name(&g));
         hf_reply_bulk(out, group_text(&g.type));
-        hf_reply_int(out, g.n_members);
-        hf_reply_int(out, group_word_int(args, 1) != 0 ? group_lag(&g) : 0);
         group_close(&g);
     }
     hf_free(names);
     hf_buf_free(&bytes);
+}
+
+void group_read_lags(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    uint64_t cursor = (uint64_t)group_word_int(args, 1), work = 0;
+    unsigned outer = hf_broker_enter(cx->store);
+    struct hf_buf names = {0};
+    struct group g;
+    uint32_t n = 0;
+    size_t mark;
+
+    hf_reply_array(out, 2);
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    do {
+        names.len = 0;
+        cursor = hf_store_items_visit(cx->store, GROUP_KEY_TICKS, cursor, 1, group_collect_name, &names);
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0; n++) {
+            group_open_to_read(&g, cx->store, hf_read_slice(&in));
+            hf_reply_array(out, 3);
+            hf_reply_bulk(out, g.name);
+            hf_reply_int(out, g.n_members);
+            hf_reply_int(out, group_lag(&g));
+            work += 1 + group_offsets_count(&g);
+            group_close(&g);
+        }
+    } while (cursor != 0 && work < LAGS_WORK_SOFT);
+    hf_reply_end(out, mark, n);
+    hf_reply_int(out, (int64_t)cursor);
+    hf_buf_free(&names);
+    hf_store_select(cx->store, outer);
 }
 
 void group_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)

@@ -24,8 +24,7 @@
  *         In the order of the words; with all = 1, every offset of the group, sorted by topic and partition.
  *   READ  _group-describe group...
  *           -> [[error, state, type, protocol, [[member, instance, client, host, metadata, assignment]...]]...]
- *   READ  _group-list with-lag                                    -> [[group, state, type, members, lag]...]
- *         Sorted by name. The lag is 0 unless with-lag is 1.
+ *   READ  _group-list                                             -> [[group, state, type]...], sorted by name
  *   WRITE _group-delete group...                                  -> [error...]
  *
  * For the leader:
@@ -38,6 +37,8 @@
  *           -> [since, more, [[group, generation, [[member, stamp, session-ms]...]]...]]
  *         The groups that changed after `since`, which is 0 or the result of the previous call. Members that are
  *         waiting for a response are omitted. With more = 1, call it again.
+ *   READ  _group-lags cursor                                      -> [[[group, members, lag]...], cursor]
+ *         A part of all groups, so that writes do not wait for long. The first and the last cursor are 0.
  *   WRITE _group-expel group generation (member stamp)...         -> the number of members removed
  *         Skips a member whose stamp has changed, which it does with every sign of life in the log.
  *

@@ -63,7 +63,7 @@ int64_t group_lag(const struct group *g);
 /* ---- admin.c ------------------------------------------------------------------------------------- */
 
 group_apply_fn group_apply_delete;
-group_read_fn group_read_describe, group_read_list;
+group_read_fn group_read_describe, group_read_list, group_read_lags;
 
 /* ---- timeouts.c ---------------------------------------------------------------------------------- */
 

@@ -166,7 +166,7 @@ enum hf_kafka_error group_delete(struct group *g)
     return HF_KAFKA_NONE;
 }
 
-static bool collect_name(void *data, const struct hf_item *item)
+bool group_collect_name(void *data, const struct hf_item *item)
 {
     hf_buf_put_slice(data, item->name);
     return true;
@@ -197,7 +197,8 @@ struct hf_slice *group_all_names(struct hf_store *store, struct hf_buf *names, s
     unsigned outer = hf_store_selected(store);
 
     hf_store_select(store, HF_DATABASE_BROKER);
-    hf_store_items_walk(store, GROUP_KEY_TICKS, 0, hf_store_items(store, GROUP_KEY_TICKS), false, collect_name, names);
+    hf_store_items_walk(store, GROUP_KEY_TICKS, 0, hf_store_items(store, GROUP_KEY_TICKS), false, group_collect_name,
+                        names);
     hf_store_select(store, outer);
     return group_sorted(names, n);
 }
@@ -290,7 +291,7 @@ bool group_members_next(const struct group *g, struct group_members *it)
 
     if (!it->is_started) {
         it->is_started = true;
-        hf_store_items_visit(g->store, group_key(g, "mm", &key), 0, UINT64_MAX, collect_name, &it->ids);
+        hf_store_items_visit(g->store, group_key(g, "mm", &key), 0, UINT64_MAX, group_collect_name, &it->ids);
     }
     while (it->at < it->ids.len) {
         struct hf_slice id = hf_slice(it->ids.data + it->at + 4, hf_load_u32(it->ids.data + it->at));

@@ -122,6 +122,8 @@ struct hf_slice group_extra_get(const struct group *g, enum group_extra kind, st
 /* An empty value deletes. */
 void group_extra_put(struct group *g, enum group_extra kind, struct hf_slice name, struct hf_slice value);
 
+/* An hf_store_item_cb that appends the name to a buffer with hf_buf_put_slice. */
+bool group_collect_name(void *data, const struct hf_item *item);
 /* Returns the names of all groups in byte order. They point into `names`; the caller frees both. */
 struct hf_slice *group_all_names(struct hf_store *store, struct hf_buf *names, size_t *n);
 /* Returns a sorted array of the slices in a buffer filled by hf_buf_put_slice. */

@@ -36,7 +36,9 @@ struct hf_broker_metrics {
     struct hf_counter *appended_records, *appended_bytes, *fetched_records, *fetched_bytes;
     struct hf_feed_listener listener;
     struct hf_duty duty;
-    uint64_t began_ms; /* of its round */
+    uint64_t began_ms;    /* of its round */
+    struct hf_buf groups; /* the rows of _group-lags so far */
+    uint32_t n_groups;
 };
 
 struct hf_broker {

@@ -60,7 +60,7 @@ static void put_value(struct hf_reader *in)
 /* Words are separated by spaces, and '' is the empty word. */
 __attribute__((format(printf, 1, 2))) static const char *ask(const char *format, ...)
 {
-    struct hf_slice words[40];
+    struct hf_slice words[80];
     struct hf_args args = {words, 0};
     struct hf_reader reply;
     char line[6000], *rest = line;
@@ -158,7 +158,7 @@ START_TEST(test_members_that_start_together_share_the_first_generation)
     HAS("[$2 '' m2]", "_group-joined g $1 '' 1");
     ASK("[0 consumer range '']", "_group-sync g $1 '' 1 consumer range $2 B stranger C");
     ASK("[0 consumer range B]", "_group-sync g $2 '' 1 '' ''");
-    ASK("[[g Stable consumer 2 0]]", "_group-list 1");
+    ASK("[[g Stable consumer]]", "_group-list");
 }
 END_TEST
 
@@ -225,7 +225,7 @@ START_TEST(test_invalid_requests_create_nothing)
     ASK("25", "_group-heartbeat g stranger '' 1");
     ASK("[0 [25]]", "_group-leave g stranger ''");
     ASK("[3 3 12]", "_group-commit g '' '' -1 -1 none 0 1 -1 '' t 2 1 -1 '' t 0 1 -1 %04097d", 0);
-    ASK("[]", "_group-list 0");
+    ASK("[]", "_group-list");
     ASK("[[0 Dead '' '' []]]", "_group-describe g");
     ASK("[-1 '' []]", "_group-due 0 ''");
 }
@@ -297,7 +297,7 @@ START_TEST(test_an_expulsion_spares_a_member_that_has_been_heard_since)
     ASK("1", "_group-expel g 1 $2 %lld", stamp_of("[$2 "));
     ASK("27", "_group-heartbeat g $1 '' 1");
     ASK("1", "_group-expel g 1 $1 %lld", stamp_of("[$1 "));
-    ASK("[[g Empty consumer 0 0]]", "_group-list 0");
+    ASK("[[g Empty consumer]]", "_group-list");
 }
 END_TEST
 
@@ -351,7 +351,7 @@ START_TEST(test_offsets_do_not_apply_to_a_new_topic_of_the_same_name)
     ASK("[[t 0 0 -1 -1 '']]", "_group-offsets g 0 0 t 0");
     ASK("[]", "HF.GROUP OFFSETS g");
     pass(HOUR_MS);
-    ASK("[]", "_group-list 0");
+    ASK("[]", "_group-list");
 }
 END_TEST
 
@@ -365,12 +365,12 @@ START_TEST(test_offsets_expire_a_week_after_the_last_use)
     pass(167 * HOUR_MS);
     ASK("1", "HF.GROUP OFFSET idle t 0");
     pass(HOUR_MS);
-    ASK("[[g Stable consumer 2 0] [longer Empty '' 0 0] [redis Empty '' 0 0]]", "_group-list 0");
+    ASK("[[g Stable consumer] [longer Empty ''] [redis Empty '']]", "_group-list");
     ASK("[0 [0 0]]", "_group-leave g $1 '' $2 ''");
     pass(167 * HOUR_MS);
-    ASK("[[g Empty consumer 0 0] [redis Empty '' 0 0]]", "_group-list 0");
+    ASK("[[g Empty consumer] [redis Empty '']]", "_group-list");
     pass(HOUR_MS);
-    ASK("[[redis Empty '' 0 0]]", "_group-list 0");
+    ASK("[[redis Empty '']]", "_group-list");
 }
 END_TEST
 
@@ -388,6 +388,32 @@ START_TEST(test_resets_stay_within_the_partition)
     HAS("NOTOPIC", "HF.GROUP RESET g t PARTITION 2 END");
     ASK("[]", "HF.GROUP LIST other");
     ASK("2", "HF.GROUP DELETE g TOPIC t");
+}
+END_TEST
+
+/* The deadlines of groups change between the parts. */
+START_TEST(test_lags_come_in_parts_with_each_group_once)
+{
+    long long cursor = 0;
+    int n_parts = 0, seen[300] = {0};
+
+    ask("HF.PRODUCE t PARTITION 1 VALUE v");
+    for (int i = 0; i < 300; i++)
+        ASK("[0 0]", "HF.GROUP RESET g%d t FIRST", i);
+    do {
+        const char *reply = ask("_group-lags %lld", cursor);
+
+        cursor = strtoll(strrchr(reply, ' '), NULL, 10);
+        for (char *at = strchr(reply, 'g'); at; at = strchr(at, 'g')) {
+            seen[strtol(at + 1, &at, 10)]++;
+            ck_assert_mem_eq(at, " 0 1]", 5);
+        }
+        pass(HOUR_MS);
+        n_parts++;
+    } while (cursor != 0);
+    ck_assert_int_gt(n_parts, 1);
+    for (int i = 0; i < 300; i++)
+        ck_assert_int_eq(seen[i], 1);
 }
 END_TEST
 
@@ -433,6 +459,7 @@ int main(void)
     tcase_add_test(tc, test_offsets_do_not_apply_to_a_new_topic_of_the_same_name);
     tcase_add_test(tc, test_offsets_expire_a_week_after_the_last_use);
     tcase_add_test(tc, test_resets_stay_within_the_partition);
+    tcase_add_test(tc, test_lags_come_in_parts_with_each_group_once);
     tcase_add_test(tc, test_a_commit_is_atomic_with_keys);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);
