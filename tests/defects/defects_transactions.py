@@ -49,6 +49,7 @@ defect("offsets-of-a-former-member", "", "TxnOffsetCommit accepts offsets from a
        case="schedules test_offsets_are_unstable_until_their_transaction_ends")
 
 defect("new-instance-keeps-the-epoch", "", "a new instance of a transactional producer does not fence the old one",
-       (STATE, "        t->current.epoch++;\n", "        t->current.epoch += !$new-instance-keeps-the-epoch;\n"),
+       (STATE, "        t->current.epoch++;\n",
+        "        if (!$new-instance-keeps-the-epoch)\n            t->current.epoch++;\n"),
        case="schedules test_a_new_instance_fences_the_old_one",
        jepsen="--workload broker --faults pause")
