@@ -22,6 +22,15 @@ struct fetch {
     int64_t covered; /* the offset after the last piece */
 };
 
+/* The caller cuts a block, so the first one of a partition need not fit. A later one must, or the next fetch would load
+ * it again. */
+static bool fits(const struct fetch *f, int64_t bytes, bool is_block)
+{
+    if (is_block && f->loaded >= LOADED_MAX)
+        return false;
+    return is_block && f->covered == f->from ? f->room > 0 : bytes <= f->room;
+}
+
 /* Accounts for a piece with these offsets. Returns false if it is not wanted. */
 static bool takes(struct fetch *f, int64_t first, int64_t last, int64_t n_records, int64_t bytes, bool is_block)
 {
@@ -29,10 +38,9 @@ static bool takes(struct fetch *f, int64_t first, int64_t last, int64_t n_record
 
     if (first >= f->until)
         return false;
-    /* An estimate of the part that counts. The caller cuts a block, so it need not fit. */
-    if (is_block)
+    if (is_block) /* an estimate of the part that counts */
         bytes = (int64_t)((double)bytes * ((double)(end - start) / (double)(last + 1 - first))) + 1;
-    if (f->count <= 0 || (f->bytes != 0 && (f->room <= 0 || (is_block ? f->loaded >= LOADED_MAX : bytes > f->room)))) {
+    if (f->count <= 0 || (f->bytes != 0 && !fits(f, bytes, is_block))) {
         f->is_ready = true;
         f->count = 0;
         return false;

@@ -55,6 +55,19 @@ START_TEST(test_range_and_limits)
 }
 END_TEST
 
+START_TEST(test_a_fetch_ends_with_a_whole_block)
+{
+    set_cluster("topic-block-bytes", "200");
+    expect("OK", "HF.TOPIC CREATE t");
+    for (int i = 0; i < 9; i++)
+        append("a"); /* three batches and 207 bytes in each block */
+    run("_fetch 0 0 0 1000 t 0 0 600");
+    ck_assert_uint_eq(count_batches(0), 6);
+    run("_fetch 0 0 0 1000 t 0 8 100 t 0 0 100");
+    ck_assert_uint_eq(count_batches(1), 3);
+}
+END_TEST
+
 static bool is_reported(const char *topic, uint32_t partition)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&fx.feed.records));
@@ -194,6 +207,7 @@ END_TEST
 void add_fetch_tests(TCase *tc)
 {
     tcase_add_test(tc, test_range_and_limits);
+    tcase_add_test(tc, test_a_fetch_ends_with_a_whole_block);
     tcase_add_test(tc, test_waiting);
     tcase_add_loop_test(tc, test_transactions, 0, 2);
     tcase_add_loop_test(tc, test_search_by_timestamps_that_rise_and_fall, 0, 2);
