@@ -134,7 +134,8 @@ def batch(records, producer=-1, epoch=-1, sequence=-1, attributes=0, timestamp=1
     data = b""
     for delta, record in enumerate(records):
         parts = record if isinstance(record, tuple) else (None, record)
-        body = b"\0\0" + zigzag(delta) + b"".join(zigzag(-1) if p is None else zigzag(len(p)) + p for p in parts) + b"\0"
+        fields = b"".join(zigzag(-1) if p is None else zigzag(len(p)) + p for p in parts)
+        body = b"\0\0" + zigzag(delta) + fields + b"\0"
         data += zigzag(len(body)) + body
     data = struct.pack(">hiqqqhii", attributes, len(records) - 1, timestamp, timestamp, producer, epoch, sequence,
                        len(records)) + data

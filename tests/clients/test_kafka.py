@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""Kafka's clients with their default settings: kcat, confluent-kafka, two versions of kafka-python, and kafkajs.
+Needs kcat, python3-kafka, node and (once) npm install in this folder. KAFKA_PYTHON names an interpreter that has
+confluent-kafka and kafka-python. The tests of the Java client run only if KAFKA_CLASSPATH names its jar files.
+Run: HOLDFASTD=build/holdfastd tests/clients/test_kafka.py [part of a test's name ...]
+
+A producer sends each line of its input, a number, as key and value, and prints "acked N" or "failed N". A consumer
+joins the group of the topic's name, and prints "assigned" after each rebalance and "got PARTITION OFFSET N"."""
+import os
+import shutil
+import subprocess
+import sys
+import threading
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+from harness import Cluster, PATIENCE, Skip, run_tests, wait_for  # noqa: E402
+from kafka_wire import Kafka  # noqa: E402
+from test_clients import debian_python  # noqa: E402
+
+PARTITIONS = 3
+OFFSET_FETCH = 9
+
+
+def recent_python():
+    if not os.environ.get("KAFKA_PYTHON"):
+        raise Skip("KAFKA_PYTHON does not name an interpreter with confluent-kafka and kafka-python")
+    return os.environ["KAFKA_PYTHON"]
+
+
+def java():
+    if not os.environ.get("KAFKA_CLASSPATH"):
+        raise Skip("KAFKA_CLASSPATH does not name the jar files of Kafka's Java client")
+    return ["java", "-XX:TieredStopAtLevel=1", "-cp", os.environ["KAFKA_CLASSPATH"], "KafkaTest.java"]
+
+
+def kcat(c, *args):
+    if shutil.which("kcat") is None:
+        raise Skip("no kcat here: apt-get install kcat")
+    return ["kcat", "-b", c.bootstrap(), *args]
+
+
+def run(command, text=None):
+    p = subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE * 4, cwd=HERE)
+    assert p.returncode == 0, (command, p.stdout[-3000:], p.stderr[-3000:])
+    return p.stdout
+
+
+class Program:
+    def __init__(self, command):
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT, text=True, cwd=HERE)
+        self.lines = []
+        self.reader = threading.Thread(target=self.lines.extend, args=(self.process.stdout,), daemon=True)
+        self.reader.start()
+
+    def numbers(self, word):
+        return [tuple(map(int, line.split()[1:])) for line in self.lines[:] if line.startswith(word + " ")]
+
+    def remarks(self):
+        routine = ("acked ", "got ", "% Reached end")
+        return "".join(line for line in self.lines[:] if not line.startswith(routine))[-3000:]
+
+
+class Pair:
+    """A producer and a consumer of one library, on a topic of their own."""
+
+    def __init__(self, topic, producer, consumer, is_idempotent=False, joins_again=False):
+        self.topic, self.commands = topic, (producer, consumer)
+        self.is_idempotent, self.joins_again = is_idempotent, joins_again
+        self.producer = self.consumer = None
+        self.n_sent = 0
+
+    @staticmethod
+    def of(c, topic, program, **traits):
+        return Pair(topic, *([*program, role, c.bootstrap(), topic] for role in ("produce", "consume")), **traits)
+
+    def start(self, c):
+        c.leader().call("HF.TOPIC", "CREATE", self.topic, "PARTITIONS", PARTITIONS)
+        self.producer, self.consumer = map(Program, self.commands)
+
+    def values(self):
+        return [value for _, _, value in self.consumer.numbers("got")]
+
+    def send(self):
+        """The padding is for kcat, which reads its input in blocks."""
+        assert self.producer.process.poll() is None and self.consumer.process.poll() is None, f"{self.topic} has ended"
+        if self.n_sent - max(self.values(), default=0) < 200:
+            print(f"{self.n_sent:0200}", file=self.producer.process.stdin, flush=True)
+            self.n_sent += 1
+
+    def finish(self):
+        self.producer.process.stdin.close()
+        assert self.producer.process.wait(PATIENCE * 2) == 0, self.topic
+        self.producer.reader.join()
+        failed = {n for n, in self.producer.numbers("failed")}
+        assert not (failed and self.is_idempotent), (self.topic, failed)
+        wait_for(f"all records of {self.topic}", lambda: set(range(self.n_sent)) - failed <= set(self.values()))
+
+    def has_committed(self, c):
+        kafka = Kafka(c.leader().kafka_port)
+        topics, = kafka.ask(OFFSET_FETCH, 1, self.topic, [(self.topic, range(PARTITIONS))])
+        kafka.close()
+        return sum(max(offset, 0) for _, offset, _, _ in topics[0][1]) == len(set(self.consumer.numbers("got")))
+
+    def check(self):
+        got = self.consumer.numbers("got")
+        if self.joins_again:  # and continues at its committed offsets
+            got = list(dict.fromkeys(got))
+        for partition in range(PARTITIONS):
+            offsets, values = ([record[i] for record in got if record[0] == partition] for i in (1, 2))
+            assert offsets == list(range(len(offsets))), f"{self.topic} has skipped or repeated an offset: {offsets}"
+            assert not self.is_idempotent or values == sorted(set(values)), (self.topic, values)
+        n_assignments = sum("assigned" in line for line in self.consumer.lines)
+        assert n_assignments == 1 or self.joins_again, f"{self.topic} has had a rebalance"
+
+
+def through_failovers(c, n_failovers, pairs):
+    def flow():
+        """Until every consumer has received records that were sent after this call."""
+        marks = [pair.n_sent + 20 for pair in pairs]
+
+        def have_arrived():
+            for pair in pairs:
+                pair.send()
+            return all(max(pair.values(), default=0) >= mark for pair, mark in zip(pairs, marks))
+        wait_for("records to flow", have_arrived, PATIENCE * 3, every=0.05)
+    try:
+        for pair in pairs:
+            pair.start(c)
+        flow()
+        for _ in range(n_failovers):
+            killed = c.leader()
+            for pair in pairs * 10:  # some are in flight
+                pair.send()
+            killed.kill()
+            flow()
+            killed.start().wait_ready()
+        for pair in pairs:
+            pair.finish()
+        for pair in pairs:
+            wait_for(f"{pair.topic} to commit its offsets", lambda: pair.has_committed(c), every=0.2)
+            pair.check()
+        c.same_digest()
+    except Exception:
+        for pair in filter(lambda p: p.consumer, pairs):
+            print(f"--- {pair.topic}: sent {pair.n_sent}, received {len(pair.values())}", pair.producer.remarks(),
+                  pair.consumer.remarks(), sep="\n", file=sys.stderr)
+        raise
+    finally:
+        for program in filter(None, (program for pair in pairs for program in (pair.producer, pair.consumer))):
+            program.process.kill()
+
+
+def test_failover_of_debians_clients_and_kafkajs():
+    """kafkajs looks for the coordinator only when it joins. After its retries it joins as a new member, which has to
+    wait for the session timeout of the former one: 30 seconds."""
+    with Cluster(3).with_kafka() as c:
+        consumer = kcat(c, "-G", "kcat", "-X", "auto.offset.reset=earliest", "-u", "-f", r"got %p %o %s\n", "kcat")
+        through_failovers(c, 1, [
+            Pair("kcat", kcat(c, "-P", "-t", "kcat"), consumer),
+            Pair.of(c, "python3-kafka", [debian_python("kafka", "python3-kafka"), "kafka_test.py", "kafka-python"]),
+            Pair.of(c, "kafkajs", ["node", "kafka_test.js"], joins_again=True)])
+
+
+def test_failover_of_recent_python_clients():
+    python = recent_python()
+    with Cluster(3).with_kafka() as c:
+        through_failovers(c, 2, [
+            Pair.of(c, library, [python, "kafka_test.py", library], is_idempotent=library.endswith("idempotent"))
+            for library in ("confluent", "confluent-idempotent", "kafka-python")])
+
+
+def test_failover_of_java():
+    program = java()
+    with Cluster(3).with_kafka() as c:
+        through_failovers(c, 2, [Pair.of(c, "java", program, is_idempotent=True)])
+
+
+def test_kcat_with_every_codec():
+    with Cluster(1).with_kafka() as c:
+        lines = [f"key{i}:{'value' * 20}{i}" for i in range(5000)] + ["deleted:"]
+        for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
+            run(kcat(c, "-P", "-t", codec, "-z", codec, "-K:", "-Z", "-H", "origin=test"), "\n".join(lines) + "\n")
+            read = run(kcat(c, "-C", "-t", codec, "-e", "-X", "fetch.wait.max.ms=10", "-f", r"%k:%s %h\n"))
+            assert read.splitlines() == [f"{line} origin=test" for line in lines], codec
+            assert run(kcat(c, "-C", "-t", codec, "-o", "-2", "-c", "1", "-f", "%o %k")) == "4999 key4999"
+            assert run(kcat(c, "-Q", "-t", f"{codec}:0:1")).split() == [codec, "[0]", "offset", "0"]
+        assert 'topic "zstd" with 1 partitions' in run(kcat(c, "-L"))
+
+
+def test_tour_of_kafkajs():
+    with Cluster(3).with_kafka() as c:
+        run(["node", "kafka_test.js", "tour", c.bootstrap(), "tour"])
+
+
+def test_tour_of_java():
+    program = java()
+    with Cluster(3).with_kafka() as c:
+        run([*program, "tour", c.bootstrap(), "tour"])
+
+
+if __name__ == "__main__":
+    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")])
