@@ -70,23 +70,6 @@ static const char *dir_of(const struct hf_fill *f)
     return hf_records_dir(f->s->config.records);
 }
 
-/* Returns the size of a segment's file, or 0 after an error. */
-static uint64_t measure_file(const struct hf_fill *f, uint64_t segment, bool is_synced)
-{
-    struct hf_fs *fs = f->s->env->fs;
-    char *path = hf_segment_path(dir_of(f), segment);
-    struct hf_file *file;
-    uint64_t size = 0;
-
-    if (fs->open(fs, path, is_synced ? HF_FS_WRITE : HF_FS_READ, &file) == 0) {
-        if (fs->size(fs, file, &size) != 0 || (is_synced && fs->sync(fs, file) != 0))
-            size = 0;
-        fs->close(fs, file);
-    }
-    hf_free(path);
-    return size;
-}
-
 static void list_incoming_run(struct hf_job *job)
 {
     struct hf_fill *f = job->data;
@@ -117,7 +100,7 @@ static void trust_run(struct hf_job *job)
         const struct hf_block *b = &f->own.blocks[i];
 
         if (i == 0 || b->segment != b[-1].segment)
-            size = measure_file(f, b->segment, false);
+            size = hf_snapshots_measure_segment(f->s, b->segment, false);
         if (b->position + b->length <= size)
             add_known(f, b);
     }
@@ -134,7 +117,7 @@ static bool make_durable(const struct hf_fill *f, uint64_t segment)
 {
     struct hf_fs *fs = f->s->env->fs;
 
-    return measure_file(f, segment, true) != 0 && fs->sync_dir(fs, dir_of(f)) == 0 &&
+    return hf_snapshots_measure_segment(f->s, segment, true) != 0 && fs->sync_dir(fs, dir_of(f)) == 0 &&
            fs->sync_dir(fs, f->s->config.dir) == 0;
 }
 

@@ -8,6 +8,7 @@
  *   fill.c        finds the blocks of a list that this node lacks, and fetches them
  *   rounds.c      the target's rounds of fills before a copy
  *   mend.c        fills that repair damaged segments
+ *   survey.c      finds short and missing segment files after a start
  *   backup_blocks.c  the blocks that follow the database in a backup
  *   wire.c        messages
  *   hash.c        the hash of a file
@@ -271,6 +272,15 @@ struct mender {
     struct hf_records_hold files;
 };
 
+struct survey {
+    struct hf_timer timer;
+    /* These belong to the job. */
+    struct hf_job job;
+    char *path;
+    struct hf_block_list list;
+    struct hf_buf short_segments; /* u64 ids */
+};
+
 /* ---- all of it ----------------------------------------------------------------------------------- */
 
 struct hf_snapshots {
@@ -309,6 +319,7 @@ struct hf_snapshots {
     struct hf_fill fill;
     uint64_t last_request;
     struct mender mender;
+    struct survey survey;
     struct {
         struct hf_counter *copies, *settled, *copies_failed, *sent_bytes, *received_bytes;
         struct hf_counter *send_started, *send_completed, *send_failed;
@@ -331,6 +342,8 @@ void hf_snapshots_poke(struct hf_snapshots *s);
 void hf_snapshots_poke_in(struct hf_snapshots *s, uint64_t ms);
 /* Removes a database file and SQLite's auxiliary files. Any thread. */
 int hf_snapshots_unlink(struct hf_fs *fs, const char *path);
+/* Returns the size of a segment's file, after syncing it if is_synced, or 0 after an error. Any thread. */
+uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment, bool is_synced);
 /* Sends one whole message. Returns the link's errors, such as HF_E_CLOSED and HF_E_BUSY. */
 HF_MUST_CHECK int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w);
 /* Sends FAILED. If that is not possible, the other end times out. */
@@ -389,6 +402,12 @@ void hf_mend_open(struct hf_snapshots *s, struct hf_stats *stats);
 void hf_mend_work(struct hf_snapshots *s);
 /* Call after the executors are closed. */
 void hf_mend_close(struct hf_snapshots *s);
+
+/* ---- survey.c ------------------------------------------------------------------------------------ */
+
+void hf_survey_open(struct hf_snapshots *s);
+/* Call after the executors are closed. */
+void hf_survey_close(struct hf_snapshots *s);
 
 /* ---- source.c ------------------------------------------------------------------------------------ */
 

@@ -73,6 +73,22 @@ int hf_snapshots_unlink(struct hf_fs *fs, const char *path)
     return result;
 }
 
+uint64_t hf_snapshots_measure_segment(const struct hf_snapshots *s, uint64_t segment, bool is_synced)
+{
+    struct hf_fs *fs = s->env->fs;
+    char *path = hf_segment_path(hf_records_dir(s->config.records), segment);
+    struct hf_file *file;
+    uint64_t size = 0;
+
+    if (fs->open(fs, path, is_synced ? HF_FS_WRITE : HF_FS_READ, &file) == 0) {
+        if (fs->size(fs, file, &size) != 0 || (is_synced && fs->sync(fs, file) != 0))
+            size = 0;
+        fs->close(fs, file);
+    }
+    hf_free(path);
+    return size;
+}
+
 int hf_snapshots_say(struct hf_link *link, const struct hf_transfer_wire *w)
 {
     struct hf_buf head = {0};
@@ -312,6 +328,7 @@ int hf_snapshots_open(struct hf_env *env, const struct hf_snapshots_config *conf
     hf_target_open(s);
     hf_fill_init(&s->fill, s, true);
     hf_mend_open(s, stats);
+    hf_survey_open(s);
     *out = s;
     return 0;
 }
@@ -332,6 +349,7 @@ void hf_snapshots_close(struct hf_snapshots *s)
     env->executor_close(env, s->executor);
     env->executor_close(env, s->syncer);
     hf_lend_link_down(s, NULL);
+    hf_survey_close(s);
     hf_mend_close(s);
     hf_fill_free(&s->fill);
     hf_source_close(s);
