@@ -14,6 +14,7 @@ TCase *generation_cases(void);
 TCase *group_cases(void);
 TCase *topic_cases(void);
 TCase *tree_cases(void);
+TCase *topic_file_cases(void);
 TCase *core_cases(void);
 TCase *member_cases(void);
 TCase *rejoin_cases(void);

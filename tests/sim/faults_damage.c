@@ -68,6 +68,11 @@ static bool is_sync_note(const char *path)
     return strstr(path, "/journal/synced") != NULL;
 }
 
+static bool has_blocks(const char *path)
+{
+    return strstr(path, "/topics/") != NULL;
+}
+
 /* These are replaced as a whole, by a new file. */
 static bool is_record(const char *path)
 {
@@ -192,6 +197,8 @@ static bool is_fair(const struct node *n, const struct files *f, const struct da
     const char *path = f->at[d->file].path;
     struct hf_slice bytes = f->at[d->file].bytes;
 
+    if (has_blocks(path))
+        return n->sim->heals;
     /* One lost write could hide another: that of a page, and that of its fingerprint. */
     if (is_state(path))
         return has_checksums(f, path) && n->integrity.harm != HARM_LOST;
@@ -218,7 +225,7 @@ static void inflict(struct sim *s, struct node *n, const struct files *f, const 
         !hf_sim_fault(s, kind, "node %u: %s at %" PRIu64 "+%" PRIu64 " of %s", n->number + 1, names[d->how], d->offset,
                       d->size, name_of(path)))
         return;
-    for (unsigned i = 0; i < f->n && strstr(path, ".seg"); i++)
+    for (unsigned i = 0; i < f->n && is_journal(path) && strstr(path, ".seg"); i++)
         if (is_sync_note(f->at[i].path))
             hf_sim_disk_write_back(f->disk, f->at[i].path);
     if (d->how == HOW_CUT)
@@ -227,7 +234,8 @@ static void inflict(struct sim *s, struct node *n, const struct files *f, const 
         hf_sim_disk_overwrite(f->disk, path, d->offset, d->bytes, d->size);
     s->tally[harm == HARM_LOST ? TALLY_LOST_WRITE : TALLY_ROT]++;
     snprintf(n->disk_trouble.damaged, sizeof n->disk_trouble.damaged, "%s", path);
-    n->integrity.may_rejoin |= !is_state(path);
+    n->integrity.may_rejoin |= !is_state(path) && !has_blocks(path);
+    n->integrity.has_bad_blocks |= has_blocks(path);
     hf_sim_harm(s, n, harm);
 }
 

@@ -102,7 +102,8 @@ void __wrap_hf_store_put(struct hf_store *store, struct hf_slice key, const stru
         uint8_t *bytes;
 
         if (!n->integrity.will_misapply || watched->is_healing || !n->node ||
-            hf_replica_state(n->node)->store != store || row->type != HF_TYPE_STRING || row->value.len == 0)
+            hf_replica_state(n->node)->store != store || row->type != HF_TYPE_STRING || row->value.len == 0 ||
+            hf_store_selected(store) == HF_DATABASE_BROKER)
             continue;
         hf_sim_trace(watched, "node %u stores a wrong value in %.*s", i + 1, (int)key.len, (const char *)key.ptr);
         watched->tally[TALLY_WRONG_APPLY]++;
@@ -249,7 +250,8 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
         if (is_bad(before) && !is_bad(now)) {
             s->tally[TALLY_HEALED]++;
             check_range(s, n, hf_integrity_last(hf_replica_integrity(n->node)));
-            n->integrity.is_replaced = !n->integrity.is_harmed_again && !n->integrity.may_rejoin;
+            n->integrity.is_replaced =
+                !n->integrity.is_harmed_again && !n->integrity.may_rejoin && !n->integrity.has_bad_blocks;
         }
         *before = *now;
     }

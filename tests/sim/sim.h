@@ -218,6 +218,7 @@ struct node {
     struct {
         enum harm harm;
         bool may_rejoin;               /* more than its state was damaged */
+        bool has_bad_blocks;           /* they stay when the state is replaced */
         bool is_harmed_again;          /* since the node reported its fault */
         bool is_replaced;              /* its state is a copy that is not confirmed yet */
         bool is_wrong;                 /* it has stored a wrong value, or has a copy from a node that has */
@@ -244,6 +245,7 @@ enum work {
     WORK_WAIT,
     WORK_STREAM,
     WORK_SCRIPT,
+    WORK_TOPIC,
     WORKS
 };
 
@@ -293,6 +295,20 @@ struct client_lock {
     uint64_t token[LOCKS], old_token[LOCKS], lease; /* 0 = none */
 };
 
+/* An idempotent producer, and the values of the batch that it repeats. */
+struct client_producer {
+    int64_t id; /* 0 = none */
+    int32_t sequence;
+    uint64_t first_value;
+    unsigned n; /* 0 = no batch */
+};
+
+#define TOPIC_PARTITIONS 2u
+struct sim_partition {
+    struct hf_buf values; /* u64 by offset; 0 = not known */
+    uint64_t trimmed;     /* the highest offset in any trim that was sent */
+};
+
 struct client {
     struct sim *sim;
     unsigned number, at; /* at: the node that it is connected to */
@@ -317,6 +333,7 @@ struct client {
     struct client_once once;
     struct client_bank bank;
     struct client_lock lock;
+    struct client_producer producer;
 };
 
 typedef void hf_sim_done_cb(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
@@ -394,6 +411,12 @@ struct sim {
         struct hf_buf entries;                        /* bits of enum entry_state, by value */
         struct stream_entry recent[4][STREAM_RECENT]; /* entries known to clients, per stream */
     } streams;
+    struct {
+        bool has_small_blocks, is_created;
+        uint64_t last_value;
+        struct hf_buf places; /* u64 by value: its partition and offset; 0 = not known */
+        struct sim_partition partitions[TOPIC_PARTITIONS];
+    } topic;
     struct hf_history keys[KEYS];
     uint32_t key_base; /* clients use a sliding window of keys, so that histories stay short */
     uint64_t next_value;
@@ -604,6 +627,12 @@ void hf_sim_work_zset(struct sim *s, struct client *c);
 void hf_sim_work_wait(struct sim *s, struct client *c);
 void hf_sim_work_stream(struct sim *s, struct client *c);
 void hf_sim_work_script(struct sim *s, struct client *c);
+void hf_sim_work_topic(struct sim *s, struct client *c);
+/* Complains unless the node has every block of its state on disk, and no file of another segment. */
+void hf_sim_check_segments(struct sim *s, struct node *n);
+/* After settling: checks the segments, and fetches all records from the node. */
+void hf_sim_check_topic(struct sim *s, struct node *n);
+void hf_sim_topic_free(struct sim *s);
 /* feed.c: registers the listener on a node that has just started. */
 void hf_sim_listen(struct node *n);
 /* Final check: accounts for every queue element. */
