@@ -69,7 +69,7 @@ static struct hf_slice get_file(const char *path)
 static int unpack(struct hf_backup_info *info)
 {
     struct hf_backup_info looked;
-    int rc = hf_backup_unpack(file, database, info, true, why, sizeof(why));
+    int rc = hf_backup_unpack(file, database, NULL, info, true, why, sizeof(why));
 
     HF_ASSERT((access(database, F_OK) == 0) == (rc == 0));
     HF_ASSERT(rc == 0 || strlen(why) > 0);

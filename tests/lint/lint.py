@@ -86,7 +86,7 @@ LAYERS = {
         "server": "audit client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
-        "data": "tool command datadir rdb resp inspect object records store uv",
+        "data": "tool command datadir rdb resp inspect object records store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",

@@ -198,10 +198,16 @@ static void operate_transfer(struct hf_operation *op, const struct hf_operator_o
 
 static void operate_backup_start(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
 {
-    if (args->n > 3 || (args->n == 3 && !hf_arg_is(args, 2, "stale")))
-        refuse(op, "ERR syntax error: HF.BACKUP START [STALE]");
+    bool is_stale = args->n > 2 && hf_arg_is(args, 2, "stale");
+    uint32_t i = 2 + is_stale;
+    enum hf_backup_records records = args->n == i + 2 && hf_arg_is(args, i, "records")
+                                         ? hf_backup_records_parse(args->at[i + 1])
+                                         : HF_BACKUP_UNSPECIFIED;
+
+    if (args->n != i && records == HF_BACKUP_UNSPECIFIED)
+        refuse(op, "ERR syntax error: HF.BACKUP START [STALE] [RECORDS NONE|LOCAL|ALL]");
     else
-        ops->backup_start(ops->data, op, args->n == 3);
+        ops->backup_start(ops->data, op, is_stale, records);
 }
 
 static bool take_number(const struct hf_args *args, uint32_t i, uint64_t *out)
@@ -331,15 +337,20 @@ static const struct hf_command backup_subcommands[] = {
         .flags = OPERATE,
         .operate = operate_backup_start,
         .audit = {.kind = HF_AUDIT_BACKUP},
-        .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Makes a copy of this node's state for reading, and returns a map: id, index, term, bytes, "
-                           "digest, level, read-index, live-only. It contains every write that was acknowledged "
-                           "before. With STALE it contains what this node has, and needs no leader. The copy is a "
-                           "verified SQLite database, and is deleted when nobody reads it. It contains no deleted "
-                           "data, unless the disk is too full for that (live-only 0).",
-                .since = "0.1.0",
-                .complexity = "O(N) with N the size of the state",
-                .args = "[STALE]"},
+        .doc =
+            {.group = HF_GROUP_HOLDFAST,
+             .summary =
+                 "Makes a copy of this node's state for reading, and returns a map: id, index, term, bytes, "
+                 "digest, level, read-index, live-only. It contains every write that was acknowledged "
+                 "before. With STALE it contains what this node has, and needs no leader. The copy is a "
+                 "verified SQLite database, and is deleted when nobody reads it. It contains no deleted "
+                 "data, unless the disk is too full for that (live-only 0). If topics have segment files, RECORDS is "
+                 "required, and the map also has records, record-bytes and remote-segments. The selected blocks follow "
+                 "the database: "
+                 "none, those on the node's disk, or also those in the tier.",
+             .since = "0.1.0",
+             .complexity = "O(N) with N the size of the state",
+             .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)]"},
     },
     {
         .name = "hf.backup|read",

@@ -19,15 +19,39 @@ struct hf_operation {
 };
 void hf_operation_done(struct hf_operation *op);
 
+/* Which blocks of topics follow the database in a backup. */
+enum hf_backup_records {
+    HF_BACKUP_UNSPECIFIED = 0, /* in a request, allowed only if the state has none; in a result, it has none */
+    HF_BACKUP_NO_RECORDS,
+    HF_BACKUP_LOCAL_RECORDS,
+    HF_BACKUP_ALL_RECORDS, /* also those that only the tier has */
+};
+/* "", "none", "local" or "all". */
+static inline const char *hf_backup_records_name(enum hf_backup_records records)
+{
+    static const char *const names[] = {"", "none", "local", "all"};
+
+    return names[records];
+}
+/* Ignores case. Returns HF_BACKUP_UNSPECIFIED for any other word. */
+static inline enum hf_backup_records hf_backup_records_parse(struct hf_slice word)
+{
+    enum hf_backup_records records = HF_BACKUP_ALL_RECORDS;
+
+    while (records != HF_BACKUP_UNSPECIFIED && !hf_slice_is(word, hf_backup_records_name(records)))
+        records--;
+    return records;
+}
+
 /* The services for OPERATE commands. Arguments are borrowed for the duration of the call. */
 struct hf_operator_ops {
     void *data;
     /* Nodes are identified by name or id. The reply is "+OK ..." with what was done, or an error with the reason. */
     void (*member)(void *data, struct hf_operation *op, enum hf_member_op what, struct hf_slice node,
                    struct hf_slice other);
-    /* START returns a map of id, index, term, bytes, digest (hex), level, read-index and live-only. READ returns a bulk
-     * string. */
-    void (*backup_start)(void *data, struct hf_operation *op, bool is_stale);
+    /* START returns a map of id, index, term, bytes, digest (hex), level, read-index and live-only, and for a state
+     * with blocks also records, record-bytes and remote-segments. READ returns a bulk string. */
+    void (*backup_start)(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
     /* HF.CHECK START returns the number of the check. STATUS returns a map. */

@@ -187,5 +187,7 @@ void hf_partition_end(struct hf_apply_ctx *cx, uint64_t topic, uint32_t partitio
 /* Seals the tails that this entry has filled. Call it after the entry's last command. It selects the broker's database
  * itself. */
 void hf_topic_end_entry(struct hf_apply_ctx *cx);
+/* Trims every partition to its tail, for the restore of a backup without segments. It also selects the database. */
+void hf_topic_drop_blocks(struct hf_apply_ctx *cx);
 
 #endif

@@ -87,6 +87,26 @@ void partition_remove(struct hf_apply_ctx *cx, struct partition *p)
     hf_store_del(cx->store, PART(p, PART_ROW));
 }
 
+void hf_topic_drop_blocks(struct hf_apply_ctx *cx)
+{
+    unsigned before = hf_broker_enter(cx->store);
+    struct topic t = {0};
+
+    while (topic_next(cx->store, t.id + 1, &t)) {
+        for (uint32_t i = 0; i < t.n_partitions; i++) {
+            struct partition p;
+            struct block last;
+
+            if (!partition_get(cx->store, t.id, i, &p) ||
+                !block_at(cx->store, &p, part_rank(cx->store, PART(&p, PART_BLOCKS), INT64_MAX) - 1, &last))
+                continue;
+            partition_trim(cx, &p, last.last + 1);
+            partition_put(cx, &p);
+        }
+    }
+    hf_store_select(cx->store, before);
+}
+
 /* ---- commands ------------------------------------------------------------------------------------ */
 
 /* HF.TOPIC TRIM topic partition offset|END */

@@ -1,6 +1,7 @@
 /* backup.c: `holdfast backup`, which chooses a node and writes a copy of its state (backup_fetch.h) to a file
  * (backup_file.h), and `holdfast backup verify`. */
 #include "data/backup_save.h"
+#include "data/segments.h"
 
 #include "base/json.h"
 #include "base/mem.h"
@@ -29,6 +30,9 @@ static void print_help(void)
            "      --force                 replace FILE if it exists\n"
            "      --node HOST:PORT        back up this node; default: a follower, or the leader if none is\n"
            "                              available\n"
+           "      --records WHICH         records of topics to include: local, those on the node's disk (default);\n"
+           "                              all, also those that are only in the tier; or none, so that restored\n"
+           "                              partitions have only their newest records\n"
            "      --stale                 do not require a leader: back up the most up-to-date node, or that of\n"
            "                              --node. Writes that it has not received are missing\n"
            "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the\n"
@@ -40,7 +44,7 @@ static void print_help(void)
            "      --quiet                 do not show progress\n"
            "%s\n"
            "verify checks all checksums in FILE, temporarily unpacks the database next to it (or into DIR), runs\n"
-           "SQLite's integrity check and compares the digest of all rows.\n\n"
+           "SQLite's integrity check and compares the digest of all rows and the hashes of all records.\n\n"
            "Exit status: 0 success; 1 failure, or FILE is damaged; 2 invalid usage; 3 no server reached.\n",
            hf_tool_options_help);
 }
@@ -103,6 +107,26 @@ static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, in
 
 /* ---- a backup --------------------------------------------------------------------------------------------- */
 
+static void put_records_json(struct hf_buf *out, const struct hf_backup_info *info)
+{
+    if (info->records != HF_BACKUP_UNSPECIFIED)
+        hf_buf_printf(out, ",\"records\":\"%s\",\"record_bytes\":%" PRIu64 ",\"remote_segments\":%" PRIu64,
+                      hf_backup_records_name(info->records), info->record_bytes, info->n_remote);
+    hf_buf_printf(out, "}\n");
+}
+
+static void put_records(struct hf_buf *out, const char *label, const struct hf_backup_info *info)
+{
+    char bytes[32];
+
+    if (info->records == HF_BACKUP_UNSPECIFIED)
+        return;
+    hf_tool_format_bytes(bytes, sizeof bytes, info->record_bytes);
+    hf_buf_printf(out, "%s%s", label, info->records == HF_BACKUP_NO_RECORDS ? "omitted" : bytes);
+    if (info->n_remote != 0)
+        hf_buf_printf(out, " without %" PRIu64 " segments that are only in the tier", info->n_remote);
+}
+
 static void print_result(const struct hf_tool *tool, const char *node, const char *path,
                          const struct hf_backup_info *info, uint64_t file_bytes)
 {
@@ -115,13 +139,16 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
         hf_json_member(&out, "node", node, HF_JSON_TOOL);
         hf_buf_printf(&out,
                       ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"digest\":\"%s\",\"bytes\":%" PRIu64
-                      ",\"file_bytes\":%" PRIu64 "}\n",
+                      ",\"file_bytes\":%" PRIu64,
                       info->index, info->term, info->digest, info->bytes, file_bytes);
+        put_records_json(&out, info);
     } else {
         hf_tool_format_bytes(database, sizeof database, info->bytes);
         hf_tool_format_bytes(file, sizeof file, file_bytes);
-        hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s)\n", path, info->index, node,
+        hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s", path, info->index, node,
                       file, database);
+        put_records(&out, ", records ", info);
+        hf_buf_printf(&out, ")\n");
     }
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
@@ -130,6 +157,7 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
 struct plan {
     const char *node; /* NULL = whoever can */
     bool is_stale;
+    enum hf_backup_records records;
     struct hf_backup_target save;
 };
 
@@ -153,7 +181,8 @@ static void put_furthest_first(const struct hf_tool *tool, struct candidate *lis
 /* With HF_BACKUP_SOURCE_FAILED another member is tried. */
 static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan *plan, const struct candidate *from)
 {
-    struct hf_backup_source source = {.tool = tool, .node = from->address, .is_stale = plan->is_stale};
+    struct hf_backup_source source = {
+        .tool = tool, .node = from->address, .is_stale = plan->is_stale, .records = plan->records};
     struct hf_backup_info info = {0};
     enum hf_backup_outcome outcome = HF_BACKUP_SOURCE_FAILED;
     char why[1024] = "";
@@ -272,7 +301,7 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
     else
         snprintf(database, sizeof database, "%s.%ld.verify", path, (long)getpid());
     hf_tool_catch_signals();
-    rc = hf_backup_unpack(path, database, &info, is_quiet, why, sizeof why);
+    rc = hf_segments_unpack(path, database, NULL, NULL, &info, is_quiet, why, sizeof why);
     if (rc == 0) {
         rc = hf_backup_check(path, database, &info, is_quiet, why, sizeof why);
         hf_tool_remove_database(database);
@@ -299,17 +328,20 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
         hf_buf_printf(&out,
                       ",\"sound\":true,\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"level\":%" PRIu64
                       ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\",\"cluster_id\":\"%s\",\"node_id\":%" PRIu64
-                      ",\"created_at\":\"%s\",\"holdfast_version\":\"%s\"}\n",
+                      ",\"created_at\":\"%s\",\"holdfast_version\":\"%s\"",
                       info.index, info.term, info.level, info.bytes, info.digest, info.cluster_id, info.node_id,
                       info.created_at, info.version);
+        put_records_json(&out, &info);
     } else {
         hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
         hf_buf_printf(&out,
                       "%s is sound.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
                       "  state       index %" PRIu64 ", term %" PRIu64 ", feature level %" PRIu64 "\n"
-                      "  digest      %s\n  database    %s\n",
+                      "  digest      %s\n  database    %s",
                       path, info.created_at, info.version, info.node_id, info.cluster_id, info.index, info.term,
                       info.level, info.digest, bytes);
+        put_records(&out, "\n  records     ", &info);
+        hf_buf_printf(&out, "\n");
     }
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
@@ -321,11 +353,12 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
-    const char *words[2] = {0};
+    const char *words[2] = {0}, *records = "local";
     uint64_t level = LEVEL_DEFAULT;
     const struct hf_option options[] = {
         {"--out", .text = &plan.save.path},
         {"--node", .text = &plan.node},
+        {"--records", .text = &records},
         {"--tmp", .text = &plan.save.tmp},
         {"--level", .number = &level, .low = 1, .high = LEVEL_MAX},
         {"--force", .flag = &plan.save.replace},
@@ -342,6 +375,11 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
     if (words[0] || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
+        return HF_TOOL_USAGE;
+    }
+    plan.records = hf_backup_records_parse(hf_slice_str(records));
+    if (plan.records == HF_BACKUP_UNSPECIFIED) {
+        fprintf(stderr, "holdfast: --records takes local, all or none\n");
         return HF_TOOL_USAGE;
     }
     if (plan.node)

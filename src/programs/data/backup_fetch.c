@@ -21,6 +21,7 @@
 #define START_MS       900000u /* making the copy of a large state takes its time */
 #define RECONNECTS_MAX 20u     /* in a row without a byte */
 #define RECONNECT_MS   500u
+#define KEEP_OPEN_MS   10000u
 
 /* ---- asking for a copy ------------------------------------------------------------------------------------ */
 
@@ -30,10 +31,8 @@ static void set_timeout(redisContext *link, uint64_t ms)
 }
 
 /* NULL: why says. */
-static redisReply *ask(struct hf_backup_source *b, int type, char *why, size_t why_size, const char *command)
+static redisReply *expect(struct hf_backup_source *b, redisReply *reply, int type, char *why, size_t why_size)
 {
-    redisReply *reply = b->link->err ? NULL : redisCommand(b->link, command);
-
     if (reply && reply->type == type)
         return reply;
     snprintf(why, why_size, "%s gives no backup: %s", b->node,
@@ -43,6 +42,27 @@ static redisReply *ask(struct hf_backup_source *b, int type, char *why, size_t w
     if (reply)
         freeReplyObject(reply);
     return NULL;
+}
+
+static redisReply *ask(struct hf_backup_source *b, int type, char *why, size_t why_size, const char *command)
+{
+    return expect(b, b->link->err ? NULL : redisCommand(b->link, command), type, why, why_size);
+}
+
+static void end_copy(struct hf_backup_source *b, uint64_t id)
+{
+    redisReply *reply = redisCommand(b->link, "HF.BACKUP END %" PRIu64, id);
+
+    if (reply)
+        freeReplyObject(reply);
+}
+
+/* Such a node does not know RECORDS, and has no topics. */
+static bool is_of_older_release(const redisReply *reply)
+{
+    if (reply && reply->type == REDIS_REPLY_ERROR)
+        return strstr(reply->str, "syntax error") || strstr(reply->str, "wrong number of arguments");
+    return reply && reply->type == REDIS_REPLY_ARRAY && !hf_tool_field(reply, "read-index");
 }
 
 /* A node of an older release gives the state as it has it, which may lack the last writes. So it is made to catch up
@@ -70,9 +90,15 @@ static bool bring_up_to_date(struct hf_backup_source *b, char *why, size_t why_s
 
 static redisReply *ask_for_copy(struct hf_backup_source *b, char *why, size_t why_size)
 {
-    redisReply *reply = NULL;
-    char end[64];
+    redisReply *reply =
+        redisCommand(b->link, b->is_stale ? "HF.BACKUP START STALE RECORDS %s" : "HF.BACKUP START RECORDS %s",
+                     hf_backup_records_name(b->records));
 
+    if (!is_of_older_release(reply))
+        return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
+    if (reply->type == REDIS_REPLY_ARRAY)
+        end_copy(b, hf_tool_uint(reply, "id"));
+    freeReplyObject(reply);
     if (b->is_stale) {
         reply = redisCommand(b->link, "HF.BACKUP START STALE");
         if (reply && reply->type == REDIS_REPLY_ARRAY)
@@ -84,11 +110,8 @@ static redisReply *ask_for_copy(struct hf_backup_source *b, char *why, size_t wh
     reply = ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START");
     if (!reply || hf_tool_field(reply, "read-index"))
         return reply;
-    snprintf(end, sizeof end, "HF.BACKUP END %" PRIu64, hf_tool_uint(reply, "id"));
+    end_copy(b, hf_tool_uint(reply, "id"));
     freeReplyObject(reply);
-    reply = redisCommand(b->link, end);
-    if (reply)
-        freeReplyObject(reply);
     return bring_up_to_date(b, why, why_size) ? ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START") : NULL;
 }
 
@@ -137,7 +160,10 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
         return false;
     }
     b->id = hf_tool_uint(reply, "id");
-    b->bytes = info->bytes = hf_tool_uint(reply, "bytes");
+    info->bytes = hf_tool_uint(reply, "bytes");
+    info->records = hf_backup_records_parse(hf_slice_str(hf_tool_text(reply, "records")));
+    info->record_bytes = hf_tool_uint(reply, "record-bytes");
+    info->n_remote = hf_tool_uint(reply, "remote-segments");
     b->is_clean = hf_tool_uint(reply, "live-only") != 0;
     b->chunk = CHUNK_FIRST;
     info->index = hf_tool_uint(reply, "index");
@@ -273,11 +299,12 @@ static bool take_chunk(struct hf_backup_source *b, const struct hf_backup_sink *
     return true;
 }
 
-bool hf_backup_fetch(struct hf_backup_source *b, const struct hf_backup_sink *sink, struct hf_tool_progress *progress,
-                     char *why, size_t why_size)
+bool hf_backup_fetch(struct hf_backup_source *b, uint64_t n, const struct hf_backup_sink *sink,
+                     struct hf_tool_progress *progress, char *why, size_t why_size)
 {
     unsigned n_broken = 0;
 
+    b->bytes = b->done + n;
     while (b->done < b->bytes) {
         void *answer = NULL;
         bool is_taken;
@@ -302,6 +329,19 @@ bool hf_backup_fetch(struct hf_backup_source *b, const struct hf_backup_sink *si
     return true;
 }
 
+/* The next fetch reports a failure. */
+void hf_backup_keep_open(struct hf_backup_source *b)
+{
+    redisReply *reply;
+
+    if (!b->link || b->link->err || hf_tool_now_ms() - b->chunk_began_ms < KEEP_OPEN_MS)
+        return;
+    b->chunk_began_ms = hf_tool_now_ms();
+    reply = redisCommand(b->link, "HF.BACKUP READ %" PRIu64 " 0 1", b->id);
+    if (reply)
+        freeReplyObject(reply);
+}
+
 uint64_t hf_backup_applied_index(const struct hf_tool *tool, const char *node)
 {
     char why[512], number[32];
@@ -320,12 +360,8 @@ uint64_t hf_backup_applied_index(const struct hf_tool *tool, const char *node)
 
 void hf_backup_end(struct hf_backup_source *b)
 {
-    if (b->link && !b->link->err && b->asked == b->done) {
-        redisReply *end = redisCommand(b->link, "HF.BACKUP END %" PRIu64, b->id);
-
-        if (end)
-            freeReplyObject(end);
-    }
+    if (b->link && !b->link->err && b->asked == b->done)
+        end_copy(b, b->id);
     if (b->link)
         redisFree(b->link);
     b->link = NULL;

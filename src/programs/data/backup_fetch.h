@@ -6,11 +6,12 @@
 
 #define HF_BACKUP_IN_FLIGHT_MAX 4u
 
-/* The caller sets the first three members and zeroes the others. */
+/* The caller sets the first four members and zeroes the others. */
 struct hf_backup_source {
     struct hf_tool *tool;
     const char *node; /* HOST:PORT */
     bool is_stale;    /* accept the node's current state without confirmation from a leader */
+    enum hf_backup_records records;
     /* Set by hf_backup_start: the node has verified the copy, and it contains live data only. */
     bool is_clean;
     /* private */
@@ -23,14 +24,11 @@ struct hf_backup_source {
 
 /* Asks the node to make a copy and describes it in *info. On failure, returns false and fills `why`. */
 bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, char *why, size_t why_size);
-/* Receives the bytes in order. `write` returns 0, or -1 with a reason. */
-struct hf_backup_sink {
-    void *data;
-    int (*write)(void *data, const void *bytes, size_t n, char *why, size_t why_size);
-};
-/* Reads the whole copy. On failure, returns false and fills `why`. */
-bool hf_backup_fetch(struct hf_backup_source *b, const struct hf_backup_sink *sink, struct hf_tool_progress *progress,
-                     char *why, size_t why_size);
+/* Reads the next n bytes: the database, or after that the blocks. On failure, returns false and fills `why`. */
+bool hf_backup_fetch(struct hf_backup_source *b, uint64_t n, const struct hf_backup_sink *sink,
+                     struct hf_tool_progress *progress, char *why, size_t why_size);
+/* Call it often between two fetches, so that the node does not close the copy as idle. */
+void hf_backup_keep_open(struct hf_backup_source *b);
 /* Releases the copy and the connection. Call it after an error too. */
 void hf_backup_end(struct hf_backup_source *b);
 

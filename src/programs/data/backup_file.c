@@ -23,7 +23,10 @@
 
 #define FRAME_FRONT      0x184D2A50u
 #define FRAME_END        0x184D2A51u
+#define FRAME_RECORDS    0x184D2A52u
 #define FORMAT           1
+#define FORMAT_RECORDS   2
+#define PIECE_BYTES_MAX  (4u << 20) /* of blocks in one frame */
 #define JSON_BYTES_MAX   65536u
 #define HASH_TEXT        33
 #define FRAME_HEAD_BYTES 8u
@@ -72,12 +75,24 @@ static bool get_text(const json_t *json, const char *name, char *out, size_t cap
     return true;
 }
 
+static bool parse_records(const json_t *json, struct hf_backup_info *info)
+{
+    char name[8];
+
+    if (get_text(json, "records", name, sizeof name))
+        info->records = hf_backup_records_parse(hf_slice_str(name));
+    return info->records != HF_BACKUP_UNSPECIFIED && get_number(json, "record_bytes", &info->record_bytes) &&
+           get_number(json, "remote_segments", &info->n_remote) &&
+           (info->records != HF_BACKUP_NO_RECORDS || info->record_bytes == 0);
+}
+
 static bool parse_info(const json_t *json, struct hf_backup_info *info)
 {
     uint64_t format;
 
     memset(info, 0, sizeof *info);
-    if (!get_number(json, "holdfast_backup", &format) || format != FORMAT)
+    if (!get_number(json, "holdfast_backup", &format) ||
+        (format != FORMAT && (format != FORMAT_RECORDS || !parse_records(json, info))))
         return false;
     (void)get_text(json, "history", info->history, sizeof info->history);
     return get_number(json, "index", &info->index) && get_number(json, "term", &info->term) &&
@@ -101,6 +116,8 @@ struct hf_backup_writer {
     char *path, *part;
     int fd;
     uint64_t expected, taken, written;
+    uint64_t record_bytes;      /* expected after the database */
+    struct hf_buf piece, frame; /* blocks that are not written yet, and their compressed form */
     struct hf_sync_steps steps; /* one sync of the whole file would hold up a node on the same disk */
     ZSTD_CStream *zstd;
     uint8_t *out;
@@ -116,6 +133,8 @@ static void free_writer(struct hf_backup_writer *w)
     XXH3_freeState(w->database);
     XXH3_freeState(w->file);
     hf_free(w->out);
+    hf_buf_free(&w->piece);
+    hf_buf_free(&w->frame);
     hf_free(w->path);
     hf_free(w->part);
     hf_free(w);
@@ -164,7 +183,11 @@ static void put_info(struct hf_buf *out, const struct hf_backup_info *info)
     hf_buf_printf(&json,
                   "{\"holdfast_backup\":%d,\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"level\":%" PRIu64
                   ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\"",
-                  FORMAT, info->index, info->term, info->level, info->bytes, info->digest);
+                  info->records != HF_BACKUP_UNSPECIFIED ? FORMAT_RECORDS : FORMAT, info->index, info->term,
+                  info->level, info->bytes, info->digest);
+    if (info->records != HF_BACKUP_UNSPECIFIED)
+        hf_buf_printf(&json, ",\"records\":\"%s\",\"record_bytes\":%" PRIu64 ",\"remote_segments\":%" PRIu64,
+                      hf_backup_records_name(info->records), info->record_bytes, info->n_remote);
     if (*info->history)
         hf_buf_printf(&json, ",\"history\":\"%s\"", info->history);
     hf_buf_printf(&json,
@@ -259,6 +282,7 @@ int hf_backup_create(const char *path, const struct hf_backup_info *info, int le
     w->part = hf_malloc(n);
     snprintf(w->part, n, "%s.part", path);
     w->expected = info->bytes;
+    w->record_bytes = info->record_bytes;
     w->zstd = ZSTD_createCStream();
     w->database = XXH3_createState();
     w->file = XXH3_createState();
@@ -310,13 +334,50 @@ static int compress(struct hf_backup_writer *w, const void *bytes, size_t n, ZST
     return 0;
 }
 
-int hf_backup_write(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size)
+static int put_piece(struct hf_backup_writer *w, char *why, size_t why_size)
 {
-    w->taken += n;
-    if (w->taken > w->expected) {
-        snprintf(why, why_size, "the node sent more than the %" PRIu64 " bytes it had announced", w->expected);
+    size_t cap = ZSTD_compressBound(w->piece.len), n;
+    uint8_t *frame = hf_buf_reserve(&w->frame, FRAME_HEAD_BYTES + cap);
+
+    n = ZSTD_compress2(w->zstd, frame + FRAME_HEAD_BYTES, cap, w->piece.data, w->piece.len);
+    if (ZSTD_isError(n)) {
+        snprintf(why, why_size, "cannot compress: %s", ZSTD_getErrorName(n));
         return -1;
     }
+    w->piece.len = 0;
+    hf_store_u32(frame, FRAME_RECORDS);
+    hf_store_u32(frame + 4, (uint32_t)n);
+    return put_bytes(w, frame, FRAME_HEAD_BYTES + n, why, why_size);
+}
+
+static int put_records(struct hf_backup_writer *w, const uint8_t *bytes, size_t n, char *why, size_t why_size)
+{
+    int rc = w->taken == w->expected ? compress(w, NULL, 0, ZSTD_e_end, why, why_size) : 0;
+
+    while (rc == 0 && n != 0) {
+        size_t part = n < PIECE_BYTES_MAX - w->piece.len ? n : PIECE_BYTES_MAX - w->piece.len;
+
+        hf_buf_put(&w->piece, bytes, part);
+        w->taken += part;
+        bytes += part;
+        n -= part;
+        if (w->piece.len == PIECE_BYTES_MAX || w->taken == w->expected + w->record_bytes)
+            rc = put_piece(w, why, why_size);
+    }
+    return rc;
+}
+
+int hf_backup_write(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size)
+{
+    uint64_t end = w->expected + (w->taken < w->expected ? 0 : w->record_bytes);
+
+    if (n > end - w->taken) {
+        snprintf(why, why_size, "the node sent more than the %" PRIu64 " bytes it had announced", end);
+        return -1;
+    }
+    if (n != 0 && w->taken >= w->expected)
+        return put_records(w, bytes, n, why, why_size);
+    w->taken += n;
     XXH3_128bits_update(w->database, bytes, n);
     return compress(w, bytes, n, ZSTD_e_continue, why, why_size);
 }
@@ -328,12 +389,13 @@ int hf_backup_finish(struct hf_backup_writer *w, bool replace, uint64_t *file_by
     bool is_complete = false;
     int rc = -1;
 
-    if (w->taken != w->expected) {
-        snprintf(why, why_size, "the node sent %" PRIu64 " bytes and had announced %" PRIu64, w->taken, w->expected);
-    } else if (compress(w, NULL, 0, ZSTD_e_end, why, why_size) == 0) {
+    if (w->taken != w->expected + w->record_bytes) {
+        snprintf(why, why_size, "the node sent %" PRIu64 " bytes and had announced %" PRIu64, w->taken,
+                 w->expected + w->record_bytes);
+    } else if (w->record_bytes != 0 || compress(w, NULL, 0, ZSTD_e_end, why, why_size) == 0) {
         hash_text(w->database, database);
         hash_text(w->file, file);
-        put_sums(&json, w->taken, database, w->written, file);
+        put_sums(&json, w->expected, database, w->written, file);
         put_frame(&frame, FRAME_END, &json);
         rc = put_bytes(w, frame.data, frame.len, why, why_size);
         if (rc == 0 && fsync(w->fd) != 0)
@@ -476,9 +538,9 @@ static int take_front(struct reader *r, struct hf_backup_info *info, char *why, 
     if (!parse_info(json, info)) {
         uint64_t format = 0;
 
-        if (get_number(json, "holdfast_backup", &format) && format != FORMAT) {
-            snprintf(why, why_size, "%s has format %" PRIu64 ", and this release knows format %d", r->path, format,
-                     FORMAT);
+        if (get_number(json, "holdfast_backup", &format) && format != FORMAT && format != FORMAT_RECORDS) {
+            snprintf(why, why_size, "%s has format %" PRIu64 ", and this release knows formats up to %d", r->path,
+                     format, FORMAT_RECORDS);
             rc = -1;
         } else {
             rc = damaged(r, why, why_size, "its description cannot be read");
@@ -558,7 +620,57 @@ static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream 
     return rc;
 }
 
-/* After the database: the sums of what was read so far against those of the last frame, and the end of the file. */
+/* Returns the number of bytes in `plain`, or 0 after an error. */
+static size_t take_piece(struct reader *r, ZSTD_DStream *zstd, struct hf_buf *packed, uint8_t *plain, uint64_t left,
+                         char *why, size_t why_size)
+{
+    uint8_t head[FRAME_HEAD_BYTES];
+    size_t n;
+
+    if (take_exactly(r, head, sizeof head, why, why_size) != 0)
+        return 0;
+    n = hf_load_u32(head + 4);
+    if (hf_load_u32(head) != FRAME_RECORDS || n == 0 || n > ZSTD_compressBound(PIECE_BYTES_MAX)) {
+        damaged(r, why, why_size, "records are missing");
+        return 0;
+    }
+    if (take_exactly(r, hf_buf_reserve(packed, n), n, why, why_size) != 0)
+        return 0;
+    n = ZSTD_decompressDCtx(zstd, plain, PIECE_BYTES_MAX, packed->data, n);
+    if (!ZSTD_isError(n) && n != 0 && n <= left)
+        return n;
+    damaged(r, why, why_size, ZSTD_isError(n) ? ZSTD_getErrorName(n) : "its length is not what it says");
+    return 0;
+}
+
+static int take_records(struct reader *r, ZSTD_DStream *zstd, uint64_t left, const struct hf_backup_sink *sink,
+                        bool is_quiet, char *why, size_t why_size)
+{
+    struct hf_tool_progress progress;
+    struct hf_buf packed = {0};
+    uint8_t *plain = hf_malloc(PIECE_BYTES_MAX);
+
+    hf_tool_progress_begin(&progress, "reading records", r->size, true, is_quiet);
+    while (left != 0) {
+        size_t n = take_piece(r, zstd, &packed, plain, left, why, why_size);
+
+        if (n == 0 || (sink && sink->write(sink->data, plain, n, why, why_size) != 0))
+            break;
+        if (hf_tool_is_stopped()) {
+            snprintf(why, why_size, "stopped");
+            break;
+        }
+        left -= n;
+        hf_tool_progress_step(&progress, r->at);
+    }
+    hf_tool_progress_end(&progress);
+    hf_buf_free(&packed);
+    hf_free(plain);
+    return left == 0 ? 0 : -1;
+}
+
+/* After the database and the records: the sums of what was read so far against those of the last frame, and the end of
+ * the file. */
 static int take_end(struct reader *r, const struct hf_backup_info *info, const XXH3_state_t *database, uint64_t bytes,
                     char *why, size_t why_size)
 {
@@ -596,8 +708,8 @@ static int take_end(struct reader *r, const struct hf_backup_info *info, const X
     return wrong ? damaged(r, why, why_size, wrong) : 0;
 }
 
-int hf_backup_unpack(const char *path, const char *to, struct hf_backup_info *info, bool is_quiet, char *why,
-                     size_t why_size)
+int hf_backup_unpack(const char *path, const char *to, const struct hf_backup_sink *records,
+                     struct hf_backup_info *info, bool is_quiet, char *why, size_t why_size)
 {
     struct reader r;
     ZSTD_DStream *zstd;
@@ -626,6 +738,8 @@ int hf_backup_unpack(const char *path, const char *to, struct hf_backup_info *in
     }
     if (rc == 0)
         rc = take_database(&r, fd, to, zstd, database, &bytes, is_quiet, why, why_size);
+    if (rc == 0 && info->record_bytes != 0)
+        rc = take_records(&r, zstd, info->record_bytes, records, is_quiet, why, why_size);
     if (rc == 0)
         rc = take_end(&r, info, database, bytes, why, why_size);
     if (rc == 0 && fsync(fd) != 0)

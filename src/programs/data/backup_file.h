@@ -9,16 +9,32 @@
  *
  * Nothing follows, so `zstd -dc FILE` yields the database. The header has the members "holdfast_backup" (the format
  * version, 1), "index", "term", "level", "bytes", "digest" and "history" (both hex; "history" is optional),
- * "cluster_id", "node_id", "created_at" (UTC) and "holdfast_version". */
+ * "cluster_id", "node_id", "created_at" (UTC) and "holdfast_version".
+ *
+ * Format 2 is used only for a state that has segments. Its header adds "records" ("none", "local" or "all"),
+ * "record_bytes" and "remote_segments", and these frames follow the database:
+ *
+ *   skippable frames 0x184D2A52  u32 magic, u32 n, n bytes: one zstd frame with the next 1 byte to 4 MiB of the blocks,
+ *                                which are concatenated in the order of the database's segment table */
 #ifndef HF_DATA_BACKUP_FILE_H
 #define HF_DATA_BACKUP_FILE_H
 
+#include "command/operation.h"
 #include "tool/tools.h"
 
 struct hf_backup_info {
     uint64_t index, term, level, bytes, node_id;
     char digest[33], history[33]; /* hex; history may be "" */
     char cluster_id[40], created_at[24], version[32];
+    enum hf_backup_records records;
+    uint64_t record_bytes;
+    uint64_t n_remote; /* segments that HF_BACKUP_LOCAL_RECORDS has left in the tier */
+};
+
+/* Receives bytes in order. `write` returns 0, or a negative number with a reason. */
+struct hf_backup_sink {
+    void *data;
+    int (*write)(void *data, const void *bytes, size_t n, char *why, size_t why_size);
 };
 
 /* ---- writing ------------------------------------------------------------------------------------------- */
@@ -29,6 +45,7 @@ struct hf_backup_writer;
  * one that another process is writing is an error. Returns 0, or -1 with a reason in `why`. */
 int hf_backup_create(const char *path, const struct hf_backup_info *info, int level, struct hf_backup_writer **out,
                      char *why, size_t why_size);
+/* Takes the database, and then the blocks. One call must not have bytes of both. */
 int hf_backup_write(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size);
 /* Completes the file, syncs it, renames it and syncs the directory. An existing file of that name is an error unless
  * `replace` is set. Always frees the writer. After an error, PATH.part is deleted, unless it contains the complete
@@ -41,9 +58,9 @@ void hf_backup_abandon(struct hf_backup_writer *w);
 /* Reads only the header. */
 int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, size_t why_size);
 /* Reads the whole backup, verifies all checksums, and writes the database to the new file `to`, which is synced, or
- * deleted after an error. */
-int hf_backup_unpack(const char *path, const char *to, struct hf_backup_info *info, bool is_quiet, char *why,
-                     size_t why_size);
+ * deleted after an error. When the database is complete, the blocks are passed to `records`, which may be NULL. */
+int hf_backup_unpack(const char *path, const char *to, const struct hf_backup_sink *records,
+                     struct hf_backup_info *info, bool is_quiet, char *why, size_t why_size);
 /* Verifies the unpacked database with SQLite's integrity check and compares the digest of all rows with the header.
  * Returns 0, or an hf_err with a reason in `why`. Defined in backup.c. */
 int hf_backup_check(const char *path, const char *database, const struct hf_backup_info *info, bool is_quiet, char *why,

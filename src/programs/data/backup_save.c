@@ -22,6 +22,7 @@ struct saving {
     FILE *raw;
     char *raw_path, *clean_path;
     bool has_write_failed;
+    struct hf_tool_progress progress; /* of the rewrite */
     char *why;
     size_t why_size;
 };
@@ -49,18 +50,25 @@ static int write_chunk(void *data, const void *bytes, size_t n, char *why, size_
     return s->has_write_failed ? -1 : 0;
 }
 
-static enum hf_backup_outcome fetch(struct saving *s)
+static enum hf_backup_outcome fetch(struct saving *s, uint64_t database_bytes, uint64_t record_bytes)
 {
     struct hf_backup_sink sink = {s, write_chunk};
     struct hf_tool_progress progress;
     bool is_read;
 
-    hf_tool_progress_begin(&progress, "backing up", s->info->bytes, true, s->target->is_quiet);
-    is_read = hf_backup_fetch(s->source, &sink, &progress, s->why, s->why_size);
+    hf_tool_progress_begin(&progress, "backing up", s->source->done + database_bytes + record_bytes, true,
+                           s->target->is_quiet);
+    is_read = hf_backup_fetch(s->source, database_bytes, &sink, &progress, s->why, s->why_size) &&
+              hf_backup_fetch(s->source, record_bytes, &sink, &progress, s->why, s->why_size);
     hf_tool_progress_end(&progress);
     if (is_read)
         return HF_BACKUP_SAVED;
     return s->has_write_failed ? HF_BACKUP_FAILED : HF_BACKUP_SOURCE_FAILED;
+}
+
+static enum hf_backup_outcome fetch_all(struct saving *s)
+{
+    return fetch(s, s->info->bytes, s->info->record_bytes);
 }
 
 /* ---- by way of a rewrite ---------------------------------------------------------------------------------- */
@@ -88,7 +96,7 @@ static enum hf_backup_outcome fetch_raw(struct saving *s)
         close(fd);
         return fail_errno(s, "cannot write", s->raw_path);
     }
-    outcome = fetch(s);
+    outcome = fetch(s, s->info->bytes, 0);
     if (fclose(s->raw) != 0 && outcome == HF_BACKUP_SAVED)
         return fail_errno(s, "cannot write", s->raw_path);
     return outcome;
@@ -96,24 +104,24 @@ static enum hf_backup_outcome fetch_raw(struct saving *s)
 
 static bool show_progress(void *data, uint64_t done, uint64_t total)
 {
-    struct hf_tool_progress *p = data;
+    struct saving *s = data;
 
-    p->total = total;
-    hf_tool_progress_step(p, done);
+    s->progress.total = total;
+    hf_tool_progress_step(&s->progress, done);
+    hf_backup_keep_open(s->source);
     return !hf_tool_is_stopped();
 }
 
 static enum hf_backup_outcome rewrite(struct saving *s)
 {
-    struct hf_tool_progress progress;
     char reason[600] = "";
     mode_t mask = umask(077);
     struct stat st;
     int rc;
 
-    hf_tool_progress_begin(&progress, "verifying", 0, true, s->target->is_quiet);
-    rc = hf_store_clean(s->raw_path, s->clean_path, show_progress, &progress, reason, sizeof reason);
-    hf_tool_progress_end(&progress);
+    hf_tool_progress_begin(&s->progress, "verifying", 0, true, s->target->is_quiet);
+    rc = hf_store_clean(s->raw_path, s->clean_path, show_progress, s, reason, sizeof reason);
+    hf_tool_progress_end(&s->progress);
     umask(mask);
     hf_tool_remove_database(s->raw_path);
     if (rc == HF_E_CORRUPT) {
@@ -141,6 +149,7 @@ static enum hf_backup_outcome compress_clean(struct saving *s)
         return fail_errno(s, "cannot read", s->clean_path);
     piece = hf_malloc(PIECE_BYTES);
     while (outcome == HF_BACKUP_SAVED && (n = read(fd, piece, PIECE_BYTES)) != 0) {
+        hf_backup_keep_open(s->source);
         if (hf_tool_is_stopped()) {
             snprintf(s->why, s->why_size, "stopped; nothing was written");
             outcome = HF_BACKUP_FAILED;
@@ -152,7 +161,7 @@ static enum hf_backup_outcome compress_clean(struct saving *s)
     }
     hf_free(piece);
     close(fd);
-    return outcome;
+    return outcome == HF_BACKUP_SAVED && s->info->record_bytes != 0 ? fetch(s, 0, s->info->record_bytes) : outcome;
 }
 
 static char *temporary_path(const struct hf_backup_target *target, const char *suffix)
@@ -188,11 +197,12 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
     enum hf_backup_outcome outcome;
 
     if (source->is_clean || target->is_raw_allowed)
-        return write_file(&s, fetch, file_bytes);
+        return write_file(&s, fetch_all, file_bytes);
     s.raw_path = temporary_path(target, "raw");
     s.clean_path = temporary_path(target, "live");
     outcome = fetch_raw(&s);
-    hf_backup_end(source);
+    if (info->record_bytes == 0)
+        hf_backup_end(source);
     if (outcome == HF_BACKUP_SAVED)
         outcome = rewrite(&s);
     if (outcome == HF_BACKUP_SAVED)

@@ -10,6 +10,7 @@ tool_files += files(
   'offline.c',
   'owner.c',
   'restore.c',
+  'segments.c',
   'sql.c',
   'state_file.c',
 )

@@ -4,8 +4,11 @@
 
 #include "base/json.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "command/ops.h"
+#include "data/segments.h"
 #include "inspect/scrub.h"
+#include "records/records.h"
 #include "tool/options.h"
 #include "uv/uv_env.h"
 
@@ -86,7 +89,8 @@ void hf_tool_print_summary(const struct hf_offline_summary *s, FILE *to)
 }
 
 static void print_summary_json(const struct hf_offline_summary *s, const char *problem,
-                               const struct hf_store_info *state, uint64_t unapplied_writes, const char *state_problem)
+                               const struct hf_store_info *state, uint64_t unapplied_writes,
+                               const struct hf_segments_summary *records, const char *state_problem)
 {
     struct hf_buf out = {0};
 
@@ -110,6 +114,11 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
                       "}",
                       state->meta.applied_index, state->meta.applied_term, state->meta.keys, state->broker_rows,
                       state->level, state->file_bytes, unapplied_writes);
+    if (records->n_segments + records->n_remote != 0)
+        hf_buf_printf(&out,
+                      ",\"records\":{\"segments\":%" PRIu64 ",\"blocks\":%" PRIu64 ",\"bytes\":%" PRIu64
+                      ",\"remote_segments\":%" PRIu64 ",\"damaged_blocks\":%" PRIu64 "}",
+                      records->n_segments, records->n_blocks, records->bytes, records->n_remote, records->n_bad);
     hf_buf_printf(&out, ",\"members\":[");
     for (uint32_t i = 0; i < s->n_members; i++) {
         const struct hf_offline_member *m = &s->members[i];
@@ -132,11 +141,13 @@ static void print_summary_json(const struct hf_offline_summary *s, const char *p
 
 static void print_inspect_help(void)
 {
-    printf("usage: holdfast inspect --dir DIR [--quick] [--quiet] [--json]\n\n"
+    printf("usage: holdfast inspect --dir DIR [--topics-dir DIR] [--quick] [--quiet] [--json]\n\n"
            "Shows the contents of a data directory: its identity, the range of its journal, the members and the\n"
-           "state. Verifies the journal and every page of the database, and recomputes the digest from the rows.\n"
-           "It modifies nothing, even after a crash. The node must be stopped.\n\n"
-           "      --quick                 do not verify the pages and rows of the database\n"
+           "state. Verifies the journal, every page of the database and every block of the topics, and\n"
+           "recomputes the digest from the rows. It modifies nothing, even after a crash. The node must be\n"
+           "stopped.\n\n"
+           "      --topics-dir DIR        the node's setting topics-dir, if it has one\n"
+           "      --quick                 do not verify the pages and rows of the database, or the blocks\n"
            "      --quiet                 do not show progress\n\n"
            "Exit status: 0 no damage found; 1 damaged, unfinished, locked, or not a data directory (stderr has the\n"
            "problem and its remedy); 2 invalid usage.\n");
@@ -176,6 +187,39 @@ static int check_state(const struct hf_offline_summary *s, bool is_quick, bool i
     return rc;
 }
 
+static int check_records(struct hf_fs *fs, const struct hf_offline_summary *s, const char *dir, const char *topics_dir,
+                         bool is_quick, bool is_quiet, struct hf_segments_summary *out, char *why, size_t why_size)
+{
+    char *path = topics_dir ? hf_strdup(topics_dir) : hf_asprintf("%s/" HF_RECORDS_DIR_NAME, dir);
+    int rc = hf_segments_check(s->state_path, fs, path, is_quick, is_quiet, out, why, why_size);
+
+    if (rc == HF_E_CORRUPT && !topics_dir && out->n_bad != 0 && !hf_segments_exist(fs, path)) {
+        snprintf(why, why_size, "%s has no segment files; if the node has the setting topics-dir, use --topics-dir",
+                 path);
+        rc = HF_E_NOENT;
+    }
+    hf_free(path);
+    return rc;
+}
+
+static void print_content(const struct hf_store_info *state, uint64_t unapplied_writes,
+                          const struct hf_segments_summary *records, const char *problem)
+{
+    if (state)
+        printf("  content      index %" PRIu64 ", %" PRIu64 " keys, feature level %u, %" PRIu64 " bytes\n",
+               state->meta.applied_index, state->meta.keys, state->level, state->file_bytes);
+    else if (*problem)
+        printf("  content      %s\n", problem);
+    if (unapplied_writes > 0)
+        printf("               and %" PRIu64 " writes in the journal, which the next start applies\n",
+               unapplied_writes);
+    if (records->n_segments != 0)
+        printf("  records      %" PRIu64 " segments, %" PRIu64 " blocks, %" PRIu64 " bytes\n", records->n_segments,
+               records->n_blocks, records->bytes);
+    if (records->n_remote != 0)
+        printf("  tier         %" PRIu64 " segments that need no file\n", records->n_remote);
+}
+
 /* Nodes propose these ops themselves, even in a cluster that no client has used. */
 static void count_write(void *data, uint16_t op)
 {
@@ -189,13 +233,15 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     struct hf_offline_summary s = {0};
     struct hf_store_info state = {0};
     struct hf_tool_world world;
-    const char *dir = NULL;
+    struct hf_segments_summary records = {0};
+    const char *dir = NULL, *topics_dir = NULL;
     char why[HF_WHY_BYTES] = "", state_why[HF_WHY_BYTES] = "";
     bool has_state = false, is_quick = false, is_quiet = false;
     uint64_t unapplied_writes = 0;
     int rc, state_rc = 0;
     const struct hf_option options[] = {
         {"--dir", .text = &dir},
+        {"--topics-dir", .text = &topics_dir},
         {"--quick", .flag = &is_quick},
         {"--quiet", .flag = &is_quiet},
         {0},
@@ -215,6 +261,9 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
         state_rc = check_state(&s, is_quick, is_quiet, &state, state_why, sizeof state_why);
         has_state = state_rc == 0;
     }
+    if (has_state && state.level >= HF_LEVEL_TOPICS)
+        state_rc = check_records(world.env->fs, &s, dir, topics_dir, is_quick, is_quiet, &records, state_why,
+                                 sizeof state_why);
     if (rc == 0 && has_state && state.meta.applied_index < s.last_index) {
         rc = hf_offline_visit_ops(world.env->fs, dir, state.meta.applied_index, count_write, &unapplied_writes);
         snprintf(why, sizeof why, "%s/journal: %s", dir, hf_strerror(rc));
@@ -223,18 +272,11 @@ int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)
     if (rc == 0)
         why[0] = 0;
     if (tool->style == HF_TOOL_JSON) {
-        print_summary_json(&s, why, has_state ? &state : NULL, unapplied_writes, state_why);
+        print_summary_json(&s, why, has_state ? &state : NULL, unapplied_writes, &records, state_why);
     } else if (rc == 0 || s.node_id != 0) {
         printf("%s\n", dir);
         hf_tool_print_summary(&s, stdout);
-        if (has_state)
-            printf("  content      index %" PRIu64 ", %" PRIu64 " keys, feature level %u, %" PRIu64 " bytes\n",
-                   state.meta.applied_index, state.meta.keys, state.level, state.file_bytes);
-        else if (*state_why)
-            printf("  content      %s\n", state_why);
-        if (unapplied_writes > 0)
-            printf("               and %" PRIu64 " writes in the journal, which the next start applies\n",
-                   unapplied_writes);
+        print_content(has_state ? &state : NULL, unapplied_writes, &records, state_why);
     }
     hf_store_info_free(&state);
     if (rc != 0)

@@ -1,6 +1,8 @@
 /* owner.c: restores the ownership of the files in a data directory. See offline.h. */
 #include "data/offline.h"
 
+#include "records/records.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,10 +18,12 @@ static const char *const names[] = {"identity",   "CURRENT", "lock",    "restore
 
 static bool is_of_node(const char *name)
 {
+    uint64_t segment;
+
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (strncmp(name, names[i], strlen(names[i])) == 0)
             return true;
-    return false;
+    return hf_segment_parse_name(name, &segment);
 }
 
 /* The directory may be writable for others than root: a link in it must not make root give away a file from elsewhere.
@@ -57,10 +61,17 @@ static bool give_all(int fd, const struct stat *owner, bool (*is_wanted)(const c
     return is_right;
 }
 
+static bool give_directory(int parent, const char *name, const struct stat *owner, bool (*is_wanted)(const char *name))
+{
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    return fd < 0 || (give_all(fd, owner, is_wanted) && give(parent, name, owner, S_IFDIR));
+}
+
 void hf_tool_keep_owner(const char *path)
 {
-    int fd = geteuid() == 0 ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1, journal;
-    bool is_right = true;
+    int fd = geteuid() == 0 ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    bool is_right;
     struct stat owner;
     char reason[128];
 
@@ -70,9 +81,8 @@ void hf_tool_keep_owner(const char *path)
         close(fd);
         return;
     }
-    journal = openat(fd, "journal", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (journal >= 0)
-        is_right = give_all(journal, &owner, NULL) && give(fd, "journal", &owner, S_IFDIR);
+    is_right = give_directory(fd, "journal", &owner, NULL);
+    is_right = give_directory(fd, HF_RECORDS_DIR_NAME, &owner, is_of_node) && is_right;
     is_right = give_all(fd, &owner, is_of_node) && is_right;
     if (!is_right)
         fprintf(stderr,

@@ -2,14 +2,17 @@
  *
  * The database is unpacked to DIR/restore.db, verified, given the configuration of the new cluster, and moved into
  * place by hf_offline_create, which writes the identity last. An earlier crash leaves a directory that contains only
- * restore.db or is marked as unfinished. The same command accepts such a directory and starts over. */
-#include "data/backup_file.h"
+ * restore.db or is marked as unfinished. The same command accepts such a directory and starts over.
+ *
+ * Segment files are written in their final place, and are durable before the identity. */
 #include "data/offline.h"
+#include "data/segments.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "datadir/identity.h"
 #include "inspect/scrub.h"
+#include "records/records.h"
 #include "tool/options.h"
 #include "uv/uv_env.h"
 
@@ -33,6 +36,8 @@ static void print_help(void)
            "new id, so nodes of the old and the new cluster reject each other. Restore on one machine only: the\n"
            "node does not start with --peers that lists other nodes before they have joined.\n\n"
            "      --dir DIR               the new data directory\n"
+           "      --topics-dir DIR        directory for the records of topics, if the node has that setting; it\n"
+           "                              must be missing or empty\n"
            "      --id N                  id of the node (1)\n"
            "      --name NAME             name of the node, if its settings have one\n"
            "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
@@ -55,7 +60,7 @@ static void note_foreign(void *data, const char *name)
     struct foreign *f = data;
 
     if (strncmp(name, STATE_NAME, strlen(STATE_NAME)) != 0 && strcmp(name, "lock") != 0 &&
-        !hf_offline_is_ignored(name) && *f->name == 0)
+        strcmp(name, HF_RECORDS_DIR_NAME) != 0 && !hf_offline_is_ignored(name) && *f->name == 0)
         snprintf(f->name, sizeof f->name, "%s", name);
 }
 
@@ -113,6 +118,8 @@ static int claim(const char *dir, bool *is_made)
 
 struct plan {
     const char *file, *dir, *name, *address, *cluster_word;
+    const char *topics_dir;
+    bool has_topics_dir; /* it is not the default */
     uint64_t id;
     bool is_quiet;
 };
@@ -145,20 +152,44 @@ static int shrink(const char *state, char *why, size_t why_size)
     return rc == HF_E_NOSPC ? 0 : rc;
 }
 
-static int unpack(const struct plan *plan, const char *state, struct hf_backup_info *info, char *why, size_t why_size)
+/* Files are taken for the remains of an earlier attempt only within its directory. Elsewhere they may be those of a
+ * node. */
+static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *plan, const char *state)
+{
+    struct hf_fs *fs = world->env->fs;
+    struct hf_offline_summary s;
+    char why[HF_WHY_BYTES], *owner = hf_asprintf("%s/owner", plan->topics_dir);
+    bool is_claimed = access(owner, F_OK) == 0;
+
+    hf_free(owner);
+    if (!plan->has_topics_dir && !is_claimed && hf_segments_exist(fs, plan->topics_dir) &&
+        (access(state, F_OK) == 0 || hf_offline_look(world->env, plan->dir, &s, why, sizeof why) == HF_E_AGAIN))
+        hf_segments_remove(fs, plan->topics_dir);
+    if (!is_claimed && !hf_segments_exist(fs, plan->topics_dir))
+        return true;
+    fprintf(stderr, "holdfast: %s has the files of a node or of an earlier restore: empty it if no node uses it\n",
+            plan->topics_dir);
+    return false;
+}
+
+/* Sets *index to the last one that the state has applied. */
+static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, struct hf_backup_info *info,
+                  uint64_t *index, char *why, size_t why_size)
 {
     int rc;
 
     hf_tool_remove_database(state);
-    rc = hf_backup_unpack(plan->file, state, info, plan->is_quiet, why, why_size);
+    rc = hf_segments_unpack(plan->file, state, fs, plan->topics_dir, info, plan->is_quiet, why, why_size);
     hf_crash_point("restore-unpacked");
     if (rc == 0)
         rc = hf_backup_check(plan->file, state, info, plan->is_quiet, why, why_size);
+    if (rc == 0)
+        rc = hf_segments_fit_state(state, info, index, why, why_size);
     return rc != 0 ? rc : shrink(state, why, why_size);
 }
 
-static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state,
-                    const struct hf_backup_info *info, char *why, size_t why_size)
+static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state, uint64_t index,
+                    uint64_t term, char *why, size_t why_size)
 {
     struct hf_buf configuration = {0};
     int rc;
@@ -170,7 +201,7 @@ static int lay_down(struct hf_tool_world *world, const struct plan *plan, const 
     if (rc != 0)
         return rc;
     return hf_offline_create(world->env, &world->loop, plan->dir, plan->id, plan->name, plan->address,
-                             plan->cluster_word, info->index, info->term, state, world->seed, why, why_size);
+                             plan->cluster_word, index, term, state, world->seed, why, why_size);
 }
 
 static void print_next(const struct plan *plan, const struct hf_backup_info *info, bool is_of_root)
@@ -179,6 +210,12 @@ static void print_next(const struct plan *plan, const struct hf_backup_info *inf
 
     hf_buf_printf(&out, "restored the state at index %" PRIu64 " into ", info->index);
     hf_tool_print_word(&out, plan->dir);
+    if (info->records == HF_BACKUP_NO_RECORDS)
+        hf_buf_printf(&out,
+                      "\n\nThe backup omits the segments of topics: each partition begins at its newest records.");
+    if (info->n_remote != 0)
+        hf_buf_printf(&out, "\n\n%" PRIu64 " segments of topics are only in the tier: give the nodes its settings.",
+                      info->n_remote);
     if (is_of_root) {
         hf_buf_printf(&out,
                       "\n\nThe directory is new and belongs to root. When the node runs as another user, give it to "
@@ -192,6 +229,10 @@ static void print_next(const struct plan *plan, const struct hf_backup_info *inf
         plan->id);
     hf_tool_print_word(&out, plan->dir);
     hf_buf_printf(&out, " --peer-listen %s", plan->address);
+    if (plan->has_topics_dir) {
+        hf_buf_printf(&out, " --topics-dir ");
+        hf_tool_print_word(&out, plan->topics_dir);
+    }
     if (*plan->cluster_word) {
         hf_buf_printf(&out, " --cluster-id ");
         hf_tool_print_word(&out, plan->cluster_word);
@@ -211,6 +252,7 @@ static int restore(const struct plan *plan)
     char why[HF_WHY_BYTES] = "", *state;
     size_t n = strlen(plan->dir) + sizeof "/" STATE_NAME;
     bool is_made = false;
+    uint64_t index;
     int fd = -1, code = HF_TOOL_FAILED;
 
     /* First what costs nothing: a file that is no backup leaves no directory behind. */
@@ -224,12 +266,15 @@ static int restore(const struct plan *plan)
     snprintf(state, n, "%s/" STATE_NAME, plan->dir);
     if (is_vacant(&world, plan->dir))
         fd = claim(plan->dir, &is_made);
-    if (fd >= 0 && is_vacant(&world, plan->dir)) {
+    if (fd >= 0 && is_vacant(&world, plan->dir) && clear_topics_dir(&world, plan, state)) {
         hf_tool_catch_signals();
-        if (unpack(plan, state, &info, why, sizeof why) == 0 &&
-            lay_down(&world, plan, state, &info, why, sizeof why) == 0) {
+        if (unpack(world.env->fs, plan, state, &info, &index, why, sizeof why) == 0 &&
+            lay_down(&world, plan, state, index, info.term, why, sizeof why) == 0) {
             code = HF_TOOL_OK;
         } else {
+            hf_segments_remove(world.env->fs, plan->topics_dir);
+            if (!plan->has_topics_dir)
+                (void)rmdir(plan->topics_dir);
             hf_tool_remove_database(state);
             if (is_made)
                 (void)rmdir(plan->dir); /* only when there is nothing in it */
@@ -239,6 +284,8 @@ static int restore(const struct plan *plan)
     hf_tool_world_close(&world);
     if (fd >= 0) {
         hf_tool_keep_owner(plan->dir);
+        if (plan->has_topics_dir)
+            hf_tool_keep_owner(plan->topics_dir);
         close(fd);
     }
     hf_free(state);
@@ -250,10 +297,11 @@ static int restore(const struct plan *plan)
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
-    char dir[4096], digits[24];
+    char dir[4096], topics_dir[sizeof dir + sizeof HF_RECORDS_DIR_NAME], digits[24];
     size_t n;
     const struct hf_option options[] = {
         {"--dir", .text = &plan.dir},
+        {"--topics-dir", .text = &plan.topics_dir},
         {"--name", .text = &plan.name},
         {"--peer-address", .text = &plan.address},
         {"--cluster-id", .text = &plan.cluster_word},
@@ -283,5 +331,9 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         n--;
     snprintf(dir, sizeof dir, "%.*s", (int)n, plan.dir);
     plan.dir = dir;
+    snprintf(topics_dir, sizeof topics_dir, "%s/" HF_RECORDS_DIR_NAME, dir);
+    plan.has_topics_dir = plan.topics_dir != NULL;
+    if (!plan.has_topics_dir)
+        plan.topics_dir = topics_dir;
     return restore(&plan);
 }

@@ -73,7 +73,7 @@ static struct hf_show *open_backup(const char *path, const char *tmp, bool is_qu
     database = tmp ? hf_asprintf("%s/%s.%ld.state", tmp, slash ? slash + 1 : path, (long)getpid())
                    : hf_asprintf("%s.%ld.state", path, (long)getpid());
     hf_tool_catch_signals();
-    is_unpacked = hf_backup_unpack(path, database, &info, is_quiet, why, sizeof why) == 0;
+    is_unpacked = hf_backup_unpack(path, database, NULL, &info, is_quiet, why, sizeof why) == 0;
     if (is_unpacked) {
         show = open_database(database);
         hf_tool_remove_database(database); /* SQLite has it open */

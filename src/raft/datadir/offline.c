@@ -800,9 +800,11 @@ bool hf_offline_is_ignored(const char *name)
     return strcmp(name, "lost+found") == 0 || strncmp(name, "unused.", 7) == 0;
 }
 
+/* A restore has written the directory "topics" already. */
 static bool is_foreign(const char *name)
 {
-    return strcmp(name, "lock") != 0 && strcmp(name, "identity.tmp") != 0 && !hf_offline_is_ignored(name);
+    return strcmp(name, "lock") != 0 && strcmp(name, "topics") != 0 && strcmp(name, "identity.tmp") != 0 &&
+           !hf_offline_is_ignored(name);
 }
 
 /* Empty but for what an attempt leaves that did not get as far as the identity, or left by an attempt that did. */

@@ -29,6 +29,9 @@ static const char no_leader_text[] = "NOLEADER No leader can say how far a backu
                                      "HF.BACKUP START STALE (holdfast backup --stale) takes what this node has";
 static const char old_leader_text[] =
     "ERR the leader runs an older release, which does not tell how far a backup must reach: take it from the leader";
+static const char old_client_text[] =
+    "ERR the records of topics are not part of the database: use the holdfast program "
+    "of this release, or HF.BACKUP START RECORDS NONE|LOCAL|ALL";
 static const char closing_text[] = "NOLEADER This node is shutting down; start the backup again at another node";
 
 /* Of one READ. A client that makes its connection again may ask before the node knows that the old one is gone. */
@@ -59,6 +62,7 @@ struct backup {
     int64_t last_fault_ms; /* the end of the last fault before START */
     int64_t purge_ms;      /* log time: what had expired by then is deleted first */
     bool has_old_leader;
+    enum hf_backup_records records;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     struct hf_snapshot_request request;
     struct hf_snapshot_reader *reader; /* from OPEN on */
@@ -105,6 +109,12 @@ static bool refuse_if_faulty(const struct backup *b, struct hf_reply *out)
         return false;
     hf_reply_errorf(out, "ERR the data of this node is damaged; take the backup from another member: %s", fault->why);
     return true;
+}
+
+/* Of the database and the blocks after it. */
+static uint64_t total_bytes(const struct backup *b)
+{
+    return hf_snapshot_reader_info(b->reader)->bytes + hf_snapshot_reader_blocks(b->reader).bytes;
 }
 
 static bool is_idle(const struct backup *b)
@@ -156,6 +166,7 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     struct hf_operator *o = b->o;
     struct hf_operation *op = b->op;
     const struct hf_snapshot_info *info;
+    struct hf_snapshot_blocks blocks;
     char digest[2 * sizeof info->digest + 1];
 
     b->op = NULL;
@@ -172,6 +183,12 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     }
     b->step = OPEN;
     b->reader = reader;
+    blocks = hf_snapshot_reader_blocks(reader);
+    if (blocks.are_any && b->records == HF_BACKUP_UNSPECIFIED) { /* the client would save the database alone */
+        free_backup(b);
+        hf_operation_fail(op, old_client_text);
+        return;
+    }
     b->used_ms = o->env->boot_ms(o->env);
     arm_timer(o);
     info = hf_snapshot_reader_info(reader);
@@ -179,7 +196,7 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     op->term = info->term;
     for (size_t i = 0; i < sizeof info->digest; i++)
         snprintf(digest + 2 * i, 3, "%02x", info->digest[i]);
-    hf_reply_map(&op->reply, 8);
+    hf_reply_map(&op->reply, blocks.are_any ? 11 : 8);
     put_number(&op->reply, "id", b->id);
     put_number(&op->reply, "index", info->index);
     put_number(&op->reply, "term", info->term);
@@ -189,12 +206,18 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     put_number(&op->reply, "level", info->level);
     put_number(&op->reply, "read-index", b->read_index);
     put_number(&op->reply, "live-only", hf_snapshot_reader_is_clean(reader));
+    if (blocks.are_any) {
+        hf_reply_bulk_str(&op->reply, "records");
+        hf_reply_bulk_str(&op->reply, hf_backup_records_name(b->records));
+        put_number(&op->reply, "record-bytes", blocks.bytes);
+        put_number(&op->reply, "remote-segments", blocks.n_remote);
+    }
     if (!hf_snapshot_reader_is_clean(reader))
         HF_LOG_WARN("operate", "too little free disk space to leave deleted data out of a backup", "id=%" PRIu64,
                     b->id);
     hf_counter_add(o->backups_total, 1);
     HF_LOG_INFO("operate", "a backup begins", "id=%" PRIu64 " index=%" PRIu64 " bytes=%" PRIu64, b->id, info->index,
-                info->bytes);
+                total_bytes(b));
     hf_operation_done(op);
 }
 
@@ -281,7 +304,7 @@ static void on_read_index(struct hf_read_index *question, int rc)
         o->env->timer_start(o->env, &o->backup_wait_timer, rc == 0 ? 0 : WAIT_LOOK_MS);
 }
 
-void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale)
+void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
 {
     struct hf_operator *o = data;
     struct backup *b;
@@ -306,6 +329,10 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale)
     hf_gauge_set(o->backups_gauge, o->n_backups);
     b->request.data = b;
     b->request.cb = on_copied;
+    b->records = records;
+    b->request.blocks = records == HF_BACKUP_ALL_RECORDS     ? HF_BLOCKS_ALL
+                        : records == HF_BACKUP_LOCAL_RECORDS ? HF_BLOCKS_LOCAL
+                                                             : HF_BLOCKS_NONE;
     b->question.data = b;
     b->question.cb = on_read_index;
     b->last_fault_ms = hf_integrity_last(o->config.integrity)->ended_ms;
@@ -358,13 +385,16 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     struct hf_operation *op = b->first->op;
 
     b->used_ms = o->env->boot_ms(o->env);
-    if (rc != 0) {
+    if (rc != 0 && read->offset >= hf_snapshot_reader_info(b->reader)->bytes) {
+        hf_reply_errorf(&op->reply, "ERR a block of records cannot be read: %s; see the log of this node",
+                        hf_strerror(rc));
+    } else if (rc != 0) {
         hf_reply_errorf(&op->reply, "ERR the copy cannot be read: %s; end this backup and start another",
                         hf_strerror(rc));
     } else if (!refuse_if_faulty(b, &op->reply)) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
-        if (read->offset + bytes.len == hf_snapshot_reader_info(b->reader)->bytes)
+        if (read->offset + bytes.len == total_bytes(b))
             hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
     }
     (void)take_reading(b);
@@ -393,7 +423,7 @@ void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, ui
         hf_operation_done(op);
         return;
     }
-    if (offset > hf_snapshot_reader_info(b->reader)->bytes) {
+    if (offset > total_bytes(b)) {
         hf_operation_fail(op, "ERR offset is beyond the end of the copy");
         return;
     }

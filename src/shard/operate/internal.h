@@ -94,7 +94,7 @@ typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct
 void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
 
 /* backup.c */
-void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale);
+void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);
 void hf_operate_backups_open(struct hf_operator *o, struct hf_stats *stats);

@@ -16,6 +16,9 @@ void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, 
 /* Returns false if there is no such segment, or it is empty. */
 bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out);
 
+/* Makes a segment LOCAL, without abandoning its object. For a restore that has the files of all segments. */
+void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segment);
+
 /* An object that no segment uses any more, and that remains to be deleted. */
 struct hf_abandoned_object {
     int64_t since_ms; /* log time */

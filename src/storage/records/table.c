@@ -310,6 +310,17 @@ void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, 
     hf_store_select(s, before);
 }
 
+void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segment)
+{
+    unsigned before = enter(s);
+    struct hf_segment found;
+    uint64_t rank;
+
+    if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL)
+        set_segment(s, version, rank, &(struct hf_segment){.id = segment});
+    hf_store_select(s, before);
+}
+
 bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block *out)
 {
     unsigned before = enter(s);

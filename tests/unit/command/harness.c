@@ -80,10 +80,14 @@ static void answer_member(void *data, struct hf_operation *op, enum hf_member_op
     hf_operation_done(op);
 }
 
-static void answer_start(void *data, struct hf_operation *op, bool is_stale)
+static void answer_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
 {
+    char text[32];
+
     (void)data;
-    hf_reply_status(&op->reply, is_stale ? "START STALE" : "START");
+    snprintf(text, sizeof text, "START%s%s%s", is_stale ? " STALE" : "", records != HF_BACKUP_UNSPECIFIED ? " " : "",
+             hf_backup_records_name(records));
+    hf_reply_status(&op->reply, text);
     hf_operation_done(op);
 }
 

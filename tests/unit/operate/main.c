@@ -161,6 +161,12 @@ const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_
     return &r->info;
 }
 
+struct hf_snapshot_blocks hf_snapshot_reader_blocks(const struct hf_snapshot_reader *r)
+{
+    (void)r;
+    return (struct hf_snapshot_blocks){0};
+}
+
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
 {
     return !r->is_closed;
@@ -410,7 +416,7 @@ static void end(void)
 /* START, which hears from the leader that the state here has come far enough. */
 static void ask_for_copy(struct request *r)
 {
-    ops->backup_start(ops->data, fresh(r), false);
+    ops->backup_start(ops->data, fresh(r), false, HF_BACKUP_UNSPECIFIED);
     if (r->calls > 0)
         return;
     test_consensus_answer_index(&consensus, 0, applied_index, 0);
@@ -569,7 +575,7 @@ START_TEST(test_backup_fails_once_the_node_is_faulty)
     begin();
     id = start_backup(&rq[0]);
     hf_integrity_report(integrity, HF_FAULT_OUTVOTED, 1, "test");
-    ops->backup_start(ops->data, fresh(&rq[1]), true);
+    ops->backup_start(ops->data, fresh(&rq[1]), true, HF_BACKUP_UNSPECIFIED);
     done(&rq[1], "ERR the data of this node is damaged");
     hf_integrity_clear(integrity);
     ops->backup_read(ops->data, fresh(&rq[0]), id, 0, 5);
@@ -605,7 +611,7 @@ START_TEST(test_backup_waits_for_what_the_leader_committed)
     begin();
     applied_index = 70;
     hf_operator_on_durable(o, 70);
-    ops->backup_start(ops->data, fresh(&rq[0]), false);
+    ops->backup_start(ops->data, fresh(&rq[0]), false, HF_BACKUP_UNSPECIFIED);
     test_consensus_answer_index(&consensus, 0, 72, 0);
     test_env_pass(&te, 500);
     applied_index = 71;
@@ -628,7 +634,7 @@ START_TEST(test_backup_without_a_leader_fails_unless_it_may_be_stale)
     begin();
     applied_index = 70;
     hf_operator_on_durable(o, 70);
-    ops->backup_start(ops->data, fresh(&rq[0]), false);
+    ops->backup_start(ops->data, fresh(&rq[0]), false, HF_BACKUP_UNSPECIFIED);
     for (int i = 0; i < 4; i++) { /* elections */
         test_consensus_answer_index(&consensus, HF_E_NOT_LEADER, 0, 0);
         ck_assert_ptr_null(consensus.indexes);
@@ -639,12 +645,12 @@ START_TEST(test_backup_without_a_leader_fails_unless_it_may_be_stale)
     ck_assert_uint_eq(n_copies, 1);
     give_copy(0);
     ck_assert_int_eq(rq[0].calls, 1);
-    ops->backup_start(ops->data, fresh(&rq[1]), false);
+    ops->backup_start(ops->data, fresh(&rq[1]), false, HF_BACKUP_UNSPECIFIED);
     test_env_pass(&te, 3000);
     test_consensus_answer_index(&consensus, HF_E_TIMEOUT, 0, 0);
     test_env_pass(&te, 20);
     done(&rq[1], "NOLEADER ");
-    ops->backup_start(ops->data, fresh(&rq[1]), true);
+    ops->backup_start(ops->data, fresh(&rq[1]), true, HF_BACKUP_UNSPECIFIED);
     ck_assert_uint_eq(n_copies, 2);
     give_copy(1);
     ck_assert_int_eq(rq[1].calls, 1);
@@ -656,11 +662,11 @@ START_TEST(test_backup_of_a_node_that_stays_behind_fails)
 {
     begin();
     applied_index = 70;
-    ops->backup_start(ops->data, fresh(&rq[0]), false);
+    ops->backup_start(ops->data, fresh(&rq[0]), false, HF_BACKUP_UNSPECIFIED);
     test_consensus_answer_index(&consensus, 0, 1000, 0);
     test_env_pass(&te, 3000);
     done(&rq[0], "ERR this node lags behind the cluster: it is at index 70 and a backup needs 1000");
-    ops->backup_start(ops->data, fresh(&rq[0]), false);
+    ops->backup_start(ops->data, fresh(&rq[0]), false, HF_BACKUP_UNSPECIFIED);
     test_env_pass(&te, 3000);
     test_consensus_answer_index(&consensus, HF_E_VERSION, 0, 0);
     test_env_pass(&te, 20);
