@@ -82,6 +82,9 @@ def check_permissions(cluster):
     assert join(kafka, 0, "seen")[0] == 30
     assert [g[:3] for g in ask(kafka, DESCRIBE, 0, 1, ["theirs", "seen"])[0]] == [
         (30, "theirs", ""), (0, "seen", "Empty")]
+    read, delete, describe = 1 << 3, 1 << 6, 1 << 8
+    described = ask(kafka, DESCRIBE, 3, 1, ["ours", "seen"], True)[0]
+    assert [g[-1] for g in described] == [read | delete | describe, describe]
     assert ask(Kafka(leader.kafka_port), LIST, 0, 1) == (0, [("ours", ""), ("seen", "")])
     assert ask(kafka, DELETE, 0, 0, ["seen", "ours"]) == ([("seen", 30), ("ours", 0)],)
 

@@ -252,6 +252,7 @@ static void finish_fetch_all(struct hf_kafka_call *call)
 static void submit_fetch(struct hf_kafka_call *call)
 {
     const struct fetch_request *request = call->request;
+    bool wants_all = request->topics.at == NULL;
 
     if (!hf_kafka_may(call, "_group-offsets", "group:", request->group, HF_KAFKA_DESCRIBE)) {
         hf_kafka_fail(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED, "");
@@ -261,15 +262,15 @@ static void submit_fetch(struct hf_kafka_call *call)
     hf_kafka_word_str(call, "_group-offsets");
     hf_kafka_word(call, request->group);
     hf_kafka_word_int(call, request->requires_stable);
-    hf_kafka_word_int(call, request->topics.at == NULL);
-    for (uint32_t i = 0; i < request->topics.n; i++) {
+    hf_kafka_word_int(call, wants_all);
+    for (uint32_t i = 0; !wants_all && i < request->topics.n; i++) {
         struct topic *topic = &request->topics.at[i];
 
         topic->is_denied = !hf_kafka_may(call, "_group-offsets", "topic:", topic->name, HF_KAFKA_DESCRIBE);
         for (uint32_t j = 0; j < topic->partitions.n && !topic->is_denied; j++)
             add_partition(call, topic, &topic->partitions.at[j]);
     }
-    hf_kafka_submit(call, request->topics.at == NULL ? finish_fetch_all : finish_fetch);
+    hf_kafka_submit(call, wants_all ? finish_fetch_all : finish_fetch);
 }
 
 static void start_fetch(struct hf_kafka_call *call)
