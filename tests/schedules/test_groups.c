@@ -136,6 +136,28 @@ START_TEST(test_an_expulsion_spares_a_member_that_has_joined_again)
 }
 END_TEST
 
+/* One member waits at a follower for the other, which is dead. Only the next leader can expel it. */
+START_TEST(test_a_rebalance_continues_through_a_failover)
+{
+    struct sim *s = topics_of(3, 3906);
+    struct node *old = story_leader(s, NULL, 1000);
+    struct topics_answer joined;
+    struct members m;
+    char expected[300];
+
+    form_group(s, &m);
+    ck_assert_int_eq(strncmp(topics_ask(s, 1, JOIN, m.id[0]), "[-2 ", 4), 0);
+    topics_send(s, 1, &joined, "_group-joined g %s '' 2", m.id[0]);
+    story_run(s, SESSION_MS / 2);
+    ck_assert(!joined.is_done);
+    story_crash(s, old);
+    story_leader(s, old, 10000);
+    snprintf(expected, sizeof expected, "[0 %s 2 consumer range %s 0 [[%s '' m]]]", m.id[0], m.id[0], m.id[0]);
+    ck_assert_str_eq(topics_await(s, &joined, SESSION_MS + 1000), expected);
+    story_end(s);
+}
+END_TEST
+
 TCase *group_cases(void)
 {
     TCase *tc = tcase_create("groups");
@@ -145,5 +167,6 @@ TCase *group_cases(void)
     tcase_add_test(tc, test_a_leader_that_returns_has_forgotten_its_sessions);
     tcase_add_test(tc, test_a_stall_of_the_leader_expels_nobody);
     tcase_add_test(tc, test_an_expulsion_spares_a_member_that_has_joined_again);
+    tcase_add_test(tc, test_a_rebalance_continues_through_a_failover);
     return tc;
 }

@@ -38,7 +38,7 @@ HF_KAFKA_SCHEMA(described_schema, struct group, HF_KAFKA_FIELD(struct group, err
                 HF_KAFKA_FIELD(struct group, name, HF_V_ALL), HF_KAFKA_FIELD(struct group, state, HF_V_ALL),
                 HF_KAFKA_FIELD(struct group, type, HF_V_ALL), HF_KAFKA_FIELD(struct group, protocol, HF_V_ALL),
                 HF_KAFKA_ARRAY(struct group, members, HF_V_ALL, member_schema),
-                HF_KAFKA_FIELD(struct group, operations, HF_V_FROM(3), .preset = INT32_MIN)); /* not reported */
+                HF_KAFKA_FIELD(struct group, operations, HF_V_FROM(3), .preset = INT32_MIN)); /* not requested */
 HF_KAFKA_SCHEMA(describe_response_schema, struct response, HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)),
                 HF_KAFKA_ARRAY(struct response, groups, HF_V_ALL, described_schema));
 

@@ -222,22 +222,24 @@ static void put_line(struct consumer *c, size_t partition, const redisReply *rec
     put_bytes(c, topics_at(record, RECORD_VALUE));
 }
 
-/* `fetched` is [partition, next offset, records]. */
-static void put_partition(struct consumer *c, const redisReply *fetched)
+/* `fetched` is [partition, next offset, records]. Returns false if it does not advance the position. */
+static bool put_partition(struct consumer *c, const redisReply *fetched)
 {
     size_t partition = (size_t)topics_int(topics_at(fetched, 0));
     const redisReply *records = topics_at(fetched, 2);
     struct position *p;
 
     if (partition >= c->n_partitions)
-        return;
+        return false;
     p = &c->positions[partition];
+    if (topics_int(topics_at(fetched, 1)) <= p->next)
+        return false;
     for (size_t i = 0; i < topics_count(records); i++, c->n_left--) {
         const redisReply *record = topics_at(records, i);
 
         p->next = topics_int(topics_at(record, RECORD_OFFSET));
         if (c->n_left == 0 || (!c->follows && p->next >= p->end))
-            return;
+            return true;
         if (c->request.tool->style == HF_TOOL_JSON)
             put_object(&c->out, partition, record);
         else
@@ -245,6 +247,7 @@ static void put_partition(struct consumer *c, const redisReply *fetched)
         hf_buf_put_u8(&c->out, c->has_zeros ? 0 : '\n');
     }
     p->next = topics_int(topics_at(fetched, 1));
+    return true;
 }
 
 /* A reply has limited size, so the partitions take turns at being first. Returns false if there is nothing to read. */
@@ -288,6 +291,7 @@ static int on_out_of_range(struct consumer *c)
 static int fetch(struct consumer *c)
 {
     struct topics_request *r = &c->request;
+    bool has_advanced = false;
     int code;
 
     if (!add_fetch(c))
@@ -298,7 +302,9 @@ static int fetch(struct consumer *c)
     if (topics_is_error(r->replies[0], ""))
         return topics_is_error(r->replies[0], "OUTOFRANGE ") ? on_out_of_range(c) : topics_check(r->replies[0]);
     for (size_t i = 0; i < topics_count(r->replies[0]); i++)
-        put_partition(c, topics_at(r->replies[0], i));
+        has_advanced |= put_partition(c, topics_at(r->replies[0], i));
+    if (!has_advanced && !c->follows)
+        return topics_fail(HF_TOOL_FAILED, "the topic ends earlier than before; it may have been created again");
     if (!topics_flush(&c->out))
         return errno == EPIPE ? DONE : HF_TOOL_FAILED;
     return commit(c);

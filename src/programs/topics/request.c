@@ -91,7 +91,7 @@ static const redisReply *find_error(const struct topics_request *r, const char *
 
 static const redisReply *find_transient_error(const struct topics_request *r)
 {
-    static const char *const starts[] = {"UNKNOWN ", "NOLEADER ", "OVERLOADED ", "LOADING "};
+    static const char *const starts[] = {"UNKNOWN ", "NOLEADER ", "OVERLOADED ", "LOADING ", "TRYAGAIN "};
     const redisReply *error = NULL;
 
     for (size_t i = 0; i < sizeof starts / sizeof starts[0] && !error; i++)
