@@ -194,6 +194,7 @@ groups:
         expr: |
           holdfast_disk_space_level == 1
           or predict_linear(holdfast_disk_free_bytes[6h], 86400) < 0
+          or predict_linear(holdfast_segment_disk_free_bytes[6h], 86400) < 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -269,3 +270,17 @@ groups:
         annotations:
           summary: Records of topics are damaged or missing on {{ $labels.instance }}
           description: Consumers retry until the node has fetched the blocks from another member. Check its disk.
+      - alert: HoldfastRecordsNotRepaired
+        expr: holdfast_damaged_blocks > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Damaged records of topics on {{ $labels.instance }} are not repaired
+          description: No member has supplied these blocks. Start the members that are down, and read the node's log.
+      - alert: HoldfastTierFails
+        expr: sum without (operation) (increase(holdfast_tier_errors_total[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests of {{ $labels.instance }} to the tier fail
+          description: Segment files accumulate, and old records may be unreadable. The node's log has the reason.

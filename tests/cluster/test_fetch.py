@@ -274,6 +274,25 @@ def test_bench():
     assert code == 1 and "error 10" in err, err
 
 
+def test_unknown_outcome_is_a_timeout():
+    c = cluster()
+    create(c, "unknown")
+    leader, followers = c.leader(), c.followers()
+    client = Kafka(leader.kafka_port)
+    data = batch([b"v"], client.ask(INIT_PRODUCER_ID, 0, None, 1000)[2], 0, 0)
+    for node in followers:
+        node.pause()
+    try:
+        assert client.produce("unknown", 0, data) == (7, -1)
+        assert client.fetch("unknown", 0, 5) == (6, -1, []), "without a majority, no offset is out of range"
+    finally:
+        for node in followers:
+            node.resume()
+    client = Kafka(c.leader().kafka_port)
+    assert client.produce("unknown", 0, data) == (0, 0)
+    assert client.fetch("unknown", 0, 0) == (0, 1, [(0, None, b"v")])
+
+
 def test_waiting_survives_the_leader():
     with shared:
         c = cluster()

@@ -304,7 +304,25 @@ tests:
       - {series: 'holdfast_consumer_group_lag{cluster="main", instance="b", group="retired"}', values: 0+10x60}
       - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="retired"}', values: 0x60}
       - {series: 'holdfast_segment_read_errors_total{cluster="main", instance="a"}', values: 0x40 1x20}
+      - {series: 'holdfast_tier_errors_total{cluster="main", instance="a", operation="put"}', values: 0+1x60}
+      - {series: 'holdfast_tier_errors_total{cluster="main", instance="b", operation="put"}', values: 0x40 1x20}
+      - {series: 'holdfast_damaged_blocks{cluster="main", instance="a"}', values: 0x30 2x30}
+      - {series: 'holdfast_damaged_blocks{cluster="main", instance="b"}', values: 0x42 1x18}
     alert_rule_test:
+      - alertname: HoldfastRecordsNotRepaired
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: main, instance: a}
+            exp_annotations:
+              summary: Damaged records of topics on a are not repaired
+              description: No member has supplied these blocks. Start the members that are down, and read the node's log.
+      - alertname: HoldfastTierFails
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: Requests of a to the tier fail
+              description: Segment files accumulate, and old records may be unreadable. The node's log has the reason.
       - alertname: HoldfastGroupFallsBehind
         eval_time: 45m
         exp_alerts:

@@ -213,6 +213,7 @@ void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
                                     .read_wait_ms = 100,
                                     .lane_queue_max = lane_queue_max,
                                     .overload_bytes = queue_bytes_max,
+                                    .append_bytes = 200,
                                     .operator_ops = begin_ops};
 
     test_env_init(&te);

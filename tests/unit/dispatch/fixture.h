@@ -64,6 +64,7 @@ TCase *large_case(void);
 TCase *load_case(void);
 TCase *operate_case(void);
 TCase *read_case(void);
+TCase *topic_case(void);
 TCase *wait_case(void);
 /* is_rewriting: regenerate the scripts' expected output, in the test runner's own process (CK_FORK=no). */
 TCase *script_case(bool is_rewriting);

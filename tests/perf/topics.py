@@ -1,0 +1,283 @@
+#!/usr/bin/env python3
+"""Measures topics on a cluster of three nodes on this machine, beside XADD and NATS JetStream in the same run.
+
+  tests/perf/topics.py [--build DIR] [ROW ...]     measure these rows, or all
+  tests/perf/topics.py --write                     also replace the table in docs/operate/performance.md
+
+The load comes from `holdfast bench topic`. The comparison with JetStream is omitted without nats-server."""
+import argparse
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+from report import TOP, put, table
+
+sys.path.insert(0, str(TOP / "tests/cluster"))
+
+NATS_SERVER = os.environ.get("NATS_SERVER", "nats-server")
+OPTIONS = None
+ROWS = {}
+LINES = []
+
+
+def row(f):
+    ROWS[f.__name__] = f
+    return f
+
+
+def note(what, result, target="", is_met=None):
+    LINES.append([what, result, target + ("" if is_met is None else ": met" if is_met else ": **missed**")])
+    print("  |  ".join(LINES[-1]), flush=True)
+
+
+def number(value):
+    return f"{float('%.3g' % value):,.0f}"
+
+
+def cluster():
+    from harness import Cluster
+    return Cluster(3).with_kafka()
+
+
+def start(c, *words, seconds=None):
+    """`holdfast bench` against the leader."""
+    return subprocess.Popen([os.path.join(OPTIONS.build, "holdfast"), "bench", *map(str, words), "--json", "--server",
+                             f"127.0.0.1:{c.leader().port}", "--time", str(seconds or OPTIONS.seconds)],
+                            stdout=subprocess.PIPE, text=True)
+
+
+def finish(process):
+    lines = [json.loads(line) for line in process.communicate()[0].splitlines()]
+    assert process.returncode == 0, lines
+    return lines
+
+
+def bench(c, *words, seconds=None):
+    return finish(start(c, *words, seconds=seconds))
+
+
+def cpu_us(processes):
+    ticks = sum(int(n) for p in processes for n in pathlib.Path(f"/proc/{p.pid}/stat").read_text().split()[13:15])
+    return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
+
+
+def written_bytes(node):
+    """What the process has caused to be written to the disk."""
+    return int(re.search(r"(?m)^write_bytes: (\d+)", pathlib.Path(f"/proc/{node.proc.pid}/io").read_text())[1])
+
+
+def in_turns(ways):
+    """A way returns (rate, processes' microseconds for each record). Returns the medians of each."""
+    turns = [{name: ways[name]() for name in (ways if turn % 2 == 0 else reversed(ways))}
+             for turn in range(OPTIONS.runs)]
+    return {name: [statistics.median(t[name][i] for t in turns) for i in range(2)] for name in ways}
+
+
+def rate_and_cost(c, *words, seconds=None):
+    before = cpu_us(n.proc for n in c.nodes)
+    got = bench(c, *words, seconds=seconds)[0]
+    return got["per_s"], (cpu_us(n.proc for n in c.nodes) - before) / (got.get("records") or got["ok"])
+
+
+def describe(figures):
+    return f"{number(figures[0])}/s, {figures[1]:.2g} µs of processor time each"
+
+
+class JetStream:
+    """Three servers and a stream in files with three replicas. They acknowledge without a sync."""
+
+    def __init__(self):
+        from harness import free_ports, wait_for
+        self.port, self.dir = free_ports(6), tempfile.mkdtemp(prefix="holdfast-perf-nats-")
+        routes = [f"nats://127.0.0.1:{self.port + 3 + i}" for i in range(3)]
+        self.procs = [subprocess.Popen([NATS_SERVER, "-js", "-sd", f"{self.dir}/{i}", "-a", "127.0.0.1", "-p",
+                                        str(self.port + i), "-n", str(i), "--cluster_name", "c", "--cluster", routes[i],
+                                        "--routes", ",".join(routes)], stderr=subprocess.DEVNULL) for i in range(3)]
+        try:
+            self.port += int(wait_for("a stream", self.create, every=0.5))
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self):
+        for proc in self.procs:
+            proc.kill()
+            proc.wait()
+        shutil.rmtree(self.dir)
+
+    def connect(self, timeout):
+        sock = socket.create_connection(("127.0.0.1", self.port), timeout)
+        sock.sendall(b'CONNECT {"verbose":false}\r\nSUB ack 1\r\n')
+        return sock
+
+    def create(self):
+        """Returns the name of the stream's leader."""
+        config = b'{"name":"s","subjects":["s"],"num_replicas":3,"storage":"file"}'
+        with self.connect(2) as sock:
+            sock.sendall(b"PUB $JS.API.STREAM.CREATE.s ack %d\r\n%s\r\n" % (len(config), config))
+            reply = next(line for line in sock.makefile("rb") if line.startswith(b"{"))
+        return json.loads(reply).get("cluster", {}).get("leader")
+
+    def load(self, size, window=4000):
+        """Keeps at least half a window of messages in flight."""
+        half = b"".join(b"PUB s ack %d\r\n%s\r\n" % (size, os.urandom(size)) for _ in range(window // 2))
+        before, began, sent, acknowledged, rest = cpu_us(self.procs), time.monotonic(), 0, 0, b""
+        with self.connect(60) as sock:
+            while (is_on := time.monotonic() < began + OPTIONS.seconds) or acknowledged < sent:
+                if is_on and sent - acknowledged <= window // 2:
+                    sock.sendall(half)
+                    sent += window // 2
+                    continue
+                lines, _, rest = (rest + sock.recv(1 << 20)).rpartition(b"\n")
+                assert b"error" not in lines, lines[:300]
+                acknowledged += lines.count(b'"seq"')
+                if b"PING" in lines:
+                    sock.sendall(b"PONG\r\n")
+        return sent / (time.monotonic() - began), (cpu_us(self.procs) - before) / sent
+
+
+@row
+def small():
+    with cluster() as c, contextlib.ExitStack() as stack:
+        ways = {"topic": lambda: rate_and_cost(c, "topic"),
+                "xadd": lambda: rate_and_cost(c, "-t", "xadd", "-r", 80, "-c", 20, "-P", 200)}
+        if shutil.which(NATS_SERVER):
+            nats = stack.enter_context(contextlib.closing(JetStream()))
+            ways["nats"] = lambda: nats.load(100)
+        got = in_turns(ways)
+    ratio = got["topic"][0] / got["xadd"][0]
+    note("Records of 100 B", describe(got["topic"]), "400,000/s", got["topic"][0] >= 400000)
+    note("The same by pipelined `XADD`", f"{describe(got['xadd'])}; topics are {ratio:.1f} times as fast", "3 times",
+         ratio >= 3)
+    if "nats" in got:
+        note("The same by JetStream, 3 replicas, no sync", describe(got["nats"]))
+
+
+def disk_mb_per_s(seconds):
+    """Appends to a file, with a sync after each 16 MiB."""
+    piece, began, n = os.urandom(16 << 20), time.monotonic(), 0
+    with tempfile.TemporaryFile(buffering=0) as f:
+        while time.monotonic() < began + seconds:
+            n += f.write(piece)
+            os.fdatasync(f.fileno())
+        return n / 1e6 / (time.monotonic() - began)
+
+
+@row
+def large():
+    disk = disk_mb_per_s(2 * OPTIONS.seconds)
+    with cluster() as c:
+        before = [written_bytes(n) for n in c.nodes]
+        got = bench(c, "topic", "-d", 1000, "--topic", "large", seconds=OPTIONS.long_seconds)[0]
+        for node in c.nodes:
+            node.call("HF.FETCH", "large", 0, "END")
+        factor = max(written_bytes(n) - b for n, b in zip(c.nodes, before)) / (got["records"] * 1000)
+    share = got["mb_per_s"] / (disk / 6)
+    note(f"Records of 1 KB for {OPTIONS.long_seconds:g} s",
+         f"{got['mb_per_s']:.0f} MB/s, which is {100 * share:.0f} % of a sixth of the disk's {disk:.0f} MB/s", "70 %",
+         share >= 0.7)
+    note("Bytes that a node writes for each of their bytes", f"{factor:.2f}", "2.3", factor <= 2.3)
+
+
+@row
+def partitions():
+    with cluster() as c:
+        got = in_turns({n: lambda n=n: rate_and_cost(c, "topic", "--partitions", n, seconds=3 * OPTIONS.seconds)
+                        for n in (8, 1000)})
+    share = got[1000][0] / got[8][0]
+    note("1,000 busy partitions", f"{describe(got[1000])}; {100 * share:.0f} % of the rate of 8", "70 %", share >= 0.7)
+
+
+@row
+def latency():
+    with cluster() as c:
+        got = bench(c, "topic", "-c", 1, "--groups", 1, "--rate", 100)[1]
+    note("From a producer to a waiting consumer, 100 records/s",
+         f"median {got['p50_ms']:.1f} ms, p99 {got['p99_ms']:.1f} ms", "median 3 ms", got["p50_ms"] <= 3)
+
+
+@row
+def groups():
+    with cluster() as c:
+        produced, *consumed = bench(c, "topic", "--groups", 3, seconds=3 * OPTIONS.seconds)
+    behind_ms = max(g["lag"] for g in consumed) / produced["per_s"] * 1000
+    note("Three groups beside the producers",
+         f"{number(produced['per_s'])} records/s; the slowest group ends {behind_ms:.0f} ms behind",
+         "less than a second", behind_ms < 1000)
+
+
+@row
+def keys():
+    with cluster() as c:
+        full = bench(c, "topic")[0]["per_s"]
+        alone, beside = [], []
+        for _ in range(OPTIONS.runs):
+            alone.append(bench(c, "-t", "set", "--rate", 1000)[0]["p99_ms"])
+            producer = start(c, "topic", "--rate", int(full / 2), seconds=OPTIONS.seconds + 1)
+            beside.append(bench(c, "-t", "set", "--rate", 1000, "--warmup", 1)[0]["p99_ms"])
+            finish(producer)
+    alone, beside = statistics.median(alone), statistics.median(beside)
+    note(f"1,000 `SET`/s beside {number(full / 2)} records/s", f"p99 {beside:.1f} ms; alone {alone:.1f} ms",
+         "3 times", beside < 3 * alone)
+
+
+def restart(c):
+    """The median over the nodes of the seconds from a start to the first read, and of the memory in MB then."""
+    from harness import wait_for
+    seconds, memory = [], []
+    for node in c.nodes:
+        node.stop()
+        c.leader()
+        began = time.monotonic()
+        node.start()
+        wait_for("a read", lambda node=node: node.call("HF.FETCH", "sized", 0, "FIRST"), every=0.002)
+        seconds.append(time.monotonic() - began)
+        memory.append(node.rss() / 1e6)
+    return statistics.median(seconds), statistics.median(memory)
+
+
+@row
+def size():
+    with cluster() as c:
+        bench(c, "topic", "--topic", "sized", "-d", 1000, "--rate", 25000, seconds=2)
+        before, n_bytes = restart(c), 50e6
+        while n_bytes < OPTIONS.gigabytes * 1e9:
+            n_bytes += 1000 * bench(c, "topic", "--topic", "sized", "-d", 1000, seconds=5)[0]["records"]
+        after = restart(c)
+    note(f"A node with a topic of {n_bytes / 1e9:.1f} GB", "starts in %.2f s with %.0f MB of memory; " % after +
+         "with 50 MB, in %.2f s with %.0f MB" % before, "about the same",
+         after[0] < 2 * before[0] + 0.1 and after[1] < 1.5 * before[1])
+
+
+def main():
+    global OPTIONS
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
+    p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--runs", type=int, default=3)
+    p.add_argument("--seconds", type=float, default=4, help="of a turn")
+    p.add_argument("--long-seconds", type=float, default=60, help="of the row large")
+    p.add_argument("--gigabytes", type=float, default=5, help="of the row size")
+    p.add_argument("--write", action="store_true")
+    OPTIONS = p.parse_args()
+    if set(OPTIONS.rows) - set(ROWS) or (OPTIONS.write and OPTIONS.rows):
+        p.error(f"the rows are {', '.join(ROWS)}, and --write needs all of them")
+    os.environ["HOLDFASTD"] = os.path.join(OPTIONS.build, "holdfastd")
+    for name in OPTIONS.rows or ROWS:
+        ROWS[name]()
+    if OPTIONS.write:
+        put(TOP / "docs/operate/performance.md",
+            {"topics": table(["Measurement", "Result", "Target"], *LINES) + f"\n\nMeasured on {time.strftime('%F')}."})
+
+
+if __name__ == "__main__":
+    main()
