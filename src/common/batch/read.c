@@ -105,10 +105,11 @@ enum hf_marker_kind hf_batch_marker(const struct hf_batch *batch)
 {
     struct hf_batch_reader reader;
     struct hf_record record;
+    struct hf_buf unused = {0};
 
     if (!(batch->attributes & HF_BATCH_CONTROL) || hf_batch_codec(batch) != HF_CODEC_NONE)
         return HF_MARKER_NONE;
-    (void)hf_batch_open(&reader, batch, NULL);
+    (void)hf_batch_open(&reader, batch, &unused);
     if (!hf_batch_read(&reader, &record) || record.key.len < 4 || load_be16(record.key.ptr + 2) > 1)
         return HF_MARKER_NONE;
     return load_be16(record.key.ptr + 2) == 1 ? HF_MARKER_COMMIT : HF_MARKER_ABORT;

@@ -16,7 +16,7 @@
 static const char *payload_of(const char *const *words)
 {
     static char text[512];
-    struct hf_slice slices[16];
+    struct hf_slice slices[16] = {0};
     struct hf_args args = {slices, 0};
     struct hf_plan plan = {0};
 
