@@ -88,7 +88,7 @@ static bool is_compacted(const struct topic *t)
 TOPIC_READ(topic_read_compact_due)
 {
     unsigned before = hf_broker_enter(cx->store);
-    struct hf_compact_plan plan;
+    struct hf_compact_plan plan = {0};
     struct partition p;
     struct sweep sweep;
     bool has_plan = false;
@@ -171,8 +171,8 @@ TOPIC_READ(topic_read_compact_blocks)
         partition_get(cx->store, t.id, (uint32_t)word_int(args, 2), &p))
         flags = list_step(cx->store, &t, &p, &s);
     if (s.n != 0) /* the first block may begin before `from` */
-        transaction_list_ranges(cx->store, &p, (int64_t)((const struct hf_compact_block *)(void *)s.blocks.data)->first,
-                                s.next, &aborted);
+        transaction_list_ranges(cx->store, &p, ((const struct hf_compact_block *)(void *)s.blocks.data)->first, s.next,
+                                &aborted);
     hf_reply_array(out, 3);
     hf_reply_int(out, flags);
     hf_reply_bulk(out, hf_buf_slice(&s.blocks));

@@ -1,6 +1,6 @@
 /* test_compactor.c: passes of compaction on a real store. The topic is "t", and most cases close a segment with each
  * batch. */
-#include "fixture.h"
+#include "unit/topic/fixture.h"
 
 #include "base/mem.h"
 #include "compactor/pass.h"

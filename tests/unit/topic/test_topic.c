@@ -8,9 +8,9 @@ START_TEST(test_op_numbers_never_change)
         "_topic-grow",   "_topic-alter",  "hf.topic|alter",   "_topic-delete", "hf.topic|delete", "_topic-trim",
         "hf.topic|trim", "_topic-retain", "_producer-expire", "_compact-step", "_compact-end"};
 
-    for (uint16_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        ck_assert_str_eq(hf_command_by_op(160 + i)->name, names[i]);
-        ck_assert_uint_eq(hf_command_by_op(160 + i)->level, 5);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        ck_assert_str_eq(hf_command_by_op((uint16_t)(160 + i))->name, names[i]);
+        ck_assert_uint_eq(hf_command_by_op((uint16_t)(160 + i))->level, 5);
     }
 }
 END_TEST
@@ -20,9 +20,9 @@ START_TEST(test_op_numbers_of_the_tier_never_change)
     static const char *const names[] = {"_tier-announce", "_tier-name",   "_tier-uploaded",
                                         "_tier-release",  "_tier-forget", "hf.tier|adopt"};
 
-    for (uint16_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        ck_assert_str_eq(hf_command_by_op(185 + i)->name, names[i]);
-        ck_assert_uint_eq(hf_command_by_op(185 + i)->level, 5);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        ck_assert_str_eq(hf_command_by_op((uint16_t)(185 + i))->name, names[i]);
+        ck_assert_uint_eq(hf_command_by_op((uint16_t)(185 + i))->level, 5);
     }
 }
 END_TEST
