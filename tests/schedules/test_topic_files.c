@@ -91,7 +91,8 @@ static void end_with_records(struct sim *s, struct node *n, unsigned first, unsi
     story_run(s, 100);
     check_files(s, n);
     topics_check(s, n, "t", first, count);
-    story_end(s);
+    story_compare_digests(s);
+    story_drop(s);
 }
 
 /* ---- crashes ------------------------------------------------------------------------------------------ */
