@@ -6,10 +6,12 @@ import json
 import os
 import shutil
 import sqlite3
+import tempfile
 
 from harness import Cluster, ReplyError, at, run_tests, tool, wait_for, wait_level
 from test_disk import ShimCluster
 from test_scrub import SMALL_JOURNAL, check, overwrite, pipeline, read, unpack
+import test_tier
 
 RECORDS = 610  # in 12 segments of two partitions, and two tails
 
@@ -155,6 +157,29 @@ def test_records_follow_a_database_that_the_tool_rewrites():
         restore(node, path)
         assert segments(topics_dir(node)) == expected
         assert assert_records(node.start().wait_ready()) == 0
+
+
+def test_backup_of_a_tiered_topic():
+    with tempfile.TemporaryDirectory() as tier, Cluster(1, [*test_tier.QUICK, "--tier-url", f"file://{tier}"]) as c:
+        node = c.node(1)
+        test_tier.create_tiered(c, "local.retention.bytes", 16000)
+        test_tier.produce(node, 0, 32)
+        wait_for("the files to go", lambda: test_tier.files_of(node) == {4})
+        path, result = back_up(c)
+        assert result["remote_segments"] == 3, result
+        local = shutil.move(path, path + ".local")
+        path, result = back_up(c, "--records", "all")
+        assert result["remote_segments"] == 0 and tool("backup", "verify", path)[0] == 0, result
+        node.stop()
+
+        assert "3 segments of topics are only in the tier" in restore(node, local)
+        test_tier.check(node.start().wait_ready(), 0, 32)
+        node.stop()
+
+        restore(node, path)
+        c.extra = []
+        test_tier.check(node.start().wait_ready(), 0, 32)
+        assert [s["state"] for s in test_tier.segments(node)] == ["local"] * 4
 
 
 if __name__ == "__main__":

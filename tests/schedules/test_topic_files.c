@@ -4,6 +4,7 @@
 #include "topics.h"
 
 #include "base/mem.h"
+#include "inspect/blocks.h"
 
 #include <stdio.h>
 
@@ -470,6 +471,29 @@ START_TEST(test_the_scrub_finds_a_damaged_block)
 }
 END_TEST
 
+/* Otherwise a scrub or a round that is slower than the producers would never end. */
+START_TEST(test_a_list_of_blocks_ends_although_the_topic_grows)
+{
+    struct sim *s = story_new(9715);
+    struct node *l = begin(s);
+    const char *path = hf_state_path(hf_replica_state(l->node));
+    struct hf_block_list list = {.n_max = 1};
+    unsigned n = 0;
+    char why[256];
+
+    topics_fill(s, "t", 0, 12);
+    for (; !list.is_last; n += list.n) {
+        ck_assert_uint_lt(n, 3);
+        commit_on(s, l);
+        ck_assert_int_eq(hf_block_list_live(&list, path, hf_sim_vfs_name(l->vfs), why, sizeof why), 0);
+        topics_fill(s, "t", 12 + 8 * n, 8);
+    }
+    ck_assert_uint_eq(n, 3);
+    hf_block_list_free(&list);
+    story_drop(s);
+}
+END_TEST
+
 START_TEST(test_a_start_finds_a_short_or_missing_file)
 {
     struct sim *s = story_new(9720 + (uint64_t)_i);
@@ -517,6 +541,7 @@ TCase *topic_file_cases(void)
     tcase_add_loop_test(tc, test_a_damaged_block_is_neither_served_nor_skipped, 0, DAMAGES);
     tcase_add_loop_test(tc, test_the_scrub_finds_a_damaged_block, 0, DAMAGES);
     tcase_add_loop_test(tc, test_a_start_finds_a_short_or_missing_file, DAMAGE_END, DAMAGES);
+    tcase_add_test(tc, test_a_list_of_blocks_ends_although_the_topic_grows);
     tcase_add_test(tc, test_a_copy_has_no_damaged_block);
     return tc;
 }

@@ -247,7 +247,8 @@ static bool start_on_own_database(struct hf_fill *f, void (*run)(struct hf_job *
 
 static bool ask(struct hf_fill *f, enum hf_transfer_message type, const struct hf_block *block)
 {
-    struct hf_transfer_wire w = {.type = type, .offer = f->request, .block = *block};
+    struct hf_transfer_wire w = {
+        .type = type, .offer = f->request, .block = *block, .last_segment = f->list.last_segment};
 
     if (f->link == NULL)
         return false;
@@ -387,6 +388,7 @@ static void on_page(struct hf_fill *f, const struct hf_transfer_wire *w)
         hf_block_read(&in, &f->list.blocks[i]);
     f->list.segment = w->block.segment;
     f->list.position = w->block.position;
+    f->list.last_segment = w->last_segment;
     f->list.is_last = w->page == HF_TRANSFER_LAST;
     begin_page(f);
 }

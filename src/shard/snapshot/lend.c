@@ -15,6 +15,7 @@ struct wish {
     uint64_t request;
     bool is_list;
     struct hf_block block;
+    uint64_t last_segment;
 };
 
 struct lender {
@@ -96,6 +97,7 @@ static void list_done(struct hf_job *job)
             hf_block_put(&references, &l->list.blocks[i]);
         w.page = l->list.is_last ? HF_TRANSFER_LAST : HF_TRANSFER_MORE;
         w.block = (struct hf_block){.segment = l->list.segment, .position = l->list.position};
+        w.last_segment = l->list.last_segment;
         w.bytes = hf_buf_slice(&references);
     }
     hf_block_list_free(&l->list);
@@ -104,15 +106,17 @@ static void list_done(struct hf_job *job)
     hf_buf_free(&references);
 }
 
-static void start_list(struct lender *l, const struct hf_block *from)
+static void start_list(struct lender *l, const struct wish *wish)
 {
     struct hf_snapshots *s = l->s;
     const char *live = s->events.live_path(s->events.data);
 
     hf_free(l->live);
     l->live = live != NULL ? hf_strdup(live) : NULL;
-    l->list =
-        (struct hf_block_list){.n_max = HF_COPY_PAGE_BLOCKS, .segment = from->segment, .position = from->position};
+    l->list = (struct hf_block_list){.n_max = HF_COPY_PAGE_BLOCKS,
+                                     .segment = wish->block.segment,
+                                     .position = wish->block.position,
+                                     .last_segment = wish->last_segment};
     l->is_working = true;
     l->job = (struct hf_job){.data = l, .run = list_run, .done = list_done};
     s->env->executor_submit(s->env, s->executor, &l->job);
@@ -194,7 +198,7 @@ static void serve(struct lender *l)
         return;
     next = wish_at(l, 0);
     if (next.is_list)
-        start_list(l, &next.block);
+        start_list(l, &next);
     else
         start_read(l);
 }
@@ -221,7 +225,10 @@ void hf_lend_work(struct hf_snapshots *s)
 
 void hf_lend_message(struct hf_snapshots *s, struct hf_link *link, const struct hf_transfer_wire *w)
 {
-    struct wish wish = {.request = w->offer, .is_list = w->type == HF_TRANSFER_LIST, .block = w->block};
+    struct wish wish = {.request = w->offer,
+                        .is_list = w->type == HF_TRANSFER_LIST,
+                        .block = w->block,
+                        .last_segment = w->last_segment};
     struct lender *l = s->lenders;
 
     while (l != NULL && l->link != link)

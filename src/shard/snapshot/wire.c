@@ -55,6 +55,7 @@ void hf_transfer_put(struct hf_buf *out, const struct hf_transfer_wire *w)
             hf_buf_put_u8(out, (uint8_t)w->page);
         hf_buf_put_u64(out, w->block.segment);
         hf_buf_put_u64(out, w->block.position);
+        hf_buf_put_u64(out, w->last_segment);
         break;
     case HF_TRANSFER_READ:
         hf_block_put(out, &w->block);
@@ -111,14 +112,20 @@ static bool read_block(struct hf_reader *in, struct hf_block *block)
            block->position <= (uint64_t)INT64_MAX - block->length;
 }
 
+static void read_cursor(struct hf_reader *in, struct hf_transfer_wire *w)
+{
+    w->block.segment = hf_read_u64(in);
+    w->block.position = hf_read_u64(in);
+    w->last_segment = hf_read_u64(in);
+}
+
 static bool read_page(struct hf_reader *in, struct hf_transfer_wire *w)
 {
     uint8_t page = hf_read_u8(in);
     struct hf_reader references;
     struct hf_block block;
 
-    w->block.segment = hf_read_u64(in);
-    w->block.position = hf_read_u64(in);
+    read_cursor(in, w);
     w->bytes = hf_read_bytes(in, hf_reader_left(in));
     if (page > HF_TRANSFER_UNREADABLE || w->bytes.len > HF_COPY_PAGE_BLOCKS * HF_BLOCK_REFERENCE_BYTES)
         return false;
@@ -165,8 +172,7 @@ static bool read_body(struct hf_reader *in, struct hf_transfer_wire *w)
     case HF_TRANSFER_READY:
         return true;
     case HF_TRANSFER_LIST:
-        w->block.segment = hf_read_u64(in);
-        w->block.position = hf_read_u64(in);
+        read_cursor(in, w);
         return true;
     case HF_TRANSFER_BLOCKS:
         return read_page(in, w);

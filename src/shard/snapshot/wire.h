@@ -46,10 +46,12 @@
  * order of the requests. The first field is then a number that the requester chooses. Only a state of HF_LEVEL_TOPICS
  * has blocks, so an older release never receives these messages, or SEGMENTS.
  *
- *   0x0b LIST       number, u64 segment, u64 position: requests the next page of the blocks that the last commit names
- *   0x0c BLOCKS     number, u8 enum hf_transfer_page, u64 segment and u64 position of the next page, references
+ *   0x0b LIST       number, CURSOR: requests the next page of the blocks that the last commit names
+ *   0x0c BLOCKS     number, u8 enum hf_transfer_page, the CURSOR of the next page, references
  *   0x0d READ       number, a reference (hf_block_put)
  *   0x0e BYTES      number, the next bytes of that block; none if the block cannot be read
+ *
+ *   CURSOR          u64 segment, u64 position, u64 last segment of the list; all 0 for the first page
  *
  * A source whose state has blocks begins with SEGMENTS. The target fetches what it lacks in rounds, repeats VERIFYING
  * meanwhile, and replies READY when little is left. Only then does the source pin its journal and make a copy. The
@@ -106,6 +108,7 @@ struct hf_transfer_wire {
     uint8_t hash[16];                  /* END */
     struct hf_slice bytes;             /* DATA, BYTES; BLOCKS: the references */
     struct hf_block block;             /* READ; LIST and BLOCKS: only segment and position */
+    uint64_t last_segment;             /* LIST, BLOCKS */
     enum hf_transfer_page page;        /* BLOCKS */
     struct hf_snapshot_info info;      /* OFFER, VERIFIED */
     enum hf_transfer_reason reason;    /* FAILED */

@@ -36,18 +36,36 @@ static int read_table_row(sqlite3 *db, uint64_t key_seed, struct hf_buf *value)
     return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+/* The first item of the table has the id of the next segment. */
+static int find_last_segment(struct hf_block_list *list, struct show_items *items, struct hf_slice table)
+{
+    struct hf_slice name = {0}, unused;
+    int rc = show_items_start(items, HF_TYPE_STREAM, table, 0);
+
+    if (rc != SQLITE_OK || (rc = show_items_next(items)) != SQLITE_ROW)
+        return rc;
+    rc = show_items_open(items, &name, &unused);
+    if (rc == SQLITE_OK && (items->item.position != 0 || name.len != 8))
+        rc = SQLITE_CORRUPT;
+    if (rc == SQLITE_OK)
+        list->last_segment = hf_load_u64(name.ptr) - 1;
+    return rc;
+}
+
 /* Returns SQLITE_OK if the page is full, and SQLITE_DONE at the end of the list. */
 static int read_page(struct hf_block_list *list, struct show_items *items, struct hf_slice table)
 {
-    int rc = show_items_start(items, HF_TYPE_STREAM, table, list->segment);
+    int rc = list->last_segment == 0 ? find_last_segment(list, items, table) : SQLITE_OK;
 
+    if (rc == SQLITE_OK)
+        rc = show_items_start(items, HF_TYPE_STREAM, table, list->segment);
     while (rc == SQLITE_OK && (rc = show_items_next(items)) == SQLITE_ROW) {
         struct hf_slice name, unused;
         struct hf_segment segment;
         struct hf_block block;
         enum hf_segment_item kind;
 
-        if (list->last_segment != 0 && items->item.position > list->last_segment)
+        if (items->item.position > list->last_segment)
             return SQLITE_DONE;
         rc = show_items_open(items, &name, &unused);
         if (rc != SQLITE_OK)

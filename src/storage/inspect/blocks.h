@@ -9,7 +9,7 @@
 /* Zero it, and set the first two groups. */
 struct hf_block_list {
     uint32_t n_max;        /* blocks in one page */
-    uint64_t last_segment; /* 0 = no limit */
+    uint64_t last_segment; /* 0 = set by the first page to the newest one, so that a growing table has an end */
     bool with_remote;      /* include the segments that only the tier must have */
     /* Where the next page begins. */
     uint64_t segment, position;
