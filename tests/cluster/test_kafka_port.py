@@ -17,8 +17,9 @@ from releases import old_server
 from test_disk import ShimCluster
 from test_linear import Relays
 
-OFFSET_COMMIT, JOIN_GROUP, DELETE_TOPICS, DELETE_RECORDS = 8, 11, 20, 21
-NO_TOPIC, NO_LEADER, NOT_LEADER, BAD_NAME, DENIED, BAD_VERSION, STORAGE_ERROR = 3, 5, 6, 17, 29, 35, 56
+LIST_OFFSETS, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, DESCRIBE_GROUPS = 2, 8, 9, 11, 15
+DELETE_TOPICS, DELETE_RECORDS = 20, 21
+NO_TOPIC, NO_LEADER, NOT_LEADER, BAD_NAME, DENIED, BAD_VERSION, INVALID, STORAGE_ERROR = 3, 5, 6, 17, 29, 35, 42, 56
 MIB = 1 << 20
 LONG = "x" * 5000
 
@@ -115,6 +116,20 @@ def test_an_invalid_request_closes_only_its_connection():
         for byte in request(METADATA, 1, 7, b"\0\0\0\0" + b"extra"):
             bystander.sock.sendall(bytes([byte]))
         assert bystander.read_frame().startswith(b"\0\0\0\7")
+
+
+def test_repetitions_do_not_multiply_a_response():
+    with Cluster(1).with_kafka() as c:
+        kafka = Kafka(c.node(1).kafka_port)
+        kafka.metadata("t", create=True)
+        kafka.produce("t", 0, batch([b"v"], timestamp=5))
+        kafka.ask(OFFSET_COMMIT, 2, "g", -1, "", -1, [("t", [(0, 1, "text")])])
+        assert kafka.ask(OFFSET_FETCH, 1, "g", [("t", [0, 0, 1]), ("t", [1, 0])]) == (
+            [("t", [(0, 1, "text", 0), (1, -1, "", 0)]), ("t", [])],)
+        assert [group[1] for group in kafka.ask(DESCRIBE_GROUPS, 0, ["g", "h", "g"])[0]] == ["g", "h"]
+        assert kafka.ask(LIST_OFFSETS, 1, -1, [("t", [(0, 1)] * 2)]) == ([("t", [(0, 0, 5, 0), (0, INVALID, -1, -1)])],)
+        (_, results), = kafka.ask(LIST_OFFSETS, 1, -1, [("t" * 32000, [(i, 1) for i in range(2000)])])[0]
+        assert {error for _, error, _, _ in results} == {INVALID}
 
 
 def random_value(field, rng):

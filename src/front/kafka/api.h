@@ -115,6 +115,7 @@ struct hf_kafka_call {
     hf_kafka_step *on_abandon; /* optional; runs if the connection closes while a command is in flight */
     bool is_silent;            /* no response is sent (Produce with acks 0) */
     bool closes;               /* the connection is closed after this call and its response */
+    uint32_t n_refusals;       /* owned by rights.c */
     struct hf_kafka_arena arena;
     /* The next command. Handlers may set options, such as `level`, before hf_kafka_submit. */
     struct hf_dispatch_req req;
@@ -133,6 +134,10 @@ static inline void *hf_kafka_alloc(struct hf_kafka_call *call, size_t n, size_t 
     ((array).n = (uint32_t)(count), (array).at = hf_kafka_alloc(call, (array).n, sizeof *(array).at))
 struct hf_slice hf_kafka_copy(struct hf_kafka_call *call, struct hf_slice bytes);
 struct hf_slice hf_kafka_printf(struct hf_kafka_call *call, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* Reports whether this call has passed the same name and partition before. A read must answer each only once, or a
+ * small request could have a huge response. The name is borrowed. */
+bool hf_kafka_is_repeated(struct hf_kafka_call *call, struct hf_slice name, int32_t partition);
 
 /* ---- commands ------------------------------------------------------------------------------------- */
 

@@ -10,6 +10,8 @@
 #include <stdio.h>
 
 #define REPEATS_MAX 3u
+/* By how much a command may exceed its request. It repeats the name of a topic for each partition. */
+#define EXPANSION_BYTES_MAX (32u << 20)
 
 /* The reply of an earlier command, into which the response may point. */
 struct hf_kafka_kept {
@@ -258,6 +260,15 @@ static void submit_admitted(struct hf_kafka_call *call)
         hf_kafka_conn_wake(f->conn);
 }
 
+static bool is_too_large(const struct hf_kafka_call *call)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < call->req.args.n; i++)
+        bytes += call->req.args.at[i].len;
+    return bytes > call->body.len + EXPANSION_BYTES_MAX;
+}
+
 static void submit(struct hf_kafka_flight *f, bool is_of_node, hf_kafka_step *next)
 {
     struct hf_kafka_call *call = &f->call;
@@ -274,6 +285,10 @@ static void submit(struct hf_kafka_flight *f, bool is_of_node, hf_kafka_step *ne
         req->command = hf_command_resolve(&req->args, &ignored);
     if (req->command == NULL) { /* too few words */
         hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "The request is incomplete.");
+        return;
+    }
+    if (is_too_large(call)) {
+        hf_kafka_fail(call, HF_KAFKA_INVALID_REQUEST, "The request has too many partitions of topics with long names.");
         return;
     }
     f->next_step = next;
@@ -446,6 +461,7 @@ void hf_kafka_call_free(struct hf_kafka_flight *f)
         f->call.cleanup(&f->call);
     for (struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
         hf_reply_free(&kept->reply);
+    hf_table_free(&f->named);
     hf_kafka_arena_free(&f->call.arena);
     hf_free(f->frame);
     hf_free(f);

@@ -65,8 +65,10 @@ static void make_response(struct hf_kafka_call *call)
     if (response->groups.at != NULL)
         return;
     HF_KAFKA_MAKE(call, response->groups, request->names.n, described_schema);
+    response->groups.n = 0;
     for (uint32_t i = 0; i < request->names.n; i++)
-        response->groups.at[i].name = request->names.at[i];
+        if (!hf_kafka_is_repeated(call, request->names.at[i], 0))
+            response->groups.at[response->groups.n++].name = request->names.at[i];
 }
 
 static void fail_groups(struct hf_kafka_call *call, int16_t error, struct hf_slice message)

@@ -186,9 +186,13 @@ static void make_fetch_response(struct hf_kafka_call *call)
         struct topic *topic = &response->topics.at[i];
 
         HF_KAFKA_MAKE(call, topic->partitions, topic->indexes.n, fetched_partition_schema);
+        topic->partitions.n = 0;
         for (uint32_t j = 0; j < topic->indexes.n; j++) {
-            topic->partitions.at[j].index = topic->indexes.at[j];
-            topic->partitions.at[j].metadata = hf_slice_str("");
+            struct partition *partition = &topic->partitions.at[topic->partitions.n];
+
+            partition->index = topic->indexes.at[j];
+            partition->metadata = hf_slice_str("");
+            topic->partitions.n += !hf_kafka_is_repeated(call, topic->name, partition->index);
         }
     }
 }

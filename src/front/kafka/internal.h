@@ -8,6 +8,7 @@
 #ifndef HF_KAFKA_INTERNAL_H
 #define HF_KAFKA_INTERNAL_H
 
+#include "base/table.h"
 #include "kafka/api.h"
 #include "kafka/codec.h"
 #include "kafka/kafka.h"
@@ -88,6 +89,7 @@ struct hf_kafka_flight {
     struct hf_args candidate_args;
     struct hf_kafka_news *news;
     struct hf_kafka_kept *replies;
+    struct hf_table named; /* for hf_kafka_is_repeated */
     struct hf_slice token;
     bool has_token, has_failed, is_of_node;
 };

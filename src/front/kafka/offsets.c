@@ -81,6 +81,8 @@ static struct response *begin_response(struct hf_kafka_call *call)
         for (uint32_t k = 0; k < topic->questions.n; k++) {
             t->results.at[k].partition = topic->questions.at[k].partition;
             t->results.at[k].time = topic->questions.at[k].time;
+            if (hf_kafka_is_repeated(call, t->name, t->results.at[k].partition))
+                t->results.at[k].error = HF_KAFKA_INVALID_REQUEST;
         }
     }
     return response;

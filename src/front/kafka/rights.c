@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 
+#define RECORDED_MAX 100u /* refusals of one request; recording all could stall the loop for seconds */
+
 static bool may_all(const struct hf_login *login)
 {
     return login->user == NULL || login->user->may_all;
@@ -26,7 +28,7 @@ static bool check(struct hf_kafka_call *call, const char *command, const char *p
     hf_buf_put(&key, prefix, strlen(prefix));
     hf_buf_put(&key, name.ptr, name.len);
     is_allowed = hf_acl_check_key(login->user->acl, row, hf_buf_slice(&key), access, &refusal) == HF_ACL_ALLOWED;
-    if (!is_allowed && is_recorded)
+    if (!is_allowed && is_recorded && call->n_refusals++ < RECORDED_MAX)
         hf_login_note_refusal(login, &refusal);
     hf_buf_free(&key);
     return is_allowed;

@@ -13,7 +13,8 @@
 #define HF_KAFKA_DESCRIBE 0u
 
 /* Reports whether the user may run this command on the key prefix + name, such as "topic:" "orders". `access`
- * is an enum hf_access or HF_KAFKA_DESCRIBE. A refusal is recorded in ACL LOG and in the audit log. */
+ * is an enum hf_access or HF_KAFKA_DESCRIBE. The first refusals of a call are recorded in ACL LOG and in the audit
+ * log. */
 bool hf_kafka_may(struct hf_kafka_call *call, const char *command, const char *prefix, struct hf_slice name,
                   unsigned access);
 /* The same without recording a refusal. Frequent requests refresh the rights only if this returns false for a key: the

@@ -3,9 +3,13 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "topic/topic.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 struct hf_slice hf_kafka_copy(struct hf_kafka_call *call, struct hf_slice bytes)
 {
@@ -40,6 +44,30 @@ void hf_kafka_label(char **field, struct hf_slice text)
     *field = len != 0 ? hf_calloc(len + 1, 1) : NULL;
     for (size_t i = 0; i < len; i++)
         (*field)[i] = (char)(text.ptr[i] > ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '_');
+}
+
+struct named {
+    struct hf_table_link link;
+    struct hf_slice name;
+    int32_t partition;
+};
+
+bool hf_kafka_is_repeated(struct hf_kafka_call *call, struct hf_slice name, int32_t partition)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+    struct named *named;
+    uint64_t hash;
+
+    if (name.len > HF_BROKER_NAME_MAX) /* it names nothing, and hashing it for each partition would take long */
+        return false;
+    hash = XXH3_64bits_withSeed(name.ptr, name.len, f->conn->kafka->config.seed + (uint32_t)partition);
+    for (named = hf_table_find(&f->named, hash); named != NULL; named = hf_table_find_next(&named->link))
+        if (named->partition == partition && hf_slice_eq(named->name, name))
+            return true;
+    named = hf_kafka_alloc(call, 1, sizeof *named);
+    *named = (struct named){.name = name, .partition = partition};
+    hf_table_add(&f->named, &named->link, hash);
+    return false;
 }
 
 /* ---- words ---------------------------------------------------------------------------------------- */
