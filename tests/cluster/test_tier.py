@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import Cluster, Node, ReplyError, Skip, free_ports, run_tests, wait_for, wait_level
+from harness import Cluster, Node, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for, wait_level
 from test_disk import MIB, ShimCluster, metric
 
 MINIO = os.environ.get("MINIO") or shutil.which("minio")
@@ -119,7 +119,7 @@ def test_records_move_to_minio_and_are_read_from_there():
         create_tiered(c, "local.retention.bytes", 16000)
         leader, wrong = c.leader(), c.followers()[0]
         wrong.stop()
-        wrong.start("--tier-secret-key", "a-wrong-secret")
+        wrong.start("--tier-secret-key", "a-wrong-secret").wait_ready()
         produce(leader, 0, 32)
         wait_states(leader, "remote", "remote", "remote", "uploaded")
         assert minio.objects() == {s["object"] for s in segments(leader)}
@@ -134,7 +134,7 @@ def test_records_move_to_minio_and_are_read_from_there():
 
         minio.kill()
         produce(leader, 32, 48)
-        wait_states(leader, "remote", "remote", "remote", "remote", "uploading", "uploading")
+        wait_for("a stalled upload", lambda: [s["state"] for s in segments(leader)[3:5]] == ["remote", "uploading"])
         assert error_of(leader, "HF.FETCH", "t", 0, 0).startswith("TRYAGAIN")
         check(leader, 24, 48)
         leader.kill()
@@ -150,6 +150,34 @@ def test_records_move_to_minio_and_are_read_from_there():
         check(leader, 20, 48)
         wait_for("the former leader's files to go", lambda: files_of(leader) == {6})
         c.same_digest()
+
+
+def test_a_restored_cluster_deletes_other_objects_only_after_adoption():
+    with tempfile.TemporaryDirectory() as tier, Cluster(1, extra=QUICK + ["--tier-url", tier]) as c, \
+            Cluster(0, room=1, extra=c.extra) as trial:
+        live, restored = c.nodes[0], Node(trial, 1)
+        create_tiered(c, "local.retention.bytes", 16000)
+        produce(live, 0, 24)
+        wait_states(live, "remote", "remote", "uploaded")
+        theirs = objects_in(tier)
+        assert tool("backup", *at(live), "--out", f"{c.dir}/backup")[0] == 0
+        assert tool("restore", f"{c.dir}/backup", "--dir", restored.dir, "--peer-address",
+                    f"127.0.0.1:{restored.peer_port}")[0] == 0
+        restored.is_alone = True
+        trial.nodes.append(restored)
+        restored.start().wait_ready()
+        check(restored, 0, 24)
+        wait_for("an object of its own", lambda: [s["state"] for s in segments(restored) if s["object"] not in theirs]
+                 == ["uploaded"])
+        restored.call("HF.TOPIC", "DELETE", "t")
+        wait_for("only the other objects to remain", lambda: status(restored)["unused-objects"] == 3)
+        assert objects_in(tier) == theirs
+        check(live, 0, 24)
+
+        live.stop()
+        restored.call("HF.TIER", "ADOPT")
+        wait_for("the adopted objects to go", lambda: status(restored)["unused-objects"] == 0)
+        assert not objects_in(tier)
 
 
 def test_a_tier_must_be_configured():
