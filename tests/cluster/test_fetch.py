@@ -167,6 +167,10 @@ def test_bad_batches_never_reach_the_log():
     assert list_offset(client, "bad", -1) == (0, -1, 0)
     assert [r[3] for r in c.leader().call("HF.FETCH", "bad", 1, 1, "COUNT", 2)[0][2]] == [b"b", b"a"]
     assert client.ask(PRODUCE, 2, -1, 1000, [("bad", [(0, good)])])[0][0][1] == [(0, 35, -1, -1)]
+    create(c, "keyed", 1, "SET", "cleanup.policy", "compact")
+    mixed = compressed(batch([b"a", (b"k", b"b"), b"c"]))
+    result = client.ask(PRODUCE, 8, None, -1, 1000, [("keyed", [(0, mixed)])])[0][0][1][0]
+    assert (result[1], [index for index, _ in result[5]]) == (87, [0, 2])
     client.send_produce("bad", 0, good, acks=2)
     assert client.receive_produce() == (21, -1)
     client.send_produce("bad", 0, good, acks=0)

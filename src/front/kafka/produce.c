@@ -5,13 +5,14 @@
 
 #define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
 #define REQUEST_PLAIN_BYTES_MAX (1u << 30)   /* all batches of a request, after decompression */
+#define RECORD_ERRORS_MAX       20000u       /* in a response */
 /* More requests than an idempotent producer sends before it reads a response. */
 #define IN_FLIGHT_MAX 32u
 
 struct batch {
     int32_t partition;
     struct hf_slice bytes;
-    bool is_keyed;
+    bool has_keyless;
 };
 HF_KAFKA_SCHEMA(batch_schema, struct batch,
                 HF_KAFKA_FIELD(struct batch, partition, HF_V_ALL),
@@ -159,9 +160,48 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
     adjust_errors(call);
 }
 
+static bool lacks_keys(const struct result *r)
+{
+    return r->error == HF_KAFKA_INVALID_RECORD && r->batch->has_keyless;
+}
+
+static void list_keyless_of(struct hf_kafka_call *call, struct result *r, uint32_t n_max, struct hf_buf *scratch)
+{
+    struct hf_batch_reader reader;
+    struct hf_record record;
+    struct hf_batch batch;
+
+    if (hf_batch_parse(r->batch->bytes, &batch) != HF_BATCH_OK ||
+        hf_batch_open(&reader, &batch, scratch) != HF_BATCH_OK)
+        return;
+    n_max = (uint32_t)batch.count < n_max ? (uint32_t)batch.count : n_max;
+    r->record_errors.at = hf_kafka_alloc(call, n_max, sizeof *r->record_errors.at);
+    for (int32_t i = 0; r->record_errors.n < n_max && hf_batch_read(&reader, &record); i++)
+        if (record.key.ptr == NULL)
+            r->record_errors.at[r->record_errors.n++] = (struct record_error){i, r->message};
+}
+
+/* Names the records at fault, so that an application can send the others again. Any thread. */
+static void list_keyless(struct hf_kafka_call *call)
+{
+    const struct response *response = call->response;
+    struct hf_buf scratch = {0};
+    uint32_t room = RECORD_ERRORS_MAX;
+
+    for (struct topic_result *t = response->topics.at; t < response->topics.at + response->topics.n; t++) {
+        for (struct result *r = t->results.at; r < t->results.at + t->results.n && room > 0; r++) {
+            if (lacks_keys(r))
+                list_keyless_of(call, r, room, &scratch);
+            room -= r->record_errors.n;
+        }
+    }
+    hf_buf_free(&scratch);
+}
+
 static void finish(struct hf_kafka_call *call)
 {
     struct response *response = call->response;
+    bool has_keyless = false;
 
     (void)hf_kafka_read_array(call);
     EACH_OPEN (response, t, r) {
@@ -170,11 +210,15 @@ static void finish(struct hf_kafka_call *call)
         r->offset = hf_kafka_read_int(call);
         r->append_time = hf_kafka_read_int(call);
         r->first = hf_kafka_read_int(call);
-        if (r->error == HF_KAFKA_INVALID_RECORD && !r->batch->is_keyed)
+        has_keyless |= lacks_keys(r);
+        if (lacks_keys(r))
             r->message = hf_slice_str("Every record of a compacted topic needs a key.");
     }
     adjust_errors(call);
-    hf_kafka_respond(call);
+    if (has_keyless && call->version >= 8 && !call->is_silent)
+        hf_kafka_work(call, list_keyless, hf_kafka_respond);
+    else
+        hf_kafka_respond(call);
 }
 
 static void submit(struct hf_kafka_call *call)
@@ -185,7 +229,7 @@ static void submit(struct hf_kafka_call *call)
     EACH_OPEN (response, t, r) {
         hf_kafka_word(call, t->name);
         hf_kafka_word_int(call, r->partition);
-        hf_kafka_word_str(call, r->batch->is_keyed ? "1" : "0");
+        hf_kafka_word_str(call, r->batch->has_keyless ? "0" : "1");
         hf_kafka_word(call, r->batch->bytes);
     }
     if (call->req.args.n > 1) {
@@ -211,7 +255,7 @@ static size_t check_batch(const struct request *request, struct result *r, struc
                "A transactional batch needs a transactional id that the user may use.");
     else if (check.batch.max_timestamp != check.max_timestamp)
         hf_batch_set_max_timestamp((uint8_t *)r->batch->bytes.ptr, check.max_timestamp);
-    r->batch->is_keyed = !check.has_keyless;
+    r->batch->has_keyless = check.has_keyless;
     return check.plain_bytes;
 }
 
