@@ -1,4 +1,5 @@
 /* fetch.c: Fetch, without fetch sessions: every response has session id 0, so clients keep sending full requests. */
+#include "kafka/results.h"
 #include "kafka/rights.h"
 
 #define ABORTED_BYTES 16u
@@ -99,12 +100,6 @@ HF_KAFKA_SCHEMA(response_schema, struct response,
                 HF_KAFKA_FIELD(struct response, error, HF_V_FROM(7)),
                 HF_KAFKA_FIELD(struct response, session, HF_V_FROM(7)),
                 HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema));
-
-/* Visits the results that have no error yet. */
-#define EACH_OPEN(response, t, r)                                                                                      \
-    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
-        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
-            if (r->error == HF_KAFKA_NONE)
 
 static struct response *begin_response(struct hf_kafka_call *call)
 {

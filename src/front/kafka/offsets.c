@@ -1,4 +1,5 @@
 /* offsets.c: ListOffsets. */
+#include "kafka/results.h"
 #include "kafka/rights.h"
 
 struct question {
@@ -57,12 +58,6 @@ struct response {
 HF_KAFKA_SCHEMA(response_schema, struct response,
                 HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(2)),
                 HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema));
-
-/* Visits the results that have no error yet. */
-#define EACH_OPEN(response, t, r)                                                                                      \
-    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
-        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
-            if (r->error == HF_KAFKA_NONE)
 
 static struct response *begin_response(struct hf_kafka_call *call)
 {

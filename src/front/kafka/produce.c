@@ -1,6 +1,7 @@
 /* produce.c: Produce. The client's node checks every batch before the log, because one malformed batch would stop all
  * consumers of its partition. */
 #include "batch/batch.h"
+#include "kafka/results.h"
 #include "kafka/rights.h"
 
 #define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
@@ -79,12 +80,6 @@ struct response {
 HF_KAFKA_SCHEMA(response_schema, struct response,
                 HF_KAFKA_ARRAY(struct response, topics, HF_V_ALL, topic_result_schema),
                 HF_KAFKA_FIELD(struct response, throttle_ms, HF_V_FROM(1)));
-
-/* Visits the results that have no error yet. */
-#define EACH_OPEN(response, t, r)                                                                                      \
-    for (struct topic_result *t = (response)->topics.at; t < (response)->topics.at + (response)->topics.n; t++)        \
-        for (struct result *r = t->results.at; r < t->results.at + t->results.n; r++)                                  \
-            if (r->error == HF_KAFKA_NONE)
 
 static struct response *begin_response(struct hf_kafka_call *call)
 {
