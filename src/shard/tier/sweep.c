@@ -42,8 +42,10 @@ static void find_deletions(void *data, struct hf_store *s)
 {
     struct sweeper *w = data;
     struct hf_tier_state state = hf_tier_state(s);
-    struct foreign at = state.has_adopted ? (struct foreign){0} : w->foreign;
+    struct foreign at = {0};
 
+    if (!state.has_adopted)
+        at = w->foreign;
     w->found_foreign = at;
     w->n_deletions = 0;
     for (uint32_t i = 0; i < EXAMINED_A_ROUND && w->n_deletions < DELETES_A_ROUND; i++) {
