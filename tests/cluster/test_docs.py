@@ -222,7 +222,9 @@ def unknown_names(text, commands):
             yield f"holdfast {subcommand}"
             continue
         word = re.match(r"(?: +--[a-z-]+ [^\s-]\S*)* +([a-z][a-z-]*)", arguments)
-        if word and subcommand in ("backup", "dev", "member"):
+        if word and (subcommand, word[1]) == ("bench", "topic"):
+            usage = help_of(HOLDFAST, "bench", "topic")
+        if word and subcommand in ("backup", "dev", "group", "member", "topic"):
             # The help has each word at the start of a line, in a usage line, or after another one, as in "; resume N".
             if not re.search(rf"(?m)(^  |holdfast {subcommand} ){word[1]}(\s|$)|; +{word[1]} N\b", usage):
                 yield f"holdfast {subcommand} {word[1]}"
