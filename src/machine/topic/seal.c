@@ -8,6 +8,15 @@
 
 #define FULL_KEY hf_slice_str("p!") /* a list of u64 topic, u32 partition; empty between entries */
 
+/* Between half a block and a whole one. Under an even load, all partitions would otherwise seal at the same time, and
+ * apply would pause until their blocks are written. */
+static int64_t full_bytes(struct hf_store *s, const struct topic *t, const struct partition *p)
+{
+    int64_t bytes = topic_block_bytes(s, t);
+
+    return bytes - bytes * (p->index * 157 % 256) / 512; /* 157 spreads consecutive numbers evenly */
+}
+
 static void note_full(struct hf_apply_ctx *cx, struct partition *p)
 {
     struct catalog c = catalog_get(cx->store);
@@ -43,7 +52,7 @@ int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct parti
         p->opened_ms = cx->now_ms > 0 ? cx->now_ms : 1;
     p->bytes += (int64_t)batch.len;
     p->tail_bytes += (int64_t)batch.len;
-    if (!p->is_full && p->tail_bytes >= topic_block_bytes(cx->store, t))
+    if (!p->is_full && p->tail_bytes >= full_bytes(cx->store, t, p))
         note_full(cx, p);
     return base;
 }

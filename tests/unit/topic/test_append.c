@@ -138,6 +138,22 @@ START_TEST(test_an_entry_seals_a_large_tail_into_several_blocks)
 }
 END_TEST
 
+START_TEST(test_evenly_loaded_partitions_seal_at_different_times)
+{
+    set_cluster("topic-block-bytes", "1kb");
+    expect("OK", "HF.TOPIC CREATE t PARTITIONS 16");
+    batch((struct by){0}, "a"); /* 69 bytes */
+    for (int round = 0; round < 15; round++) {
+        uint32_t before = fx.files.n_blocks;
+
+        for (int i = 0; i < 16; i++)
+            run("_produce t %d 0 @", i);
+        ck_assert_uint_le(fx.files.n_blocks - before, round < 7 ? 0 : 4);
+    }
+    ck_assert_uint_eq(fx.files.n_blocks, 16);
+}
+END_TEST
+
 START_TEST(test_an_entry_may_delete_the_topic_that_it_has_filled)
 {
     expect("OK", "HF.TOPIC CREATE t SET segment.bytes 14");
@@ -161,5 +177,6 @@ void add_append_tests(TCase *tc)
     tcase_add_test(tc, test_a_producer_outlives_its_topic);
     tcase_add_test(tc, test_a_script_that_fails_leaves_nothing);
     tcase_add_test(tc, test_an_entry_seals_a_large_tail_into_several_blocks);
+    tcase_add_test(tc, test_evenly_loaded_partitions_seal_at_different_times);
     tcase_add_test(tc, test_an_entry_may_delete_the_topic_that_it_has_filled);
 }
