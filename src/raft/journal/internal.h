@@ -265,9 +265,11 @@ struct hf_journal {
     struct hf_timer idle_timer;
     struct hf_timer spare_timer;
     struct hf_timer delete_timer; /* runs during the pause between two deletes */
+    struct hf_timer stock_timer;  /* runs while segments fill so fast that old ones are kept for reuse */
     bool idle_wanted;
 
     enum hf_jspare_state spare_state;
+    bool is_spare_deferred; /* until the running cleanup is done */
     struct hf_jsegment *spare;
     struct hf_jprepare prepare;
     uint64_t recycle_bytes, ballast_bytes; /* sizes of the recycled file and the ballast; 0 = none */
@@ -296,6 +298,10 @@ void hf_journal_fail(struct hf_journal *j, int rc, const char *doing, const char
 
 /* segments.c */
 void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes);
+/* Call when the log has moved on to this segment because the previous one was full. */
+void hf_jstock_renew(struct hf_journal *j, const struct hf_jsegment *s);
+/* The size of the doomed segments that are kept for reuse. */
+uint64_t hf_jstock_bytes(const struct hf_journal *j);
 /* Makes the spare the active segment, with a run that begins at first_index. */
 void hf_jspare_activate(struct hf_journal *j, uint64_t first_index);
 void hf_jsegments_push(struct hf_journal *j, struct hf_jsegment *s);

@@ -313,6 +313,7 @@ static uint64_t room_in(const struct hf_jsegment *s)
 static bool switch_segment(struct hf_journal *j, uint64_t first_index, uint64_t body_bytes)
 {
     if (j->spare_state == HF_JSPARE_READY && room_in(j->spare) >= body_bytes) {
+        hf_jstock_renew(j, j->spare);
         hf_jspare_activate(j, first_index);
         return true;
     }
@@ -606,8 +607,8 @@ uint64_t hf_journal_bytes_ahead(const struct hf_journal *j, uint64_t more_bytes)
     bool has_spare = j->spare != NULL || j->spare_state == HF_JSPARE_PREPARING;
     uint64_t now = hf_journal_disk_bytes(j) + 2 * (uint64_t)HF_JVOTE_SLOT_BYTES + (has_spare ? 0 : j->segment_bytes);
 
-    /* The smallest entry may be the one that begins a segment. */
-    return now + 2 * hf_journal_waiting_bytes(j) + more_bytes + j->segment_bytes;
+    /* The smallest entry may be the one that begins a segment. The stock is used up before the directory grows. */
+    return now - hf_jstock_bytes(j) + 2 * hf_journal_waiting_bytes(j) + more_bytes + j->segment_bytes;
 }
 
 uint64_t hf_journal_tail_bytes(const struct hf_journal *j)
@@ -966,6 +967,7 @@ static struct hf_journal *new_journal(struct hf_env *env, const struct hf_journa
     j->pump_task = (struct hf_task){.data = j, .cb = pump_cb};
     j->idle_timer = (struct hf_timer){.data = j, .cb = idle_cb};
     j->spare_timer = (struct hf_timer){.data = j, .cb = spare_retry_cb};
+    j->stock_timer = (struct hf_timer){.data = j, .cb = delete_rested_cb};
     j->delete_timer = (struct hf_timer){.data = j, .cb = delete_rested_cb};
     j->prepare.env = env;
     j->prepare.fs = j->fs;
@@ -1057,5 +1059,6 @@ void hf_journal_close(struct hf_journal *j)
         run_write(&j->write.job);
         (void)settle_write(j);
     }
+    j->env->timer_stop(j->env, &j->stock_timer); /* those writes may have started it */
     free_journal(j);
 }

@@ -13,7 +13,11 @@
 #define DELETE_BYTES   (4u << 20)
 #define DELETE_REST_MS 100
 #define DELETE_BACKLOG 32u
-#define BLOCK_BYTES    4096u
+/* One commit of the state releases many segments at once. While the log fills a segment in less than STOCK_MS, up to
+ * STOCK_MAX of them keep their names and become the recycled file in turn, so that no zeroes have to be written. */
+#define STOCK_MS    1500
+#define STOCK_MAX   24u
+#define BLOCK_BYTES 4096u
 
 /* A file system gives out whole blocks, so only a file of such a size takes the space that is counted for it. */
 static uint64_t in_whole_blocks(uint64_t bytes)
@@ -34,6 +38,34 @@ void hf_jsegments_update_stats(struct hf_journal *j)
 {
     hf_gauge_set(j->stat_disk_bytes, (int64_t)hf_journal_disk_bytes(j));
     hf_gauge_set(j->stat_tail_bytes, (int64_t)j->tail.bytes);
+}
+
+/* ---- the stock ----------------------------------------------------------------------------------- */
+
+void hf_jstock_renew(struct hf_journal *j, const struct hf_jsegment *s)
+{
+    j->env->timer_start(j->env, &j->stock_timer, s->capacity == j->segment_bytes ? STOCK_MS : 0);
+}
+
+static bool is_reusable(const struct hf_journal *j, const struct hf_jsegment *s)
+{
+    return s->capacity == j->segment_bytes && s->id >= j->clean_id;
+}
+
+/* Whether the doomed segments from this one on are kept. */
+static bool is_stock(const struct hf_journal *j, size_t i)
+{
+    return hf_timer_is_active(&j->stock_timer) && j->spare_state != HF_JSPARE_FAILED && j->n_doomed - i <= STOCK_MAX &&
+           is_reusable(j, j->doomed[i]);
+}
+
+uint64_t hf_jstock_bytes(const struct hf_journal *j)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = j->n_doomed; i != 0 && is_stock(j, i - 1); i--)
+        bytes += j->segment_bytes;
+    return bytes;
 }
 
 /* ---- the spare ----------------------------------------------------------------------------------- */
@@ -63,6 +95,8 @@ static void prepare_done(struct hf_job *job)
         j->spare_state = HF_JSPARE_READY;
         hf_gauge_set(j->stat_spare_failed, 0);
         hf_jsegments_update_stats(j);
+        if (p->recycled_used && j->n_doomed != 0)
+            hf_jsegments_clean(j);
         hf_journal_pump(j);
         return;
     }
@@ -90,6 +124,11 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
 
     HF_ASSERT(j->spare_state != HF_JSPARE_PREPARING);
     if (j->failed || atomic_load(&j->stopping))
+        return;
+    /* Only one cleanup runs at a time, and the next one supplies the recycled file. */
+    j->is_spare_deferred =
+        j->cleanup_busy && j->spare_state == HF_JSPARE_NONE && j->recycle_bytes == 0 && hf_jstock_bytes(j) != 0;
+    if (j->is_spare_deferred)
         return;
     j->env->timer_stop(j->env, &j->spare_timer);
     hf_jsegments_clean(j); /* if space may be short, what waits to be deleted goes first */
@@ -177,7 +216,7 @@ static void cleanup_done(struct hf_job *job)
         if (item->cut)
             s->capacity = in_whole_blocks(s->end);
         if (item->is_delete) {
-            deleted_bytes += s->capacity;
+            deleted_bytes += item->is_kept ? 0 : s->capacity;
             hf_jsegment_free(s);
             n_deleted++;
         }
@@ -193,6 +232,8 @@ static void cleanup_done(struct hf_job *job)
     }
     if (deleted_bytes >= DELETE_BYTES && !atomic_load(&j->stopping))
         j->env->timer_start(j->env, &j->delete_timer, DELETE_REST_MS);
+    if (j->is_spare_deferred)
+        hf_jspare_prepare(j, 0);
     hf_jsegments_clean(j);
 }
 
@@ -207,14 +248,18 @@ static struct hf_jcleanup_item *add_cleanup(struct hf_jcleanup *c, struct hf_jse
 static void add_deletes(struct hf_journal *j, struct hf_jcleanup *c)
 {
     bool is_urgent = j->n_doomed > DELETE_BACKLOG || j->spare_state == HF_JSPARE_FAILED || j->blocked_ms != 0;
+    bool lacks_recycled = j->recycle_bytes == 0;
     uint64_t bytes = hf_timer_is_active(&j->delete_timer) ? DELETE_BYTES : 0;
 
     for (size_t i = 0; i < j->n_doomed && j->doomed[i]->reads == 0 && c->n < HF_JCLEANUP_MAX; i++) {
         struct hf_jcleanup_item *item;
 
-        if (bytes >= DELETE_BYTES && !is_urgent)
+        if (lacks_recycled && is_reusable(j, j->doomed[i]))
+            lacks_recycled = false;
+        else if (is_stock(j, i) || (bytes >= DELETE_BYTES && !is_urgent))
             break;
-        bytes += j->doomed[i]->capacity;
+        else
+            bytes += j->doomed[i]->capacity;
         item = add_cleanup(c, j->doomed[i]);
         item->is_delete = true;
         item->may_keep = j->doomed[i]->id >= j->clean_id;

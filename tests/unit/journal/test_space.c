@@ -46,7 +46,7 @@ static void check_bound(struct fixture *f, uint64_t kept, uint32_t len, uint64_t
 
     if (hf_journal_first_within(f->journal, kept) > 1)
         hf_journal_truncate_prefix(f->journal, hf_journal_first_within(f->journal, kept) - 1);
-    fixture_run_ms(f, 1000);
+    fixture_run_ms(f, 2000); /* until the segments that were kept for reuse are deleted */
     for (uint64_t i = 0; i < rounds; i++) {
         uint64_t first;
 
@@ -160,6 +160,37 @@ START_TEST(files_without_use_are_removed_at_start)
 }
 END_TEST
 
+/* Fills ten segments and then cuts them at once, as a commit of the state does. Returns the bytes of the entries. */
+static uint64_t fill_and_cut(struct fixture *f)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        fixture_append(f, 1, 1, 15000);
+        fixture_wait_durable(f, hf_journal_next_index(f->journal) - 1);
+        fixture_run_ms(f, 50);
+    }
+    hf_journal_truncate_prefix(f->journal, hf_journal_next_index(f->journal) - 2);
+    return 40 * UINT64_C(15000);
+}
+
+START_TEST(a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock)
+{
+    struct fixture f;
+    uint64_t bytes = 0;
+
+    fixture_init(&f, 54, 65536);
+    fixture_must_open(&f);
+    (void)fill_and_cut(&f);
+    (void)fill_and_cut(&f);
+    (void)hf_sim_disk_take_synced(f.disk);
+    for (unsigned i = 0; i < 4; i++)
+        bytes += fill_and_cut(&f);
+    ck_assert_uint_lt(hf_sim_disk_take_synced(f.disk).bytes, bytes * 3 / 2);
+    check_counted(&f);
+    ck_assert_uint_le(hf_journal_disk_bytes(f.journal), 5 * 65536);
+    fixture_free(&f);
+}
+END_TEST
+
 Suite *space_suite(void)
 {
     Suite *s = suite_create("space");
@@ -171,6 +202,7 @@ Suite *space_suite(void)
     tcase_add_test(t, entries_that_wait_for_the_disk_are_counted);
     tcase_add_test(t, a_write_that_does_not_end_is_seen);
     tcase_add_test(t, files_without_use_are_removed_at_start);
+    tcase_add_test(t, a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock);
     tcase_set_timeout(t, 60);
     suite_add_tcase(s, t);
     return s;
