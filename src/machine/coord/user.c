@@ -680,7 +680,7 @@ const struct hf_command hf_commands_internal_user[] = {
      .apply = apply_node_password},
     {.name = HF_COMMAND_VERIFIERS, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = hf_verifiers_read},
     {.name = HF_COMMAND_VERIFIERS_ADD,
-     .op = OP_VERIFIERS_ADD,
+     .op = HF_OP_VERIFIERS_ADD,
      .level = HF_LEVEL_TOPICS,
      .arity = 3,
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI,

@@ -2,11 +2,7 @@
 #ifndef HF_COORD_VERIFIER_H
 #define HF_COORD_VERIFIER_H
 
-#include "command/ops.h"
 #include "coord/coord.h"
-
-/* bytes user, bytes salt and verifiers; level 5 */
-#define OP_VERIFIERS_ADD (HF_OP_FIRST_TOPIC - 1)
 
 void hf_verifiers_read(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 int hf_verifiers_plan(struct hf_plan *plan, const struct hf_args *args);

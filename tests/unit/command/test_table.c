@@ -263,6 +263,7 @@ START_TEST(test_op_numbers_never_change)
         "_users",
         "_subscribers",
         "_node-password",
+        "_verifiers-add",
     };
 
     hf_commands_init();
