@@ -65,6 +65,9 @@ def test_every_node_names_the_leader_by_the_listener_of_the_client():
         leader.kill()
         leader = c.leader()
         for n in c.up():
+            assert metadata(n)[1:] == (leader.number, {"t": (0, [leader.number])})
+        for n in c.up():
+            wait_for("the failed node to leave the list", lambda: len(metadata(n)[0]) == 2, every=0.5)
             assert metadata(n) == (addresses(c.up()), leader.number, {"t": (0, [leader.number])})
 
 

@@ -7,6 +7,10 @@
 
 #include "base/address.h"
 
+/* A member that has just failed is still listed, as in Kafka until its session expires. If its group coordinator
+ * disappears from the list first, librdkafka waits for ever to send a transaction's offsets (librdkafka#5511). */
+#define LINGER_MS 10000u
+
 static void add_broker(struct hf_kafka_call *call, struct hf_kafka_cluster *cluster, uint64_t id, const char *address)
 {
     cluster->brokers.at[cluster->brokers.n++] =
@@ -63,6 +67,9 @@ struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call)
     find_brokers(call, &members, cluster);
     cluster->leader = choose_leader(&members, cluster);
     cluster->is_leading = cluster->leader == cluster->self;
+    for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)
+        if (*m->address && !m->is_connected && m->silence_ms < LINGER_MS)
+            add_broker(call, cluster, m->id, m->address);
     if (cluster->leader >= 0)
         add_replica(cluster, cluster->leader, true);
     for (const struct hf_kafka_member *m = members.at; m < members.at + members.n; m++)

@@ -23,6 +23,7 @@ struct hf_kafka_members {
     struct hf_kafka_member {
         uint64_t id;
         char address[256]; /* host:port; "" = it has no such listener, or has not reported it yet */
+        uint64_t silence_ms;
         bool is_voter, is_connected;
     } at[HF_KAFKA_MEMBERS_MAX];
 };

@@ -24,6 +24,7 @@ static void list_members(void *data, enum hf_kafka_listener listener, struct hf_
         to->id = from->id;
         to->is_voter = strcmp(from->role, "voter") == 0;
         to->is_connected = from->is_connected;
+        to->silence_ms = from->silence_ms;
         snprintf(to->address, sizeof to->address, "%s", hf_endpoints_find(&from->endpoints, protocol));
     }
 }
