@@ -3,24 +3,24 @@ from defects import defect
 
 HEARTBEAT = "src/shard/broker/heartbeat.c"
 
-defect("sessions-start-before-the-election", "I2", "a new leader expels the members that it has not heard yet",
+defect("sessions-start-before-the-election", "R92", "a new leader expels the members that it has not heard yet",
        (HEARTBEAT, "    s->timeout_ms = (uint64_t)read_int(in);\n",
         "    s->timeout_ms = (uint64_t)read_int(in);\n"
         "    if ($sessions-start-before-the-election && h->checked_ms <= ROUND_MS + STALL_MS)\n"
         "        s->timeout_ms = 0;\n"),
        case="schedules test_a_new_leader_starts_all_sessions_anew")
 
-defect("sessions-outlive-the-term", "I2", "a node that leads again continues the sessions of its earlier term",
+defect("sessions-outlive-the-term", "R92", "a node that leads again continues the sessions of its earlier term",
        (HEARTBEAT, "    h->term = term;\n    forget_all(h);\n",
         "    h->term = term;\n    if (!$sessions-outlive-the-term)\n        forget_all(h);\n"),
        case="schedules test_a_leader_that_returns_has_forgotten_its_sessions")
 
-defect("stall-counts-against-members", "I2", "after a stall, the leader expels members with unread heartbeats",
+defect("stall-counts-against-members", "R92", "after a stall, the leader expels members with unread heartbeats",
        (HEARTBEAT, "    return now < limit ? now : limit;",
         "    return now < limit || $stall-counts-against-members ? now : limit;"),
        case="schedules test_a_stall_of_the_leader_expels_nobody")
 
-defect("expulsion-ignores-the-stamp", "I2", "an expulsion removes a member that has joined again since the decision",
+defect("expulsion-ignores-the-stamp", "R92", "an expulsion removes a member that has joined again since the decision",
        ("src/machine/group/timeouts.c", "&& stamp_of(&before, &m) == stamp) {",
         "&& (stamp_of(&before, &m) == stamp || $expulsion-ignores-the-stamp)) {"),
        case="schedules test_an_expulsion_spares_a_member_that_has_joined_again")

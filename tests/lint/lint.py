@@ -140,7 +140,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
-    "xxhash.h": "storage snapshot types stream coord topic broker compactor redis notify data",
+    "xxhash.h": "storage snapshot types stream coord topic broker compactor redis kafka notify data",
     "zstd.h": "batch data",
     "zlib.h": "batch",
     "lz4frame.h": "batch",
