@@ -448,7 +448,7 @@ def check_rules(root):
     rules = set(re.findall(r"\*\*(R\d+)\*\*", page.read_text())) if page.exists() else set()
     for path in files(root, ["src", "include", "tests"], (".c", ".h", ".py")):
         for number, line in enumerate(text_of(root, path).split("\n"), 1):
-            for rule in re.findall(r"\bR[1-9]\d?\b", line):
+            for rule in re.findall(r"\bR[1-9]\d{0,2}\b", line):
                 if rule not in rules:
                     yield f"{path}:{number}: docs/internals/rules.md has no {rule}"
 
