@@ -299,7 +299,7 @@ static void fail_metadata(struct hf_kafka_call *call, int16_t error, struct hf_s
     struct response *response = call->response;
 
     (void)message;
-    if (response->topics.at == NULL)
+    if (response->topics.n == 0)
         list_wanted(call);
     if (wants_all(call) && call->req.outcome != HF_OUTCOME_NEEDS_LEVEL && call->req.outcome != HF_OUTCOME_UNSUPPORTED)
         call->is_silent = call->closes = true;
