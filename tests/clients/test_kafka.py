@@ -124,7 +124,7 @@ def through_failovers(c, n_failovers, pairs):
             for pair in pairs:
                 pair.send()
             return all(max(pair.values(), default=0) >= mark for pair, mark in zip(pairs, marks))
-        wait_for("records to flow", have_arrived, PATIENCE * 3, every=0.05)
+        wait_for("records to flow", have_arrived, PATIENCE * 5, every=0.05)
     try:
         for pair in pairs:
             pair.start(c)
@@ -153,8 +153,8 @@ def through_failovers(c, n_failovers, pairs):
 
 
 def test_failover_of_debians_clients_and_kafkajs():
-    """kafkajs looks for the coordinator only when it joins. After its retries it joins as a new member, which has to
-    wait for the session timeout of the former one: 30 seconds."""
+    """kafkajs looks for the coordinator only when it joins. It retries the dead one for about a minute, and then
+    joins as a new member."""
     with Cluster(3).with_kafka() as c:
         consumer = kcat(c, "-G", "kcat", "-X", "auto.offset.reset=earliest", "-u", "-f", r"got %p %o %s\n", "kcat")
         through_failovers(c, 1, [
