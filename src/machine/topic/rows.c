@@ -56,7 +56,7 @@ static bool adds_partitions(const struct hf_args *args)
 #define WRITES(op_, flags_, plan_, apply_)                                                                             \
     .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | (flags_), .plan = (plan_), .apply = (apply_)
 #define READS(flags_, read_)           .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ | (flags_), .read = (read_)
-#define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.1.0", complexity, args, summary)
+#define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_, for_)                                                                                  \
     .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC
 #define AUDITED .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false}

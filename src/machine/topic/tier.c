@@ -235,7 +235,7 @@ PLAN(plan_adopt, 2, "b")
 #define WRITES(op_, plan_, apply_)                                                                                     \
     .op = (op_), .level = HF_LEVEL_TOPICS, .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI, .plan = (plan_), .apply = (apply_)
 #define READS(read_)                   .level = HF_LEVEL_TOPICS, .flags = HF_CMD_READ, .read = (read_)
-#define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.1.0", complexity, args, summary)
+#define DOC(complexity, args, summary) HF_DOC(HF_GROUP_TOPIC, "0.3.0", complexity, args, summary)
 #define INTERNAL(name_, arity_)        .name = (name_), .arity = (arity_), .doc.group = HF_GROUP_TOPIC
 
 static const struct hf_command subcommands[] = {
