@@ -154,14 +154,6 @@ static bool is_stopping(const struct hf_kafka_conn *c)
     return c->kafka->done != NULL;
 }
 
-/* A node that stops still answers the appends that it has started, because their producer would send them again. */
-static bool is_finished(const struct hf_kafka_conn *c)
-{
-    if (is_stopping(c))
-        return c->first_call == NULL || !is_pipelined(c->first_call->call.api);
-    return c->has_ended && c->first_frame == NULL && c->first_call == NULL;
-}
-
 static bool may_start(const struct hf_kafka_conn *c)
 {
     const struct hf_kafka_flight *last = c->last_call;
@@ -244,7 +236,7 @@ static void attend(struct hf_task *task)
     }
     if (!is_open)
         hf_kafka_conn_close(c, false);
-    else if (is_finished(c))
+    else if (c->has_ended && c->first_frame == NULL && c->first_call == NULL)
         hf_kafka_conn_close(c, true);
     else
         pause_if_full(c);
@@ -264,6 +256,16 @@ void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms)
     if (hf_login_is_overdue(&c->session.login, now_ms) || has_lost_user(c) || (is_stalled && quiet_ms >= STALLED_MS) ||
         (c->has_ended && quiet_ms >= ENDED_MS) || (idle_ms != 0 && c->first_call == NULL && quiet_ms >= idle_ms))
         hf_kafka_conn_close(c, false);
+}
+
+/* A producer would repeat an append whose response it has not seen. Some clients also discard a response that arrives
+ * together with the end of the connection, so that follows one tick later. */
+void hf_kafka_conn_wind_down(struct hf_kafka_conn *c)
+{
+    if (c->is_settled)
+        hf_kafka_conn_close(c, true);
+    else
+        c->is_settled = c->first_call == NULL || !is_pipelined(c->first_call->call.api);
 }
 
 /* ---- life ----------------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 
 #define TICK_MS          500u
 #define WARNING_PAUSE_MS 1000u
+#define STOP_TICK_MS     100u
 #define STOP_MS          2000u /* for the responses to appends that have started */
 
 bool hf_kafka_may_warn(struct hf_kafka *kafka)
@@ -79,8 +80,6 @@ static void on_tick(struct hf_timer *timer)
     struct hf_env *env = kafka->common.env;
     uint64_t now_ms = env->boot_ms(env);
 
-    while (kafka->done != NULL && now_ms >= kafka->stop_deadline_ms && kafka->first != NULL)
-        hf_kafka_conn_close(kafka->first, true);
     close_leaderless(kafka, now_ms);
     close_largest(kafka);
     for (struct hf_kafka_conn *c = kafka->first, *next; c != NULL; c = next) {
@@ -190,6 +189,23 @@ struct hf_kafka_config *hf_kafka_config_live(struct hf_kafka *kafka)
     return &kafka->config;
 }
 
+static void on_stop_tick(struct hf_timer *timer)
+{
+    struct hf_kafka *kafka = timer->data;
+    struct hf_env *env = kafka->common.env;
+    bool is_late = env->boot_ms(env) >= kafka->stop_deadline_ms;
+
+    for (struct hf_kafka_conn *c = kafka->first, *next; c != NULL; c = next) {
+        next = c->next;
+        if (is_late)
+            hf_kafka_conn_close(c, true);
+        else
+            hf_kafka_conn_wind_down(c);
+    }
+    if (kafka->first != NULL)
+        env->timer_start(env, timer, STOP_TICK_MS);
+}
+
 void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data)
 {
     hf_clients_stop_accepting(kafka->common.clients);
@@ -197,7 +213,8 @@ void hf_kafka_close(struct hf_kafka *kafka, void (*done)(void *data), void *data
     kafka->done = done;
     kafka->done_data = data;
     kafka->stop_deadline_ms = kafka->common.env->boot_ms(kafka->common.env) + STOP_MS;
-    for (struct hf_kafka_conn *c = kafka->first; c != NULL; c = c->next)
-        hf_kafka_conn_wake(c);
+    kafka->common.env->timer_stop(kafka->common.env, &kafka->tick);
+    kafka->tick.cb = on_stop_tick;
+    on_stop_tick(&kafka->tick);
     finish_if_closed(kafka);
 }

@@ -65,6 +65,7 @@ struct hf_kafka_conn {
     size_t unread_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, has_ended, is_closing, has_checked_certificate;
+    bool is_settled; /* the node is stopping, and all appends have been answered */
 };
 
 /* A call with what only the front needs. */
@@ -114,6 +115,8 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
 /* Sends responses and starts calls later in this turn of the loop. */
 void hf_kafka_conn_wake(struct hf_kafka_conn *c);
 void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms);
+/* The tick of a node that is stopping. */
+void hf_kafka_conn_wind_down(struct hf_kafka_conn *c);
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c);
 /* Counts and logs a violation of the protocol. The caller closes the connection. */
 void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int key, int version);
