@@ -188,7 +188,7 @@ def faults_of_catalogue():
         yield f"{i}: " + ("no edit switches it" if i in ids else "an edit asks for it, but the catalogue has none")
     for d in DEFECTS:
         for r in d.rules:
-            if not re.fullmatch(r"[RI][1-9][0-9]?", r):
+            if not re.fullmatch(r"[RI][1-9][0-9]*", r):
                 yield f"{d.id}: {r} is no rule"
     for rule in RULES_WITH_DEFECTS:
         if not any(rule in d.rules for d in DEFECTS):
