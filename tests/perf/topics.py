@@ -10,7 +10,6 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import shutil
 import socket
 import statistics
@@ -70,9 +69,11 @@ def cpu_us(processes):
     return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
 
 
-def written_bytes(node):
-    """What the process has caused to be written to the disk."""
-    return int(re.search(r"(?m)^write_bytes: (\d+)", pathlib.Path(f"/proc/{node.proc.pid}/io").read_text())[1])
+def written_bytes():
+    """By the whole disk. The figure of a process is too high, because it counts a whole folio for a short write."""
+    os.sync()
+    device = os.stat(tempfile.gettempdir()).st_dev
+    return 512 * int(pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6])
 
 
 def in_turns(ways):
@@ -176,11 +177,11 @@ def disk_mb_per_s(seconds):
 def large():
     disk = disk_mb_per_s(2 * OPTIONS.seconds)
     with cluster() as c:
-        before = [written_bytes(n) for n in c.nodes]
+        before = written_bytes()
         got = bench(c, "topic", "-d", 1000, "--topic", "large", seconds=OPTIONS.long_seconds)[0]
         for node in c.nodes:
             node.call("HF.FETCH", "large", 0, "END")
-        factor = max(written_bytes(n) - b for n, b in zip(c.nodes, before)) / (got["records"] * 1000)
+        factor = (written_bytes() - before) / len(c.nodes) / (got["records"] * 1000)
     share = got["mb_per_s"] / (disk / 6)
     note(f"Records of 1 KB for {OPTIONS.long_seconds:g} s",
          f"{got['mb_per_s']:.0f} MB/s, which is {100 * share:.0f} % of a sixth of the disk's {disk:.0f} MB/s", "70 %",
