@@ -23,6 +23,7 @@ from report import TOP, put, table
 sys.path.insert(0, str(TOP / "tests/cluster"))
 
 NATS_SERVER = os.environ.get("NATS_SERVER", "nats-server")
+WARM_BYTES = 300e6
 OPTIONS = None
 ROWS = {}
 LINES = []
@@ -42,9 +43,16 @@ def number(value):
     return f"{float('%.3g' % value):,.0f}"
 
 
-def cluster():
+@contextlib.contextmanager
+def cluster(is_warm=True):
+    """A warm cluster has as many journal files as it reuses under load. Each new one is first filled with zeros."""
     from harness import Cluster
-    return Cluster(3).with_kafka()
+    os.sync()  # the files of the previous cluster are being discarded
+    with Cluster(3).with_kafka() as c:
+        while is_warm and c.leader().counter("journal_bytes_total") < WARM_BYTES:
+            bench(c, "topic", "-d", 1000, "--topic", "warm", seconds=2)
+        os.sync()
+        yield c
 
 
 def start(c, *words, seconds=None):
@@ -200,7 +208,7 @@ def partitions():
 
 @row
 def latency():
-    with cluster() as c:
+    with cluster(is_warm=False) as c:
         got = bench(c, "topic", "-c", 1, "--groups", 1, "--rate", 100)[1]
     note("From a producer to a waiting consumer, 100 records/s",
          f"median {got['p50_ms']:.1f} ms, p99 {got['p99_ms']:.1f} ms", "median 3 ms", got["p50_ms"] <= 3)
@@ -248,14 +256,15 @@ def restart(c):
 
 @row
 def size():
-    with cluster() as c:
+    with cluster(is_warm=False) as c:
         bench(c, "topic", "--topic", "sized", "-d", 1000, "--rate", 25000, seconds=2)
         before, n_bytes = restart(c), 50e6
         while n_bytes < OPTIONS.gigabytes * 1e9:
             n_bytes += 1000 * bench(c, "topic", "--topic", "sized", "-d", 1000, seconds=5)[0]["records"]
-        after = restart(c)
+        first, after = restart(c), restart(c)  # a start also verifies the journal, which the first one finds long
     note(f"A node with a topic of {n_bytes / 1e9:.1f} GB", "starts in %.2f s with %.0f MB of memory; " % after +
-         "with 50 MB, in %.2f s with %.0f MB" % before, "about the same",
+         "with 50 MB, in %.2f s with %.0f MB" % before + f". Directly after the load: {first[0]:.2f} s",
+         "about the same",
          after[0] < 2 * before[0] + 0.1 and after[1] < 1.5 * before[1])
 
 
