@@ -264,8 +264,8 @@ def size():
         first, after = restart(c), restart(c)  # a start also verifies the journal, which the first one finds long
     note(f"A node with a topic of {n_bytes / 1e9:.1f} GB", "starts in %.2f s with %.0f MB of memory; " % after +
          "with 50 MB, in %.2f s with %.0f MB" % before + f". Directly after the load: {first[0]:.2f} s",
-         "about the same",
-         after[0] < 2 * before[0] + 0.1 and after[1] < 1.5 * before[1])
+         "within 1.5 times",
+         after[0] < 1.5 * before[0] and after[1] < 1.5 * before[1])
 
 
 def main():
