@@ -133,7 +133,8 @@ static inline void *hf_kafka_alloc(struct hf_kafka_call *call, size_t n, size_t 
 #define HF_KAFKA_MAKE_LIST(call, array, count)                                                                         \
     ((array).n = (uint32_t)(count), (array).at = hf_kafka_alloc(call, (array).n, sizeof *(array).at))
 struct hf_slice hf_kafka_copy(struct hf_kafka_call *call, struct hf_slice bytes);
-struct hf_slice hf_kafka_printf(struct hf_kafka_call *call, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+struct hf_slice hf_kafka_printf(struct hf_kafka_call *call, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3), nonnull));
 
 /* Reports whether this call has passed the same name and partition before. A read must answer each only once, or a
  * small request could have a huge response. The name is borrowed. */
