@@ -26,6 +26,13 @@ bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password)
     HF_UNREACHABLE();
 }
 
+bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash)
+{
+    (void)u;
+    (void)hash;
+    HF_UNREACHABLE();
+}
+
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out)
 {
     (void)user_name;
