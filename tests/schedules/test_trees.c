@@ -51,7 +51,7 @@ START_TEST(test_s03_a_deleted_hash_is_whole_until_that_is_committed)
 }
 END_TEST
 
-/* Between any two commits a large hash is made and deleted. */
+/* Between any two commits a large hash is deleted and made again. */
 START_TEST(test_s22_commits_free_more_than_they_add)
 {
     struct sim *s = writer_story(2200);
@@ -59,8 +59,8 @@ START_TEST(test_s22_commits_free_more_than_they_add)
     int64_t of_one = 0;
 
     for (unsigned round = 0; round < 10; round++) {
-        add_elements(s, "HSET h", " 1", 200);
         story_ask(s, 0, "DEL h");
+        add_elements(s, "HSET h", " 1", 200);
         writer_freeze(s, n);
         writer_finish(s, n);
         if (round == 0)
