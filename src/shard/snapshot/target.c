@@ -309,7 +309,7 @@ static void fail_rc(struct hf_snapshots *s, const char *what)
 {
     char why[HF_COPY_WHY_MAX + 1];
 
-    snprintf(why, sizeof(why), "%s: %s", what, hf_strerror(s->in.rc));
+    snprintf(why, sizeof(why), "%.150s: %s", what, hf_strerror(s->in.rc));
     fail(s, reason_of(s->in.rc), why);
 }
 

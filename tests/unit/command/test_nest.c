@@ -129,6 +129,15 @@ START_TEST(test_reads_that_may_stand_inside_are_those_of_the_level)
         "pubsub|numpat",
         "pubsub|shardchannels",
         "pubsub|shardnumsub",
+        "hf.topic|list",
+        "hf.topic|describe",
+        "hf.topic|offsets",
+        "hf.tier|status",
+        "hf.tier|segments",
+        "hf.group|offset",
+        "hf.group|offsets",
+        "hf.group|list",
+        "hf.group|describe",
     };
     const size_t n_names = sizeof(names) / sizeof(names[0]);
     size_t n = 0;
