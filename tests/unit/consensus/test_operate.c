@@ -452,9 +452,9 @@ START_TEST(test_burst_stays_within_a_followers_limit)
     slow = &g.m[(l->number + 1) % LISTED];
     write_some(&g, 50);
     before = l->state.index;
-    hf_sim_node_hang(slow->fake, "hf-journal", hf_sim_world_now_ms(g.w) + 400);
+    hf_sim_node_hang(slow->fake, "hf-journal", hf_sim_world_now_ms(g.w) + 600);
     for (unsigned ms = 0; ms < 3000; ms++) {
-        if (ms < 400 && ms % 2 == 0)
+        if (ms < 600 && ms % 2 == 0)
             offer(l, 4u << 10);
         run(&g, 1);
         hf_consensus_status(slow->c, &st);
