@@ -246,12 +246,15 @@ static void on_fetched(struct sim *s, struct request *r, enum answer answer, str
 {
     bool is_linearizable = r->req.level == HF_READ_LINEARIZABLE;
     bool is_trimmed = r->args[1] < s->topic.partitions[r->args[0]].trimmed;
+    bool may_be_damaged = s->tally[TALLY_ROT] + s->tally[TALLY_EIO] != 0;
+    uint64_t next;
 
     if (answer != ANSWER_GIVEN || (is_error(reply, "OUTOFRANGE") && (is_trimmed || !is_linearizable)) ||
-        (is_error(reply, "NOTOPIC") && !is_linearizable) ||
-        (is_error(reply, "TRYAGAIN") && s->tally[TALLY_ROT] + s->tally[TALLY_EIO] != 0))
+        (is_error(reply, "NOTOPIC") && !is_linearizable) || (is_error(reply, "TRYAGAIN") && may_be_damaged))
         return;
-    if (note_fetched(s, r, reply, r->args[1]) < r->args[2] && is_linearizable)
+    next = note_fetched(s, r, reply, r->args[1]);
+    /* A fetch returns the records before a damaged block. The next one gets the error. */
+    if (next < r->args[2] && is_linearizable && !(may_be_damaged && next > r->args[1]))
         hf_sim_complain(s, "a fetch of partition %" PRIu64 " lacks acknowledged records before offset %" PRIu64,
                         r->args[0], r->args[2]);
 }
