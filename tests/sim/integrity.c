@@ -167,6 +167,9 @@ void __wrap_hf_state_read(struct hf_state *st, struct hf_state_read *req)
 
 bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r)
 {
+    /* A wrong apply spares HF_DATABASE_BROKER, so a suspect's replies about topics must be right. */
+    if (r->req.command->doc.group == HF_GROUP_TOPIC)
+        return false;
     for (unsigned i = 0; i < s->n_all; i++)
         if (r->served_by >> i & 1 && hf_sim_is_suspect(&s->nodes[i]))
             return true;
