@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#define BULK_BYTES (64u << 20)
+#define BULK_BYTES  (64u << 20)
 #define PATIENCE_MS 60000
 
 struct end {
