@@ -48,7 +48,7 @@ static void keep_alive(struct sim *s, const struct members *m, int n, uint64_t m
 START_TEST(test_a_silent_member_is_expelled_after_its_session)
 {
     struct sim *s = topics_of(3, 3901);
-    struct members m;
+    struct members m = {0};
 
     form_group(s, &m);
     keep_alive(s, &m, 2, 2 * SESSION_MS);
@@ -65,7 +65,7 @@ START_TEST(test_a_new_leader_starts_all_sessions_anew)
 {
     struct sim *s = topics_of(3, 3902);
     struct node *old = story_leader(s, NULL, 1000);
-    struct members m;
+    struct members m = {0};
 
     form_group(s, &m);
     keep_alive(s, &m, 2, 2 * SESSION_MS);
@@ -84,7 +84,7 @@ START_TEST(test_a_leader_that_returns_has_forgotten_its_sessions)
 {
     struct sim *s = topics_of(3, 3903);
     struct node *first = story_leader(s, NULL, 1000), *second;
-    struct members m;
+    struct members m = {0};
 
     second = form_group(s, &m);
     keep_alive(s, &m, 2, 1000);
@@ -102,7 +102,7 @@ START_TEST(test_a_stall_of_the_leader_expels_nobody)
 {
     struct sim *s = topics_of(1, 3904);
     struct node *n = story_leader(s, NULL, 1000);
-    struct members m;
+    struct members m = {0};
 
     story_connect(s, 1, n);
     ck_assert_int_eq(sscanf(topics_ask(s, 1, JOIN, "''"), "[-2 %63s 1 ", m.id[0]), 1);
@@ -121,7 +121,7 @@ START_TEST(test_an_expulsion_spares_a_member_that_has_joined_again)
 {
     struct sim *s = topics_of(3, 3905);
     struct topics_answer joined;
-    struct members m;
+    struct members m = {0};
 
     form_group(s, &m);
     keep_alive(s, &m, 1, SESSION_MS - 500);
@@ -142,7 +142,7 @@ START_TEST(test_a_rebalance_continues_through_a_failover)
     struct sim *s = topics_of(3, 3906);
     struct node *old = story_leader(s, NULL, 1000);
     struct topics_answer joined;
-    struct members m;
+    struct members m = {0};
     char expected[300];
 
     form_group(s, &m);

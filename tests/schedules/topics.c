@@ -233,7 +233,7 @@ void topics_fill(struct sim *s, const char *topic, unsigned first, unsigned n)
 void topics_check(struct sim *s, struct node *n, const char *topic, unsigned first, unsigned count)
 {
     char value[VALUE_BYTES + 1], text[TEXT_MAX];
-    struct hf_slice words[WORDS_MAX];
+    struct hf_slice words[WORDS_MAX] = {{0}};
 
     story_connect(s, READER, n);
     for (unsigned offset = first; offset < first + count; offset++) {

@@ -127,7 +127,7 @@ static void check_run(struct hf_job *job)
     struct hf_fill *f = job->data;
     struct hf_fs *fs = f->s->env->fs;
     struct hf_block read[STEP_BLOCKS];
-    bool is_good[STEP_BLOCKS], has_good = false, is_durable;
+    bool is_good[STEP_BLOCKS] = {false}, has_good = false, is_durable;
     struct hf_buf bytes = {0};
     uint64_t read_bytes = 0;
     uint32_t n = 0;
