@@ -30,10 +30,13 @@ function headers(list) {
     return found.length > 0 && h('dl', null, found);
 }
 
+/* A producer may omit the timestamp, or send one beyond the range of a Date. */
+const is_time = (ms) => new Date(ms).getTime() >= 0;
+
 /* A record is [offset, timestamp, key, value, headers]. */
 const COLUMNS = [
     { title: 'Offset', class: 'number', cell: (r) => count(number(r[0])) },
-    { title: 'Time', class: 'when', cell: (r) => (new Date(number(r[1])) >= 0 ? moment(number(r[1])) : '–') },
+    { title: 'Time', class: 'when', cell: (r) => (is_time(number(r[1])) ? moment(number(r[1])) : '–') },
     { title: 'Key', cell: (r) => part(r[2], 'none') },
     { title: 'Value', class: 'wide', cell: (r) => [part(r[3], 'tombstone'), headers(r[4])] },
 ];

@@ -256,15 +256,11 @@ export const topics = {
                 autocomplete: 'off',
                 spellcheck: 'false',
             }),
+            form: h('form', { class: 'bar', role: 'search', onsubmit: find }),
             top: h('div', { class: 'topics' }),
             records: h('div', { class: 'records', hidden: true }),
         };
-        parts.form = h(
-            'form',
-            { class: 'bar', role: 'search', onsubmit: find },
-            h('label', null, 'Name contains', parts.match),
-            h('button', null, 'Find'),
-        );
+        parts.form.append(h('label', null, 'Name contains', parts.match), h('button', null, 'Find'));
         section.append(parts.form, parts.top, parts.records);
     },
 
