@@ -79,7 +79,7 @@ static uint64_t read_int(struct hf_reader *in)
 static bool is_error(struct hf_slice reply, const char *code)
 {
     struct hf_reader in = hf_reader(reply);
-    struct hf_slice text = hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice(NULL, 0);
+    struct hf_slice text = hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
 
     return text.len >= strlen(code) && memcmp(text.ptr, code, strlen(code)) == 0;
 }

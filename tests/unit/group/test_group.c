@@ -139,8 +139,8 @@ START_TEST(test_op_numbers_are_permanent)
                                         "_group-delete",  "_group-tick",    "_group-expel", "hf.group|commit",
                                         "hf.group|reset", "hf.group|delete"};
 
-    for (uint16_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        ck_assert_str_eq(hf_command_by_op(195 + i)->name, names[i]);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        ck_assert_str_eq(hf_command_by_op((uint16_t)(195 + i))->name, names[i]);
 }
 END_TEST
 
