@@ -53,6 +53,11 @@ def test_release_0_2_0_sends_no_probes_and_computes_the_same():
             c.leader().call("EVAL", STORE_ERRORS, 1, name, *name.split(b"|"))
         for key in keys:
             assert c.node(1).call("GET", key) == c.node(2).call("GET", key), key
+        if c.leader() is c.node(1):  # it would refuse the rules
+            c.node(1).call("HF.TRANSFER", 2)
+        rules = ["~*", "+@stream", *(b"+" + name for name in sorted(added)), "-hf.topic"]
+        c.leader(c.nodes[1:]).call("ACL", "SETUSER", "app", "on", *rules)
+        assert c.node(1).call("ACL", "DRYRUN", "app", "XLEN", "s") == "OK"
         c.same_digest()
 
 

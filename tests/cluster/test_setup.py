@@ -88,7 +88,7 @@ def test_names_ipv6_and_tls():
             printf "quoting redis\\ncommit-interval 60000\\n" >/etc/holdfast.conf; systemctl start holdfast
             until holdfast cli SET mine 1; do sleep 0.1; done; kill -9 $(cat /var/lib/pid); systemctl stop holdfast'""")
         answer = shell.run(pasted(said).splitlines()[1])
-        assert "has a cluster of its own with keys in it" in answer and "started" not in answer, answer
+        assert "has a cluster of its own with keys or topics in it" in answer and "started" not in answer, answer
         shell.run("ssh 10.0.0.2 systemctl start holdfast")
         assert shell.run("ssh 10.0.0.2 'until holdfast cli GET mine; do sleep 0.1; done' 2>/dev/null") == "1"
 
