@@ -287,7 +287,8 @@ def test_a_node_that_missed_the_password_changes_nothing():
         waiting = node.conn()
         waiting.send("SET", "a", 1)
         leader.resume(), other.resume()
-        assert str(waiting.read()).startswith(("NOLEADER", "NOAUTH"))
+        reply = waiting.read()
+        assert str(reply).startswith(("NOLEADER", "NOAUTH")), reply
         assert listener.file.read() == b"", "the subscriber is disconnected"
         assert outcome(conn, "GET", "a").startswith("NOAUTH")
         # The resumed nodes may hold an election that outlasts the short timeout.

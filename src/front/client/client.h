@@ -112,6 +112,7 @@ struct hf_login {
     uint64_t news_index;           /* of the first reply to a news query for the next command; 0 = none */
     uint64_t news_deadline_ms;     /* how long a node without a state waits for the users of that index */
     uint64_t anonymous_since_ms;   /* 0 = the client did not need to authenticate at the last check */
+    bool is_implicit;              /* `default` needed no password at the last login or reset */
     bool has_asked;                /* a news query has been submitted for the next command */
     bool is_certificate_open;      /* the certificate names no user known here, but the leader may know one */
 };

@@ -68,7 +68,7 @@ static void login_by_certificate(struct hf_login *l)
 void hf_login_reset(struct hf_login *l)
 {
     l->client->user = hf_slice_str("default");
-    l->client->authenticated = !hf_clients_need_login(l->clients);
+    l->client->authenticated = l->is_implicit = !hf_clients_need_login(l->clients);
     if (l->clients->config.rights == NULL)
         return;
     become(l, default_user(l->clients));
@@ -135,7 +135,9 @@ static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_righ
         become(l, user);
     l->is_certificate_open = l->is_certificate_open && !is_in;
     l->client->authenticated = l->client->authenticated || is_in;
-    if (!is_in)
+    if (is_in)
+        l->is_implicit = !hf_clients_need_login(clients);
+    else
         hf_refused_login(l, name);
     if (hf_audit_wants(HF_AUDIT_LOGIN))
         hf_login_audit_attempt(l, name, is_in || hf_clients_has_user(clients, name), is_in);
@@ -186,8 +188,11 @@ static bool needs_confirmation(const struct hf_login *l, const struct hf_command
 {
     const struct hf_clients *clients = l->clients;
 
-    if (!clients->config.is_unconfirmed || !l->client->authenticated || l->user == NULL || l->user->acl == NULL ||
-        hf_acl_user_needs_password(l->user->acl) || (hf_rights_is_default(l->user) && hf_clients_need_login(clients)))
+    if (!clients->config.is_unconfirmed || !l->client->authenticated || l->user == NULL || l->user->acl == NULL)
+        return false;
+    /* The node learns of a password shortly before the confirmation, which logs such a client out. */
+    if (hf_rights_is_default(l->user) ? !l->is_implicit && hf_clients_need_login(clients)
+                                      : hf_acl_user_needs_password(l->user->acl))
         return false;
     if (command->flags & HF_CMD_WRITE)
         return !is_redirected;
