@@ -496,7 +496,7 @@ def check_tidy(root):
     lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout
     lua = lua.replace("-I", "-isystem").split()  # its own headers are nobody's business here
     flags = ["--", "-std=c11", *INCLUDES, "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
-    flags += ["-Itests/unit/propose", '-DHF_GOLDEN_DIR=""', '-DSAMPLES_DIR=""']  # the tests' meson.build files set these
+    flags += ["-Itests/unit/propose", '-DHF_GOLDEN_DIR=""', '-DSAMPLES_DIR=""']  # as in meson.build
 
     def look(path):
         return subprocess.run([tool, "--quiet", str(path), *flags], cwd=root, capture_output=True, text=True)
