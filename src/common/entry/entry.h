@@ -87,6 +87,7 @@ enum hf_level {
     HF_LEVEL_LARGE_WORDS = 5,  /* the leader accepts forwarded commands of any size that the client's node allows */
     HF_LEVEL_CHECKSUMS = 5,    /* the state database is rewritten with page checksums */
     HF_LEVEL_TOPICS = 5,       /* topics, consumer groups, producers and their transactions */
+    HF_LEVEL_ARCHIVE = 5,      /* the settings of the archive; entries record the users who sent their commands */
     HF_LEVEL_MAX = 5           /* what this release supports */
 };
 
