@@ -1,0 +1,231 @@
+/* archive.h: the format of an archive, and the functions that write and read it. docs/internals/archive.md describes
+ * the bytes. An archive has one folder for each history, which is named after the cluster's incarnation:
+ *
+ *   HISTORY/log/SEQUENCE          committed entries; sequences are consecutive from 1, and each is created once
+ *   HISTORY/head                  the end of the log; replaced at each interval
+ *   HISTORY/base/INDEX-ID         the manifest of a base, written after its parts
+ *   HISTORY/parts/INDEX-ID-PART   the database and then the blocks of topics; parts count from 0
+ *   HISTORY/probe                 see hf_archive_probe
+ *
+ * Functions with a `call` block, and any number of threads may use one hf_archive at once. After an error, call->why
+ * names the object and the cause. These errors are permanent:
+ *
+ *   HF_E_NOENT    the object is missing
+ *   HF_E_CORRUPT  it is truncated or changed
+ *   HF_E_FOREIGN  it is intact, but belongs to another history or name, or does not continue its predecessor
+ *   HF_E_VERSION  a later release wrote it
+ *   HF_E_LOCKED   it is encrypted and its key is not available, or it is not encrypted although it must be
+ *
+ * All others come from the store. */
+#ifndef HF_ARCHIVE_ARCHIVE_H
+#define HF_ARCHIVE_ARCHIVE_H
+
+#include "cipher/cipher.h"
+#include "entry/entry.h"
+#include "object/object.h"
+
+#define HF_ARCHIVE_HISTORY_SIZE   33 /* 32 hexadecimal digits and a terminator */
+#define HF_ARCHIVE_NAME_SIZE      112
+#define HF_ARCHIVE_PART_BYTES_MAX (64u << 20)
+
+/* One history in a store. The caller fills it in; the pointers are borrowed. */
+struct hf_archive {
+    struct hf_object_store *store;
+    const struct hf_keys *keys; /* NULL = objects are written without encryption */
+    char history[HF_ARCHIVE_HISTORY_SIZE];
+    /* For tools. With zeros, no function sleeps or starts a thread. */
+    bool allows_plain;                 /* with keys: objects that are not encrypted may be read too */
+    bool may_prefetch;                 /* readers fetch ahead on threads of their own */
+    uint64_t retry_ms;                 /* a read that fails in the store is repeated for this long */
+    void (*on_retry)(const char *why); /* called once for such a read, on any thread; may be NULL */
+};
+
+/* Whether the error is one of the permanent ones above. */
+bool hf_archive_is_permanent(int rc);
+/* Checks that objects can be created, read and listed, and that the store refuses to create an object twice. */
+HF_MUST_CHECK int hf_archive_probe(const struct hf_archive *a, struct hf_object_call *call);
+
+/* ---- names --------------------------------------------------------------------------------------------- */
+
+enum hf_archive_kind { HF_ARCHIVE_LOG = 1, HF_ARCHIVE_HEAD, HF_ARCHIVE_BASE, HF_ARCHIVE_PART }; /* stored */
+
+struct hf_archive_name {
+    enum hf_archive_kind kind;
+    uint64_t number; /* LOG: the sequence. BASE and PART: the index */
+    uint64_t id;     /* BASE and PART */
+    uint64_t part;   /* PART */
+};
+
+void hf_archive_format_name(const char *history, const struct hf_archive_name *name, char out[HF_ARCHIVE_NAME_SIZE]);
+/* Calls `visit` for each object of a kind other than HEAD whose number is at least `from`, in ascending order, until it
+ * returns false. Names that do not belong in an archive are skipped. `visit` may use the store. */
+HF_MUST_CHECK int hf_archive_list(const struct hf_archive *a, enum hf_archive_kind kind, uint64_t from,
+                                  bool (*visit)(void *data, const struct hf_archive_name *name), void *data,
+                                  struct hf_object_call *call);
+/* Succeeds if the object does not exist. */
+HF_MUST_CHECK int hf_archive_remove(const struct hf_archive *a, const struct hf_archive_name *name,
+                                    struct hf_object_call *call);
+/* Appends the name of each history in the store to `out`, in HF_ARCHIVE_HISTORY_SIZE bytes. Ignores a->history. */
+HF_MUST_CHECK int hf_archive_histories(const struct hf_archive *a, struct hf_buf *out, struct hf_object_call *call);
+
+/* ---- the log ------------------------------------------------------------------------------------------- */
+
+/* The header of a log object. Times are wall-clock times in milliseconds since 1970. A run is a series of objects
+ * without a gap between their entries. */
+struct hf_archive_log {
+    uint64_t sequence;
+    uint64_t first_index, last_index, first_term, last_term;
+    int64_t first_ms, last_ms;
+    uint64_t run_sequence, run_index; /* the first object and entry of its run */
+    uint64_t clock_sequence;          /* the last object up to this one in which the wall clock was set back, or 0 */
+    int64_t offset_ms;                /* the wall clock minus the log clock, after the last entry */
+    uint64_t node_id;                 /* of the writer */
+    uint64_t entry_bytes, bytes;      /* the size before compression, and that of the object */
+    uint64_t last_entry_hash;
+    uint64_t previous_hash, hash; /* of the predecessor's header, 0 in the first object; of this header */
+};
+
+/* Compresses entries into one object in memory. A writer can be reused, and belongs to one thread at a time. */
+struct hf_archive_writer;
+struct hf_archive_writer *hf_archive_writer_new(void);
+void hf_archive_writer_free(struct hf_archive_writer *w); /* NULL allowed */
+/* Begins the successor of `previous`, or the first object of a history if that is NULL, and discards an unfinished one.
+ * If the first entry does not follow `previous` directly, the object begins a run. Only then are offset_ms (see
+ * hf_state_wall_offset) and now_ms used: entries have log time, and some have no time at all. */
+void hf_archive_writer_begin(struct hf_archive_writer *w, const struct hf_archive_log *previous, uint64_t node_id,
+                             int64_t offset_ms, int64_t now_ms);
+/* Adds the next entry. `digest` is that of the state after it, or NULL. The caller limits the size of an object,
+ * because writers and readers keep it in memory: about 8 MiB of entries, or one larger entry. */
+void hf_archive_writer_add(struct hf_archive_writer *w, const struct hf_log_entry *e, const uint8_t *digest);
+/* Completes an object with at least one entry, and replaces the content of `object` with its bytes. */
+void hf_archive_writer_finish(struct hf_archive_writer *w, const struct hf_archive *a, struct hf_archive_log *log,
+                              struct hf_buf *object);
+/* Creates the object. Returns HF_E_EXISTS if the sequence is taken, possibly by an earlier attempt with these bytes;
+ * the two headers then have the same hash. */
+HF_MUST_CHECK int hf_archive_log_put(const struct hf_archive *a, uint64_t sequence, struct hf_slice object,
+                                     struct hf_object_call *call);
+/* Reads only the header. That needs no key, but the object must be encrypted if and only if there are keys. */
+HF_MUST_CHECK int hf_archive_log_look(const struct hf_archive *a, uint64_t sequence, struct hf_archive_log *out,
+                                      struct hf_object_call *call);
+/* Reads the header of the last object whose sequence is at least `from`. Returns HF_E_NOENT if there is none. */
+HF_MUST_CHECK int hf_archive_log_last(const struct hf_archive *a, uint64_t from, struct hf_archive_log *out,
+                                      struct hf_object_call *call);
+/* Finds the last object among these sequences that begins at or before `index`, by binary search. Missing and damaged
+ * objects are passed over, so the result can end before `index`. Returns HF_E_NOENT if there is none. */
+HF_MUST_CHECK int hf_archive_log_find(const struct hf_archive *a, uint64_t first_sequence, uint64_t last_sequence,
+                                      uint64_t index, struct hf_archive_log *out, struct hf_object_call *call);
+/* Whether the last entry of the object has the index, term and bytes of this one. */
+bool hf_archive_log_ends_with(const struct hf_archive_log *log, const struct hf_log_entry *e);
+
+struct hf_archive_head {
+    uint64_t sequence, index; /* the last object and entry; 0 = none */
+    int64_t complete_ms;      /* every write that was acknowledged before this time is at or before `index` */
+    uint64_t node_id, term;   /* of the writer */
+};
+
+HF_MUST_CHECK int hf_archive_head_put(const struct hf_archive *a, const struct hf_archive_head *head,
+                                      struct hf_object_call *call);
+/* Also proves that the keys fit the history. */
+HF_MUST_CHECK int hf_archive_head_get(const struct hf_archive *a, struct hf_archive_head *out,
+                                      struct hf_object_call *call);
+
+/* ---- bases --------------------------------------------------------------------------------------------- */
+
+/* The manifest of a base. */
+struct hf_archive_base {
+    uint64_t index, id; /* the id distinguishes the attempts at one index, and must not be used twice */
+    uint64_t term, level, node_id;
+    int64_t time_ms; /* a wall-clock time at which the entry at `index` had been applied, as early as is known */
+    uint8_t digest[16], history_hash[16], cluster_id[16];
+    uint64_t database_bytes, record_bytes; /* the parts contain their sum */
+    uint64_t records;                      /* enum hf_backup_records */
+    uint64_t n_remote;                     /* segments that were left in the tier */
+    uint64_t n_parts, stored_bytes;        /* maintained by hf_archive_part_put */
+};
+
+/* Compresses and writes the next part, which has these bytes from `offset` of the stream on: at least one, and at most
+ * HF_ARCHIVE_PART_BYTES_MAX. Needs base->index and base->id. The call may be repeated after an error. */
+HF_MUST_CHECK int hf_archive_part_put(const struct hf_archive *a, struct hf_archive_base *base, uint64_t offset,
+                                      struct hf_slice bytes, struct hf_object_call *call);
+HF_MUST_CHECK int hf_archive_base_put(const struct hf_archive *a, const struct hf_archive_base *base,
+                                      struct hf_object_call *call);
+HF_MUST_CHECK int hf_archive_base_get(const struct hf_archive *a, uint64_t index, uint64_t id,
+                                      struct hf_archive_base *out, struct hf_object_call *call);
+/* Passes the verified parts from `first_part` on to `take`, in order. A part may contain both the end of the database
+ * and the first blocks. An error of `take`, which then fills call->why, is returned. */
+HF_MUST_CHECK int hf_archive_base_read(const struct hf_archive *a, const struct hf_archive_base *base,
+                                       uint64_t first_part,
+                                       int (*take)(void *data, uint64_t part, uint64_t offset, struct hf_slice bytes),
+                                       void *data, struct hf_object_call *call);
+
+/* ---- the catalog of a history -------------------------------------------------------------------------- */
+
+/* A part of a run of which no object is missing. */
+struct hf_archive_span {
+    uint64_t first_sequence, last_sequence, first_index, last_index;
+    int64_t first_ms, last_ms;
+    uint64_t run_index, clock_sequence; /* as in its last object */
+};
+
+/* Indexes that can be restored: a base, and the entries that follow it without a gap. */
+struct hf_archive_range {
+    uint64_t first_index, last_index;
+    int64_t first_ms, last_ms; /* the newest range lasts until head.complete_ms */
+};
+
+struct hf_archive_problem {
+    int rc; /* a permanent error, or 0 for a gap that the cluster left because it could not keep its journal */
+    char text[384];
+};
+
+#define HF_ARCHIVE_PROBLEMS_MAX 1000
+
+/* The arrays are in ascending order. The catalog is made from listings, manifests and a few headers, so damage inside
+ * an object appears only when that is read. */
+struct hf_archive_catalog {
+    struct hf_archive archive;
+    bool has_head, is_encrypted;
+    struct hf_archive_head head;
+    struct hf_archive_base *bases; /* those that have all of their parts */
+    struct hf_archive_span *spans;
+    struct hf_archive_range *ranges;
+    struct hf_archive_problem *problems;
+    size_t n_bases, n_spans, n_ranges, n_problems;
+    uint64_t n_unlisted_problems; /* beyond HF_ARCHIVE_PROBLEMS_MAX */
+    uint64_t n_objects, bytes;    /* of the whole history */
+    uint64_t last_index;          /* the highest that any object mentions, restorable or not */
+};
+
+/* Fails only for an error of the store, a key that does not fit the head, or a head of a later release. Free the
+ * catalog in either case. */
+HF_MUST_CHECK int hf_archive_catalog_load(const struct hf_archive *a, struct hf_archive_catalog *out,
+                                          struct hf_object_call *call);
+void hf_archive_catalog_free(struct hf_archive_catalog *c);
+/* The newest base from which `index` can be restored, or NULL. */
+const struct hf_archive_base *hf_archive_base_for(const struct hf_archive_catalog *c, uint64_t index);
+/* Finds the index that the state had at this time: that before the first entry with a later time. Returns HF_E_AGAIN if
+ * the archive does not cover the time. The index need not be restorable. */
+HF_MUST_CHECK int hf_archive_index_at(const struct hf_archive_catalog *c, int64_t time_ms, uint64_t *index,
+                                      struct hf_object_call *call);
+
+/* ---- reading entries ----------------------------------------------------------------------------------- */
+
+struct hf_archive_entry {
+    struct hf_log_entry *entry; /* valid until the next call, unless the caller takes a reference */
+    int64_t time_ms;            /* of the wall clock; an entry without a time has that of its predecessor */
+    bool has_digest;
+    uint8_t digest[16]; /* of the state after the entry */
+    uint64_t sequence;  /* of its object */
+};
+
+/* Reads the entries from first_index to last_index, and verifies each object before it returns an entry of it. The
+ * catalog and `call` must outlive the reader. */
+struct hf_archive_reader;
+struct hf_archive_reader *hf_archive_reader_open(const struct hf_archive_catalog *c, uint64_t first_index,
+                                                 uint64_t last_index, struct hf_object_call *call);
+/* Returns 1 with the next entry, 0 after last_index, or an error, which is final. No entry is ever skipped: a gap is
+ * HF_E_NOENT. To read all that exists, use one reader for each span. */
+HF_MUST_CHECK int hf_archive_reader_next(struct hf_archive_reader *r, struct hf_archive_entry *out);
+void hf_archive_reader_close(struct hf_archive_reader *r); /* NULL allowed */
+
+#endif

@@ -1,0 +1,78 @@
+/* moment.h: the archive that a subcommand reads, and the choice of a moment in it. Functions that return an exit code
+ * have printed the error. */
+#ifndef HF_ARCHIVE_MOMENT_H
+#define HF_ARCHIVE_MOMENT_H
+
+#include "archive/archive.h"
+#include "tool/options.h"
+
+/* NULL = not given. */
+struct hf_moment_options {
+    const char *archive; /* the operand: a directory or URL, which may end with a history */
+    const char *history; /* a prefix is enough */
+    const char *key_file, *endpoint, *region, *ca_file;
+    const char *at, *index, *before;
+    bool is_quiet; /* print only errors */
+};
+
+/* Rows for a table of options, and their descriptions for --help. */
+/* clang-format off */
+#define HF_SOURCE_OPTIONS(o)                                                                                           \
+    {"--history", .text = &(o)->history},                                                                              \
+    {"--key-file", .text = &(o)->key_file},                                                                            \
+    {"--endpoint", .text = &(o)->endpoint},                                                                            \
+    {"--region", .text = &(o)->region},                                                                                \
+    {"--archive-ca-file", .text = &(o)->ca_file}
+#define HF_MOMENT_OPTIONS(o)                                                                                           \
+    HF_SOURCE_OPTIONS(o),                                                                                              \
+    {"--at", .needs = "a time", .text = &(o)->at},                                                                     \
+    {"--index", .needs = "an index or a position", .text = &(o)->index},                                               \
+    {"--before", .needs = "an index or a position", .text = &(o)->before}
+/* clang-format on */
+extern const char hf_source_options_help[], hf_moment_options_help[]; /* print both for a moment */
+
+/* ---- the archive --------------------------------------------------------------------------------------- */
+
+struct hf_source {
+    char *url; /* without the history */
+    /* The selected histories, ordered by their last time. Each has its struct hf_archive. */
+    struct hf_archive_catalog *catalogs;
+    size_t n_catalogs;          /* at least 1 */
+    struct hf_object_call call; /* for the main thread; canceled once hf_tool_is_stopped */
+    /* private */
+    struct hf_fs fs;
+    struct hf_object_store *store;
+    struct hf_keys *keys;
+};
+
+/* Whether an operand names an archive: a URL, or a directory that is or contains a history. */
+bool hf_source_is_archive(const char *operand);
+/* Opens the archive and loads the catalogs. Without options->archive, it asks the cluster for its archive and history:
+ * `tool` is then required, and hf_tool_default_server must have been called. `out` must not be moved afterwards, and
+ * must be closed even after an error. Returns the exit code. */
+int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options, struct hf_source *out);
+void hf_source_close(struct hf_source *source);
+/* Prints the histories and their restorable ranges. */
+void hf_source_print(const struct hf_source *source, FILE *to);
+
+/* ---- the moment ---------------------------------------------------------------------------------------- */
+
+#define HF_MOMENT_ALL_COMMANDS UINT32_MAX
+
+struct hf_moment {
+    const struct hf_archive_catalog *catalog; /* borrowed from the source, as is the base */
+    const struct hf_archive_base *base;       /* where the replay starts */
+    uint64_t index;                           /* the last entry to apply; may be that of the base */
+    uint32_t n_commands; /* how many of its commands: at least 1 and not all of them, or HF_MOMENT_ALL_COMMANDS */
+    int64_t time_ms;     /* of that entry */
+};
+
+/* Parses N or N.K, where K counts the commands of entry N from 1, in the order of hf_entry_next. Without K, *command
+ * is 0. */
+bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command);
+/* Whether --at, --index or --before was given. */
+bool hf_moment_is_given(const struct hf_moment_options *options);
+/* Chooses the history and the moment, by default the latest, and prints them on stderr. Returns the exit code. */
+int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *options, struct hf_moment *out);
+
+#endif
