@@ -225,14 +225,18 @@ def find_leftovers(out, held):
         harness.kill()
     if len(began) < 3:
         return f"{len(began)} nodes were started"
+    # An exiting process loses its command line before it leaves its namespaces.
     end = time.monotonic() + 60
-    while nodes_of(out) and time.monotonic() < end:
+    while (left := leftovers(out, networks)) and time.monotonic() < end:
         time.sleep(0.05)
+    return "\n".join(left)
+
+
+def leftovers(out, networks):
     left = [f"process {pid}" for pid in nodes_of(out)]
     left += [f"network of process {pid}" for pid in processes() if network_of(pid) in networks]
     with open("/proc/self/mounts", encoding="utf-8") as mounts:
-        left += [line for line in mounts if out in line]
-    return "\n".join(left)
+        return left + [line for line in mounts if out in line]
 
 
 def processes():
