@@ -31,6 +31,8 @@ LAYERS = {
         "trace": "entry",
         "batch": "",
         "object": "",
+        "cipher": "",
+        "archive": "cipher entry object",
     },
     "raft": {
         "journal": "entry",
@@ -69,8 +71,9 @@ LAYERS = {
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
+        "archiver": "apply archive cipher command consensus dispatch entry integrity object snapshot",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier",
+                   "store broker compactor records tier archiver",
     },
     "front": {
         "local": "script coord dump group stream topic transaction types command store resp entry",
@@ -86,7 +89,8 @@ LAYERS = {
         "server": "audit client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
-        "data": "tool command datadir rdb resp inspect object records store topic uv",
+        "replay": "tool apply archive cipher command entry inspect local object records store topic uv",
+        "data": "tool cipher command datadir rdb replay resp inspect object records store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
@@ -140,8 +144,8 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
-    "xxhash.h": "storage snapshot types stream coord topic broker compactor redis kafka notify data",
-    "zstd.h": "batch data",
+    "xxhash.h": "archive storage snapshot types stream coord topic broker compactor redis kafka notify data",
+    "zstd.h": "archive batch data",
     "zlib.h": "batch",
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
