@@ -1,0 +1,108 @@
+/* archiver.h: continuous backup. The leader copies the committed log and base backups to the object store that the
+ * cluster setting `archive` names, and deletes what is older than the retention. Every member keeps its journal until
+ * the entries are archived. archive/archive.h describes the format. Loop thread only.
+ *
+ * While the setting is empty, this folder has no thread, timer or message. */
+#ifndef HF_ARCHIVER_ARCHIVER_H
+#define HF_ARCHIVER_ARCHIVER_H
+
+#include "apply/apply.h"
+#include "command/operation.h"
+#include "consensus/consensus.h"
+#include "integrity/integrity.h"
+#include "object/object.h"
+#include "propose/propose.h"
+#include "snapshot/snapshot.h"
+
+#define HF_MSG_ARCHIVE 45u /* on the RAFT channel; see notes.c */
+
+#define HF_ARCHIVER_URL_BYTES   1025u
+#define HF_ARCHIVER_ERROR_BYTES 768u
+
+struct hf_archiver;
+struct hf_keys;
+
+/* The settings of this node. Everything is borrowed until hf_archiver_close. */
+struct hf_archiver_config {
+    struct hf_object_config objects; /* `url` is ignored */
+    const struct hf_keys *keys;      /* NULL = no encryption */
+    struct hf_fs *fs;                /* for an archive in a directory; NULL = that of the env */
+    uint64_t object_bytes;           /* of entries, at which a log object is written early; 0 = the default */
+};
+
+/* All are borrowed. */
+struct hf_archiver_parts {
+    struct hf_env *env;
+    struct hf_consensus *consensus;
+    struct hf_state *state;
+    struct hf_proposer *proposer;
+    struct hf_snapshots *snapshots;
+    struct hf_integrity *integrity;
+    struct hf_stats *stats;
+};
+
+/* What the leader knows about the archive. The other members receive it once a second. Times are wall clock times in
+ * milliseconds, and 0 means none or unknown. */
+struct hf_archiver_progress {
+    /* the log */
+    uint64_t archived_index; /* the last entry in the archive */
+    int64_t archived_ms;     /* every write that was acknowledged before this time is in the archive */
+    uint64_t run_index;      /* the first entry of the unbroken run that ends at archived_index */
+    /* the last gap: entries that were cut from the journal before they were archived */
+    uint64_t gap_first_index, gap_last_index;
+    int64_t gap_from_ms, gap_to_ms;
+    /* the bases */
+    uint64_t base_index, base_bytes; /* of the newest complete base */
+    int64_t base_ms;
+    uint64_t n_bases;
+    uint64_t oldest_index; /* the oldest restorable moment */
+    int64_t oldest_ms;
+    uint64_t base_done_bytes, base_total_bytes; /* of the base in progress; both 0 if there is none */
+    /* Requests for a base are numbered within a term. A request is fulfilled when bases_ended reaches its number. */
+    uint64_t bases_requested, bases_ended;
+    /* The newest restorable moment. It is the end of the log if the run has a base, and otherwise precedes the gap. */
+    uint64_t newest_index;
+    int64_t newest_ms;
+};
+
+struct hf_archiver_status {
+    char url[HF_ARCHIVER_URL_BYTES]; /* "" = the cluster has no archive, and all other fields are 0 */
+    char history[33];
+    char key_id[17]; /* of this node; "" = no encryption */
+    struct hf_archiver_progress progress;
+    int64_t now_ms;                           /* the cluster's wall clock, for computing ages */
+    uint64_t interval_ms, base_interval_ms;   /* the settings */
+    uint64_t pending_bytes;                   /* of this node's journal that are not archived */
+    char error[HF_ARCHIVER_ERROR_BYTES];      /* why the leader's last attempt failed; "" = it succeeded */
+    char node_error[HF_ARCHIVER_ERROR_BYTES]; /* why this node could not use the archive as the leader; or "" */
+};
+
+/* Also provides the operations of HF.ARCHIVE in `ops`. Call it before consensus starts. */
+struct hf_archiver *hf_archiver_open(const struct hf_archiver_parts *parts, const struct hf_archiver_config *config,
+                                     struct hf_operator_ops *ops);
+/* For an orderly stop: archives the remaining entries if this node was the last to write, and calls `done`, possibly
+ * from inside this call. Waits at most timeout_ms, and not at all for a store that is failing. */
+void hf_archiver_drain(struct hf_archiver *a, uint64_t timeout_ms, void (*done)(void *data), void *data);
+/* Cancels the transfers and ends the threads. Call it before the parts are closed. */
+void hf_archiver_stop(struct hf_archiver *a);
+/* Call it after the parts are closed. Both accept NULL. */
+void hf_archiver_close(struct hf_archiver *a);
+
+void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out);
+/* Whether the archive still needs this entry from the journal. If so, the leader is asked to write it at once. */
+bool hf_archiver_awaits(struct hf_archiver *a, uint64_t index);
+/* Tests whether this node can use `url` as an archive. cb is called once, possibly from inside this call and at the
+ * latest in hf_archiver_stop, with NULL or the reason. */
+void hf_archiver_probe(struct hf_archiver *a, const char *url, void (*cb)(void *arg, const char *why), void *arg);
+
+/* ---- events, passed on by the replica -------------------------------------------------------------- */
+
+/* The term that this node leads with a usable state, or 0. */
+void hf_archiver_on_role(struct hf_archiver *a, uint64_t led_term);
+void hf_archiver_on_setting(struct hf_archiver *a, struct hf_slice name, struct hf_slice value);
+void hf_archiver_on_commit(struct hf_archiver *a, const struct hf_log_entry *e);
+void hf_archiver_on_digest(struct hf_archiver *a, uint64_t index, const uint8_t digest[16]);
+void hf_archiver_on_durable(struct hf_archiver *a, uint64_t index);
+void hf_archiver_on_message(struct hf_archiver *a, uint64_t member, struct hf_slice payload);
+
+#endif
