@@ -555,6 +555,51 @@ static int fs_list(struct hf_fs *fs, const char *path, void (*cb)(void *data, co
     return 0;
 }
 
+/* Only a strict disk has directories. */
+static int fs_scan(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name, bool is_dir),
+                   void *data)
+{
+    struct hf_sim_disk *f = self(fs);
+    int rc = tick(f, HF_SIM_META, path);
+
+    if (rc < 0)
+        return rc;
+    if (f->is_strict && !is_dir(&f->now, path))
+        return HF_E_NOENT;
+    for (const struct name *i = f->now; i; i = i->next)
+        if (is_in(i->path, path))
+            cb(data, strchr(i->path, '/') ? strrchr(i->path, '/') + 1 : i->path, i->inode->is_dir);
+    return 0;
+}
+
+static int fs_create_unique(struct hf_fs *fs, const char *dir, bool is_for_group, char **path, struct hf_file **out)
+{
+    int rc = HF_E_EXISTS;
+
+    (void)is_for_group;
+    while (rc == HF_E_EXISTS) { /* the counter starts again after a crash */
+        *path = hf_asprintf("%s/%llu", dir, (unsigned long long)self(fs)->done);
+        if ((rc = fs_open(fs, *path, HF_FS_WRITE | HF_FS_CREATE | HF_FS_EXCL, out)) != 0) {
+            hf_free(*path);
+            *path = NULL;
+        }
+    }
+    return rc;
+}
+
+static int fs_rename_new(struct hf_fs *fs, const char *from, const char *to)
+{
+    return lookup(&self(fs)->now, to) ? HF_E_EXISTS : fs_rename(fs, from, to);
+}
+
+static int fs_rmdir(struct hf_fs *fs, const char *path)
+{
+    for (const struct name *i = self(fs)->now; i; i = i->next)
+        if (is_in(i->path, path))
+            return HF_E_EXISTS;
+    return fs_unlink(fs, path);
+}
+
 static int fs_free_bytes(struct hf_fs *fs, const char *path, uint64_t *out)
 {
     struct hf_sim_disk *f = self(fs);
@@ -584,7 +629,11 @@ struct hf_sim_disk *hf_sim_disk_new(void)
                             .unlink = fs_unlink,
                             .sync_dir = fs_sync_dir,
                             .list = fs_list,
-                            .free_bytes = fs_free_bytes};
+                            .free_bytes = fs_free_bytes,
+                            .create_unique = fs_create_unique,
+                            .rename_new = fs_rename_new,
+                            .rmdir = fs_rmdir,
+                            .scan = fs_scan};
     f->tail = &f->changes;
     return f;
 }

@@ -46,6 +46,18 @@ struct hf_fs {
     /* Calls cb for each name in the directory except . and .., in byte order (implementations sort). */
     HF_MUST_CHECK int (*list)(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name), void *data);
     HF_MUST_CHECK int (*free_bytes)(struct hf_fs *fs, const char *path, uint64_t *out); /* for this user */
+
+    /* For directories that several machines share. */
+    /* Creates and opens a file in `dir` whose name no other call has used or will use. Only its owner may read it,
+     * and the group if is_for_group is set. The caller frees *path. */
+    HF_MUST_CHECK int (*create_unique)(struct hf_fs *fs, const char *dir, bool is_for_group, char **path,
+                                       struct hf_file **out);
+    /* Renames atomically unless `to` exists (HF_E_EXISTS). A crash may leave both names. */
+    HF_MUST_CHECK int (*rename_new)(struct hf_fs *fs, const char *from, const char *to);
+    HF_MUST_CHECK int (*rmdir)(struct hf_fs *fs, const char *path); /* fails unless it is empty */
+    /* Like list, but in any order and with constant memory. */
+    HF_MUST_CHECK int (*scan)(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name, bool is_dir),
+                              void *data);
 };
 
 /* Replaces a small file atomically: writes `path`.tmp, syncs it, renames it and syncs the directory. */

@@ -2,6 +2,7 @@
  * only where blocking is allowed (base/diskwait.h). */
 #include "base/diskwait.h"
 #include "base/open.h"
+#include "base/util.h"
 #include "uv/internal.h"
 
 #include <dirent.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -18,9 +20,10 @@ struct hf_file {
     int fd;
 };
 
-#define FILE_MODE  0640
-#define DIR_MODE   0750
-#define ZERO_BYTES 65536
+#define FILE_MODE    0640
+#define PRIVATE_MODE 0600
+#define DIR_MODE     0750
+#define ZERO_BYTES   65536
 
 static int last_error(void)
 {
@@ -206,18 +209,22 @@ static int posix_sync_dir(struct hf_fs *fs, const char *path)
     return rc;
 }
 
-static int compare_names(const void *a, const void *b)
+/* Follows symbolic links. Some file systems do not report the type in the entry. */
+static bool is_directory(DIR *dir, const struct dirent *entry)
 {
-    return strcmp(*(char *const *)a, *(char *const *)b);
+    struct stat st;
+
+    if (entry->d_type != DT_UNKNOWN && entry->d_type != DT_LNK)
+        return entry->d_type == DT_DIR;
+    return fstatat(dirfd(dir), entry->d_name, &st, 0) == 0 && S_ISDIR(st.st_mode);
 }
 
-static int posix_list(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name), void *data)
+static int posix_scan(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name, bool is_dir),
+                      void *data)
 {
     int fd = hf_open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    struct dirent *entry;
-    char **names = NULL;
-    size_t n = 0, cap = 0;
+    const struct dirent *entry;
     int rc;
 
     (void)fs;
@@ -228,25 +235,94 @@ static int posix_list(struct hf_fs *fs, const char *path, void (*cb)(void *data,
         return rc;
     }
     while (errno = 0, (entry = readdir(dir)) != NULL) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        if (n == cap) {
-            cap = cap ? cap * 2 : 32;
-            names = hf_realloc(names, cap * sizeof(*names));
-        }
-        names[n++] = hf_strdup(entry->d_name);
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            cb(data, entry->d_name, is_directory(dir, entry));
     }
     rc = last_error();
     closedir(dir);
-    if (n > 0)
-        qsort(names, n, sizeof(*names), compare_names);
-    for (size_t i = 0; i < n; i++) {
-        if (rc == 0)
-            cb(data, names[i]);
-        hf_free(names[i]);
-    }
-    hf_free(names);
     return rc;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+struct names {
+    char **items;
+    size_t n, cap;
+};
+
+static void collect_name(void *data, const char *name, bool is_dir)
+{
+    struct names *names = data;
+
+    (void)is_dir;
+    if (names->n == names->cap) {
+        names->cap = names->cap ? names->cap * 2 : 32;
+        names->items = hf_realloc(names->items, names->cap * sizeof(*names->items));
+    }
+    names->items[names->n++] = hf_strdup(name);
+}
+
+static int posix_list(struct hf_fs *fs, const char *path, void (*cb)(void *data, const char *name), void *data)
+{
+    struct names names = {0};
+    int rc = posix_scan(fs, path, collect_name, &names);
+
+    if (names.n > 0)
+        qsort(names.items, names.n, sizeof(*names.items), compare_names);
+    for (size_t i = 0; i < names.n; i++) {
+        if (rc == 0)
+            cb(data, names.items[i]);
+        hf_free(names.items[i]);
+    }
+    hf_free(names.items);
+    return rc;
+}
+
+static int posix_create_unique(struct hf_fs *fs, const char *dir, bool is_for_group, char **path, struct hf_file **out)
+{
+    uint8_t random[16];
+    char name[2 * sizeof random + 1];
+    int fd;
+
+    (void)fs;
+    if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
+        return HF_E_SYS;
+    hf_format_hex(name, random, sizeof random);
+    *path = hf_asprintf("%s/%s", dir, name);
+    fd = hf_open(*path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, is_for_group ? FILE_MODE : PRIVATE_MODE);
+    if (fd < 0) {
+        int rc = last_error();
+
+        hf_free(*path);
+        *path = NULL;
+        return rc;
+    }
+    *out = hf_malloc(sizeof(**out));
+    (*out)->fd = fd;
+    return 0;
+}
+
+/* NFS lacks RENAME_NOREPLACE, and some other file systems lack hard links. */
+static int posix_rename_new(struct hf_fs *fs, const char *from, const char *to)
+{
+    (void)fs;
+    hf_diskwait_check("rename");
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
+        return 0;
+    if ((errno != EINVAL && errno != ENOSYS && errno != EOPNOTSUPP) || link(from, to) != 0)
+        return last_error();
+    unlink(from);
+    return 0;
+}
+
+static int posix_rmdir(struct hf_fs *fs, const char *path)
+{
+    (void)fs;
+    hf_diskwait_check("rmdir");
+    return rmdir(path) == 0 ? 0 : last_error();
 }
 
 static int posix_free_bytes(struct hf_fs *fs, const char *path, uint64_t *out)
@@ -279,5 +355,9 @@ void hf_uv_fs_init(struct hf_fs *fs)
         .sync_dir = posix_sync_dir,
         .list = posix_list,
         .free_bytes = posix_free_bytes,
+        .create_unique = posix_create_unique,
+        .rename_new = posix_rename_new,
+        .rmdir = posix_rmdir,
+        .scan = posix_scan,
     };
 }
