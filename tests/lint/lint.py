@@ -120,7 +120,7 @@ PUBLIC = {
     "types": "collection trig",
     "stream": "rows",
     "topic": "compact errors tier",
-    "apply": "rewrite",
+    "apply": "replay rewrite",
 
     "integrity": "compare heal scrub",
     "replica": "space",

@@ -18,18 +18,19 @@ static void expect(void *data, unsigned database, struct hf_slice key)
     hf_store_expect(w->store, database, key);
 }
 
-/* What is wrong with an entry is told when it is applied. */
-static void expect_entry(struct window *w, const struct hf_log_entry *e)
+/* A malformed entry is reported when it is applied. */
+uint64_t hf_apply_expect(struct hf_store *s, const struct hf_log_entry *e)
 {
+    struct window w = {.store = s, .bytes = e->len};
     struct hf_entry_reader reader;
     struct hf_slice payload;
     uint16_t op;
 
     if (e->type != HF_ENTRY_COMMAND || hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
-        return;
-    w->bytes += e->len;
+        return 0;
     while (hf_entry_next(&reader, &op, &payload))
-        hf_planned_keys(op, payload, expect, w);
+        hf_planned_keys(op, payload, expect, &w);
+    return w.bytes;
 }
 
 /* A read of another database than 0 comes inside a command that has no keys. */
@@ -55,7 +56,7 @@ uint32_t state_read_ahead(struct state_job *j, uint32_t from)
         if (item & ITEM_IS_READ)
             expect_read(&w, (const struct hf_state_read *)(item & ~ITEM_IS_READ));
         else
-            expect_entry(&w, ((const struct hf_state_entry *)item)->entry);
+            w.bytes += hf_apply_expect(w.store, ((const struct hf_state_entry *)item)->entry);
     } while (++i < j->n && w.bytes < bytes_max);
     hf_store_read_ahead(w.store, &j->st->is_in_hurry);
     hf_store_rest(w.store);

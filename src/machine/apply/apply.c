@@ -87,22 +87,30 @@ static void bound_reply(struct hf_apply_result *result, size_t start, size_t *ex
                                      "lost; read what you need again");
 }
 
-static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, const struct hf_log_entry *e,
-                          struct hf_apply_result *result, struct hf_feed *feed, struct hf_records_changes *changes,
-                          bool *are_settings_changed, char *why, size_t why_size)
+static void note_position(struct hf_apply_notes *notes, uint32_t position)
 {
+    if (notes->feed && notes->feed_at)
+        notes->feed_at[position] = notes->feed->records.len;
+}
+
+static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, const struct hf_log_entry *e,
+                          uint32_t n_commands, struct hf_apply_notes *notes, char *why, size_t why_size)
+{
+    struct hf_apply_result *result = notes->result;
+    struct hf_feed *feed = notes->feed;
     struct hf_reply nobody = {.discard = true};
     struct hf_reply *out = result ? &result->replies : &nobody;
-    struct hf_apply_ctx cx = {.store = s, .now_ms = hf_store_log_time_ms(s), .feed = feed, .records = changes};
+    struct hf_apply_ctx cx = {.store = s, .now_ms = hf_store_log_time_ms(s), .feed = feed, .records = notes->changes};
     struct hf_slice payload;
     uint16_t op;
     uint32_t position = 0;
     size_t exempt = 0;
 
-    for (; hf_entry_next(reader, &op, &payload); position++) {
+    for (; position < n_commands && hf_entry_next(reader, &op, &payload); position++) {
         const struct hf_command *command = hf_command_by_op(op);
         struct hf_reader in = hf_reader(hf_wrong_payload(payload));
 
+        note_position(notes, position);
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
         command->apply(&cx, &in, out);
@@ -118,9 +126,10 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             result->end[result->n++] = (uint32_t)out->buf.len;
         }
     }
+    note_position(notes, position);
     hf_topic_end_entry(&cx);
     if (cx.are_settings_changed)
-        *are_settings_changed = true;
+        notes->are_settings_changed = true;
     return 0;
 }
 
@@ -145,15 +154,14 @@ static void keep_pace(struct hf_store *s, struct hf_feed *feed)
 int hf_apply_entry(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result, char *why,
                    size_t why_size)
 {
-    bool are_settings_changed = false;
-
-    return hf_apply_entry_noting(s, e, result, NULL, NULL, &are_settings_changed, why, why_size);
+    return hf_apply_commands(s, e, HF_ENTRY_COMMANDS_MAX, &(struct hf_apply_notes){.result = result}, why, why_size);
 }
 
-int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, struct hf_apply_result *result,
-                          struct hf_feed *feed, struct hf_records_changes *changes, bool *are_settings_changed,
-                          char *why, size_t why_size)
+int hf_apply_commands(struct hf_store *s, const struct hf_log_entry *e, uint32_t n_commands,
+                      struct hf_apply_notes *notes, char *why, size_t why_size)
 {
+    struct hf_apply_result *result = notes->result;
+    struct hf_feed *feed = notes->feed;
     const struct hf_store_meta *meta = hf_store_meta(s);
     struct hf_slice bytes = hf_slice(e->data, e->len);
     struct hf_entry_reader reader = {.header.stamp_ms = INT64_MIN}; /* only commands move log time */
@@ -188,13 +196,13 @@ int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e, stru
         hf_store_begin(s, e->index, e->term, reader.header.stamp_ms);
         if (reader.header.has_offset) {
             hf_store_set_wall_offset(s, reader.header.offset_ms);
-            *are_settings_changed = true;
+            notes->are_settings_changed = true;
         }
         if (feed)
             feed->index = e->index;
         expire_first(s, is_paced, feed);
         if (e->type == HF_ENTRY_COMMAND)
-            err = apply_commands(s, &reader, e, result, feed, changes, are_settings_changed, why, why_size);
+            err = apply_commands(s, &reader, e, n_commands, notes, why, why_size);
         else if (e->type == HF_ENTRY_CONFIGURATION)
             hf_store_set_configuration(s, e->index, bytes);
         if (err != 0) {

@@ -14,6 +14,7 @@
 #include "apply/apply.h"
 #include "apply/long_read.h"
 #include "apply/redo.h"
+#include "apply/replay.h"
 #include "apply/room.h"
 #include "base/buf.h"
 #include "command/feed.h"
@@ -22,13 +23,6 @@
 
 #include <stdatomic.h>
 
-/* Like hf_apply_entry, but records the changes in `feed` and `changes`, which may be NULL, and sets
- * *are_settings_changed (never clears it) if the entry may have changed settings. */
-HF_MUST_CHECK int hf_apply_entry_noting(struct hf_store *s, const struct hf_log_entry *e,
-                                        struct hf_apply_result *result, struct hf_feed *feed,
-                                        struct hf_records_changes *changes, bool *are_settings_changed, char *why,
-                                        size_t why_size);
-
 /* Replaces `out` with all settings of the store, sorted by name in byte order; each name and value is a u32 length and
  * bytes. Sets *level to the feature level. */
 void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
@@ -36,8 +30,6 @@ void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
  * each deleted setting. */
 void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, bool is_all,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice value), void *data);
-/* Checks a newly opened store. Returns HF_E_VERSION if its feature level is higher than this release supports. */
-HF_MUST_CHECK int hf_accept_store(struct hf_store *s, const char *path, char *why, size_t why_size);
 
 enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
 

@@ -87,9 +87,10 @@ static void job_push(struct state_job *j, uintptr_t item)
 static int run_entry(struct state_job *j, struct hf_state_entry *req)
 {
     struct hf_apply_result *result = req->wants_replies ? &req->result : NULL;
-    int err = hf_apply_entry_noting(j->st->store, req->entry, result, &j->feed, &j->records, &j->has_settings, j->why,
-                                    sizeof j->why);
+    struct hf_apply_notes notes = {.result = result, .feed = &j->feed, .changes = &j->records};
+    int err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
 
+    j->has_settings = j->has_settings || notes.are_settings_changed;
     if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
         /* The entry has a result that no other node has. A failed store commits nothing; the next start replays it. */
         err = HF_E_CANCELED;

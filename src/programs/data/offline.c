@@ -193,7 +193,7 @@ static int check_records(struct hf_fs *fs, const struct hf_offline_summary *s, c
     char *path = topics_dir ? hf_strdup(topics_dir) : hf_asprintf("%s/" HF_RECORDS_DIR_NAME, dir);
     int rc = hf_segments_check(s->state_path, fs, path, is_quick, is_quiet, out, why, why_size);
 
-    if (rc == HF_E_CORRUPT && !topics_dir && out->n_bad != 0 && !hf_segments_exist(fs, path)) {
+    if (rc == HF_E_CORRUPT && !topics_dir && out->n_bad != 0 && !hf_segment_files_exist(fs, path)) {
         snprintf(why, why_size, "%s has no segment files; if the node has the setting topics-dir, use --topics-dir",
                  path);
         rc = HF_E_NOENT;

@@ -162,10 +162,10 @@ static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *pla
     bool is_claimed = access(owner, F_OK) == 0;
 
     hf_free(owner);
-    if (!plan->has_topics_dir && !is_claimed && hf_segments_exist(fs, plan->topics_dir) &&
+    if (!plan->has_topics_dir && !is_claimed && hf_segment_files_exist(fs, plan->topics_dir) &&
         (access(state, F_OK) == 0 || hf_offline_look(world->env, plan->dir, &s, why, sizeof why) == HF_E_AGAIN))
-        hf_segments_remove(fs, plan->topics_dir);
-    if (!is_claimed && !hf_segments_exist(fs, plan->topics_dir))
+        hf_segment_files_remove(fs, plan->topics_dir, NULL);
+    if (!is_claimed && !hf_segment_files_exist(fs, plan->topics_dir))
         return true;
     fprintf(stderr, "holdfast: %s has the files of a node or of an earlier restore: empty it if no node uses it\n",
             plan->topics_dir);
@@ -272,7 +272,7 @@ static int restore(const struct plan *plan)
             lay_down(&world, plan, state, index, info.term, why, sizeof why) == 0) {
             code = HF_TOOL_OK;
         } else {
-            hf_segments_remove(world.env->fs, plan->topics_dir);
+            hf_segment_files_remove(world.env->fs, plan->topics_dir, NULL);
             if (!plan->has_topics_dir)
                 (void)rmdir(plan->topics_dir);
             hf_tool_remove_database(state);

@@ -5,14 +5,12 @@
 
 #include "base/fs.h"
 #include "data/backup_file.h"
+#include "inspect/blocks.h"
 
 /* Reads the backup `path` like hf_backup_unpack, and checks each of its blocks against the database. If `dir` is not
  * NULL, the blocks are also written to segment files there, and synced; the directory is created for the first one. */
 int hf_segments_unpack(const char *path, const char *database, struct hf_fs *fs, const char *dir,
                        struct hf_backup_info *info, bool is_quiet, char *why, size_t why_size);
-/* Whether the directory has segment files. */
-bool hf_segments_exist(struct hf_fs *fs, const char *dir);
-void hf_segments_remove(struct hf_fs *fs, const char *dir);
 /* Changes a restored database so that it needs exactly the blocks that its backup had. That may take one more log
  * index, so *index is set. */
 int hf_segments_fit_state(const char *database, const struct hf_backup_info *info, uint64_t *index, char *why,

@@ -5,6 +5,8 @@
 #include "inspect/hold.h"
 #include "inspect/show_internal.h"
 
+#define WALK_PAGE_BLOCKS 16384u
+
 void hf_block_list_free(struct hf_block_list *list)
 {
     hf_free(list->blocks);
@@ -145,4 +147,22 @@ int hf_block_list_held(struct hf_block_list *list, struct hf_store_hold *hold, c
     struct refusal r = hold_connection(hold, why, why_size);
 
     return list_blocks(list, &r);
+}
+
+int hf_block_walk_next(struct hf_block_walk *w, const struct hf_block **out, char *why, size_t why_size)
+{
+    *out = NULL;
+    while (w->at == w->list.n && !w->list.is_last) {
+        int rc;
+
+        w->list.n_max = WALK_PAGE_BLOCKS;
+        w->at = 0;
+        rc = hf_block_list_closed(&w->list, w->database, NULL, why, why_size);
+        if (rc != 0)
+            return rc;
+        w->n_remote += w->list.n_remote;
+    }
+    if (w->at < w->list.n)
+        *out = &w->list.blocks[w->at++];
+    return 0;
 }

@@ -3,11 +3,13 @@
  * state or on the length of the log.
  *
  * The files are in a work folder, which survives a failure. A later replay of the same history resumes from it. */
-#ifndef HF_ARCHIVE_REPLAY_H
-#define HF_ARCHIVE_REPLAY_H
+#ifndef HF_REPLAY_REPLAY_H
+#define HF_REPLAY_REPLAY_H
 
 #include "apply/apply.h"
 #include "command/feed.h"
+
+#define HF_REPLAY_MEMORY_BYTES (256ull << 20)
 
 struct hf_moment; /* an open archive, one of its histories, and a position in it */
 
@@ -27,12 +29,16 @@ struct hf_replay_options {
     const char *tmp;        /* NULL = $TMPDIR, or else /var/tmp */
     const char *topics_dir; /* for segment files; NULL = within the work folder */
     bool needs_records;     /* write the segment files of topics */
+    uint64_t memory_max;    /* for rows; 0 = HF_REPLAY_MEMORY_BYTES */
+    bool checks_base;       /* also verify the rows of the base, before the replay */
     bool is_quiet;          /* show no progress */
     /* If set, it is called for each entry from index `from` up to the moment, and the replay leaves no state. The
-     * oldest such index is the one after the oldest base. It returns false to end the replay early, without an error. */
+     * oldest such index is the one after the oldest base. It returns false to end the replay early, without an error.
+     */
     bool (*on_entry)(void *data, const struct hf_replay_step *step);
     void *data;
     uint64_t from;
+    unsigned feed_wants; /* hf_feed_wants; 0 = HF_FEED_KEYS */
 };
 
 struct hf_replay {
