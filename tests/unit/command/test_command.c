@@ -16,9 +16,11 @@ int main(int argc, char **argv)
         runner = srunner_create(suite_golden());
     } else {
         runner = srunner_create(suite_table());
+#ifndef HF_ON_MODEL /* these use no store */
         srunner_add_suite(runner, suite_decimal());
-        srunner_add_suite(runner, suite_eval());
         srunner_add_suite(runner, suite_geo());
+#endif
+        srunner_add_suite(runner, suite_eval());
         srunner_add_suite(runner, suite_read());
         srunner_add_suite(runner, suite_server());
         srunner_add_suite(runner, suite_member());

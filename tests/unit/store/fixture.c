@@ -93,6 +93,20 @@ struct hf_store *open_store(void)
     return open_with("a.db", 0);
 }
 
+/* The models generate values for each comparison, so a check of each byte would take most of their time. */
+__attribute__((no_sanitize("address", "undefined"))) static void write_pattern(uint8_t *to, uint64_t version,
+                                                                               size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        to[i] = (uint8_t)(version * 31 + i * 7 + (i >> 8));
+}
+
+void put_pattern(struct hf_buf *out, uint64_t version, size_t len)
+{
+    write_pattern(hf_buf_reserve(out, len), version, len);
+    out->len += len;
+}
+
 int try_open(char *why, size_t why_size)
 {
     struct hf_store_config config = {.path = path_of("a.db")};

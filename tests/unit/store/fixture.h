@@ -32,6 +32,8 @@ void begin(struct hf_store *s, int64_t now_ms); /* begins the next entry */
 void end(struct hf_store *s);
 void put(struct hf_store *s, const char *key, const char *value, int64_t expires_at_ms);
 bool has(struct hf_store *s, const char *key);
+/* Appends the value that belongs to a version. */
+void put_pattern(struct hf_buf *out, uint64_t version, size_t len);
 
 /* One step of the work that a node's two threads alternate on: freezing, writing, committing and taking over. */
 enum wrote {

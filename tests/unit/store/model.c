@@ -1,5 +1,6 @@
 /* model.c: see model.h. */
 #include "model.h"
+#include "fixture.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -37,9 +38,7 @@ struct hf_slice model_key_bytes(unsigned i, struct hf_buf *buf)
 static void put_value(struct hf_buf *out, uint64_t version, uint32_t len)
 {
     out->len = 0;
-    hf_buf_reserve(out, len);
-    for (uint32_t i = 0; i < len; i++)
-        hf_buf_put_u8(out, (uint8_t)(version * 31 + i * 7 + (i >> 8)));
+    put_pattern(out, version, len);
 }
 
 static uint64_t lease_id(unsigned lease)

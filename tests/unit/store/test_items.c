@@ -62,8 +62,7 @@ static struct hf_slice name_of(unsigned i, struct hf_buf *out)
 static struct hf_slice value_of(const struct item_row *item, struct hf_buf *out)
 {
     out->len = 0;
-    for (uint32_t i = 0; i < item->len; i++)
-        hf_buf_put_u8(out, (uint8_t)(item->version * 31 + i));
+    put_pattern(out, item->version, item->len);
     return hf_buf_slice(out);
 }
 

@@ -48,12 +48,6 @@ static uint64_t random_lease(struct command *c)
     return (1 + hf_prng_below(&c->p, LEASES)) << 20;
 }
 
-static void fill(struct hf_buf *out, uint64_t version, uint64_t len)
-{
-    for (uint64_t i = 0; i < len; i++)
-        hf_buf_put_u8(out, (uint8_t)(version * 31 + i * 7 + (i >> 8)));
-}
-
 static void put_string(struct command *c, struct hf_slice key)
 {
     uint64_t kind = hf_prng_below(&c->p, 20), len = hf_prng_below(&c->p, kind == 0 ? 90000 : kind < 4 ? 3000 : 60);
@@ -63,7 +57,7 @@ static void put_string(struct command *c, struct hf_slice key)
 
     if (kind == 7 && hf_store_lease_get(c->s, random_lease(c), &lease))
         row.lease = lease.id;
-    fill(&value, c->version + kind, len);
+    put_pattern(&value, c->version + kind, len);
     row.value = hf_buf_slice(&value);
     hf_store_put(c->s, key, &row);
     hf_buf_free(&value);
@@ -73,7 +67,7 @@ static void write_string(struct command *c, struct hf_slice key)
 {
     struct hf_buf bytes = {0};
 
-    fill(&bytes, c->version, 1 + hf_prng_below(&c->p, 300));
+    put_pattern(&bytes, c->version, 1 + hf_prng_below(&c->p, 300));
     hf_store_write_string(c->s, key, c->version, hf_prng_below(&c->p, 2) == 0 ? 70000 : hf_prng_below(&c->p, 100),
                           hf_buf_slice(&bytes));
     hf_buf_free(&bytes);
@@ -90,7 +84,7 @@ static void change_items(struct command *c, struct hf_slice key)
         char name[16];
 
         snprintf(name, sizeof name, "field %u", (unsigned)hf_prng_below(&c->p, FIELDS));
-        fill(&value, c->version + i, hf_prng_below(&c->p, hf_prng_below(&c->p, 8) == 0 ? 1000 : 30));
+        put_pattern(&value, c->version + i, hf_prng_below(&c->p, hf_prng_below(&c->p, 8) == 0 ? 1000 : 30));
         item = (struct hf_item){
             .name = hf_slice_str(name), .value = hf_buf_slice(&value), .expires_at_ms = random_expiry(c)};
         if (removes)
