@@ -4,53 +4,21 @@ Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_tier.py [part of 
 import glob
 import os
 import shutil
-import subprocess
 import tempfile
-import urllib.request
 
-from harness import Cluster, Node, ReplyError, Skip, at, free_ports, run_tests, tool, wait_for, wait_level
+from harness import Cluster, Node, ReplyError, at, run_tests, tool, wait_for, wait_level
+from stores import BUCKET, KEY, SECRET, Minio
 from test_disk import MIB, ShimCluster, metric
 
-MINIO = os.environ.get("MINIO") or shutil.which("minio")
-KEY, SECRET = "holdfast-test", "a/secret+of:the-test"
 QUICK = ["--commit-interval", "50", "--tier-grace", "0"]
 
 
-class Minio:
-    def __init__(self):
-        if not MINIO:
-            raise Skip("needs minio: set MINIO")
-        self.dir, self.port, self.proc = tempfile.mkdtemp(prefix="holdfast-minio-"), free_ports(2), None
-        os.makedirs(f"{self.dir}/data/bucket")
-        self.flags = ["--tier-url", f"http://127.0.0.1:{self.port}/bucket/prefix", "--tier-access-key", KEY]
+def objects_of(minio):
+    return {name.removeprefix("prefix/") for name in minio.names()}
 
-    def start(self):
-        env = {"HOME": self.dir, "PATH": os.environ["PATH"], "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET,
-               "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
-        self.proc = subprocess.Popen([MINIO, "server", "--address", f"127.0.0.1:{self.port}", "--console-address",
-                                      f"127.0.0.1:{self.port + 1}", f"{self.dir}/data"],
-                                     env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        health = f"http://127.0.0.1:{self.port}/minio/health/cluster"
-        wait_for("minio", lambda: urllib.request.urlopen(health).status == 200, 120, 0.1)
 
-    def kill(self):
-        self.proc.kill()
-        self.proc.wait()
-
-    def objects(self):
-        return objects_in(f"{self.dir}/data/bucket/prefix")
-
-    def __enter__(self):
-        try:
-            self.start()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        self.kill()
-        shutil.rmtree(self.dir)
+def flags_for(minio):
+    return ["--tier-url", f"{minio.endpoint}/{BUCKET}/prefix", "--tier-access-key", KEY, "--tier-secret-key", SECRET]
 
 
 def objects_in(folder):
@@ -115,14 +83,14 @@ def error_of(node, *words):
 
 
 def test_records_move_to_minio_and_are_read_from_there():
-    with Minio() as minio, Cluster(3, extra=QUICK + minio.flags + ["--tier-secret-key", SECRET]) as c:
+    with Minio() as minio, Cluster(3, extra=QUICK + flags_for(minio)) as c:
         create_tiered(c, "local.retention.bytes", 16000)
         leader, wrong = c.leader(), c.followers()[0]
         wrong.stop()
         wrong.start("--tier-secret-key", "a-wrong-secret").wait_ready()
         produce(leader, 0, 32)
         wait_states(leader, "remote", "remote", "remote", "uploaded")
-        assert minio.objects() == {s["object"] for s in segments(leader)}
+        assert objects_of(minio) == {s["object"] for s in segments(leader)}
         for node in c.nodes:
             wait_for("the files to go", lambda: files_of(node) == {4} or "SignatureDoesNotMatch" in node.log_text())
             check(node, 0, 32)
@@ -144,8 +112,8 @@ def test_records_move_to_minio_and_are_read_from_there():
         check(successor, 0, 48)
 
         successor.call("HF.TOPIC", "TRIM", "t", 0, 20)
-        wait_for("the trimmed objects to go", lambda: minio.objects() == {s["object"] for s in segments(successor)})
-        assert len(minio.objects()) == 4
+        wait_for("the trimmed objects to go", lambda: objects_of(minio) == {s["object"] for s in segments(successor)})
+        assert len(objects_of(minio)) == 4
         leader.start().wait_ready()
         check(leader, 20, 48)
         wait_for("the former leader's files to go", lambda: files_of(leader) == {6})

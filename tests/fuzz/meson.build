@@ -28,6 +28,7 @@ fuzz_targets = {
   'journal': {'deps': [journal_dep, sim_world_dep]},
   'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
+  'listing': {'deps': [object_dep]},
   'proxy': {'deps': [proxy_dep, resp_dep, apply_dep, consensus_dep], 'inc': [propose_doubles_inc],
     'sources': propose_doubles},
   'rdb': {'deps': [rdb_dep]},

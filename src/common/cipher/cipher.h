@@ -3,8 +3,9 @@
  * Sealed data has this format. Integers are little-endian.
  *
  *   header   8  "HFSEAL", 0, 1 (the version)
- *            8  the ID of the key
- *            8  a hash of the context, which only serves to distinguish misplaced data from changed data
+ *            8  the ID of the key: the beginning of HMAC-SHA-256(key, "name")
+ *            8  the beginning of HMAC-SHA-256(key, "hint", salt, context), which distinguishes misplaced data from
+ *               changed data
  *           32  random salt
  *            4  CRC-32C of the above, which distinguishes a changed byte from a wrong key
  *   chunks   u16 n, u16 ~n, n bytes of AES-256-GCM ciphertext, a tag of 16 bytes

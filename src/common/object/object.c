@@ -1,12 +1,13 @@
 /* object.c: selects the kind of store, and has what the kinds share. */
 #include "object/internal.h"
 
+#include "base/mem.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-#define NAME_CHARS   ALPHANUMERIC "-._"
+#define PIECE_BYTES_MAX (8u << 20) /* between two checks for cancellation */
 
 int object_fail(struct hf_object_call *call, int err, const char *format, ...)
 {
@@ -27,23 +28,37 @@ bool object_is_canceled(const struct hf_object_call *call)
     return call->is_canceled && atomic_load(call->is_canceled);
 }
 
-/* Returns the end of one part of a name, or NULL if it is invalid. */
-static const char *skip_part(const char *text)
+bool object_is_name(const char *text, bool is_prefix)
 {
-    size_t n = strspn(text, NAME_CHARS);
+    for (;;) {
+        size_t n = strspn(text, NAME_CHARS);
 
-    return n != 0 && text[0] != '.' ? text + n : NULL;
+        if (n == 0 || *text == '.')
+            return is_prefix && *text == 0;
+        if (text[n] != '/')
+            return text[n] == 0;
+        text += n + 1;
+    }
 }
 
-int object_check_name(const char *name, struct hf_object_call *call)
+int object_check_name(const char *name, bool is_prefix, struct hf_object_call *call)
 {
-    const char *end = skip_part(name);
-
-    if (end && *end == '/')
-        end = skip_part(end + 1);
-    if (!end || *end != 0)
+    if (!object_is_name(name, is_prefix))
         return object_fail(call, HF_E_INVALID, "%s is not a valid name for an object", name);
     return object_is_canceled(call) ? object_fail(call, HF_E_CANCELED, "canceled") : 0;
+}
+
+static int read_slice(void *data, uint64_t offset, struct hf_slice *out)
+{
+    const struct hf_slice *bytes = data;
+
+    *out = hf_slice(bytes->ptr + offset, bytes->len - (size_t)offset);
+    return 0;
+}
+
+struct hf_object_source hf_object_source_of(struct hf_slice *bytes)
+{
+    return (struct hf_object_source){.length = bytes->len, .read = read_slice, .data = bytes};
 }
 
 int object_read_source(const struct hf_object_source *source, uint64_t offset, struct hf_slice *out,
@@ -53,39 +68,11 @@ int object_read_source(const struct hf_object_source *source, uint64_t offset, s
 
     if (err != 0)
         return object_fail(call, err, "cannot read the content at byte %" PRIu64 ": %s", offset, hf_strerror(err));
+    if (out->len > PIECE_BYTES_MAX)
+        out->len = PIECE_BYTES_MAX;
     if (out->len > source->length - offset)
         out->len = (size_t)(source->length - offset);
     return 0;
-}
-
-static const char *after(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
-static bool consists_of(const char *text, const char *chars)
-{
-    return text[strspn(text, chars)] == 0;
-}
-
-/* libcurl 7.88 signs the path as it is written, so the path must not need any encoding. */
-static const char *check_service(const struct hf_object_config *c, const char *host)
-{
-    const char *path = host + strspn(host, NAME_CHARS ":[]");
-
-    if (path == host || (*path != 0 && *path != '/'))
-        return "the URL must have a host, and no user, password or query";
-    while (path && *path == '/' && path[1] != 0)
-        path = skip_part(path + 1);
-    if (!path || (*path != 0 && *path != '/'))
-        return "the bucket and the prefix in the URL may contain only letters, digits, '-', '.' and '_'";
-    if (!consists_of(c->region, NAME_CHARS))
-        return "the region may contain only letters, digits, '-', '.' and '_'";
-    if (!*c->access_key != !*c->secret_key)
-        return "the access key and the secret key must be given together";
-    if (!consists_of(c->access_key, NAME_CHARS "+@:=~"))
-        return "the access key contains an invalid character";
-    return NULL;
 }
 
 static const char *text_or(const char *text, const char *fallback)
@@ -100,17 +87,19 @@ int hf_object_store_open(struct hf_fs *fs, const struct hf_object_config *config
                                  .region = text_or(config->region, "us-east-1"),
                                  .access_key = text_or(config->access_key, ""),
                                  .secret_key = text_or(config->secret_key, ""),
-                                 .ca_file = text_or(config->ca_file, "")};
-    const char *path = text_or(after(c.url, "file://"), c.url), *problem = NULL;
-    const char *host = text_or(after(c.url, "http://"), after(c.url, "https://"));
+                                 .ca_file = text_or(config->ca_file, ""),
+                                 .endpoint = text_or(config->endpoint, ""),
+                                 .session_token = text_or(config->session_token, "")};
+    const char *path = c.url + (strncmp(c.url, "file://", 7) == 0 ? 7 : 0), *problem = NULL;
+    struct object_location location = {0};
 
     if (path[0] == '/')
-        *out = object_open_directory(fs, path);
-    else if (!host)
-        problem = "the URL must be an absolute path, or have the form https://HOST/BUCKET/PREFIX";
-    else if ((problem = check_service(&c, host)) == NULL)
-        problem = object_open_s3(&c, out);
+        *out = object_open_directory(fs, path, config->is_for_group);
+    else if ((problem = object_locate(&c, &location)) == NULL)
+        problem = object_open_s3(&c, &location, out);
     if (problem)
         snprintf(why, why_size, "%s", problem);
+    hf_free(location.bucket_url);
+    hf_free(location.prefix);
     return problem ? HF_E_INVALID : 0;
 }

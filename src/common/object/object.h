@@ -58,7 +58,8 @@ struct hf_object_store {
     /* Visits the objects and folders whose names begin with `prefix` and have no further "/" (except that which ends a
      * folder's name), in byte order, with bounded memory. `prefix` is "", "a/b/" or "a/b/c-". If `after` is not NULL,
      * only greater names are visited. A folder that does not exist is empty, but a missing directory or bucket is an
-     * error. In a directory, a folder may be listed although it is empty. */
+     * error (HF_E_IO). Names that begin with "." are omitted. In a directory, a folder may be listed although it is
+     * empty. */
     HF_MUST_CHECK int (*list)(struct hf_object_store *store, const char *prefix, const char *after,
                               hf_object_visit *visit, void *data, struct hf_object_call *call);
     /* Reads exactly n bytes, at least one. Returns HF_E_NOENT without the object, and HF_E_CORRUPT if it is shorter. */
@@ -72,7 +73,7 @@ struct hf_object_store {
 /* NULL and "" are equivalent. */
 struct hf_object_config {
     /* An absolute path, file://PATH, s3://BUCKET[/PREFIX], or http[s]://HOST[:PORT][/BUCKET][/PREFIX]. The last form
-     * can be listed only if it has the bucket in its path, or a host of the form BUCKET.s3.*. A directory must exist
+     * can be listed only if it has the bucket in its path, or an Amazon host. A directory must exist
      * when it is used; it is never created, because it may be a file system that is not mounted. */
     const char *url;
     const char *region;                  /* "" = us-east-1 */

@@ -3,14 +3,12 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "libcurl/libcurl.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #ifdef HF_HAS_CURL
-#define CURL_DISABLE_TYPECHECK
-#include <curl/curl.h>
-#include <dlfcn.h>
 #include <jansson.h>
 #include <stdlib.h>
 
@@ -20,46 +18,10 @@
 #define RESPONSE_BYTES_MAX (4u << 20)
 
 struct hf_post {
-    void *library;
+    const struct hf_libcurl *curl;
     CURL *easy;
     struct curl_slist *headers;
-    CURLcode (*global_init)(long flags);
-    CURL *(*init)(void);
-    CURLcode (*setopt)(CURL *easy, CURLoption option, ...);
-    CURLcode (*perform)(CURL *easy);
-    CURLcode (*getinfo)(CURL *easy, CURLINFO info, ...);
-    const char *(*strerror)(CURLcode code);
-    void (*cleanup)(CURL *easy);
-    struct curl_slist *(*append)(struct curl_slist *list, const char *line);
-    void (*free_list)(struct curl_slist *list);
-    char *(*unescape)(CURL *easy, const char *text, int len, int *out_len);
-    void (*free_text)(void *text);
 };
-
-static bool load(struct hf_post *p)
-{
-    const struct {
-        const char *name;
-        void *to;
-    } functions[] = {
-        {"curl_global_init", &p->global_init},  {"curl_easy_init", &p->init},
-        {"curl_easy_setopt", &p->setopt},       {"curl_easy_perform", &p->perform},
-        {"curl_easy_getinfo", &p->getinfo},     {"curl_easy_strerror", &p->strerror},
-        {"curl_easy_cleanup", &p->cleanup},     {"curl_slist_append", &p->append},
-        {"curl_slist_free_all", &p->free_list}, {"curl_easy_unescape", &p->unescape},
-        {"curl_free", &p->free_text},
-    };
-
-    p->library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-    for (size_t i = 0; p->library != NULL && i < sizeof functions / sizeof functions[0]; i++) {
-        void *at = dlsym(p->library, functions[i].name);
-
-        if (at == NULL)
-            return false;
-        memcpy(functions[i].to, &at, sizeof at);
-    }
-    return p->library != NULL;
-}
 
 /* ---- headers ------------------------------------------------------------------------------------------ */
 
@@ -68,7 +30,7 @@ static bool load(struct hf_post *p)
 static char *decode(const struct hf_post *p, const char *text, size_t len)
 {
     int n = 0, at = 0;
-    char *plain = len != 0 ? p->unescape(p->easy, text, (int)len, &n) : NULL, *out;
+    char *plain = len != 0 ? p->curl->unescape(p->easy, text, (int)len, &n) : NULL, *out;
     bool is_valid = true;
 
     if (plain == NULL)
@@ -80,7 +42,7 @@ static char *decode(const struct hf_post *p, const char *text, size_t len)
     while (at < n && (plain[at] == ' ' || plain[at] == '\t'))
         at++;
     out = is_valid ? hf_asprintf("%.*s", n - at, plain + at) : NULL;
-    p->free_text(plain);
+    p->curl->free_text(plain);
     return out;
 }
 
@@ -109,7 +71,7 @@ static const char *add_header(struct hf_post *p, const char *text, size_t len)
     } else {
         char *line = hf_asprintf("%s%s%s", name, *value ? ": " : ";", value); /* libcurl omits "NAME:" */
 
-        p->headers = p->append(p->headers, line);
+        p->headers = p->curl->append(p->headers, line);
         hf_free(line);
     }
     hf_free(name);
@@ -121,7 +83,7 @@ static const char *add_headers(struct hf_post *p, const char *text)
 {
     const char *problem = NULL;
 
-    p->headers = p->append(NULL, "Content-Type: application/json");
+    p->headers = p->curl->append(NULL, "Content-Type: application/json");
     while (problem == NULL && *(text += strspn(text, ", \t"))) {
         size_t len = strcspn(text, ",");
 
@@ -147,20 +109,20 @@ int hf_post_open(const char *url, const char *headers, struct hf_post **out, cha
     struct hf_post *p = hf_calloc(1, sizeof *p);
     const char *problem;
 
-    if (!load(p)) {
-        snprintf(why, why_size, "otlp-endpoint needs libcurl, which is not installed (in Debian the package libcurl4)");
+    if ((p->curl = hf_libcurl_load()) == NULL) {
+        snprintf(why, why_size, "otlp-endpoint needs " HF_LIBCURL_MISSING);
     } else if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) {
         snprintf(why, why_size, "otlp-endpoint must begin with http:// or https://, as in http://127.0.0.1:4318");
-    } else if (p->global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || (p->easy = p->init()) == NULL) {
+    } else if ((p->easy = p->curl->init()) == NULL) {
         snprintf(why, why_size, "libcurl cannot be used");
     } else if ((problem = add_headers(p, headers)) != NULL) {
         snprintf(why, why_size, "otlp-headers %s", problem);
     } else {
-        p->setopt(p->easy, CURLOPT_URL, url);
-        p->setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
-        p->setopt(p->easy, CURLOPT_TIMEOUT_MS, ANSWER_MS);
-        p->setopt(p->easy, CURLOPT_NOSIGNAL, 1L);
-        p->setopt(p->easy, CURLOPT_WRITEFUNCTION, collect);
+        p->curl->setopt(p->easy, CURLOPT_URL, url);
+        p->curl->setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
+        p->curl->setopt(p->easy, CURLOPT_TIMEOUT_MS, ANSWER_MS);
+        p->curl->setopt(p->easy, CURLOPT_NOSIGNAL, 1L);
+        p->curl->setopt(p->easy, CURLOPT_WRITEFUNCTION, collect);
         *out = p;
         return 0;
     }
@@ -191,13 +153,13 @@ static void read_response(const struct hf_post *p, const struct hf_buf *body, st
     curl_off_t retry_after_s = 0;
     long status = 0;
 
-    p->getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
+    p->curl->getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200 && status < 300) {
         out->outcome = HF_POST_ACCEPTED;
         read_partial_success(response, out);
     } else {
         out->outcome = status == 429 || (status >= 502 && status <= 504) ? HF_POST_RETRYABLE : HF_POST_REJECTED;
-        p->getinfo(p->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
+        p->curl->getinfo(p->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
         if (out->outcome == HF_POST_RETRYABLE && retry_after_s > 0)
             out->retry_after_s = (uint64_t)retry_after_s;
         snprintf(out->why, sizeof out->why, "the collector answered with status %ld%s%s", status, message ? ": " : "",
@@ -212,24 +174,24 @@ void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result
     CURLcode rc;
 
     *out = (struct hf_post_result){.outcome = HF_POST_RETRYABLE};
-    p->setopt(p->easy, CURLOPT_POSTFIELDS, (const char *)json.ptr);
-    p->setopt(p->easy, CURLOPT_POSTFIELDSIZE, (long)json.len);
-    p->setopt(p->easy, CURLOPT_WRITEDATA, &body);
-    rc = p->perform(p->easy);
+    p->curl->setopt(p->easy, CURLOPT_POSTFIELDS, (const char *)json.ptr);
+    p->curl->setopt(p->easy, CURLOPT_POSTFIELDSIZE, (long)json.len);
+    p->curl->setopt(p->easy, CURLOPT_WRITEDATA, &body);
+    rc = p->curl->perform(p->easy);
     if (rc == CURLE_OK)
         read_response(p, &body, out);
     else
-        snprintf(out->why, sizeof out->why, "%s", p->strerror(rc));
+        snprintf(out->why, sizeof out->why, "%s", p->curl->describe(rc));
     hf_buf_free(&body);
 }
 
 void hf_post_close(struct hf_post *p)
 {
     if (p->headers)
-        p->free_list(p->headers);
+        p->curl->free_list(p->headers);
     if (p->easy)
-        p->cleanup(p->easy);
-    hf_free(p); /* the library stays: it may not be unloaded after its first use */
+        p->curl->cleanup(p->easy);
+    hf_free(p);
 }
 
 #else

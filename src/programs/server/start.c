@@ -285,7 +285,8 @@ static int open_tier(struct hf_server *s, char *why, size_t why_size)
                                       .region = c->tier_region,
                                       .access_key = c->tier_access_key,
                                       .secret_key = c->tier_secret_key,
-                                      .ca_file = c->tier_ca_file};
+                                      .ca_file = c->tier_ca_file,
+                                      .is_for_group = true};
     char reason[256];
     int rc = *c->tier_url ? hf_object_store_open(s->env->fs, &config, &s->tier, reason, sizeof reason) : 0;
 

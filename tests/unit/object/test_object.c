@@ -1,12 +1,14 @@
 /* test_object.c: the directory on a simulated disk, and S3 against a server with scripted responses. The signatures
  * are checked by minio, in tests/cluster/test_tier.py. */
-#include "object/object.h"
+#include "base/mem.h"
+#include "object/internal.h"
 #include "sim/world.h"
 
 #include <arpa/inet.h>
 #include <check.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 static struct hf_sim_world *world;
@@ -65,6 +67,44 @@ static int get(const char *name, uint64_t offset, size_t n)
     return store->get(store, name, offset, got, n, &call);
 }
 
+static int create(const char *name, const char *text)
+{
+    struct hf_slice bytes = hf_slice_str(text);
+    struct hf_object_source source = hf_object_source_of(&bytes);
+
+    return store->create(store, name, &source, &call);
+}
+
+/* Leaves "BYTES/SIZE" in `got`. */
+static int read_range(const char *name, uint64_t offset, size_t n_max)
+{
+    struct hf_buf bytes = {0};
+    uint64_t size = 99;
+    int err = store->read(store, name, offset, n_max, &bytes, &size, &call);
+
+    hf_buf_put_u8(&bytes, 0);
+    snprintf(got, sizeof got, "%.20s/%u", (char *)bytes.data, (unsigned)size);
+    hf_buf_free(&bytes);
+    return err;
+}
+
+static char listed[256];
+
+static int note_item(void *data, const struct hf_object_item *item)
+{
+    size_t n = strlen(listed);
+
+    (void)data;
+    snprintf(listed + n, sizeof listed - n, item->is_folder ? "%s " : "%s=%u ", item->name, (unsigned)item->size);
+    return strstr(item->name, "stop") ? 7 : 0;
+}
+
+static int list(const char *prefix, const char *after)
+{
+    *listed = 0;
+    return store->list(store, prefix, after, note_item, NULL, &call);
+}
+
 /* ---- a directory --------------------------------------------------------------------------------- */
 
 static void open_directory(void)
@@ -78,16 +118,17 @@ START_TEST(an_object_survives_a_power_loss)
     struct hf_sim_disk *disk;
 
     open_directory();
-    ck_assert(put("a/kept", "0123456789") == 0 && put("gone", "x") == 0 && store->remove(store, "gone", &call) == 0);
+    ck_assert(create("a/b/kept", "0123456789") == 0 && put("gone", "x") == 0 &&
+              store->remove(store, "gone", &call) == 0);
     disk = hf_sim_disk_crash(hf_sim_node_fs(node), NULL);
     hf_sim_node_free(node);
     node = hf_sim_node_new(world, 0);
     hf_sim_node_set_fs(node, disk);
     fs = hf_sim_node_env(node)->fs;
     ck_assert_int_eq(open_store((struct hf_object_config){.url = "/tier"}), 0);
-    ck_assert_int_eq(get("a/kept", 7, 3), 0);
+    ck_assert_int_eq(get("a/b/kept", 7, 3), 0);
     ck_assert_str_eq(got, "789");
-    ck_assert_int_eq(get("a/kept", 7, 4), HF_E_CORRUPT);
+    ck_assert_int_eq(get("a/b/kept", 7, 4), HF_E_CORRUPT);
     ck_assert_int_eq(get("gone", 0, 1), HF_E_NOENT);
 }
 END_TEST
@@ -110,17 +151,124 @@ START_TEST(an_absent_directory_is_not_an_empty_one)
     ck_assert_int_eq(open_store((struct hf_object_config){.url = "/tier"}), 0);
     ck_assert_int_eq(put("a/b", "x"), HF_E_NOENT);
     ck_assert_int_eq(store->remove(store, "a/b", &call), HF_E_NOENT);
+    ck_assert(list("", NULL) == HF_E_IO && list("a/", NULL) == HF_E_IO && read_range("a/b", 0, 1) == HF_E_IO);
     open_directory();
+    ck_assert(list("a/", NULL) == 0 && *listed == 0 && read_range("a/b", 0, 1) == HF_E_NOENT);
     ck_assert_int_eq(store->remove(store, "a/b", &call), 0);
+}
+END_TEST
+
+START_TEST(an_object_is_created_once)
+{
+    open_directory();
+    ck_assert(create("a/b/c", "first") == 0 && create("a/b/c", "second") == HF_E_EXISTS && create("a/empty", "") == 0);
+    ck_assert(read_range("a/b/c", 0, SIZE_MAX) == 0 && strcmp(got, "first/5") == 0);
+    ck_assert(read_range("a/b/c", 1, 2) == 0 && strcmp(got, "ir/5") == 0);
+    ck_assert(read_range("a/b/c", 9, 2) == 0 && strcmp(got, "/5") == 0);
+    ck_assert(read_range("a/empty", 0, 2) == 0 && strcmp(got, "/0") == 0);
+}
+END_TEST
+
+static void count_file(void *data, const char *name)
+{
+    (void)name;
+    ++*(int *)data;
+}
+
+START_TEST(a_put_deletes_only_abandoned_files)
+{
+    struct hf_file *live, *dead;
+    int n = 0;
+
+    open_directory();
+    ck_assert_int_eq(put("a/b", "x"), 0);
+    ck_assert(fs->open(fs, "/tier/a/.partial/live", HF_FS_WRITE | HF_FS_CREATE, &live) == 0 && fs->lock(fs, live) == 0);
+    ck_assert_int_eq(fs->open(fs, "/tier/a/.partial/dead", HF_FS_WRITE | HF_FS_CREATE, &dead), 0);
+    fs->close(fs, dead);
+    ck_assert(create("a/b", "x") == HF_E_EXISTS && fs->list(fs, "/tier/a/.partial", count_file, &n) == 0 && n == 1);
+    ck_assert_int_eq(fs->unlink(fs, "/tier/a/.partial/live"), 0);
+    fs->close(fs, live);
+}
+END_TEST
+
+START_TEST(a_listing_is_ordered_as_in_s3)
+{
+    open_directory();
+    ck_assert(put("h/a/x/y", "1") == 0 && put("h/a-b", "22") == 0 && put("h/a0", "") == 0 && put("h/b", "1") == 0);
+    ck_assert(list("", NULL) == 0 && strcmp(listed, "h/ ") == 0);
+    ck_assert(list("h/", NULL) == 0 && strcmp(listed, "h/a-b=2 h/a/ h/a0=0 h/b=1 ") == 0);
+    ck_assert(list("h/a", "h/a-b") == 0 && strcmp(listed, "h/a/ h/a0=0 ") == 0);
+    ck_assert(store->remove(store, "h/a/x/y", &call) == 0 && put("h/a1-stop", "") == 0);
+    ck_assert(list("h/", "h/a-b") == 7 && strcmp(listed, "h/a0=0 h/a1-stop=0 ") == 0);
+}
+END_TEST
+
+#define MANY 40000u
+
+static int scan_many(struct hf_fs *self, const char *path, void (*cb)(void *data, const char *name, bool is_dir),
+                     void *data)
+{
+    (void)self, (void)path;
+    for (unsigned i = 0; i < MANY; i++) {
+        char name[8];
+
+        snprintf(name, sizeof name, "%05u", i * 7919 % MANY);
+        cb(data, name, true);
+    }
+    return 0;
+}
+
+static int expect_next(void *data, const struct hf_object_item *item)
+{
+    return strtoul(item->name, NULL, 10) != (*(unsigned *)data)++;
+}
+
+START_TEST(a_large_folder_is_listed_in_pages)
+{
+    static struct hf_fs many = {.scan = scan_many};
+    unsigned n = 0;
+
+    fs = &many;
+    ck_assert_int_eq(open_store((struct hf_object_config){.url = "/many"}), 0);
+    ck_assert(store->list(store, "", NULL, expect_next, &n, &call) == 0 && n == MANY);
+}
+END_TEST
+
+START_TEST(urls_name_a_bucket_and_a_prefix)
+{
+    static const char *const cases[][4] = {
+        {"s3://b", "", "https://b.s3.eu-west-1.amazonaws.com", ""},
+        {"S3://b.c/p/q/", "", "https://s3.eu-west-1.amazonaws.com/b.c", "p/q/"},
+        {"s3://b/p", "minio:9000", "https://minio:9000/b", "p/"},
+        {"s3://b/", "http://[::1]:9000/", "http://[::1]:9000/b", ""},
+        {"http://host/b/p", "ignored", "http://host/b", "p/"},
+        {"https://b.s3.amazonaws.com/p", "", "https://b.s3.amazonaws.com", "p/"},
+        {"https://b.host/", "", "https://b.host", ""},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct hf_object_config config = {cases[i][0], "eu-west-1", "", "", "", cases[i][1], "", false};
+        struct object_location location;
+
+        ck_assert_ptr_null(object_locate(&config, &location));
+        ck_assert_str_eq(location.bucket_url, cases[i][2]);
+        ck_assert_str_eq(location.prefix, cases[i][3]);
+        hf_free(location.bucket_url);
+        hf_free(location.prefix);
+    }
 }
 END_TEST
 
 START_TEST(invalid_names_and_configurations_are_refused)
 {
-    static const char *const names[] = {"", "/a", "a/", "../a", "a/..", "a/b/c", "a b", "a?b", "a~"};
+    static const char *const names[] = {"", "/a", "a/", "../a", "a/..", "a//c", "a b", "a?b", "a~"};
     static const struct hf_object_config configs[] = {
         {.url = "relative"},
-        {.url = "s3://bucket"},
+        {.url = "s3://"},
+        {.url = "s3://user:hidden@bucket"},
+        {.url = "s3://bucket", .endpoint = "http://127.0.0.1/bucket"},
+        {.url = "s3://bucket", .endpoint = "user:hidden@127.0.0.1"},
+        {.url = "s3://bucket", .session_token = "hidden\r\n"},
         {.url = "http://"},
         {.url = "http://user:hidden@127.0.0.1/bucket"},
         {.url = "http://127.0.0.1/bucket?x"},
@@ -145,6 +293,7 @@ static struct {
     int listener;
     pthread_t thread;
     const char *status, *body; /* without a status, the server cancels the call instead of responding */
+    const char *next_body;     /* of the response to a second request */
     char request[4096];
 } server;
 
@@ -176,12 +325,24 @@ static void *serve_once(void *unused)
     return unused;
 }
 
+static void *serve(void *unused)
+{
+    serve_once(NULL);
+    if (server.next_body) {
+        server.body = server.next_body;
+        server.next_body = NULL;
+        memset(server.request, 0, sizeof server.request);
+        serve_once(NULL);
+    }
+    return unused;
+}
+
 static void respond(const char *status, const char *body)
 {
     server.status = status;
     server.body = body;
     memset(server.request, 0, sizeof server.request);
-    ck_assert_int_eq(pthread_create(&server.thread, NULL, serve_once, NULL), 0);
+    ck_assert_int_eq(pthread_create(&server.thread, NULL, serve, NULL), 0);
 }
 
 static int served(int result)
@@ -201,7 +362,12 @@ static void set_up_server(void)
     ck_assert(bind(server.listener, (struct sockaddr *)&address, size) == 0 && listen(server.listener, 1) == 0 &&
               getsockname(server.listener, (struct sockaddr *)&address, &size) == 0);
     snprintf(url, sizeof url, "http://127.0.0.1:%u/bucket/", ntohs(address.sin_port));
-    ck_assert_int_eq(open_store((struct hf_object_config){url, "eu-west-1", "key", "hidden", NULL}), 0);
+    ck_assert_int_eq(open_store((struct hf_object_config){.url = url,
+                                                          .region = "eu-west-1",
+                                                          .access_key = "key",
+                                                          .session_token = "a/token=",
+                                                          .secret_key = "hidden"}),
+                     0);
 }
 
 static void tear_down_server(void)
@@ -245,6 +411,7 @@ START_TEST(errors_are_classified)
         {"404 No", "<Error><Code>NoSuchBucket</Code></Error>", HF_E_IO, HF_E_IO, "404 NoSuchBucket"},
         {"403 No", "<Code>Denied</Code><Message>a\n\"b\"</Message>", HF_E_PERM, HF_E_PERM, "Denied: a?'b'"},
         {"301 Moved\r\nLocation: /elsewhere", "", HF_E_IO, HF_E_IO, "status 301"},
+        {"301 Moved\r\nx-amz-bucket-region: us-west-2", "", HF_E_IO, HF_E_IO, "in the region us-west-2"},
         {"503 Busy", "abc", HF_E_IO, HF_E_IO, "status 503"},
         {"206 Partial", "ab", HF_E_CORRUPT, 0, "too short"},
     };
@@ -254,6 +421,70 @@ START_TEST(errors_are_classified)
     ck_assert_msg(strstr(call.why, cases[_i].why), "%s", call.why);
     respond(cases[_i].status, cases[_i].body);
     ck_assert_int_eq(served(store->remove(store, "a", &call)), cases[_i].remove);
+}
+END_TEST
+
+START_TEST(a_creation_is_conditional)
+{
+    static const struct {
+        const char *status;
+        int err;
+    } cases[] = {{"200 OK", 0}, {"412 Failed", HF_E_EXISTS}, {"409 Conflict", HF_E_AGAIN}, {"501 No", HF_E_IO}};
+
+    respond(cases[_i].status, "");
+    ck_assert_int_eq(served(create("a", "abc")), cases[_i].err);
+    ck_assert_ptr_nonnull(strstr(server.request, "If-None-Match: *\r\n"));
+    ck_assert_ptr_nonnull(strstr(server.request, "x-amz-security-token: a/token=\r\n"));
+}
+END_TEST
+
+START_TEST(a_read_returns_the_size)
+{
+    static const char *const cases[][3] = {
+        {"206 Partial\r\ncontent-range: bytes 3-5/10", "345", "345/10"},
+        {"206 Partial\r\nContent-Range: bytes 3-3/4", "3", "3/4"},
+        {"200 OK", "0123456789", "345/10"},
+        {"200 OK", "012", "/3"},
+        {"206 Partial\r\nContent-Range: bytes 3-3/10", "3", "/99"},
+    };
+
+    respond(cases[_i][0], cases[_i][1]);
+    ck_assert_int_eq(served(read_range("a", 3, 3)), _i < 4 ? 0 : HF_E_IO);
+    ck_assert_str_eq(got, cases[_i][2]);
+}
+END_TEST
+
+#define KEY(name)       "<Contents><Key>" name "</Key><Size>5</Size></Contents>"
+#define FOLDER(name)    "<CommonPrefixes><Prefix>" name "</Prefix></CommonPrefixes>"
+#define PAGE(items)     "<ListBucketResult xmlns='x'>" items "</ListBucketResult>"
+#define LAST(items)     PAGE("<IsTruncated>false</IsTruncated>" items)
+#define NOT_LAST(items) PAGE("<IsTruncated>true</IsTruncated><NextContinuationToken>a+/=</NextContinuationToken>" items)
+
+START_TEST(a_listing_follows_its_tokens)
+{
+    server.next_body = LAST(KEY("h/e+%26") FOLDER("h/d/") "<EncodingType>url</EncodingType>");
+    respond("200 OK",
+            NOT_LAST(KEY("h/") KEY("h/.x") KEY("h/a+&amp;&#xe4;&#60;") KEY("h/c") FOLDER("h/b/") FOLDER("h/d/")));
+    ck_assert_int_eq(served(list("h/", NULL)), 0);
+    ck_assert_str_eq(listed, "h/a+&\xc3\xa4<=5 h/b/ h/c=5 h/d/ h/e &=5 ");
+    ck_assert_ptr_nonnull(strstr(server.request, "/bucket/?continuation-token=a%2B%2F%3D&delimiter=%2F&"));
+}
+END_TEST
+
+START_TEST(an_incomplete_listing_is_an_error)
+{
+    static const char *const cases[][3] = {
+        {"<html></html>", NULL, "not a valid listing"},
+        {PAGE("<IsTruncated>true</IsTruncated>" KEY("h/a")), NULL, "not a valid listing"},
+        {LAST(KEY("other")), NULL, "ignores the prefix"},
+        {NOT_LAST(KEY("h/b")), LAST(KEY("h/a")), "does not sort"},
+        {NOT_LAST(""), NOT_LAST(""), "repeats a page"},
+    };
+
+    server.next_body = cases[_i][1];
+    respond("200 OK", cases[_i][0]);
+    ck_assert_int_eq(served(list("h/", NULL)), HF_E_IO);
+    ck_assert_msg(strstr(call.why, cases[_i][2]), "%s", call.why);
 }
 END_TEST
 
@@ -276,6 +507,11 @@ int main(void)
     tcase_add_test(c, an_object_survives_a_power_loss);
     tcase_add_test(c, a_failed_put_changes_nothing);
     tcase_add_test(c, an_absent_directory_is_not_an_empty_one);
+    tcase_add_test(c, an_object_is_created_once);
+    tcase_add_test(c, a_put_deletes_only_abandoned_files);
+    tcase_add_test(c, a_listing_is_ordered_as_in_s3);
+    tcase_add_test(c, a_large_folder_is_listed_in_pages);
+    tcase_add_test(c, urls_name_a_bucket_and_a_prefix);
     tcase_add_test(c, invalid_names_and_configurations_are_refused);
     suite_add_tcase(suite, c);
 #ifdef HF_HAS_CURL
@@ -283,7 +519,11 @@ int main(void)
     tcase_add_checked_fixture(c, set_up_server, tear_down_server);
     tcase_add_test(c, a_put_has_its_digests);
     tcase_add_loop_test(c, a_range_may_come_in_three_forms, 0, 3);
-    tcase_add_loop_test(c, errors_are_classified, 0, 6);
+    tcase_add_loop_test(c, errors_are_classified, 0, 7);
+    tcase_add_loop_test(c, a_creation_is_conditional, 0, 4);
+    tcase_add_loop_test(c, a_read_returns_the_size, 0, 5);
+    tcase_add_test(c, a_listing_follows_its_tokens);
+    tcase_add_loop_test(c, an_incomplete_listing_is_an_error, 0, 5);
     tcase_add_test(c, a_request_to_a_silent_server_can_be_canceled);
     suite_add_tcase(suite, c);
 #endif
