@@ -33,11 +33,11 @@ struct hf_archive {
     struct hf_object_store *store;
     const struct hf_keys *keys; /* NULL = objects are written without encryption */
     char history[HF_ARCHIVE_HISTORY_SIZE];
-    /* For tools. With zeros, no function sleeps or starts a thread. */
-    bool allows_plain;                 /* with keys: objects that are not encrypted may be read too */
-    bool may_prefetch;                 /* readers fetch ahead on threads of their own */
-    uint64_t retry_ms;                 /* a read that fails in the store is repeated for this long */
-    void (*on_retry)(const char *why); /* called once for such a read, on any thread; may be NULL */
+    /* For tools. With zeros, no function repeats a request or starts a thread. */
+    bool allows_plain; /* with keys: objects that are not encrypted may be read too */
+    bool may_prefetch; /* readers fetch ahead on threads of their own */
+    /* Called after the store has failed a read for the n-th time. Waits and returns true to repeat it. */
+    bool (*should_retry)(unsigned n, int rc, const char *why);
 };
 
 /* Whether the error is one of the permanent ones above. */
@@ -54,8 +54,10 @@ struct hf_archive_name {
     uint64_t number; /* LOG: the sequence. BASE and PART: the index */
     uint64_t id;     /* BASE and PART */
     uint64_t part;   /* PART */
+    uint64_t bytes;  /* in a listing: the size of the object */
 };
 
+bool hf_archive_is_history(struct hf_slice name);
 void hf_archive_format_name(const char *history, const struct hf_archive_name *name, char out[HF_ARCHIVE_NAME_SIZE]);
 /* Calls `visit` for each object of a kind other than HEAD whose number is at least `from`, in ascending order, until it
  * returns false. Names that do not belong in an archive are skipped. `visit` may use the store. */
@@ -164,7 +166,7 @@ HF_MUST_CHECK int hf_archive_base_read(const struct hf_archive *a, const struct 
 struct hf_archive_span {
     uint64_t first_sequence, last_sequence, first_index, last_index;
     int64_t first_ms, last_ms;
-    uint64_t run_index, clock_sequence; /* as in its last object */
+    uint64_t run_sequence, clock_sequence; /* as in its last object */
 };
 
 /* Indexes that can be restored: a base, and the entries that follow it without a gap. */
@@ -203,8 +205,9 @@ HF_MUST_CHECK int hf_archive_catalog_load(const struct hf_archive *a, struct hf_
 void hf_archive_catalog_free(struct hf_archive_catalog *c);
 /* The newest base from which `index` can be restored, or NULL. */
 const struct hf_archive_base *hf_archive_base_for(const struct hf_archive_catalog *c, uint64_t index);
-/* Finds the index that the state had at this time: that before the first entry with a later time. Returns HF_E_AGAIN if
- * the archive does not cover the time. The index need not be restorable. */
+/* Finds the index that the state had at this time: that of the entry with the latest time up to it. The index need not
+ * be restorable. If the archive does not cover the time, the result is HF_E_AGAIN, and *index is the last one that is
+ * known to precede it, or 0. */
 HF_MUST_CHECK int hf_archive_index_at(const struct hf_archive_catalog *c, int64_t time_ms, uint64_t *index,
                                       struct hf_object_call *call);
 
