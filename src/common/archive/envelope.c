@@ -6,6 +6,8 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #define MAGIC       "HFARCHIV"
@@ -26,6 +28,11 @@ enum {
     AT_BODY_HASH = 240,
     AT_HASH = 248,
 };
+
+uint64_t archive_hash(const void *bytes, size_t n)
+{
+    return XXH3_64bits(bytes, n);
+}
 
 bool hf_archive_is_permanent(int rc)
 {
@@ -105,8 +112,8 @@ uint64_t archive_finish(const struct hf_archive *a, const struct hf_archive_name
     h = object->data;
     body = body_of(object);
     hf_store_u64(h + AT_BODY_BYTES, body.len);
-    hf_store_u64(h + AT_BODY_HASH, XXH3_64bits(body.ptr, body.len));
-    hf_store_u64(h + AT_HASH, XXH3_64bits(h, AT_HASH));
+    hf_store_u64(h + AT_BODY_HASH, archive_hash(body.ptr, body.len));
+    hf_store_u64(h + AT_HASH, archive_hash(h, AT_HASH));
     return hf_load_u64(h + AT_HASH);
 }
 
@@ -172,7 +179,7 @@ int archive_look(const struct hf_archive *a, struct archive_object *o, struct hf
     if (n < ARCHIVE_HEADER_BYTES)
         return archive_fail(a, &o->name, call, HF_E_CORRUPT, "is truncated: it has only %zu bytes", n);
     o->hash = hf_load_u64(h + AT_HASH);
-    if (o->hash != XXH3_64bits(h, AT_HASH))
+    if (o->hash != archive_hash(h, AT_HASH))
         return archive_fail(a, &o->name, call, HF_E_CORRUPT, "is damaged: a byte of its header has changed");
     if (hf_load_u16(h + AT_VERSION) != VERSION || (h[AT_FLAGS] & ~FLAG_SEALED) != 0)
         return archive_fail(a, &o->name, call, HF_E_VERSION, "was written by a later release of Holdfast");
@@ -230,7 +237,7 @@ int archive_get(const struct hf_archive *a, struct archive_object *o, struct hf_
     if (rc != 0)
         return rc;
     o->body = body_of(&o->bytes);
-    if (XXH3_64bits(o->body.ptr, o->body.len) != hf_load_u64(o->bytes.data + AT_BODY_HASH))
+    if (archive_hash(o->body.ptr, o->body.len) != hf_load_u64(o->bytes.data + AT_BODY_HASH))
         return archive_fail(a, &o->name, call, HF_E_CORRUPT, "is damaged: a byte of its content has changed");
     if (o->is_sealed)
         rc = unseal(a, o, call);

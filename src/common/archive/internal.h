@@ -33,6 +33,7 @@ struct archive_object {
 
 /* ---- envelope.c ---------------------------------------------------------------------------------------- */
 
+uint64_t archive_hash(const void *bytes, size_t n);
 /* Fills call->why with the name of the object and a predicate, and returns rc. */
 int archive_fail(const struct hf_archive *a, const struct hf_archive_name *name, struct hf_object_call *call, int rc,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#include <xxhash.h>
 #include <zstd.h>
 
 #define LOG(member) offsetof(struct hf_archive_log, member)
@@ -121,7 +120,7 @@ void hf_archive_writer_add(struct hf_archive_writer *w, const struct hf_log_entr
     take_time(log, e);
     log->last_index = e->index;
     log->last_term = e->term;
-    log->last_entry_hash = XXH3_64bits(e->data, e->len);
+    log->last_entry_hash = archive_hash(e->data, e->len);
     hf_store_u32(record + 2, e->len);
     hf_store_u64(record + 6, e->term);
     hf_store_u64(record + 14, (uint64_t)log->last_ms);
@@ -157,7 +156,7 @@ int hf_archive_log_put(const struct hf_archive *a, uint64_t sequence, struct hf_
 bool hf_archive_log_ends_with(const struct hf_archive_log *log, const struct hf_log_entry *e)
 {
     return log->last_index == e->index && log->last_term == e->term &&
-           log->last_entry_hash == XXH3_64bits(e->data, e->len);
+           log->last_entry_hash == archive_hash(e->data, e->len);
 }
 
 /* ---- headers ------------------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* moment.h: the archive that a subcommand reads, and the choice of a moment in it. Functions that return an exit code
  * have printed the error. */
-#ifndef HF_ARCHIVE_MOMENT_H
-#define HF_ARCHIVE_MOMENT_H
+#ifndef HF_REPLAY_MOMENT_H
+#define HF_REPLAY_MOMENT_H
 
 #include "archive/archive.h"
 #include "tool/options.h"
