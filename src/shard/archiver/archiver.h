@@ -11,7 +11,6 @@
 #include "consensus/consensus.h"
 #include "integrity/integrity.h"
 #include "object/object.h"
-#include "propose/propose.h"
 #include "snapshot/snapshot.h"
 
 #define HF_MSG_ARCHIVE 45u /* on the RAFT channel; see notes.c */
@@ -35,10 +34,12 @@ struct hf_archiver_parts {
     struct hf_env *env;
     struct hf_consensus *consensus;
     struct hf_state *state;
-    struct hf_proposer *proposer;
     struct hf_snapshots *snapshots;
     struct hf_integrity *integrity;
     struct hf_stats *stats;
+    /* Whether writes may soon be refused for lack of disk space. The journal is then not kept for the archive. */
+    bool (*is_disk_short)(void *data);
+    void *data;
 };
 
 /* What the leader knows about the archive. The other members receive it once a second. Times are wall clock times in
@@ -58,7 +59,7 @@ struct hf_archiver_progress {
     uint64_t oldest_index; /* the oldest restorable moment */
     int64_t oldest_ms;
     uint64_t base_done_bytes, base_total_bytes; /* of the base in progress; both 0 if there is none */
-    /* Requests for a base are numbered within a term. A request is fulfilled when bases_ended reaches its number. */
+    /* Requests for a base are numbered. A request is fulfilled when bases_ended reaches its number. */
     uint64_t bases_requested, bases_ended;
     /* The newest restorable moment. It is the end of the log if the run has a base, and otherwise precedes the gap. */
     uint64_t newest_index;
@@ -102,6 +103,7 @@ void hf_archiver_on_role(struct hf_archiver *a, uint64_t led_term);
 void hf_archiver_on_setting(struct hf_archiver *a, struct hf_slice name, struct hf_slice value);
 void hf_archiver_on_commit(struct hf_archiver *a, const struct hf_log_entry *e);
 void hf_archiver_on_digest(struct hf_archiver *a, uint64_t index, const uint8_t digest[16]);
+void hf_archiver_on_fault(struct hf_archiver *a);
 void hf_archiver_on_durable(struct hf_archiver *a, uint64_t index);
 void hf_archiver_on_message(struct hf_archiver *a, uint64_t member, struct hf_slice payload);
 

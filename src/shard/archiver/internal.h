@@ -21,15 +21,14 @@ struct policy {
     uint64_t retention_ms; /* 0 = unlimited */
 };
 
-/* This cluster's history in one archive. Jobs hold a reference, because the setting can change while they run. Only
- * `refs` and `is_canceled` change. */
+/* This cluster's history in one archive. Jobs hold a reference, because the setting can change while they run. */
 struct target {
     uint32_t refs;           /* loop thread */
     atomic_bool is_canceled; /* its owner has given it up */
-    struct hf_object_store *objects;
-    const struct hf_keys *keys;
+    struct hf_archive archive; /* its store is NULL until archiver_target_open has succeeded */
+    struct hf_fs *fs;
+    struct hf_object_config config;
     char url[HF_ARCHIVER_URL_BYTES];
-    char history[33];
 };
 
 /* Doubles the pause after each consecutive failure. Zero it after a success. */
@@ -38,6 +37,21 @@ struct backoff {
 };
 
 enum activity { ACTIVITY_LOG, ACTIVITY_BASE, ACTIVITY_PRUNE, ACTIVITY_CHECK, ACTIVITIES };
+
+/* See digests.c. */
+struct digests {
+    uint8_t (*ring)[16];
+    uint64_t first, next; /* the range of indexes that it contains */
+};
+
+/* What a follower has last reported to this leader. */
+struct follower {
+    uint64_t id, heard_ms;
+    uint64_t first_index; /* of its journal; 0 = it cannot use the archive */
+};
+
+#define FOLLOWERS_MAX 16u
+#define TICK_MS       1000u
 
 struct hf_archiver {
     struct hf_archiver_parts parts;
@@ -50,9 +64,86 @@ struct hf_archiver {
     struct hf_archiver_progress progress;
     char errors[ACTIVITIES][HF_ARCHIVER_ERROR_BYTES];
     struct bases *bases;
+
+    struct hf_timer tick;
+    uint64_t role_ms, led_ms;  /* boot clock: the last change of role or archive; the end of the last term that it led */
+    uint64_t since_index;      /* where the log of an empty history begins */
+    int64_t since_offset_ms;   /* of the wall clock, at that index */
+    struct digests digests;
+    struct upload *upload;     /* NULL = this node is not writing */
+    uint64_t settled_index;    /* the limit of the last upload that this node has completed without leading */
+    uint64_t parting_until_ms; /* the upload is the last one to the previous archive, and ends by then; or 0 */
+    uint64_t awaited_index;    /* some member waits until this entry is archived */
+    struct hf_executor *executor;
+    struct {
+        void (*done)(void *data); /* NULL = not draining */
+        void *data;
+        uint64_t index;
+        struct hf_timer timer;
+    } drain;
+
+    /* notes.c */
+    struct follower followers[FOLLOWERS_MAX];
+    uint64_t leader_heard_ms;
+    uint64_t deputy_id, deputy_limit; /* this member is to archive up to this index, which the leader's journal lacks */
+    struct base_request *base_requests;
+    uint64_t n_base_requests;
+
+    /* check.c */
+    struct hf_executor *check_executor;
+    struct check *checks;
+    uint64_t check_due_ms;
+    bool is_probed;
 };
 
+/* archiver.c */
+uint64_t archiver_boot_ms(const struct hf_archiver *a);
+struct hf_journal *archiver_journal(const struct hf_archiver *a);
+/* The last entry that is applied, and that the journal is known to contain in its committed form. */
+uint64_t archiver_ready_index(const struct hf_archiver *a);
+/* Acts on a change of the role, the settings or the progress. */
+void archiver_review(struct hf_archiver *a);
+
+/* upload.c */
+/* Sets a->upload. With NO_LIMIT, this node must lead. Otherwise the upload only extends an existing run up to `limit`,
+ * and then calls archiver_upload_end itself. */
+#define NO_LIMIT UINT64_MAX
+void archiver_upload_begin(struct hf_archiver *a, const char *url, uint64_t limit);
+/* Cancels a->upload, if there is one, and clears it. Does not wait. */
+void archiver_upload_end(struct hf_archiver *a);
+uint64_t archiver_upload_limit(const struct upload *u);
+/* The last entry that it knows to be archived, or 0. */
+uint64_t archiver_upload_index(const struct upload *u);
+bool archiver_upload_is_failing(const struct upload *u);
+/* Writes the entries and the head without waiting for the interval. */
+void archiver_upload_flush(struct upload *u);
+void archiver_upload_on_commit(struct upload *u, const struct hf_log_entry *e);
+
+/* digests.c */
+void archiver_digests_add(struct digests *d, uint64_t index, const uint8_t digest[16]);
+/* NULL = unknown. */
+const uint8_t *archiver_digests_find(const struct digests *d, uint64_t index);
+void archiver_digests_clear(struct digests *d);
+
+/* check.c */
+void archiver_check_tick(struct hf_archiver *a);
+/* Cancels the periodic check, and forgets its result. */
+void archiver_check_reset(struct hf_archiver *a);
+void archiver_check_stop(struct hf_archiver *a);
+
+/* notes.c */
+void archiver_notes_send(struct hf_archiver *a);
+/* Returns a follower whose journal has this entry, or 0. Clears *is_known if such a follower may still report. */
+uint64_t archiver_notes_find_deputy(const struct hf_archiver *a, uint64_t index, bool *is_known);
+/* HF.ARCHIVE BASE. */
+void archiver_notes_request_base(void *archiver, struct hf_operation *op);
+/* Fails the requests that the leader has not answered in time, or all of them. */
+void archiver_notes_expire(struct hf_archiver *a, bool is_all);
+
 /* target.c */
+struct target *archiver_target_new(const struct hf_archiver *a, const char *url);
+/* Opens the store unless it is open. On a worker thread, because it may load a library. */
+HF_MUST_CHECK int archiver_target_open(struct target *t, struct hf_object_call *call);
 struct target *archiver_target_ref(struct target *t);
 void archiver_target_unref(struct target *t); /* accepts NULL */
 /* Submits a job, and starts the thread at its first use. */
@@ -65,11 +156,15 @@ uint64_t archiver_back_off(struct backoff *b);
 void archiver_report(struct hf_archiver *a, enum activity activity, const char *why);
 /* The cluster's wall clock. */
 int64_t archiver_now_ms(const struct hf_archiver *a);
+/* On the leader: derives the newest restorable moment from the other fields of the progress. */
+void archiver_update_newest(struct hf_archiver *a);
+/* HF.ARCHIVE STATUS. */
+void archiver_reply_status(void *archiver, struct hf_operation *op);
 
 /* base.c */
 struct bases *archiver_bases_open(struct hf_archiver *a);
-/* This node leads, and has found the end of the log in this archive: progress.run_index is valid, and may be greater
- * than the applied index by one. A base of this run needs an index of at least run_index - 1. The log reaches any
+/* This node leads, and has found the end of the log in this archive: progress.run_index is valid, and the target is
+ * open. A base of this run needs an index of at least run_index - 1. The log reaches any
  * applied index soon. `t` is borrowed. */
 void archiver_bases_begin(struct bases *b, struct target *t);
 /* It no longer leads, or the archive has changed. The target is canceled. Must not wait. */

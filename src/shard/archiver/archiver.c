@@ -1,0 +1,333 @@
+/* archiver.c: opening and closing, the settings, which member writes, and the hold on the journal.
+ *
+ * The leader writes. Another member extends the log up to a limit if
+ *
+ *   - it hears of no leader, because acknowledged writes must reach the archive when the majority is lost;
+ *   - the leader has chosen it as its deputy, for entries that the leader's journal lacks;
+ *   - it is stopping, and has led shortly before. */
+#include "archiver/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/util.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* The defaults of programs/config/table.c. */
+#define INTERVAL_MS      5000u
+#define BASE_INTERVAL_S  86400u
+#define RETENTION_S      604800u
+
+#define LEADERLESS_MS 2500u  /* without a note from a leader */
+#define FORMER_MS     15000u /* longer than a stop takes after the leadership was transferred */
+#define PARTING_MS    10000u /* for the last entries of the previous archive, while the new one waits */
+
+uint64_t archiver_boot_ms(const struct hf_archiver *a)
+{
+    return a->parts.env->boot_ms(a->parts.env);
+}
+
+struct hf_journal *archiver_journal(const struct hf_archiver *a)
+{
+    return hf_consensus_journal(a->parts.consensus);
+}
+
+uint64_t archiver_ready_index(const struct hf_archiver *a)
+{
+    uint64_t applied = hf_state_applied_index(a->parts.state);
+    uint64_t committed = hf_consensus_deliverable_index(a->parts.consensus);
+
+    return applied < committed ? applied : committed;
+}
+
+static bool is_on(const struct hf_archiver *a)
+{
+    return a->policy.url[0] != 0 && !a->is_stopped;
+}
+
+/* ---- who writes ------------------------------------------------------------------------------------ */
+
+static bool is_leaderless(const struct hf_archiver *a)
+{
+    return archiver_boot_ms(a) >= (a->leader_heard_ms > a->role_ms ? a->leader_heard_ms : a->role_ms) + LEADERLESS_MS;
+}
+
+/* The index up to which this node should write; 0 = none. */
+static uint64_t wanted_limit(const struct hf_archiver *a)
+{
+    uint64_t ready = archiver_ready_index(a), limit = 0;
+
+    if (a->led_term != 0)
+        return NO_LIMIT;
+    if (a->drain.done)
+        limit = a->drain.index;
+    else if (is_leaderless(a))
+        limit = ready;
+    else if (a->deputy_id != 0)
+        limit = a->deputy_limit < ready ? a->deputy_limit : ready;
+    return limit > a->progress.archived_index && limit > a->settled_index ? limit : 0;
+}
+
+static void choose_upload(struct hf_archiver *a)
+{
+    uint64_t limit;
+
+    if (a->upload && archiver_boot_ms(a) < a->parting_until_ms)
+        return;
+    if (a->upload && a->parting_until_ms != 0) {
+        HF_LOG_WARN("archive", "the last entries were not written to the previous archive", "error=\"%s\"",
+                    hf_strerror(HF_E_TIMEOUT));
+        archiver_upload_end(a);
+    }
+    a->parting_until_ms = 0;
+    limit = is_on(a) ? wanted_limit(a) : 0;
+    if (a->upload && (limit == 0 || (limit == NO_LIMIT) != (archiver_upload_limit(a->upload) == NO_LIMIT)))
+        archiver_upload_end(a);
+    if (!a->upload && limit != 0)
+        archiver_upload_begin(a, a->policy.url, limit);
+}
+
+/* The last archived entry is kept too, because the next writer compares it with the archive. */
+static void hold_journal(struct hf_archiver *a)
+{
+    uint64_t index = a->progress.archived_index != 0 ? a->progress.archived_index : 1;
+    bool is_needed = (is_on(a) || a->upload) && !a->parts.is_disk_short(a->parts.data);
+
+    hf_consensus_keep_for_archive(a->parts.consensus, is_needed ? index : 0);
+}
+
+static void end_drain(struct hf_archiver *a)
+{
+    void (*done)(void *data) = a->drain.done;
+
+    a->parts.env->timer_stop(a->parts.env, &a->drain.timer);
+    a->drain.done = NULL;
+    if (done)
+        done(a->drain.data);
+}
+
+void archiver_review(struct hf_archiver *a)
+{
+    if (a->is_stopped)
+        return;
+    choose_upload(a);
+    hold_journal(a);
+    if (!is_on(a) && !a->upload)
+        archiver_digests_clear(&a->digests);
+    else if (!hf_timer_is_active(&a->tick))
+        a->parts.env->timer_start(a->parts.env, &a->tick, TICK_MS);
+    if (a->drain.done && (!a->upload || archiver_upload_is_failing(a->upload) ||
+                          (a->led_term != 0 && archiver_upload_index(a->upload) >= a->drain.index)))
+        end_drain(a);
+}
+
+static void on_tick(struct hf_timer *timer)
+{
+    struct hf_archiver *a = timer->data;
+    const struct hf_archiver_progress *p = &a->progress;
+
+    archiver_review(a);
+    archiver_notes_expire(a, !is_on(a));
+    if (!is_on(a))
+        return;
+    /* A base becomes restorable when the log reaches it. */
+    if (a->upload && (a->awaited_index > p->archived_index || p->base_index > p->archived_index))
+        archiver_upload_flush(a->upload);
+    archiver_check_tick(a);
+    archiver_notes_send(a);
+}
+
+bool hf_archiver_awaits(struct hf_archiver *a, uint64_t index)
+{
+    if (!is_on(a) || index < a->progress.archived_index)
+        return false;
+    if (index >= a->awaited_index)
+        a->awaited_index = index + 1;
+    return true;
+}
+
+static void on_drain_timeout(struct hf_timer *timer)
+{
+    struct hf_archiver *a = timer->data;
+
+    HF_LOG_WARN("archive", "the node stops before its last entries are archived", "index=%" PRIu64, a->drain.index);
+    end_drain(a);
+}
+
+void hf_archiver_drain(struct hf_archiver *a, uint64_t timeout_ms, void (*done)(void *data), void *data)
+{
+    bool has_led = a->led_ms != 0 && archiver_boot_ms(a) < a->led_ms + FORMER_MS;
+
+    if (!a->upload && !(is_on(a) && !*a->errors[ACTIVITY_LOG] && (has_led || is_leaderless(a)))) {
+        done(data);
+        return;
+    }
+    a->drain.done = done;
+    a->drain.data = data;
+    a->drain.index = archiver_ready_index(a);
+    a->parts.env->timer_start(a->parts.env, &a->drain.timer, timeout_ms);
+    if (a->upload)
+        archiver_upload_flush(a->upload);
+    archiver_review(a);
+}
+
+/* ---- events ---------------------------------------------------------------------------------------- */
+
+void hf_archiver_on_role(struct hf_archiver *a, uint64_t led_term)
+{
+    if (a->is_stopped || led_term == a->led_term)
+        return;
+    a->role_ms = archiver_boot_ms(a);
+    if (a->led_term != 0)
+        a->led_ms = a->role_ms;
+    if (a->parting_until_ms == 0)
+        archiver_upload_end(a);
+    a->led_term = led_term;
+    a->deputy_id = 0;
+    a->progress.base_done_bytes = a->progress.base_total_bytes = 0;
+    memset(a->followers, 0, sizeof a->followers);
+    if (led_term != 0) { /* the errors were those of another node */
+        memset(a->errors, 0, sizeof a->errors);
+        archiver_check_reset(a);
+    }
+    archiver_review(a);
+}
+
+static void set_url(struct hf_archiver *a, struct hf_slice url)
+{
+    bool is_parting = a->upload && a->led_term != 0 && archiver_upload_index(a->upload) != 0;
+
+    if (hf_slice_eq(url, hf_slice_str(a->policy.url)) || url.len >= sizeof a->policy.url)
+        return;
+    a->since_index = hf_state_applied_index(a->parts.state);
+    (void)hf_state_wall_offset(a->parts.state, &a->since_offset_ms);
+    if (a->parting_until_ms == 0) {
+        archiver_upload_end(a);
+        if (is_parting) {
+            archiver_upload_begin(a, a->policy.url, archiver_ready_index(a));
+            a->parting_until_ms = archiver_boot_ms(a) + PARTING_MS;
+        }
+    }
+    snprintf(a->policy.url, sizeof a->policy.url, "%.*s", (int)url.len, url.len ? (const char *)url.ptr : "");
+    a->progress = (struct hf_archiver_progress){0};
+    a->settled_index = a->awaited_index = a->deputy_id = 0;
+    a->role_ms = archiver_boot_ms(a);
+    memset(a->errors, 0, sizeof a->errors);
+    archiver_check_reset(a);
+    archiver_review(a);
+}
+
+static uint64_t number_or(struct hf_slice value, uint64_t fallback)
+{
+    int64_t n;
+
+    return hf_parse_int64(value, &n) && n >= 0 ? (uint64_t)n : fallback;
+}
+
+void hf_archiver_on_setting(struct hf_archiver *a, struct hf_slice name, struct hf_slice value)
+{
+    if (a->is_stopped)
+        return;
+    if (hf_slice_is(name, "config.archive")) {
+        set_url(a, value);
+        return;
+    }
+    if (hf_slice_is(name, "config.archive-interval"))
+        a->policy.interval_ms = number_or(value, INTERVAL_MS);
+    else if (hf_slice_is(name, "config.archive-base-interval"))
+        a->policy.base_interval_ms = number_or(value, BASE_INTERVAL_S) * 1000;
+    else if (hf_slice_is(name, "config.archive-retention"))
+        a->policy.retention_ms = number_or(value, RETENTION_S) * 1000;
+    else
+        return;
+    if (a->upload)
+        archiver_upload_flush(a->upload);
+    archiver_bases_wake(a->bases);
+}
+
+void hf_archiver_on_commit(struct hf_archiver *a, const struct hf_log_entry *e)
+{
+    if (a->upload)
+        archiver_upload_on_commit(a->upload, e);
+}
+
+static bool is_state_trusted(const struct hf_archiver *a)
+{
+    enum hf_fault_kind kind = hf_integrity_fault(a->parts.integrity)->kind;
+
+    return kind == HF_FAULT_NONE || kind == HF_FAULT_JOURNAL;
+}
+
+void hf_archiver_on_digest(struct hf_archiver *a, uint64_t index, const uint8_t digest[16])
+{
+    if (is_on(a) && is_state_trusted(a))
+        archiver_digests_add(&a->digests, index, digest);
+}
+
+void hf_archiver_on_fault(struct hf_archiver *a)
+{
+    if (!is_state_trusted(a))
+        archiver_digests_clear(&a->digests);
+}
+
+void hf_archiver_on_durable(struct hf_archiver *a, uint64_t index)
+{
+    a->durable_index = index;
+    if (is_on(a))
+        archiver_bases_wake(a->bases);
+}
+
+/* ---- life ------------------------------------------------------------------------------------------ */
+
+struct hf_archiver *hf_archiver_open(const struct hf_archiver_parts *parts, const struct hf_archiver_config *config,
+                                     struct hf_operator_ops *ops)
+{
+    struct hf_archiver *a = hf_calloc(1, sizeof *a);
+
+    a->parts = *parts;
+    a->config = *config;
+    a->policy = (struct policy){.interval_ms = INTERVAL_MS,
+                                .base_interval_ms = BASE_INTERVAL_S * UINT64_C(1000),
+                                .retention_ms = RETENTION_S * UINT64_C(1000)};
+    a->tick = (struct hf_timer){.data = a, .cb = on_tick};
+    a->drain.timer = (struct hf_timer){.data = a, .cb = on_drain_timeout};
+    a->bases = archiver_bases_open(a);
+    ops->archiver = a;
+    ops->archive_status = archiver_reply_status;
+    ops->archive_base = archiver_notes_request_base;
+    /* The state reports its settings later, when the journal may already have been cut. */
+    for (struct hf_reader in = hf_reader(hf_state_settings(parts->state)); hf_reader_left(&in) > 0;) {
+        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
+
+        hf_archiver_on_setting(a, name, value);
+    }
+    return a;
+}
+
+void hf_archiver_stop(struct hf_archiver *a)
+{
+    struct hf_env *env;
+
+    if (!a)
+        return;
+    env = a->parts.env;
+    a->is_stopped = true;
+    env->timer_stop(env, &a->tick);
+    env->timer_stop(env, &a->drain.timer);
+    archiver_upload_end(a);
+    archiver_notes_expire(a, true);
+    archiver_check_stop(a);
+    archiver_bases_stop(a->bases);
+    if (a->executor)
+        env->executor_close(env, a->executor);
+}
+
+void hf_archiver_close(struct hf_archiver *a)
+{
+    if (!a)
+        return;
+    archiver_bases_close(a->bases);
+    archiver_digests_clear(&a->digests);
+    hf_free(a);
+}

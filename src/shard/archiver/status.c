@@ -1,0 +1,130 @@
+/* status.c: errors, the status of the archive, and its form as the reply of HF.ARCHIVE STATUS. */
+#include "archiver/internal.h"
+
+#include "base/log.h"
+
+#include <stdio.h>
+
+static const char *const activity_names[ACTIVITIES] = {"log", "base", "prune", "check"};
+
+void archiver_report(struct hf_archiver *a, enum activity activity, const char *why)
+{
+    const char *name = activity_names[activity];
+    char *error = a->errors[activity], labels[32];
+
+    if (!why) {
+        if (*error)
+            HF_LOG_INFO("archive", "the archive works again", "activity=%s", name);
+        *error = 0;
+        return;
+    }
+    snprintf(labels, sizeof labels, "activity=\"%s\"", name);
+    hf_counter_add(hf_stats_counter(a->parts.stats, "archive_errors_total", labels, "Failed attempts to use the archive"),
+                   1);
+    if (strcmp(error, why) != 0)
+        HF_LOG_WARN("archive", "the archive cannot be used; the attempt is repeated", "activity=%s error=\"%s\"", name,
+                    why);
+    snprintf(error, HF_ARCHIVER_ERROR_BYTES, "%s", why);
+}
+
+int64_t archiver_now_ms(const struct hf_archiver *a)
+{
+    return a->parts.env->wall_ms(a->parts.env) + hf_consensus_clock_offset_ms(a->parts.consensus);
+}
+
+void archiver_update_newest(struct hf_archiver *a)
+{
+    struct hf_archiver_progress *p = &a->progress;
+    bool has_base = p->n_bases != 0 && p->base_index + 1 >= p->run_index;
+
+    if (a->led_term == 0)
+        return;
+    if (has_base && (p->base_index <= p->archived_index || p->newest_index >= p->run_index)) {
+        p->newest_index = p->archived_index;
+        p->newest_ms = p->archived_ms;
+    } else if (p->n_bases != 0 && p->newest_index == 0 && p->base_index < p->gap_first_index) {
+        p->newest_index = p->gap_first_index - 1;
+        p->newest_ms = p->gap_from_ms;
+    }
+}
+
+void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out)
+{
+    struct hf_consensus_status status;
+    uint64_t from;
+
+    memset(out, 0, sizeof *out);
+    if (!*a->policy.url)
+        return;
+    hf_consensus_status(a->parts.consensus, &status);
+    archiver_update_newest(a);
+    snprintf(out->url, sizeof out->url, "%s", a->policy.url);
+    snprintf(out->history, sizeof out->history, "%s", status.incarnation);
+    snprintf(out->key_id, sizeof out->key_id, "%s", a->config.keys ? hf_keys_id(a->config.keys) : "");
+    out->progress = a->progress;
+    out->now_ms = archiver_now_ms(a);
+    out->interval_ms = a->policy.interval_ms;
+    out->base_interval_ms = a->policy.base_interval_ms;
+    from = a->progress.archived_index != 0 ? a->progress.archived_index : a->since_index;
+    out->pending_bytes = hf_journal_bytes_after(archiver_journal(a), from);
+    for (unsigned i = 0; i < ACTIVITY_CHECK && !*out->error; i++)
+        memcpy(out->error, a->errors[i], sizeof out->error);
+    memcpy(out->node_error, a->errors[ACTIVITY_CHECK], sizeof out->node_error);
+}
+
+static void put_status(const struct hf_archiver_status *s, struct hf_reply *out)
+{
+    const struct hf_archiver_progress *p = &s->progress;
+    const struct {
+        const char *name, *text; /* NULL for a number */
+        int64_t number;
+    } rows[] = {
+        {"archive", s->url, 0},
+        {"history", s->history, 0},
+        {"key-id", s->key_id, 0},
+        {"error", s->error, 0},
+        {"node-error", s->node_error, 0},
+        {"now-ms", NULL, s->now_ms},
+        {"newest-index", NULL, (int64_t)p->newest_index},
+        {"newest-ms", NULL, p->newest_ms},
+        {"oldest-index", NULL, (int64_t)p->oldest_index},
+        {"oldest-ms", NULL, p->oldest_ms},
+        {"archived-index", NULL, (int64_t)p->archived_index},
+        {"archived-ms", NULL, p->archived_ms},
+        {"pending-bytes", NULL, (int64_t)s->pending_bytes},
+        {"run-index", NULL, (int64_t)p->run_index},
+        {"gap-first-index", NULL, (int64_t)p->gap_first_index},
+        {"gap-last-index", NULL, (int64_t)p->gap_last_index},
+        {"gap-from-ms", NULL, p->gap_from_ms},
+        {"gap-to-ms", NULL, p->gap_to_ms},
+        {"bases", NULL, (int64_t)p->n_bases},
+        {"base-index", NULL, (int64_t)p->base_index},
+        {"base-ms", NULL, p->base_ms},
+        {"base-bytes", NULL, (int64_t)p->base_bytes},
+        {"base-done-bytes", NULL, (int64_t)p->base_done_bytes},
+        {"base-total-bytes", NULL, (int64_t)p->base_total_bytes},
+        {"bases-requested", NULL, (int64_t)p->bases_requested},
+        {"bases-ended", NULL, (int64_t)p->bases_ended},
+        {"interval-ms", NULL, (int64_t)s->interval_ms},
+        {"base-interval-ms", NULL, (int64_t)s->base_interval_ms},
+    };
+    const uint32_t n = sizeof rows / sizeof rows[0];
+
+    hf_reply_map(out, n);
+    for (uint32_t i = 0; i < n; i++) {
+        hf_reply_bulk_str(out, rows[i].name);
+        if (rows[i].text)
+            hf_reply_bulk_str(out, rows[i].text);
+        else
+            hf_reply_int(out, rows[i].number);
+    }
+}
+
+void archiver_reply_status(void *archiver, struct hf_operation *op)
+{
+    struct hf_archiver_status status;
+
+    hf_archiver_status(archiver, &status);
+    put_status(&status, &op->reply);
+    hf_operation_done(op);
+}

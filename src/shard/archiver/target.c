@@ -1,0 +1,66 @@
+/* target.c: an open archive, and the jobs that use it. */
+#include "archiver/internal.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+
+#define PAUSE_MS_MIN 250u
+#define PAUSE_MS_MAX 4000u /* short enough for the archive to be current again soon after an outage */
+
+struct target *archiver_target_new(const struct hf_archiver *a, const char *url)
+{
+    struct target *t = hf_calloc(1, sizeof *t);
+    struct hf_consensus_status status;
+
+    hf_consensus_status(a->parts.consensus, &status);
+    t->refs = 1;
+    t->archive.keys = a->config.keys;
+    snprintf(t->archive.history, sizeof t->archive.history, "%s", status.incarnation);
+    snprintf(t->url, sizeof t->url, "%s", url);
+    t->fs = a->config.fs ? a->config.fs : a->parts.env->fs;
+    t->config = a->config.objects;
+    t->config.url = t->url;
+    return t;
+}
+
+int archiver_target_open(struct target *t, struct hf_object_call *call)
+{
+    if (atomic_load(&t->is_canceled))
+        return HF_E_CANCELED;
+    if (t->archive.store)
+        return 0;
+    return hf_object_store_open(t->fs, &t->config, &t->archive.store, call->why, sizeof call->why);
+}
+
+struct target *archiver_target_ref(struct target *t)
+{
+    t->refs++;
+    return t;
+}
+
+void archiver_target_unref(struct target *t)
+{
+    if (!t || --t->refs > 0)
+        return;
+    if (t->archive.store)
+        t->archive.store->close(t->archive.store);
+    hf_free(t);
+}
+
+void archiver_submit(struct hf_archiver *a, struct hf_executor **executor, const char *name, struct hf_job *job)
+{
+    struct hf_env *env = a->parts.env;
+    int err = *executor ? 0 : env->executor_open(env, name, executor);
+
+    if (err != 0)
+        hf_fatal("cannot start the thread %s: %s", name, hf_strerror(err));
+    env->executor_submit(env, *executor, job);
+}
+
+uint64_t archiver_back_off(struct backoff *b)
+{
+    b->pause_ms = b->pause_ms == 0 ? PAUSE_MS_MIN : 2 * b->pause_ms < PAUSE_MS_MAX ? 2 * b->pause_ms : PAUSE_MS_MAX;
+    return b->pause_ms;
+}
