@@ -44,7 +44,8 @@ check_dep = dependency('check', required: get_option('tests'))
 
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
-  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher'],
+  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher',
+    'archive'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'inspect'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
@@ -52,7 +53,7 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
     'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
-  'programs': ['config', 'server', 'tool', 'data', 'topics', 'bench', 'dev', 'setup', 'docgen'],
+  'programs': ['config', 'server', 'tool', 'replay', 'data', 'topics', 'bench', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')
@@ -67,7 +68,7 @@ holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, 
     local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, inspect_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
-    config_dep, tls_dep, records_dep, batch_dep, object_dep, threads_dep])
+    config_dep, tls_dep, records_dep, batch_dep, archive_dep, object_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')

@@ -90,7 +90,7 @@ LAYERS = {
         "server": "audit client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
-        "replay": "tool apply archive cipher command entry inspect local object records store topic uv",
+        "replay": "tool apply archive cipher command config entry inspect local object records store topic uv",
         "data": "tool cipher command datadir rdb replay resp inspect object records store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
@@ -132,7 +132,8 @@ PUBLIC = {
     "http": "admin https pages",
 
     "config": "keep",
-    "tool": "cli options secure tools",
+    "tool": "cli local options secure stop times tools",
+    "replay": "moment",
     "data": "backup_file offline",
 }
 # Each library is known to these folders or layers only.

@@ -49,7 +49,7 @@ struct hf_source {
 bool hf_source_is_archive(const char *operand);
 /* Opens the archive and loads the catalogs. Without options->archive, it asks the cluster for its archive and history:
  * `tool` is then required, and hf_tool_default_server must have been called. `out` must not be moved afterwards, and
- * must be closed even after an error. Returns the exit code. */
+ * must be closed even after an error; it then has the catalogs that were readable. Returns the exit code. */
 int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options, struct hf_source *out);
 void hf_source_close(struct hf_source *source);
 /* Prints the histories and their restorable ranges. */
@@ -72,6 +72,8 @@ struct hf_moment {
 bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command);
 /* Whether --at, --index or --before was given. */
 bool hf_moment_is_given(const struct hf_moment_options *options);
+/* Checks the syntax of these options, as hf_source_open does first. Returns the exit code. */
+int hf_moment_check(const struct hf_moment_options *options);
 /* Chooses the history and the moment, by default the latest, and prints them on stderr. Returns the exit code. */
 int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *options, struct hf_moment *out);
 

@@ -1,8 +1,9 @@
 /* local.c: finds the node that the service runs on this machine, and the credentials for it, in the node's own
  * settings. See tools.h. */
+#include "tool/local.h"
+
 #include "base/address.h"
 #include "base/log.h"
-#include "config/config.h"
 #include "tool/tools.h"
 #include "uv/uv_env.h"
 
@@ -33,6 +34,17 @@ static bool load_settings(struct hf_config *c, char *why, size_t why_size)
     }
     hf_log_silence(false);
     return ok;
+}
+
+const struct hf_config *hf_tool_local_settings(void)
+{
+    static struct hf_config config;
+    static bool is_loaded;
+    char why[WHY_BYTES];
+
+    if (!is_loaded && access(HF_SERVICE_SETTINGS, R_OK) == 0)
+        is_loaded = load_settings(&config, why, sizeof why);
+    return is_loaded ? &config : NULL;
 }
 
 /* Whether a node that listens on this address is reached at the default one. */

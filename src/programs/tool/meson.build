@@ -18,6 +18,7 @@ tool_files = files(
   'status.c',
   'targets.c',
   'terminal.c',
+  'times.c',
   'words.c',
 )
 hiredis_tool_dep = dependency('hiredis')

@@ -1,4 +1,5 @@
 /* progress.c: support for long operations: progress on stderr, signal handling and cleanup. See tools.h. */
+#include "tool/stop.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -87,12 +88,12 @@ void hf_tool_progress_end(struct hf_tool_progress *p)
 
 /* ---- stopping ------------------------------------------------------------------------------------------ */
 
-static volatile sig_atomic_t is_stopped; /* a signal handler reaches nothing else */
+static atomic_bool is_stopped; /* a signal handler reaches nothing else */
 
 static void on_signal(int signum)
 {
     (void)signum;
-    is_stopped = 1;
+    is_stopped = true;
 }
 
 void hf_tool_catch_signals(void)
@@ -106,7 +107,12 @@ void hf_tool_catch_signals(void)
 
 bool hf_tool_is_stopped(void)
 {
-    return is_stopped != 0;
+    return is_stopped;
+}
+
+const atomic_bool *hf_tool_stop_flag(void)
+{
+    return &is_stopped;
 }
 
 void hf_tool_remove_database(const char *path)

@@ -1,5 +1,3 @@
-# XXH3 is compiled in (header only): nothing of libxxhash is needed at run time.
-xxhash_dep = dependency('libxxhash', version: '>=0.8.0').partial_dependency(compile_args: true, includes: true)
 disk_lib = static_library('hf_disk', files(
     'bulk_write.c', 'connection.c', 'file.c', 'garbage.c', 'gather.c', 'open.c', 'pace.c', 'recover.c',
     'rewrite_copy.c', 'row.c', 'synced.c', 'tree_node.c', 'vfs.c', 'vfs_pages.c', 'vfs_prints.c', 'vfs_system.c',

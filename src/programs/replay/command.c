@@ -1,0 +1,46 @@
+/* command.c: `holdfast archive`, which finds and calls its subcommand. */
+#include "replay/subcommands.h"
+
+#include "tool/options.h"
+
+static const struct {
+    const char *name, *summary;
+    int (*run)(struct hf_tool *tool, int argc, char **argv);
+} subcommands[] = {
+    {"list", "print the moments that can be restored", hf_archive_list_command},
+};
+#define N_SUBCOMMANDS (sizeof subcommands / sizeof subcommands[0])
+
+static void print_usage(FILE *to)
+{
+    fprintf(to, "usage: holdfast archive SUBCOMMAND [options]\n\n"
+                "The archive is the continuous backup that `CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX` enables.\n"
+                "See also `holdfast archive SUBCOMMAND --help`, and holdfast log, restore and import.\n\n");
+    for (size_t i = 0; i < N_SUBCOMMANDS; i++)
+        fprintf(to, "  %-8s  %s\n", subcommands[i].name, subcommands[i].summary);
+}
+
+static void print_help(void)
+{
+    print_usage(stdout);
+    printf("\n%s", hf_tool_options_help);
+}
+
+int hf_tool_archive(struct hf_tool *tool, int argc, char **argv)
+{
+    static char name[32];
+    int at = hf_options_read(tool, NULL, argc, argv, 1);
+
+    if (at == argc)
+        print_usage(stderr);
+    if (at < 0 || at == argc)
+        return HF_TOOL_USAGE;
+    for (size_t i = 0; i < N_SUBCOMMANDS; i++) {
+        if (strcmp(argv[at], subcommands[i].name) != 0)
+            continue;
+        snprintf(name, sizeof name, "archive %s", subcommands[i].name);
+        argv[at] = name;
+        return subcommands[i].run(tool, argc - at, argv + at);
+    }
+    return hf_options_unknown(argc, argv, at, print_help);
+}

@@ -1,0 +1,136 @@
+/* list.c: `holdfast archive list`, which prints the catalogs of an archive. */
+#include "replay/subcommands.h"
+
+#include "base/json.h"
+#include "base/util.h"
+#include "replay/moment.h"
+#include "tool/times.h"
+
+#include <inttypes.h>
+
+static void print_help(void)
+{
+    printf("usage: holdfast archive list [ARCHIVE] [--json] [options]\n\n"
+           "Prints the histories of an archive: the moments that can be restored, the bases, gaps, and missing\n"
+           "objects. ARCHIVE is a directory or s3://BUCKET/PREFIX; the default is the archive and the history of the\n"
+           "cluster. Only listings and a few headers are read: `holdfast archive verify` reads everything.\n"
+           "The exit status is 1 if an object is missing or damaged.\n\n%s%s",
+           hf_source_options_help, hf_tool_options_help);
+}
+
+static void print_catalog(const struct hf_archive_catalog *c, FILE *to)
+{
+    char first[HF_TIME_SIZE], last[HF_TIME_SIZE], size[32];
+
+    hf_tool_format_bytes(size, sizeof size, c->bytes);
+    fprintf(to, "history %s: %" PRIu64 " objects, %s%s\n", c->archive.history, c->n_objects, size,
+            c->is_encrypted ? ", encrypted" : "");
+    if (c->n_ranges == 0)
+        fprintf(to, "  restorable  nothing: there is no complete base\n");
+    for (const struct hf_archive_range *r = c->ranges; r && r < c->ranges + c->n_ranges; r++)
+        fprintf(to, "  restorable  %s to %s, index %" PRIu64 " to %" PRIu64 "\n", hf_time_format(r->first_ms, first),
+                hf_time_format(r->last_ms, last), r->first_index, r->last_index);
+    for (size_t i = 0; i < c->n_bases; i++) {
+        hf_tool_format_bytes(size, sizeof size, c->bases[i].stored_bytes);
+        fprintf(to, "  base        %s, index %" PRIu64 ", %s\n", hf_time_format(c->bases[i].time_ms, first),
+                c->bases[i].index, size);
+    }
+    for (size_t i = 0; i < c->n_problems; i++)
+        fprintf(to, "  %-10s  %s\n", c->problems[i].rc == 0 ? "gap" : "error", c->problems[i].text);
+    if (c->n_unlisted_problems > 0)
+        fprintf(to, "  error       there are more problems, which are not listed\n");
+}
+
+void hf_source_print(const struct hf_source *source, FILE *to)
+{
+    for (size_t i = 0; i < source->n_catalogs; i++)
+        print_catalog(&source->catalogs[i], to);
+}
+
+/* ---- JSON ---------------------------------------------------------------------------------------------- */
+
+static void put_time(struct hf_buf *out, const char *name, int64_t ms)
+{
+    char text[HF_TIME_SIZE];
+
+    hf_json_member(out, name, hf_time_format(ms, text), HF_JSON_TOOL);
+}
+
+static void put_problems(struct hf_buf *out, const struct hf_archive_catalog *c, bool wants_gaps)
+{
+    hf_buf_printf(out, "],\"%s\":[", wants_gaps ? "gaps" : "errors");
+    for (size_t i = 0, n = 0; i < c->n_problems; i++) {
+        if ((c->problems[i].rc == 0) != wants_gaps)
+            continue;
+        if (n++ > 0)
+            hf_buf_put_u8(out, ',');
+        hf_json_string(out, hf_slice_str(c->problems[i].text), HF_JSON_TOOL);
+    }
+}
+
+static void put_catalog(struct hf_buf *out, const struct hf_archive_catalog *c)
+{
+    char digest[33];
+
+    hf_buf_printf(out,
+                  "{\"history\":\"%s\",\"encrypted\":%s,\"objects\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ranges\":[",
+                  c->archive.history, c->is_encrypted ? "true" : "false", c->n_objects, c->bytes);
+    for (size_t i = 0; i < c->n_ranges; i++) {
+        hf_buf_printf(out, "%s{\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64, i > 0 ? "," : "",
+                      c->ranges[i].first_index, c->ranges[i].last_index);
+        put_time(out, "first_time", c->ranges[i].first_ms);
+        put_time(out, "last_time", c->ranges[i].last_ms);
+        hf_buf_put_u8(out, '}');
+    }
+    hf_buf_printf(out, "],\"bases\":[");
+    for (size_t i = 0; i < c->n_bases; i++) {
+        hf_format_hex(digest, c->bases[i].digest, sizeof c->bases[i].digest);
+        hf_buf_printf(out, "%s{\"index\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\"", i > 0 ? "," : "",
+                      c->bases[i].index, c->bases[i].stored_bytes, digest);
+        put_time(out, "time", c->bases[i].time_ms);
+        hf_buf_put_u8(out, '}');
+    }
+    put_problems(out, c, true);
+    put_problems(out, c, false);
+    hf_buf_printf(out, "]}");
+}
+
+static void print_json(const struct hf_source *source)
+{
+    struct hf_buf out = {0};
+
+    hf_buf_put_u8(&out, '{');
+    hf_json_member(&out, "archive", source->url, HF_JSON_TOOL);
+    hf_buf_printf(&out, ",\"histories\":[");
+    for (size_t i = 0; i < source->n_catalogs; i++) {
+        if (i > 0)
+            hf_buf_put_u8(&out, ',');
+        put_catalog(&out, &source->catalogs[i]);
+    }
+    hf_buf_printf(&out, "]}\n");
+    fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+}
+
+int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv)
+{
+    struct hf_moment_options o = {0};
+    const struct hf_option options[] = {HF_SOURCE_OPTIONS(&o), {0}};
+    struct hf_source source;
+    int code = HF_TOOL_USAGE;
+
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &o.archive, 1, &code) ||
+        (!o.archive && !hf_tool_default_server(tool)))
+        return code;
+    code = hf_source_open(tool, &o, &source);
+    if (source.n_catalogs > 0 && tool->style == HF_TOOL_JSON)
+        print_json(&source);
+    else
+        hf_source_print(&source, stdout);
+    for (size_t i = 0; i < source.n_catalogs; i++)
+        for (size_t k = 0; k < source.catalogs[i].n_problems; k++)
+            if (source.catalogs[i].problems[k].rc != 0)
+                code = HF_TOOL_FAILED;
+    hf_source_close(&source);
+    return code;
+}

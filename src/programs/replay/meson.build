@@ -1,0 +1,6 @@
+tool_files += files(
+  'command.c',
+  'list.c',
+  'moment.c',
+  'source.c',
+)

@@ -1,0 +1,203 @@
+/* moment.c: resolves --at, --index and --before to a history, a base and an entry. See moment.h. */
+#include "replay/moment.h"
+
+#include "base/util.h"
+#include "tool/times.h"
+
+#include <inttypes.h>
+
+const char hf_moment_options_help[] =
+    "      --at TIME               the state at this time: '10m ago', 14:30, '2026-03-01 14:30:05' (local time) or\n"
+    "                              2026-03-01T14:30:05Z. Default: the latest state\n"
+    "      --index N[.K]           the state after entry N, or after its command K, as `holdfast log` prints them\n"
+    "      --before N[.K]          the state before that entry or command\n";
+
+struct target {
+    enum { LATEST, TIME, INDEX } kind;
+    int64_t time_ms;
+    uint64_t index;
+    uint32_t command; /* K, or 0 */
+    bool is_before;
+};
+
+bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command)
+{
+    size_t n = strcspn(text, ".");
+    int64_t i, k = 0;
+
+    if (!hf_parse_int64(hf_slice(text, n), &i) || i < 1)
+        return false;
+    if (text[n] && (!hf_parse_int64(hf_slice_str(text + n + 1), &k) || k < 1 || k > HF_ENTRY_COMMANDS_MAX))
+        return false;
+    *index = (uint64_t)i;
+    *command = (uint32_t)k;
+    return true;
+}
+
+bool hf_moment_is_given(const struct hf_moment_options *options)
+{
+    return options->at || options->index || options->before;
+}
+
+static bool parse_target(const struct hf_moment_options *o, bool is_quiet, struct target *t)
+{
+    const char *position = o->index ? o->index : o->before;
+
+    *t = (struct target){.kind = o->at ? TIME : position ? INDEX : LATEST, .is_before = o->before != NULL};
+    if ((o->at != NULL) + (o->index != NULL) + (o->before != NULL) > 1) {
+        fprintf(stderr, "holdfast: --at, --index and --before exclude each other\n");
+        return false;
+    }
+    if (position && !hf_moment_parse_position(position, &t->index, &t->command)) {
+        fprintf(stderr, "holdfast: %s must be an index such as 1520 or a position such as 1520.3, not '%s'\n",
+                o->index ? "--index" : "--before", position);
+        return false;
+    }
+    if (t->is_before && t->command <= 1) /* the same as after the previous entry */
+        *t = (struct target){.kind = INDEX, .index = t->index - 1};
+    return !o->at || hf_time_option("--at", o->at, is_quiet, &t->time_ms);
+}
+
+int hf_moment_check(const struct hf_moment_options *options)
+{
+    struct target t;
+
+    return parse_target(options, true, &t) ? HF_TOOL_OK : HF_TOOL_USAGE;
+}
+
+/* The end of the log, even if it cannot be restored: an older state must not pass for the latest. */
+static uint64_t latest_index(const struct hf_archive_catalog *c)
+{
+    uint64_t index = c->n_ranges > 0 ? c->ranges[c->n_ranges - 1].last_index : 0;
+
+    if (c->n_spans > 0 && c->spans[c->n_spans - 1].last_index > index)
+        index = c->spans[c->n_spans - 1].last_index;
+    return c->head.index > index ? c->head.index : index;
+}
+
+/* Returns HF_E_AGAIN if the history does not have the moment. out->base is NULL if it has, but cannot restore it. */
+static int locate(const struct hf_archive_catalog *c, const struct target *t, struct hf_moment *out,
+                  struct hf_object_call *call)
+{
+    int rc = 0;
+
+    *out = (struct hf_moment){.catalog = c, .index = t->index, .n_commands = HF_MOMENT_ALL_COMMANDS};
+    if (t->kind == LATEST)
+        out->index = latest_index(c);
+    else if (t->kind == TIME)
+        rc = hf_archive_index_at(c, t->time_ms, &out->index, call);
+    if (rc != 0 && rc != HF_E_AGAIN)
+        return rc;
+    /* A part of an entry needs a base that precedes the entry. */
+    if (rc == 0 && hf_archive_base_for(c, out->index))
+        out->base = hf_archive_base_for(c, out->index - (t->command > 0));
+    if (out->base || (c->n_ranges > 0 && out->index >= c->ranges[0].first_index &&
+                      (t->kind == LATEST || out->index + (rc != 0) <= latest_index(c))))
+        return 0;
+    return HF_E_AGAIN;
+}
+
+/* Reads the entry for its time and its number of commands. */
+static int read_entry(struct hf_source *source, const struct target *t, struct hf_moment *m)
+{
+    struct hf_entry_header header = {0};
+    struct hf_archive_reader *reader;
+    struct hf_archive_entry e;
+    int rc;
+
+    m->time_ms = m->base->time_ms;
+    if (m->index == m->base->index)
+        return HF_TOOL_OK;
+    reader = hf_archive_reader_open(m->catalog, m->index, m->index, &source->call);
+    rc = hf_archive_reader_next(reader, &e);
+    if (rc == 1) {
+        m->time_ms = e.time_ms;
+        if (e.entry->type != HF_ENTRY_COMMAND || hf_entry_peek(&header, hf_slice(e.entry->data, e.entry->len)) != 0)
+            header.count = 0;
+    }
+    hf_archive_reader_close(reader);
+    if (rc != 1) {
+        fprintf(stderr, "holdfast: cannot read entry %" PRIu64 ": %s\n", m->index, source->call.why);
+        return HF_TOOL_FAILED;
+    }
+    if (t->command > header.count) {
+        fprintf(stderr, "holdfast: entry %" PRIu64 " has no command %" PRIu32 ": it has %u\n", m->index, t->command,
+                header.count);
+        return HF_TOOL_FAILED;
+    }
+    if (t->command > 0 && t->command - t->is_before < header.count)
+        m->n_commands = t->command - t->is_before;
+    return HF_TOOL_OK;
+}
+
+static void explain_absence(const struct hf_source *source, const struct target *t)
+{
+    const struct hf_archive_catalog *c = &source->catalogs[source->n_catalogs - 1];
+    const struct hf_archive_range *last = c->n_ranges > 0 ? &c->ranges[c->n_ranges - 1] : NULL;
+    char time[HF_TIME_SIZE];
+
+    if (t->kind == INDEX)
+        fprintf(stderr, "holdfast: the state %s index %" PRIu64 " cannot be restored from this archive\n",
+                t->command > 0 ? "inside" : "at", t->index);
+    else if (t->kind == TIME)
+        fprintf(stderr, "holdfast: the state at %s cannot be restored from this archive\n",
+                hf_time_format(t->time_ms, time));
+    else if (last)
+        fprintf(stderr, "holdfast: the latest state cannot be restored; choose an earlier one with --index or --at\n");
+    else
+        fprintf(stderr, "holdfast: the archive has no complete base, so nothing can be restored from it\n");
+    if (last && t->kind == TIME && t->time_ms > last->last_ms && last->last_index == latest_index(c))
+        fprintf(stderr, "holdfast: the archive is complete only up to %s; omit --at for its latest state\n",
+                hf_time_format(last->last_ms, time));
+    hf_source_print(source, stderr);
+}
+
+static void print_moment(const struct hf_moment *m)
+{
+    char time[HF_TIME_SIZE];
+
+    fprintf(stderr, "history %s: the state after %s %" PRIu64, m->catalog->archive.history,
+            m->n_commands == HF_MOMENT_ALL_COMMANDS ? "entry" : "command", m->index);
+    if (m->n_commands != HF_MOMENT_ALL_COMMANDS)
+        fprintf(stderr, ".%" PRIu32, m->n_commands);
+    fprintf(stderr, " of %s, from the base at index %" PRIu64 "\n", hf_time_format(m->time_ms, time), m->base->index);
+}
+
+int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *options, struct hf_moment *out)
+{
+    size_t n_found = 0;
+    struct target t;
+    int code;
+
+    if (!parse_target(options, options->is_quiet, &t))
+        return HF_TOOL_USAGE;
+    *out = (struct hf_moment){0};
+    for (size_t i = 0; i < source->n_catalogs; i++) {
+        struct hf_moment m;
+        int rc = locate(&source->catalogs[i], &t, &m, &source->call);
+
+        if (rc != 0 && rc != HF_E_AGAIN) {
+            fprintf(stderr, "holdfast: %s\n", source->call.why);
+            return HF_TOOL_FAILED;
+        }
+        if (rc == 0 && n_found++ == 0)
+            *out = m;
+    }
+    if (n_found > 1) {
+        fprintf(stderr, "holdfast: %zu histories of the archive contain that moment; select one with --history\n",
+                n_found);
+        hf_source_print(source, stderr);
+        return HF_TOOL_FAILED;
+    }
+    if (!out->base) {
+        explain_absence(source, &t);
+        return HF_TOOL_FAILED;
+    }
+    for (size_t i = 0; i < out->catalog->n_problems; i++)
+        if (out->catalog->problems[i].rc != 0)
+            fprintf(stderr, "holdfast: warning: %s\n", out->catalog->problems[i].text);
+    code = read_entry(source, &t, out);
+    if (code == HF_TOOL_OK && !options->is_quiet)
+        print_moment(out);
+    return code;
+}

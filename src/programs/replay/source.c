@@ -1,0 +1,289 @@
+/* source.c: finds and opens the archive that a subcommand reads. See moment.h. */
+#include "replay/moment.h"
+
+#include "base/mem.h"
+#include "tool/local.h"
+#include "tool/stop.h"
+#include "uv/uv_env.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define RETRY_FIRST_MS  100
+#define RETRY_MS_MAX    5000
+#define RETRIES_AT_OPEN 3  /* a wrong address should be reported soon */
+#define RETRIES         16 /* about a minute */
+
+const char hf_source_options_help[] =
+    "      --history NAME          the history to read, if the archive has several; a prefix is enough\n"
+    "      --key-file FILE         the keys of encrypted data (or HOLDFAST_ARCHIVE_KEY_FILE)\n"
+    "      --endpoint URL          the service for s3:// (or HOLDFAST_ARCHIVE_ENDPOINT, AWS_ENDPOINT_URL)\n"
+    "      --region NAME           its region (or HOLDFAST_ARCHIVE_REGION, AWS_REGION)\n"
+    "      --archive-ca-file FILE  trusted CA certificates for it (or HOLDFAST_ARCHIVE_CA_FILE, AWS_CA_BUNDLE)\n"
+    "                              Credentials: HOLDFAST_ARCHIVE_ACCESS_KEY and HOLDFAST_ARCHIVE_SECRET_KEY, or\n"
+    "                              AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Defaults: " HF_SERVICE_SETTINGS "\n";
+
+/* What the cluster reports. All are NULL if it was not asked. */
+struct cluster {
+    char *archive, *history, *endpoint, *region;
+};
+
+static bool is_url(const char *text)
+{
+    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ3");
+
+    return n > 0 && strncmp(text + n, "://", 3) == 0;
+}
+
+/* Cuts a history from the end of a URL or an absolute path. */
+static void split_history(char *url, char history[HF_ARCHIVE_HISTORY_SIZE])
+{
+    size_t n = strlen(url);
+    char *slash;
+
+    while (n > 1 && url[n - 1] == '/' && url[n - 2] != ':')
+        url[--n] = 0;
+    slash = strrchr(url, '/');
+    *history = 0;
+    if (!slash || (slash > url && slash[-1] == '/') || !hf_archive_is_history(hf_slice_str(slash + 1)))
+        return;
+    memcpy(history, slash + 1, HF_ARCHIVE_HISTORY_SIZE);
+    slash[slash == url] = 0;
+}
+
+bool hf_source_is_archive(const char *operand)
+{
+    DIR *dir = opendir(operand);
+    const struct dirent *item;
+    bool is_archive = is_url(operand);
+
+    while (dir && !is_archive && (item = readdir(dir)) != NULL) /* the last three are in a history */
+        is_archive = hf_archive_is_history(hf_slice_str(item->d_name)) || strcmp(item->d_name, "head") == 0 ||
+                     strcmp(item->d_name, "parts") == 0 || strcmp(item->d_name, "probe") == 0;
+    if (dir)
+        closedir(dir);
+    return is_archive;
+}
+
+/* ---- settings ------------------------------------------------------------------------------------------ */
+
+static char *ask_setting(struct hf_tool *tool, const char *name)
+{
+    redisReply *reply = redisCommand(tool->link, "CONFIG GET %s", name);
+    char *value = hf_strdup(reply && reply->type != REDIS_REPLY_ERROR ? hf_tool_text(reply, name) : "");
+
+    freeReplyObject(reply);
+    return value;
+}
+
+static int ask_cluster(struct hf_tool *tool, struct cluster *out)
+{
+    int code = HF_TOOL_FAILED;
+    redisReply *reply;
+
+    if (!tool->link && !hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    reply = redisCommand(tool->link, "HF.ARCHIVE STATUS");
+    if (!reply || reply->type == REDIS_REPLY_ERROR) {
+        fprintf(stderr, "holdfast: cannot ask %s for its archive: %s\n", tool->link_server,
+                reply ? reply->str : hf_tool_trouble(tool->link));
+    } else if (!*hf_tool_text(reply, "archive")) {
+        fprintf(stderr, "holdfast: the cluster at %s has no archive; to read another one, give its directory or URL\n",
+                tool->link_server);
+    } else {
+        out->archive = hf_strdup(hf_tool_text(reply, "archive"));
+        out->history = hf_strdup(hf_tool_text(reply, "history"));
+        out->endpoint = ask_setting(tool, "archive-endpoint");
+        out->region = ask_setting(tool, "archive-region");
+        code = HF_TOOL_OK;
+    }
+    freeReplyObject(reply);
+    return code;
+}
+
+/* The first of the arguments that is neither NULL nor empty, or NULL. */
+#define FIRST_OF(...) first_of((const char *[]){__VA_ARGS__}, sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *))
+static const char *first_of(const char *const *values, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (values[i] && *values[i])
+            return values[i];
+    return NULL;
+}
+
+static int open_store(struct hf_source *s, const struct hf_moment_options *o, const struct cluster *cluster)
+{
+    const char *key_file = FIRST_OF(o->key_file, getenv("HOLDFAST_ARCHIVE_KEY_FILE"), NULL);
+    struct hf_object_config c = {
+        .url = s->url,
+        .endpoint = FIRST_OF(o->endpoint, getenv("HOLDFAST_ARCHIVE_ENDPOINT"), getenv("AWS_ENDPOINT_URL_S3"),
+                             getenv("AWS_ENDPOINT_URL"), cluster->endpoint, NULL),
+        .region = FIRST_OF(o->region, getenv("HOLDFAST_ARCHIVE_REGION"), cluster->region, getenv("AWS_REGION"),
+                           getenv("AWS_DEFAULT_REGION"), NULL),
+        .ca_file = FIRST_OF(o->ca_file, getenv("HOLDFAST_ARCHIVE_CA_FILE"), getenv("AWS_CA_BUNDLE"), NULL),
+        .access_key = FIRST_OF(getenv("HOLDFAST_ARCHIVE_ACCESS_KEY")),
+        .secret_key = getenv("HOLDFAST_ARCHIVE_SECRET_KEY"),
+    };
+    char why[HF_WHY_BYTES];
+
+    if (!c.access_key && FIRST_OF(getenv("AWS_ACCESS_KEY_ID"))) {
+        c.access_key = getenv("AWS_ACCESS_KEY_ID");
+        c.secret_key = getenv("AWS_SECRET_ACCESS_KEY");
+        c.session_token = getenv("AWS_SESSION_TOKEN");
+    } else if (!c.access_key) {
+        c.access_key = NULL;
+        c.secret_key = NULL;
+    }
+    hf_uv_fs_init(&s->fs);
+    if ((key_file && hf_keys_read(key_file, &s->keys, why, sizeof why) != 0) ||
+        hf_object_store_open(&s->fs, &c, &s->store, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return HF_TOOL_FAILED;
+    }
+    return HF_TOOL_OK;
+}
+
+/* ---- histories ----------------------------------------------------------------------------------------- */
+
+static bool wait_to_retry(unsigned n, unsigned n_max, int rc)
+{
+    int ms = n < 8 ? RETRY_FIRST_MS << (n - 1) : RETRY_MS_MAX;
+
+    if (n > n_max || rc == HF_E_PERM || rc == HF_E_INVALID || hf_tool_is_stopped())
+        return false;
+    (void)poll(NULL, 0, ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX);
+    return true;
+}
+
+static bool retry_at_open(unsigned n, int rc, const char *why)
+{
+    (void)why;
+    return rc != HF_E_TIMEOUT && wait_to_retry(n, RETRIES_AT_OPEN, rc);
+}
+
+static bool retry(unsigned n, int rc, const char *why)
+{
+    if (n == RETRIES_AT_OPEN)
+        fprintf(stderr, "holdfast: %s; trying again\n", why);
+    return wait_to_retry(n, RETRIES, rc);
+}
+
+static int64_t last_time(const struct hf_archive_catalog *c)
+{
+    return c->n_ranges > 0 ? c->ranges[c->n_ranges - 1].last_ms : c->head.complete_ms;
+}
+
+static int compare_catalogs(const void *a, const void *b)
+{
+    return (last_time(a) > last_time(b)) - (last_time(a) < last_time(b));
+}
+
+static int load_catalogs(struct hf_source *s, struct hf_archive a, struct hf_slice names, const char *wanted)
+{
+    size_t n = names.len / HF_ARCHIVE_HISTORY_SIZE, n_failed = 0;
+
+    s->catalogs = hf_calloc(n + 1, sizeof *s->catalogs);
+    for (size_t i = 0; i < n; i++) {
+        struct hf_archive_catalog *c = &s->catalogs[s->n_catalogs];
+        int rc;
+
+        memcpy(a.history, names.ptr + i * HF_ARCHIVE_HISTORY_SIZE, sizeof a.history);
+        if (wanted && strncasecmp(a.history, wanted, strlen(wanted)) != 0)
+            continue;
+        rc = hf_archive_catalog_load(&a, c, &s->call);
+        if (rc == 0 && (c->n_objects > 0 || c->has_head || c->n_problems > 0)) { /* not only a probe */
+            s->n_catalogs++;
+            continue;
+        }
+        hf_archive_catalog_free(c);
+        if (rc == 0)
+            continue;
+        n_failed++;
+        fprintf(stderr, "holdfast: %s%s\n", s->call.why, rc == HF_E_LOCKED && !a.keys ? " (use --key-file)" : "");
+        if (!hf_archive_is_permanent(rc))
+            return HF_TOOL_FAILED;
+    }
+    qsort(s->catalogs, s->n_catalogs, sizeof *s->catalogs, compare_catalogs);
+    if (n_failed > 0 && s->n_catalogs > 0)
+        fprintf(stderr, "holdfast: other histories of the archive are readable; select one with --history\n");
+    else if (n_failed == 0 && s->n_catalogs == 0 && wanted)
+        fprintf(stderr, "holdfast: %s contains nothing of history %s\n", s->url, wanted);
+    else if (n_failed == 0 && s->n_catalogs == 0)
+        fprintf(stderr, "holdfast: %s contains no archive\n", s->url);
+    return n_failed == 0 && s->n_catalogs > 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+static int open_archive(struct hf_source *s, const struct hf_moment_options *o, const struct cluster *cluster)
+{
+    const char *operand = o->archive ? o->archive : cluster->archive;
+    char history[HF_ARCHIVE_HISTORY_SIZE] = "", *path = is_url(operand) ? NULL : realpath(operand, NULL);
+    struct hf_buf names = {0};
+    struct hf_archive a;
+    int code;
+
+    if (!is_url(operand) && !path) {
+        fprintf(stderr, "holdfast: cannot open the archive %s%s: %s\n", operand, o->archive ? "" : " on this machine",
+                hf_strerror(hf_err_from_errno(errno)));
+        return HF_TOOL_FAILED;
+    }
+    s->url = hf_strdup(path ? path : operand);
+    free(path);
+    if (o->archive)
+        split_history(s->url, history);
+    if (*history && o->history && strncasecmp(history, o->history, strlen(o->history)) != 0) {
+        fprintf(stderr, "holdfast: --history %s contradicts the history at the end of the archive's name\n",
+                o->history);
+        return HF_TOOL_USAGE;
+    }
+    code = open_store(s, o, cluster);
+    if (code != HF_TOOL_OK)
+        return code;
+    /* Whoever names a key expects authenticated data. A default key must not hide a history that is not encrypted. */
+    a = (struct hf_archive){.store = s->store,
+                            .keys = s->keys,
+                            .allows_plain = !o->key_file,
+                            .may_prefetch = true,
+                            .should_retry = retry_at_open};
+    if (hf_archive_histories(&a, &names, &s->call) == 0) {
+        a.should_retry = retry;
+        code = load_catalogs(s, a, hf_buf_slice(&names), FIRST_OF(history, o->history, cluster->history));
+    } else {
+        fprintf(stderr, "holdfast: cannot read the archive: %s\n", s->call.why);
+        code = HF_TOOL_FAILED;
+    }
+    hf_buf_free(&names);
+    return code;
+}
+
+int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options, struct hf_source *out)
+{
+    struct cluster cluster = {0};
+    int code;
+
+    *out = (struct hf_source){.call.is_canceled = hf_tool_stop_flag()};
+    code = hf_moment_check(options);
+    if (code == HF_TOOL_OK && !options->archive)
+        code = ask_cluster(tool, &cluster);
+    if (code == HF_TOOL_OK)
+        code = open_archive(out, options, &cluster);
+    hf_free(cluster.archive);
+    hf_free(cluster.history);
+    hf_free(cluster.endpoint);
+    hf_free(cluster.region);
+    return code;
+}
+
+void hf_source_close(struct hf_source *source)
+{
+    for (size_t i = 0; i < source->n_catalogs; i++)
+        hf_archive_catalog_free(&source->catalogs[i]);
+    hf_free(source->catalogs);
+    if (source->store)
+        source->store->close(source->store);
+    hf_keys_free(source->keys);
+    hf_free(source->url);
+    *source = (struct hf_source){0};
+}
