@@ -148,6 +148,19 @@ def test_a_restored_cluster_deletes_other_objects_only_after_adoption():
         assert not objects_in(tier)
 
 
+def test_a_backup_reads_remote_segments_that_are_deleted_meanwhile():
+    with tempfile.TemporaryDirectory() as tier, Cluster(1, extra=["--commit-interval", "50", "--tier-url", tier]) as c:
+        node = c.nodes[0]
+        create_tiered(c, "local.retention.bytes", 16000)
+        produce(node, 0, 24)
+        wait_states(node, "remote", "remote", "uploaded")
+        wait_for("the files to go", lambda: files_of(node) == {3})
+        backup = as_map(node.call("HF.BACKUP", "START", "RECORDS", "ALL"))
+        node.call("HF.TOPIC", "DELETE", "t")
+        blocks = node.call("HF.BACKUP", "READ", backup["id"], backup["bytes"], backup["record-bytes"])
+        assert all(value(offset) in blocks for offset in range(24))
+
+
 def test_a_tier_must_be_configured():
     with Cluster(1) as c:
         node = c.nodes[0]

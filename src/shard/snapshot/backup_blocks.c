@@ -3,6 +3,8 @@
  * memory. Blocks are read like those of a fetch, so they are checked, and may come from the tier. */
 #include "snapshot/internal.h"
 
+#include "records/remote.h"
+
 #include <stdio.h>
 
 struct page_start {
@@ -114,6 +116,17 @@ static void on_loaded(struct hf_records_read *read)
     go_on(r);
 }
 
+static const struct hf_segment *remote_segment(const struct hf_block_list *list, uint64_t id)
+{
+    const struct hf_segment *segments = (const void *)list->remote.data;
+
+    for (size_t i = 0; i < list->remote.len / sizeof(*segments); i++) {
+        if (segments[i].id == id)
+            return &segments[i];
+    }
+    return NULL;
+}
+
 static void load_at(struct hf_snapshot_reader *r, uint64_t offset)
 {
     const struct hf_block *first = r->list.blocks, *end = first + r->list.n;
@@ -123,10 +136,10 @@ static void load_at(struct hf_snapshot_reader *r, uint64_t offset)
     hf_buf_free(&r->loaded);
     for (r->loaded_start = r->list_start; r->loaded_start + first->length <= offset; first++)
         r->loaded_start += first->length;
-    for (; first + n < end && bytes < HF_COPY_READ_BYTES_MAX; n++)
+    for (; first + n < end && first[n].segment == first->segment && bytes < HF_COPY_READ_BYTES_MAX; n++)
         bytes += first[n].length;
     r->loading = (struct hf_records_read){.data = r, .blocks = first, .n = n, .cb = on_loaded};
-    hf_records_read(r->s->config.records, &r->loading);
+    hf_records_read_remote(r->s->config.records, &r->loading, remote_segment(&r->list, first->segment));
 }
 
 /* r->n of r->got bytes are in the buffer. */

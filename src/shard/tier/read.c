@@ -109,6 +109,10 @@ static void on_segment(void *data, bool is_valid)
 
     if (r->open == run)
         r->open = NULL;
+    if (!run->is_found && run->reads[0]->known) {
+        run->segment = *run->reads[0]->known;
+        run->is_found = true;
+    }
     if (!is_valid || atomic_load(&r->tier->is_stopped)) {
         abandon_run(run, HF_E_CANCELED);
     } else if (!run->is_found) {

@@ -10,6 +10,7 @@
 void hf_block_list_free(struct hf_block_list *list)
 {
     hf_free(list->blocks);
+    hf_buf_free(&list->remote);
     list->blocks = NULL;
     list->n = 0;
 }
@@ -76,6 +77,8 @@ static int read_page(struct hf_block_list *list, struct show_items *items, struc
         if (kind == HF_SEGMENT_ITEM_SEGMENT && segment.place == HF_SEGMENT_REMOTE && !list->with_remote) {
             list->n_remote++;
             rc = show_items_start(items, HF_TYPE_STREAM, table, segment.id + 1);
+        } else if (kind == HF_SEGMENT_ITEM_SEGMENT && segment.place == HF_SEGMENT_REMOTE) {
+            hf_buf_put(&list->remote, &segment, sizeof segment);
         } else if (kind == HF_SEGMENT_ITEM_BLOCK &&
                    (block.segment > list->segment || block.position >= list->position)) {
             if (list->n == list->n_max) {
@@ -99,6 +102,7 @@ static int list_blocks(struct hf_block_list *list, const struct refusal *r)
 
     list->n = 0;
     list->n_remote = 0;
+    list->remote.len = 0;
     if (err == 0) {
         rc = read_table_row(r->db, facts.key_seed, &table);
         if (rc == SQLITE_OK && table.len != 0) {

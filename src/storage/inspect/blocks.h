@@ -16,7 +16,8 @@ struct hf_block_list {
     /* The last page, in the order of segment and position. */
     struct hf_block *blocks;
     uint32_t n;
-    uint64_t n_remote; /* segments that it has left out */
+    uint64_t n_remote;    /* segments that it has left out */
+    struct hf_buf remote; /* with_remote: a struct hf_segment for each REMOTE segment of the page */
     bool is_last;
 };
 void hf_block_list_free(struct hf_block_list *list);

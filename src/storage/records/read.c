@@ -139,7 +139,7 @@ static void on_read(struct hf_job *job)
         start_work(g);
 }
 
-void hf_records_read(struct hf_records *r, struct hf_records_read *read)
+void hf_records_read_remote(struct hf_records *r, struct hf_records_read *read, const struct hf_segment *known)
 {
     struct reading *g = hf_calloc(1, sizeof *g + read->n * sizeof g->parts[0]);
     size_t length = 0;
@@ -160,13 +160,19 @@ void hf_records_read(struct hf_records *r, struct hf_records_read *read)
     into = read->bytes.data;
     for (uint32_t i = 0; i < read->n; into += read->blocks[i++].length) {
         g->parts[i].unwritten = records_find_unwritten(r, &read->blocks[i]);
-        g->parts[i].remote = (struct hf_remote_read){.block = &read->blocks[i], .into = into, .impl = g};
+        g->parts[i].remote =
+            (struct hf_remote_read){.block = &read->blocks[i], .into = into, .known = known, .impl = g};
     }
     g->may_ask_tier = r->remote.read && !read->is_local;
     g->job = (struct hf_job){.data = g, .run = run_read, .done = on_read};
     hf_records_hold(r, &g->hold);
     records_start_executor(r, "hf-fetch", &r->read_executor);
     r->env->executor_submit(r->env, r->read_executor, &g->job);
+}
+
+void hf_records_read(struct hf_records *r, struct hf_records_read *read)
+{
+    hf_records_read_remote(r, read, NULL);
 }
 
 void records_finish_reads(struct hf_records *r)

@@ -36,7 +36,8 @@ void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_a
 /* A block that the local files did not provide. */
 struct hf_remote_read {
     const struct hf_block *block;
-    uint8_t *into; /* has room for the block */
+    uint8_t *into;                  /* has room for the block */
+    const struct hf_segment *known; /* see hf_records_read_remote; or NULL */
     /* Results. */
     enum hf_segment_place place; /* REMOTE also if there is no such segment */
     int err;                     /* for UPLOADED and REMOTE: 0 if `into` has the block and its hash is right */
@@ -44,6 +45,11 @@ struct hf_remote_read {
 };
 /* Returns the request to its owner. Must not be called from within `read`. */
 void hf_remote_read_done(struct hf_remote_read *read);
+
+/* Like hf_records_read, for blocks of one segment that is REMOTE in a copy of the state. They are read from its object
+ * even if the segment has been dropped since, which works until tier-grace is over. `known` must stay valid until cb.
+ */
+void hf_records_read_remote(struct hf_records *r, struct hf_records_read *read, const struct hf_segment *known);
 
 struct hf_remote {
     void (*read)(void *data, struct hf_remote_read *read);
