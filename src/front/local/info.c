@@ -415,6 +415,11 @@ static void put_integrity(struct info *info)
     hf_buf_put(&info->text, info->st->integrity.ptr, info->st->integrity.len);
 }
 
+static void put_archive(struct info *info)
+{
+    hf_buf_put(&info->text, info->st->archive.ptr, info->st->archive.len);
+}
+
 static void put_topics(struct info *info)
 {
     put(info, "topic_appended_records", counter(info, HF_METRIC_APPENDED_RECORDS, HF_METRIC_APPENDED_RECORDS_HELP));
@@ -462,6 +467,7 @@ static const struct info_section {
     {"members", "Members", true, put_members},
     {"copies", "Copies", true, put_copies},
     {"integrity", "Integrity", true, put_integrity},
+    {"archive", "Archive", true, put_archive},
 };
 
 static bool is_all(struct hf_slice word)

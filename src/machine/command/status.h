@@ -66,6 +66,7 @@ struct hf_node_status {
     const struct hf_node_copy_status *copies;
     uint64_t journal_bytes_max; /* size limit of the journal on disk */
     struct hf_slice integrity;  /* the lines of the INFO section of that name */
+    struct hf_slice archive;    /* likewise */
 };
 
 #endif

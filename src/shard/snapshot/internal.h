@@ -96,7 +96,7 @@ struct copy {
     uint32_t users;
     uint64_t idle_ms; /* when the last user left */
     struct hf_held_info held;
-    uint64_t started_ms, ready_ms, settle_ms;
+    uint64_t started_ms, held_ms, ready_ms, settle_ms;
     bool has_result;            /* the job that took the hold, or moved a part, has finished */
     bool is_looking;            /* a job is measuring the WAL */
     uint64_t wal_bytes_before;  /* size of the WAL when the hold began; earlier commits may have enlarged it */

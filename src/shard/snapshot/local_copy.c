@@ -226,6 +226,7 @@ static void start_preparing(struct copy *c)
     struct hf_snapshots *s = c->s;
 
     c->is_prepared = true;
+    c->held_ms = hf_snapshots_now(s);
     c->throttle.vfs = s->config.vfs;
     c->throttle.fs = s->env->fs;
     c->throttle.dir = s->config.dir;
@@ -695,6 +696,11 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r)
 {
     return &r->held.info;
+}
+
+uint64_t hf_snapshot_reader_age_ms(const struct hf_snapshot_reader *r)
+{
+    return hf_snapshots_now(r->s) - r->copy->held_ms;
 }
 
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)

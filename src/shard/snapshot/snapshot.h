@@ -127,6 +127,8 @@ struct hf_snapshot_request {
 };
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req);
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r);
+/* The entry at the copy's index was applied at least this long ago. */
+uint64_t hf_snapshot_reader_age_ms(const struct hf_snapshot_reader *r);
 /* Whether the copy contains live rows only. If disk space was too short for a rewrite, it is the database file
  * unchanged. */
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
@@ -136,8 +138,8 @@ struct hf_snapshot_blocks {
     uint64_t n_remote; /* segments that HF_BLOCKS_LOCAL leaves out */
 };
 struct hf_snapshot_blocks hf_snapshot_reader_blocks(const struct hf_snapshot_reader *r);
-/* Reads n bytes at `offset`, or fewer at the end of the database and of the blocks. cb borrows the bytes. A reader
- * allows one read at a time. */
+/* Reads n bytes at `offset`, or fewer at the end of the database and of the blocks. The bytes are valid until the
+ * next read or the close. A reader allows one read at a time. */
 struct hf_snapshot_read {
     void *data;
     void (*cb)(struct hf_snapshot_read *read, int rc, struct hf_slice bytes);

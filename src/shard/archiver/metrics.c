@@ -1,0 +1,118 @@
+/* metrics.c: see metrics.h. `holdfast status` and the page at /ui show the field archive_warning, so the conditions for
+ * a warning are defined only here. */
+#include "archiver/metrics.h"
+
+#include <inttypes.h>
+
+#define LAG_MS_MAX   60000    /* in addition to two intervals */
+#define GAP_SHOWN_MS 86400000 /* as in the alert HoldfastArchiveGap */
+
+static void put_text(struct hf_buf *out, const char *text)
+{
+    for (; *text; text++)
+        hf_buf_put_u8(out, (uint8_t)*text < ' ' || *text == 0x7f ? '?' : (uint8_t)*text);
+}
+
+static void put_line(struct hf_buf *out, const char *name, const char *text)
+{
+    hf_buf_printf(out, "%s:", name);
+    put_text(out, text);
+    hf_buf_printf(out, "\r\n");
+}
+
+static int64_t lag_ms(const struct hf_archiver_status *s)
+{
+    return s->progress.newest_ms != 0 && s->now_ms > s->progress.newest_ms ? s->now_ms - s->progress.newest_ms : 0;
+}
+
+static void put_warning(struct hf_buf *out, const struct hf_archiver_status *s)
+{
+    const struct hf_archiver_progress *p = &s->progress;
+    const char *separator = "; ";
+
+    hf_buf_printf(out, "archive_warning:");
+    if (p->newest_index == 0)
+        hf_buf_printf(out, "nothing can be restored until the first base backup is complete");
+    else if (lag_ms(s) > LAG_MS_MAX + 2 * (int64_t)s->interval_ms)
+        hf_buf_printf(out, "the writes of the last %" PRId64 " s cannot be restored", lag_ms(s) / 1000);
+    else
+        separator = "";
+    if (p->gap_last_index != 0 && s->now_ms - p->gap_to_ms < GAP_SHOWN_MS) {
+        hf_buf_printf(out, "%sentries %" PRIu64 " to %" PRIu64 " were never archived", separator, p->gap_first_index,
+                      p->gap_last_index);
+        separator = "; ";
+    }
+    if (s->error[0] != 0) {
+        hf_buf_printf(out, "%s", separator);
+        put_text(out, s->error);
+    }
+    hf_buf_printf(out, "\r\n");
+}
+
+static void put_info(struct hf_buf *out, const struct hf_archiver_status *s)
+{
+    const struct hf_archiver_progress *p = &s->progress;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } numbers[] = {
+        {"newest_index", p->newest_index},
+        {"newest_time_ms", (uint64_t)p->newest_ms},
+        {"lag_ms", (uint64_t)lag_ms(s)},
+        {"oldest_index", p->oldest_index},
+        {"oldest_time_ms", (uint64_t)p->oldest_ms},
+        {"pending_bytes", s->pending_bytes},
+        {"bases", p->n_bases},
+        {"base_index", p->base_index},
+        {"base_time_ms", (uint64_t)p->base_ms},
+        {"base_bytes", p->base_bytes},
+        {"base_done_bytes", p->base_done_bytes},
+        {"base_total_bytes", p->base_total_bytes},
+        {"gap_first_index", p->gap_first_index},
+        {"gap_last_index", p->gap_last_index},
+        {"gap_from_time_ms", (uint64_t)p->gap_from_ms},
+        {"gap_to_time_ms", (uint64_t)p->gap_to_ms},
+    };
+
+    put_line(out, "archive_url", s->url);
+    put_line(out, "archive_history", s->history);
+    put_line(out, "archive_key_id", s->key_id);
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+        hf_buf_printf(out, "archive_%s:%" PRIu64 "\r\n", numbers[i].name, numbers[i].value);
+    put_warning(out, s);
+    put_line(out, "archive_node_error", s->node_error);
+}
+
+static void set_gauges(struct hf_stats *stats, const struct hf_archiver_status *s)
+{
+    const struct hf_archiver_progress *p = &s->progress;
+    const struct {
+        const char *name;
+        int64_t value;
+        const char *help;
+    } gauges[] = {
+        {"archive_enabled", s->url[0] != 0, "1 if the cluster has an archive"},
+        {"archive_failing", s->error[0] != 0, "1 if the leader's last upload, base backup or pruning has failed"},
+        {"archive_unusable", s->node_error[0] != 0, "1 if this node could not use the archive as the leader"},
+        {"archive_newest_index", (int64_t)p->newest_index, "The newest log index that can be restored; 0 = none"},
+        {"archive_newest_seconds", p->newest_ms / 1000, "The newest time that can be restored; 0 = none"},
+        {"archive_oldest_seconds", p->oldest_ms / 1000, "The oldest time that can be restored; 0 = none"},
+        {"archive_lag_seconds", lag_ms(s) / 1000, "The age of the newest restorable moment; 0 if there is none"},
+        {"archive_pending_bytes", (int64_t)s->pending_bytes, "Bytes of this node's journal that are not archived"},
+        {"archive_last_base_seconds", p->base_ms / 1000, "The time of the newest base backup; 0 = none"},
+        {"archive_last_gap_seconds", p->gap_to_ms / 1000, "The end of the last gap in the archived log; 0 = none"},
+        {"archive_interval_seconds", (int64_t)s->interval_ms / 1000, "The setting archive-interval"},
+        {"archive_base_interval_seconds", (int64_t)s->base_interval_ms / 1000, "The setting archive-base-interval"},
+    };
+
+    for (size_t i = 0; i < sizeof gauges / sizeof gauges[0]; i++)
+        hf_gauge_set(hf_stats_gauge(stats, gauges[i].name, NULL, gauges[i].help), gauges[i].value);
+}
+
+void hf_archiver_publish(const struct hf_archiver_status *status, struct hf_stats *stats, struct hf_buf *info)
+{
+    set_gauges(stats, status);
+    hf_buf_printf(info, "archive_enabled:%d\r\n", status->url[0] != 0);
+    if (status->url[0] != 0)
+        put_info(info, status);
+}

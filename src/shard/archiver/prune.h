@@ -1,0 +1,49 @@
+/* prune.h: the survey of a history, and the deletion of what its retention no longer needs. The functions block.
+ *
+ * The oldest base that stays is the last one before the horizon, so every later moment remains restorable. Objects are
+ * deleted in this order: manifests, their parts, and log objects from the oldest on. After a crash at any point, each
+ * remaining base therefore has its parts and its log. A deposed leader may continue, because what it has chosen is
+ * still obsolete, and it does not touch the parts of a later term. */
+#ifndef HF_ARCHIVER_PRUNE_H
+#define HF_ARCHIVER_PRUNE_H
+
+#include "archive/archive.h"
+
+/* The id of a base consists of the term of its writer and the low bits of the time. */
+#define BASE_ID_TIME_BITS 40
+
+static inline uint64_t archiver_base_id(uint64_t term, int64_t time_ms)
+{
+    return term << BASE_ID_TIME_BITS | ((uint64_t)time_ms & ((UINT64_C(1) << BASE_ID_TIME_BITS) - 1));
+}
+
+/* What a history contains. */
+struct survey {
+    uint64_t n_bases;
+    struct hf_archive_base newest; /* all zero without a base */
+    bool is_end_restorable;        /* a base leads to the last log object */
+    uint64_t oldest_index;
+    int64_t oldest_ms;
+    uint64_t n_damaged; /* missing, damaged and foreign objects */
+    char damage[384];   /* the first of them */
+};
+
+struct pruning {
+    const struct hf_archive *archive;
+    uint64_t term;            /* of this leader, which must not be writing a base */
+    uint64_t retention_ms;    /* 0 = nothing expires */
+    int64_t wall_ms, log_ms;  /* the present; a base must be old enough by both clocks */
+    atomic_bool should_yield; /* ends archiver_sweep early */
+    /* Results. */
+    bool has_survey;
+    struct survey survey;
+    uint64_t first_sequence; /* earlier log objects are obsolete */
+    uint64_t n_deleted;
+};
+
+/* Surveys the history and deletes the manifests of expired bases. The survey can be valid although this fails. */
+HF_MUST_CHECK int archiver_expire(struct pruning *p, struct hf_object_call *call);
+/* After archiver_expire has succeeded: deletes parts without a manifest, and obsolete log objects. */
+HF_MUST_CHECK int archiver_sweep(struct pruning *p, struct hf_object_call *call);
+
+#endif
