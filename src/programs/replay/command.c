@@ -1,6 +1,7 @@
 /* command.c: `holdfast archive`, which finds and calls its subcommand. */
 #include "replay/subcommands.h"
 
+#include "tool/archive_status.h"
 #include "tool/options.h"
 
 static const struct {
@@ -8,6 +9,7 @@ static const struct {
     int (*run)(struct hf_tool *tool, int argc, char **argv);
 } subcommands[] = {
     {"list", "print the moments that can be restored", hf_archive_list_command},
+    {"status", "ask a node for the newest restorable moment and any failure", hf_archive_status_command},
 };
 #define N_SUBCOMMANDS (sizeof subcommands / sizeof subcommands[0])
 

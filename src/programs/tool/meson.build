@@ -1,4 +1,5 @@
 tool_files = files(
+  'archive_status.c',
   'bulk.c',
   'check.c',
   'cli.c',
@@ -6,6 +7,7 @@ tool_files = files(
   'connect.c',
   'edit.c',
   'holdfast.c',
+  'info.c',
   'local.c',
   'member.c',
   'neighbour.c',

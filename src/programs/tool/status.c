@@ -2,6 +2,8 @@
  * first, and then the members that they report, whether or not there is a leader. */
 #include "base/json.h"
 #include "base/util.h"
+#include "tool/archive_status.h"
+#include "tool/info.h"
 #include "tool/options.h"
 #include "tool/tools.h"
 
@@ -36,7 +38,7 @@ struct node {
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
     char cluster_id[128], version[32], name[80], member_role[16], problem[2400], warning[80];
-    char digest[40], last_summary[768];
+    char digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     uint64_t n_repairs;
     bool is_answering, is_duplicate;
@@ -52,36 +54,10 @@ struct survey {
     struct node nodes[NODES_MAX];
     uint32_t n;
     const struct node *leader; /* of the highest term, or NULL */
+    redisReply *info;          /* of the leader, or else of the first node that has answered; or NULL */
 };
 
 /* ---- INFO --------------------------------------------------------------------------------------------- */
-
-/* The value of a line `name:value`; empty when there is none. Names ending in a digit run are looked up as they are. */
-static struct hf_slice field(const redisReply *info, const char *name)
-{
-    size_t n = strlen(name);
-
-    for (const char *line = info->str, *next; line; line = next ? next + 1 : NULL) {
-        next = strchr(line, '\n');
-        if (strncmp(line, name, n) == 0 && line[n] == ':')
-            return hf_slice(line + n + 1, strcspn(line + n + 1, "\r\n"));
-    }
-    return hf_slice("", 0);
-}
-
-static uint64_t number(const redisReply *info, const char *name)
-{
-    int64_t v = 0;
-
-    return hf_parse_int64(field(info, name), &v) && v > 0 ? (uint64_t)v : 0;
-}
-
-static void text(const redisReply *info, const char *name, char *out, size_t cap)
-{
-    struct hf_slice s = field(info, name);
-
-    snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
-}
 
 /* The value of `key=` in a line of the form a=1,b=2. */
 static bool part(struct hf_slice line, const char *key, char *out, size_t cap)
@@ -127,8 +103,8 @@ static void follow(struct survey *s, const redisReply *info)
 {
     char host[256], port[16], address[280];
 
-    text(info, "master_host", host, sizeof host);
-    text(info, "master_port", port, sizeof port);
+    hf_info_text(info, "master_host", host, sizeof host);
+    hf_info_text(info, "master_port", port, sizeof port);
     if (*host && strcmp(port, "0") != 0) {
         snprintf(address, sizeof address, "%s:%s", host, port);
         add_address(s, address);
@@ -138,7 +114,7 @@ static void follow(struct survey *s, const redisReply *info)
         struct hf_slice line;
 
         snprintf(name, sizeof name, "slave%u", i);
-        line = field(info, name);
+        line = hf_info_field(info, name);
         if (line.len == 0)
             break;
         if (part(line, "ip", host, sizeof host) && part(line, "port", port, sizeof port) && strcmp(port, "0") != 0) {
@@ -164,14 +140,14 @@ static bool read_peer(const redisReply *info, unsigned i, struct node *out, bool
 
     memset(out, 0, sizeof *out);
     snprintf(name, sizeof name, "raft_peer%u", i);
-    line = field(info, name);
+    line = hf_info_field(info, name);
     if (line.len == 0)
         return false;
     out->id = part_number(line, "id");
     part(line, "address", out->peer_address, sizeof out->peer_address);
     part(line, "role", out->member_role, sizeof out->member_role);
     snprintf(name, sizeof name, "member%" PRIu64, out->id);
-    line = field(info, name); /* not told by the first release */
+    line = hf_info_field(info, name); /* not told by the first release */
     part(line, "name", out->name, sizeof out->name);
     part(line, "client_address", out->address, sizeof out->address);
     /* A place that is kept for a node to come is nothing that could answer. */
@@ -224,7 +200,7 @@ static redisReply *ask(const struct hf_tool *tool, struct node *node)
     if (!info) {
         fprintf(stderr, "holdfast: no answer from %s: %s\n", node->address, hf_tool_trouble(link));
         snprintf(node->state, sizeof node->state, "no answer");
-    } else if (info->type != REDIS_REPLY_STRING || field(info, "raft_state").len == 0) {
+    } else if (info->type != REDIS_REPLY_STRING || hf_info_field(info, "raft_state").len == 0) {
         fprintf(stderr, "holdfast: %s: %s\n", node->address,
                 info->type == REDIS_REPLY_ERROR ? info->str : "this is no holdfastd");
         snprintf(node->state, sizeof node->state, "error");
@@ -243,7 +219,7 @@ static void read_copies(struct node *node, const redisReply *info)
         struct hf_slice line;
 
         snprintf(name, sizeof name, "copy%u", i);
-        line = field(info, name);
+        line = hf_info_field(info, name);
         if (line.len == 0)
             break;
         copy->member = part_number(line, "member");
@@ -262,17 +238,17 @@ static void read_fault(const redisReply *info, const char *prefix, struct fault 
     char name[64];
 
     snprintf(name, sizeof name, "%s_status", prefix);
-    text(info, name, f->status, sizeof f->status);
+    hf_info_text(info, name, f->status, sizeof f->status);
     snprintf(name, sizeof name, "%s_reason", prefix);
-    text(info, name, f->reason, sizeof f->reason);
+    hf_info_text(info, name, f->reason, sizeof f->reason);
     snprintf(name, sizeof name, "%s_suspect_from_index", prefix);
-    f->from_index = number(info, name);
+    f->from_index = hf_info_number(info, name);
     snprintf(name, sizeof name, "%s_suspect_to_index", prefix);
-    f->to_index = number(info, name);
+    f->to_index = hf_info_number(info, name);
     snprintf(name, sizeof name, "%s_detected_time", prefix);
-    f->detected_time = number(info, name);
+    f->detected_time = hf_info_number(info, name);
     snprintf(name, sizeof name, "%s_resolved_time", prefix);
-    f->resolved_time = number(info, name);
+    f->resolved_time = hf_info_number(info, name);
 }
 
 static bool is_fault(const char *status)
@@ -290,7 +266,7 @@ static void read_reported_faults(struct survey *s, const redisReply *info)
         int n;
 
         snprintf(name, sizeof name, "integrity_member%" PRIu64, node->id);
-        line = field(info, name);
+        line = hf_info_field(info, name);
         if (node->is_answering || !part(line, "status", f.status, sizeof f.status) || !is_fault(f.status))
             continue;
         f.from_index = part_number(line, "suspect_from_index");
@@ -322,32 +298,33 @@ static void compare_old_nodes(struct survey *s)
 static void read_info(struct node *node, const redisReply *info)
 {
     node->is_answering = true;
-    text(info, "raft_state", node->state, sizeof node->state);
-    text(info, "raft_cluster_id", node->cluster_id, sizeof node->cluster_id);
-    text(info, "holdfast_version", node->version, sizeof node->version);
-    node->id = number(info, "raft_node_id");
-    node->term = number(info, "raft_term");
-    node->leader_id = number(info, "raft_leader_id");
-    node->commit_index = number(info, "raft_commit_index");
-    node->applied_index = number(info, "raft_applied_index");
-    node->clients = number(info, "connected_clients");
-    node->rss_bytes = number(info, "used_memory_rss");
-    node->uptime_s = number(info, "uptime_in_seconds");
-    text(info, "member_address", node->peer_address, sizeof node->peer_address);
-    text(info, "member_name", node->name, sizeof node->name);
-    text(info, "member_role", node->member_role, sizeof node->member_role);
-    text(info, "raft_problem", node->problem, sizeof node->problem);
-    text(info, "raft_warning", node->warning, sizeof node->warning);
-    text(info, "raft_digest", node->digest, sizeof node->digest);
-    text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
+    hf_info_text(info, "raft_state", node->state, sizeof node->state);
+    hf_info_text(info, "raft_cluster_id", node->cluster_id, sizeof node->cluster_id);
+    hf_info_text(info, "holdfast_version", node->version, sizeof node->version);
+    node->id = hf_info_number(info, "raft_node_id");
+    node->term = hf_info_number(info, "raft_term");
+    node->leader_id = hf_info_number(info, "raft_leader_id");
+    node->commit_index = hf_info_number(info, "raft_commit_index");
+    node->applied_index = hf_info_number(info, "raft_applied_index");
+    node->clients = hf_info_number(info, "connected_clients");
+    node->rss_bytes = hf_info_number(info, "used_memory_rss");
+    node->uptime_s = hf_info_number(info, "uptime_in_seconds");
+    hf_info_text(info, "member_address", node->peer_address, sizeof node->peer_address);
+    hf_info_text(info, "member_name", node->name, sizeof node->name);
+    hf_info_text(info, "member_role", node->member_role, sizeof node->member_role);
+    hf_info_text(info, "raft_problem", node->problem, sizeof node->problem);
+    hf_info_text(info, "raft_warning", node->warning, sizeof node->warning);
+    hf_info_text(info, "raft_digest", node->digest, sizeof node->digest);
+    hf_info_text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
+    hf_info_text(info, "archive_node_error", node->archive_error, sizeof node->archive_error);
     read_fault(info, "integrity", &node->fault);
     read_fault(info, "integrity_last", &node->last_fault);
-    node->n_repairs = number(info, "integrity_state_repairs") + number(info, "integrity_rejoins");
-    node->journal_bytes = number(info, "journal_bytes");
-    node->journal_bytes_max = number(info, "journal_bytes_max");
-    node->level = number(info, "feature_level");
-    node->level_max = number(info, "feature_level_max");
-    if (!hf_parse_int64(field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
+    node->n_repairs = hf_info_number(info, "integrity_state_repairs") + hf_info_number(info, "integrity_rejoins");
+    node->journal_bytes = hf_info_number(info, "journal_bytes");
+    node->journal_bytes_max = hf_info_number(info, "journal_bytes_max");
+    node->level = hf_info_number(info, "feature_level");
+    node->level_max = hf_info_number(info, "feature_level_max");
+    if (!hf_parse_int64(hf_info_field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
         node->clock_ahead_ms = 0;
     read_copies(node, info);
 }
@@ -387,12 +364,15 @@ static void survey_nodes(struct hf_tool *tool, struct survey *s)
                 node->is_duplicate = true;
         if (!node->is_duplicate && strcmp(node->state, "leader") == 0 && (!s->leader || s->leader->term < node->term))
             s->leader = node;
+        if (!s->info || s->leader == node)
+            s->info = infos[i];
     }
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         if (infos[i]) {
             add_members(s, infos[i], false);
             read_reported_faults(s, infos[i]);
-            freeReplyObject(infos[i]);
+            if (infos[i] != s->info)
+                freeReplyObject(infos[i]);
         }
     }
     compare_old_nodes(s);
@@ -554,6 +534,10 @@ static void print_table(const struct survey *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    hf_archive_print_summary(s->info);
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->nodes[i].is_duplicate && *s->nodes[i].archive_error)
+            printf("warning: node %" PRIu64 " cannot use the archive: %s\n", s->nodes[i].id, s->nodes[i].archive_error);
     for (uint32_t i = 0; i < s->n; i++)
         print_last_fault(&s->nodes[i]);
     for (uint32_t i = 0; i < s->n; i++) {
@@ -638,6 +622,7 @@ static void print_json(const struct survey *s)
                           node->clock_ahead_ms);
             hf_json_member(&out, "problem", node->problem, HF_JSON_TOOL);
             hf_json_member(&out, "warning", node->warning, HF_JSON_TOOL);
+            hf_json_member(&out, "archive_error", node->archive_error, HF_JSON_TOOL);
             print_json_copies(&out, node);
             hf_buf_printf(&out, ",\"repairs\":%" PRIu64, node->n_repairs);
             print_json_fault(&out, "last_fault", &node->last_fault);
@@ -645,7 +630,10 @@ static void print_json(const struct survey *s)
         print_json_fault(&out, "fault", &node->fault);
         hf_buf_put_u8(&out, '}');
     }
-    hf_buf_printf(&out, "]}\n");
+    hf_buf_printf(&out, "],\"archive\":%s", s->info ? "" : "null");
+    if (s->info)
+        hf_archive_print_json(&out, s->info);
+    hf_buf_printf(&out, "}\n");
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
 }
@@ -655,10 +643,10 @@ static void print_help(void)
     printf("usage: holdfast status [options]\n\n"
            "Queries the given nodes and all members that they know. LAG is the number of committed log entries\n"
            "that a node has not applied yet. JOURNAL is the size of the journal and its limit. The lines below the\n"
-           "table report state transfers to lagging members, problems that keep a node from serving, and damage or\n"
-           "divergence, with the log indexes at which the node may have returned wrong results. The exit status is\n"
-           "0 if there is a leader and every member answers without a problem, 3 if no node answers, and 1\n"
-           "otherwise. A resolved fault does not affect it.\n\n"
+           "table report state transfers to lagging members, problems that keep a node from serving, what the archive\n"
+           "can restore, and damage or divergence, with the log indexes at which the node may have returned wrong\n"
+           "results. The exit status is 0 if there is a leader and every member answers without a problem, 3 if no\n"
+           "node answers, and 1 otherwise. Warnings and resolved faults do not affect it.\n\n"
            "%s",
            hf_tool_options_help);
 }
@@ -684,6 +672,7 @@ int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
         print_json(&s);
     else if (n_answering > 0)
         print_table(&s);
+    freeReplyObject(s.info);
     if (n_answering == 0)
         return HF_TOOL_NO_SERVER;
     return s.leader && n_answering == n_nodes && !has_problem ? HF_TOOL_OK : HF_TOOL_FAILED;

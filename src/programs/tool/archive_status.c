@@ -1,0 +1,174 @@
+/* archive_status.c: see archive_status.h. */
+#include "tool/archive_status.h"
+
+#include "base/json.h"
+#include "base/util.h"
+#include "tool/info.h"
+#include "tool/options.h"
+#include "tool/times.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define PREFIX "archive_"
+
+static const char *time_of(const redisReply *info, const char *name, char out[HF_TIME_SIZE])
+{
+    return hf_time_format((int64_t)hf_info_number(info, name), out);
+}
+
+/* Prints a line unless the field is empty, and returns whether it did. */
+static bool print_text(const redisReply *info, const char *label, const char *name)
+{
+    struct hf_slice text = hf_info_field(info, name);
+
+    if (text.len != 0)
+        printf("%s%.*s\n", label, (int)text.len, (const char *)text.ptr);
+    return text.len != 0;
+}
+
+void hf_archive_print_summary(const redisReply *info)
+{
+    char oldest[HF_TIME_SIZE], newest[HF_TIME_SIZE];
+
+    if (hf_info_number(info, "archive_newest_index") != 0)
+        printf("archive: restorable from %s to %s (index %" PRIu64 ", %.1f s ago)\n",
+               time_of(info, "archive_oldest_time_ms", oldest), time_of(info, "archive_newest_time_ms", newest),
+               hf_info_number(info, "archive_newest_index"), (double)hf_info_number(info, "archive_lag_ms") / 1000);
+    (void)print_text(info, "warning: archive: ", "archive_warning");
+}
+
+void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
+{
+    static const char *const texts[] = {"url", "history", "key_id", "warning", "node_error"};
+    const char *line = info->str;
+    char separator = '{';
+
+    if (hf_info_number(info, "archive_enabled") == 0) {
+        hf_buf_printf(out, "null");
+        return;
+    }
+    while ((line = strstr(line, "\n" PREFIX)) != NULL) {
+        struct hf_slice name, value;
+        bool is_text = false;
+        int64_t number;
+
+        line += strlen("\n" PREFIX);
+        name = hf_slice(line, strcspn(line, ":\r\n"));
+        if (line[name.len] != ':' || hf_slice_is(name, "enabled"))
+            continue;
+        value = hf_slice(line + name.len + 1, strcspn(line + name.len + 1, "\r\n"));
+        for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+            is_text = is_text || hf_slice_is(name, texts[i]);
+        hf_buf_put_u8(out, (uint8_t)separator);
+        separator = ',';
+        hf_json_string(out, name, HF_JSON_TOOL);
+        hf_buf_put_u8(out, ':');
+        if (!is_text && hf_parse_int64(value, &number))
+            hf_buf_printf(out, "%" PRId64, number);
+        else
+            hf_json_string(out, value, HF_JSON_TOOL);
+    }
+    hf_buf_printf(out, "%s", separator == '{' ? "{}" : "}");
+}
+
+static void print_bases(const redisReply *info)
+{
+    uint64_t total = hf_info_number(info, "archive_base_total_bytes");
+    char when[HF_TIME_SIZE], size[32];
+
+    hf_tool_format_bytes(size, sizeof size, hf_info_number(info, "archive_base_bytes"));
+    if (hf_info_number(info, "archive_bases") != 0)
+        printf("last base   %s, index %" PRIu64 ", %s; %" PRIu64 " in the archive\n",
+               time_of(info, "archive_base_time_ms", when), hf_info_number(info, "archive_base_index"), size,
+               hf_info_number(info, "archive_bases"));
+    hf_tool_format_bytes(size, sizeof size, total);
+    if (total != 0)
+        printf("next base   %" PRIu64 " %% of %s uploaded\n",
+               hf_info_number(info, "archive_base_done_bytes") * 100 / total, size);
+}
+
+static void print_details(const redisReply *info)
+{
+    char from[HF_TIME_SIZE], to[HF_TIME_SIZE], size[32];
+
+    (void)print_text(info, "archive     ", "archive_url");
+    (void)print_text(info, "history     ", "archive_history");
+    if (!print_text(info, "encryption  key ", "archive_key_id"))
+        printf("encryption  none\n");
+    if (hf_info_number(info, "archive_newest_index") != 0) {
+        printf("oldest      %s, index %" PRIu64 "\n", time_of(info, "archive_oldest_time_ms", from),
+               hf_info_number(info, "archive_oldest_index"));
+        printf("newest      %s, index %" PRIu64 ", %.1f s ago\n", time_of(info, "archive_newest_time_ms", to),
+               hf_info_number(info, "archive_newest_index"), (double)hf_info_number(info, "archive_lag_ms") / 1000);
+    }
+    hf_tool_format_bytes(size, sizeof size, hf_info_number(info, "archive_pending_bytes"));
+    printf("pending     %s of the journal\n", size);
+    print_bases(info);
+    if (hf_info_number(info, "archive_gap_last_index") != 0)
+        printf("last gap    %s to %s, indexes %" PRIu64 " to %" PRIu64 "\n",
+               time_of(info, "archive_gap_from_time_ms", from), time_of(info, "archive_gap_to_time_ms", to),
+               hf_info_number(info, "archive_gap_first_index"), hf_info_number(info, "archive_gap_last_index"));
+    (void)print_text(info, "warning: ", "archive_warning");
+    (void)print_text(info, "warning: this node cannot use the archive: ", "archive_node_error");
+}
+
+static int print_status(const struct hf_tool *tool, const redisReply *info)
+{
+    bool is_enabled = hf_info_number(info, "archive_enabled") != 0;
+
+    if (tool->style == HF_TOOL_JSON) {
+        struct hf_buf out = {0};
+
+        hf_archive_print_json(&out, info);
+        printf("%.*s\n", (int)out.len, (const char *)out.data);
+        hf_buf_free(&out);
+    } else if (is_enabled) {
+        print_details(info);
+    }
+    if (!is_enabled)
+        fprintf(stderr, "holdfast: %s\n",
+                hf_info_field(info, "archive_enabled").len != 0
+                    ? "the cluster has no archive; CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX starts one"
+                    : "this node runs a release without archives");
+    return is_enabled && hf_info_field(info, "archive_warning").len + hf_info_field(info, "archive_node_error").len == 0
+               ? HF_TOOL_OK
+               : HF_TOOL_FAILED;
+}
+
+static void print_help(void)
+{
+    printf("usage: holdfast archive status [options]\n\n"
+           "Asks a node for the state of continuous backup: the oldest and the newest restorable moment, the last\n"
+           "base backup, the last gap and any failure. It does not access the archive. The exit status is 0 if the\n"
+           "cluster has an archive and there is no warning, 3 if no node answers, and 1 otherwise.\n\n"
+           "%s",
+           hf_tool_options_help);
+}
+
+int hf_archive_status_command(struct hf_tool *tool, int argc, char **argv)
+{
+    redisReply *info;
+    int code;
+
+    if (!hf_options_parse(tool, NULL, argc, argv, print_help, NULL, 0, &code))
+        return code;
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    if (!hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    info = redisCommand(tool->link, "INFO archive");
+    if (!info) {
+        fprintf(stderr, "holdfast: no answer from %s: %s\n", tool->link_server, hf_tool_trouble(tool->link));
+        code = HF_TOOL_NO_SERVER;
+    } else if (info->type != REDIS_REPLY_STRING) {
+        fprintf(stderr, "holdfast: %s: %s\n", tool->link_server,
+                info->type == REDIS_REPLY_ERROR ? info->str : "this server is not holdfastd");
+        code = HF_TOOL_FAILED;
+    } else {
+        code = print_status(tool, info);
+    }
+    freeReplyObject(info);
+    hf_tool_disconnect(tool);
+    return code;
+}

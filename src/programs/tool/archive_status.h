@@ -1,0 +1,14 @@
+/* archive_status.h: prints the section `archive` of INFO. */
+#ifndef HF_TOOL_ARCHIVE_STATUS_H
+#define HF_TOOL_ARCHIVE_STATUS_H
+
+#include "tool/tools.h"
+
+/* Prints the restorable range and any warning for `holdfast status`; nothing if the cluster has no archive. */
+void hf_archive_print_summary(const redisReply *info);
+/* Appends an object with the fields of the section, or null if the cluster has no archive. */
+void hf_archive_print_json(struct hf_buf *out, const redisReply *info);
+/* `holdfast archive status`. */
+int hf_archive_status_command(struct hf_tool *tool, int argc, char **argv);
+
+#endif

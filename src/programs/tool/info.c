@@ -1,0 +1,32 @@
+/* info.c: see info.h. */
+#include "tool/info.h"
+
+#include "base/util.h"
+
+#include <string.h>
+
+struct hf_slice hf_info_field(const redisReply *info, const char *name)
+{
+    size_t n = strlen(name);
+
+    for (const char *line = info->str, *next; line; line = next ? next + 1 : NULL) {
+        next = strchr(line, '\n');
+        if (strncmp(line, name, n) == 0 && line[n] == ':')
+            return hf_slice(line + n + 1, strcspn(line + n + 1, "\r\n"));
+    }
+    return hf_slice("", 0);
+}
+
+uint64_t hf_info_number(const redisReply *info, const char *name)
+{
+    int64_t v = 0;
+
+    return hf_parse_int64(hf_info_field(info, name), &v) && v > 0 ? (uint64_t)v : 0;
+}
+
+void hf_info_text(const redisReply *info, const char *name, char *out, size_t cap)
+{
+    struct hf_slice s = hf_info_field(info, name);
+
+    snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
+}

@@ -1,0 +1,13 @@
+/* info.h: the fields of a reply to INFO. */
+#ifndef HF_TOOL_INFO_H
+#define HF_TOOL_INFO_H
+
+#include "tool/tools.h"
+
+/* Returns the value of the line `name:value`, which is empty if there is no such line. */
+struct hf_slice hf_info_field(const redisReply *info, const char *name);
+/* Returns 0 unless the value is a positive number. */
+uint64_t hf_info_number(const redisReply *info, const char *name);
+void hf_info_text(const redisReply *info, const char *name, char *out, size_t cap);
+
+#endif
