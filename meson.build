@@ -51,7 +51,7 @@ layers = {
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
     'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
-    'replica'],
+    'archiver', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
   'programs': ['config', 'server', 'tool', 'replay', 'data', 'topics', 'bench', 'dev', 'setup', 'docgen'],
 }

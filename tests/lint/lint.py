@@ -72,7 +72,7 @@ LAYERS = {
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
-        "archiver": "apply archive cipher command consensus dispatch entry integrity object snapshot",
+        "archiver": "apply archive cipher command consensus dispatch entry integrity object propose snapshot",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store broker compactor records tier archiver",
     },
@@ -87,7 +87,7 @@ LAYERS = {
     },
     "programs": {
         "config": "consensus datadir entry",
-        "server": "audit client command config datadir http kafka local notify object redis replica script store trace "
+        "server": "audit cipher client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive cipher command config entry inspect local object records store topic uv",

@@ -67,6 +67,10 @@ struct hf_operator_ops {
     void *compaction;
     void (*compact_start)(void *compaction, struct hf_operation *op);
     void (*compact_status)(void *compaction, struct hf_operation *op);
+    /* HF.ARCHIVE, likewise. */
+    void *archiver;
+    void (*archive_status)(void *archiver, struct hf_operation *op);
+    void (*archive_base)(void *archiver, struct hf_operation *op);
 };
 
 #endif

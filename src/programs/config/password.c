@@ -71,6 +71,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
         hf_buf_put(out, value.ptr, value.len);
         if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
             return HF_LEVEL_TOPICS;
+        if (name.len >= 7 && hf_slice_is(hf_slice(name.ptr, 7), "archive"))
+            return HF_LEVEL_ARCHIVE;
         if (hf_slice_is(name, "script-memory"))
             return HF_LEVEL_LONG_SCRIPTS;
         return hf_slice_is(name, "script-steps") ? HF_LEVEL_SCRIPTS : HF_LEVEL_SETTINGS;

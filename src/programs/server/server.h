@@ -39,6 +39,7 @@ struct hf_server {
     struct hf_keeper *keeper;
     struct hf_certificates *certificates;
     struct hf_object_store *tier; /* NULL = none */
+    struct hf_keys *archive_keys; /* NULL = none */
     struct hf_pages *pages;
     struct hf_ui *ui;
     struct hf_history *history;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cipher/cipher.h"
 #include "datadir/offline.h"
 #include "local/local.h"
 #include "script/script.h"
@@ -131,6 +132,15 @@ static struct hf_peer_probes script_probes(void)
     return probes;
 }
 
+static struct hf_object_config archive_objects(const struct hf_config *c)
+{
+    return (struct hf_object_config){.endpoint = c->archive_endpoint,
+                                     .region = c->archive_region,
+                                     .access_key = c->archive_access_key,
+                                     .secret_key = c->archive_secret_key,
+                                     .ca_file = c->archive_ca_file};
+}
+
 static int open_node(struct hf_server *s, struct hf_slice first_users, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -191,6 +201,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .rewrite = {.is_automatic = c->auto_compact},
         .scrub = hf_server_scrub_policy(c),
         .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000},
+        .archive = {.objects = archive_objects(c), .keys = s->archive_keys},
         .settings = &s->settings_ops,
         .status = hf_server_status,
         .status_data = s,
@@ -295,6 +306,17 @@ static int open_tier(struct hf_server *s, char *why, size_t why_size)
     return rc;
 }
 
+static int read_archive_keys(struct hf_server *s, char *why, size_t why_size)
+{
+    const char *path = s->config.archive_key_file;
+    char reason[384];
+    int rc = *path ? hf_keys_read(path, &s->archive_keys, reason, sizeof reason) : 0;
+
+    if (rc < 0)
+        snprintf(why, why_size, "archive-key-file cannot be used: %s", reason);
+    return rc < 0 ? HF_E_INVALID : 0;
+}
+
 static int open_traces(struct hf_server *s, char *why, size_t why_size)
 {
     struct hf_trace_config config = {.endpoint = s->config.otlp_endpoint,
@@ -372,6 +394,8 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
         rc = open_traces(s, why, why_size);
     if (rc == 0)
         rc = open_tier(s, why, why_size);
+    if (rc == 0)
+        rc = read_archive_keys(s, why, why_size);
     if (rc == 0)
         rc = hf_certificates_open(s->env, &certificates, s->stats, &s->certificates, why, why_size);
     if (rc == 0)

@@ -1,12 +1,13 @@
 /* stop.c: signals and the end of the process.
  *
  * An orderly stop proceeds in this order: stop accepting connections, transfer the leadership, finish and answer the
- * commands in flight, close the clients, close the replica. */
+ * commands in flight, close the clients, archive the last entries, close the replica. */
 #include "server/server.h"
 
 #include "audit/audit.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cipher/cipher.h"
 #include "config/keep.h"
 #include "http/https.h"
 #include "http/pages.h"
@@ -23,6 +24,13 @@
 #define REMOVED_STOP_MS 100u
 /* An orderly stop waits at most this long for clients and other nodes. */
 #define STOP_MS 10000u
+/* Of that time, at most this much is spent on the archive. */
+#define DRAIN_MS 3000u
+
+static void on_drained(void *data)
+{
+    hf_uv_env_stop(((struct hf_server *)data)->env);
+}
 
 static void on_net_closed(void *data)
 {
@@ -30,7 +38,7 @@ static void on_net_closed(void *data)
 
     s->net = NULL;
     hf_ui_stop(s->ui);
-    hf_uv_env_stop(s->env);
+    hf_archiver_drain(hf_replica_archiver(s->node), DRAIN_MS, on_drained, s);
 }
 
 static void on_kafka_closed(void *data)
@@ -190,6 +198,7 @@ void hf_server_close(struct hf_server *s)
     hf_certificates_close(s->certificates);
     if (s->tier)
         s->tier->close(s->tier);
+    hf_keys_free(s->archive_keys);
     hf_trace_close();
     hf_audit_close();
     hf_uv_env_close(s->env);

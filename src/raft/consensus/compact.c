@@ -2,7 +2,7 @@
  *
  * The state is its own snapshot: SQLite is durable up to some index, and a marker records that fact. The order is: the
  * marker file becomes durable, the core receives RAFT_SNAPSHOT, the journal is cut. The journal keeps
- * journal_retain_bytes before the marker, and up to journal_max_bytes while a voter lags. */
+ * journal_retain_bytes before the marker, and up to journal_max_bytes while a voter or the archive lags. */
 #include "base/crashpoint.h"
 #include "consensus/internal.h"
 
@@ -57,6 +57,8 @@ static uint64_t keep_from(const struct hf_consensus *c, uint64_t index)
     uint64_t first = hf_journal_first_index(c->journal), from = index + 1, needed = hf_consensus_needed_from(c);
     uint64_t limit = c->config.journal_max_bytes;
 
+    if (c->archive_index != 0 && c->archive_index < needed)
+        needed = c->archive_index;
     /* R17: a copy of the state on its way keeps the entries behind it, up to a limit of its own; with that, what a
      * member needs that lags less than journal_max_bytes is kept as well. */
     if (c->pin_index != 0 && hf_consensus_is_leader(c))
@@ -195,6 +197,11 @@ void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index)
 {
     c->was_pinned |= awaits_copy(c);
     c->marker_limit = index;
+}
+
+void hf_consensus_keep_for_archive(struct hf_consensus *c, uint64_t index)
+{
+    c->archive_index = index;
 }
 
 void hf_consensus_cut_journal(struct hf_consensus *c, uint64_t index)

@@ -204,6 +204,8 @@ void hf_consensus_switch_end(struct hf_consensus *c, bool redeliver);
 uint64_t hf_consensus_switched_file_number(const struct hf_consensus *c);
 /* Prevents markers beyond this index, so that the journal keeps the entries after it; 0 removes the limit. */
 void hf_consensus_hold_marker(struct hf_consensus *c, uint64_t index);
+/* Keeps the entries from this index on as for a voter that lags, without ever delaying writes; 0 = none. */
+void hf_consensus_keep_for_archive(struct hf_consensus *c, uint64_t index);
 /* Cuts the journal up to this index, regardless of retention, at the next marker that is not below it. */
 void hf_consensus_cut_journal(struct hf_consensus *c, uint64_t index);
 /* For hf_journal_erase. */

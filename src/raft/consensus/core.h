@@ -265,6 +265,7 @@ struct hf_consensus {
     uint64_t delivered_term;    /* of the entry at delivered_index; 0 = unknown */
     uint64_t marker_limit, cut_index;
     uint64_t pin_index;
+    uint64_t archive_index; /* the first entry that the archive needs; 0 = none */
     bool was_pinned;        /* the pin is gone, but the journal still exceeds its normal limit */
     uint64_t offered_bytes; /* the space needed by the entries last refused; a marker is written to free it */
     uint64_t throttled_until_ms, throttle_owed_us;

@@ -15,9 +15,9 @@
 #include <stdio.h>
 
 /* The defaults of programs/config/table.c. */
-#define INTERVAL_MS      5000u
-#define BASE_INTERVAL_S  86400u
-#define RETENTION_S      604800u
+#define INTERVAL_MS     5000u
+#define BASE_INTERVAL_S 86400u
+#define RETENTION_S     604800u
 
 #define LEADERLESS_MS 2500u  /* without a note from a leader */
 #define FORMER_MS     15000u /* longer than a stop takes after the leadership was transferred */
@@ -125,14 +125,12 @@ void archiver_review(struct hf_archiver *a)
 static void on_tick(struct hf_timer *timer)
 {
     struct hf_archiver *a = timer->data;
-    const struct hf_archiver_progress *p = &a->progress;
 
     archiver_review(a);
     archiver_notes_expire(a, !is_on(a));
     if (!is_on(a))
         return;
-    /* A base becomes restorable when the log reaches it. */
-    if (a->upload && (a->awaited_index > p->archived_index || p->base_index > p->archived_index))
+    if (a->upload && a->awaited_index > a->progress.archived_index)
         archiver_upload_flush(a->upload);
     archiver_check_tick(a);
     archiver_notes_send(a);
@@ -140,10 +138,13 @@ static void on_tick(struct hf_timer *timer)
 
 bool hf_archiver_awaits(struct hf_archiver *a, uint64_t index)
 {
-    if (!is_on(a) || index < a->progress.archived_index)
+    if (!is_on(a) || index <= a->progress.archived_index)
         return false;
-    if (index >= a->awaited_index)
-        a->awaited_index = index + 1;
+    if (index > a->awaited_index) {
+        a->awaited_index = index;
+        if (a->upload)
+            archiver_upload_flush(a->upload);
+    }
     return true;
 }
 

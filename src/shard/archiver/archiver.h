@@ -11,6 +11,7 @@
 #include "consensus/consensus.h"
 #include "integrity/integrity.h"
 #include "object/object.h"
+#include "propose/propose.h"
 #include "snapshot/snapshot.h"
 
 #define HF_MSG_ARCHIVE 45u /* on the RAFT channel; see notes.c */
@@ -34,6 +35,7 @@ struct hf_archiver_parts {
     struct hf_env *env;
     struct hf_consensus *consensus;
     struct hf_state *state;
+    struct hf_proposer *proposer;
     struct hf_snapshots *snapshots;
     struct hf_integrity *integrity;
     struct hf_stats *stats;
@@ -90,7 +92,7 @@ void hf_archiver_stop(struct hf_archiver *a);
 void hf_archiver_close(struct hf_archiver *a);
 
 void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out);
-/* Whether the archive still needs this entry from the journal. If so, the leader is asked to write it at once. */
+/* Whether the cluster has an archive that lacks this entry. If so, the leader is asked to write it at once. */
 bool hf_archiver_awaits(struct hf_archiver *a, uint64_t index);
 /* Tests whether this node can use `url` as an archive. cb is called once, possibly from inside this call and at the
  * latest in hf_archiver_stop, with NULL or the reason. */

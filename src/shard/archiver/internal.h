@@ -23,8 +23,8 @@ struct policy {
 
 /* This cluster's history in one archive. Jobs hold a reference, because the setting can change while they run. */
 struct target {
-    uint32_t refs;           /* loop thread */
-    atomic_bool is_canceled; /* its owner has given it up */
+    uint32_t refs;             /* loop thread */
+    atomic_bool is_canceled;   /* its owner has given it up */
     struct hf_archive archive; /* its store is NULL until archiver_target_open has succeeded */
     struct hf_fs *fs;
     struct hf_object_config config;
@@ -66,9 +66,9 @@ struct hf_archiver {
     struct bases *bases;
 
     struct hf_timer tick;
-    uint64_t role_ms, led_ms;  /* boot clock: the last change of role or archive; the end of the last term that it led */
-    uint64_t since_index;      /* where the log of an empty history begins */
-    int64_t since_offset_ms;   /* of the wall clock, at that index */
+    uint64_t role_ms, led_ms; /* boot clock: the last change of role or archive; the end of the last term that it led */
+    uint64_t since_index;     /* where the log of an empty history begins */
+    int64_t since_offset_ms;  /* of the wall clock, at that index */
     struct digests digests;
     struct upload *upload;     /* NULL = this node is not writing */
     uint64_t settled_index;    /* the limit of the last upload that this node has completed without leading */

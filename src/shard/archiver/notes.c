@@ -21,10 +21,10 @@ enum kind { NOTE_PROGRESS = 1, NOTE_JOURNAL, NOTE_BASE, NOTE_ACCEPTED };
 
 #define AT(field) offsetof(struct hf_archiver_progress, field)
 static const size_t fields[] = {
-    AT(archived_index), AT(archived_ms),  AT(run_index),       AT(gap_first_index),  AT(gap_last_index),
-    AT(gap_from_ms),    AT(gap_to_ms),    AT(base_index),      AT(base_bytes),       AT(base_ms),
-    AT(n_bases),        AT(oldest_index), AT(oldest_ms),       AT(base_done_bytes),  AT(base_total_bytes),
-    AT(bases_requested), AT(bases_ended), AT(newest_index),    AT(newest_ms),
+    AT(archived_index),  AT(archived_ms),  AT(run_index),    AT(gap_first_index), AT(gap_last_index),
+    AT(gap_from_ms),     AT(gap_to_ms),    AT(base_index),   AT(base_bytes),      AT(base_ms),
+    AT(n_bases),         AT(oldest_index), AT(oldest_ms),    AT(base_done_bytes), AT(base_total_bytes),
+    AT(bases_requested), AT(bases_ended),  AT(newest_index), AT(newest_ms),
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
 _Static_assert(sizeof(struct hf_archiver_progress) == N_FIELDS * sizeof(uint64_t), "a field is not sent");
@@ -120,8 +120,8 @@ void archiver_notes_send(struct hf_archiver *a)
     if (a->led_term != 0)
         send_progress(a);
     else if (leader != 0 && hf_consensus_role(a->parts.consensus) == HF_ROLE_FOLLOWER)
-        send_pair(a, leader, NOTE_JOURNAL,
-                  *a->errors[ACTIVITY_CHECK] ? 0 : hf_journal_first_index(archiver_journal(a)), a->awaited_index);
+        send_pair(a, leader, NOTE_JOURNAL, *a->errors[ACTIVITY_CHECK] ? 0 : hf_journal_first_index(archiver_journal(a)),
+                  a->awaited_index);
 }
 
 /* ---- the followers' journals ----------------------------------------------------------------------- */
@@ -168,8 +168,9 @@ void archiver_notes_request_base(void *archiver, struct hf_operation *op)
 
     if (!*a->policy.url) {
         hf_reply_error(&op->reply, "ERR the cluster has no archive: set it with CONFIG SET archive");
-    } else if (a->is_stopped || (a->led_term == 0 && (leader == 0 || hf_consensus_role(a->parts.consensus) != HF_ROLE_FOLLOWER))) {
-        hf_reply_error(&op->reply, "TRYAGAIN no leader is known");
+    } else if (a->is_stopped ||
+               (a->led_term == 0 && (leader == 0 || hf_consensus_role(a->parts.consensus) != HF_ROLE_FOLLOWER))) {
+        hf_reply_error(&op->reply, "NOLEADER no leader is known");
     } else if (a->led_term != 0) {
         hf_reply_int(&op->reply, (int64_t)accept_request(a));
     } else {

@@ -19,8 +19,8 @@ void archiver_report(struct hf_archiver *a, enum activity activity, const char *
         return;
     }
     snprintf(labels, sizeof labels, "activity=\"%s\"", name);
-    hf_counter_add(hf_stats_counter(a->parts.stats, "archive_errors_total", labels, "Failed attempts to use the archive"),
-                   1);
+    hf_counter_add(
+        hf_stats_counter(a->parts.stats, "archive_errors_total", labels, "Failed attempts to use the archive"), 1);
     if (strcmp(error, why) != 0)
         HF_LOG_WARN("archive", "the archive cannot be used; the attempt is repeated", "activity=%s error=\"%s\"", name,
                     why);
@@ -35,11 +35,10 @@ int64_t archiver_now_ms(const struct hf_archiver *a)
 void archiver_update_newest(struct hf_archiver *a)
 {
     struct hf_archiver_progress *p = &a->progress;
-    bool has_base = p->n_bases != 0 && p->base_index + 1 >= p->run_index;
 
     if (a->led_term == 0)
         return;
-    if (has_base && (p->base_index <= p->archived_index || p->newest_index >= p->run_index)) {
+    if (p->n_bases != 0 && p->base_index + 1 >= p->run_index) {
         p->newest_index = p->archived_index;
         p->newest_ms = p->archived_ms;
     } else if (p->n_bases != 0 && p->newest_index == 0 && p->base_index < p->gap_first_index) {

@@ -65,10 +65,10 @@ struct upload {
     int rc;
     bool is_probed, has_head, writes_head;
     struct hf_archive_head head;
-    struct hf_archive_log last;               /* sequence 0 = the history has no log */
+    struct hf_archive_log last;                  /* sequence 0 = the history has no log */
     struct hf_archive_log before_gap, after_gap; /* likewise, if no gap is known */
-    uint64_t taken_sequence;                  /* a put has found that this object exists */
-    uint64_t lost_sequence;                   /* the head names this object, but it is missing */
+    uint64_t taken_sequence;                     /* a put has found that this object exists */
+    uint64_t lost_sequence;                      /* the head names this object, but it is missing */
     struct item *items;
     size_t n_items, items_cap, item_bytes;
     int64_t now_ms, complete_ms;
@@ -257,8 +257,10 @@ static int locate(struct upload *u)
     else if (rc != 0)
         return rc;
     if (u->last.sequence < u->taken_sequence) {
-        snprintf(u->call.why, sizeof u->call.why, "the store refuses to create log object %" PRIu64 ", but does not "
-                 "list it", u->taken_sequence);
+        snprintf(u->call.why, sizeof u->call.why,
+                 "the store refuses to create log object %" PRIu64 ", but does not "
+                 "list it",
+                 u->taken_sequence);
         return HF_E_AGAIN;
     }
     find_gap(u);

@@ -59,6 +59,9 @@ struct hf_operator_config {
     const char *users_source;       /* the file that first_users come from, for warnings; NULL = none. Borrowed */
     const char *rescue_password;    /* restores all permissions of `default`; NULL or "" = none. Borrowed */
     struct hf_slice first_users;    /* from hf_acl_file_read, for a cluster that has no users */
+    /* Tests a new value of the setting `archive`, like hf_archiver_probe. May be NULL. */
+    void (*probe_archive)(void *data, const char *url, void (*cb)(void *arg, const char *why), void *arg);
+    void *probe_data;
 };
 
 /* All arguments are borrowed. If settings is NULL, as in the simulator, CONFIG SET is refused. */

@@ -2,6 +2,7 @@
  *
  * All pairs are checked first. A change then has these steps:
  *
+ *   probing   a new archive is tested from this node
  *   keeping   the settings of this node are written to its data directory and take effect, together
  *   writing   the cluster settings are submitted in order, one write each, and can fail like any client's write
  *   waiting   the leader has applied them. The reply waits until this node has too, so that CONFIG GET shows them, but
@@ -32,8 +33,9 @@ struct change {
     struct hf_operation *op;
     char **names, **values; /* of the cluster */
     uint32_t n, n_written;
-    uint32_t n_local; /* pairs of this node, 0 before they are kept */
-    uint32_t n_keeping;
+    uint32_t n_local;       /* pairs of this node, 0 before they are kept */
+    struct hf_slice *local; /* the names of those pairs, and from n_pairs on their values; borrowed from the command */
+    uint32_t n_keeping, n_pairs;
     bool is_waiting, sets_password;
     uint64_t deadline_ms;
 };
@@ -52,6 +54,7 @@ static void finish_change(struct change *c)
     }
     hf_free(c->names);
     hf_free(c->values);
+    hf_free(c->local);
     hf_free(c);
     hf_operation_done(op);
 }
@@ -240,34 +243,53 @@ static void on_kept(void *arg, const char *why)
         begin_waiting(c);
 }
 
+static void on_probed(void *arg, const char *why)
+{
+    struct change *c = arg;
+    const struct hf_settings_ops *settings = c->o->settings;
+    char text[600];
+
+    if (why) {
+        snprintf(text, sizeof text, "ERR CONFIG SET failed (possibly related to argument 'archive') - %s", why);
+        fail_change(c, text, strlen(text));
+    } else if (c->n_keeping > 0) {
+        settings->keep(settings->data, c->local, c->local + c->n_pairs, c->n_keeping, on_kept, c);
+    } else {
+        on_kept(c, NULL);
+    }
+}
+
 static void set_pairs(struct hf_operator *o, struct hf_operation *op, const struct hf_slice *names,
                       const struct hf_slice *values, const bool *is_cluster, uint32_t n)
 {
     struct change *c = hf_calloc(1, sizeof *c);
-    struct hf_slice *local = hf_calloc(2 * (size_t)n + 1, sizeof *local); /* names, from n on values */
+    const char *archive = "";
     uint32_t level;
 
     c->o = o;
     c->op = op;
     c->next = o->changes;
     o->changes = c;
+    c->n_pairs = n;
+    c->local = hf_calloc(2 * (size_t)n + 1, sizeof *c->local);
     c->names = hf_calloc(n, sizeof *c->names);
     c->values = hf_calloc(n, sizeof *c->values);
     for (uint32_t i = 0; i < n; i++) {
         if (is_cluster[i]) {
             c->names[c->n] = copy_lower(names[i]);
             c->values[c->n++] = replicated_value(o, names[i], values[i], &level);
+            if (hf_slice_is(names[i], "archive"))
+                archive = c->values[c->n - 1];
         } else {
             c->sets_password = c->sets_password || hf_slice_is(names[i], "requirepass");
-            local[c->n_keeping] = names[i];
-            local[n + c->n_keeping++] = values[i];
+            c->local[c->n_keeping] = names[i];
+            c->local[n + c->n_keeping++] = values[i];
         }
     }
-    if (c->n_keeping > 0)
-        o->settings->keep(o->settings->data, local, local + n, c->n_keeping, on_kept, c);
+    if (*archive && o->config.probe_archive)
+        o->config.probe_archive(o->config.probe_data, archive, on_probed, c);
     else
-        on_kept(c, NULL);
-    hf_free(local);
+        on_probed(c, NULL);
 }
 
 void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *names,

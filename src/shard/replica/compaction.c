@@ -4,7 +4,8 @@
  *   syncing   an entry without effect is committed and applied here, so the state has every earlier deletion
  *   expiring  log entries delete the rows of expired and flushed keys
  *   deleting  the databases that a repair has kept aside are deleted
- *   journal   the journal moves to a new segment and is cut before it, which also commits the state
+ *   journal   the journal moves to a new segment and is cut before it once the archive has those entries,
+ *             which also commits the state
  *   (the steps of the rewrite)
  *   copies    backups and transfers of the old file end */
 #include "replica/compaction.h"
@@ -213,6 +214,24 @@ static bool is_needed_by_member(const struct hf_compaction *c, uint64_t index)
     return false;
 }
 
+/* The cut waits for the archive. If that is failing, the compaction fails too, rather than leave a gap. */
+static bool waits_for_archive(struct hf_compaction *c, uint64_t index)
+{
+    struct hf_archiver_status status;
+    char why[sizeof c->detail];
+
+    /* The last archived entry stays in the journal. */
+    if (hf_space_is_short(c->parts.space) || !hf_archiver_awaits(c->parts.archiver, index + 1))
+        return false;
+    hf_archiver_status(c->parts.archiver, &status);
+    if (*status.error && c->env->boot_ms(c->env) - c->step_ms >= LAG_WAIT_MS) {
+        snprintf(why, sizeof why, "the journal has entries that are not archived yet, and the archive fails: %.480s",
+                 status.error);
+        end(c, why);
+    }
+    return true;
+}
+
 /* The journal is cut with a new marker, which needs a new entry and a commit of the state. An attempt has no effect
  * while a copy of the state on its way to a member needs the entries. */
 static void cut_journal(struct hf_compaction *c, uint64_t index)
@@ -223,7 +242,7 @@ static void cut_journal(struct hf_compaction *c, uint64_t index)
         c->cut_ms = UINT64_MAX;
         send_sync(c);
     }
-    if (c->cut_ms != UINT64_MAX || !is_synced(c) ||
+    if (c->cut_ms != UINT64_MAX || !is_synced(c) || waits_for_archive(c, index) ||
         (now_ms - c->step_ms < LAG_WAIT_MS && is_needed_by_member(c, index)))
         return;
     hf_consensus_cut_journal(c->parts.consensus, index);

@@ -5,6 +5,7 @@
 #define HF_REPLICA_COMPACTION_H
 
 #include "apply/rewrite.h"
+#include "archiver/archiver.h"
 #include "command/operation.h"
 #include "dispatch/dispatch.h"
 #include "integrity/scrub.h"
@@ -22,6 +23,7 @@ struct hf_compaction_parts {
     struct hf_snapshots *snapshots;
     struct hf_integrity *integrity;
     struct hf_scrub *scrub;
+    struct hf_archiver *archiver;
     struct hf_space *space;
 };
 

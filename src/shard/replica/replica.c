@@ -34,6 +34,7 @@ struct hf_replica {
     struct hf_broker *broker;
     struct hf_compactor *compactor;
     struct hf_tier *tier;
+    struct hf_archiver *archiver;
     struct hf_file *records_lock; /* of topics-dir; may be NULL */
     struct hf_rights *rights;
     struct hf_space *space;
@@ -74,6 +75,7 @@ static bool on_commit(void *data, struct hf_log_entry *e)
     bool goes_on = hf_state_feed(node->state, e, hf_propose_claim(node->proposer, e));
 
     hf_dispatcher_on_delivered(node->dispatcher, e->index);
+    hf_archiver_on_commit(node->archiver, e);
     return goes_on;
 }
 
@@ -94,6 +96,7 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
     hf_propose_on_role(node->proposer, role, term);
     hf_dispatcher_on_role(node->dispatcher);
     hf_broker_on_role(node->broker, role == HF_ROLE_LEADER ? term : 0);
+    hf_archiver_on_role(node->archiver, role == HF_ROLE_LEADER ? term : 0);
     hf_operator_on_role(node->operator, role);
     tell_leader(node);
 }
@@ -138,6 +141,8 @@ static void on_note(void *data, uint64_t member, uint8_t type, struct hf_slice p
 
     if (type == HF_MSG_HEAL || type == HF_MSG_RIGHTS)
         hf_healer_on_message(node->healer, member, type, payload);
+    else if (type == HF_MSG_ARCHIVE)
+        hf_archiver_on_message(node->archiver, member, payload);
     else
         hf_compare_on_message(node->compare, member, type, payload);
 }
@@ -181,6 +186,7 @@ static void on_swapped(struct hf_state_swap *swap)
         hf_compare_on_swap(node->compare, swap->meta.applied_index, swap->meta.digest);
         hf_propose_on_swap(node->proposer, swap->meta.log_time_ms);
         hf_operator_on_durable(node->operator, swap->meta.applied_index);
+        hf_archiver_on_durable(node->archiver, swap->meta.applied_index);
     }
     if (!hf_healer_on_swapped(node->healer))
         hf_consensus_installed(node->consensus);
@@ -284,13 +290,18 @@ static void on_durable(void *data, const struct hf_store_meta *meta)
     if (node->operator)
         hf_operator_on_durable(node->operator, meta->applied_index);
     hf_healer_on_durable(node->healer, meta->applied_index);
+    hf_archiver_on_durable(node->archiver, meta->applied_index);
     hf_consensus_state_durable(node->consensus, meta->applied_index, meta->applied_term, meta->configuration_index,
                                meta->configuration);
 }
 
 static void on_digest(void *data, uint64_t index, const uint8_t digest[16])
 {
-    hf_compare_on_digest(((struct hf_replica *)data)->compare, index, digest);
+    struct hf_replica *node = data;
+
+    hf_compare_on_digest(node->compare, index, digest);
+    if (node->archiver)
+        hf_archiver_on_digest(node->archiver, index, digest);
 }
 
 static void on_room(void *data)
@@ -333,6 +344,8 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
     hf_members_set_level(node->consensus, hf_state_level(node->state));
     if (node->operator)
         hf_operator_on_setting(node->operator, name, value);
+    if (node->archiver)
+        hf_archiver_on_setting(node->archiver, name, value);
     tell_leader(node); /* what may be sent to it depends on the feature level */
 }
 
@@ -462,6 +475,8 @@ static void on_fault(void *data)
 
     if (fault->kind == HF_FAULT_JOURNAL && node->consensus && !node->is_closing)
         hf_members_damaged(node->consensus, fault->why);
+    if (node->archiver)
+        hf_archiver_on_fault(node->archiver);
     if (node->healer)
         hf_healer_on_fault(node->healer);
 }
@@ -521,6 +536,32 @@ static void show_release(struct hf_env *env, struct hf_stats *stats)
                  env->wall_ms(env) / 1000);
 }
 
+static bool is_disk_short(void *data)
+{
+    return hf_space_is_short(((struct hf_replica *)data)->space);
+}
+
+static void probe_archive(void *data, const char *url, void (*cb)(void *arg, const char *why), void *arg)
+{
+    hf_archiver_probe(((struct hf_replica *)data)->archiver, url, cb, arg);
+}
+
+static void open_archiver(struct hf_replica *node)
+{
+    struct hf_archiver_parts parts = {.env = node->env,
+                                      .consensus = node->consensus,
+                                      .state = node->state,
+                                      .proposer = node->proposer,
+                                      .snapshots = node->snapshots,
+                                      .integrity = node->integrity,
+                                      .stats = node->stats,
+                                      .is_disk_short = is_disk_short,
+                                      .data = node};
+
+    node->archiver = hf_archiver_open(&parts, &node->config.archive, &node->operator_ops);
+    hf_archiver_on_durable(node->archiver, node->durable_index);
+}
+
 static void open_compaction(struct hf_replica *node)
 {
     struct hf_compaction_parts parts = {.dir = node->dir,
@@ -530,6 +571,7 @@ static void open_compaction(struct hf_replica *node)
                                         .snapshots = node->snapshots,
                                         .integrity = node->integrity,
                                         .scrub = node->scrub,
+                                        .archiver = node->archiver,
                                         .space = node->space};
 
     hf_state_set_rewrite_policy(node->state, &node->config.rewrite);
@@ -659,6 +701,8 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
                       &sce, node->consensus, node->integrity, stats);
     oc.scrub = node->scrub;
     oc.integrity = node->integrity;
+    oc.probe_archive = probe_archive;
+    oc.probe_data = node;
     rc = hf_proposer_open(env, &config->proposer, node->consensus, node->state, stats, hf_state_time_ms(node->state),
                           &node->proposer);
     if (rc == 0)
@@ -681,6 +725,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
         &(struct hf_broker_parts){env, node->consensus, node->state, node->proposer, node->dispatcher, stats});
     node->compactor = hf_compactor_open(node->broker);
     node->tier = hf_tier_open(node->broker, &config->tier);
+    open_archiver(node);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
     rc = hf_members_start(node->consensus, meta.applied_index,
@@ -766,6 +811,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_dispatcher_stop(node->dispatcher);
     hf_broker_stop(node->broker);
     hf_tier_stop(node->tier);
+    hf_archiver_stop(node->archiver);
     hf_space_close(node->space);
     if (node->consensus)
         hf_members_close(node->consensus);
@@ -785,6 +831,8 @@ void hf_replica_close(struct hf_replica *node)
     hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);
     hf_tier_close(node->tier);
+    hf_archiver_close(node->archiver);
+    node->archiver = NULL;
     if (node->records_lock)
         node->env->fs->close(node->env->fs, node->records_lock);
     hf_rights_close(node->rights);
@@ -815,6 +863,11 @@ struct hf_broker *hf_replica_broker(struct hf_replica *node)
 struct hf_tier *hf_replica_tier(struct hf_replica *node)
 {
     return node->tier;
+}
+
+struct hf_archiver *hf_replica_archiver(struct hf_replica *node)
+{
+    return node->archiver;
 }
 
 struct hf_rights *hf_replica_rights(struct hf_replica *node)

@@ -6,6 +6,7 @@
 
 #include "apply/apply.h"
 #include "apply/rewrite.h"
+#include "archiver/archiver.h"
 #include "base/env.h"
 #include "base/stats.h"
 #include "broker/broker.h"
@@ -38,6 +39,7 @@ struct hf_replica_config {
     struct hf_rewrite_policy rewrite;
     struct hf_scrub_policy scrub;
     struct hf_tier_config tier;
+    struct hf_archiver_config archive;
     const struct hf_settings_ops *settings; /* implements CONFIG SET; borrowed. NULL refuses the command */
     /* Returns a self-contained, hf_malloc'ed status for INFO and similar commands, which free it. May be NULL. */
     struct hf_node_status *(*status)(void *data);
@@ -70,6 +72,7 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
 struct hf_tier *hf_replica_tier(struct hf_replica *node);
+struct hf_archiver *hf_replica_archiver(struct hf_replica *node);
 struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; valid until hf_replica_close */
 struct hf_consensus *hf_replica_consensus(struct hf_replica *node);
 struct hf_state *hf_replica_state(struct hf_replica *node);

@@ -414,3 +414,8 @@ bool hf_space_is_low(const struct hf_space *space)
 {
     return space && space->level >= HF_SPACE_LOW;
 }
+
+bool hf_space_is_short(const struct hf_space *space)
+{
+    return space && space->level >= HF_SPACE_WARNING;
+}

@@ -66,5 +66,7 @@ const char *hf_space_problem(const struct hf_space *space);
 uint64_t hf_space_free_bytes(const struct hf_space *space);
 /* Whether this node's disk causes writes that grow the state to be refused. False for NULL. */
 bool hf_space_is_low(const struct hf_space *space);
+/* Whether the level is at least the warning. False for NULL. */
+bool hf_space_is_short(const struct hf_space *space);
 
 #endif

@@ -259,6 +259,8 @@ void harness_open(struct harness *h)
         .check_status = answer_ok,
         .compact_start = answer_ok,
         .compact_status = answer_ok,
+        .archive_status = answer_ok,
+        .archive_base = answer_ok,
         .users_load = answer_ok,
         .users_save = answer_ok,
     };
