@@ -153,7 +153,7 @@ LIBRARIES = {
     "snappy-c.h": "batch",
     "microhttpd.h": "http",
     "jansson.h": "data topics ui trace",
-    "curl/curl.h": "object trace",
+    "curl/curl.h": "libcurl",
     "openssl/ssl.h": "tls tool setup bench",
     "hiredis/hiredis.h": "programs",
     "histedit.h": "tool",

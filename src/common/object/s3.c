@@ -268,6 +268,8 @@ static int explain(struct request *q, CURLcode rc)
         return explain_status(q);
     if (q->into && q->got == q->wanted && (q->must_exist || q->size != UNKNOWN))
         return 0;
+    if (rc == CURLE_SSL_CONNECT_ERROR && strstr(q->curl_error, "wrong version number"))
+        return fail_request(q, HF_E_CONN, "the server does not use TLS: its address must begin with http://");
     if (rc != CURLE_OK || !is_success(q->status))
         return fail_request(q, rc == CURLE_OPERATION_TIMEDOUT ? HF_E_TIMEOUT : HF_E_CONN,
                             *q->curl_error ? q->curl_error : q->s3->curl->describe(rc));

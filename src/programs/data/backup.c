@@ -21,13 +21,16 @@
 static void print_help(void)
 {
     printf("usage: holdfast backup --out FILE [options]\n"
-           "       holdfast backup verify FILE [--tmp DIR] [--quiet] [--json]\n\n"
+           "       holdfast backup verify FILE [--key-file FILE] [--tmp DIR] [--quiet] [--json]\n\n"
            "Writes the state of the cluster at one log index to FILE while the nodes keep serving. The backup\n"
            "contains every previously acknowledged write and no deleted data. The data is verified first; if a\n"
            "member's is damaged, the next member is used. FILE is a zstd-compressed SQLite database:\n"
            "zstd -dc FILE > state.db; sqlite3 state.db\n\n"
            "      --out FILE              the output file; it is named FILE.part until it is complete\n"
            "      --force                 replace FILE if it exists\n"
+           "      --key-file FILE         encrypt the backup with the first key in this file, or decrypt it for\n"
+           "                              verify. Create one with: openssl rand -hex 32. Temporary files are then\n"
+           "                              written to $TMPDIR or /var/tmp, unless --tmp is given\n"
            "      --node HOST:PORT        back up this node; default: a follower, or the leader if none is\n"
            "                              available\n"
            "      --records WHICH         records of topics to include: local, those on the node's disk (default);\n"
@@ -107,8 +110,10 @@ static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, in
 
 /* ---- a backup --------------------------------------------------------------------------------------------- */
 
-static void put_records_json(struct hf_buf *out, const struct hf_backup_info *info)
+static void put_json_end(struct hf_buf *out, const struct hf_backup_info *info)
 {
+    if (*info->key_id)
+        hf_buf_printf(out, ",\"key_id\":\"%s\"", info->key_id);
     if (info->records != HF_BACKUP_UNSPECIFIED)
         hf_buf_printf(out, ",\"records\":\"%s\",\"record_bytes\":%" PRIu64 ",\"remote_segments\":%" PRIu64,
                       hf_backup_records_name(info->records), info->record_bytes, info->n_remote);
@@ -141,14 +146,14 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
                       ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"digest\":\"%s\",\"bytes\":%" PRIu64
                       ",\"file_bytes\":%" PRIu64,
                       info->index, info->term, info->digest, info->bytes, file_bytes);
-        put_records_json(&out, info);
+        put_json_end(&out, info);
     } else {
         hf_tool_format_bytes(database, sizeof database, info->bytes);
         hf_tool_format_bytes(file, sizeof file, file_bytes);
         hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s", path, info->index, node,
                       file, database);
         put_records(&out, ", records ", info);
-        hf_buf_printf(&out, ")\n");
+        hf_buf_printf(&out, ")%s%s\n", *info->key_id ? ", encrypted with key " : "", info->key_id);
     }
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
@@ -200,6 +205,7 @@ static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan 
         outcome = hf_backup_save(&source, &plan->save, &info, &file_bytes, why, sizeof why);
         hf_backup_end(&source);
     }
+    snprintf(info.key_id, sizeof info.key_id, "%s", hf_backup_key_id() ? hf_backup_key_id() : "");
     if (outcome == HF_BACKUP_SAVED)
         print_result(tool, source.node, plan->save.path, &info, file_bytes);
     else
@@ -331,7 +337,7 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
                       ",\"created_at\":\"%s\",\"holdfast_version\":\"%s\"",
                       info.index, info.term, info.level, info.bytes, info.digest, info.cluster_id, info.node_id,
                       info.created_at, info.version);
-        put_records_json(&out, &info);
+        put_json_end(&out, &info);
     } else {
         hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
         hf_buf_printf(&out,
@@ -341,7 +347,7 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
                       path, info.created_at, info.version, info.node_id, info.cluster_id, info.index, info.term,
                       info.level, info.digest, bytes);
         put_records(&out, "\n  records     ", &info);
-        hf_buf_printf(&out, "\n");
+        hf_buf_printf(&out, "%s%s\n", *info.key_id ? "\n  encrypted   with key " : "", info.key_id);
     }
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
@@ -353,10 +359,11 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
-    const char *words[2] = {0}, *records = "local";
+    const char *words[2] = {0}, *records = "local", *key_file = NULL;
     uint64_t level = LEVEL_DEFAULT;
     const struct hf_option options[] = {
         {"--out", .text = &plan.save.path},
+        {"--key-file", .text = &key_file},
         {"--node", .text = &plan.node},
         {"--records", .text = &records},
         {"--tmp", .text = &plan.save.tmp},
@@ -371,6 +378,9 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, words, 2, &code))
         return code;
+    if (!hf_backup_use_key_file(key_file))
+        return HF_TOOL_FAILED;
+    plan.save.tmp = hf_backup_tmp(plan.save.tmp);
     if (words[1] && strcmp(words[0], "verify") == 0 && !plan.save.path && !plan.node)
         return run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
     if (words[0] || !plan.save.path) {

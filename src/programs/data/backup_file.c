@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -31,8 +32,13 @@
 #define HASH_TEXT        33
 #define FRAME_HEAD_BYTES 8u
 /* Beyond that, files of this file system do not keep their numbers. */
-#define OPEN_ATTEMPTS_MAX 10u
-#define SUMS_BYTES_MAX    256 /* of the last frame; it has about 170 */
+#define OPEN_ATTEMPTS_MAX  10u
+#define SUMS_BYTES_MAX     256 /* of the last frame; it has about 170 */
+#define READ_BYTES         (1u << 20)
+#define CONTEXT            "backup"
+#define SEALED_CHUNK_BYTES (HF_CIPHER_CHUNK_BYTES + HF_CIPHER_CHUNK_OVERHEAD)
+
+static struct hf_keys *keys; /* of --key-file */
 
 static int fail_errno(char *why, size_t why_size, const char *what, const char *path)
 {
@@ -48,6 +54,56 @@ static void hash_text(const XXH3_state_t *state, char out[HASH_TEXT])
 
     XXH128_canonicalFromHash(&canonical, XXH3_128bits_digest(state));
     hf_format_hex(out, canonical.digest, sizeof canonical.digest);
+}
+
+/* ---- encryption ------------------------------------------------------------------------------------------- */
+
+bool hf_backup_use_key_file(const char *path)
+{
+    struct hf_keys *read;
+    char why[1024];
+
+    if (!path)
+        return true;
+    if (hf_keys_read(path, &read, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return false;
+    }
+    hf_keys_free(keys);
+    keys = read;
+    return true;
+}
+
+const char *hf_backup_key_id(void)
+{
+    return keys ? hf_keys_id(keys) : NULL;
+}
+
+const char *hf_backup_tmp(const char *tmp)
+{
+    if (tmp || !keys)
+        return tmp;
+    tmp = getenv("TMPDIR");
+    return tmp && *tmp ? tmp : "/var/tmp";
+}
+
+/* key_id may be NULL. */
+static bool is_encrypted(int fd, char *key_id)
+{
+    uint8_t header[HF_CIPHER_HEADER_BYTES];
+    ssize_t n = pread(fd, header, sizeof header, 0);
+
+    return hf_is_sealed(hf_slice(header, n > 0 ? (size_t)n : 0), key_id);
+}
+
+/* Whether an encrypted file ends with its last chunk, which is the only short one. */
+static bool has_last_chunk(int fd, uint64_t size)
+{
+    uint64_t n = (size - HF_CIPHER_HEADER_BYTES) % SEALED_CHUNK_BYTES;
+    uint8_t length[2];
+
+    return pread(fd, length, sizeof length, (off_t)(size - n)) == (ssize_t)sizeof length &&
+           hf_load_u16(length) + HF_CIPHER_CHUNK_OVERHEAD == n;
 }
 
 /* ---- the two JSON objects --------------------------------------------------------------------------------- */
@@ -115,10 +171,12 @@ static void put_frame(struct hf_buf *out, uint32_t magic, const struct hf_buf *j
 struct hf_backup_writer {
     char *path, *part;
     int fd;
-    uint64_t expected, taken, written;
-    uint64_t record_bytes;      /* expected after the database */
-    struct hf_buf piece, frame; /* blocks that are not written yet, and their compressed form */
-    struct hf_sync_steps steps; /* one sync of the whole file would hold up a node on the same disk */
+    uint64_t expected, taken, written; /* `written` counts bytes before encryption */
+    struct hf_sealer *sealer;          /* NULL without a key */
+    struct hf_buf sealed;              /* not written yet */
+    uint64_t record_bytes;             /* expected after the database */
+    struct hf_buf piece, frame;        /* blocks that are not written yet, and their compressed form */
+    struct hf_sync_steps steps;        /* one sync of the whole file would hold up a node on the same disk */
     ZSTD_CStream *zstd;
     uint8_t *out;
     size_t out_size;
@@ -129,6 +187,8 @@ static void free_writer(struct hf_backup_writer *w)
 {
     if (w->fd >= 0)
         close(w->fd);
+    hf_sealer_free(w->sealer);
+    hf_buf_free(&w->sealed);
     ZSTD_freeCStream(w->zstd);
     XXH3_freeState(w->database);
     XXH3_freeState(w->file);
@@ -156,24 +216,35 @@ static int sync_step(struct hf_backup_writer *w, char *why, size_t why_size)
     return 0;
 }
 
-static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size)
+static int write_all(int fd, const char *path, const uint8_t *p, size_t n, char *why, size_t why_size)
 {
-    const uint8_t *p = bytes;
-    bool is_sync_due = hf_sync_steps_add(&w->steps, n);
-
-    XXH3_128bits_update(w->file, bytes, n);
-    w->written += n;
     while (n > 0) {
-        ssize_t done = write(w->fd, p, n);
+        ssize_t done = write(fd, p, n);
 
         if (done < 0 && errno == EINTR)
             continue;
         if (done < 0)
-            return fail_errno(why, why_size, "cannot write", w->part);
+            return fail_errno(why, why_size, "cannot write", path);
         p += done;
         n -= (size_t)done;
     }
-    return is_sync_due ? sync_step(w, why, why_size) : 0;
+    return 0;
+}
+
+static int put_bytes(struct hf_backup_writer *w, const void *bytes, size_t n, char *why, size_t why_size)
+{
+    struct hf_slice out = hf_slice(bytes, n);
+
+    XXH3_128bits_update(w->file, bytes, n);
+    w->written += n;
+    if (w->sealer) {
+        hf_sealer_write(w->sealer, out, &w->sealed);
+        out = hf_buf_slice(&w->sealed);
+        w->sealed.len = 0;
+    }
+    if (write_all(w->fd, w->part, out.ptr, out.len, why, why_size) != 0)
+        return -1;
+    return hf_sync_steps_add(&w->steps, n) ? sync_step(w, why, why_size) : 0;
 }
 
 static void put_info(struct hf_buf *out, const struct hf_backup_info *info)
@@ -221,6 +292,8 @@ static bool holds_backup(int fd)
     if (fstat(fd, &st) != 0 || st.st_size < SUMS_BYTES_MAX ||
         pread(fd, end, sizeof end, st.st_size - SUMS_BYTES_MAX) != SUMS_BYTES_MAX)
         return false;
+    if (is_encrypted(fd, NULL))
+        return has_last_chunk(fd, (uint64_t)st.st_size);
     brace = memrchr(end, '{', sizeof end);
     sums = brace ? json_loadb(brace, (size_t)(end + sizeof end - brace), 0, NULL) : NULL;
     has_length = get_number(sums, "file_bytes", &at);
@@ -302,6 +375,8 @@ int hf_backup_create(const char *path, const struct hf_backup_info *info, int le
         ZSTD_CCtx_setParameter(w->zstd, ZSTD_c_compressionLevel, level);
         ZSTD_CCtx_setParameter(w->zstd, ZSTD_c_checksumFlag, 1);
         ZSTD_CCtx_setPledgedSrcSize(w->zstd, info->bytes);
+        if (keys)
+            w->sealer = hf_sealer_new(keys, hf_slice_str(CONTEXT), &w->sealed);
         put_info(&front, info);
         rc = put_bytes(w, front.data, front.len, why, why_size);
         hf_buf_free(&front);
@@ -398,10 +473,14 @@ int hf_backup_finish(struct hf_backup_writer *w, bool replace, uint64_t *file_by
         put_sums(&json, w->expected, database, w->written, file);
         put_frame(&frame, FRAME_END, &json);
         rc = put_bytes(w, frame.data, frame.len, why, why_size);
+        if (rc == 0 && w->sealer) {
+            hf_sealer_finish(w->sealer, &w->sealed);
+            rc = write_all(w->fd, w->part, w->sealed.data, w->sealed.len, why, why_size);
+        }
         if (rc == 0 && fsync(w->fd) != 0)
             rc = fail_errno(why, why_size, "cannot sync", w->part);
         hf_crash_point("backup-synced");
-        *file_bytes = w->written;
+        *file_bytes = w->sealer ? HF_SEALED_BYTES(w->written) : w->written;
         is_complete = rc == 0;
         if (rc == 0)
             rc = hf_tool_give_name(w->part, w->fd, w->path, replace, why, why_size);
@@ -422,8 +501,10 @@ struct reader {
     const char *path;
     int fd;
     uint64_t size, at; /* at: of the next byte that `in` hands out */
-    uint8_t *in;
-    size_t in_pos, in_len, in_cap;
+    struct hf_buf in, sealed;
+    size_t in_pos;
+    struct hf_unsealer *unsealer; /* NULL if the file is not encrypted */
+    char key_id[HF_KEY_ID_SIZE];
     XXH3_state_t *hash; /* of everything handed out, NULL = not now */
 };
 
@@ -438,7 +519,7 @@ static int open_reader(struct reader *r, const char *path, char *why, size_t why
 {
     struct stat st;
 
-    *r = (struct reader){.path = path, .in_cap = 1 << 20};
+    *r = (struct reader){.path = path};
     r->fd = open(path, O_RDONLY | O_CLOEXEC);
     if (r->fd < 0)
         return fail_errno(why, why_size, "cannot open", path);
@@ -448,7 +529,8 @@ static int open_reader(struct reader *r, const char *path, char *why, size_t why
         return -1;
     }
     r->size = (uint64_t)st.st_size;
-    r->in = hf_malloc(r->in_cap);
+    if (is_encrypted(r->fd, r->key_id))
+        r->unsealer = hf_unsealer_new(keys, hf_slice_str(CONTEXT));
     return 0;
 }
 
@@ -456,30 +538,57 @@ static void close_reader(struct reader *r)
 {
     close(r->fd);
     XXH3_freeState(r->hash);
-    hf_free(r->in);
+    hf_unsealer_free(r->unsealer);
+    hf_buf_free(&r->in);
+    hf_buf_free(&r->sealed);
 }
 
-/* More bytes behind those that were handed out. 0 also at the end of the file. */
-static int fill(struct reader *r, char *why, size_t why_size)
+/* Replaces the content of `into`, which is empty at the end of the file. */
+static int read_more(struct reader *r, struct hf_buf *into, char *why, size_t why_size)
 {
     ssize_t n;
 
-    if (r->in_pos < r->in_len)
-        return 0;
+    into->len = 0;
     do
-        n = read(r->fd, r->in, r->in_cap);
+        n = read(r->fd, hf_buf_reserve(into, READ_BYTES), READ_BYTES);
     while (n < 0 && errno == EINTR);
     if (n < 0)
         return fail_errno(why, why_size, "cannot read", r->path);
-    r->in_pos = 0;
-    r->in_len = (size_t)n;
+    into->len = (size_t)n;
     return 0;
+}
+
+static int decrypt_more(struct reader *r, char *why, size_t why_size)
+{
+    char reason[512];
+    int err;
+
+    r->in.len = 0;
+    do {
+        if (read_more(r, &r->sealed, why, why_size) != 0)
+            return -1;
+        err = r->sealed.len != 0
+                  ? hf_unsealer_write(r->unsealer, hf_buf_slice(&r->sealed), &r->in, reason, sizeof reason)
+                  : hf_unsealer_finish(r->unsealer, reason, sizeof reason);
+    } while (err == 0 && r->in.len == 0 && r->sealed.len != 0);
+    if (err != 0)
+        snprintf(why, why_size, "%s %s%s", r->path, reason, err == HF_E_PERM && !keys ? ": use --key-file" : "");
+    return err != 0 ? -1 : 0;
+}
+
+/* Reads more bytes if all have been handed out. Also returns 0 at the end of the file. */
+static int fill(struct reader *r, char *why, size_t why_size)
+{
+    if (r->in_pos < r->in.len)
+        return 0;
+    r->in_pos = 0;
+    return r->unsealer ? decrypt_more(r, why, why_size) : read_more(r, &r->in, why, why_size);
 }
 
 static void take(struct reader *r, size_t n)
 {
     if (r->hash)
-        XXH3_128bits_update(r->hash, r->in + r->in_pos, n);
+        XXH3_128bits_update(r->hash, r->in.data + r->in_pos, n);
     r->in_pos += n;
     r->at += n;
 }
@@ -493,10 +602,10 @@ static int take_exactly(struct reader *r, void *out, size_t n, char *why, size_t
 
         if (fill(r, why, why_size) != 0)
             return -1;
-        part = r->in_len - r->in_pos < n ? r->in_len - r->in_pos : n;
+        part = r->in.len - r->in_pos < n ? r->in.len - r->in_pos : n;
         if (part == 0)
             return damaged(r, why, why_size, "the file ends too early");
-        memcpy(p, r->in + r->in_pos, part);
+        memcpy(p, r->in.data + r->in_pos, part);
         take(r, part);
         p += part;
         n -= part;
@@ -545,10 +654,29 @@ static int take_front(struct reader *r, struct hf_backup_info *info, char *why, 
         } else {
             rc = damaged(r, why, why_size, "its description cannot be read");
         }
+    } else if (keys && !r->unsealer) { /* anyone could have put it in the place of an encrypted one */
+        snprintf(why, why_size, "%s is not encrypted, so the key cannot authenticate it: omit --key-file", r->path);
+        rc = -1;
     }
+    memcpy(info->key_id, r->key_id, sizeof info->key_id);
     json_decref(json);
     hf_free(text);
     return rc;
+}
+
+bool hf_backup_is_one(const char *path)
+{
+    struct stat st;
+    int fd = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    uint8_t magic[4];
+    bool is_one;
+
+    if (fd < 0)
+        return false;
+    is_one = (read(fd, magic, sizeof magic) == (ssize_t)sizeof magic && hf_load_u32(magic) == FRAME_FRONT) ||
+             is_encrypted(fd, NULL);
+    close(fd);
+    return is_one;
 }
 
 int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, size_t why_size)
@@ -561,21 +689,6 @@ int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, siz
     rc = take_front(&r, info, why, why_size);
     close_reader(&r);
     return rc;
-}
-
-static int write_all(int fd, const char *path, const uint8_t *p, size_t n, char *why, size_t why_size)
-{
-    while (n > 0) {
-        ssize_t done = write(fd, p, n);
-
-        if (done < 0 && errno == EINTR)
-            continue;
-        if (done < 0)
-            return fail_errno(why, why_size, "cannot write", path);
-        p += done;
-        n -= (size_t)done;
-    }
-    return 0;
 }
 
 /* The zstd frame, up to its last byte and no further. */
@@ -595,7 +708,7 @@ static int take_database(struct reader *r, int fd, const char *to, ZSTD_DStream 
         rc = fill(r, why, why_size);
         if (rc != 0)
             break;
-        in = (ZSTD_inBuffer){r->in + r->in_pos, r->in_len - r->in_pos, 0};
+        in = (ZSTD_inBuffer){r->in.data + r->in_pos, r->in.len - r->in_pos, 0};
         left = ZSTD_decompressStream(zstd, &out, &in);
         if (ZSTD_isError(left)) {
             rc = damaged(r, why, why_size, ZSTD_getErrorName(left));
@@ -684,6 +797,10 @@ static int take_end(struct reader *r, const struct hf_backup_info *info, const X
     hash_text(r->hash, file_text);
     if (take_frame(r, FRAME_END, &text, why, why_size) != 0)
         return -1;
+    if (fill(r, why, why_size) != 0) {
+        hf_free(text);
+        return -1;
+    }
     json = json_loads(text, 0, NULL);
     if (!get_number(json, "database_bytes", &want_bytes) || !get_number(json, "file_bytes", &want_file_bytes) ||
         !get_text(json, "database_xxh3_128", want_database, sizeof want_database) ||
@@ -695,7 +812,7 @@ static int take_end(struct reader *r, const struct hf_backup_info *info, const X
         wrong = "the checksum of the file is wrong";
     else if (strcmp(want_database, database_text) != 0)
         wrong = "the checksum of the database is wrong";
-    else if (r->at != r->size)
+    else if (r->in_pos != r->in.len)
         wrong = "something follows its end";
     if (wrong == NULL) {
         put_sums(&spelled, bytes, database_text, file_bytes, file_text);

@@ -15,10 +15,13 @@
  * "record_bytes" and "remote_segments", and these frames follow the database:
  *
  *   skippable frames 0x184D2A52  u32 magic, u32 n, n bytes: one zstd frame with the next 1 byte to 4 MiB of the blocks,
- *                                which are concatenated in the order of the database's segment table */
+ *                                which are concatenated in the order of the database's segment table
+ *
+ * An encrypted backup is such a file, sealed as a whole (cipher.h) with the context "backup". */
 #ifndef HF_DATA_BACKUP_FILE_H
 #define HF_DATA_BACKUP_FILE_H
 
+#include "cipher/cipher.h"
 #include "command/operation.h"
 #include "tool/tools.h"
 
@@ -26,6 +29,7 @@ struct hf_backup_info {
     uint64_t index, term, level, bytes, node_id;
     char digest[33], history[33]; /* hex; history may be "" */
     char cluster_id[40], created_at[24], version[32];
+    char key_id[HF_KEY_ID_SIZE]; /* "" = not encrypted; hf_backup_create ignores it */
     enum hf_backup_records records;
     uint64_t record_bytes;
     uint64_t n_remote; /* segments that HF_BACKUP_LOCAL_RECORDS has left in the tier */
@@ -36,6 +40,17 @@ struct hf_backup_sink {
     void *data;
     int (*write)(void *data, const void *bytes, size_t n, char *why, size_t why_size);
 };
+
+/* ---- encryption ---------------------------------------------------------------------------------------- */
+
+/* Handles the option --key-file; NULL has no effect. All backups that this process then writes are encrypted, and all
+ * that it reads must be. Prints an error and returns false if the file cannot be used. */
+bool hf_backup_use_key_file(const char *path);
+/* The ID of the key that encrypts, or NULL. */
+const char *hf_backup_key_id(void);
+/* The directory for temporary files, given the option --tmp; NULL = next to the backup. With a key file it is never
+ * NULL, because the place of an encrypted backup may not be trusted with its content. */
+const char *hf_backup_tmp(const char *tmp);
 
 /* ---- writing ------------------------------------------------------------------------------------------- */
 
@@ -55,6 +70,8 @@ void hf_backup_abandon(struct hf_backup_writer *w);
 
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
+/* Whether the path is a regular file that begins like a backup, encrypted or not. */
+bool hf_backup_is_one(const char *path);
 /* Reads only the header. */
 int hf_backup_look(const char *path, struct hf_backup_info *info, char *why, size_t why_size);
 /* Reads the whole backup, verifies all checksums, and writes the database to the new file `to`, which is synced, or

@@ -41,12 +41,23 @@ int hf_dev_add(struct hf_dev *d)
 }
 
 /* The state is restored once, as a cluster of one node, which the others join. */
-int hf_dev_restore(struct hf_dev *d, const char *file)
+int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_source *source)
 {
     char home[HF_DEV_PATH_BYTES], address[32];
-    const char *words[] = {"restore", file, "--dir", home, "--peer-address", address, NULL};
+    const char *words[17] = {"restore", file, "--dir", home, "--peer-address", address};
+    const char *const options[][2] = {{"--key-file", source->key_file},
+                                      {"--history", source->history},
+                                      {"--at", source->at},
+                                      {"--index", source->index},
+                                      {"--before", source->before}};
     int code;
 
+    for (size_t i = 0, n = 6; i < sizeof options / sizeof options[0]; i++) {
+        if (options[i][1]) {
+            words[n++] = options[i][0];
+            words[n++] = options[i][1];
+        }
+    }
     d->formed = 1;
     if (!hf_dev_check_ports(d) || !hf_dev_check_free(d, 1))
         return HF_TOOL_FAILED;

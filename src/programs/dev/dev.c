@@ -26,7 +26,8 @@ static void print_help(FILE *to, const char *called)
         "  status       list the nodes (outdated: the server was rebuilt after the node started; removed: the\n"
         "               node is no longer a member)\n"
         "  add          start another node, which joins the cluster and becomes a voter\n"
-        "  restore FILE start a new three-node cluster from a backup (holdfast backup)\n"
+        "  restore FILE start a new three-node cluster from a backup or an archive; --key-file, --history, --at,\n"
+        "               --index and --before are passed to holdfast restore\n"
         "  rolling-restart\n"
         "               restart the nodes one at a time, the leader last, while the cluster serves (for example after\n"
         "               an upgrade); stops at the first node that does not come back\n"
@@ -105,6 +106,7 @@ struct call {
     const char *dir, *words[3]; /* the command first */
     size_t n_words;
     enum command command;
+    struct hf_dev_source source;
     bool wants_tls, wants_help, is_following; /* -f */
     uint32_t number;                          /* that of a node, or how many; 0 = not given */
 };
@@ -134,6 +136,11 @@ static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
         {"--dir", .text = &c->dir},
         {"--base-port", .needs = "a value", .take = take_port, .data = d},
         {"--as", .text = &d->called}, /* the name in messages, for wrapper scripts */
+        {"--key-file", .text = &c->source.key_file},
+        {"--history", .text = &c->source.history},
+        {"--at", .text = &c->source.at},
+        {"--index", .text = &c->source.index},
+        {"--before", .text = &c->source.before},
         {"--tls", .flag = &c->wants_tls},
         {"-f", .flag = &c->is_following},
         {0},
@@ -180,6 +187,8 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return hf_dev_fail(d, "--tls goes with up");
     if (c->is_following && c->command != LOGS)
         return hf_dev_fail(d, "-f goes with logs");
+    if (memcmp(&c->source, &(struct hf_dev_source){0}, sizeof c->source) != 0 && c->command != RESTORE)
+        return hf_dev_fail(d, "--key-file, --history, --at, --index and --before go with restore");
     if (c->command == UP)
         return c->n_words == 1 || (c->n_words == 2 && take_number(c->words[1], &c->number)) ||
                hf_dev_fail(d, "up takes 3 or 5, not '%s'", c->words[1]);
@@ -269,7 +278,7 @@ static int run(struct hf_dev *d, const struct call *c)
     case UP:
         return up(d, c);
     case RESTORE:
-        return hf_dev_restore(d, c->words[1]);
+        return hf_dev_restore(d, c->words[1], &c->source);
     case DOWN:
         return hf_dev_down(d);
     case WIPE:

@@ -124,7 +124,11 @@ int hf_dev_restart(const struct hf_dev *d, uint32_t n);
 int hf_dev_logs(const struct hf_dev *d, uint32_t n, bool follow);
 /* change.c */
 int hf_dev_add(struct hf_dev *d);
-int hf_dev_restore(struct hf_dev *d, const char *file);
+/* Options for `holdfast restore`; NULL = not given. */
+struct hf_dev_source {
+    const char *key_file, *history, *at, *index, *before;
+};
+int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_source *source);
 int hf_dev_rolling_restart(const struct hf_dev *d);
 
 #endif

@@ -142,8 +142,8 @@ static void print_settings(const struct hf_setup *s, const struct hf_setup_machi
 
 static void remove_folder(const struct hf_setup *s, const struct hf_setup_machine *m)
 {
-    static const char *const files[] = {"ca.crt",  "node.crt",     "node.key",     "holdfast.conf",
-                                        "install", "holdfast.deb", HF_SETUP_BACKUP};
+    static const char *const files[] = {"ca.crt",  "node.crt",     "node.key",      "holdfast.conf",
+                                        "install", "holdfast.deb", HF_SETUP_BACKUP, HF_SETUP_BACKUP_KEY};
     char path[HF_SETUP_PATH_BYTES];
 
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
@@ -203,6 +203,9 @@ static bool write_folder(const struct hf_setup *s, const struct hf_setup_machine
     snprintf(path, sizeof path, "%s/" HF_SETUP_BACKUP, folder);
     if (ok && hf_setup_restores_on(s, m) && linkat(AT_FDCWD, s->backup, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0)
         ok = copy_file(s->backup, path, 0600, why, why_size);
+    snprintf(path, sizeof path, "%s/" HF_SETUP_BACKUP_KEY, folder);
+    if (ok && hf_setup_restores_on(s, m) && s->key_file)
+        ok = copy_file(s->key_file, path, 0600, why, why_size);
     explicit_bzero(settings.data, settings.len);
     hf_buf_free(&settings);
     hf_buf_free(&script);

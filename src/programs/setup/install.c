@@ -50,7 +50,9 @@ static const char prepare_data[] =
     "folder=$(sha256sum <node.crt | cut -c 1-64)\n"
     "if grep -qsxF \"$folder\" \"$certificates/installed\"; then task=again; fi\n"
     "if [ $task = restore ]; then\n"
-    "    holdfast backup verify --quiet --tmp \"$data\" " HF_SETUP_BACKUP
+    "    set --\n"
+    "    [ ! -e " HF_SETUP_BACKUP_KEY " ] || set -- --key-file " HF_SETUP_BACKUP_KEY "\n"
+    "    holdfast backup verify \"$@\" --quiet --tmp \"$data\" " HF_SETUP_BACKUP
     " >/dev/null || fail \"nothing was changed\"\n"
     "fi\n"
     "was_active=yes\n"
@@ -77,7 +79,7 @@ static const char prepare_data[] =
     "    esac\n"
     "fi\n"
     "if [ $task = restore ]; then\n"
-    "    holdfast restore " HF_SETUP_BACKUP
+    "    holdfast restore \"$@\" " HF_SETUP_BACKUP
     " --quiet --dir \"$data\" --name \"$name\" --peer-address \"$peer\" >/dev/null\n"
     "    say \"the backup is restored\"\n"
     "fi\n"
@@ -111,7 +113,7 @@ static const char start_node[] =
     "\n"
     "# No copy of the key is left.\n"
     "if [ ! -e ../" HF_SETUP_SAVED " ]; then\n"
-    "    rm -f ca.crt node.crt node.key holdfast.conf install " HF_SETUP_BACKUP " ./*.deb\n"
+    "    rm -f ca.crt node.crt node.key holdfast.conf install " HF_SETUP_BACKUP " " HF_SETUP_BACKUP_KEY " ./*.deb\n"
     "    rmdir \"$(pwd)\" 2>/dev/null || true\n"
     "fi\n";
 

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define DIR_DEFAULT    "holdfast-setup"
@@ -39,6 +40,8 @@ static void print_help(void)
            "      --restore BACKUP        create a new cluster from the backup, on the given machines or those in\n"
            "                              DIR. It keeps the certificate authority, password and ports of DIR, if\n"
            "                              there are any\n"
+           "      --key-file FILE         the key of an encrypted BACKUP. It is copied to the folder of the first\n"
+           "                              machine, whose install script deletes it there\n"
            "      --package FILE          a .deb package that the commands also install\n"
            "      --password TEXT         client password; by default one is generated and stored in DIR/password\n"
            "      --no-password           require no password: anyone who can reach the machines can access the\n"
@@ -318,6 +321,7 @@ static int check(struct hf_setup *s, struct call *c)
     struct hf_backup_info backup = {0};
     char why[HF_WHY_BYTES];
     size_t n = strlen(c->dir);
+    struct stat st;
 
     while (n > 1 && c->dir[n - 1] == '/')
         n--;
@@ -340,6 +344,12 @@ static int check(struct hf_setup *s, struct call *c)
         fprintf(stderr, "holdfast: cannot read the package %s\n", s->package);
         return HF_TOOL_FAILED;
     }
+    if (s->key_file && (!s->backup || (stat(s->key_file, &st) == 0 && !S_ISREG(st.st_mode)))) {
+        fprintf(stderr, "holdfast: --key-file needs --restore, and a regular file that can be copied\n");
+        return HF_TOOL_USAGE;
+    }
+    if (!hf_backup_use_key_file(s->key_file))
+        return HF_TOOL_FAILED;
     if (s->backup && hf_backup_look(s->backup, &backup, why, sizeof why) != 0) {
         fprintf(stderr, "holdfast: %s\n", why);
         return HF_TOOL_FAILED;
@@ -388,6 +398,7 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
         {"--replace", .text = &call.machine, .take = take_task, .data = &setup},
         {"--remove", .text = &call.machine, .take = take_task, .data = &setup},
         {"--restore", .text = &setup.backup, .take = take_task, .data = &setup},
+        {"--key-file", .text = &setup.key_file},
         {"--out", .text = &call.dir},
         {"--package", .text = &setup.package},
         {"--password", .text = &call.password},

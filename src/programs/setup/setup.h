@@ -19,6 +19,7 @@
 
 #define HF_SETUP_SAVED          "setup.conf"
 #define HF_SETUP_BACKUP         "backup.zst" /* in the folder of the machine that restores it */
+#define HF_SETUP_BACKUP_KEY     "backup.key" /* next to it, if it is encrypted */
 #define HF_SETUP_MACHINES_MAX   16u          /* members of a cluster */
 #define HF_SETUP_HOST_BYTES     253
 #define HF_SETUP_ADDRESS_BYTES  (HF_SETUP_HOST_BYTES + 16)
@@ -49,6 +50,7 @@ struct hf_setup {
     char password[HF_SETUP_PASSWORD_BYTES + 1]; /* of clients; "" = none */
     const char *package;                        /* a .deb for every machine; NULL = none */
     const char *backup;                         /* HF_SETUP_RESTORE: restored on the first machine */
+    const char *key_file;                       /* of the backup, or NULL */
 };
 
 /* Whether DIR has a cluster already. */

@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Encrypted backup files, and the programs that read them.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_encryption.py [part of a test's name ...]"""
+import json
+import secrets
+from pathlib import Path
+
+from harness import Cluster, at, need_crash_points, run_tests, tool
+
+VALUE = secrets.token_hex(50_000)  # several chunks after compression
+
+
+def ok(*words, env=None):
+    code, out, errors = tool(*words, env=env)
+    assert code == 0, (words, out, errors)
+    return out
+
+
+def refused(text, *words, env=None):
+    code, _, errors = tool(*words, env=env)
+    assert code == 1 and text in errors, (words, code, errors)
+
+
+def new_key(path):
+    path.write_text(secrets.token_hex(32) + "\n")
+    return path
+
+
+def test_a_wrong_key_and_damage_are_named():
+    with Cluster(1) as c:
+        top, server = Path(c.dir), at(c.leader())
+        key, other, file, bad = new_key(top / "key"), new_key(top / "other"), top / "backup", top / "bad"
+        c.leader().call("SET", "k", VALUE)
+        made = json.loads(ok("backup", *server, "--out", file, "--key-file", key, "--json"))
+        content = file.read_bytes()
+        assert made["file_bytes"] == len(content) and b"holdfast_backup" not in content
+        rotated = top / "rotated"
+        rotated.write_text(f"# new\r\n{other.read_text()}{key.read_text().upper()}", encoding="utf-16")
+        assert made["key_id"] in ok("backup", "verify", file, "--key-file", rotated)
+        refused("use --key-file", "backup", "verify", file)
+        refused("wrong key", "backup", "verify", file, "--key-file", other)
+        refused("/no/such/", "backup", "verify", file, "--key-file", key, env={"TMPDIR": "/no/such"})
+        for text, damaged in (("has changed", b"X" + content[1:]), ("is truncated", content[:-1]),
+                              ("has changed", content[:-1] + bytes([content[-1] ^ 1])),
+                              ("after its end", content + b"\n")):
+            bad.write_bytes(damaged)
+            refused(text, "backup", "verify", bad, "--key-file", key)
+        refused("key file", "backup", *server, "--out", top / "plain", "--key-file", top / "missing")
+        ok("backup", *server, "--out", top / "plain")
+        refused("is not encrypted", "backup", "verify", top / "plain", "--key-file", key)
+
+
+def test_a_complete_part_is_kept():
+    need_crash_points()
+    with Cluster(1) as c:
+        top = Path(c.dir)
+        key, part, old = new_key(top / "key"), top / "backup.part", top / "backup.part.old"
+        words = ["backup", *at(c.leader()), "--out", f"{top}/backup", "--key-file", key, "--force"]
+        assert tool(*words, env={"HOLDFAST_CRASH_AT": "backup-synced"})[0] != 0
+        ok(*words)
+        ok("backup", "verify", old, "--key-file", key)
+        part.write_bytes(old.read_bytes()[:-1])
+        old.unlink()
+        ok(*words)
+        assert not old.exists()
+
+
+if __name__ == "__main__":
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])
