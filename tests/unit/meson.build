@@ -23,6 +23,7 @@ subdir('dispatch')
 subdir('operate')
 subdir('batch')
 subdir('object')
+subdir('archive')
 subdir('cipher')
 subdir('records')
 subdir('topic')
@@ -38,5 +39,5 @@ subdir('ui')
 subdir('server')
 subdir('tool')
 # What the suite `threaded` runs: all that the build under TSan needs besides the server.
-alias_target('threaded', test_admin, test_apply, test_base, test_uv, unit_journal, unit_peer, unit_snapshot_loopback,
-  unit_store, unit_tls)
+alias_target('threaded', test_admin, test_apply, test_archive, test_base, test_uv, unit_journal, unit_peer,
+  unit_snapshot_loopback, unit_store, unit_tls)

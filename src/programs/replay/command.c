@@ -1,8 +1,8 @@
 /* command.c: `holdfast archive`, which finds and calls its subcommand. */
 #include "replay/subcommands.h"
 
+#include "replay/moment.h"
 #include "tool/archive_status.h"
-#include "tool/options.h"
 
 static const struct {
     const char *name, *summary;
@@ -25,7 +25,7 @@ static void print_usage(FILE *to)
 static void print_help(void)
 {
     print_usage(stdout);
-    printf("\n%s", hf_tool_options_help);
+    printf("\n%s%s", hf_source_options_help, hf_tool_options_help);
 }
 
 int hf_tool_archive(struct hf_tool *tool, int argc, char **argv)

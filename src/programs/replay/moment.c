@@ -10,7 +10,8 @@ const char hf_moment_options_help[] =
     "      --at TIME               the state at this time: '10m ago', 14:30, '2026-03-01 14:30:05' (local time) or\n"
     "                              2026-03-01T14:30:05Z. Default: the latest state\n"
     "      --index N[.K]           the state after entry N, or after its command K, as `holdfast log` prints them\n"
-    "      --before N[.K]          the state before that entry or command\n";
+    "      --before N[.K]          the state before that entry or command\n"
+    "      --base N                replay from a base at or before index N, if a later one is damaged\n";
 
 struct target {
     enum { LATEST, TIME, INDEX } kind;
@@ -36,7 +37,7 @@ bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *comma
 
 bool hf_moment_is_given(const struct hf_moment_options *options)
 {
-    return options->at || options->index || options->before;
+    return options->at || options->index || options->before || options->base != 0;
 }
 
 static bool parse_target(const struct hf_moment_options *o, bool is_quiet, struct target *t)
@@ -152,6 +153,20 @@ static void explain_absence(const struct hf_source *source, const struct target 
     hf_source_print(source, stderr);
 }
 
+static bool choose_older_base(struct hf_moment *m, uint64_t index_max)
+{
+    struct hf_archive_catalog older = *m->catalog;
+
+    older.n_bases = (size_t)(m->base - older.bases);
+    while (older.n_bases > 0 && older.bases[older.n_bases - 1].index > index_max)
+        older.n_bases--;
+    m->base = hf_archive_base_for(&older, m->index);
+    if (!m->base)
+        fprintf(stderr, "holdfast: index %" PRIu64 " cannot be restored from a base at or before index %" PRIu64 "\n",
+                m->index, index_max);
+    return m->base != NULL;
+}
+
 static void print_moment(const struct hf_moment *m)
 {
     char time[HF_TIME_SIZE];
@@ -193,6 +208,8 @@ int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *
         explain_absence(source, &t);
         return HF_TOOL_FAILED;
     }
+    if (options->base != 0 && out->base->index > options->base && !choose_older_base(out, options->base))
+        return HF_TOOL_FAILED;
     for (size_t i = 0; i < out->catalog->n_problems; i++)
         if (out->catalog->problems[i].rc != 0)
             fprintf(stderr, "holdfast: warning: %s\n", out->catalog->problems[i].text);

@@ -12,6 +12,7 @@ struct hf_moment_options {
     const char *history; /* a prefix is enough */
     const char *key_file, *endpoint, *region, *ca_file;
     const char *at, *index, *before;
+    uint64_t base; /* the highest index of a base to use; 0 = any */
     bool is_quiet; /* print only errors */
 };
 
@@ -26,6 +27,7 @@ struct hf_moment_options {
 #define HF_MOMENT_OPTIONS(o)                                                                                           \
     HF_SOURCE_OPTIONS(o),                                                                                              \
     {"--at", .needs = "a time", .text = &(o)->at},                                                                     \
+    {"--base", .number = &(o)->base, .low = 1, .high = INT64_MAX},                                                     \
     {"--index", .needs = "an index or a position", .text = &(o)->index},                                               \
     {"--before", .needs = "an index or a position", .text = &(o)->before}
 /* clang-format on */
@@ -70,7 +72,7 @@ struct hf_moment {
 /* Parses N or N.K, where K counts the commands of entry N from 1, in the order of hf_entry_next. Without K, *command
  * is 0. */
 bool hf_moment_parse_position(const char *text, uint64_t *index, uint32_t *command);
-/* Whether --at, --index or --before was given. */
+/* Whether --at, --index, --before or --base was given. */
 bool hf_moment_is_given(const struct hf_moment_options *options);
 /* Checks the syntax of these options, as hf_source_open does first. Returns the exit code. */
 int hf_moment_check(const struct hf_moment_options *options);

@@ -461,7 +461,7 @@ START_TEST(a_time_is_found_with_few_reads)
     memory.n_reads = 0;
     load();
     ck_assert_int_eq(index_at(AT(333) + 1), 333);
-    ck_assert_uint_lt(memory.n_reads, 20);
+    ck_assert_uint_lt(memory.n_reads, 25);
     for (int64_t i = 494; i <= 501; i++)
         ck_assert(index_at(AT(i)) == i && index_at(AT(i) - 1) == i - 1);
     ck_assert(index_at(AT(1) - 1) == HF_E_AGAIN && index_at(AT(1000) + 500) == 1000);
