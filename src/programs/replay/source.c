@@ -116,14 +116,17 @@ static const char *first_of(const char *const *values, size_t n)
 
 static int open_store(struct hf_source *s, const struct hf_moment_options *o, const struct cluster *cluster)
 {
-    const char *key_file = FIRST_OF(o->key_file, getenv("HOLDFAST_ARCHIVE_KEY_FILE"), NULL);
+    static const struct hf_config none;
+    const struct hf_config *found = hf_tool_local_settings(), *node = found ? found : &none;
+    const char *key_file = FIRST_OF(o->key_file, getenv("HOLDFAST_ARCHIVE_KEY_FILE"), node->archive_key_file);
     struct hf_object_config c = {
         .url = s->url,
         .endpoint = FIRST_OF(o->endpoint, getenv("HOLDFAST_ARCHIVE_ENDPOINT"), getenv("AWS_ENDPOINT_URL_S3"),
-                             getenv("AWS_ENDPOINT_URL"), cluster->endpoint, NULL),
+                             getenv("AWS_ENDPOINT_URL"), cluster->endpoint, node->archive_endpoint),
         .region = FIRST_OF(o->region, getenv("HOLDFAST_ARCHIVE_REGION"), cluster->region, getenv("AWS_REGION"),
-                           getenv("AWS_DEFAULT_REGION"), NULL),
-        .ca_file = FIRST_OF(o->ca_file, getenv("HOLDFAST_ARCHIVE_CA_FILE"), getenv("AWS_CA_BUNDLE"), NULL),
+                           getenv("AWS_DEFAULT_REGION"), node->archive_region),
+        .ca_file =
+            FIRST_OF(o->ca_file, getenv("HOLDFAST_ARCHIVE_CA_FILE"), getenv("AWS_CA_BUNDLE"), node->archive_ca_file),
         .access_key = FIRST_OF(getenv("HOLDFAST_ARCHIVE_ACCESS_KEY")),
         .secret_key = getenv("HOLDFAST_ARCHIVE_SECRET_KEY"),
     };
@@ -134,8 +137,8 @@ static int open_store(struct hf_source *s, const struct hf_moment_options *o, co
         c.secret_key = getenv("AWS_SECRET_ACCESS_KEY");
         c.session_token = getenv("AWS_SESSION_TOKEN");
     } else if (!c.access_key) {
-        c.access_key = NULL;
-        c.secret_key = NULL;
+        c.access_key = node->archive_access_key;
+        c.secret_key = node->archive_secret_key;
     }
     hf_uv_fs_init(&s->fs);
     if ((key_file && hf_keys_read(key_file, &s->keys, why, sizeof why) != 0) ||
