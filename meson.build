@@ -68,7 +68,7 @@ holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, 
     local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
   dependencies: [base_dep, rdb_dep, uv_dep, local_dep, inspect_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
-    config_dep, tls_dep, records_dep, batch_dep, archive_dep, object_dep, threads_dep])
+    config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep, threads_dep])
 install_headers('include/holdfast/errors.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.
 if get_option('jepsen') or get_option('tests')

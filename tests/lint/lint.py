@@ -90,8 +90,8 @@ LAYERS = {
         "server": "audit cipher client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
-        "replay": "tool apply archive cipher command config entry inspect local object records store topic uv",
-        "data": "tool cipher command datadir rdb replay resp inspect object records store topic uv",
+        "replay": "tool apply archive cipher command config entry inspect local object records script store topic uv",
+        "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",

@@ -17,15 +17,18 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast export FILE --out PLAIN.db [options]\n\n"
-           "Writes the keys in FILE, a backup or the database (state-N.db) of a stopped node, to an ordinary\n"
-           "SQLite database with indexes and the tables that `holdfast sql --help` lists. FILE is not modified.\n\n"
+    printf("usage: holdfast export FILE|ARCHIVE --out PLAIN.db [options]\n\n"
+           "Writes the keys in FILE, a backup or the database (state-N.db) of a stopped node, or those at a moment\n"
+           "of ARCHIVE, to an ordinary SQLite database with indexes and the tables that `holdfast sql --help` lists.\n"
+           "The input is not modified.\n\n"
            "      --out PLAIN.db          the new file; it is named PLAIN.db.part until it is complete\n"
            "      --force                 replace PLAIN.db if it exists\n"
-           "      --tmp DIR               directory for unpacking a backup (default: next to it) and for sorting\n"
+           "      --tmp DIR               directory for unpacking a backup (default: next to it), for replaying an\n"
+           "                              archive (default: $TMPDIR or /var/tmp), and for sorting\n"
            "      --quiet                 do not show progress\n"
-           "      --json                  print the result as JSON\n\n"
-           "Exit status: 0 success; 1 failure, and PLAIN.db was not created; 2 invalid usage.\n");
+           "      --json                  print the result as JSON\n\n");
+    hf_tool_print_archive_help();
+    printf("Exit status: 0 success; 1 failure, and PLAIN.db was not created; 2 invalid usage.\n");
 }
 
 static void tell_errno(const char *what, const char *path)
@@ -86,20 +89,21 @@ static bool show_rows(void *data, enum hf_show_stage stage, uint64_t done, uint6
 }
 
 struct plan {
-    const char *file, *out, *tmp;
-    bool replace, is_quiet;
+    struct hf_state_input in;
+    const char *out;
+    bool replace;
 };
 
 /* `part` stays only when it is complete: then just its name is wrong. */
 static bool write_file(const struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *bytes)
 {
-    struct watch w = {.stage = HF_SHOW_WRITING, .is_quiet = plan->is_quiet};
+    struct watch w = {.stage = HF_SHOW_WRITING, .is_quiet = plan->in.from.is_quiet};
     struct stat st;
     char why[1024] = "";
     int rc;
 
     hf_tool_catch_signals();
-    hf_tool_progress_begin(&w.progress, "exporting", 0, false, plan->is_quiet);
+    hf_tool_progress_begin(&w.progress, "exporting", 0, false, plan->in.from.is_quiet);
     rc = hf_show_export(show, part, show_rows, &w, why, sizeof why);
     hf_tool_progress_end(&w.progress);
     if (rc != 0) {
@@ -144,18 +148,18 @@ static int run(const struct hf_tool *tool, const struct plan *plan)
     uint64_t index, bytes = 0;
     char *part;
     bool is_done = false;
-    int fd;
+    int fd, code;
 
-    if (stat(plan->file, &from) == 0 && stat(plan->out, &to) == 0 && from.st_ino == to.st_ino &&
+    if (stat(plan->in.from.archive, &from) == 0 && stat(plan->out, &to) == 0 && from.st_ino == to.st_ino &&
         from.st_dev == to.st_dev) {
         fprintf(stderr, "holdfast: %s is the file to read: name another one\n", plan->out);
         return HF_TOOL_FAILED;
     }
     if (!hf_tool_may_write(plan->out, plan->replace))
         return HF_TOOL_FAILED;
-    show = hf_tool_open_state(plan->file, plan->tmp, plan->is_quiet);
-    if (!show)
-        return HF_TOOL_FAILED;
+    code = hf_tool_open_state(&plan->in, &show);
+    if (code != HF_TOOL_OK)
+        return code;
     index = hf_show_info(show)->meta.applied_index;
     part = hf_asprintf("%s.part", plan->out);
     fd = open_part(part);
@@ -175,17 +179,16 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
     struct plan plan = {0};
     const struct hf_option options[] = {
         {"--out", .text = &plan.out},
-        {"--tmp", .text = &plan.tmp},
+        HF_STATE_INPUT_OPTIONS(&plan.in),
         {"--force", .flag = &plan.replace},
-        {"--quiet", .flag = &plan.is_quiet},
         {0},
     };
     int code;
 
-    if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.file, 1, &code))
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
-    if (!plan.file || !plan.out) {
-        fprintf(stderr, "usage: holdfast export FILE --out PLAIN.db (see --help)\n");
+    if (!plan.in.from.archive || !plan.out) {
+        fprintf(stderr, "usage: holdfast export FILE|ARCHIVE --out PLAIN.db (see --help)\n");
         return HF_TOOL_USAGE;
     }
     return run(tool, &plan);

@@ -1,12 +1,16 @@
-/* restore.c: `holdfast restore`, which turns a backup into the data directory of a new single-node cluster.
+/* restore.c: `holdfast restore`, which turns a backup or a moment of an archive into the data directory of a new
+ * single-node cluster.
  *
  * The database is unpacked to DIR/restore.db, verified, given the configuration of the new cluster, and moved into
  * place by hf_offline_create, which writes the identity last. An earlier crash leaves a directory that contains only
  * restore.db or is marked as unfinished. The same command accepts such a directory and starts over.
  *
- * Segment files are written in their final place, and are durable before the identity. */
+ * Segment files are durable in their final place before the identity.
+ *
+ * An archive is first replayed in the folder DIR/restore.db.work, from which an interrupted restore resumes. */
 #include "data/offline.h"
 #include "data/segments.h"
+#include "data/state_file.h"
 
 #include "base/crashpoint.h"
 #include "base/mem.h"
@@ -14,6 +18,7 @@
 #include "inspect/scrub.h"
 #include "records/records.h"
 #include "tool/options.h"
+#include "tool/stop.h"
 #include "uv/uv_env.h"
 
 #include <errno.h>
@@ -26,15 +31,20 @@
 #include <unistd.h>
 
 #define STATE_NAME "restore.db"
+#define WORK_NAME  STATE_NAME ".work"
 #define ID_MAX     1000000u
+/* Versions and lock tokens are derived from the index. The cluster that wrote an archive may have gone on without it,
+ * so a restored log begins this far after the archive's newest entry. Tokens stay below 2^53 for 137 such steps. */
+#define INDEX_STEP UINT64_C(1000000000)
 
 static void print_help(void)
 {
-    printf("usage: holdfast restore FILE --dir DIR [options]\n\n"
-           "Restores the backup FILE into DIR, which must be missing or empty, as a new single-node cluster, and\n"
-           "prints how to start it and add nodes. FILE is verified as by `backup verify`. The new cluster has a\n"
-           "new id, so nodes of the old and the new cluster reject each other. Restore on one machine only: the\n"
-           "node does not start with --peers that lists other nodes before they have joined.\n\n"
+    printf("usage: holdfast restore FILE|ARCHIVE --dir DIR [options]\n\n"
+           "Restores the backup FILE, or a moment of ARCHIVE, into DIR, which must be missing or empty, as a new\n"
+           "single-node cluster, and prints how to start it and add nodes. The state is verified against its\n"
+           "digest. The new cluster has a new id, so nodes of the old and the new cluster reject each other.\n"
+           "Restore on one machine only: the node does not start with --peers that lists other nodes before they\n"
+           "have joined.\n\n"
            "      --dir DIR               the new data directory\n"
            "      --topics-dir DIR        directory for the records of topics, if the node has that setting; it\n"
            "                              must be missing or empty\n"
@@ -42,8 +52,9 @@ static void print_help(void)
            "      --name NAME             name of the node, if its settings have one\n"
            "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
            "      --cluster-id WORD       derive the cluster's id from this word (default: random)\n"
-           "      --quiet                 do not show progress\n\n"
-           "When run as root, it assigns the files to the owner of DIR. If it has to create DIR, that is root.\n\n"
+           "      --quiet                 do not show progress\n\n");
+    hf_tool_print_archive_help();
+    printf("When run as root, it assigns the files to the owner of DIR. If it has to create DIR, that is root.\n\n"
            "After a failure or an interruption, run it again with the same DIR. Exit status: 0 success; 1 failure,\n"
            "and no node can start from DIR; 2 invalid usage.\n");
 }
@@ -117,11 +128,18 @@ static int claim(const char *dir, bool *is_made)
 /* ---- the work --------------------------------------------------------------------------------------------- */
 
 struct plan {
-    const char *file, *dir, *name, *address, *cluster_word;
+    struct hf_state_input in;
+    const struct hf_moment *moment; /* NULL for a backup */
+    const char *dir, *name, *address, *cluster_word;
     const char *topics_dir;
     bool has_topics_dir; /* it is not the default */
     uint64_t id;
-    bool is_quiet;
+};
+
+struct restored {
+    struct hf_backup_info info; /* of a moment: only index, term and digest */
+    char proof[HF_REPLAY_PROOF_SIZE];
+    uint64_t index; /* at which the log of the new cluster begins */
 };
 
 static bool is_going_on(void *data, uint64_t done, uint64_t total)
@@ -165,27 +183,82 @@ static bool clear_topics_dir(struct hf_tool_world *world, const struct plan *pla
     if (!plan->has_topics_dir && !is_claimed && hf_segment_files_exist(fs, plan->topics_dir) &&
         (access(state, F_OK) == 0 || hf_offline_look(world->env, plan->dir, &s, why, sizeof why) == HF_E_AGAIN))
         hf_segment_files_remove(fs, plan->topics_dir, NULL);
-    if (!is_claimed && !hf_segment_files_exist(fs, plan->topics_dir))
+    /* A replay recognizes its own files. */
+    if (!is_claimed && ((plan->moment && plan->has_topics_dir) || !hf_segment_files_exist(fs, plan->topics_dir)))
         return true;
     fprintf(stderr, "holdfast: %s has the files of a node or of an earlier restore: empty it if no node uses it\n",
             plan->topics_dir);
     return false;
 }
 
-/* Sets *index to the last one that the state has applied. */
-static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, struct hf_backup_info *info,
-                  uint64_t *index, char *why, size_t why_size)
+static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, struct restored *out, char *why,
+                  size_t why_size)
 {
+    struct hf_backup_info *info = &out->info;
     int rc;
 
     hf_tool_remove_database(state);
-    rc = hf_segments_unpack(plan->file, state, fs, plan->topics_dir, info, plan->is_quiet, why, why_size);
+    rc = hf_segments_unpack(plan->in.from.archive, state, fs, plan->topics_dir, info, plan->in.from.is_quiet, why,
+                            why_size);
     hf_crash_point("restore-unpacked");
     if (rc == 0)
-        rc = hf_backup_check(plan->file, state, info, plan->is_quiet, why, why_size);
-    if (rc == 0)
-        rc = hf_segments_fit_state(state, info, index, why, why_size);
-    return rc != 0 ? rc : shrink(state, why, why_size);
+        rc = hf_backup_check(plan->in.from.archive, state, info, plan->in.from.is_quiet, why, why_size);
+    out->index = info->index;
+    return rc != 0 ? rc : hf_segments_fit_state(state, info->records, &out->index, why, why_size);
+}
+
+/* Includes the other histories, whose clusters may have been restored from this one, as far as they can be read. */
+static uint64_t newest_index(const struct hf_archive_catalog *c)
+{
+    struct hf_object_call call = {.is_canceled = hf_tool_stop_flag()};
+    struct hf_archive other = c->archive;
+    struct hf_archive_head head;
+    struct hf_buf names = {0};
+    uint64_t index = c->last_index;
+
+    if (hf_archive_histories(&other, &names, &call) != 0)
+        names.len = 0;
+    other.allows_plain = true;
+    for (size_t at = 0; at < names.len; at += sizeof other.history) {
+        memcpy(other.history, names.data + at, sizeof other.history);
+        if (hf_archive_head_get(&other, &head, &call) == 0 && head.index > index)
+            index = head.index;
+    }
+    hf_buf_free(&names);
+    return index;
+}
+
+static int move(struct hf_fs *fs, const char *from, const char *to, char *why, size_t why_size)
+{
+    int rc = fs->rename(fs, from, to);
+
+    if (rc != 0)
+        snprintf(why, why_size, "cannot rename %s to %s: %s", from, to, hf_strerror(rc));
+    return rc;
+}
+
+/* Takes the files out of the work folder, and deletes it. */
+static int take_replayed(struct hf_fs *fs, const struct plan *plan, struct hf_replay *replay, const char *state,
+                         struct restored *out, char *why, size_t why_size)
+{
+    bool has_segments = hf_segment_files_exist(fs, replay->topics_dir);
+    uint64_t newest = newest_index(plan->moment->catalog);
+    int rc;
+
+    out->info = (struct hf_backup_info){.index = replay->index, .term = replay->term};
+    hf_format_hex(out->info.digest, replay->digest, sizeof replay->digest);
+    memcpy(out->proof, replay->proof, sizeof out->proof);
+    hf_tool_remove_database(state);
+    rc = move(fs, replay->database, state, why, why_size);
+    if (rc == 0 && has_segments && !plan->has_topics_dir)
+        rc = move(fs, replay->topics_dir, plan->topics_dir, why, why_size);
+    hf_replay_end(replay, false);
+    hf_crash_point("restore-unpacked");
+    out->index = replay->index;
+    if (rc == 0 && replay->has_tiered_segments)
+        rc = hf_segments_fit_state(state, HF_BACKUP_ALL_RECORDS, &out->index, why, why_size);
+    out->index = newest + INDEX_STEP;
+    return rc;
 }
 
 static int lay_down(struct hf_tool_world *world, const struct plan *plan, const char *state, uint64_t index,
@@ -195,7 +268,7 @@ static int lay_down(struct hf_tool_world *world, const struct plan *plan, const 
     int rc;
 
     hf_offline_configuration(plan->id, plan->name, plan->address, world->seed, &configuration);
-    rc = hf_store_rebase(state, NULL, hf_buf_slice(&configuration), why, why_size);
+    rc = hf_store_rebase(state, NULL, hf_buf_slice(&configuration), index, why, why_size);
     hf_buf_free(&configuration);
     hf_crash_point("restore-rebased");
     if (rc != 0)
@@ -204,12 +277,21 @@ static int lay_down(struct hf_tool_world *world, const struct plan *plan, const 
                              plan->cluster_word, index, term, state, world->seed, why, why_size);
 }
 
-static void print_next(const struct plan *plan, const struct hf_backup_info *info, bool is_of_root)
+static void print_next(const struct plan *plan, const struct restored *restored, bool is_of_root)
 {
+    const struct hf_backup_info *info = &restored->info;
     struct hf_buf out = {0};
 
     hf_buf_printf(&out, "restored the state at index %" PRIu64 " into ", info->index);
     hf_tool_print_word(&out, plan->dir);
+    if (plan->moment)
+        hf_buf_printf(
+            &out,
+            "\ndigest %s\n%s\n\nThe log of the new cluster continues after index %" PRIu64
+            ", so its versions and lock tokens are\nhigher than those of the old one. Keys whose time to live "
+            "has ended since that moment expire at the start.\nThe cluster keeps the setting archive, and writes "
+            "a new history there.",
+            info->digest, restored->proof, restored->index);
     if (info->records == HF_BACKUP_NO_RECORDS)
         hf_buf_printf(&out,
                       "\n\nThe backup omits the segments of topics: each partition begins at its newest records.");
@@ -245,18 +327,54 @@ static void print_next(const struct plan *plan, const struct hf_backup_info *inf
     hf_buf_free(&out);
 }
 
+/* A replay that fails cleans up itself, and keeps what its next attempt needs. */
+static int fill_directory(struct hf_tool_world *world, const struct plan *plan, const char *state, struct restored *out,
+                          char *why, size_t why_size)
+{
+    struct hf_fs *fs = world->env->fs;
+    int rc;
+
+    if (plan->moment) {
+        char *work = hf_asprintf("%s/" WORK_NAME, plan->dir);
+        struct hf_replay_options options = {.dir = work,
+                                            .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
+                                            .needs_records = true,
+                                            .memory_mb = plan->in.replay.memory_mb,
+                                            .is_quiet = plan->in.from.is_quiet};
+        struct hf_replay replay;
+
+        rc = hf_replay(plan->moment, &options, &replay, why, why_size);
+        hf_free(work);
+        if (rc != 0)
+            return rc;
+        rc = take_replayed(fs, plan, &replay, state, out, why, why_size);
+    } else {
+        rc = unpack(fs, plan, state, out, why, why_size);
+    }
+    if (rc == 0)
+        rc = shrink(state, why, why_size);
+    if (rc == 0)
+        rc = lay_down(world, plan, state, out->index, out->info.term, why, why_size);
+    if (rc != 0) {
+        hf_segment_files_remove(fs, plan->topics_dir, NULL);
+        if (!plan->has_topics_dir)
+            (void)rmdir(plan->topics_dir);
+        hf_tool_remove_database(state);
+    }
+    return rc;
+}
+
 static int restore(const struct plan *plan)
 {
     struct hf_tool_world world;
-    struct hf_backup_info info = {0};
+    struct restored restored = {0};
     char why[HF_WHY_BYTES] = "", *state;
     size_t n = strlen(plan->dir) + sizeof "/" STATE_NAME;
     bool is_made = false;
-    uint64_t index;
     int fd = -1, code = HF_TOOL_FAILED;
 
     /* First what costs nothing: a file that is no backup leaves no directory behind. */
-    if (hf_backup_look(plan->file, &info, why, sizeof why) != 0) {
+    if (!plan->moment && hf_backup_look(plan->in.from.archive, &restored.info, why, sizeof why) != 0) {
         fprintf(stderr, "holdfast: %s\n", why);
         return HF_TOOL_FAILED;
     }
@@ -268,14 +386,9 @@ static int restore(const struct plan *plan)
         fd = claim(plan->dir, &is_made);
     if (fd >= 0 && is_vacant(&world, plan->dir) && clear_topics_dir(&world, plan, state)) {
         hf_tool_catch_signals();
-        if (unpack(world.env->fs, plan, state, &info, &index, why, sizeof why) == 0 &&
-            lay_down(&world, plan, state, index, info.term, why, sizeof why) == 0) {
+        if (fill_directory(&world, plan, state, &restored, why, sizeof why) == 0) {
             code = HF_TOOL_OK;
         } else {
-            hf_segment_files_remove(world.env->fs, plan->topics_dir, NULL);
-            if (!plan->has_topics_dir)
-                (void)rmdir(plan->topics_dir);
-            hf_tool_remove_database(state);
             if (is_made)
                 (void)rmdir(plan->dir); /* only when there is nothing in it */
             fprintf(stderr, "holdfast: %s\n", why);
@@ -290,7 +403,22 @@ static int restore(const struct plan *plan)
     }
     hf_free(state);
     if (code == HF_TOOL_OK)
-        print_next(plan, &info, is_made && geteuid() == 0);
+        print_next(plan, &restored, is_made && geteuid() == 0);
+    return code;
+}
+
+static int restore_archive(struct plan plan)
+{
+    struct hf_source source;
+    struct hf_moment moment;
+    int code = hf_source_open(NULL, &plan.in.from, &source);
+
+    plan.moment = &moment;
+    if (code == HF_TOOL_OK)
+        code = hf_moment_resolve(&source, &plan.in.from, &moment);
+    if (code == HF_TOOL_OK)
+        code = restore(&plan);
+    hf_source_close(&source);
     return code;
 }
 
@@ -306,16 +434,18 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         {"--peer-address", .text = &plan.address},
         {"--cluster-id", .text = &plan.cluster_word},
         {"--id", .number = &plan.id, .low = 1, .high = ID_MAX},
-        {"--quiet", .flag = &plan.is_quiet},
+        {"--quiet", .flag = &plan.in.from.is_quiet},
+        HF_MOMENT_OPTIONS(&plan.in.from),
+        HF_REPLAY_MEMORY_OPTION(&plan.in.replay),
         {0},
     };
     int code;
 
     (void)tool;
-    if (!hf_options_parse(NULL, options, argc, argv, print_help, &plan.file, 1, &code))
+    if (!hf_options_parse(NULL, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
-    if (!plan.file || !plan.dir) {
-        fprintf(stderr, "usage: holdfast restore FILE --dir DIR (see --help)\n");
+    if (!plan.in.from.archive || !plan.dir) {
+        fprintf(stderr, "usage: holdfast restore FILE|ARCHIVE --dir DIR (see --help)\n");
         return HF_TOOL_USAGE;
     }
     if (*plan.name && !hf_member_name_is_good(hf_slice_str(plan.name))) {
@@ -335,5 +465,8 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     plan.has_topics_dir = plan.topics_dir != NULL;
     if (!plan.has_topics_dir)
         plan.topics_dir = topics_dir;
-    return restore(&plan);
+    if (hf_source_is_archive(plan.in.from.archive))
+        return restore_archive(plan);
+    code = hf_tool_use_file(&plan.in.from);
+    return code == HF_TOOL_OK ? restore(&plan) : code;
 }

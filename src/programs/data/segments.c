@@ -42,7 +42,7 @@ int hf_segments_unpack(const char *path, const char *database, struct hf_fs *fs,
 
 /* ---- the restored state ----------------------------------------------------------------------------------- */
 
-int hf_segments_fit_state(const char *database, const struct hf_backup_info *info, uint64_t *index, char *why,
+int hf_segments_fit_state(const char *database, enum hf_backup_records records, uint64_t *index, char *why,
                           size_t why_size)
 {
     struct hf_store_config config = {.path = database, .level_max = HF_LEVEL_MAX};
@@ -52,16 +52,15 @@ int hf_segments_fit_state(const char *database, const struct hf_backup_info *inf
     const char *text = "";
     int rc;
 
-    *index = info->index;
-    if (info->records != HF_BACKUP_NO_RECORDS && info->records != HF_BACKUP_ALL_RECORDS)
+    if (records != HF_BACKUP_NO_RECORDS && records != HF_BACKUP_ALL_RECORDS)
         return 0;
     stats = hf_stats_new();
     rc = hf_store_open(&config, stats, &cx.store, why, why_size);
     if (rc == 0) {
         cx.now_ms = hf_store_log_time_ms(cx.store);
         cx.revision = ++*index << 16;
-        hf_store_begin(cx.store, *index, info->term, cx.now_ms);
-        if (info->records == HF_BACKUP_NO_RECORDS)
+        hf_store_begin(cx.store, *index, hf_store_meta(cx.store)->applied_term, cx.now_ms);
+        if (records == HF_BACKUP_NO_RECORDS)
             hf_topic_drop_blocks(&cx);
         while (hf_segment_next(cx.store, segment.id + 1, &segment))
             hf_segment_make_local(cx.store, cx.revision, segment.id);

@@ -12,8 +12,8 @@
 int hf_segments_unpack(const char *path, const char *database, struct hf_fs *fs, const char *dir,
                        struct hf_backup_info *info, bool is_quiet, char *why, size_t why_size);
 /* Changes a restored database so that it needs exactly the blocks that its backup had. That may take one more log
- * index, so *index is set. */
-int hf_segments_fit_state(const char *database, const struct hf_backup_info *info, uint64_t *index, char *why,
+ * index, which is added to *index. */
+int hf_segments_fit_state(const char *database, enum hf_backup_records records, uint64_t *index, char *why,
                           size_t why_size);
 
 struct hf_segments_summary {

@@ -23,10 +23,10 @@ static const char list_tables[] =
 
 static void print_help(void)
 {
-    printf("usage: holdfast sql FILE 'SELECT ...' [options]\n\n"
-           "Runs SQL on the keys in FILE, which is a backup or the database (state-N.db) of a stopped node. FILE\n"
-           "is not modified. Without a statement, reads statements from standard input, or lists the tables on a\n"
-           "terminal.\n\n"
+    printf("usage: holdfast sql FILE|ARCHIVE 'SELECT ...' [options]\n\n"
+           "Runs SQL on the keys in FILE, which is a backup or the database (state-N.db) of a stopped node, or on\n"
+           "those at a moment of ARCHIVE. Neither is modified. Without a statement, reads statements from standard\n"
+           "input, or lists the tables on a terminal.\n\n"
            "  keys(key, type, elements, size, version, expires_at, lease)\n"
            "  strings(key, value)\n"
            "  hashes(key, field, value, expires_at)\n"
@@ -46,9 +46,11 @@ static void print_help(void)
            "                              run as a formula is prefixed with '\n"
            "      --raw                   print bytes unescaped, even with --csv or on a terminal\n"
            "      --json                  print an array of objects; binary values appear as {\"hex\":\"00ff\"}\n"
-           "      --tmp DIR               directory for unpacking a backup (default: next to it) and for sorting\n"
-           "      --quiet                 do not show progress\n\n"
-           "Exit status: 0 success; 1 FILE cannot be read, or the statement is invalid; 2 invalid usage.\n");
+           "      --tmp DIR               directory for unpacking a backup (default: next to it), for replaying an\n"
+           "                              archive (default: $TMPDIR or /var/tmp), and for sorting\n"
+           "      --quiet                 do not show progress\n\n");
+    hf_tool_print_archive_help();
+    printf("Exit status: 0 success; 1 the input cannot be read, or the statement is invalid; 2 invalid usage.\n");
 }
 
 /* ---- printing -------------------------------------------------------------------------------------------- */
@@ -282,18 +284,18 @@ static char *read_statements(void)
     return NULL;
 }
 
-static int run(struct printer *p, const char *path, const char *tmp, const char *sql, bool is_quiet)
+static int run(struct printer *p, const struct hf_state_input *in, const char *sql)
 {
     const struct hf_show_rows rows = {p, print_names, print_row, print_end};
-    struct hf_show *show;
+    struct hf_show *show = NULL;
     char why[1024] = "", *input = NULL;
-    int rc = HF_E_INVALID;
+    int rc = HF_E_INVALID, code;
 
     if (!sql && isatty(STDIN_FILENO) == 1)
         sql = list_tables;
     else if (!sql)
         sql = input = read_statements();
-    show = sql ? hf_tool_open_state(path, tmp, is_quiet) : NULL;
+    code = sql ? hf_tool_open_state(in, &show) : HF_TOOL_FAILED;
     if (show) {
         signal(SIGPIPE, SIG_DFL); /* whoever reads has seen enough: that is the end, without a word */
         rc = hf_show_run(show, sql, &rows, why, sizeof why);
@@ -304,18 +306,21 @@ static int run(struct printer *p, const char *path, const char *tmp, const char 
     hf_free(input);
     hf_buf_free(&p->out);
     hf_buf_free(&p->names);
-    return rc == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
+    return code == HF_TOOL_OK && rc != 0 ? HF_TOOL_FAILED : code;
 }
 
 int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
 {
     struct printer p = {.is_terminal = isatty(STDOUT_FILENO) == 1};
-    const char *tmp = NULL, *words[2] = {0};
-    bool is_quiet = false;
+    struct hf_state_input in = {0};
+    const char *words[2] = {0};
     uint32_t n = 0;
     const struct hf_option options[] = {
-        {"--tmp", .text = &tmp},      {"--header", .flag = &p.has_header}, {"--csv", .style = HF_TOOL_CSV},
-        {"--raw", .flag = &p.is_raw}, {"--quiet", .flag = &is_quiet},      {0},
+        HF_STATE_INPUT_OPTIONS(&in),
+        {"--header", .flag = &p.has_header},
+        {"--csv", .style = HF_TOOL_CSV},
+        {"--raw", .flag = &p.is_raw},
+        {0},
     };
 
     for (int i = 1; (i = hf_options_read(tool, options, argc, argv, i)) != argc; i++) {
@@ -336,9 +341,10 @@ int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
             words[n++] = argv[i];
     }
     if (n == 0) {
-        fprintf(stderr, "usage: holdfast sql FILE 'SELECT ...' (see --help)\n");
+        fprintf(stderr, "usage: holdfast sql FILE|ARCHIVE 'SELECT ...' (see --help)\n");
         return HF_TOOL_USAGE;
     }
     p.style = tool->style;
-    return run(&p, words[0], tmp, words[1], is_quiet);
+    in.from.archive = words[0];
+    return run(&p, &in, words[1]);
 }

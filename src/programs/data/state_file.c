@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const uint8_t backup_begins[4] = {0x50, 0x2A, 0x4D, 0x18};
 static const uint8_t zstd_begins[4] = {0x28, 0xB5, 0x2F, 0xFD};
 
 /* The first bytes of a file, zeros behind its end. */
@@ -29,7 +28,9 @@ static bool read_beginning(const char *path, uint8_t out[4])
     if (fd < 0 || fstat(fd, &st) != 0) {
         fprintf(stderr, "holdfast: cannot open %s: %s\n", path, strerror_r(errno, reason, sizeof reason));
     } else if (S_ISDIR(st.st_mode)) {
-        fprintf(stderr, "holdfast: %s is a directory: name a backup, or the state-N.db of a stopped node\n", path);
+        fprintf(stderr,
+                "holdfast: %s is a directory, but not an archive: name a backup, or the state-N.db of a stopped node\n",
+                path);
     } else if (!S_ISREG(st.st_mode)) {
         fprintf(stderr, "holdfast: %s is no file: save what it gives in one first\n", path);
     } else if (read(fd, out, 4) < 0) {
@@ -70,6 +71,7 @@ static struct hf_show *open_backup(const char *path, const char *tmp, bool is_qu
                 info.level, info.version);
         return NULL;
     }
+    tmp = hf_backup_tmp(tmp);
     database = tmp ? hf_asprintf("%s/%s.%ld.state", tmp, slash ? slash + 1 : path, (long)getpid())
                    : hf_asprintf("%s.%ld.state", path, (long)getpid());
     hf_tool_catch_signals();
@@ -82,28 +84,18 @@ static struct hf_show *open_backup(const char *path, const char *tmp, bool is_qu
         fprintf(stderr, "holdfast: %s%s\n", why,
                 !tmp && strstr(why, database) ? "; --tmp DIR unpacks it elsewhere" : "");
     }
-    signal(SIGINT, SIG_DFL);
-    signal(SIGTERM, SIG_DFL);
-    signal(SIGHUP, SIG_DFL);
-    if (show && hf_tool_is_stopped()) {
-        hf_show_close(show);
-        show = NULL;
-        fprintf(stderr, "holdfast: stopped\n");
-    }
     hf_free(database);
     return show;
 }
 
-struct hf_show *hf_tool_open_state(const char *path, const char *tmp, bool is_quiet)
+static struct hf_show *open_file(const char *path, const char *tmp, bool is_quiet)
 {
     struct hf_show *show;
     uint8_t first[4];
 
-    if (tmp && setenv("SQLITE_TMPDIR", tmp, 1) != 0)
-        return NULL;
     if (!read_beginning(path, first))
         return NULL;
-    if (memcmp(first, backup_begins, sizeof first) == 0)
+    if (hf_backup_is_one(path))
         return open_backup(path, tmp, is_quiet);
     if (memcmp(first, zstd_begins, sizeof first) == 0) {
         fprintf(stderr, "holdfast: %s is compressed, but no backup of `holdfast backup`: unpack it with zstd -d\n",
@@ -117,4 +109,69 @@ struct hf_show *hf_tool_open_state(const char *path, const char *tmp, bool is_qu
                 "; later changes are in its journal only\n",
                 path, hf_show_info(show)->meta.applied_index);
     return show;
+}
+
+static int open_archive(const struct hf_state_input *in, struct hf_show **out)
+{
+    struct hf_replay_options options = in->replay;
+    struct hf_source source;
+    struct hf_moment moment;
+    struct hf_replay replay;
+    char why[HF_WHY_BYTES];
+    int code = hf_source_open(NULL, &in->from, &source);
+
+    if (code == HF_TOOL_OK)
+        code = hf_moment_resolve(&source, &in->from, &moment);
+    options.is_quiet = in->from.is_quiet;
+    hf_tool_catch_signals();
+    if (code == HF_TOOL_OK && hf_replay(&moment, &options, &replay, why, sizeof why) != 0) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        code = HF_TOOL_FAILED;
+    }
+    if (code == HF_TOOL_OK) {
+        if (!options.is_quiet)
+            fprintf(stderr, "%s\n", replay.proof);
+        *out = open_database(replay.database);
+        hf_replay_end(&replay, false); /* SQLite has the file open */
+    }
+    hf_source_close(&source);
+    return code;
+}
+
+void hf_tool_print_archive_help(void)
+{
+    printf("ARCHIVE is a directory or s3://BUCKET/PREFIX. Its options:\n%s%s%s\n", hf_moment_options_help,
+           hf_source_options_help, HF_REPLAY_MEMORY_HELP);
+}
+
+int hf_tool_use_file(const struct hf_moment_options *from)
+{
+    if ((hf_moment_is_given(from) || from->history) && access(from->archive, F_OK) == 0) {
+        fprintf(stderr, "holdfast: %s is not an archive, which --at, --index, --before and --history require\n",
+                from->archive);
+        return HF_TOOL_USAGE;
+    }
+    return hf_backup_use_key_file(from->key_file) ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+int hf_tool_open_state(const struct hf_state_input *in, struct hf_show **out)
+{
+    int code;
+
+    *out = NULL;
+    if (in->replay.tmp && setenv("SQLITE_TMPDIR", in->replay.tmp, 1) != 0)
+        return HF_TOOL_FAILED;
+    if (hf_source_is_archive(in->from.archive))
+        code = open_archive(in, out);
+    else if ((code = hf_tool_use_file(&in->from)) == HF_TOOL_OK)
+        *out = open_file(in->from.archive, in->replay.tmp, in->from.is_quiet);
+    signal(SIGINT, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
+    signal(SIGHUP, SIG_DFL);
+    if (*out && hf_tool_is_stopped()) {
+        hf_show_close(*out);
+        *out = NULL;
+        fprintf(stderr, "holdfast: stopped\n");
+    }
+    return code == HF_TOOL_OK && !*out ? HF_TOOL_FAILED : code;
 }

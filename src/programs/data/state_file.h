@@ -1,13 +1,31 @@
-/* state_file.h: opens the input of `holdfast sql` and `holdfast export`, which is a backup or a database file. */
+/* state_file.h: opens the input of `holdfast sql` and `holdfast export`, which is a backup, a database file, or a
+ * moment of an archive. */
 #ifndef HF_DATA_STATE_FILE_H
 #define HF_DATA_STATE_FILE_H
 
 #include "inspect/show.h"
-#include "tool/tools.h"
+#include "replay/moment.h"
+#include "replay/replay.h"
 
-/* Prints an error and returns NULL on failure. A backup is unpacked next to `path`, or into `tmp` if that is not NULL.
- * The unpacked file is unlinked before this function returns, so it does not outlive the process. SQLite also puts its
- * temporary files into `tmp`. */
-struct hf_show *hf_tool_open_state(const char *path, const char *tmp, bool is_quiet);
+struct hf_state_input {
+    struct hf_moment_options from;   /* from.archive is the operand, also if it is a file */
+    struct hf_replay_options replay; /* replay.tmp is also used for a backup, and for SQLite's temporary files */
+};
+
+/* clang-format off */
+#define HF_STATE_INPUT_OPTIONS(in)                                                                                     \
+    HF_MOMENT_OPTIONS(&(in)->from),                                                                                    \
+    HF_REPLAY_MEMORY_OPTION(&(in)->replay),                                                                            \
+    {"--tmp", .text = &(in)->replay.tmp},                                                                              \
+    {"--quiet", .flag = &(in)->from.is_quiet}
+/* clang-format on */
+
+/* Prints the options that apply to an archive, for --help. */
+void hf_tool_print_archive_help(void);
+/* For an operand that is not an archive: rejects those options, and handles --key-file. Returns the exit code. */
+int hf_tool_use_file(const struct hf_moment_options *from);
+/* Returns the exit code, and has printed any error. A backup is unpacked next to its file unless `tmp` is set.
+ * Temporary files are unlinked before this function returns, so they do not outlive the process. */
+int hf_tool_open_state(const struct hf_state_input *in, struct hf_show **out);
 
 #endif

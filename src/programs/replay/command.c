@@ -10,6 +10,7 @@ static const struct {
 } subcommands[] = {
     {"list", "print the moments that can be restored", hf_archive_list_command},
     {"status", "ask a node for the newest restorable moment and any failure", hf_archive_status_command},
+    {"verify", "restore the archive into a scratch folder, and compare the digests", hf_archive_verify},
 };
 #define N_SUBCOMMANDS (sizeof subcommands / sizeof subcommands[0])
 

@@ -9,7 +9,8 @@
 #include "apply/apply.h"
 #include "command/feed.h"
 
-#define HF_REPLAY_MEMORY_BYTES (256ull << 20)
+#define HF_REPLAY_MEMORY_MB  256u
+#define HF_REPLAY_PROOF_SIZE 256
 
 struct hf_moment; /* an open archive, one of its histories, and a position in it */
 
@@ -29,8 +30,8 @@ struct hf_replay_options {
     const char *tmp;        /* NULL = $TMPDIR, or else /var/tmp */
     const char *topics_dir; /* for segment files; NULL = within the work folder */
     bool needs_records;     /* write the segment files of topics */
-    uint64_t memory_max;    /* for rows; 0 = HF_REPLAY_MEMORY_BYTES */
-    bool checks_base;       /* also verify the rows of the base, before the replay */
+    uint64_t memory_mb;     /* for rows; 0 = HF_REPLAY_MEMORY_MB */
+    bool checks_base;       /* for a drill: verify the rows of the base too, and never keep the folder after an error */
     bool is_quiet;          /* show no progress */
     /* If set, it is called for each entry from index `from` up to the moment, and the replay leaves no state. The
      * oldest such index is the one after the oldest base. It returns false to end the replay early, without an error.
@@ -41,12 +42,20 @@ struct hf_replay_options {
     unsigned feed_wants; /* hf_feed_wants; 0 = HF_FEED_KEYS */
 };
 
+/* A row for a table of options, and its description. */
+/* clang-format off */
+#define HF_REPLAY_MEMORY_OPTION(o) {"--memory", .number = &(o)->memory_mb, .low = 1, .high = 1u << 20}
+/* clang-format on */
+#define HF_REPLAY_MEMORY_HELP                                                                                          \
+    "      --memory MB             memory for keys during a replay; more is faster for a large state (256)\n"
+
 struct hf_replay {
     char *database;   /* a closed state database, verified against its digest */
     char *topics_dir; /* with needs_records: has the files of all segments, including those that were in the tier */
     uint64_t index, term;
     uint8_t digest[16];
-    char proof[256]; /* a sentence that states which digests were compared */
+    bool has_tiered_segments;         /* the state names objects of the tier, and topics_dir has all of their files */
+    char proof[HF_REPLAY_PROOF_SIZE]; /* a sentence that states which digests were compared */
     /* private */
     struct work_folder *folder;
 };

@@ -5,5 +5,6 @@
 #include "tool/tools.h"
 
 int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv);
+int hf_archive_verify(struct hf_tool *tool, int argc, char **argv);
 
 #endif

@@ -44,8 +44,8 @@ static void show(const struct hf_tool_progress *p, uint64_t now_ms)
         snprintf(rate, sizeof rate, "%.1f MB/s", speed / 1e6);
     } else {
         snprintf(amount, sizeof amount, "%" PRIu64, p->done);
-        snprintf(total, sizeof total, "%" PRIu64 " rows", p->total);
-        snprintf(rate, sizeof rate, "%.0f rows/s", speed);
+        snprintf(total, sizeof total, "%" PRIu64 " %s", p->total, p->unit);
+        snprintf(rate, sizeof rate, "%.0f %s/s", speed, p->unit);
     }
     if (p->done < p->total && speed > 0)
         snprintf(eta, sizeof eta, ", %.0f s left", (double)(p->total - p->done) / speed);
@@ -62,6 +62,7 @@ static void show(const struct hf_tool_progress *p, uint64_t now_ms)
 void hf_tool_progress_begin(struct hf_tool_progress *p, const char *what, uint64_t total, bool is_bytes, bool is_quiet)
 {
     *p = (struct hf_tool_progress){.what = what, .total = total, .is_bytes = is_bytes, .is_quiet = is_quiet};
+    p->unit = "rows";
     p->is_terminal = isatty(STDERR_FILENO) == 1;
     p->began_ms = hf_tool_now_ms();
     p->shown_ms = p->began_ms;

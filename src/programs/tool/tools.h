@@ -159,7 +159,8 @@ void hf_tool_print_word(struct hf_buf *out, const char *word);
 struct hf_tool_progress {
     const char *what; /* "backing up" */
     uint64_t total;
-    bool is_bytes; /* otherwise rows */
+    bool is_bytes;
+    const char *unit; /* otherwise; hf_tool_progress_begin sets "rows" */
     bool is_quiet;
     bool is_terminal;
     uint64_t began_ms, shown_ms, done;

@@ -20,7 +20,8 @@ int hf_store_inspect(const char *path, const char *vfs, struct hf_store_info *in
     return err;
 }
 
-int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, char *why, size_t why_size)
+int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, uint64_t index_min, char *why,
+                    size_t why_size)
 {
     struct refusal r = {path, NULL, false, why, why_size};
     struct hf_store_info info = {0};
@@ -35,11 +36,14 @@ int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configura
     /* A rollback journal, so that all of it is in the one file afterwards; EXTRA: the journal's end is durable too. */
     rc = sqlite3_exec(r.db, "PRAGMA synchronous = EXTRA; PRAGMA journal_mode = DELETE", NULL, NULL, NULL);
     if (rc == SQLITE_OK)
-        rc = sqlite3_prepare_v2(r.db, "UPDATE meta SET configuration = ?1, configuration_index = applied_index", -1,
-                                &st, NULL);
+        rc = sqlite3_prepare_v2(r.db,
+                                "UPDATE meta SET configuration = ?1, configuration_index = max(applied_index, ?2), "
+                                "applied_index = max(applied_index, ?2)",
+                                -1, &st, NULL);
     if (rc == SQLITE_OK) {
         sqlite3_bind_blob64(st, 1, configuration.len ? (const void *)configuration.ptr : "", configuration.len,
                             SQLITE_STATIC);
+        sqlite3_bind_int64(st, 2, (int64_t)index_min);
         rc = sqlite3_step(st);
         if (rc == SQLITE_DONE)
             rc = SQLITE_OK;

@@ -26,9 +26,9 @@ void hf_store_hold_close(struct hf_store_hold *h);
  * HF_E_CORRUPT, HF_E_VERSION and HF_E_NOENT, and are described in `why`. */
 HF_MUST_CHECK int hf_store_inspect(const char *path, const char *vfs, struct hf_store_info *info, char *why,
                                    size_t why_size);
-/* For a restore into a new cluster: replaces the configuration in a closed file, as of its applied index. Nothing else
- * changes. The change is durable on return. */
-HF_MUST_CHECK int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, char *why,
-                                  size_t why_size);
+/* For a restore into a new cluster: replaces the configuration in a closed file, as of its applied index, which is
+ * first raised to index_min. Nothing else changes. The change is durable on return. */
+HF_MUST_CHECK int hf_store_rebase(const char *path, const char *vfs, struct hf_slice configuration, uint64_t index_min,
+                                  char *why, size_t why_size);
 
 #endif

@@ -301,7 +301,8 @@ START_TEST(test_rebase_changes_the_configuration_and_nothing_else)
 
     make_database();
     ck_assert_int_eq(hf_store_inspect(path_of("a.db"), NULL, &before, why, sizeof why), 0);
-    ck_assert_msg(hf_store_rebase(path_of("a.db"), NULL, hf_slice_str("one member"), why, sizeof why) == 0, "%s", why);
+    ck_assert_msg(hf_store_rebase(path_of("a.db"), NULL, hf_slice_str("one member"), 0, why, sizeof why) == 0, "%s",
+                  why);
     ck_assert(!file_exists("a.db-wal"));
     ck_assert(!file_exists("a.db-journal"));
     ck_assert_msg(hf_store_verify(path_of("a.db"), NULL, &after, NULL, NULL, why, sizeof why) == 0, "%s", why);
@@ -317,7 +318,7 @@ START_TEST(test_rebase_changes_the_configuration_and_nothing_else)
     ck_assert(has(s, "k1"));
     ck_assert(hf_slice_eq(hf_store_meta(s)->configuration, hf_slice_str("one member")));
     hf_store_close(s);
-    ck_assert_int_eq(hf_store_rebase(path_of("b.db"), NULL, hf_slice_str("x"), why, sizeof why), HF_E_NOENT);
+    ck_assert_int_eq(hf_store_rebase(path_of("b.db"), NULL, hf_slice_str("x"), 0, why, sizeof why), HF_E_NOENT);
     ck_assert(!file_exists("b.db"));
 }
 END_TEST

@@ -334,7 +334,7 @@ END_TEST
 
 START_TEST(test_r78_a_change_without_the_wal_is_no_lost_write)
 {
-    ck_assert_msg(hf_store_rebase(DB, VFS, hf_slice_str("members"), why, sizeof why) == 0, "%s", why);
+    ck_assert_msg(hf_store_rebase(DB, VFS, hf_slice_str("members"), 0, why, sizeof why) == 0, "%s", why);
     ck_assert_msg(open_and_read_all() == 0, "%s", why);
 }
 END_TEST
@@ -636,7 +636,7 @@ START_TEST(test_a_copy_keeps_its_checksums_through_a_restore)
     hf_store_hold_close(hold);
     hf_store_close(s);
     verify_file(0);
-    ck_assert_msg(hf_store_rebase(path_of("a.db"), NULL, hf_slice_str("members"), why, sizeof why) == 0, "%s", why);
+    ck_assert_msg(hf_store_rebase(path_of("a.db"), NULL, hf_slice_str("members"), 0, why, sizeof why) == 0, "%s", why);
     verify_file(0);
     check_real_file("a.db", 3);
 }

@@ -1,0 +1,284 @@
+/* verify.c: `holdfast archive verify`. Each base is restored, and the log is replayed on it up to the next base. The
+ * parts of the log that no replay has covered are then read, so that every damaged object is named. */
+#include "replay/subcommands.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "replay/moment.h"
+#include "replay/replay.h"
+#include "tool/times.h"
+
+#include <inttypes.h>
+
+static void print_help(void)
+{
+    printf(
+        "usage: holdfast archive verify [ARCHIVE] [options]\n\n"
+        "Restores every base of the archive into a scratch folder, replays the log on it, and compares the digests\n"
+        "with those that the cluster had. Every object is read, and each missing or damaged one is named. ARCHIVE\n"
+        "is a directory or s3://BUCKET/PREFIX; the default is the archive and the history of the cluster.\n\n"
+        "      --tmp DIR               where to create the scratch folder, which needs the space of one node's state\n"
+        "                              (default: $TMPDIR or /var/tmp)\n"
+        "%s"
+        "      --quiet                 print only errors, as for cron\n"
+        "      --json                  print the result as JSON\n"
+        "%s\n"
+        "Exit status: 0 everything is restorable, except for gaps that the cluster has reported; 1 it is not, or the\n"
+        "archive cannot be read; 2 invalid usage; 3 no ARCHIVE was given and no server answers.\n",
+        HF_REPLAY_MEMORY_HELP, hf_source_options_help);
+}
+
+/* The verification of one history. */
+struct drill {
+    const struct hf_archive_catalog *catalog;
+    const struct hf_replay_options *options;
+    struct hf_object_call *call;
+    bool is_json;
+    uint64_t *ends;       /* for each base: the index up to which it was replayed, or 0 */
+    struct hf_buf errors; /* the texts, each with a terminator */
+    uint64_t n_errors, n_bases, n_entries;
+    bool is_aborted; /* by a signal or an error that is not the archive's */
+};
+
+static const char *next_text(const struct hf_buf *texts, const char *text)
+{
+    size_t at = text ? (size_t)(text - (const char *)texts->data) + strlen(text) + 1 : 0;
+
+    return at < texts->len ? (const char *)texts->data + at : NULL;
+}
+
+/* The catalog, a replay and the scan may each find the same damage. */
+static void report(struct drill *d, int rc, const char *text)
+{
+    d->is_aborted = d->is_aborted || !hf_archive_is_permanent(rc);
+    for (const char *earlier = NULL; (earlier = next_text(&d->errors, earlier)) != NULL;)
+        if (strstr(earlier, text))
+            return;
+    if (d->n_errors++ < HF_ARCHIVE_PROBLEMS_MAX)
+        hf_buf_put(&d->errors, text, strlen(text) + 1);
+    fprintf(stderr, "holdfast: %s\n", text);
+}
+
+/* The cluster deletes old objects while this runs. */
+static bool was_pruned(struct drill *d, int rc, uint64_t index)
+{
+    struct hf_object_call call = {.is_canceled = d->call->is_canceled};
+    struct hf_archive_catalog now;
+    bool is_gone;
+
+    if (rc != HF_E_NOENT)
+        return false;
+    is_gone = hf_archive_catalog_load(&d->catalog->archive, &now, &call) == 0 && now.n_bases > 0 &&
+              index < now.bases[0].index && now.n_problems <= d->catalog->n_problems;
+    hf_archive_catalog_free(&now);
+    return is_gone;
+}
+
+/* ---- replays ---------------------------------------------------------------------------------------------- */
+
+static uint64_t end_of_base(const struct hf_archive_catalog *c, size_t i)
+{
+    uint64_t index = c->bases[i].index, end = index;
+
+    for (size_t k = 0; k < c->n_ranges; k++)
+        if (c->ranges[k].first_index <= index && index <= c->ranges[k].last_index)
+            end = c->ranges[k].last_index;
+    return i + 1 < c->n_bases && c->bases[i + 1].index < end ? c->bases[i + 1].index : end;
+}
+
+static void replay_base(struct drill *d, size_t i)
+{
+    const struct hf_archive_catalog *c = d->catalog;
+    const struct hf_archive_base *next = i + 1 < c->n_bases ? &c->bases[i + 1] : NULL;
+    struct hf_moment m = {c, &c->bases[i], end_of_base(c, i), HF_MOMENT_ALL_COMMANDS, 0};
+    struct hf_replay result;
+    char why[HF_WHY_BYTES], digest[33];
+    int rc = hf_replay(&m, d->options, &result, why, sizeof why);
+
+    if (rc == 0)
+        hf_replay_end(&result, false);
+    if (rc == 0 && next && next->index == m.index && memcmp(next->digest, result.digest, sizeof result.digest) != 0) {
+        snprintf(why, sizeof why, "the replayed state differs from the base at index %" PRIu64, m.index);
+        rc = HF_E_CORRUPT;
+    }
+    if (rc != 0 && !was_pruned(d, rc, m.base->index)) {
+        char *text = hf_asprintf("history %s, index %" PRIu64 " to %" PRIu64 ": %s", c->archive.history, m.base->index,
+                                 m.index, why);
+
+        report(d, rc, text);
+        hf_free(text);
+    }
+    if (rc != 0)
+        return;
+    d->ends[i] = m.index;
+    d->n_bases++;
+    d->n_entries += m.index - m.base->index;
+    hf_format_hex(digest, result.digest, sizeof result.digest);
+    if (!d->options->is_quiet && !d->is_json)
+        printf("restored index %" PRIu64 " from the base at index %" PRIu64 ": digest %s. %s\n", m.index, m.base->index,
+               digest, result.proof);
+    fflush(stdout);
+}
+
+/* ---- the rest of the log ---------------------------------------------------------------------------------- */
+
+/* Returns the first index after the object that has failed to provide `index`, or UINT64_MAX at the end of the span. */
+static uint64_t pass_damage(struct drill *d, const struct hf_archive_span *span, uint64_t index)
+{
+    const struct hf_archive *a = &d->catalog->archive;
+    uint64_t sequence = span->first_sequence;
+    struct hf_archive_log log;
+
+    if (hf_archive_log_find(a, span->first_sequence, span->last_sequence, index, &log, d->call) == 0)
+        sequence = log.sequence + (log.last_index < index);
+    while (++sequence <= span->last_sequence && !d->is_aborted) {
+        int rc = hf_archive_log_look(a, sequence, &log, d->call);
+
+        if (rc == 0 && log.first_index > index)
+            return log.first_index;
+        if (rc != 0)
+            report(d, rc, d->call->why);
+    }
+    return UINT64_MAX;
+}
+
+static void read_entries(struct drill *d, const struct hf_archive_span *span, uint64_t index, uint64_t last)
+{
+    last = last < span->last_index ? last : span->last_index;
+    while (index <= last && !d->is_aborted) {
+        struct hf_archive_reader *reader = hf_archive_reader_open(d->catalog, index, last, d->call);
+        struct hf_archive_entry e;
+        int rc;
+
+        while ((rc = hf_archive_reader_next(reader, &e)) == 1)
+            index++;
+        hf_archive_reader_close(reader);
+        if (rc == 0 || was_pruned(d, rc, index))
+            return;
+        report(d, rc, d->call->why);
+        index = pass_damage(d, span, index);
+    }
+}
+
+/* The reads overlap the replays by one entry, so that the links between all objects are checked. */
+static void read_span(struct drill *d, const struct hf_archive_span *span)
+{
+    uint64_t index = span->first_index;
+
+    for (size_t i = 0; i < d->catalog->n_bases; i++) {
+        if (d->ends[i] <= index)
+            continue;
+        read_entries(d, span, index, d->catalog->bases[i].index + 1);
+        index = d->ends[i];
+    }
+    read_entries(d, span, index, span->last_index);
+}
+
+/* ---- a history -------------------------------------------------------------------------------------------- */
+
+static void put_result(const struct drill *d, struct hf_buf *out)
+{
+    const struct hf_archive_catalog *c = d->catalog;
+    char time[HF_TIME_SIZE] = "";
+    uint64_t n_gaps = 0;
+
+    for (size_t i = 0; i < c->n_problems; i++)
+        n_gaps += c->problems[i].rc == 0;
+    if (c->n_ranges > 0)
+        hf_time_format(c->ranges[c->n_ranges - 1].last_ms, time);
+    if (!d->is_json) {
+        hf_buf_printf(out, "history %s: %s; bases %" PRIu64 ", entries %" PRIu64 ", gaps %" PRIu64 ", errors %" PRIu64,
+                      c->archive.history, d->n_errors == 0 ? "ok" : "FAILED", d->n_bases, d->n_entries, n_gaps,
+                      d->n_errors);
+        hf_buf_printf(out, "%s%s\n", *time ? "; it ends at " : "", time);
+        return;
+    }
+    hf_buf_printf(out, "%s{\"ok\":%s", out->len != 0 ? "," : "", d->n_errors == 0 ? "true" : "false");
+    hf_json_member(out, "history", c->archive.history, HF_JSON_TOOL);
+    hf_json_member(out, "last_time", time, HF_JSON_TOOL);
+    hf_buf_printf(out, ",\"bases\":%" PRIu64 ",\"entries\":%" PRIu64 ",\"gaps\":%" PRIu64 ",\"errors\":[", d->n_bases,
+                  d->n_entries, n_gaps);
+    for (const char *text = NULL; (text = next_text(&d->errors, text)) != NULL;) {
+        if (text != (const char *)d->errors.data)
+            hf_buf_put_u8(out, ',');
+        hf_json_string(out, hf_slice_str(text), HF_JSON_TOOL);
+    }
+    hf_buf_printf(out, "]}");
+}
+
+static void verify_history(struct drill *d)
+{
+    const struct hf_archive_catalog *c = d->catalog;
+
+    for (size_t i = 0; i < c->n_problems; i++) {
+        if (c->problems[i].rc != 0)
+            report(d, c->problems[i].rc, c->problems[i].text);
+        else if (!d->options->is_quiet && !d->is_json)
+            printf("gap: %s\n", c->problems[i].text);
+    }
+    if (c->n_unlisted_problems > 0)
+        report(d, HF_E_CORRUPT, "there are more problems, which are not listed");
+    if (c->n_bases == 0) {
+        char *text = hf_asprintf("history %s has no complete base, so it cannot be restored", c->archive.history);
+
+        report(d, HF_E_NOENT, text);
+        hf_free(text);
+    }
+    for (size_t i = 0; i < c->n_bases && !d->is_aborted; i++)
+        replay_base(d, i);
+    for (size_t i = 0; i < c->n_spans && !d->is_aborted; i++)
+        read_span(d, &c->spans[i]);
+}
+
+static int verify_source(struct hf_source *source, const struct hf_replay_options *options, bool is_json)
+{
+    struct hf_buf out = {0};
+    bool is_good = true, is_aborted = false;
+
+    for (size_t i = 0; i < source->n_catalogs && !is_aborted; i++) {
+        struct drill d = {
+            .catalog = &source->catalogs[i], .options = options, .call = &source->call, .is_json = is_json};
+
+        d.ends = hf_calloc(d.catalog->n_bases + 1, sizeof *d.ends);
+        verify_history(&d);
+        put_result(&d, &out);
+        is_good = is_good && d.n_errors == 0;
+        is_aborted = d.is_aborted;
+        hf_free(d.ends);
+        hf_buf_free(&d.errors);
+    }
+    if (is_json)
+        printf("{\"ok\":%s,\"histories\":[%.*s]}\n", is_good ? "true" : "false", (int)out.len, (const char *)out.data);
+    else if (!options->is_quiet || !is_good)
+        fwrite(out.data, 1, out.len, stdout);
+    hf_buf_free(&out);
+    return is_good ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+int hf_archive_verify(struct hf_tool *tool, int argc, char **argv)
+{
+    struct hf_replay_options replay = {.needs_records = true, .checks_base = true};
+    struct hf_moment_options from = {0};
+    struct hf_source source;
+    const struct hf_option options[] = {
+        HF_SOURCE_OPTIONS(&from),
+        HF_REPLAY_MEMORY_OPTION(&replay),
+        {"--tmp", .text = &replay.tmp},
+        {"--quiet", .flag = &replay.is_quiet},
+        {0},
+    };
+    int code;
+
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &from.archive, 1, &code))
+        return code;
+    if (!from.archive && !hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    from.is_quiet = replay.is_quiet;
+    code = hf_source_open(tool, &from, &source);
+    if (code == HF_TOOL_OK) {
+        hf_tool_catch_signals();
+        code = verify_source(&source, &replay, tool->style == HF_TOOL_JSON);
+    }
+    hf_source_close(&source);
+    return code;
+}
