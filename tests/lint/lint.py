@@ -123,6 +123,7 @@ PUBLIC = {
     "topic": "compact errors tier",
     "apply": "replay rewrite",
 
+    "archiver": "metrics",
     "integrity": "compare heal scrub",
     "replica": "space",
 
@@ -132,7 +133,7 @@ PUBLIC = {
     "http": "admin https pages",
 
     "config": "keep",
-    "tool": "cli local options secure stop times tools",
+    "tool": "archive_status cli local options secure stop times tools",
     "replay": "moment",
     "data": "backup_file offline",
 }

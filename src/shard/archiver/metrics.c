@@ -83,7 +83,7 @@ static void put_info(struct hf_buf *out, const struct hf_archiver_status *s)
     put_line(out, "archive_node_error", s->node_error);
 }
 
-static void set_gauges(struct hf_stats *stats, const struct hf_archiver_status *s)
+static void set_gauges(struct hf_archiver_metrics *m, const struct hf_archiver_status *s)
 {
     const struct hf_archiver_progress *p = &s->progress;
     const struct {
@@ -105,13 +105,17 @@ static void set_gauges(struct hf_stats *stats, const struct hf_archiver_status *
         {"archive_base_interval_seconds", (int64_t)s->base_interval_ms / 1000, "The setting archive-base-interval"},
     };
 
-    for (size_t i = 0; i < sizeof gauges / sizeof gauges[0]; i++)
-        hf_gauge_set(hf_stats_gauge(stats, gauges[i].name, NULL, gauges[i].help), gauges[i].value);
+    _Static_assert(sizeof gauges / sizeof gauges[0] == HF_ARCHIVER_GAUGES, "each gauge needs a place");
+    for (size_t i = 0; i < HF_ARCHIVER_GAUGES; i++) {
+        if (!m->gauges[i])
+            m->gauges[i] = hf_stats_gauge(m->stats, gauges[i].name, NULL, gauges[i].help);
+        hf_gauge_set(m->gauges[i], gauges[i].value);
+    }
 }
 
-void hf_archiver_publish(const struct hf_archiver_status *status, struct hf_stats *stats, struct hf_buf *info)
+void hf_archiver_publish(struct hf_archiver_metrics *m, const struct hf_archiver_status *status, struct hf_buf *info)
 {
-    set_gauges(stats, status);
+    set_gauges(m, status);
     hf_buf_printf(info, "archive_enabled:%d\r\n", status->url[0] != 0);
     if (status->url[0] != 0)
         put_info(info, status);

@@ -4,7 +4,15 @@
 
 #include "archiver/archiver.h"
 
+#define HF_ARCHIVER_GAUGES 12
+
+/* Zero it, and set `stats`. The gauges are registered at their first update. */
+struct hf_archiver_metrics {
+    struct hf_stats *stats;
+    struct hf_gauge *gauges[HF_ARCHIVER_GAUGES];
+};
+
 /* Updates the gauges, and appends the lines of INFO. */
-void hf_archiver_publish(const struct hf_archiver_status *status, struct hf_stats *stats, struct hf_buf *info);
+void hf_archiver_publish(struct hf_archiver_metrics *m, const struct hf_archiver_status *status, struct hf_buf *info);
 
 #endif

@@ -3,6 +3,7 @@
  * except the order of opening and closing. */
 #include "replica/replica.h"
 
+#include "archiver/metrics.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -35,6 +36,7 @@ struct hf_replica {
     struct hf_compactor *compactor;
     struct hf_tier *tier;
     struct hf_archiver *archiver;
+    struct hf_archiver_metrics archive_metrics;
     struct hf_file *records_lock; /* of topics-dir; may be NULL */
     struct hf_rights *rights;
     struct hf_space *space;
@@ -558,6 +560,7 @@ static void open_archiver(struct hf_replica *node)
                                       .is_disk_short = is_disk_short,
                                       .data = node};
 
+    node->archive_metrics.stats = node->stats;
     node->archiver = hf_archiver_open(&parts, &node->config.archive, &node->operator_ops);
     hf_archiver_on_durable(node->archiver, node->durable_index);
 }
@@ -926,7 +929,7 @@ struct status_block {
     char data_dir[512];
     char space[HF_SPACE_PROBLEM_BYTES];
     char fault[HF_FAULT_SUMMARY_BYTES];
-    char integrity[]; /* lines of INFO */
+    char lines[]; /* of INFO */
 };
 
 static void fill_copies(struct hf_replica *node, struct status_block *b)
@@ -952,14 +955,21 @@ static void fill_copies(struct hf_replica *node, struct status_block *b)
 static struct status_block *new_status_block(struct hf_replica *node)
 {
     struct hf_buf lines = {0};
+    struct hf_archiver_status archive;
     struct status_block *b;
+    size_t n_integrity;
 
     hf_integrity_put_info(node->integrity, &lines);
     hf_compare_put_info(node->compare, &lines);
     hf_scrub_put_info(node->scrub, &lines);
     hf_snapshots_put_info(node->snapshots, &lines);
+    n_integrity = lines.len;
+    hf_archiver_status(node->archiver, &archive);
+    hf_archiver_publish(&node->archive_metrics, &archive, &lines);
     b = hf_calloc(1, sizeof *b + lines.len);
-    b->status.integrity = hf_slice(memcpy(b->integrity, lines.data, lines.len), lines.len);
+    memcpy(b->lines, lines.data, lines.len);
+    b->status.integrity = hf_slice(b->lines, n_integrity);
+    b->status.archive = hf_slice(b->lines + n_integrity, lines.len - n_integrity);
     hf_buf_free(&lines);
     return b;
 }
