@@ -284,3 +284,45 @@ groups:
         annotations:
           summary: Requests of {{ $labels.instance }} to the tier fail
           description: Segment files accumulate, and old records may be unreadable. The node's log has the reason.
+  - name: holdfast-archive
+    rules:
+      - alert: HoldfastArchiveBehind
+        # Also while there is no base backup yet. Raise `for` if the first one of your cluster takes longer.
+        expr: |
+          max by (cluster) (holdfast_archive_enabled) == 1
+          unless min by (cluster) (holdfast_archive_lag_seconds - holdfast_archive_interval_seconds
+            and holdfast_archive_newest_index > 0) < 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Recent writes cannot be restored from the archive
+          description: "`holdfast archive status` shows the newest restorable moment and the reason."
+      - alert: HoldfastArchiveFails
+        expr: max by (cluster) (holdfast_archive_failing) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Uploads, base backups or the pruning of the archive fail
+          description: "`holdfast archive status` shows the error."
+      - alert: HoldfastArchiveUnusable
+        expr: holdfast_archive_unusable == 1 unless on (cluster) holdfast_archive_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} cannot use the archive
+          description: Archiving stops if it becomes the leader. Check its credentials, key file and mounts.
+      - alert: HoldfastArchiveGap
+        expr: time() - max by (cluster) (max_over_time(holdfast_archive_last_gap_seconds[1d]) > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The archive has a gap that ended within the last day
+          description: The journal reached its limit before it was archived. `holdfast archive list` shows the ranges.
+      - alert: HoldfastArchiveBaseOverdue
+        expr: |
+          time() - max by (cluster) (holdfast_archive_last_base_seconds > 0)
+            > 2 * max by (cluster) (holdfast_archive_base_interval_seconds)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The last base backup of the archive is {{ $value | humanizeDuration }} old
+          description: Restores take longer, and old objects are not deleted. See `holdfast archive status`.

@@ -338,3 +338,51 @@ tests:
             exp_annotations:
               summary: Records of topics are damaged or missing on a
               description: Consumers retry until the node has fetched the blocks from another member. Check its disk.
+
+  - name: archives whose store fails, that have no base, that one node cannot use, and that are off
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_archive_enabled{cluster="down", instance="a"}', values: 1x40}
+      - {series: 'holdfast_archive_newest_index{cluster="down", instance="a"}', values: 9x40}
+      - {series: 'holdfast_archive_lag_seconds{cluster="down", instance="a"}', values: 3x10 60+60x30}
+      - {series: 'holdfast_archive_interval_seconds{cluster="down", instance="a"}', values: 5x40}
+      - {series: 'holdfast_archive_failing{cluster="down", instance="a"}', values: 0x10 1x30}
+      - {series: 'holdfast_archive_unusable{cluster="down", instance="a"}', values: 0x10 1x30}
+      - {series: 'holdfast_archive_enabled{cluster="new", instance="b"}', values: 1x40}
+      - {series: 'holdfast_archive_newest_index{cluster="new", instance="b"}', values: 0x15 9x25}
+      - {series: 'holdfast_archive_lag_seconds{cluster="new", instance="b"}', values: 0x40}
+      - {series: 'holdfast_archive_interval_seconds{cluster="new", instance="b"}', values: 5x40}
+      - {series: 'holdfast_archive_failing{cluster="new", instance="b"}', values: 0x40}
+      - {series: 'holdfast_archive_unusable{cluster="new", instance="c"}', values: 1x40}
+      - {series: 'holdfast_archive_enabled{cluster="off", instance="d"}', values: 0x40}
+      - {series: 'holdfast_archive_newest_index{cluster="off", instance="d"}', values: 0x40}
+    alert_rule_test:
+      - alertname: HoldfastArchiveBehind
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: new}
+            exp_annotations:
+              summary: Recent writes cannot be restored from the archive
+              description: "`holdfast archive status` shows the newest restorable moment and the reason."
+      - alertname: HoldfastArchiveBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: down}
+            exp_annotations:
+              summary: Recent writes cannot be restored from the archive
+              description: "`holdfast archive status` shows the newest restorable moment and the reason."
+      - {alertname: HoldfastArchiveFails, eval_time: 20m, exp_alerts: []}
+      - alertname: HoldfastArchiveFails
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: down}
+            exp_annotations:
+              summary: Uploads, base backups or the pruning of the archive fail
+              description: "`holdfast archive status` shows the error."
+      - alertname: HoldfastArchiveUnusable
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: new, instance: c}
+            exp_annotations:
+              summary: Node c cannot use the archive
+              description: Archiving stops if it becomes the leader. Check its credentials, key file and mounts.

@@ -76,3 +76,29 @@ tests:
               summary: Node a has not completed a scrub for 4d 0h 0m 0s
               description: >-
                 Damage in data that is rarely read could go unnoticed. Raise scrub-rate, or run `holdfast check`.
+
+  - name: a gap that the nodes have forgotten at a restart, and base backups that stopped
+    interval: 1h
+    input_series:
+      - {series: 'holdfast_archive_last_gap_seconds{cluster="main", instance="a"}', values: 0 3600x3 0x70}
+      - {series: 'holdfast_archive_last_base_seconds{cluster="main", instance="a"}', values: 3600x74}
+      - {series: 'holdfast_archive_base_interval_seconds{cluster="main", instance="a"}', values: 86400x74}
+      - {series: 'holdfast_archive_last_base_seconds{cluster="off", instance="b"}', values: 0x74}
+      - {series: 'holdfast_archive_base_interval_seconds{cluster="off", instance="b"}', values: 0x74}
+    alert_rule_test:
+      - alertname: HoldfastArchiveGap
+        eval_time: 20h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main}
+            exp_annotations:
+              summary: The archive has a gap that ended within the last day
+              description: The journal reached its limit before it was archived. `holdfast archive list` shows the ranges.
+      - {alertname: HoldfastArchiveGap, eval_time: 26h, exp_alerts: []}
+      - {alertname: HoldfastArchiveBaseOverdue, eval_time: 47h, exp_alerts: []}
+      - alertname: HoldfastArchiveBaseOverdue
+        eval_time: 73h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main}
+            exp_annotations:
+              summary: The last base backup of the archive is 3d 0h 0m 0s old
+              description: Restores take longer, and old objects are not deleted. See `holdfast archive status`.

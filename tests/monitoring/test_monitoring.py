@@ -137,6 +137,8 @@ def test_every_panel_shows_something():
             code, _, err = tool("backup", *at(c.node(2)), "--out", os.path.join(where, "backup"))
             assert code == 0, err
             wait_level(c)
+            os.mkdir(f"{c.dir}/archive")
+            c.leader().call("CONFIG", "SET", "archive", f"{c.dir}/archive")
             c.leader().call("HF.PRODUCE", "events", "VALUE", "v")
             c.leader().call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
             for title, query in queries():

@@ -5,7 +5,7 @@ import { h, show, table } from './dom.js';
 import { History } from './history.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
-import { clock, count, duration, microseconds, plural, rough, size } from './text.js';
+import { clock, count, duration, microseconds, moment, plural, rough, shown, size } from './text.js';
 import { refusals } from './refusal.js';
 
 /* docs/operate/monitoring.md gives the same limits for alerts. */
@@ -45,6 +45,13 @@ function reported_fault(id) {
     return [`last reported as ${status}${range}`];
 }
 
+/* The INFO that describes the archive, if there is one. Followers repeat what the leader has reported. */
+function archive_info() {
+    const info = infos.get(cluster.here?.leader_id) ?? infos.get(cluster.here?.id);
+
+    return info?.archive_enabled === '1' ? info : null;
+}
+
 function problems() {
     const found = [];
     const peers = new Map(cluster.here?.peers.map((p) => [p.id, p]));
@@ -61,6 +68,7 @@ function problems() {
         }
         if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
         if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
+        if (told.archive_node_error) found.push(['warn', `${name} cannot use the archive: ${told.archive_node_error}`]);
         const resolved = new Date(told.integrity_last_resolved_time * 1000);
 
         if (Date.now() - resolved < RESOLVED_SHOWN_MS)
@@ -70,6 +78,7 @@ function problems() {
         if (lag_of(told) > LAG_MAX)
             found.push(['warn', `${name} is ${plural(lag_of(told), 'entry', 'entries')} behind.`]);
     }
+    if (archive_info()?.archive_warning) found.push(['warn', `Archive: ${archive_info().archive_warning}`]);
     return found;
 }
 
@@ -124,6 +133,29 @@ const COLUMNS = [
     { title: 'Clients', class: 'number', cell: of_info((i) => count(Number(i.connected_clients))) },
     { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory))) },
     { title: 'Up for', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
+];
+
+const archived_at = (ms) => (Number(ms) ? moment(Number(ms)) : 'none');
+
+function newest_text(info) {
+    if (!Number(info.archive_newest_index)) return 'none';
+    return `${archived_at(info.archive_newest_time_ms)}, ${duration(Number(info.archive_lag_ms))} ago`;
+}
+
+function base_text(info) {
+    const total = Number(info.archive_base_total_bytes);
+    const next = total ? `; ${Math.floor((100 * Number(info.archive_base_done_bytes)) / total)} % of the next` : '';
+    const bytes = Number(info.archive_bases) ? `, ${size(Number(info.archive_base_bytes))}` : '';
+
+    return `${archived_at(info.archive_base_time_ms)}${bytes}${next}`;
+}
+
+const ARCHIVE_COLUMNS = [
+    { title: 'Location', cell: (i) => shown(i.archive_url) },
+    { title: 'Restorable from', cell: (i) => archived_at(i.archive_oldest_time_ms) },
+    { title: 'Restorable until', cell: newest_text },
+    { title: 'Last base backup', cell: base_text },
+    { title: 'Encrypted', cell: (i) => (i.archive_key_id ? 'yes' : 'no') },
 ];
 
 function show_charts() {
@@ -190,6 +222,10 @@ function show_all() {
         table('Nodes', COLUMNS, members(), (id) => id, 'No node is known.'),
         refusals(errors),
     );
+    const archive = archive_info();
+
+    parts.archive.hidden = !archive;
+    show(parts.archive, archive && table('Archive', ARCHIVE_COLUMNS, [archive], () => 'archive', ''));
     show(
         parts.of,
         h('option', { value: '' }, 'all nodes'),
@@ -224,6 +260,7 @@ export const overview = {
         parts = {
             problems: h('div', { 'aria-live': 'polite' }),
             nodes: h('div', null),
+            archive: h('div', { hidden: true }),
             of: h('select', {
                 onchange: () => {
                     chosen = parts.of.value === '' ? null : Number(parts.of.value);
@@ -264,7 +301,7 @@ export const overview = {
             ),
             parts.charts,
         );
-        section.append(parts.problems, parts.nodes, parts.hour);
+        section.append(parts.problems, parts.nodes, parts.archive, parts.hour);
         new ResizeObserver(show_charts).observe(section);
     },
 
