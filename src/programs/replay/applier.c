@@ -210,7 +210,10 @@ void applier_close(struct applier *a)
 {
     if (a->is_writing)
         pthread_join(a->thread, NULL);
-    hf_store_abandon(a->store);
+    if (a->store && hf_store_is_durable(a->store))
+        hf_store_close(a->store);
+    else
+        hf_store_abandon(a->store);
     hf_segment_files_close(&a->files);
     hf_records_changes_free(&a->changes);
     hf_buf_free(&a->dropped);

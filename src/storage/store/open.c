@@ -247,6 +247,8 @@ void hf_store_close(struct hf_store *s)
         return;
     if (s->err == 0 && hf_store_commit(s) != 0)
         HF_LOG_ERROR("store", "last commit failed", "error=\"%s\"", s->err_text);
+    if (s->err == 0 && !atomic_load(&s->writer->is_ending))
+        s->writer->wal_pages = 0; /* hf_writer_free would leave a long WAL, such as one that a crash has left */
     hf_store_abandon(s);
 }
 
