@@ -54,7 +54,7 @@ LAYERS = {
         "acl": "command store entry",
         "types": "acl command store entry rdb",
         "stream": "types command store",
-        "dump": "stream types command rdb",
+        "dump": "stream types command rdb store",
         "coord": "acl types command store",
         "topic": "acl batch types command records store entry",
         "group": "acl topic types command store entry",
@@ -92,6 +92,8 @@ LAYERS = {
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive cipher command config entry inspect local object records script store topic uv",
         "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
+        "import": "tool data replay archive batch command config dump inspect local rdb records resp script store "
+                  "topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
@@ -135,7 +137,7 @@ PUBLIC = {
     "config": "keep",
     "tool": "archive_status cli local options secure stop times tools",
     "replay": "moment",
-    "data": "backup_file offline",
+    "data": "backup_file offline segments",
 }
 # Each library is known to these folders or layers only.
 LIBRARIES = {

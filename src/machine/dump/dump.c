@@ -10,6 +10,7 @@
 #include "dump/dump.h"
 #include "dump/stream.h"
 #include "rdb/rdb.h"
+#include "store/long.h"
 
 /* In the payload of RESTORE. */
 #define RESTORE_REPLACE  1u /* whatever the key holds, but for a lock */
@@ -198,21 +199,28 @@ struct dumping {
 
 #define BYTES_A_STEP 16u /* copied twice, and summed up */
 
+static struct hf_rdb_item convert_item(struct hf_store *s, enum hf_rdb_kind kind, const struct hf_item *from)
+{
+    struct hf_rdb_item item = {.name = from->name, .value = from->value};
+
+    if (kind == HF_RDB_ZSET)
+        item.score = hf_item_score(from);
+    if (from->expires_at_ms != 0)
+        item.expires_at_ms = hf_expiry_to_wall(s, from->expires_at_ms);
+    return item;
+}
+
 static bool dump_item(void *data, const struct hf_item *from)
 {
     struct dumping *d = data;
-    struct hf_rdb_item item = {.name = from->name, .value = from->value};
+    struct hf_rdb_item item = convert_item(d->cx->store, d->kind, from);
 
-    if (d->kind == HF_RDB_ZSET)
-        item.score = hf_item_score(from);
-    if (from->expires_at_ms != 0)
-        item.expires_at_ms = hf_expiry_to_wall(d->cx->store, from->expires_at_ms);
     hf_rdb_put_item(&d->items.buf, d->kind, &item, d->earliest_ms);
     d->n++;
     return !hf_read_is_too_long(d->cx, &d->items, 0);
 }
 
-static enum hf_rdb_kind kind_of(enum hf_type type)
+enum hf_rdb_kind hf_dump_kind(enum hf_type type)
 {
     return type == HF_TYPE_LIST     ? HF_RDB_LIST
            : type == HF_TYPE_SET    ? HF_RDB_SET
@@ -259,7 +267,7 @@ static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct
         hf_reply_error(out, HF_ERR_IS_LOCK);
         return;
     }
-    d.kind = kind_of(row.type);
+    d.kind = hf_dump_kind(row.type);
     if (d.kind == HF_RDB_STRING) {
         hf_rdb_put_item(&d.items.buf, d.kind, &(struct hf_rdb_item){.value = row.value}, 0);
         d.n = 1;
@@ -280,6 +288,54 @@ static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct
     }
     hf_buf_free(&dump);
     hf_reply_free(&d.items);
+}
+
+/* ---- large values ---------------------------------------------------------------------------------------- */
+
+#define VISIT_ITEMS 1024u
+#define VISIT_BYTES (512u << 10)
+
+struct visit {
+    struct hf_store *store;
+    enum hf_rdb_kind kind;
+    hf_rdb_item_cb cb;
+    void *data;
+    bool goes_on;
+};
+
+static bool visit_item(void *data, const struct hf_item *from)
+{
+    struct visit *v = data;
+    struct hf_rdb_item item = convert_item(v->store, v->kind, from);
+
+    v->goes_on = v->goes_on && v->cb(v->data, &item);
+    return v->goes_on;
+}
+
+bool hf_dump_items(struct hf_store *s, struct hf_slice key, hf_rdb_item_cb cb, void *data)
+{
+    struct visit v = {.store = s, .cb = cb, .data = data, .goes_on = true};
+    struct hf_string string;
+    struct hf_row row;
+    uint64_t at = 0;
+
+    while (v.goes_on && hf_store_find_string(s, key, &row, &string)) {
+        v.kind = hf_dump_kind(row.type);
+        if (v.kind == HF_RDB_STRING) {
+            uint64_t n = string.len - at < VISIT_BYTES ? string.len - at : VISIT_BYTES;
+
+            v.goes_on = cb(data, &(struct hf_rdb_item){.value = hf_store_read_string(s, &string, at, n)});
+            at = at + n < string.len ? at + n : 0;
+        } else if (v.kind == HF_RDB_LIST || v.kind == HF_RDB_ZSET) {
+            hf_store_items_walk(s, key, at, VISIT_ITEMS, false, visit_item, &v);
+            at = at + VISIT_ITEMS < hf_store_items(s, key) ? at + VISIT_ITEMS : 0;
+        } else {
+            at = hf_store_items_visit(s, key, at, VISIT_ITEMS, visit_item, &v);
+        }
+        if (at == 0)
+            break;
+    }
+    return v.goes_on;
 }
 
 /* ---- rows ------------------------------------------------------------------------------------------------ */

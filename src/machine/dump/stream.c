@@ -2,7 +2,7 @@
 #include "dump/stream.h"
 
 #include "command/args.h"
-#include "rdb/rdb.h"
+#include "dump/dump.h"
 
 #include "base/mem.h"
 
@@ -19,20 +19,19 @@ static struct stream_id own_id(struct hf_rdb_stream_id id)
 /* ---- DUMP ------------------------------------------------------------------------------------------------ */
 
 struct dumping {
-    struct hf_read_ctx *cx;
     const struct stream *st;
-    struct hf_reply *out;
-    struct hf_rdb_stream_writer *writer;
+    hf_rdb_stream_cb cb;
+    void *data;
+    bool is_stopped;
     struct hf_buf words;
     struct stream_names consumers; /* of the group at hand */
 };
 
-/* False: the dump is too long, or the read's turn is over. */
 static bool put(struct dumping *d, struct hf_rdb_stream_part *part)
 {
     part->words = hf_buf_slice(&d->words);
-    hf_rdb_stream_put(d->writer, part);
-    return !hf_read_is_too_long(d->cx, d->out, 0);
+    d->is_stopped = d->is_stopped || !d->cb(d->data, part);
+    return !d->is_stopped;
 }
 
 static void set_word(struct dumping *d, struct hf_rdb_stream_part *part, struct hf_slice word)
@@ -65,6 +64,7 @@ static bool dump_pending(void *data, const struct stream_pending *p, struct hf_s
         if (!stream_find_name(&d->consumers, who, &part.consumer))
             return true;
         part.delivered_ms = hf_expiry_to_wall(d->st->store, p->delivered_ms);
+        set_word(d, &part, who);
     }
     return put(d, &part);
 }
@@ -126,7 +126,8 @@ static enum hf_rdb_stream_form choose_form(const struct stream *st, const struct
                : HF_RDB_STREAM_PLAIN;
 }
 
-void stream_dump(struct hf_read_ctx *cx, const struct stream *st, struct hf_reply *out)
+static bool visit_parts(const struct stream *st, const struct stream_names *groups, enum hf_rdb_stream_form form,
+                        hf_rdb_stream_cb cb, void *data)
 {
     const struct stream_facts *f = &st->facts;
     struct hf_rdb_stream_part part = {.what = HF_RDB_STREAM_FACTS,
@@ -134,18 +135,13 @@ void stream_dump(struct hf_read_ctx *cx, const struct stream *st, struct hf_repl
                                       .deleted = rdb_id(f->deleted),
                                       .entries = stream_length(st),
                                       .count = f->added};
-    struct dumping d = {.cx = cx, .st = st, .out = out};
-    struct stream_names groups;
-    enum hf_rdb_stream_form form;
+    struct dumping d = {.st = st, .cb = cb, .data = data};
     bool goes_on;
 
-    stream_list_groups(st, &groups);
-    form = choose_form(st, &groups);
-    d.writer = hf_rdb_stream_begin(&out->buf, form);
     stream_walk(st, 0, part.entries, false, dump_entry, &d);
     goes_on = put(&d, &part);
-    for (uint32_t i = 0; i < groups.n && goes_on; i++)
-        goes_on = dump_group(&d, groups.at[i]);
+    for (uint32_t i = 0; i < groups->n && goes_on; i++)
+        goes_on = dump_group(&d, groups->at[i]);
     if (form != HF_RDB_STREAM_PLAIN && goes_on) {
         part = (struct hf_rdb_stream_part){.what = HF_RDB_STREAM_MEMORY,
                                            .seconds = f->idmp_seconds,
@@ -155,9 +151,53 @@ void stream_dump(struct hf_read_ctx *cx, const struct stream *st, struct hf_repl
         if (put(&d, &part))
             stream_walk_seen(st, dump_seen, &d);
     }
-    hf_rdb_stream_end(d.writer);
-    stream_free_names(&groups);
     hf_buf_free(&d.words);
+    return !d.is_stopped;
+}
+
+struct writing {
+    struct hf_read_ctx *cx;
+    struct hf_reply *out;
+    struct hf_rdb_stream_writer *writer;
+};
+
+/* Returns false if the dump is too long, or the read's turn is over. */
+static bool write_part(void *data, const struct hf_rdb_stream_part *part)
+{
+    const struct writing *w = data;
+
+    hf_rdb_stream_put(w->writer, part);
+    return !hf_read_is_too_long(w->cx, w->out, 0);
+}
+
+void stream_dump(struct hf_read_ctx *cx, const struct stream *st, struct hf_reply *out)
+{
+    struct writing w = {.cx = cx, .out = out};
+    struct stream_names groups;
+    enum hf_rdb_stream_form form;
+
+    stream_list_groups(st, &groups);
+    form = choose_form(st, &groups);
+    w.writer = hf_rdb_stream_begin(&out->buf, form);
+    (void)visit_parts(st, &groups, form, write_part, &w);
+    hf_rdb_stream_end(w.writer);
+    stream_free_names(&groups);
+}
+
+bool hf_dump_stream(struct hf_store *s, struct hf_slice key, hf_rdb_stream_cb cb, void *data)
+{
+    struct hf_read_ctx cx = {.store = s};
+    struct hf_reply ignored = {.discard = true};
+    struct stream_names groups;
+    struct stream st;
+    bool is_complete;
+
+    if (!stream_open_to_read(&cx, key, &ignored, &st))
+        return false;
+    stream_list_groups(&st, &groups);
+    is_complete = visit_parts(&st, &groups, HF_RDB_STREAM_RELEASES, cb, data);
+    stream_free_names(&groups);
+    return is_complete;
 }
 
 /* ---- RESTORE --------------------------------------------------------------------------------------------- */

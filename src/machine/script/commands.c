@@ -100,6 +100,27 @@ static bool keep_script(struct hf_apply_ctx *cx, const uint8_t *id, struct hf_sl
     return has_room;
 }
 
+struct loaded_visit {
+    hf_script_cb cb;
+    void *data;
+};
+
+static bool visit_loaded(void *data, struct hf_slice name, struct hf_slice text)
+{
+    const struct loaded_visit *v = data;
+    char sha[2 * SCRIPT_ID_BYTES + 1];
+
+    if (name.len != NAME_BYTES || text.len < BEFORE_BYTES || text.ptr[0] == 0)
+        return true;
+    hf_format_hex(sha, name.ptr + 1, SCRIPT_ID_BYTES);
+    return v->cb(v->data, hf_slice_str(sha), hf_slice(text.ptr + BEFORE_BYTES, text.len - BEFORE_BYTES));
+}
+
+void hf_script_visit_loaded(struct hf_store *store, hf_script_cb cb, void *data)
+{
+    hf_store_script_visit(store, hf_slice("s", 1), visit_loaded, &(struct loaded_visit){cb, data});
+}
+
 /* ---- the first line -------------------------------------------------------------------------------- */
 
 /* "lua flags=no-writes,allow-stale". NULL, or what is wrong with it. */

@@ -16,4 +16,8 @@ unsigned hf_script_probe(uint32_t *hashes, unsigned n_max);
 /* Clears the cache of read-only scripts, at the start of a simulation. */
 void hf_script_forget_readers(void);
 
+/* Visits the scripts that SCRIPT LOAD has stored, with their SHA-1 in hexadecimal. cb returns false to stop. */
+typedef bool (*hf_script_cb)(void *data, struct hf_slice sha, struct hf_slice source);
+void hf_script_visit_loaded(struct hf_store *store, hf_script_cb cb, void *data);
+
 #endif

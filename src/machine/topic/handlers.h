@@ -59,6 +59,10 @@ TOPIC_PLAN(topic_plan_trim);
 TOPIC_APPLY(topic_apply_trim);
 TOPIC_APPLY(topic_apply_trim_many);
 
+/* restore.c */
+TOPIC_PLAN(topic_plan_restore);
+TOPIC_APPLY(topic_apply_restore);
+
 /* retention.c */
 TOPIC_READ(topic_read_due);
 TOPIC_APPLY(topic_apply_retain);

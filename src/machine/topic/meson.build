@@ -8,6 +8,7 @@ topic_files = files(
   'fetched.c',
   'partition.c',
   'producer.c',
+  'restore.c',
   'retention.c',
   'rows.c',
   'seal.c',

@@ -26,6 +26,7 @@ enum topic_op {
     OP_PRODUCER_EXPIRE, /* (i64 producer, i64 used_ms)... */
     OP_COMPACT_STEP,    /* i64 topic id, i64 its revision, i64 partition, i64 from, bytes old, bytes new */
     OP_COMPACT_END,     /* i64 each: topic id, partition, clean end, until, horizon; u8 has-tombstones */
+    OP_RESTORE,         /* bytes topic, i64 partition, i64 offset, bytes batches */
 };
 
 enum produce_flags {

@@ -169,6 +169,14 @@ struct hf_partition_offsets {
 /* Returns false if there is no such partition. */
 bool hf_partition_offsets(struct hf_store *s, uint64_t topic, uint32_t partition, struct hf_partition_offsets *out);
 
+/* For the import of a topic. Gets the block, or the batch of the tail, that has this offset or else follows it, and
+ * sets *last to its last offset. A batch is borrowed until the next call on the store. Returns false at the end. */
+bool hf_partition_piece(struct hf_store *s, uint64_t topic, uint32_t partition, int64_t offset, struct hf_piece *out,
+                        int64_t *last);
+/* Whether a batch of the partition has data, and belongs to no transaction that is aborted or still open. */
+struct hf_batch;
+bool hf_partition_has_committed(struct hf_store *s, uint64_t topic, uint32_t partition, const struct hf_batch *batch);
+
 /* Registers a new producer and returns its id, which is below 2^53. */
 int64_t hf_producer_new(struct hf_apply_ctx *cx);
 /* From now on, batches of this producer with a lower epoch get INVALID_PRODUCER_EPOCH in all partitions. */

@@ -1,7 +1,9 @@
-/* import_stream.c: imports a large stream in pieces: first its groups and metadata, as one RESTORE of an empty stream;
+/* stream.c: imports a large stream in pieces: first its groups and metadata, as one RESTORE of an empty stream;
  * then its entries; then its original ids and entry count. Pending entries that do not fit into one command follow with
- * XCLAIM. Those must still exist in the stream, and their consumers count as seen now. See import.h. */
-#include "data/import.h"
+ * XCLAIM. Those must still exist in the stream, and their consumers count as seen now. See internal.h. */
+#include "import/internal.h"
+
+#include "dump/dump.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,11 +15,11 @@
 #define IDMP_IDS     100u
 
 struct stream {
-    struct hf_import *im;
+    struct import *im;
     struct hf_slice name;
     struct hf_rdb_stream_writer *frame; /* the stream without entries, while it is written */
     bool has_memory;                    /* of producers */
-    uint64_t n_pending;
+    uint64_t n_pending, n_entries;
     struct hf_buf group;
     struct hf_rdb_stream_part facts;
     bool (*flush)(void *data);
@@ -38,9 +40,18 @@ static struct hf_slice format_number(char text[ID_MAX], uint64_t n)
 
 static void put_words(struct stream *s, const char *command, const struct hf_slice *words, uint32_t n)
 {
-    hf_import_put_command(s->im, n + 1, command);
+    import_put_command(s->im, n + 1, command);
     for (uint32_t i = 0; i < n; i++)
-        hf_import_put_word(&s->im->out, words[i]);
+        import_put_word(&s->im->out, words[i]);
+}
+
+static enum hf_rdb_result read_parts(const struct import_key *key, hf_rdb_stream_cb cb, struct stream *s)
+{
+    static const struct hf_rdb_limits none = {.items_max = UINT64_MAX, .bytes_max = UINT64_MAX};
+
+    if (key->store)
+        return hf_dump_stream(key->store, key->record.key, cb, s) ? HF_RDB_OK : HF_RDB_STOPPED;
+    return hf_rdb_read_stream(key->record.type, key->record.rest, &none, cb, s);
 }
 
 /* ---- the frame ------------------------------------------------------------------------------------------- */
@@ -67,8 +78,7 @@ static bool put_in_frame(void *data, const struct hf_rdb_stream_part *part)
     return true;
 }
 
-static enum hf_rdb_result put_frame(struct stream *s, const struct hf_rdb_record *record,
-                                    const struct hf_rdb_limits *limits)
+static enum hf_rdb_result put_frame(struct stream *s, const struct import_key *key)
 {
     static const struct hf_rdb_stream_part memory = {
         .what = HF_RDB_STREAM_MEMORY, .seconds = IDMP_SECONDS, .entries = IDMP_IDS};
@@ -76,7 +86,7 @@ static enum hf_rdb_result put_frame(struct stream *s, const struct hf_rdb_record
     enum hf_rdb_result result;
 
     s->frame = hf_rdb_stream_begin(&frame, HF_RDB_STREAM_RELEASES);
-    result = hf_rdb_read_stream(record->type, record->rest, limits, put_in_frame, s);
+    result = read_parts(key, put_in_frame, s);
     if (!s->has_memory && result == HF_RDB_OK)
         hf_rdb_stream_put(s->frame, &memory);
     hf_rdb_stream_end(s->frame);
@@ -96,11 +106,11 @@ static void put_entry(struct stream *s, const struct hf_rdb_stream_part *part)
     struct hf_reader words = hf_reader(part->words);
     char id[ID_MAX];
 
-    hf_import_put_command(s->im, part->n_words + 3, "XADD");
-    hf_import_put_word(&s->im->out, s->name);
-    hf_import_put_word(&s->im->out, format_id(id, part->id));
+    import_put_command(s->im, part->n_words + 3, "XADD");
+    import_put_word(&s->im->out, s->name);
+    import_put_word(&s->im->out, format_id(id, part->id));
     for (uint32_t i = 0; i < part->n_words; i++)
-        hf_import_put_word(&s->im->out, hf_read_slice(&words));
+        import_put_word(&s->im->out, hf_read_slice(&words));
 }
 
 static void put_facts(struct stream *s)
@@ -137,6 +147,7 @@ static bool put_part(void *data, const struct hf_rdb_stream_part *part)
     switch (part->what) {
     case HF_RDB_STREAM_ENTRY:
         put_entry(s, part);
+        s->n_entries++;
         break;
     case HF_RDB_STREAM_FACTS:
         put_facts(s);
@@ -155,19 +166,19 @@ static bool put_part(void *data, const struct hf_rdb_stream_part *part)
     case HF_RDB_STREAM_SEEN:
         break;
     }
-    return s->im->out.len < HF_IMPORT_SEND_BYTES || s->flush(s->data);
+    return s->im->out.len < IMPORT_SEND_BYTES || s->flush(s->data);
 }
 
-enum hf_rdb_result hf_import_put_stream(struct hf_import *im, struct hf_slice name, const struct hf_rdb_record *record,
-                                        bool (*flush)(void *data), void *data)
+enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, const struct import_key *key,
+                                     bool (*flush)(void *data), void *data, uint64_t *n_entries)
 {
-    static const struct hf_rdb_limits none = {.items_max = UINT64_MAX, .bytes_max = UINT64_MAX};
     struct stream s = {.im = im, .name = name, .flush = flush, .data = data};
-    enum hf_rdb_result result = put_frame(&s, record, &none);
+    enum hf_rdb_result result = put_frame(&s, key);
 
     s.n_pending = 0;
     if (result == HF_RDB_OK)
-        result = hf_rdb_read_stream(record->type, record->rest, &none, put_part, &s);
+        result = read_parts(key, put_part, &s);
     hf_buf_free(&s.group);
+    *n_entries = s.n_entries;
     return result;
 }

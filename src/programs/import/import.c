@@ -1,0 +1,255 @@
+/* import.c: `holdfast import`, which loads a Redis dump, a backup or a moment of an archive into a running cluster. */
+#include "import/internal.h"
+
+#include "base/util.h"
+#include "data/backup_file.h"
+#include "local/local.h"
+#include "replay/moment.h"
+#include "replay/replay.h"
+#include "topic/topic.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+static void print_help(void)
+{
+    printf("usage: holdfast import dump.rdb | BACKUP [options]\n"
+           "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n\n"
+           "Loads a file saved by Redis 2.8 to 8, a backup, or a moment of an archive into the running cluster.\n"
+           "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
+           "continues after a failover; if it is interrupted, run it again.\n\n"
+           "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
+           "      --keys                  all keys, with their expiry times\n"
+           "      --match PATTERN         the keys that match this pattern; may be repeated\n"
+           "      --database N            the keys of this database\n"
+           "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
+           "      --users                 users, except `default`\n"
+           "      --settings              cluster settings, except archive* and cluster-requirepass\n"
+           "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n\n"
+           "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
+           "      --existing POLICY       for whatever exists: keep (default), replace (default for a dump.rdb), or\n"
+           "                              fail before anything is written\n"
+           "      --keep                  the same as --existing keep\n"
+           "      --dry-run               list what would change, and write nothing\n"
+           "      --restart               start over instead of resuming an interrupted import\n"
+           "      --tmp DIR               directory for the unpacked backup (default: next to it) or the replay\n"
+           "      --quiet                 do not show progress\n"
+           "      --json                  print the result as JSON\n\n"
+           "Options for an archive:\n%s%s%s\n"
+           "Locks, leases with their keys, and sessions are never imported. Module values and arrays are skipped.\n"
+           "Both are listed on stderr.\n\n"
+           "Exit status: 0 success; 1 something was not imported, or the source is damaged; 2 invalid usage; 3 no\n"
+           "server reached; 4 the cluster became unreachable during the import.\n",
+           hf_moment_options_help, hf_source_options_help, HF_REPLAY_MEMORY_HELP);
+}
+
+/* ---- the command line ------------------------------------------------------------------------------------ */
+
+enum source_kind { SOURCE_RDB, SOURCE_BACKUP, SOURCE_ARCHIVE };
+
+struct request {
+    struct import_plan plan;
+    struct hf_moment_options from;
+    struct hf_replay_options replay;
+    enum source_kind kind;
+    const char *existing;
+    bool keeps;
+};
+
+static bool take_pattern(const struct hf_option *option, char *value) // NOLINT(readability-non-const-parameter)
+{
+    hf_buf_put_slice(option->data, hf_slice_str(value));
+    return true;
+}
+
+/* The reader of RDB files reports what is wrong with any other file. */
+static enum source_kind identify(const char *operand)
+{
+    if (!operand || hf_source_is_archive(operand))
+        return SOURCE_ARCHIVE;
+    return hf_backup_is_one(operand) ? SOURCE_BACKUP : SOURCE_RDB;
+}
+
+static const char *choose_policy(struct request *r)
+{
+    static const char *const names[] = {[IMPORT_KEEP] = "keep", [IMPORT_REPLACE] = "replace", [IMPORT_FAIL] = "fail"};
+
+    r->plan.existing = r->kind == SOURCE_RDB && !r->keeps ? IMPORT_REPLACE : IMPORT_KEEP;
+    for (int i = 0; r->existing && i <= IMPORT_FAIL; i++) {
+        if (hf_slice_is(hf_slice_str(r->existing), names[i])) {
+            r->plan.existing = (enum import_existing)i;
+            return r->keeps && i != IMPORT_KEEP ? "--keep contradicts --existing" : NULL;
+        }
+    }
+    return r->existing ? "--existing takes keep, replace or fail" : NULL;
+}
+
+/* Returns NULL or an error. */
+static const char *complete_request(struct request *r)
+{
+    struct import_plan *p = &r->plan;
+    bool needs_state = p->has_users || p->has_settings || p->topic_patterns.len != 0;
+    bool has_moment = hf_moment_is_given(&r->from);
+
+    if (!r->from.archive && !has_moment)
+        return "name a dump.rdb, a backup or an archive, or a moment with --at, --index or --before";
+    r->kind = identify(r->from.archive);
+    if (r->kind != SOURCE_ARCHIVE && (has_moment || r->from.history))
+        return "--at, --index, --before and --history need an archive, and the operand is not one";
+    if (r->kind == SOURCE_RDB && needs_state && access(r->from.archive, R_OK) == 0)
+        return "--users, --settings and --topic need a backup or an archive";
+    if (*p->topic_prefix && p->topic_patterns.len == 0)
+        return "--topic-prefix needs --topic";
+    if (*p->topic_prefix && !hf_topic_name_is_valid(hf_slice_str(p->topic_prefix)))
+        return "--topic-prefix takes letters, digits, '.', '_' and '-'";
+    p->has_keys = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX;
+    if (!p->has_keys && !p->has_functions && !needs_state) {
+        p->has_keys = true;
+        p->has_functions = r->kind == SOURCE_RDB;
+    }
+    r->from.is_quiet = r->replay.is_quiet = p->is_quiet;
+    r->replay.needs_records = p->topic_patterns.len != 0;
+    return choose_policy(r);
+}
+
+/* ---- the import ------------------------------------------------------------------------------------------ */
+
+/* Versions and tokens grow with the log, which no import can advance. The connection has already read. */
+static bool compare_age(struct import *im, struct hf_store *store)
+{
+    redisReply *token = import_call(im, WORDS(W("HF.TOKEN")));
+    uint64_t index = hf_store_meta(store)->applied_index;
+
+    if (token && token->type == REDIS_REPLY_INTEGER && token->integer > 0 && (uint64_t)token->integer < index)
+        fprintf(stderr,
+                "holdfast: this cluster is at index %lld and the source at %" PRIu64 ", so its versions and lock "
+                "tokens are lower than the source's; if clients compare them, use `holdfast restore`\n",
+                token->integer, index);
+    freeReplyObject(token);
+    return token != NULL;
+}
+
+static bool run_pass(struct import *im, const struct import_source *source, enum import_pass pass)
+{
+    im->pass = pass;
+    return source->store ? import_state(im, source) : import_rdb(im, source);
+}
+
+/* Returns false if something exists. */
+static bool check_absence(struct import *im, const struct import_source *source)
+{
+    bool is_ok = run_pass(im, source, IMPORT_CHECKING);
+    uint64_t n = im->counts[IMPORT_CONFLICTS];
+
+    memset(im->counts, 0, sizeof im->counts);
+    im->counts[IMPORT_CONFLICTS] = n;
+    im->position = (struct import_position){0};
+    if (n != 0)
+        fprintf(stderr, "holdfast: nothing was imported; use --existing keep or --existing replace\n");
+    return is_ok && n == 0;
+}
+
+static int load(struct import *im, const struct import_source *source)
+{
+    const struct import_plan *plan = im->plan;
+    const uint64_t *counts = im->counts;
+
+    if (source->store &&
+        !(import_load_position(im, source->store) && (!plan->has_keys || compare_age(im, source->store))))
+        return im->exit;
+    if (source->store && !plan->is_quiet)
+        import_print_omissions(im, source->store);
+    if (plan->is_dry)
+        (void)run_pass(im, source, IMPORT_LISTING);
+    else if (plan->existing != IMPORT_FAIL || im->is_resumed || check_absence(im, source))
+        (void)run_pass(im, source, IMPORT_WRITING);
+    import_print_result(im);
+    if (im->exit == HF_TOOL_OK && counts[IMPORT_FAILED] + counts[IMPORT_ELSEWHERE] + counts[IMPORT_CONFLICTS] != 0)
+        return HF_TOOL_FAILED;
+    return im->exit;
+}
+
+static int open_moment(struct hf_tool *tool, const struct request *r, struct import_source *source)
+{
+    struct hf_source archive;
+    struct hf_moment moment;
+    int code = hf_source_open(tool, &r->from, &archive);
+
+    if (code == HF_TOOL_OK)
+        code = hf_moment_resolve(&archive, &r->from, &moment);
+    if (code == HF_TOOL_OK && !import_open_moment(source, &moment, &r->replay))
+        code = HF_TOOL_FAILED;
+    hf_source_close(&archive);
+    return code;
+}
+
+static int open_source(struct hf_tool *tool, const struct request *r, struct import_source *source)
+{
+    if (r->kind == SOURCE_RDB)
+        return import_open_rdb(source, r->from.archive) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    /* Unpacking and replaying take long, so a wrong address or password is reported first. */
+    if (!hf_tool_connect_any(tool))
+        return HF_TOOL_NO_SERVER;
+    hf_tool_disconnect(tool);
+    hf_commands_init();
+    hf_tool_catch_signals();
+    if (r->kind == SOURCE_ARCHIVE)
+        return open_moment(tool, r, source);
+    if (!hf_backup_use_key_file(r->from.key_file) ||
+        !import_open_backup(source, r->from.archive, r->replay.tmp, &r->plan))
+        return HF_TOOL_FAILED;
+    return HF_TOOL_OK;
+}
+
+static int run(struct hf_tool *tool, const struct request *r)
+{
+    struct import im = {.tool = tool, .plan = &r->plan, .refused = UINT64_MAX};
+    struct import_source source = {0};
+    int code = open_source(tool, r, &source);
+
+    hf_tool_catch_signals();
+    if (code == HF_TOOL_OK)
+        code = tool->link || hf_tool_connect_any(tool) ? load(&im, &source) : HF_TOOL_NO_SERVER;
+    import_close(&source, im.exit != HF_TOOL_OK || code == HF_TOOL_NO_SERVER);
+    hf_buf_free(&im.out);
+    hf_buf_free(&im.starts);
+    hf_buf_free(&im.keys);
+    return code;
+}
+
+int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
+{
+    struct request r = {.plan = {.database = UINT64_MAX, .topic_prefix = ""}};
+    struct import_plan *p = &r.plan;
+    const struct hf_option options[] = {
+        {"--keys", .flag = &p->has_keys},
+        {"--match", .needs = "a pattern", .take = take_pattern, .data = &p->key_patterns},
+        {"--database", .number = &p->database, .high = INT32_MAX},
+        {"--functions", .flag = &p->has_functions},
+        {"--users", .flag = &p->has_users},
+        {"--settings", .flag = &p->has_settings},
+        {"--topic", .needs = "a pattern", .take = take_pattern, .data = &p->topic_patterns},
+        {"--topic-prefix", .text = &p->topic_prefix},
+        {"--existing", .needs = "keep, replace or fail", .text = &r.existing},
+        {"--keep", .flag = &r.keeps},
+        {"--dry-run", .flag = &p->is_dry},
+        {"--restart", .flag = &p->restarts},
+        {"--tmp", .text = &r.replay.tmp},
+        {"--quiet", .flag = &p->is_quiet},
+        HF_MOMENT_OPTIONS(&r.from),
+        HF_REPLAY_MEMORY_OPTION(&r.replay),
+        {0},
+    };
+    int code;
+
+    if (hf_options_parse(tool, options, argc, argv, print_help, &r.from.archive, 1, &code)) {
+        const char *error = complete_request(&r);
+
+        if (error)
+            fprintf(stderr, "holdfast: %s\nusage: holdfast import SOURCE [options] (see --help)\n", error);
+        code = !error && hf_tool_default_server(tool) ? run(tool, &r) : HF_TOOL_USAGE;
+    }
+    hf_buf_free(&p->key_patterns);
+    hf_buf_free(&p->topic_patterns);
+    return code;
+}

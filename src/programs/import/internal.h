@@ -1,0 +1,196 @@
+/* internal.h: declarations shared by the files of `holdfast import`.
+ *
+ * An import is an ordinary client. It writes with commands, so every key gets a new version, and whether a key exists
+ * is decided when the command is applied. A function that returns false has set `exit`, and the import ends. */
+#ifndef HF_IMPORT_INTERNAL_H
+#define HF_IMPORT_INTERNAL_H
+
+#include "base/fs.h"
+#include "rdb/rdb.h"
+#include "store/store.h"
+#include "tool/tools.h"
+
+#define IMPORT_OWN_PREFIX "holdfast:import:" /* of the keys that an import needs temporarily */
+#define IMPORT_SEND_BYTES (1u << 20)         /* sent before replies are awaited */
+#define IMPORT_BATCH_KEYS 1000u
+
+/* The most that one RESTORE gets: a few milliseconds of work for the cluster. */
+#define IMPORT_WHOLE_ITEMS_MAX 8192u
+#define IMPORT_WHOLE_BYTES_MAX (1u << 20)
+
+enum import_existing { IMPORT_KEEP, IMPORT_REPLACE, IMPORT_FAIL };
+
+/* What the command line asks for. */
+struct import_plan {
+    enum import_existing existing;
+    struct hf_buf key_patterns, topic_patterns; /* each as by hf_buf_put_slice */
+    uint64_t database;                          /* UINT64_MAX = all */
+    const char *topic_prefix;
+    bool has_keys, has_functions, has_users, has_settings;
+    bool is_dry, is_quiet, restarts;
+};
+
+enum import_pass {
+    IMPORT_WRITING,
+    IMPORT_LISTING,  /* --dry-run */
+    IMPORT_CHECKING, /* before writing with IMPORT_FAIL: reports only what exists */
+};
+
+/* The first group counts what was written, and identifies the kind of an object. */
+enum import_count {
+    IMPORT_KEYS,
+    IMPORT_LIBRARIES,
+    IMPORT_SCRIPTS,
+    IMPORT_USERS,
+    IMPORT_SETTINGS,
+    IMPORT_TOPICS,
+    IMPORT_OFFSETS,
+
+    IMPORT_RECORDS,
+    IMPORT_REPLACED, /* known only in a dry run */
+    IMPORT_KEPT,
+    IMPORT_EXPIRED,
+    IMPORT_LEFT_OUT, /* on purpose: locks, for example */
+    IMPORT_CONFLICTS,
+    IMPORT_FAILED,
+    IMPORT_ELSEWHERE, /* keys of databases that the cluster does not have */
+    IMPORT_COUNTS
+};
+
+/* How far the import of a state has come. A stage is the number of a database, or HF_DATABASES_MAX for topics. */
+struct import_position {
+    uint64_t stage;
+    uint64_t cursor; /* of the scan, or the number of the topic */
+};
+
+struct import {
+    struct hf_tool *tool;
+    const struct import_plan *plan;
+    enum import_pass pass;
+    int exit; /* HF_TOOL_OK while the import continues */
+    uint64_t counts[IMPORT_COUNTS];
+    uint64_t n_listed;
+
+    /* link.c */
+    struct hf_buf out, starts; /* the pending commands, and the u64 offset of each */
+    uint64_t database;         /* in which they must run */
+    uint64_t selected;
+    uint64_t lost_ms; /* since when the cluster has been unavailable; 0 = it is available */
+    bool is_repeated; /* the command of the current reply may have been executed before */
+
+    /* keys.c and large.c */
+    struct hf_buf keys; /* of the pending commands */
+    uint64_t accepted;  /* the last database that the cluster has, */
+    uint64_t refused;   /* and the last that it lacks; UINT64_MAX = none */
+    uint64_t word_max;  /* the longest argument that the server accepts; 0 = not queried yet */
+
+    /* resume.c */
+    char marker[48]; /* the key that has the position; "" = none is kept */
+    struct import_position position;
+    uint64_t saved_ms;
+    bool is_resumed;
+};
+
+/* ---- link.c: commands and replies ------------------------------------------------------------------------ */
+
+#define W(text) hf_slice_str(text)
+/* The arguments `words, n` for a list of slices. */
+#define WORDS(...) (struct hf_slice[]){__VA_ARGS__}, sizeof((struct hf_slice[]){__VA_ARGS__}) / sizeof(struct hf_slice)
+/* A number as a word, valid until the end of the enclosing block. */
+#define NUMBER(n) import_number((char[24]){0}, (int64_t)(n))
+struct hf_slice import_number(char text[24], int64_t n);
+struct hf_slice import_text(const redisReply *reply); /* empty for NULL */
+
+/* Begins a command of n words, including the name; add the others with import_put_word. */
+void import_put_command(struct import *im, uint32_t n, const char *name);
+void import_put_word(struct hf_buf *out, struct hf_slice word);
+void import_put(struct import *im, const struct hf_slice *words, size_t n);
+void import_discard(struct import *im);
+
+/* Receives the reply to pending command i, and must not add commands. Returns true if it keeps the reply. */
+typedef bool (*import_reply_cb)(void *data, size_t i, redisReply *reply);
+/* Sends the pending commands, and repeats those that a failover interrupts, so their order must not matter. */
+bool import_run(struct import *im, import_reply_cb cb, void *data);
+/* Sends them once. If this returns false and `exit` is not set, some may not have been executed. */
+bool import_try(struct import *im, import_reply_cb cb, void *data);
+/* Runs the only pending command, or the given one, like import_run. The caller frees the reply; NULL is for false. */
+redisReply *import_reply(struct import *im);
+redisReply *import_call(struct import *im, const struct hf_slice *words, size_t n);
+/* Whether the reply is an error with this first word, or with any for NULL. */
+bool import_is_error(const redisReply *reply, const char *word);
+int64_t import_now_ms(void); /* by the wall clock */
+
+/* ---- report.c: decisions and results --------------------------------------------------------------------- */
+
+/* Applies --existing and --dry-run to an object. Returns true if the caller must write it. */
+bool import_decide(struct import *im, enum import_count kind, struct hf_slice name, bool exists);
+/* Counts an object as written, or as failed if the reply is an error. Frees the reply, and returns false for NULL. */
+bool import_settle(struct import *im, enum import_count kind, struct hf_slice name, redisReply *reply);
+void import_fail(struct import *im, enum import_count kind, struct hf_slice name, const char *why);
+void import_leave_out(struct import *im, enum import_count kind, struct hf_slice name, const char *why);
+void import_print_result(const struct import *im);
+
+/* ---- keys.c, large.c, stream.c --------------------------------------------------------------------------- */
+
+/* A key of any source. */
+struct import_key {
+    struct hf_rdb_record record; /* its value is set only if `store` is NULL */
+    struct hf_store *store;      /* has the key in its selected database */
+};
+
+bool import_matches(const struct hf_buf *patterns, struct hf_slice name); /* true without patterns */
+/* Adds a key, which the patterns have selected, to the batch, or imports it at once if it is large. */
+bool import_key(struct import *im, const struct import_key *key);
+bool import_flush_keys(struct import *im);
+/* The key becomes visible only when it is complete. */
+bool import_large(struct import *im, const struct import_key *key);
+/* Adds the commands that create this stream under `name`, and calls `flush` when many have accumulated. */
+enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, const struct import_key *key,
+                                     bool (*flush)(void *data), void *data, uint64_t *n_entries);
+
+/* ---- source.c, rdb.c, state.c, catalog.c, topic.c -------------------------------------------------------- */
+
+/* An RDB file, or the state of a backup or of a moment. */
+struct import_source {
+    struct hf_slice rdb;
+    struct hf_store *store;
+    struct hf_fs fs;
+    const char *topics_dir;
+    /* private */
+    struct hf_stats *stats;
+    struct hf_replay *replay;
+    char *folder, *database, *segments;
+    int folder_fd;
+};
+
+/* These print an error and return false on failure; import_close is needed in either case. */
+struct hf_moment;
+struct hf_replay_options;
+bool import_open_rdb(struct import_source *s, const char *path);
+bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan);
+bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
+                        const struct hf_replay_options *options);
+/* With will_resume, a replayed state remains on disk. */
+void import_close(struct import_source *s, bool will_resume);
+
+/* Each of these is one pass over a source or a part of it. */
+bool import_rdb(struct import *im, const struct import_source *s);
+bool import_state(struct import *im, const struct import_source *s);
+bool import_topics(struct import *im, const struct import_source *s);
+bool import_catalog(struct import *im, struct hf_store *store);
+/* Imports the next function library of an RDB file or of FUNCTION DUMP. */
+bool import_library(struct import *im, struct hf_reader *in);
+/* Runs a read command on the state. The caller frees the reply. */
+redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
+/* Reports what the state has that is never imported, or was not requested. */
+void import_print_omissions(const struct import *im, struct hf_store *store);
+
+/* ---- resume.c -------------------------------------------------------------------------------------------- */
+
+/* Loads the position and the counts of an interrupted import of the same state with the same options. */
+bool import_load_position(struct import *im, struct hf_store *store);
+/* Records that everything before `position` is done. Unless is_urgent, it writes at most once a second. */
+bool import_save_position(struct import *im, bool is_urgent);
+bool import_drop_position(struct import *im);
+
+#endif

@@ -1,0 +1,251 @@
+/* large.c: imports values that would stall the cluster, or be rejected, as a single command. Such a value is built
+ * under a temporary name, which expires if the import is interrupted, and is renamed when it is complete. Each attempt
+ * uses a new name, so late commands of an earlier attempt are harmless. See internal.h. */
+#include "import/internal.h"
+
+#include "base/util.h"
+#include "dump/dump.h"
+
+#include <inttypes.h>
+#include <sys/random.h>
+
+#define WORDS_MAX      1000u /* of one command */
+#define WORDS_BYTES    (256u << 10)
+#define PIECE_BYTES    (512u << 10) /* of a string */
+#define NAME_LIVES_MS  "3600000"    /* after the last command on it */
+#define WORD_BYTES_MAX (64u << 20)  /* unless the server reports another limit */
+#define ATTEMPTS_MAX   100u
+
+static const struct {
+    const char *add, *measure;
+} commands[] = {
+    [HF_RDB_STRING] = {"APPEND", "STRLEN"}, [HF_RDB_LIST] = {"RPUSH", "LLEN"}, [HF_RDB_SET] = {"SADD", "SCARD"},
+    [HF_RDB_HASH] = {"HSET", "HLEN"},       [HF_RDB_ZSET] = {"ZADD", "ZCARD"}, [HF_RDB_STREAM] = {NULL, "XLEN"},
+};
+
+struct large {
+    struct import *im;
+    enum hf_rdb_kind kind;
+    char name[48];
+    struct hf_buf words; /* of the next command */
+    uint32_t n_words;
+    uint64_t length;     /* that the value has at least; fields with an expiry do not count */
+    bool is_interrupted; /* a command may have been lost */
+    bool is_taken;       /* RENAMENX has found the key */
+    char why[256];       /* the error for this key; "" = none */
+};
+
+/* ---- sending --------------------------------------------------------------------------------------------- */
+
+static bool take_reply(void *data, size_t i, redisReply *reply)
+{
+    struct large *l = data;
+
+    for (size_t k = 0; reply->type == REDIS_REPLY_ARRAY && k < reply->elements; k++)
+        (void)take_reply(l, i, reply->element[k]);
+    if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2) /* of EXEC */
+        l->is_taken = reply->element[1]->type == REDIS_REPLY_INTEGER && reply->element[1]->integer == 0;
+    if (import_is_error(reply, NULL) && !*l->why)
+        snprintf(l->why, sizeof l->why, "%s", reply->str);
+    return false;
+}
+
+static bool send_all(struct large *l)
+{
+    l->is_interrupted = !import_try(l->im, take_reply, l);
+    return !l->is_interrupted && !*l->why;
+}
+
+static bool flush(void *data)
+{
+    struct large *l = data;
+
+    import_put(l->im, WORDS(W("PEXPIRE"), W(l->name), W(NAME_LIVES_MS)));
+    return send_all(l);
+}
+
+static void end_command(struct large *l)
+{
+    if (l->n_words == 0)
+        return;
+    import_put_command(l->im, l->n_words + 2, commands[l->kind].add);
+    import_put_word(&l->im->out, W(l->name));
+    hf_buf_put(&l->im->out, l->words.data, l->words.len);
+    l->n_words = 0;
+    l->words.len = 0;
+}
+
+/* ---- items ----------------------------------------------------------------------------------------------- */
+
+static void put_word(struct large *l, struct hf_slice word)
+{
+    import_put_word(&l->words, word);
+    l->n_words++;
+}
+
+static bool put_string(struct large *l, struct hf_slice value)
+{
+    l->length += value.len;
+    for (size_t at = 0; at < value.len; at += PIECE_BYTES) {
+        put_word(l, hf_slice(value.ptr + at, value.len - at < PIECE_BYTES ? value.len - at : PIECE_BYTES));
+        end_command(l);
+        if (l->im->out.len >= IMPORT_SEND_BYTES && !flush(l))
+            return false;
+    }
+    return true;
+}
+
+static void put_scored(struct large *l, const struct hf_rdb_item *item)
+{
+    char score[40];
+
+    snprintf(score, sizeof score, "%.17g", item->score);
+    put_word(l, W(score));
+    put_word(l, item->name);
+}
+
+static bool put_item(void *data, const struct hf_rdb_item *item)
+{
+    struct large *l = data;
+
+    if (l->kind == HF_RDB_STRING)
+        return put_string(l, item->value);
+    if (item->name.len > l->im->word_max || item->value.len > l->im->word_max) {
+        snprintf(l->why, sizeof l->why, "an element is longer than %" PRIu64 " bytes (proto-max-bulk-len)",
+                 l->im->word_max);
+        return false;
+    }
+    l->length += item->expires_at_ms == 0;
+    if (item->expires_at_ms != 0) { /* a command for each, since their times differ */
+        if (item->expires_at_ms > import_now_ms())
+            import_put(l->im, WORDS(W("HSETEX"), W(l->name), W("PXAT"), NUMBER(item->expires_at_ms), W("FIELDS"),
+                                    W("1"), item->name, item->value));
+    } else if (l->kind == HF_RDB_ZSET) {
+        put_scored(l, item);
+    } else {
+        if (l->kind != HF_RDB_LIST)
+            put_word(l, item->name);
+        if (l->kind != HF_RDB_SET)
+            put_word(l, item->value);
+    }
+    if (l->n_words >= WORDS_MAX || l->words.len >= WORDS_BYTES)
+        end_command(l);
+    return l->im->out.len < IMPORT_SEND_BYTES || flush(l);
+}
+
+/* ---- the whole value ------------------------------------------------------------------------------------- */
+
+/* A longer word would end the connection. */
+static bool ask_word_max(struct import *im)
+{
+    redisReply *reply = import_call(im, WORDS(W("CONFIG"), W("GET"), W("proto-max-bulk-len")));
+    int64_t n = 0;
+
+    if (!reply)
+        return false;
+    (void)hf_parse_int64(W(hf_tool_text(reply, "proto-max-bulk-len")), &n);
+    freeReplyObject(reply);
+    im->word_max = n > 0 ? (uint64_t)n : WORD_BYTES_MAX;
+    return true;
+}
+
+static void choose_name(struct large *l)
+{
+    uint8_t id[8];
+    char hex[2 * sizeof id + 1];
+
+    if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id)
+        hf_store_u64(id, hf_tool_now_ms());
+    hf_format_hex(hex, id, sizeof id);
+    snprintf(l->name, sizeof l->name, IMPORT_OWN_PREFIX "%s", hex);
+}
+
+static bool build(struct large *l, const struct import_key *key)
+{
+    static const struct hf_rdb_limits none = {.items_max = UINT64_MAX, .bytes_max = UINT64_MAX};
+    struct hf_rdb_content content;
+    enum hf_rdb_result result;
+
+    if (l->kind == HF_RDB_STREAM)
+        result = import_put_stream(l->im, W(l->name), key, flush, l, &l->length);
+    else if (key->store)
+        result = hf_dump_items(key->store, key->record.key, put_item, l) ? HF_RDB_OK : HF_RDB_STOPPED;
+    else
+        result = hf_rdb_read_record(&key->record, &none, put_item, l, &content);
+    if (key->store && hf_store_error(key->store, NULL) != 0)
+        result = HF_RDB_DAMAGED;
+    if (result == HF_RDB_OK)
+        end_command(l);
+    else if (result != HF_RDB_STOPPED)
+        snprintf(l->why, sizeof l->why,
+                 result == HF_RDB_TOO_LARGE ? "its groups are too large" : "its value is damaged");
+    hf_buf_free(&l->words);
+    return result == HF_RDB_OK && flush(l);
+}
+
+/* A FLUSHALL during the build would leave only the later part. */
+static bool is_complete(struct large *l)
+{
+    redisReply *reply = import_call(l->im, WORDS(W(commands[l->kind].measure), W(l->name)));
+
+    l->is_interrupted = !reply;
+    if (reply && reply->type == REDIS_REPLY_INTEGER && (uint64_t)reply->integer < l->length)
+        snprintf(l->why, sizeof l->why, "another client has deleted a part of it");
+    freeReplyObject(reply);
+    return !l->is_interrupted && !*l->why;
+}
+
+/* The value gets its expiry and its name atomically. */
+static bool give_name(struct large *l, const struct hf_rdb_record *record)
+{
+    struct import *im = l->im;
+
+    import_put(im, WORDS(W("MULTI")));
+    if (record->expires_at_ms != 0)
+        import_put(im, WORDS(W("PEXPIREAT"), W(l->name), NUMBER(record->expires_at_ms)));
+    else
+        import_put(im, WORDS(W("PERSIST"), W(l->name)));
+    import_put(im, WORDS(W(im->plan->existing == IMPORT_REPLACE ? "RENAME" : "RENAMENX"), W(l->name), record->key));
+    import_put(im, WORDS(W("EXEC")));
+    return send_all(l) && !l->is_taken;
+}
+
+/* Spares building a value that cannot get its name. */
+static bool is_taken(struct import *im, struct hf_slice key)
+{
+    redisReply *reply = im->plan->existing == IMPORT_REPLACE ? NULL : import_call(im, WORDS(W("EXISTS"), key));
+    bool exists = reply && reply->type == REDIS_REPLY_INTEGER && reply->integer != 0;
+
+    freeReplyObject(reply);
+    return exists;
+}
+
+bool import_large(struct import *im, const struct import_key *key)
+{
+    const struct hf_rdb_record *record = &key->record;
+    struct large l = {.is_interrupted = true};
+
+    if (im->word_max == 0 && !ask_word_max(im))
+        return false;
+    for (unsigned i = 0; i < ATTEMPTS_MAX && l.is_interrupted && im->exit == HF_TOOL_OK; i++) {
+        l = (struct large){.im = im, .kind = record->kind, .is_taken = is_taken(im, record->key)};
+        choose_name(&l);
+        if (!l.is_taken && !(build(&l, key) && is_complete(&l) && give_name(&l, record))) {
+            import_discard(im);
+            freeReplyObject(import_call(im, WORDS(W("UNLINK"), W(l.name))));
+        }
+    }
+    if (l.is_interrupted && im->exit != HF_TOOL_OK)
+        return false;
+    if (l.is_interrupted)
+        import_fail(im, IMPORT_KEYS, record->key, "every attempt was interrupted");
+    else if (l.is_taken)
+        (void)import_decide(im, IMPORT_KEYS, record->key, true);
+    else if (strcmp(l.why, "ERR no such key") == 0) /* the key, or all of its fields */
+        im->counts[IMPORT_EXPIRED]++;
+    else if (*l.why)
+        import_fail(im, IMPORT_KEYS, record->key, l.why);
+    else
+        im->counts[IMPORT_KEYS]++;
+    return im->exit == HF_TOOL_OK;
+}

@@ -1,0 +1,88 @@
+/* resume.c: the position of an interrupted import. It is a key in the cluster and not a file, so it cannot be applied
+ * to another cluster, and a FLUSHALL deletes it together with the keys that it accounts for. See internal.h. */
+#include "import/internal.h"
+
+#include <inttypes.h>
+
+#define SAVE_EVERY_MS 1000u
+#define LIVES_S       "86400"
+
+static void choose_name(struct import *im, struct hf_store *store)
+{
+    const struct hf_store_meta *meta = hf_store_meta(store);
+    const struct import_plan *p = im->plan;
+    struct hf_buf all = {0};
+
+    hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, meta->applied_index,
+                  p->database, (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings,
+                  p->topic_prefix);
+    hf_buf_put(&all, meta->digest, sizeof meta->digest);
+    hf_buf_put_slice(&all, hf_buf_slice(&p->key_patterns));
+    hf_buf_put_slice(&all, hf_buf_slice(&p->topic_patterns));
+    snprintf(im->marker, sizeof im->marker, IMPORT_OWN_PREFIX "at:%016" PRIx64, hf_rdb_crc64(0, all.data, all.len));
+    hf_buf_free(&all);
+}
+
+/* The key is in database 0. A user who may not access it imports without a position. */
+static redisReply *call(struct import *im, const struct hf_slice *words, size_t n)
+{
+    uint64_t database = im->database;
+    redisReply *reply;
+
+    im->database = 0;
+    reply = import_call(im, words, n);
+    im->database = database;
+    if (reply && import_is_error(reply, NULL))
+        im->marker[0] = 0;
+    return reply;
+}
+
+bool import_load_position(struct import *im, struct hf_store *store)
+{
+    struct hf_reader in;
+    redisReply *reply;
+
+    choose_name(im, store);
+    reply = call(im, WORDS(W("GET"), W(im->marker)));
+    if (!reply)
+        return false;
+    in = hf_reader(import_text(reply));
+    if (reply->type == REDIS_REPLY_STRING && reply->len == sizeof im->position + sizeof im->counts) {
+        im->saved_ms = hf_tool_now_ms() - SAVE_EVERY_MS;
+        im->is_resumed = !im->plan->restarts && !im->plan->is_dry;
+    }
+    if (im->is_resumed) {
+        im->position.stage = hf_read_u64(&in);
+        im->position.cursor = hf_read_u64(&in);
+        for (int i = 0; i < IMPORT_COUNTS; i++)
+            im->counts[i] = hf_read_u64(&in);
+        fprintf(stderr, "holdfast: resuming an interrupted import after %" PRIu64 " keys; --restart starts over\n",
+                im->counts[IMPORT_KEYS] + im->counts[IMPORT_KEPT]);
+    }
+    freeReplyObject(reply);
+    return true;
+}
+
+bool import_save_position(struct import *im, bool is_urgent)
+{
+    struct hf_buf value = {0};
+
+    if (im->pass != IMPORT_WRITING || !*im->marker ||
+        (!is_urgent && im->saved_ms != 0 && hf_tool_now_ms() - im->saved_ms < SAVE_EVERY_MS))
+        return true;
+    hf_buf_put_u64(&value, im->position.stage);
+    hf_buf_put_u64(&value, im->position.cursor);
+    for (int i = 0; i < IMPORT_COUNTS; i++)
+        hf_buf_put_u64(&value, im->counts[i]);
+    freeReplyObject(call(im, WORDS(W("SET"), W(im->marker), hf_buf_slice(&value), W("EX"), W(LIVES_S))));
+    hf_buf_free(&value);
+    im->saved_ms = hf_tool_now_ms();
+    return im->exit == HF_TOOL_OK;
+}
+
+bool import_drop_position(struct import *im)
+{
+    if (im->pass == IMPORT_WRITING && *im->marker && im->saved_ms != 0)
+        freeReplyObject(call(im, WORDS(W("DEL"), W(im->marker))));
+    return im->exit == HF_TOOL_OK;
+}

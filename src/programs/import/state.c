@@ -1,0 +1,153 @@
+/* state.c: walks over the state of a backup or of a moment: its keys, then its topics, then the rest. See
+ * internal.h. */
+#include "import/internal.h"
+
+#include "base/assert.h"
+#include "command/args.h"
+#include "dump/dump.h"
+#include "resp/resp.h"
+#include "store/items.h"
+
+#include <inttypes.h>
+
+redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n)
+{
+    struct hf_args args = {.at = words, .n = (uint32_t)n};
+    struct hf_read_ctx cx = {.store = store};
+    redisReader *reader = redisReaderCreate();
+    struct hf_reply flat = {0};
+    const struct hf_command *command = hf_command_resolve(&args, &flat);
+    struct hf_buf encoded = {0};
+    void *reply = NULL;
+
+    HF_ASSERT(command && command->read && reader);
+    command->read(&cx, &args, &flat);
+    hf_resp_encode(&encoded, hf_buf_slice(&flat.buf), 2);
+    if (redisReaderFeed(reader, (const char *)encoded.data, encoded.len) == REDIS_OK)
+        (void)redisReaderGetReply(reader, &reply);
+    HF_ASSERT(reply);
+    redisReaderFree(reader);
+    hf_buf_free(&encoded);
+    hf_reply_free(&flat);
+    return reply;
+}
+
+/* A store that has failed finds nothing, which must not look like success. */
+static bool is_sound(struct import *im, struct hf_store *store)
+{
+    const char *why = "";
+
+    if (hf_store_error(store, &why) != 0 && im->exit == HF_TOOL_OK) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        im->exit = HF_TOOL_FAILED;
+    }
+    return im->exit == HF_TOOL_OK;
+}
+
+/* ---- keys ------------------------------------------------------------------------------------------------ */
+
+struct page {
+    const struct import_plan *plan;
+    struct hf_buf keys;
+    uint64_t n_visited;
+};
+
+static bool collect_key(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    struct hf_slice own = W(IMPORT_OWN_PREFIX);
+    struct page *page = data;
+
+    (void)row;
+    page->n_visited++;
+    if ((key.len < own.len || memcmp(key.ptr, own.ptr, own.len) != 0) && import_matches(&page->plan->key_patterns, key))
+        hf_buf_put_slice(&page->keys, key);
+    return page->keys.len < IMPORT_SEND_BYTES;
+}
+
+static bool has_expired(void *data, const struct hf_rdb_item *field)
+{
+    return field->expires_at_ms != 0 && field->expires_at_ms <= *(const int64_t *)data;
+}
+
+static bool take_key(struct import *im, struct hf_store *store, struct hf_slice name)
+{
+    struct import_key key = {.record = {.key = name, .database = hf_store_selected(store)}, .store = store};
+    int64_t now_ms = import_now_ms();
+    struct hf_row row;
+
+    if (!hf_store_peek(store, name, &row))
+        return true;
+    /* Their tokens and leases belong to the past, and their owners may have been told that they are lost. */
+    if (row.type == HF_TYPE_LOCK || row.lease != 0) {
+        uint64_t database = im->database;
+
+        im->database = key.record.database; /* for the message */
+        import_leave_out(im, IMPORT_KEYS, name, row.type == HF_TYPE_LOCK ? "it is a lock" : "it belongs to a lease");
+        im->database = database;
+        return true;
+    }
+    key.record.kind = hf_dump_kind(row.type);
+    if (row.expires_at_ms != 0)
+        key.record.expires_at_ms = hf_expiry_to_wall(store, row.expires_at_ms);
+    if (row.type == HF_TYPE_HASH && hf_dump_items(store, name, has_expired, &now_ms))
+        key.record.expires_at_ms = now_ms;
+    return is_sound(im, store) && import_key(im, &key) && is_sound(im, store);
+}
+
+static uint64_t count_keys(const struct import *im, struct hf_store *store, uint64_t database)
+{
+    const struct import_plan *plan = im->plan;
+
+    return plan->has_keys && (plan->database == UINT64_MAX || plan->database == database)
+               ? hf_store_count_in(store, (unsigned)database, NULL)
+               : 0;
+}
+
+static bool take_page(struct import *im, struct hf_store *store, uint64_t *n_visited)
+{
+    struct import_position *at = &im->position;
+    struct page page = {.plan = im->plan};
+    bool is_ok = true;
+    uint64_t next;
+
+    hf_store_select(store, (unsigned)at->stage);
+    next = hf_store_scan(store, at->cursor, IMPORT_BATCH_KEYS - 10, collect_key, &page); /* it may visit a few more */
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&page.keys)); is_ok && hf_reader_left(&in) != 0;)
+        is_ok = take_key(im, store, hf_read_slice(&in));
+    hf_buf_free(&page.keys);
+    hf_store_rest(store);
+    if (!is_ok || !is_sound(im, store) || !import_flush_keys(im))
+        return false;
+    *n_visited += page.n_visited;
+    at->stage += next == 0;
+    at->cursor = next;
+    return next == 0 || import_save_position(im, false);
+}
+
+static bool take_keys(struct import *im, struct hf_store *store)
+{
+    struct hf_tool_progress progress;
+    uint64_t total = 0, done = 0;
+    bool is_ok = true;
+
+    for (uint64_t database = im->position.stage; database < HF_DATABASES_MAX; database++)
+        total += count_keys(im, store, database);
+    hf_tool_progress_begin(&progress, im->pass == IMPORT_WRITING ? "importing" : "checking", total, false,
+                           im->plan->is_quiet || im->pass == IMPORT_LISTING || total == 0);
+    while (is_ok && im->position.stage < HF_DATABASES_MAX) {
+        if (count_keys(im, store, im->position.stage) == 0)
+            im->position.stage++;
+        else
+            is_ok = take_page(im, store, &done);
+        hf_tool_progress_step(&progress, im->position.stage < HF_DATABASES_MAX ? done : total);
+    }
+    hf_tool_progress_end(&progress);
+    im->database = 0;
+    return is_ok;
+}
+
+bool import_state(struct import *im, const struct import_source *s)
+{
+    return take_keys(im, s->store) && import_topics(im, s) && is_sound(im, s->store) && import_catalog(im, s->store) &&
+           is_sound(im, s->store) && import_drop_position(im);
+}

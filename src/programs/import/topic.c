@@ -1,0 +1,375 @@
+/* topic.c: imports topics with their committed records, at the original offsets, and the offsets of their groups.
+ *
+ * A topic is created with a max.message.bytes that admits no batch, and gets its own value last. Until then only the
+ * import can append, so the end of each partition is the position from which it resumes. See internal.h. */
+#include "import/internal.h"
+
+#include "batch/batch.h"
+#include "topic/topic.h"
+
+#include <inttypes.h>
+
+#define LIMIT_SETTING "max.message.bytes"
+#define LIMIT_CLOSED  "7" /* below the size of a header, and unlikely to be a user's choice */
+
+#define AT_ATTRIBUTES_LOW 22u /* in a batch */
+#define AT_PRODUCER       43u /* id, epoch and sequence */
+#define PRODUCER_BYTES    14u
+
+struct copy {
+    struct import *im;
+    const struct import_source *source;
+    const redisReply *groups;
+    struct hf_tool_progress progress;
+    /* The current topic. */
+    struct hf_slice from, to;
+    uint64_t id;
+    const redisReply *description;
+    /* The current partition. */
+    uint32_t partition;
+    int64_t end, next_end; /* in the cluster, before and after `batches` */
+    uint64_t n_records;
+    struct hf_buf batches, piece;
+};
+
+/* Frees the reply. Returns false after an error other than the one that a repetition of the command causes. */
+static bool succeeds(struct copy *c, redisReply *reply, const char *of_repetition)
+{
+    bool is_ok = reply && (!import_is_error(reply, NULL) ||
+                           (of_repetition && c->im->is_repeated && import_is_error(reply, of_repetition)));
+
+    if (reply && !is_ok)
+        import_fail(c->im, IMPORT_TOPICS, c->to, reply->str);
+    freeReplyObject(reply);
+    return is_ok;
+}
+
+/* ---- records --------------------------------------------------------------------------------------------- */
+
+static bool send_batches(struct copy *c)
+{
+    bool is_ok = succeeds(c,
+                          import_call(c->im, WORDS(W("HF.TOPIC"), W("RESTORE"), c->to, NUMBER(c->partition),
+                                                   NUMBER(c->end), hf_buf_slice(&c->batches))),
+                          "FENCED");
+
+    if (is_ok)
+        c->im->counts[IMPORT_RECORDS] += c->n_records;
+    c->end = c->next_end;
+    c->batches.len = c->n_records = 0;
+    return is_ok && import_save_position(c->im, false);
+}
+
+/* The ids of producers have no meaning in the new topic, and may belong to others in another cluster. */
+static bool add_batch(struct copy *c, const struct hf_batch *batch)
+{
+    int64_t last = hf_batch_last_offset(batch);
+    uint8_t *bytes;
+
+    if (c->batches.len != 0 && c->batches.len + batch->bytes.len > IMPORT_SEND_BYTES && !send_batches(c))
+        return false;
+    hf_buf_put(&c->batches, batch->bytes.ptr, batch->bytes.len);
+    bytes = c->batches.data + c->batches.len - batch->bytes.len;
+    bytes[AT_ATTRIBUTES_LOW] &= (uint8_t)~HF_BATCH_TRANSACTIONAL;
+    memset(bytes + AT_PRODUCER, 0xFF, PRODUCER_BYTES);
+    hf_batch_set_max_timestamp(bytes, batch->max_timestamp); /* for the checksum */
+    c->n_records += (uint64_t)(batch->count < last + 1 - c->next_end ? batch->count : last + 1 - c->next_end);
+    c->next_end = last + 1;
+    return true;
+}
+
+/* Consumers reach the end of a partition only through a batch. */
+static bool add_empty_batch(struct copy *c, int64_t offset)
+{
+    struct hf_batch_writer writer;
+    struct hf_batch batch;
+
+    c->piece.len = 0;
+    hf_batch_begin(&writer, &c->piece);
+    writer.header.base_offset = offset;
+    return hf_batch_parse(hf_batch_finish(&writer), &batch) == HF_BATCH_OK && add_batch(c, &batch);
+}
+
+static void report_missing(struct copy *c, int64_t first, int64_t last, int rc)
+{
+    char why[256];
+
+    snprintf(why, sizeof why, "offsets %" PRId64 " to %" PRId64 " of partition %" PRIu32 ": %s", first, last,
+             c->partition, rc == HF_E_NOENT ? "the backup does not contain them" : hf_strerror(rc));
+    import_fail(c->im, IMPORT_TOPICS, c->to, why);
+}
+
+static bool add_piece(struct copy *c)
+{
+    struct hf_batch batch;
+
+    for (struct hf_slice rest = hf_buf_slice(&c->piece); hf_batch_next(&rest, &batch);)
+        if (hf_batch_last_offset(&batch) >= c->next_end &&
+            hf_partition_has_committed(c->source->store, c->id, c->partition, &batch) && !add_batch(c, &batch))
+            return false;
+    hf_tool_progress_step(&c->progress, c->progress.done + c->piece.len);
+    return true;
+}
+
+static bool copy_partition(struct copy *c, int64_t first, int64_t end)
+{
+    struct import_source source = *c->source;
+    int64_t last, missing = -1, at;
+    struct hf_piece piece;
+
+    c->batches.len = c->n_records = 0;
+    if (c->end < first) {
+        c->end = c->next_end = first;
+        if (!send_batches(c))
+            return false;
+    }
+    for (at = c->next_end = c->end; hf_partition_piece(source.store, c->id, c->partition, at, &piece, &last);
+         at = last + 1) {
+        int rc = 0;
+
+        c->piece.len = 0;
+        hf_buf_put(&c->piece, piece.batches.ptr, piece.batches.len);
+        if (piece.batches.len == 0)
+            rc = hf_block_load(&source.fs, source.topics_dir, &piece.block, &c->piece);
+        if (rc == HF_E_NOENT) {
+            missing = missing < 0 ? at : missing;
+            continue;
+        }
+        if (missing >= 0)
+            report_missing(c, missing, at - 1, HF_E_NOENT);
+        missing = -1;
+        if (rc != 0)
+            report_missing(c, at, last, rc);
+        if (rc != 0 || !add_piece(c))
+            return false;
+    }
+    if (missing >= 0)
+        report_missing(c, missing, at - 1, HF_E_NOENT);
+    if (hf_store_error(source.store, NULL) != 0 || (c->next_end < end && !add_empty_batch(c, end - 1)))
+        return false;
+    return c->batches.len == 0 || send_batches(c);
+}
+
+static bool copy_records(struct copy *c)
+{
+    struct hf_store *store = c->source->store;
+    redisReply *present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
+    unsigned before = hf_broker_enter(store);
+    struct hf_partition_offsets original;
+    struct hf_topic_info info = {0};
+    bool is_ok = present && hf_topic_find(store, c->from, &info);
+
+    if (is_ok && present->elements < info.n_partitions) {
+        import_fail(c->im, IMPORT_TOPICS, c->to, present->str ? present->str : "another client has changed it");
+        is_ok = false;
+    }
+    c->id = info.id;
+    for (c->partition = 0; is_ok && c->partition < info.n_partitions; c->partition++) {
+        c->end = (int64_t)hf_tool_uint(present->element[c->partition], "end");
+        is_ok = hf_partition_offsets(store, c->id, c->partition, &original) &&
+                copy_partition(c, original.first, original.end);
+        hf_store_rest(store);
+    }
+    hf_store_select(store, before);
+    freeReplyObject(present);
+    return is_ok;
+}
+
+/* ---- the offsets of groups ------------------------------------------------------------------------------- */
+
+/* The topic is new, so a group has an offset in it only if one of its members has committed during the import. */
+static void copy_offset(struct copy *c, struct hf_slice group, const redisReply *offset)
+{
+    struct import *im = c->im;
+    uint64_t partition = hf_tool_uint(offset, "partition");
+    struct hf_buf name = {0};
+    redisReply *reply;
+
+    hf_buf_put(&name, group.ptr, group.len);
+    hf_buf_printf(&name, " %.*s %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition);
+    if (import_decide(im, IMPORT_OFFSETS, hf_buf_slice(&name), false)) {
+        reply = import_call(im, WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition),
+                                      NUMBER(hf_tool_uint(offset, "offset")), W("METADATA"),
+                                      import_text(hf_tool_field(offset, "metadata"))));
+        (void)import_settle(im, IMPORT_OFFSETS, hf_buf_slice(&name), reply);
+    }
+    hf_buf_free(&name);
+}
+
+static bool copy_offsets(struct copy *c)
+{
+    for (size_t g = 0; g < c->groups->elements && c->im->exit == HF_TOOL_OK; g++) {
+        struct hf_slice group = import_text(hf_tool_field(c->groups->element[g], "name"));
+        redisReply *offsets = import_read(c->source->store, WORDS(W("HF.GROUP"), W("OFFSETS"), group, c->from));
+
+        for (size_t i = 0; i < offsets->elements; i++)
+            copy_offset(c, group, offsets->element[i]);
+        freeReplyObject(offsets);
+    }
+    return c->im->exit == HF_TOOL_OK;
+}
+
+/* ---- definitions ----------------------------------------------------------------------------------------- */
+
+static const redisReply *setting_of(const redisReply *description, const char *name)
+{
+    const redisReply *settings = hf_tool_field(description, "settings");
+
+    return settings ? hf_tool_field(settings, name) : NULL;
+}
+
+/* Returns the number of the given settings, and sets *has_limit if LIMIT_SETTING is one of them. With `out`, it also
+ * appends the words for the others. */
+static uint32_t put_settings(const struct copy *c, struct hf_buf *out, bool *has_limit)
+{
+    const redisReply *given = hf_tool_field(c->description, "overrides");
+
+    *has_limit = false;
+    for (size_t i = 0; i < given->elements; i++) {
+        const char *name = given->element[i]->str;
+
+        if (strcmp(name, LIMIT_SETTING) == 0) {
+            *has_limit = true;
+        } else if (out) {
+            import_put_word(out, W("SET"));
+            import_put_word(out, W(name));
+            import_put_word(out, import_text(setting_of(c->description, name)));
+        }
+    }
+    return (uint32_t)given->elements;
+}
+
+static bool create_closed(struct copy *c)
+{
+    struct hf_buf *out = &c->im->out;
+    bool has_limit;
+    uint32_t n = put_settings(c, NULL, &has_limit);
+
+    import_put_command(c->im, 5 + 3 * (n + !has_limit), "HF.TOPIC");
+    import_put_word(out, W("CREATE"));
+    import_put_word(out, c->to);
+    import_put_word(out, W("PARTITIONS"));
+    import_put_word(out, NUMBER(hf_tool_uint(c->description, "partitions")));
+    (void)put_settings(c, out, &has_limit);
+    import_put_word(out, W("SET"));
+    import_put_word(out, W(LIMIT_SETTING));
+    import_put_word(out, W(LIMIT_CLOSED));
+    return succeeds(c, import_reply(c->im), "TOPICEXISTS");
+}
+
+static void open_topic(struct copy *c)
+{
+    struct hf_slice limit = import_text(setting_of(c->description, LIMIT_SETTING));
+    bool has_limit;
+
+    (void)put_settings(c, NULL, &has_limit);
+    if (has_limit)
+        import_put(c->im, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("SET"), W(LIMIT_SETTING), limit));
+    else
+        import_put(c->im, WORDS(W("HF.TOPIC"), W("ALTER"), c->to, W("RESET"), W(LIMIT_SETTING)));
+    (void)import_settle(c->im, IMPORT_TOPICS, c->to, import_reply(c->im));
+}
+
+enum presence { ABSENT, CLOSED, OPEN, UNKNOWN };
+
+static enum presence look_up(struct copy *c)
+{
+    redisReply *reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->to));
+    enum presence presence = UNKNOWN;
+
+    if (reply && import_is_error(reply, "NOTOPIC"))
+        presence = ABSENT;
+    else if (reply && import_is_error(reply, NULL))
+        import_fail(c->im, IMPORT_TOPICS, c->to, reply->str);
+    else if (reply)
+        presence = hf_slice_is(import_text(setting_of(reply, LIMIT_SETTING)), LIMIT_CLOSED) ? CLOSED : OPEN;
+    freeReplyObject(reply);
+    return presence;
+}
+
+/* Returns true if the topic is ready for its records. */
+static bool prepare_topic(struct copy *c, bool was_interrupted)
+{
+    struct import *im = c->im;
+    enum presence presence = look_up(c);
+
+    if (presence == UNKNOWN || (presence == CLOSED && was_interrupted))
+        return presence == CLOSED;
+    if (presence == CLOSED && im->plan->existing == IMPORT_KEEP) {
+        import_fail(im, IMPORT_TOPICS, c->to, "another import has left it incomplete; use --existing replace");
+        return false;
+    }
+    if (!import_decide(im, IMPORT_TOPICS, c->to, presence != ABSENT)) {
+        if (presence != ABSENT && im->plan->existing == IMPORT_KEEP)
+            fprintf(stderr, "holdfast: topic %.*s exists and is kept; see --topic-prefix and --existing replace\n",
+                    (int)c->to.len, (const char *)c->to.ptr);
+        else if (im->pass == IMPORT_LISTING && (presence == ABSENT || im->plan->existing == IMPORT_REPLACE))
+            (void)copy_offsets(c);
+        return false;
+    }
+    if ((presence != ABSENT && !succeeds(c, import_call(im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), NULL)) ||
+        !create_closed(c))
+        return false;
+    /* After a repetition, a producer may have created it. */
+    presence = im->is_repeated ? look_up(c) : CLOSED;
+    if (presence == ABSENT || presence == OPEN)
+        import_fail(im, IMPORT_TOPICS, c->to, "another client has changed it");
+    return presence == CLOSED;
+}
+
+static void copy_topic(struct copy *c, bool was_interrupted)
+{
+    redisReply *description = import_read(c->source->store, WORDS(W("HF.TOPIC"), W("DESCRIBE"), c->from));
+    const struct import_plan *plan = c->im->plan;
+    struct hf_buf to = {0};
+
+    hf_buf_printf(&to, "%s%.*s", plan->topic_prefix, (int)c->from.len, (const char *)c->from.ptr);
+    c->to = hf_buf_slice(&to);
+    c->description = description;
+    if (!import_is_error(description, NULL) && prepare_topic(c, was_interrupted)) {
+        bool is_copied;
+
+        hf_tool_progress_begin(&c->progress, "importing records", hf_tool_uint(description, "bytes"), true,
+                               plan->is_quiet);
+        is_copied = copy_records(c);
+        hf_tool_progress_end(&c->progress);
+        if (is_copied && copy_offsets(c))
+            open_topic(c);
+        else
+            fprintf(stderr, "holdfast: topic %.*s is incomplete and rejects records\n", (int)to.len,
+                    (const char *)to.data);
+    }
+    hf_buf_free(&to);
+    freeReplyObject(description);
+}
+
+bool import_topics(struct import *im, const struct import_source *s)
+{
+    struct import_position *at = &im->position;
+    redisReply *names, *groups;
+    struct copy c = {.im = im, .source = s};
+    bool was_interrupted = im->is_resumed, has_match = at->cursor != 0;
+
+    if (im->plan->topic_patterns.len == 0)
+        return true;
+    names = import_read(s->store, WORDS(W("HF.TOPIC"), W("LIST")));
+    groups = import_read(s->store, WORDS(W("HF.GROUP"), W("LIST")));
+    c.groups = groups;
+    for (; at->cursor < names->elements && im->exit == HF_TOOL_OK; at->cursor++) {
+        c.from = import_text(names->element[at->cursor]);
+        if (!import_matches(&im->plan->topic_patterns, c.from) || !import_save_position(im, true))
+            continue;
+        copy_topic(&c, was_interrupted);
+        was_interrupted = false;
+        has_match = true;
+    }
+    if (!has_match && im->exit == HF_TOOL_OK)
+        import_fail(im, IMPORT_TOPICS,
+                    hf_read_slice((struct hf_reader[]){hf_reader(hf_buf_slice(&im->plan->topic_patterns))}),
+                    "the source has no such topic");
+    hf_buf_free(&c.batches);
+    hf_buf_free(&c.piece);
+    freeReplyObject(names);
+    freeReplyObject(groups);
+    return im->exit == HF_TOOL_OK && import_save_position(im, true);
+}

@@ -1,0 +1,240 @@
+#!/usr/bin/env python3
+"""holdfast import of backups and of moments of an archive. test_types.py imports the files of Redis.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_import.py [part of a test's name ...]"""
+import json
+import os
+import subprocess
+
+from archives import Directory, moment, start_archive
+from commands_dump import content, stream
+from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, run_tests, tool, wait_for, wait_level
+
+LATER = 4000000000000
+LIBRARY = "#!lua name=shop\nredis.register_function('price', function() return 7 end)"
+
+
+def run(node, *args, code=0):
+    """Returns the counts that are not 0, and the messages."""
+    status, out, err = tool("import", *args, *at(node), "--json")
+    assert status == code, (args, status, out, err)
+    return {name: n for name, n in json.loads(out or "{}").items() if n}, err
+
+
+def back_up(c, *options):
+    path = os.path.join(c.dir, "saved")
+    status, _, err = tool("backup", "--out", path, "--force", *at(c.leader()), *options)
+    assert status == 0, err
+    return path
+
+
+def pipe(conn, commands):
+    conn.raw(b"".join(conn.encode(*words) for words in commands))
+    return [conn.read() for _ in commands]
+
+
+def keyspace(conn):
+    found = {}
+    for database in 3, 0:
+        conn.call("SELECT", database)
+        for key in (key.decode() for key in conn.call("KEYS", "*")):
+            value = stream(conn, key) if conn.call("TYPE", key) == "stream" else content(conn, key)
+            found[database, key] = value, conn.call("PEXPIRETIME", key)
+    return found
+
+
+def fill(conn):
+    many = [str(i) for i in range(8300)]
+    pairs = [word for i in many for word in (i, i)]
+    pipe(conn, [
+        ("SET", "string", b"\0\xff", "PXAT", LATER), ("SET", "empty", ""), ("RPUSH", "list", "a", "b"),
+        ("SADD", "set", "a"), ("ZADD", "zset", "-inf", "a", "0.1", "b"), ("HSET", "hash-expiry", "a", 1, "b", 2),
+        ("HPEXPIREAT", "hash-expiry", LATER, "FIELDS", 1, "b"), ("SETRANGE", "string-large", 2500000, "end"),
+        ("RPUSH", "list-large", *many), ("PEXPIREAT", "list-large", LATER), ("SADD", "set-large", *many),
+        ("ZADD", "zset-large", *pairs), ("HSET", "hash-expiry-large", *pairs),
+        ("HPEXPIREAT", "hash-expiry-large", LATER, "FIELDS", 2, "5", "6")])
+    for name, size in ("stream", 1), ("stream-large", 200000):
+        pipe(conn, [*(("XADD", name, f"{i}-1", "field", "x" * size) for i in range(1, 9)),
+                    ("XGROUP", "CREATE", name, "g", 0),
+                    ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 3, "STREAMS", name, ">"), ("XDEL", name, "2-1", "8-1")])
+    pipe(conn, [("SELECT", 3), ("SET", "string", "three"), ("SELECT", 0)])
+
+
+def check_policies(node, conn, saved):
+    pipe(conn, [("SET", "string", "later"), ("DEL", "set"), ("RPUSH", "list-large", "later")])
+    before = keyspace(conn)
+    chosen = saved, "--match", "s?t", "--match", "string", "--match", "list-l*", "--database", 0
+    counts, _ = run(node, *chosen, "--dry-run")
+    assert counts == {"changes": [{"action": "create", "kind": "key", "name": "set", "database": 0}], "imported": 1,
+                      "kept": 2}
+    _, out, _ = tool("import", *chosen, "--dry-run", "--existing", "replace", *at(node))
+    assert sorted(out.splitlines()) == ["3 keys would be imported, 2 in place of existing ones", 'create "set"',
+                                        'replace "list-large"', 'replace "string"']
+    counts, err = run(node, *chosen, "--existing", "fail", code=1)
+    assert counts == {"conflicts": 2} and '"string": it already exists' in err and "nothing was imported" in err
+    assert keyspace(conn) == before
+    assert run(node, *chosen)[0] == {"imported": 1, "kept": 2}
+    assert conn.call("GET", "string") == b"later" and conn.call("LLEN", "list-large") == 8301
+    assert run(node, *chosen, "--existing", "REPLACE")[0] == {"imported": 3}
+    for wrong in ["--existing", "merge"], ["--keep", "--existing", "fail"], ["--topic-prefix", "x"], ["--index", 1]:
+        run(node, saved, *wrong, code=2)
+
+
+def test_keys_of_a_backup():
+    with Cluster(1) as c:
+        node = c.leader()
+        conn = node.conn()
+        fill(conn)
+        original = keyspace(conn)
+        conn.call("SET", "leased", 1)
+        conn.call("HF.LEASE", "ATTACH", conn.call("HF.LEASE", "GRANT", 600000), "leased")
+        token = conn.call("HF.LOCK", "lock", 600000)
+        pipe(conn, [("SET", "brief", 1, "PX", 1500), ("HSETEX", "brief-hash", "PX", 1500, "FIELDS", 1, "a", 1)])
+        saved = back_up(c)
+        brief = int(tool("sql", saved, "--raw", "SELECT count(*) FROM keys WHERE key LIKE 'brief%'")[1].split()[-1])
+        wait_for("the expiry", lambda: conn.call("EXISTS", "brief", "brief-hash") == 0)
+        conn.call("FLUSHALL")
+        counts, err = run(node, saved)
+        assert counts.pop("expired", 0) == brief and counts == {"imported": len(original), "left_out": 2}, counts
+        assert '"lock": it is a lock' in err and '"leased": it belongs to a lease' in err and "1 leases" in err, err
+        assert "lower than" not in err
+        assert keyspace(conn) == original
+        assert conn.call("HF.GETV", "string")[1] > token
+        check_policies(node, conn, saved)
+        assert keyspace(conn) == original
+        with open(saved, "r+b") as f:
+            f.seek(1000)
+            f.write(b"????")
+        assert "nothing was imported" in run(node, saved, code=1)[1]
+        assert [name for name in os.listdir(c.dir) if name.startswith("saved")] == ["saved"]
+
+
+def records(conn, topic):
+    return [conn.call("HF.FETCH", topic, partition, "FIRST", "COUNT", 10000) for partition in range(3)]
+
+
+def offsets(conn, topic):
+    return [row[:8] for row in conn.call("HF.TOPIC", "OFFSETS", topic)]
+
+
+def test_other_objects_into_a_younger_cluster():
+    with Cluster(1) as old, Cluster(1) as young:
+        wait_level(old)
+        wait_level(young)
+        source, node = old.leader().conn(), young.leader()
+        conn = node.conn()
+        sha = source.call("SCRIPT", "LOAD", "return 1")
+        for words in [("FUNCTION", "LOAD", LIBRARY), ("EVAL", "return 2", 0), *[("INCR", "key")] * 30,
+                      ("ACL", "SETUSER", "shop", "on", ">secret", "~shop:*", "+get", "(~other:* +set)"),
+                      ("CONFIG", "SET", "topic-block-bytes", "64kb", "scrub-period", 1000, "tier-grace", 5),
+                      ("HF.TOPIC", "CREATE", "orders", "PARTITIONS", 3, "SET", "retention.ms", -1)]:
+            source.call(*words)
+        pipe(source, [("HF.PRODUCE", "orders", "PARTITION", int(i % 10 == 0), "KEY", i, "TIMESTAMP", 1000 + i, "HEADER",
+                       "by", "me", "VALUE", "v" * 5000) for i in range(300)])
+        pipe(source, [("HF.TOPIC", "TRIM", "orders", 0, 17), ("HF.TOPIC", "TRIM", "orders", 1, "END"),
+                      ("HF.GROUP", "COMMIT", "billing", "orders", 0, 40, "METADATA", "note")])
+        saved = back_up(old)
+        counts, err = run(node, saved)
+        assert counts == {"imported": 1} and "lower than the source's" in err and "1 topics (--topic)" in err, err
+
+        conn.call("CONFIG", "SET", "tier-grace", 6)
+        everything = saved, "--functions", "--users", "--settings", "--topic", "ord*"
+        expected = {"function_libraries": 1, "scripts": 1, "users": 1, "settings": 2, "topics": 1, "group_offsets": 1,
+                    "kept": 1}
+        counts, _ = run(node, *everything, "--dry-run")
+        assert len(counts.pop("changes")) == 7 and counts == expected and conn.call("HF.TOPIC", "LIST") == [], counts
+        assert run(node, *everything)[0] == {**expected, "records": 253}
+        assert conn.call("FCALL", "price", 0) == 7 and conn.call("EVALSHA", sha, 0) == 1
+        assert conn.call("ACL", "GETUSER", "shop") == source.call("ACL", "GETUSER", "shop")
+        assert conn.call("CONFIG", "GET", "scrub-period")[1] == b"1000"
+        assert conn.call("CONFIG", "GET", "tier-grace")[1] == b"6"
+        assert records(conn, "orders") == records(source, "orders")
+        assert offsets(conn, "orders") == offsets(source, "orders")
+        assert conn.call("HF.TOPIC", "DESCRIBE", "orders")[8:] == source.call("HF.TOPIC", "DESCRIBE", "orders")[8:]
+        assert conn.call("HF.GROUP", "OFFSET", "billing", "orders", 0) == 40
+        assert conn.call("HF.PRODUCE", "orders", "PARTITION", 1, "VALUE", "later") == [1, 30]
+
+        assert run(node, *everything)[0] == {"kept": 7}
+        assert run(node, saved, "--topic", "orders", "--topic-prefix", "old.")[0]["topics"] == 1
+        assert offsets(conn, "old.orders") == offsets(source, "orders") != offsets(conn, "orders")
+        run(node, *everything, "--existing", "replace")
+        assert offsets(conn, "orders") == offsets(source, "orders")
+        assert conn.call("CONFIG", "GET", "tier-grace")[1] == b"5"
+        assert "no such topic" in run(node, saved, "--topic", "other", code=1)[1]
+
+
+def test_flushall_is_undone():
+    with Directory() as store, Cluster(1) as c:
+        node = c.leader()
+        conn = node.conn()
+        conn.call("SET", "in-the-base", 1)
+        start_archive(c, store)
+        pipe(conn, [("SET", "in-the-log", 1), ("SET", "rewritten", "old"), ("HF.PRODUCE", "t", "VALUE", "v" * 300000)])
+        pipe(conn, [("FLUSHALL",)])
+        mistake = conn.call("HF.TOKEN")
+        pipe(conn, [("SET", "rewritten", "new"), ("HF.TOPIC", "DELETE", "t")])
+        counts, _ = run(node, "--before", mistake, "--tmp", store.scratch, "--keys", "--topic", "t", "--settings")
+        assert counts.pop("left_out") >= 2 and counts == {"imported": 2, "kept": 1, "topics": 1, "records": 1}, counts
+        assert conn.call("MGET", "in-the-base", "in-the-log", "rewritten") == [b"1", b"1", b"new"]
+        assert run(node, store.url, "--index", mistake, "--tmp", store.scratch)[0] == {}
+        run(node, "--index", moment(node)[0] + 1000, "--tmp", store.scratch, code=1)
+        assert sorted(os.listdir(store.scratch)) == ["archive", "files"]
+
+
+def start(c, *args):
+    servers = ",".join(at(node)[1] for node in c.followers())
+    return subprocess.Popen([HOLDFAST, "import", *args, "--server", servers, "--json", "--quiet"], env=CLEAN, text=True,
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+def finish(process):
+    out, err = process.communicate(timeout=PATIENCE * 4)
+    assert process.returncode == 0, (out, err)
+    return json.loads(out), err
+
+
+def has_records(conn):
+    try:
+        return conn.call("HF.TOPIC", "OFFSETS", "t")[0][7] > 0
+    except ReplyError:
+        return False
+
+
+def test_resume_and_failover():
+    n = 12000
+    with Cluster(3) as c:
+        wait_level(c)
+        conn = c.followers()[0].conn()
+        pipe(conn, [("MSET", *(word for i in range(k, k + 1000) for word in (i, i))) for k in range(0, n, 1000)])
+        pipe(conn, [("HF.PRODUCE", "t", "VALUE", "v" * 600000)] * 20)
+        original = offsets(conn, "t")
+        saved = back_up(c)
+        pipe(conn, [("FLUSHALL",), ("HF.TOPIC", "DELETE", "t")])
+        command = saved, "--keys", "--topic", "t", "--existing", "fail"
+
+        process = start(c, *command)
+        wait_for("the position", lambda: conn.call("KEYS", "holdfast:import:at:*"), every=0.001)
+        process.kill()
+        process.communicate()
+        assert conn.call("DBSIZE") < n
+
+        process = start(c, *command)
+        assert "resuming an interrupted import" in process.stderr.readline()
+        leader = c.leader()
+        leader.kill()
+        wait_for("the first records", lambda: has_records(conn), every=0.001)
+        process.kill()
+        process.communicate()
+        try:
+            assert not conn.call("HF.PRODUCE", "t", "VALUE", "too early")
+        except ReplyError as error:
+            assert "max.message.bytes" in str(error)
+
+        counts, _ = finish(start(c, *command))
+        assert counts["imported"] + counts["kept"] == n == conn.call("DBSIZE") and counts["topics"] == 1, counts
+        assert offsets(conn, "t") == original
+        assert [name for name in os.listdir(c.dir) if name.startswith("saved")] == ["saved"]
+
+
+if __name__ == "__main__":
+    run_tests([test_keys_of_a_backup, test_other_objects_into_a_younger_cluster, test_flushall_is_undone,
+               test_resume_and_failover])
