@@ -267,7 +267,7 @@ const struct hf_setting hf_settings_table[] = {
     {"archive", TEXT, AT(archive), "", 0, 0, REPLICATED, NULL, NULL, "Archive",
      "destination of the continuous backup: s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes "
      "share; empty = none. See docs/operate/archive.md"},
-    {"archive-interval", MILLIS, AT(archive_interval_ms), "5000", 50, 3600000, REPLICATED, NULL, NULL, NULL,
+    {"archive-interval", MILLIS, AT(archive_interval_ms), "5000", 10, 3600000, REPLICATED, NULL, NULL, NULL,
      "longest time for which a committed write waits before its upload to the archive begins"},
     {"archive-base-interval", SECONDS, AT(archive_base_interval_s), "86400", 1, 31536000, REPLICATED, NULL, NULL, NULL,
      "time from one base backup in the archive to the next"},
