@@ -131,7 +131,7 @@ struct plan {
     struct hf_state_input in;
     const struct hf_moment *moment; /* NULL for a backup */
     const char *dir, *name, *address, *cluster_word;
-    const char *topics_dir;
+    const char *topics_dir, *work_dir;
     bool has_topics_dir; /* it is not the default */
     uint64_t id;
 };
@@ -204,7 +204,9 @@ static int unpack(struct hf_fs *fs, const struct plan *plan, const char *state, 
     if (rc == 0)
         rc = hf_backup_check(plan->in.from.archive, state, info, plan->in.from.is_quiet, why, why_size);
     out->index = info->index;
-    return rc != 0 ? rc : hf_segments_fit_state(state, info->records, &out->index, why, why_size);
+    if (rc == 0)
+        rc = hf_segments_fit_state(state, info->records, &out->index, why, why_size);
+    return rc != 0 ? rc : shrink(state, why, why_size);
 }
 
 /* Includes the other histories, whose clusters may have been restored from this one, as far as they can be read. */
@@ -241,23 +243,39 @@ static int move(struct hf_fs *fs, const char *from, const char *to, char *why, s
 static int take_replayed(struct hf_fs *fs, const struct plan *plan, struct hf_replay *replay, const char *state,
                          struct restored *out, char *why, size_t why_size)
 {
-    bool has_segments = hf_segment_files_exist(fs, replay->topics_dir);
-    uint64_t newest = newest_index(plan->moment->catalog);
+    uint64_t index = replay->index;
     int rc;
 
     out->info = (struct hf_backup_info){.index = replay->index, .term = replay->term};
+    out->index = newest_index(plan->moment->catalog) + INDEX_STEP;
     hf_format_hex(out->info.digest, replay->digest, sizeof replay->digest);
     memcpy(out->proof, replay->proof, sizeof out->proof);
     hf_tool_remove_database(state);
     rc = move(fs, replay->database, state, why, why_size);
-    if (rc == 0 && has_segments && !plan->has_topics_dir)
+    if (rc == 0 && !plan->has_topics_dir && hf_segment_files_exist(fs, replay->topics_dir))
         rc = move(fs, replay->topics_dir, plan->topics_dir, why, why_size);
     hf_replay_end(replay, false);
     hf_crash_point("restore-unpacked");
-    out->index = replay->index;
     if (rc == 0 && replay->has_tiered_segments)
-        rc = hf_segments_fit_state(state, HF_BACKUP_ALL_RECORDS, &out->index, why, why_size);
-    out->index = newest + INDEX_STEP;
+        rc = hf_segments_fit_state(state, HF_BACKUP_ALL_RECORDS, &index, why, why_size);
+    return rc;
+}
+
+/* After an error, the work folder has what the next attempt can use, or is gone. */
+static int replay_moment(const struct plan *plan, struct hf_replay *out, char *why, size_t why_size)
+{
+    struct hf_replay_options options = {.dir = plan->work_dir,
+                                        .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
+                                        .needs_records = true,
+                                        .memory_mb = plan->in.replay.memory_mb,
+                                        .is_quiet = plan->in.from.is_quiet};
+    int rc = hf_replay(plan->moment, &options, out, why, why_size);
+
+    if (rc != 0)
+        return rc;
+    rc = shrink(out->database, why, why_size);
+    if (rc != 0)
+        hf_replay_end(out, true);
     return rc;
 }
 
@@ -327,32 +345,24 @@ static void print_next(const struct plan *plan, const struct restored *restored,
     hf_buf_free(&out);
 }
 
-/* A replay that fails cleans up itself, and keeps what its next attempt needs. */
 static int fill_directory(struct hf_tool_world *world, const struct plan *plan, const char *state, struct restored *out,
                           char *why, size_t why_size)
 {
     struct hf_fs *fs = world->env->fs;
+    struct hf_replay replay;
     int rc;
 
     if (plan->moment) {
-        char *work = hf_asprintf("%s/" WORK_NAME, plan->dir);
-        struct hf_replay_options options = {.dir = work,
-                                            .topics_dir = plan->has_topics_dir ? plan->topics_dir : NULL,
-                                            .needs_records = true,
-                                            .memory_mb = plan->in.replay.memory_mb,
-                                            .is_quiet = plan->in.from.is_quiet};
-        struct hf_replay replay;
-
-        rc = hf_replay(plan->moment, &options, &replay, why, why_size);
-        hf_free(work);
+        rc = replay_moment(plan, &replay, why, why_size);
         if (rc != 0)
             return rc;
         rc = take_replayed(fs, plan, &replay, state, out, why, why_size);
+    } else if (access(plan->work_dir, F_OK) == 0) {
+        snprintf(why, why_size, "%s remains from the restore of an archive: delete it first", plan->work_dir);
+        return HF_E_EXISTS;
     } else {
         rc = unpack(fs, plan, state, out, why, why_size);
     }
-    if (rc == 0)
-        rc = shrink(state, why, why_size);
     if (rc == 0)
         rc = lay_down(world, plan, state, out->index, out->info.term, why, why_size);
     if (rc != 0) {
@@ -411,8 +421,14 @@ static int restore_archive(struct plan plan)
 {
     struct hf_source source;
     struct hf_moment moment;
-    int code = hf_source_open(NULL, &plan.in.from, &source);
+    char host[HF_TOOL_SERVER_SIZE];
+    int code, port;
 
+    if (!hf_tool_split_server(plan.address, host, sizeof host, &port)) { /* before hours of replay */
+        fprintf(stderr, "holdfast: --peer-address must be HOST:PORT\n");
+        return HF_TOOL_USAGE;
+    }
+    code = hf_source_open(NULL, &plan.in.from, &source);
     plan.moment = &moment;
     if (code == HF_TOOL_OK)
         code = hf_moment_resolve(&source, &plan.in.from, &moment);
@@ -425,7 +441,8 @@ static int restore_archive(struct plan plan)
 int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
-    char dir[4096], topics_dir[sizeof dir + sizeof HF_RECORDS_DIR_NAME], digits[24];
+    char dir[4096], topics_dir[sizeof dir + sizeof HF_RECORDS_DIR_NAME], work_dir[sizeof dir + sizeof WORK_NAME],
+        digits[24];
     size_t n;
     const struct hf_option options[] = {
         {"--dir", .text = &plan.dir},
@@ -462,6 +479,8 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     snprintf(dir, sizeof dir, "%.*s", (int)n, plan.dir);
     plan.dir = dir;
     snprintf(topics_dir, sizeof topics_dir, "%s/" HF_RECORDS_DIR_NAME, dir);
+    snprintf(work_dir, sizeof work_dir, "%s/" WORK_NAME, dir);
+    plan.work_dir = work_dir;
     plan.has_topics_dir = plan.topics_dir != NULL;
     if (!plan.has_topics_dir)
         plan.topics_dir = topics_dir;

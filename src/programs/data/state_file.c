@@ -27,10 +27,6 @@ static bool read_beginning(const char *path, uint8_t out[4])
     memset(out, 0, 4);
     if (fd < 0 || fstat(fd, &st) != 0) {
         fprintf(stderr, "holdfast: cannot open %s: %s\n", path, strerror_r(errno, reason, sizeof reason));
-    } else if (S_ISDIR(st.st_mode)) {
-        fprintf(stderr,
-                "holdfast: %s is a directory, but not an archive: name a backup, or the state-N.db of a stopped node\n",
-                path);
     } else if (!S_ISREG(st.st_mode)) {
         fprintf(stderr, "holdfast: %s is no file: save what it gives in one first\n", path);
     } else if (read(fd, out, 4) < 0) {
@@ -140,15 +136,23 @@ static int open_archive(const struct hf_state_input *in, struct hf_show **out)
 
 void hf_tool_print_archive_help(void)
 {
-    printf("ARCHIVE is a directory or s3://BUCKET/PREFIX. Its options:\n%s%s%s\n", hf_moment_options_help,
-           hf_source_options_help, HF_REPLAY_MEMORY_HELP);
+    printf("ARCHIVE is a directory or s3://BUCKET/PREFIX. Its options, of which --key-file also applies to a "
+           "backup:\n%s%s%s\n",
+           hf_moment_options_help, hf_source_options_help, HF_REPLAY_MEMORY_HELP);
 }
 
 int hf_tool_use_file(const struct hf_moment_options *from)
 {
-    if ((hf_moment_is_given(from) || from->history) && access(from->archive, F_OK) == 0) {
-        fprintf(stderr, "holdfast: %s is not an archive, which --at, --index, --before and --history require\n",
+    struct stat st;
+    bool exists = stat(from->archive, &st) == 0;
+
+    if (exists && S_ISDIR(st.st_mode)) {
+        fprintf(stderr, "holdfast: %s is a directory, but contains no archive: name an archive or a file\n",
                 from->archive);
+        return HF_TOOL_FAILED;
+    }
+    if (exists && (hf_moment_is_given(from) || from->history || from->base)) {
+        fprintf(stderr, "holdfast: %s is not an archive, so no moment or history can be chosen in it\n", from->archive);
         return HF_TOOL_USAGE;
     }
     return hf_backup_use_key_file(from->key_file) ? HF_TOOL_OK : HF_TOOL_FAILED;

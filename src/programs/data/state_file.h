@@ -22,7 +22,8 @@ struct hf_state_input {
 
 /* Prints the options that apply to an archive, for --help. */
 void hf_tool_print_archive_help(void);
-/* For an operand that is not an archive: rejects those options, and handles --key-file. Returns the exit code. */
+/* For an operand that is not an archive: rejects a directory and those options, and handles --key-file. Returns the
+ * exit code. */
 int hf_tool_use_file(const struct hf_moment_options *from);
 /* Returns the exit code, and has printed any error. A backup is unpacked next to its file unless `tmp` is set.
  * Temporary files are unlinked before this function returns, so they do not outlive the process. */

@@ -242,6 +242,9 @@ static int verify_source(struct hf_source *source, const struct hf_replay_option
         d.ends = hf_calloc(d.catalog->n_bases + 1, sizeof *d.ends);
         verify_history(&d);
         put_result(&d, &out);
+        if (!is_json && (!options->is_quiet || d.n_errors != 0))
+            fwrite(out.data, 1, out.len, stdout);
+        out.len = is_json ? out.len : 0;
         is_good = is_good && d.n_errors == 0;
         is_aborted = d.is_aborted;
         hf_free(d.ends);
@@ -249,8 +252,6 @@ static int verify_source(struct hf_source *source, const struct hf_replay_option
     }
     if (is_json)
         printf("{\"ok\":%s,\"histories\":[%.*s]}\n", is_good ? "true" : "false", (int)out.len, (const char *)out.data);
-    else if (!options->is_quiet || !is_good)
-        fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
     return is_good ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
