@@ -424,8 +424,9 @@ static int restore_archive(struct plan plan)
     char host[HF_TOOL_SERVER_SIZE];
     int code, port;
 
-    if (!hf_tool_split_server(plan.address, host, sizeof host, &port)) { /* before hours of replay */
-        fprintf(stderr, "holdfast: --peer-address must be HOST:PORT\n");
+    /* Otherwise this is reported only after the replay. */
+    if (!hf_tool_split_server(plan.address, host, sizeof host, &port) || !hf_address_is_dialable(plan.address)) {
+        fprintf(stderr, "holdfast: --peer-address must be a HOST:PORT that other nodes can connect to\n");
         return HF_TOOL_USAGE;
     }
     code = hf_source_open(NULL, &plan.in.from, &source);

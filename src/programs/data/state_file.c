@@ -151,7 +151,7 @@ int hf_tool_use_file(const struct hf_moment_options *from)
                 from->archive);
         return HF_TOOL_FAILED;
     }
-    if (exists && (hf_moment_is_given(from) || from->history || from->base)) {
+    if (exists && (hf_moment_is_given(from) || from->history)) {
         fprintf(stderr, "holdfast: %s is not an archive, so no moment or history can be chosen in it\n", from->archive);
         return HF_TOOL_USAGE;
     }
