@@ -5,13 +5,15 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "entry/entry.h"
+#include "entry/senders.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hf_entry_writer w = {0};
     struct hf_entry_header peeked;
     struct hf_entry_reader r;
+    struct hf_senders_reader from;
+    struct hf_senders senders = {0};
     struct hf_log_entry *e;
     struct hf_slice payload, command;
     uint8_t *bytes;
@@ -35,11 +37,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     HF_ASSERT(hf_entry_peek(&peeked, payload) == 0);
     HF_ASSERT(peeked.nonce == r.header.nonce);
     HF_ASSERT(peeked.count == r.header.count);
+    from = hf_senders_reader(payload);
+    hf_buf_put(&senders.runs, from.in.p, hf_reader_left(&from.in));
     hf_entry_begin(&w);
     while (hf_entry_next(&r, &op, &command)) {
         HF_ASSERT(hf_entry_add(&w, op, command));
-        n++;
+        HF_ASSERT(hf_senders_at(&from, n++).len <= UINT8_MAX);
     }
+    hf_senders_finish(&senders, &w);
     HF_ASSERT(n == r.header.count);
     if (r.header.has_offset)
         hf_entry_set_offset(&w, r.header.offset_ms);

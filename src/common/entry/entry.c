@@ -6,9 +6,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "entry/senders.h"
 
 #define ENTRY_VERSION 1
 #define FLAG_OFFSET   1u
+#define FLAG_SENDERS  2u
 #define OFFSET_BYTES  8u
 
 /* Offsets inside the header, patched in place by hf_entry_finish. */
@@ -141,7 +143,7 @@ struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, 
         hf_buf_put_u64(&w->buf, (uint64_t)w->offset_ms);
     p = w->buf.data;
     p[AT_VERSION] = ENTRY_VERSION;
-    p[AT_FLAGS] = w->has_offset ? FLAG_OFFSET : 0;
+    p[AT_FLAGS] |= w->has_offset ? FLAG_OFFSET : 0;
     hf_store_u16(p + AT_COUNT, (uint16_t)w->count);
     hf_store_u64(p + AT_NONCE, nonce);
     hf_store_u64(p + AT_STAMP, (uint64_t)stamp_ms);
@@ -179,7 +181,7 @@ int hf_entry_peek(struct hf_entry_header *h, struct hf_slice payload)
         return HF_E_VERSION;
     if (payload.len < least)
         return HF_E_CORRUPT;
-    if ((payload.ptr[AT_FLAGS] & ~FLAG_OFFSET) != 0)
+    if ((payload.ptr[AT_FLAGS] & ~(FLAG_OFFSET | FLAG_SENDERS)) != 0)
         return HF_E_VERSION;
     h->has_offset = payload.ptr[AT_FLAGS] & FLAG_OFFSET;
     h->offset_ms = 0;
@@ -195,8 +197,30 @@ int hf_entry_peek(struct hf_entry_header *h, struct hf_slice payload)
     return HF_OK;
 }
 
+/* Finds the commands and the runs of senders in a payload that hf_entry_peek has accepted. */
+static bool split_body(struct hf_slice payload, struct hf_slice *commands, struct hf_slice *senders)
+{
+    const uint8_t *body = payload.ptr + HF_ENTRY_HEADER_BYTES;
+    size_t len = payload.len - HF_ENTRY_HEADER_BYTES - HF_ENTRY_TRAILER_BYTES, n = 0;
+
+    if (payload.ptr[AT_FLAGS] & FLAG_OFFSET)
+        len -= OFFSET_BYTES;
+    if (payload.ptr[AT_FLAGS] & FLAG_SENDERS) {
+        if (len < sizeof(uint32_t))
+            return false;
+        len -= sizeof(uint32_t);
+        n = hf_load_u32(body + len);
+        if (n == 0 || n > len)
+            return false;
+    }
+    *commands = hf_slice(body, len - n);
+    *senders = hf_slice(body + len - n, n);
+    return true;
+}
+
 int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
 {
+    struct hf_slice commands, senders;
     struct hf_reader check;
     size_t body_end;
     int rc;
@@ -207,12 +231,11 @@ int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
     body_end = payload.len - HF_ENTRY_TRAILER_BYTES;
     if (hf_crc32c(0, payload.ptr, body_end) != hf_load_u32(payload.ptr + body_end))
         return HF_E_CORRUPT;
-
-    if (r->header.has_offset)
-        body_end -= OFFSET_BYTES;
+    if (!split_body(payload, &commands, &senders))
+        return HF_E_CORRUPT;
 
     /* Walk once now, so that a half-applied entry can never turn out to be malformed. */
-    r->in = hf_reader(hf_slice(payload.ptr + HF_ENTRY_HEADER_BYTES, body_end - HF_ENTRY_HEADER_BYTES));
+    r->in = hf_reader(commands);
     r->position = 0;
     check = r->in;
     for (uint32_t i = 0; i < r->header.count && !check.failed; i++) {
@@ -231,4 +254,46 @@ bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *pay
     HF_ASSERT(!r->in.failed); /* decode walked it */
     r->position++;
     return true;
+}
+
+/* ---- senders ------------------------------------------------------------------------------------- */
+
+void hf_senders_add(struct hf_senders *s, uint32_t position, struct hf_slice user)
+{
+    if (user.len == s->name_len &&
+        (user.len == 0 || memcmp(s->runs.data + s->runs.len - user.len, user.ptr, user.len) == 0))
+        return;
+    HF_ASSERT(position < HF_ENTRY_COMMANDS_MAX && user.len <= UINT8_MAX);
+    hf_buf_put_u16(&s->runs, (uint16_t)position);
+    hf_buf_put_u8(&s->runs, (uint8_t)user.len);
+    hf_buf_put(&s->runs, user.ptr, user.len);
+    s->name_len = user.len;
+}
+
+void hf_senders_finish(struct hf_senders *s, struct hf_entry_writer *w)
+{
+    if (s->runs.len == 0)
+        return;
+    hf_buf_put(&w->buf, s->runs.data, s->runs.len);
+    hf_buf_put_u32(&w->buf, (uint32_t)s->runs.len);
+    w->buf.data[AT_FLAGS] |= FLAG_SENDERS;
+    hf_buf_free(&s->runs);
+    s->name_len = 0;
+}
+
+struct hf_senders_reader hf_senders_reader(struct hf_slice payload)
+{
+    struct hf_slice commands, senders = {0};
+
+    (void)split_body(payload, &commands, &senders);
+    return (struct hf_senders_reader){.in = hf_reader(senders)};
+}
+
+struct hf_slice hf_senders_at(struct hf_senders_reader *r, uint32_t position)
+{
+    while (!r->in.failed && hf_reader_left(&r->in) >= sizeof(uint16_t) && hf_load_u16(r->in.p) <= position) {
+        (void)hf_read_u16(&r->in);
+        r->user = hf_read_bytes(&r->in, hf_read_u8(&r->in));
+    }
+    return r->user;
 }

@@ -219,6 +219,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.data = req;
     req->op.propose.cb = on_proposed;
     req->op.propose.trace = req->context.trace;
+    req->op.propose.user = hf_dispatch_sender(req);
     req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {

@@ -384,6 +384,7 @@ static void take(struct hf_waiter *w)
     memset(&w->op.take, 0, sizeof w->op.take);
     w->op.take.data = w;
     w->op.take.cb = on_taken;
+    w->op.take.user = hf_dispatch_sender(w->req);
     w->is_called = false;
     rc = hf_propose(d->proposer, &w->op.take, &d->plan);
     if (rc == 0) {

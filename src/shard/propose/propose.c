@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "entry/senders.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>
@@ -40,6 +41,7 @@ struct batch {
     struct hf_proposer *p;
     struct hf_state_entry apply;
     struct hf_entry_writer writer;
+    struct hf_senders senders;
     struct hf_log_entry *entry; /* sealed and not submitted yet */
     struct hf_propose_req *commands, **commands_tail;
     struct hf_propose_req *ticks, **ticks_tail; /* want the stamp only */
@@ -109,6 +111,7 @@ static void free_batch(struct batch *b)
 {
     hf_log_entry_unref(b->entry);
     hf_entry_writer_free(&b->writer);
+    hf_buf_free(&b->senders.runs);
     hf_apply_result_free(&b->apply.result);
     hf_free(b);
 }
@@ -132,6 +135,7 @@ static void recycle_batch(struct hf_proposer *p, struct batch *b)
     }
     hf_log_entry_unref(b->entry);
     hf_apply_result_free(&b->apply.result);
+    hf_buf_free(&b->senders.runs);
     if (writer.buf.cap > SPARE_BYTES_MAX)
         hf_entry_writer_free(&writer);
     memset(b, 0, sizeof *b);
@@ -273,6 +277,7 @@ static struct hf_log_entry *seal_batch(struct hf_proposer *p, struct batch *b)
 {
     int64_t stamp_ms = hf_propose_stamp(p, &b->writer);
 
+    hf_senders_finish(&b->senders, &b->writer);
     /* Never 0, which is what a batch without a proposal has. */
     b->nonce = hf_trace_nonce(b->trace, hf_prng_next(&p->prng));
     return hf_entry_finish(&b->writer, b->nonce, stamp_ms, hf_prng_next(&p->prng));
@@ -445,13 +450,14 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         return HF_E_BUSY;
     b = open_batch(p);
     if (b->n_commands == HF_ENTRY_COMMANDS_MAX ||
-        (b->n_commands > 0 && hf_entry_size(&b->writer) + bytes > p->config.entry_bytes_max)) {
+        (b->n_commands > 0 && hf_entry_size(&b->writer) + b->senders.runs.len + bytes > p->config.entry_bytes_max)) {
         append_batch(&p->queued, b);
         p->open = NULL;
         b = open_batch(p);
     }
     if (!hf_entry_move(&b->writer, plan->op, &plan->payload))
         HF_UNREACHABLE();
+    hf_senders_add(&b->senders, b->n_commands, req->user);
     if (req->trace != 0 && b->trace == 0) {
         b->trace = req->trace;
         b->traced_ns = p->env->boot_ns(p->env);

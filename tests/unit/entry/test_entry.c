@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "entry/entry.h"
+#include "entry/senders.h"
 
 #include <check.h>
 #include <stdlib.h>
@@ -168,6 +169,55 @@ START_TEST(unknown_version_or_flags_are_told_from_damage)
 }
 END_TEST
 
+START_TEST(senders_are_stored_as_runs_beside_the_commands)
+{
+    static const char *const users[] = {"", "", "ann", "ann", "bob", "", "ann"};
+    const uint32_t n = sizeof users / sizeof users[0];
+    struct hf_entry_writer w = {0};
+    struct hf_senders senders = {0};
+    struct hf_senders_reader from;
+    struct hf_entry_reader r;
+    struct hf_slice payload;
+    struct hf_log_entry *e;
+    uint16_t op;
+
+    hf_entry_begin(&w);
+    for (uint32_t i = 0; i < n; i++) {
+        ck_assert(hf_entry_add(&w, (uint16_t)i, hf_slice_str("payload")));
+        hf_senders_add(&senders, i, hf_slice_str(users[i]));
+    }
+    ck_assert_uint_eq(senders.runs.len, 4 * 3 + 3 * 3);
+    if (_i)
+        hf_entry_set_offset(&w, -5);
+    hf_senders_finish(&senders, &w);
+    e = hf_entry_finish(&w, 1, 2, 3);
+    ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), 0);
+    ck_assert_int_eq(r.header.offset_ms, _i ? -5 : 0);
+    from = hf_senders_reader(hf_slice(e->data, e->len));
+    for (uint32_t i = 0; i < n; i++) {
+        ck_assert(hf_entry_next(&r, &op, &payload) && op == i && hf_slice_is(payload, "payload"));
+        ck_assert(hf_slice_is(hf_senders_at(&from, i), users[i]));
+    }
+    ck_assert(!hf_entry_next(&r, &op, &payload));
+
+    hf_store_u32(e->data + e->len - (_i ? 16 : 8), e->len);
+    seal(e->data, e->len);
+    ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_CORRUPT);
+    hf_log_entry_unref(e);
+
+    /* Without a named sender the entry is that of earlier releases. */
+    hf_entry_begin(&w);
+    ck_assert(hf_entry_add(&w, 1, hf_slice_str("x")));
+    hf_senders_add(&senders, 0, hf_slice_str(""));
+    hf_senders_finish(&senders, &w);
+    e = hf_entry_finish(&w, 1, 2, 3);
+    ck_assert_uint_eq(e->data[1], 0);
+    ck_assert_uint_eq(e->len, HF_ENTRY_HEADER_BYTES + HF_ENTRY_COMMAND_HEADER_BYTES + 1 + HF_ENTRY_TRAILER_BYTES);
+    hf_log_entry_unref(e);
+    hf_entry_writer_free(&w);
+}
+END_TEST
+
 START_TEST(structure_is_checked_even_under_a_right_checksum)
 {
     struct hf_prng p;
@@ -245,6 +295,7 @@ int main(void)
     tcase_add_loop_test(t, an_entry_is_made_of_the_block_that_holds_its_payload, 0, 40);
     tcase_add_test(t, no_more_than_65535_commands);
     tcase_add_test(t, every_flipped_bit_and_every_cut_is_refused);
+    tcase_add_loop_test(t, senders_are_stored_as_runs_beside_the_commands, 0, 2);
     tcase_add_test(t, unknown_version_or_flags_are_told_from_damage);
     tcase_add_test(t, structure_is_checked_even_under_a_right_checksum);
     tcase_add_test(t, random_bytes_never_crash_the_decoder);

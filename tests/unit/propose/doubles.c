@@ -364,6 +364,12 @@ uint32_t hf_state_level(const struct hf_state *st)
     return st->level;
 }
 
+struct hf_slice hf_state_settings(const struct hf_state *st)
+{
+    (void)st;
+    return hf_slice(NULL, 0);
+}
+
 bool hf_state_wall_offset(const struct hf_state *st, int64_t *offset_ms)
 {
     *offset_ms = st->wall_offset_ms;
