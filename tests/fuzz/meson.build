@@ -34,6 +34,7 @@ fuzz_targets = {
     'sources': propose_doubles},
   'rdb': {'deps': [rdb_dep]},
   'redo': {'deps': [store_dep]},
+  'render': {'deps': [local_dep, config_dep, datadir_dep, rdb_dep, batch_dep], 'sources': render_files},
   'reply': {'deps': [resp_dep]},
   'resp': {'deps': [resp_dep]},
   'scram': {'deps': [kafka_dep]},

@@ -90,7 +90,8 @@ LAYERS = {
         "server": "audit cipher client command config datadir http kafka local notify object redis replica script store trace "
                   "ui uv",
         "tool": "command config local resp tls uv",
-        "replay": "tool apply archive cipher command config entry inspect local object records script store topic uv",
+        "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
+                  "script store topic transaction types uv",
         "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
         "import": "tool data replay archive batch command config dump inspect local rdb records resp script store "
                   "topic uv",
@@ -106,6 +107,7 @@ INDEPENDENT = [{"raft", "storage"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
     "value": "reply",
+    "entry": "senders",
     "uv": "uv_env",
     "tls": "pem",
 
@@ -120,9 +122,11 @@ PUBLIC = {
     "command": "args carrier client doc events feed hidden local_ops metrics monitor nest operation ops redis resource "
                "rows status subscription",
     "acl": "passwords rights",
-    "types": "collection trig",
+    "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact errors tier",
+    "topic": "compact errors ops tier tier_ops",
+    "group": "ops",
+    "transaction": "ops",
     "apply": "replay rewrite",
 
     "archiver": "metrics",

@@ -3,7 +3,14 @@
 
 #include "base/util.h"
 
-enum { FLAG_ALL = 1, FLAG_EXPIRED = 2, FLAG_EXPIRY_CHANGED = 4, FLAG_HAS_EXPIRY = 8, FLAG_HAS_ORIGIN = 16 };
+enum {
+    FLAG_ALL = 1,
+    FLAG_EXPIRED = 2,
+    FLAG_EXPIRY_CHANGED = 4,
+    FLAG_HAS_EXPIRY = 8,
+    FLAG_HAS_ORIGIN = 16,
+    FLAG_LEASE = 32
+};
 
 static void begin(struct hf_feed *f, enum hf_feed_kind kind)
 {
@@ -38,9 +45,10 @@ static void put_change(void *data, const struct hf_change *c)
     begin(w->f, HF_FEED_KEY);
     hf_buf_put_u16(to, w->op);
     hf_buf_put(to, w->detail, sizeof w->detail);
-    hf_buf_put_u8(to, (uint8_t)((c->is_all ? FLAG_ALL : 0) | (c->has_expired ? FLAG_EXPIRED : 0) |
-                                (c->is_expiry_changed ? FLAG_EXPIRY_CHANGED : 0) |
-                                (c->has_expiry ? FLAG_HAS_EXPIRY : 0) | (w->f->origin != 0 ? FLAG_HAS_ORIGIN : 0)));
+    hf_buf_put_u8(to,
+                  (uint8_t)((c->is_all ? FLAG_ALL : 0) | (c->has_expired ? FLAG_EXPIRED : 0) |
+                            (c->is_expiry_changed ? FLAG_EXPIRY_CHANGED : 0) | (c->has_expiry ? FLAG_HAS_EXPIRY : 0) |
+                            (c->ended_lease != 0 ? FLAG_LEASE : 0) | (w->f->origin != 0 ? FLAG_HAS_ORIGIN : 0)));
     hf_buf_put_u8(to, (uint8_t)c->database);
     hf_buf_put_u8(to, (uint8_t)c->before);
     hf_buf_put_u8(to, (uint8_t)c->after);
@@ -49,6 +57,8 @@ static void put_change(void *data, const struct hf_change *c)
     hf_buf_put_slice(to, c->key);
     if (w->f->origin != 0)
         hf_buf_put_u64(to, w->f->origin);
+    if (c->ended_lease != 0)
+        hf_buf_put_u64(to, c->ended_lease);
 }
 
 void hf_feed_changes(struct hf_feed *f, struct hf_store *s, uint16_t op, struct hf_slice payload)
@@ -166,6 +176,7 @@ static void read_change(struct hf_reader *in, struct hf_feed_record *out)
     c->items = hf_read_u64(in);
     c->key = hf_read_slice(in);
     out->origin = flags & FLAG_HAS_ORIGIN ? hf_read_u64(in) : 0;
+    c->ended_lease = flags & FLAG_LEASE ? hf_read_u64(in) : 0;
 }
 
 bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *out)

@@ -142,6 +142,8 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
  * failure, `err` is the error reply without "ERR ". */
 bool hf_config_check(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                      bool *is_cluster, char *err, size_t err_size);
+/* Whether the name is that of a setting whose value may be shown. */
+bool hf_config_is_public(struct hf_slice name);
 /* Produces the value to replicate for a validated cluster setting: the value itself, or the hash of a secret. Returns
  * the required feature level. */
 uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out);

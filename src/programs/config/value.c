@@ -130,6 +130,13 @@ static const char *translate(const struct hf_setting *s, const char *value)
     return strcasecmp(value, "warning") == 0 ? "warn" : value;
 }
 
+bool hf_config_is_public(struct hf_slice name)
+{
+    const struct hf_setting *s = hf_setting_find((const char *)name.ptr, name.len);
+
+    return s != NULL && s->type != SECRET;
+}
+
 bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *number, char *err, size_t err_size)
 {
     struct hf_output_limit kinds[HF_CLIENT_KINDS];

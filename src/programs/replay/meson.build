@@ -4,8 +4,13 @@ tool_files += files(
   'fetch.c',
   'folder.c',
   'list.c',
+  'log.c',
   'moment.c',
   'replay.c',
   'source.c',
   'verify.c',
 )
+# Tests link these without the rest of the tool.
+render_files = files('render.c', 'render_ops.c')
+log_files = files('log_effects.c', 'log_print.c')
+tool_files += render_files + log_files

@@ -28,6 +28,7 @@ static const struct {
     {"transfer", "transfer leadership", hf_tool_transfer, false},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, false},
     {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, false},
+    {"log", "print the writes in the archive as commands: holdfast log --key PATTERN", hf_tool_log, false},
     {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, false},
     {"check", "verify all data on the disk of every member", hf_tool_check, false},
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},

@@ -78,6 +78,7 @@ int hf_tool_bench(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_log(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_archive(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_compact(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_check(struct hf_tool *tool, int argc, char **argv);

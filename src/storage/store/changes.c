@@ -133,6 +133,8 @@ void hf_store_take_changes(struct hf_store *s, void (*cb)(void *data, const stru
                                     .has_expiry = from->expires_after != 0,
                                     .items_before = from->items_before,
                                     .items = from->items};
+        if (from->has_expired && from->expired_before < 0)
+            change.ended_lease = (uint64_t)-from->expired_before;
 
         cb(data, &change);
     }

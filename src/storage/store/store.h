@@ -154,6 +154,7 @@ struct hf_change {
     bool has_expired;           /* the old value had expired, or is removed because it has */
     bool is_expiry_changed, has_expiry;
     uint64_t items_before, items; /* of a collection */
+    uint64_t ended_lease;         /* with has_expired: the lease that the key was attached to, or 0 */
 };
 /* Turns the recording of changes on or off. Between entries. */
 void hf_store_note_changes(struct hf_store *s, bool is_on);

@@ -1,0 +1,64 @@
+/* log.h: declarations shared by the files of `holdfast log`.
+ *
+ *   log.c          options, and the choice of the entries
+ *   log_print.c    filters, and the lines for commands
+ *   log_effects.c  the lines of --effects */
+#ifndef HF_REPLAY_LOG_H
+#define HF_REPLAY_LOG_H
+
+#include "replay/render.h"
+
+#include <stdio.h>
+
+struct hf_replay_step;
+
+/* Each list has patterns as hf_buf_put_slice writes them. An empty list selects everything. */
+struct log_filter {
+    struct hf_buf keys, topics, commands, users;
+    uint64_t first_index, last_index;
+    uint32_t first_command, last_command; /* in those two entries, from 1; 0 = all */
+    int64_t since_ms, until_ms;
+    bool shows_all;
+};
+
+struct log_printer {
+    struct log_filter filter;
+    bool is_json, is_full;
+    FILE *to;
+    uint64_t n_lines, n_unreadable;
+    int write_error; /* an errno; nothing more is printed after it */
+    void (*before_line)(void *data);
+    void *data;
+    /* private */
+    struct hf_renderer *renderer;
+    struct hf_buf line, name;
+};
+
+/* Where a line comes from. */
+struct log_place {
+    uint64_t index;
+    uint32_t command; /* from 1; 0 = the entry itself */
+    int64_t time_ms;
+    struct hf_slice user; /* empty = unknown */
+};
+
+void log_print_entry(struct log_printer *p, const struct hf_log_entry *e, int64_t time_ms);
+void log_print_effects(struct log_printer *p, const struct hf_replay_step *step);
+void log_printer_free(struct log_printer *p);
+
+/* ---- for log_effects.c ---- */
+
+void log_render(struct log_printer *p, uint16_t op, struct hf_slice payload, hf_render_cb cb, void *data);
+/* The user to show for a sender in an entry. */
+struct hf_slice log_user(struct hf_slice sender, unsigned flags);
+bool log_matches(const struct hf_buf *patterns, struct hf_slice text);
+bool log_selects_place(const struct log_filter *f, const struct log_place *place);
+/* Whether --command matches the first word of this text, or the first two. */
+bool log_selects_name(const struct log_filter *f, struct hf_slice text);
+/* Appends up to n_max words of a command, and further keys that match the filter. */
+void log_put_words(const struct log_printer *p, struct hf_buf *out, const struct hf_rendered *c, uint32_t n_max);
+/* Begins p->line with the columns or members that all lines have; the other function ends and prints it. */
+void log_begin_line(struct log_printer *p, const struct log_place *place, unsigned database);
+void log_end_line(struct log_printer *p);
+
+#endif

@@ -1,0 +1,248 @@
+/* log_print.c: selects the commands of an entry, and prints each as a line of text or JSON. */
+#include "replay/log.h"
+
+#include "base/json.h"
+#include "base/util.h"
+#include "entry/senders.h"
+#include "tool/times.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+/* Limits of a line of text without --full. */
+#define VALUE_BYTES_MAX 100u
+#define NAME_BYTES_MAX  1024u
+#define WORDS_MAX       32u
+
+struct visit {
+    struct log_printer *p;
+    struct log_place place;
+    struct hf_slice sender;
+};
+
+/* ---- filters ------------------------------------------------------------------------------------- */
+
+static bool matches_any(const struct hf_buf *patterns, struct hf_slice text, bool ignores_case)
+{
+    for (struct hf_reader in = hf_reader(hf_buf_slice(patterns)); hf_reader_left(&in) != 0;)
+        if (hf_glob_match(hf_read_slice(&in), text, ignores_case))
+            return true;
+    return false;
+}
+
+bool log_matches(const struct hf_buf *patterns, struct hf_slice text)
+{
+    return patterns->len == 0 || matches_any(patterns, text, false);
+}
+
+struct hf_slice log_user(struct hf_slice sender, unsigned flags)
+{
+    return sender.len != 0 || (flags & HF_RENDER_BY_NODE) ? sender : hf_slice_str("default");
+}
+
+bool log_selects_place(const struct log_filter *f, const struct log_place *place)
+{
+    return place->time_ms >= f->since_ms && place->time_ms <= f->until_ms &&
+           !(place->index == f->first_index && place->command < f->first_command) &&
+           !(place->index == f->last_index && f->last_command != 0 && place->command > f->last_command) &&
+           (f->users.len == 0 || (place->user.len != 0 && log_matches(&f->users, place->user)));
+}
+
+bool log_selects_name(const struct log_filter *f, struct hf_slice text)
+{
+    unsigned n_words = 0;
+
+    for (size_t i = 0; i <= text.len && n_words < 2; i++) {
+        if (i < text.len && text.ptr[i] != ' ')
+            continue;
+        if (matches_any(&f->commands, hf_slice(text.ptr, i), true))
+            return true;
+        n_words++;
+    }
+    return f->commands.len == 0;
+}
+
+static bool is_selected_word(const struct log_filter *f, const struct hf_rendered *c, uint32_t i)
+{
+    return (c->kinds[i] == HF_RENDER_KEY && matches_any(&f->keys, c->words.at[i], false)) ||
+           (c->kinds[i] == HF_RENDER_TOPIC && matches_any(&f->topics, c->words.at[i], false));
+}
+
+static bool selects_keys(const struct log_filter *f, const struct hf_rendered *c)
+{
+    if (f->keys.len != 0 ? c->flags & HF_RENDER_ALL_KEYS : f->topics.len == 0)
+        return true;
+    for (uint32_t i = 0; i < c->words.n; i++)
+        if (is_selected_word(f, c, i))
+            return true;
+    return false;
+}
+
+static bool selects_command(struct log_printer *p, const struct hf_rendered *c)
+{
+    if (p->filter.commands.len == 0)
+        return true;
+    for (unsigned i = 0; i < c->n_via; i++)
+        if (log_selects_name(&p->filter, hf_buf_slice(&c->via[i])))
+            return true;
+    p->name.len = 0;
+    hf_render_quote(&p->name, c->words.at[0], NAME_BYTES_MAX);
+    if (c->words.n > 1 && c->kinds[1] == HF_RENDER_PLAIN) {
+        hf_buf_put_u8(&p->name, ' ');
+        hf_render_quote(&p->name, c->words.at[1], NAME_BYTES_MAX);
+    }
+    return log_selects_name(&p->filter, hf_buf_slice(&p->name));
+}
+
+/* ---- lines --------------------------------------------------------------------------------------- */
+
+void log_begin_line(struct log_printer *p, const struct log_place *place, unsigned database)
+{
+    struct hf_buf *out = &p->line;
+    char time[HF_TIME_SIZE];
+
+    out->len = 0;
+    hf_buf_printf(out, "%s%" PRIu64, p->is_json ? "{\"position\":\"" : "", place->index);
+    if (place->command != 0)
+        hf_buf_printf(out, ".%" PRIu32, place->command);
+    if (!p->is_json) {
+        hf_buf_printf(out, " %s ", hf_time_format(place->time_ms, time));
+        hf_render_quote(out, place->user.len != 0 ? place->user : hf_slice_str("-"), NAME_BYTES_MAX);
+        hf_buf_printf(out, " db%u ", database);
+        return;
+    }
+    hf_buf_printf(out, "\",\"index\":%" PRIu64 ",\"time\":\"%s\",\"user\":", place->index,
+                  hf_time_format(place->time_ms, time));
+    if (place->user.len != 0)
+        hf_json_string(out, place->user, HF_JSON_TOOL);
+    else
+        hf_buf_printf(out, "null");
+    hf_buf_printf(out, ",\"db\":%u", database);
+}
+
+void log_end_line(struct log_printer *p)
+{
+    hf_buf_printf(&p->line, "%s\n", p->is_json ? "}" : "");
+    if (p->before_line)
+        p->before_line(p->data);
+    if (p->write_error == 0 && fwrite(p->line.data, 1, p->line.len, p->to) != p->line.len)
+        p->write_error = errno;
+    p->n_lines++;
+}
+
+void log_put_words(const struct log_printer *p, struct hf_buf *out, const struct hf_rendered *c, uint32_t n_max)
+{
+    uint32_t n_omitted = 0, n_extra = 0;
+
+    for (uint32_t i = 0; i <= c->words.n; i++) {
+        if (i >= n_max && i < c->words.n && (n_extra == n_max || !is_selected_word(&p->filter, c, i))) {
+            n_omitted++;
+            continue;
+        }
+        if (n_omitted != 0)
+            hf_buf_printf(out, " ...(%" PRIu32 " more)", n_omitted);
+        if (i == c->words.n)
+            break;
+        n_omitted = 0;
+        n_extra += i >= n_max;
+        hf_buf_put(out, " ", i != 0);
+        hf_render_quote(out, c->words.at[i],
+                        p->is_full                       ? SIZE_MAX
+                        : c->kinds[i] == HF_RENDER_VALUE ? VALUE_BYTES_MAX
+                                                         : NAME_BYTES_MAX);
+    }
+}
+
+static void put_element(struct hf_buf *out, struct hf_slice text)
+{
+    hf_buf_put(out, ",", out->data[out->len - 1] != '[');
+    hf_json_string(out, text, HF_JSON_TOOL);
+}
+
+static void put_json(struct hf_buf *out, const struct hf_rendered *c)
+{
+    hf_buf_printf(out, ",\"command\":[");
+    for (uint32_t i = 0; i < c->words.n; i++)
+        put_element(out, c->words.at[i]);
+    hf_buf_printf(out, "],\"keys\":[");
+    for (uint32_t i = 0; i < c->words.n; i++)
+        if (c->kinds[i] == HF_RENDER_KEY)
+            put_element(out, c->words.at[i]);
+    hf_buf_printf(out, "],\"via\":[");
+    for (unsigned i = 0; i < c->n_via; i++)
+        put_element(out, hf_buf_slice(&c->via[i]));
+    hf_buf_put_u8(out, ']');
+}
+
+/* Nothing is known about an unreadable command, so it may concern any key. */
+static void print_command(void *data, const struct hf_rendered *c)
+{
+    struct visit *v = data;
+    struct log_printer *p = v->p;
+    const struct log_filter *f = &p->filter;
+
+    v->place.user = log_user(v->sender, c->flags);
+    if (!log_selects_place(f, &v->place))
+        return;
+    if (c->flags & HF_RENDER_UNREADABLE)
+        p->n_unreadable++;
+    else if (((c->flags & HF_RENDER_INTERNAL) && !f->shows_all) || !selects_keys(f, c) || !selects_command(p, c))
+        return;
+    log_begin_line(p, &v->place, c->database);
+    if (p->is_json) {
+        put_json(&p->line, c);
+    } else {
+        log_put_words(p, &p->line, c, p->is_full ? UINT32_MAX : WORDS_MAX);
+        for (unsigned i = 0; i < c->n_via; i++)
+            hf_buf_printf(&p->line, "%s%.*s", i == 0 ? "  # via " : ", ", (int)c->via[i].len,
+                          (const char *)c->via[i].data);
+    }
+    log_end_line(p);
+}
+
+static struct hf_renderer *renderer_of(struct log_printer *p)
+{
+    if (p->renderer == NULL)
+        p->renderer = hf_renderer_new();
+    return p->renderer;
+}
+
+void log_render(struct log_printer *p, uint16_t op, struct hf_slice payload, hf_render_cb cb, void *data)
+{
+    hf_render(renderer_of(p), op, payload, cb, data);
+}
+
+void log_print_entry(struct log_printer *p, const struct hf_log_entry *e, int64_t time_ms)
+{
+    struct visit v = {.p = p, .place = {.index = e->index, .time_ms = time_ms}};
+    struct hf_slice bytes = hf_slice(e->data, e->len), payload;
+    struct hf_entry_reader reader = {0};
+    struct hf_senders_reader senders;
+    uint16_t op;
+
+    if (e->type == HF_ENTRY_COMMAND && hf_entry_decode(&reader, bytes) != 0) {
+        log_render(p, 0, bytes, print_command, &v);
+        return;
+    }
+    if (reader.header.count == 0) {
+        hf_render_entry(renderer_of(p), e, print_command, &v);
+        return;
+    }
+    senders = hf_senders_reader(bytes);
+    while (hf_entry_next(&reader, &op, &payload)) {
+        v.sender = hf_senders_at(&senders, v.place.command++);
+        log_render(p, op, payload, print_command, &v);
+    }
+}
+
+void log_printer_free(struct log_printer *p)
+{
+    if (p->renderer)
+        hf_renderer_free(p->renderer);
+    hf_buf_free(&p->filter.keys);
+    hf_buf_free(&p->filter.topics);
+    hf_buf_free(&p->filter.commands);
+    hf_buf_free(&p->filter.users);
+    hf_buf_free(&p->line);
+    hf_buf_free(&p->name);
+}

@@ -1,0 +1,49 @@
+/* render.h: converts the planned commands of the log (command/ops.h) back to words. The words have the effect of those
+ * that the client sent, but options may be spelled differently, and the timeout of a blocking command is 0. Passwords,
+ * their hashes and verifiers are replaced. Any payload is safe to render. Requires hf_commands_init. */
+#ifndef HF_REPLAY_RENDER_H
+#define HF_REPLAY_RENDER_H
+
+#include "command/nest.h"
+
+#define HF_RENDER_REDACTED "(redacted)"
+
+enum hf_render_kind { HF_RENDER_PLAIN, HF_RENDER_KEY, HF_RENDER_TOPIC, HF_RENDER_VALUE };
+
+enum hf_render_flags {
+    HF_RENDER_INTERNAL = 1 << 0,   /* bookkeeping, or a part of a transaction that changes nothing */
+    HF_RENDER_BY_NODE = 1 << 1,    /* a node submits it, so the user is unknown */
+    HF_RENDER_ALL_KEYS = 1 << 2,   /* it affects keys that it does not name */
+    HF_RENDER_UNREADABLE = 1 << 3, /* the op is unknown or its payload is malformed */
+};
+
+/* One command. A transaction, and a Kafka request with several records or topics, produce one for each part. */
+struct hf_rendered {
+    struct hf_args words;
+    const uint8_t *kinds; /* enum hf_render_kind, for each word */
+    unsigned flags, database;
+    uint16_t op;
+    struct hf_slice payload;
+    /* What contains it, from the outside in: "MULTI", "HF.TXN ELSE", "HF.FENCED lock 7", "Kafka". The text is quoted.
+     */
+    struct hf_buf via[HF_NEST_DEPTH_MAX + 1];
+    unsigned n_via;
+};
+
+/* The command is borrowed for the call. */
+typedef void (*hf_render_cb)(void *data, const struct hf_rendered *command);
+
+struct hf_renderer *hf_renderer_new(void);
+void hf_renderer_free(struct hf_renderer *r);
+void hf_render(struct hf_renderer *r, uint16_t op, struct hf_slice payload, hf_render_cb cb, void *data);
+/* Renders an entry without commands: a list of members, a barrier or a tick. */
+void hf_render_entry(struct hf_renderer *r, const struct hf_log_entry *e, hf_render_cb cb, void *data);
+bool hf_render_knows(uint16_t op);
+
+/* Returns at most bytes_max bytes of a word, without a partial character at the end. */
+struct hf_slice hf_render_cut(struct hf_slice word, size_t bytes_max);
+/* Appends a word as `holdfast cli` reads it, in quotes if necessary. Control characters and invalid UTF-8 are escaped.
+ * A word that is cut is followed by its length. */
+void hf_render_quote(struct hf_buf *out, struct hf_slice word, size_t bytes_max);
+
+#endif

@@ -1,0 +1,316 @@
+/* test_render.c: the renderer of `holdfast log`. Every write in tests/golden/command is planned, rendered and planned
+ * again; the examples here cover the commands that only nodes submit. Together they must use every op. */
+#include "replay/render.h"
+
+#include "base/words.h"
+#include "batch/batch.h"
+#include "command/ops.h"
+#include "local/local.h"
+#include "topic/ops.h"
+
+#include <check.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define WORDS_MAX 4096
+#define HASH      "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b" /* of "secret" */
+#define ZEROS     "\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+#define WAITING   "\"" ZEROS ZEROS ZEROS ZEROS "\\x00\""
+
+static struct hf_renderer *renderer;
+static bool is_used[HF_OP_LIMIT];
+
+static void setup(void)
+{
+    hf_commands_init();
+    renderer = hf_renderer_new();
+}
+
+static void teardown(void)
+{
+    hf_renderer_free(renderer);
+}
+
+static const struct hf_command *plan_words(const struct hf_args *words, struct hf_plan *plan)
+{
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *row = hf_command_resolve_internal(words);
+
+    if (row == NULL)
+        row = hf_command_resolve(words, &none);
+    return row && (row->flags & HF_CMD_WRITE) && hf_command_plan(row, plan, words) == 0 ? row : NULL;
+}
+
+static bool plan_line(const char *line, struct hf_plan *plan)
+{
+    static struct hf_slice at[WORDS_MAX];
+    struct hf_slice rest = hf_slice_str(line);
+    struct hf_args words = {at, 0};
+    struct hf_buf bytes = {0};
+    bool is_planned;
+
+    (void)hf_buf_reserve(&bytes, rest.len);
+    for (size_t start = 0; words.n < WORDS_MAX && hf_words_next(&rest, &bytes) == HF_WORD_FOUND; start = bytes.len)
+        at[words.n++] = hf_slice(bytes.data + start, bytes.len - start);
+    is_planned = words.n > 0 && plan_words(&words, plan) != NULL;
+    hf_buf_free(&bytes);
+    return is_planned;
+}
+
+/* "[MULTI] db3 SET a 1", with a "!" before an internal command and "; " between commands. */
+static void put_command(void *data, const struct hf_rendered *c)
+{
+    struct hf_buf *out = data;
+
+    hf_buf_printf(out, "%s%s", out->len != 0 ? "; " : "", c->flags & HF_RENDER_INTERNAL ? "!" : "");
+    for (unsigned i = 0; i < c->n_via; i++)
+        hf_buf_printf(out, "[%.*s] ", (int)c->via[i].len, (const char *)c->via[i].data);
+    if (c->database != 0)
+        hf_buf_printf(out, "db%u ", c->database);
+    for (uint32_t i = 0; i < c->words.n; i++) {
+        hf_buf_put(out, " ", i != 0);
+        hf_render_quote(out, c->words.at[i], SIZE_MAX);
+    }
+    if (c->op < HF_OP_LIMIT)
+        is_used[c->op] = true;
+}
+
+static void expect(uint16_t op, struct hf_slice payload, const char *wanted)
+{
+    struct hf_buf text = {0};
+
+    hf_render(renderer, op, payload, put_command, &text);
+    hf_buf_put_u8(&text, 0);
+    ck_assert_str_eq((char *)text.data, wanted);
+    if (op < HF_OP_LIMIT)
+        is_used[op] = true;
+    hf_buf_free(&text);
+}
+
+/* ---- the golden commands ------------------------------------------------------------------------- */
+
+static void check_keys(const struct hf_command *row, const struct hf_rendered *c, const char *line)
+{
+    if (row->channels != HF_CHANNELS_NONE)
+        return;
+    for (uint32_t i = 0; hf_command_next_key(row, &c->words, &i);)
+        ck_assert_msg(c->kinds[i] == HF_RENDER_KEY, "%s: word %u is a key", line, i);
+}
+
+static void plan_again(void *data, const struct hf_rendered *c)
+{
+    struct hf_plan plan = {.database = (uint8_t)c->database};
+    const struct hf_command *row;
+    const char *line = data;
+    struct hf_buf text = {0};
+
+    ck_assert_msg(!(c->flags & HF_RENDER_UNREADABLE), "%s", line);
+    put_command(&text, c);
+    hf_buf_put_u8(&text, 0);
+    /* These are not shown as complete commands. */
+    if (!(c->flags & (HF_RENDER_INTERNAL | HF_RENDER_BY_NODE)) && c->op != HF_OP_TXN &&
+        c->op != HF_OP_FUNCTION_RESTORE && !strstr((char *)text.data, HF_RENDER_REDACTED)) {
+        row = plan_words(&c->words, &plan);
+        ck_assert_msg(row && plan.op == c->op && hf_slice_eq(hf_buf_slice(&plan.payload), c->payload), "%s: %s", line,
+                      (char *)text.data);
+        check_keys(row, c, line);
+    }
+    hf_buf_free(&text);
+    hf_plan_free(&plan);
+}
+
+static void round_trip_golden(void)
+{
+    struct hf_plan plan = {0};
+    size_t size = 0, n = 0;
+    char *line = NULL;
+    glob_t files;
+
+    ck_assert_int_eq(glob(HF_GOLDEN_DIR "/*.txt", 0, NULL, &files), 0);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        FILE *f = fopen(files.gl_pathv[i], "rb");
+
+        ck_assert_ptr_nonnull(f);
+        while (getline(&line, &size, f) > 0) {
+            if (line[0] != '>' || !plan_line(line + 1, &plan))
+                continue;
+            hf_render(renderer, plan.op, hf_buf_slice(&plan.payload), plan_again, line);
+            is_used[plan.op] = true;
+            n++;
+        }
+        fclose(f);
+    }
+    ck_assert_uint_gt(n, 1000);
+    globfree(&files);
+    free(line);
+    hf_plan_free(&plan);
+}
+
+/* ---- examples ------------------------------------------------------------------------------------ */
+
+static const char *const examples[][2] = {
+    {"set a 1 px 60000 nx", "SET a 1 NX EX 60"},
+    {"set \"a b\" \"\\x1b[2J\\xff\\n\" pxat 1700000000001", "SET \"a b\" \"\\x1b[2J\\xff\\n\" PXAT 1700000000001"},
+    {"mset '' '#' gr\xc3\xbcn \"\xe2\x80\xae\"", "MSET \"\" \"#\" gr\xc3\xbcn \"\\xe2\\x80\\xae\""},
+    {"zrangestore d s (5 1 byscore rev limit 1 2", "ZRANGESTORE d s (5 1 BYSCORE REV LIMIT 1 2"},
+    {"xadd s maxlen ~ 5 limit 2 * f v", "XADD s MAXLEN ~ 5 LIMIT 2 * f v"},
+    {"_in 3/7/ann del a b", "db3 DEL a b"},
+    {"_exec 1 w 5 3 set a 1 2 get a 4 _in 2 del b 2 incr c",
+     "!WATCH w; [MULTI] SET a 1; ![MULTI] get a; [MULTI] db2 DEL b; [MULTI] INCR c"},
+    {"_exec 0 3 incrby a x", "!MULTI; ![MULTI] (refused)"},
+    {"hf.txn if 2 version a != 3 absent b then 1 2 del a else 1 2 del b",
+     "HF.TXN IF 2 VERSION a != 3 ABSENT b; [HF.TXN THEN] DEL a; [HF.TXN ELSE] DEL b"},
+    {"hf.once 5 6 ack 2 hf.fenced \"a\\nlock\" 7 del a", "[HF.ONCE 5 6 ACK 2] [HF.FENCED \"a\\nlock\" 7] DEL a"},
+    {"_wait " WAITING " blpop a b 5", "BLPOP a b 0"},
+    {"_give-back " WAITING " brpop a 5", "[_GIVE-BACK] BRPOP a 0"},
+    {"_level 5", "!_LEVEL 5"},
+    {"_subscribers \"" ZEROS ZEROS ZEROS "\"", "!_SUBSCRIBERS 0 0 0"},
+
+    /* Secrets. */
+    {"acl setuser ann on >secret #" HASH " <secret ~a* +get",
+     "ACL SETUSER ann on >(redacted) >(redacted) <(redacted) ~a* +get"},
+    {"_setting config.heartbeat 50", "CONFIG SET heartbeat 50"},
+    {"_setting config.cluster-requirepass " HASH, "CONFIG SET cluster-requirepass (redacted)"},
+    {"_setting config.cluster-requirepass ''", "CONFIG SET cluster-requirepass \"\""},
+    {"_setting config.of-a-later-release x", "CONFIG SET of-a-later-release (redacted)"},
+    {"_setting other x", "!_SETTING other (redacted)"},
+    {"_node-password 2 " HASH " 9", "!_NODE-PASSWORD 2 (redacted) 9"},
+
+    /* Kafka clients, and the leader's duties for topics. */
+    {"_producer-init", "!_PRODUCER-INIT"},
+    {"_producer-expire 1 2", "!_PRODUCER-EXPIRE 1 2"},
+    {"_topic-create 0 a 3 1 retention.ms 5 b -1 0",
+     "[Kafka] HF.TOPIC CREATE a PARTITIONS 3 SET retention.ms 5; [Kafka] HF.TOPIC CREATE b"},
+    {"_topic-grow 1 a 4", "![Kafka] HF.TOPIC ALTER a PARTITIONS 4 VALIDATE-ONLY"},
+    {"_topic-alter 0 a 2 1 x '' 2 y z", "[Kafka] HF.TOPIC ALTER a RESET x APPEND y z"},
+    {"_topic-delete a b", "[Kafka] HF.TOPIC DELETE a; [Kafka] HF.TOPIC DELETE b"},
+    {"_topic-trim a 0 -1 a 1 5", "[Kafka] HF.TOPIC TRIM a 0 END; [Kafka] HF.TOPIC TRIM a 1 5"},
+    {"_topic-ensure a", "!_TOPIC-ENSURE a"},
+    {"_topic-retain 1 2 3 4 5", "!_TOPIC-RETAIN 1 2 3 4 5"},
+    {"_compact-step 1 2 3 4 a b", "!_COMPACT-STEP 1 2 3 4 a b"},
+    {"_compact-end 1 2 3 4 5 1", "!_COMPACT-END 1 2 3 4 5 1"},
+    {"_tier-announce o 1", "!_TIER-ANNOUNCE o 1"},
+    {"_tier-name 1 o", "!_TIER-NAME 1 o"},
+    {"_tier-uploaded 1 o 2", "!_TIER-UPLOADED 1 o 2"},
+    {"_tier-release 1 o 2 3", "!_TIER-RELEASE 1 o 2 3"},
+    {"_tier-forget 1 o", "!_TIER-FORGET 1 o"},
+    {"hf.tier adopt", "HF.TIER ADOPT"},
+    {"_group-join g m i c h t 0 9000 9000 p x", "!_GROUP-JOIN g m i c h t 0 9000 9000 p x"},
+    {"_group-sync g m i 1 t p m x", "!_GROUP-SYNC g m i 1 t p m x"},
+    {"_group-leave g m i", "!_GROUP-LEAVE g m i"},
+    {"_group-commit g m i 1 -1 a 0 5 -1 '' a 1 6 -1 x",
+     "[Kafka] HF.GROUP COMMIT g a 0 5; [Kafka] HF.GROUP COMMIT g a 1 6 METADATA x"},
+    {"_group-delete g h", "[Kafka] HF.GROUP DELETE g; [Kafka] HF.GROUP DELETE h"},
+    {"_group-tick 5 g", "!_GROUP-TICK 5 g"},
+    {"_group-expel g 1 m 5", "!_GROUP-EXPEL g 1 m 5"},
+    {"hf.group commit g a 0 5 ifeq -1 metadata x", "HF.GROUP COMMIT g a 0 5 IFEQ -1 METADATA x"},
+    {"hf.group reset g a partition 1 shift -2", "HF.GROUP RESET g a PARTITION 1 SHIFT -2"},
+    {"hf.group delete g", "HF.GROUP DELETE g"},
+    {"_txn-init t 1 2 3", "!_TXN-INIT t 1 2 3"},
+    {"_txn-add t 1 2 a 0", "!_TXN-ADD t 1 2 a 0"},
+    {"_txn-add-group t 1 2 g", "!_TXN-ADD-GROUP t 1 2 g"},
+    {"_txn-offsets t 1 2 3 g m i 4 a 0 5 -1 x", "!_TXN-OFFSETS t 1 2 3 g m i 4 a 0 5 -1 x"},
+    {"_txn-end t 1 2 3 1", "!_TXN-END t 1 2 3 1"},
+    {"_txn-expire t", "!_TXN-EXPIRE t"},
+};
+
+static void render_examples(void)
+{
+    struct hf_plan plan = {0};
+
+    for (size_t i = 0; i < sizeof examples / sizeof examples[0]; i++) {
+        ck_assert_msg(plan_line(examples[i][0], &plan), "%s", examples[i][0]);
+        expect(plan.op, hf_buf_slice(&plan.payload), examples[i][1]);
+    }
+    hf_plan_free(&plan);
+}
+
+static void render_binary_payloads(void)
+{
+    const struct hf_record_header header = {hf_slice_str("h"), hf_slice_str("1")};
+    struct hf_buf payload = {0}, batch = {0};
+    struct hf_batch_writer writer;
+
+    hf_batch_begin(&writer, &batch);
+    hf_batch_add(&writer, 5, hf_slice_str("k"), hf_slice_str("v"), &header, 1);
+    hf_batch_add(&writer, 6, hf_slice(NULL, 0), hf_slice(NULL, 0), NULL, 0);
+    hf_batch_finish(&writer);
+    hf_buf_put_slice(&payload, hf_slice_str("a"));
+    hf_buf_put_u64(&payload, 2);
+    hf_buf_put_u8(&payload, 0);
+    hf_buf_put_slice(&payload, hf_buf_slice(&batch));
+    expect(OP_APPEND, hf_buf_slice(&payload),
+           "[Kafka] HF.PRODUCE a PARTITION 2 TIMESTAMP 5 KEY k HEADER h 1 VALUE v; "
+           "[Kafka] HF.PRODUCE a PARTITION 2 TIMESTAMP 6 TOMBSTONE");
+
+    payload.len = 0;
+    hf_buf_put_u8(&payload, 0);
+    hf_buf_put_slice(&payload, hf_slice_str("ann"));
+    hf_buf_put_slice(&payload, hf_slice_str("on #" HASH));
+    expect(HF_OP_USERS, hf_buf_slice(&payload), "ACL LOAD ann");
+    expect(HF_OP_VERIFIERS_ADD, hf_slice(payload.data + 1, payload.len - 1), "!_VERIFIERS-ADD ann (redacted)");
+    hf_buf_free(&payload);
+    hf_buf_free(&batch);
+}
+
+START_TEST(every_op_is_rendered)
+{
+    round_trip_golden();
+    render_examples();
+    render_binary_payloads();
+    for (uint16_t op = 1; op < HF_OP_LIMIT; op++) {
+        const struct hf_command *row = hf_command_by_op(op);
+
+        ck_assert_msg(!row || hf_render_knows(op), "%s has no row in render_ops.c", row ? row->name : "");
+        ck_assert_msg(!hf_render_knows(op) || is_used[op], "op %u has no golden command and no example", op);
+    }
+}
+END_TEST
+
+START_TEST(nothing_of_an_unreadable_payload_is_shown)
+{
+    struct hf_plan plan = {0};
+
+    /* The words of a nested read are shown as they are, so one with a password must not exist. */
+    ck_assert(!plan_line("_exec 0 5 acl dryrun ann auth secret", &plan));
+    expect(HF_OP_LIMIT, hf_slice_str("secret"), "(unknown) OP 230");
+    ck_assert(plan_line("acl setuser ann >secret", &plan));
+    for (size_t n = 0; n < plan.payload.len; n++)
+        expect(plan.op, hf_slice(plan.payload.data, n), "(malformed) OP 152");
+    hf_buf_put_u8(&plan.payload, 0);
+    expect(plan.op, hf_buf_slice(&plan.payload), "(malformed) OP 152");
+    hf_plan_free(&plan);
+}
+END_TEST
+
+START_TEST(a_word_is_cut_between_characters)
+{
+    struct hf_buf text = {0};
+
+    hf_render_quote(&text, hf_slice_str("ab\xe2\x82\xac"), 4);
+    hf_render_quote(&text, hf_slice_str("ab\xe2\x82\xac"), 5);
+    hf_buf_put_u8(&text, 0);
+    ck_assert_str_eq((char *)text.data, "\"ab\"...(5 bytes)ab\xe2\x82\xac");
+    hf_buf_free(&text);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("render");
+    TCase *t = tcase_create("render");
+    SRunner *runner;
+    int n_failed;
+
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_test(t, every_op_is_rendered);
+    tcase_add_test(t, nothing_of_an_unreadable_payload_is_shown);
+    tcase_add_test(t, a_word_is_cut_between_characters);
+    suite_add_tcase(suite, t);
+    runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    n_failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return n_failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
