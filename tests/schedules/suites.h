@@ -19,6 +19,7 @@ TCase *core_cases(void);
 TCase *member_cases(void);
 TCase *rejoin_cases(void);
 TCase *tier_cases(void);
+TCase *archive_cases(void);
 TCase *time_cases(void);
 TCase *election_cases(void);
 TCase *wait_cases(void);

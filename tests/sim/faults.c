@@ -14,7 +14,7 @@
 static const char *const kind_names[] = {"crash",    "pause",   "cut",  "stop",    "clock",  "handover",
                                          "hang",     "aim",     "long", "members", "wipe",   "short",
                                          "kill",     "eio",     "full", "rot",     "damage", "shapes",
-                                         "messages", "corrupt", "slow", "lost",    "apply",  "upkeep"};
+                                         "messages", "corrupt", "slow", "lost",    "apply",  "upkeep", "archive"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {
@@ -61,6 +61,8 @@ void hf_sim_choose_faults(struct sim *s)
     for (unsigned bit = FAULT_LOST; bit <= FAULT_UPKEEP; bit <<= 1)
         if (hf_prng_below(p, 5) == 0)
             s->faults |= bit;
+    if (s->seed % 7 == 3)
+        s->faults |= FAULT_ARCHIVE;
 }
 
 void hf_sim_choose_calm(struct sim *s)

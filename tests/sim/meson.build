@@ -12,7 +12,7 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
   'work_once.c', 'work_txn.c', 'work_lock.c', 'work_hash.c', 'work_string.c',
   'work_items.c', 'work_wait.c', 'work_stream.c', 'work_script.c', 'work_topic.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
-  'faults_damage.c', 'integrity.c', 'upkeep.c', 'faults_net.c', 'members.c', 'history.c', 'feed.c', 'vfs.c'),
+  'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'faults_net.c', 'members.c', 'history.c', 'feed.c', 'vfs.c'),
   include_directories: [inc, sim_inc], dependencies: hf_sim_deps)
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.
 hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc, sim_inc],

@@ -97,6 +97,8 @@ static void set_sizes(const struct sim *s, struct hf_replica_config *c)
         c->rewrite = (struct hf_rewrite_policy){.is_automatic = true, .free_bytes_min = 8u << 10, .delay_ms = 500};
     if (s->faults & (FAULT_UPKEEP | FAULT_LOST)) /* its checkpoints are the writes that get lost */
         c->scrub.period_ms = 3000;
+    if (s->archive.disk)
+        c->archive = (struct hf_archiver_config){.fs = hf_sim_disk_ops(s->archive.disk), .object_bytes = 4u << 10};
     c->proposer.entry_bytes_max = 64u << 10;
     c->proposer.entries_in_flight = 4;
     c->proposer.queue_bytes_max = 1u << 20;

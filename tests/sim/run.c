@@ -112,6 +112,7 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
             hf_sim_fault_turn(s);
             hf_sim_member_turn(s);
             hf_sim_upkeep_turn(s);
+            hf_sim_archive_turn(s);
         }
         for (unsigned i = 0; i < CLIENTS; i++)
             hf_sim_client_turn(s, &s->clients[i]);
@@ -194,6 +195,8 @@ static void begin_random(struct sim *s)
     s->faults = (s->faults | s->spec.with) & ~s->spec.without;
     s->heals = (s->faults & FAULTS_HEALED) != 0;
     s->knows_harm = true;
+    if (s->faults & FAULT_ARCHIVE)
+        hf_sim_archive_begin(s);
     hf_sim_begin(s, n, n_all);
     choose_works(s);
     if (s->spec.works != 0)
@@ -224,7 +227,7 @@ void hf_sim_heal(struct sim *s)
 
 void hf_sim_settle(struct sim *s)
 {
-    uint64_t deadline;
+    uint64_t deadline, settled_index;
     bool is_settled = false;
     char why[800] = "a client waits";
 
@@ -246,7 +249,9 @@ void hf_sim_settle(struct sim *s)
     if (hf_sim_is_over(s))
         return;
     hf_sim_trust_all(s);
+    settled_index = hf_model_index(s->model);
     hf_sim_world_run_until(s->world, hf_sim_now_ms(s) + QUIET_MS);
+    hf_sim_check_archive(s, settled_index);
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node) {
             hf_sim_check_reports(s, &s->nodes[i], false);
@@ -332,6 +337,7 @@ void hf_sim_free(struct sim *s)
     stop_all(s);
     for (unsigned i = 0; i < s->n_all; i++)
         hf_sim_disk_free(s->nodes[i].disk);
+    hf_sim_disk_free(s->archive.disk);
     running = NULL;
     hf_sim_net_free(s);
     hf_sim_world_free(s->world);

@@ -16,6 +16,7 @@
  * - No node leads while an earlier leader holds a read lease.
  * - A version identifies one value, and state digests are equal at equal applied indexes.
  * - No Raft id is used twice, and journals stay within their size limit.
+ * - An archive equals the committed log, and has a gap only if no journal could be kept (archive.c).
  * - At the end, the members agree, non-members have stopped, writes and reads succeed, no command is still waiting, and
  *   no file, memory, timer, stream or file handle has leaked.
  *

@@ -4,6 +4,7 @@
 #ifndef HF_SIM_SIM_H
 #define HF_SIM_SIM_H
 
+#include "archive/archive.h"
 #include "entry/entry.h"
 #include "integrity/integrity.h"
 #include "local/local.h"
@@ -57,6 +58,7 @@ enum {
     FAULT_LOST = 1 << 21,     /* writes to the database are lost: its pages are intact, but old */
     FAULT_APPLY = 1 << 22,    /* a node stores a wrong value once */
     FAULT_UPKEEP = 1 << 23,   /* scrubs and compactions are requested */
+    FAULT_ARCHIVE = 1 << 24,  /* the cluster has an archive, whose store fails */
 };
 #define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
@@ -109,6 +111,7 @@ enum hf_sim_drawer {
     DRAW_DAMAGE,
     DRAW_UPKEEP,
     DRAW_END, /* failed nodes, plus the node's number */
+    DRAW_ARCHIVE = DRAW_END + NODES_MAX,
 };
 
 struct sim;
@@ -417,6 +420,10 @@ struct sim {
         struct hf_buf places; /* u64 by value: its partition and offset; 0 = not known */
         struct sim_partition partitions[TOPIC_PARTITIONS];
     } topic;
+    struct {
+        struct hf_sim_disk *disk; /* NULL = none */
+        uint64_t down_until_ms;
+    } archive;
     struct hf_history keys[KEYS];
     uint32_t key_base; /* clients use a sliding window of keys, so that histories stay short */
     uint64_t next_value;
@@ -686,6 +693,17 @@ void hf_sim_trust_all(struct sim *s);
 
 /* ---- upkeep.c */
 void hf_sim_upkeep_turn(struct sim *s);
+
+/* ---- archive.c */
+#define HF_SIM_ARCHIVE "/archive"
+/* Creates that directory. Call it before the nodes start. */
+void hf_sim_archive_begin(struct sim *s);
+void hf_sim_archive_turn(struct sim *s);
+void hf_sim_archive_set_down(struct sim *s, bool is_down);
+/* The history of this node's cluster. The caller closes its store. */
+struct hf_archive hf_sim_archive_open(struct sim *s, const struct node *n);
+/* After settling: checks the archive, if the cluster has one, against the log. */
+void hf_sim_check_archive(struct sim *s, uint64_t last_index);
 
 /* ---- faults_disk.c */
 /* Returns NULL if the node has no disk. */
