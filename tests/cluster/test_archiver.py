@@ -26,7 +26,7 @@ def restorable(store, history):
 def write_unarchived(node):
     """Returns the index of a write that only a flush archives."""
     node.call("CONFIG", "SET", "archive-interval", HOUR_MS)
-    wait_for("the last round", lambda: status(node)["archived-index"] == moment(node)[0])
+    node.call("HF.ARCHIVE", "SYNC")
     node.call("SET", "last", time.time())
     return moment(node)[0]
 
@@ -48,6 +48,10 @@ def test_config_set_refuses_an_archive_that_cannot_work():
 
         store.proxy.ignores_conditions = False
         start_archive(c, store)
+        store.set_fault(500)
+        assert refusal(node, "HF.ARCHIVE", "SYNC").startswith("ERR the log cannot be archived")
+        store.set_fault(None)
+        wait_for("the store", lambda: node.call("HF.ARCHIVE", "SYNC"))
         store.set_fault("hang")
         node.call("SET", "k", "v")
         node.stop()
@@ -71,6 +75,8 @@ def test_a_follower_reports_the_archive_and_its_own_problems():
             wait_for("the report of the missing key", lambda: "key" in status(keyless)["node-error"])
 
             leader = c.leader()
+            index = write_unarchived(leader)
+            assert follower.call("HF.ARCHIVE", "SYNC") >= index and restorable(store, history) >= index
             index = write_unarchived(leader)
             for node in follower, keyless, leader:
                 node.stop()
@@ -98,9 +104,17 @@ def test_the_last_entries_are_archived_at_a_change_of_the_setting_and_at_a_stop(
         assert [r["last_index"] for r in first.histories()[history]["ranges"]] == [index] and second.names() == names
 
 
-def test_an_emptied_archive_begins_anew():
+def test_objects_that_disappear_are_written_again():
     with Directory() as store, Cluster(1) as c:
         history = start_archive(c, store)
+        index = write_unarchived(c.leader())
+        c.leader().stop()
+        store.delete(store.names(f"{history}/log/")[-1])
+        c.nodes[0].start().wait_ready()
+        assert c.leader().call("HF.ARCHIVE", "SYNC") > index and len(store.histories()[history]["ranges"]) == 1
+
+        c.leader().call("CONFIG", "SET", "archive-interval", 100)
+        c.leader().call("HF.ARCHIVE", "SYNC")
         os.rename(f"{store.files}/{history}", f"{store.scratch}/old")
         wait_for("a new base", lambda: store.names(f"{history}/base/"))
         c.leader().call("SET", "k", "v")
@@ -123,8 +137,7 @@ def test_a_copy_of_the_data_directory_does_not_continue_the_history():
         node.start().wait_ready()
         for i in range(10):
             node.call("SET", "k", i)
-        wait_for("three refusals", lambda: node.counter('archive_errors_total{activity="log"}') >= 3)
-        assert "another cluster writes" in status(node)["error"]
+        assert "another cluster writes" in refusal(node, "HF.ARCHIVE", "SYNC")
         assert objects == {name: store.get(name) for name in store.names()}
 
 

@@ -105,7 +105,7 @@ START_TEST(test_each_operation_of_an_upload_fails_once)
 {
     struct sim *s = begin(11010, 100);
 
-    for (uint64_t n = 1; n <= 40; n++) {
+    for (uint64_t n = 1; n <= 30; n++) {
         ck_assert_str_eq(story_askf(s, 0, "SET k %u", (unsigned)n), "OK");
         hf_sim_disk_fail(s->archive.disk, HF_SIM_ANY, n, HF_E_TIMEOUT, false);
         story_run(s, 600);

@@ -11,10 +11,10 @@
 #define AIM_MEMORY_MS 300u
 
 /* In the order of their bits. */
-static const char *const kind_names[] = {"crash",    "pause",   "cut",  "stop",    "clock",  "handover",
-                                         "hang",     "aim",     "long", "members", "wipe",   "short",
-                                         "kill",     "eio",     "full", "rot",     "damage", "shapes",
-                                         "messages", "corrupt", "slow", "lost",    "apply",  "upkeep", "archive"};
+static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",   "clock",    "handover", "hang",
+                                         "aim",   "long",  "members", "wipe",   "short",    "kill",     "eio",
+                                         "full",  "rot",   "damage",  "shapes", "messages", "corrupt",  "slow",
+                                         "lost",  "apply", "upkeep",  "archive"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {

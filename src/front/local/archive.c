@@ -16,6 +16,12 @@ static void operate_archive_base(struct hf_operation *op, const struct hf_operat
     ops->archive_base(ops->archiver, op);
 }
 
+static void operate_archive_sync(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
+{
+    (void)args;
+    ops->archive_sync(ops->archiver, op);
+}
+
 static const struct hf_command archive_subcommands[] = {
     {
         .name = "hf.archive|status",
@@ -38,10 +44,23 @@ static const struct hf_command archive_subcommands[] = {
         .operate = operate_archive_base,
         .audit = {.kind = HF_AUDIT_BACKUP},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Requests a base backup in the archive now, and returns the number of the request. The base "
-                           "is complete when bases-ended of HF.ARCHIVE STATUS reaches that number.",
+                .summary =
+                    "Requests a base backup in the archive now, and returns the number of the request. The attempt "
+                    "has ended when bases-ended of HF.ARCHIVE STATUS reaches that number.",
                 .since = "0.3.0",
                 .complexity = "O(1); the base is O(N) with N the size of the state",
+                .args = ""},
+    },
+    {
+        .name = "hf.archive|sync",
+        .arity = 2,
+        .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN,
+        .operate = operate_archive_sync,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Waits up to 10 seconds until every write that was acknowledged before is in the archive, "
+                           "and returns the last archived index.",
+                .since = "0.3.0",
+                .complexity = "O(N) with N the size of the entries that are not archived yet",
                 .args = ""},
     },
     HF_ROW_HELP("hf.archive", HF_GROUP_HOLDFAST),

@@ -71,6 +71,7 @@ struct hf_operator_ops {
     void *archiver;
     void (*archive_status)(void *archiver, struct hf_operation *op);
     void (*archive_base)(void *archiver, struct hf_operation *op);
+    void (*archive_sync)(void *archiver, struct hf_operation *op);
 };
 
 #endif

@@ -3,7 +3,7 @@
  * The leader writes. Another member extends the log up to a limit if
  *
  *   - it hears of no leader, because acknowledged writes must reach the archive when the majority is lost;
- *   - the leader has chosen it as its deputy, for entries that the leader's journal lacks;
+ *   - the leader asks for it, because its own journal lacks the entries;
  *   - it is stopping, and has led shortly before. */
 #include "archiver/internal.h"
 
@@ -41,6 +41,11 @@ uint64_t archiver_ready_index(const struct hf_archiver *a)
     return applied < committed ? applied : committed;
 }
 
+uint64_t archiver_other_leader(const struct hf_archiver *a)
+{
+    return hf_consensus_role(a->parts.consensus) == HF_ROLE_FOLLOWER ? hf_consensus_leader(a->parts.consensus) : 0;
+}
+
 static bool is_on(const struct hf_archiver *a)
 {
     return a->policy.url[0] != 0 && !a->is_stopped;
@@ -56,7 +61,7 @@ static bool is_leaderless(const struct hf_archiver *a)
 /* The index up to which this node should write; 0 = none. */
 static uint64_t wanted_limit(const struct hf_archiver *a)
 {
-    uint64_t ready = archiver_ready_index(a), limit = 0;
+    uint64_t ready = archiver_ready_index(a), limit;
 
     if (a->led_term != 0)
         return NO_LIMIT;
@@ -64,8 +69,8 @@ static uint64_t wanted_limit(const struct hf_archiver *a)
         limit = a->drain.index;
     else if (is_leaderless(a))
         limit = ready;
-    else if (a->deputy_id != 0)
-        limit = a->deputy_limit < ready ? a->deputy_limit : ready;
+    else
+        limit = a->delegated_index < ready ? a->delegated_index : ready;
     return limit > a->progress.archived_index && limit > a->settled_index ? limit : 0;
 }
 
@@ -127,7 +132,7 @@ static void on_tick(struct hf_timer *timer)
     struct hf_archiver *a = timer->data;
 
     archiver_review(a);
-    archiver_notes_expire(a, !is_on(a));
+    archiver_requests_expire(a, archiver_boot_ms(a));
     if (!is_on(a))
         return;
     if (a->upload && a->awaited_index > a->progress.archived_index)
@@ -185,7 +190,8 @@ void hf_archiver_on_role(struct hf_archiver *a, uint64_t led_term)
     if (a->parting_until_ms == 0)
         archiver_upload_end(a);
     a->led_term = led_term;
-    a->deputy_id = 0;
+    a->delegated_index = 0;
+    archiver_requests_end_round(a, UINT64_MAX, 0);
     a->progress.base_done_bytes = a->progress.base_total_bytes = 0;
     memset(a->followers, 0, sizeof a->followers);
     if (led_term != 0) { /* the errors were those of another node */
@@ -212,9 +218,10 @@ static void set_url(struct hf_archiver *a, struct hf_slice url)
     }
     snprintf(a->policy.url, sizeof a->policy.url, "%.*s", (int)url.len, url.len ? (const char *)url.ptr : "");
     a->progress = (struct hf_archiver_progress){0};
-    a->settled_index = a->awaited_index = a->deputy_id = 0;
+    a->settled_index = a->awaited_index = a->delegated_index = 0;
     a->role_ms = archiver_boot_ms(a);
     memset(a->errors, 0, sizeof a->errors);
+    archiver_requests_expire(a, UINT64_MAX);
     archiver_check_reset(a);
     archiver_review(a);
 }
@@ -295,8 +302,9 @@ struct hf_archiver *hf_archiver_open(const struct hf_archiver_parts *parts, cons
     a->drain.timer = (struct hf_timer){.data = a, .cb = on_drain_timeout};
     a->bases = archiver_bases_open(a);
     ops->archiver = a;
-    ops->archive_status = archiver_reply_status;
-    ops->archive_base = archiver_notes_request_base;
+    ops->archive_status = archiver_operate_status;
+    ops->archive_base = archiver_operate_base;
+    ops->archive_sync = archiver_operate_sync;
     /* The state reports its settings later, when the journal may already have been cut. */
     for (struct hf_reader in = hf_reader(hf_state_settings(parts->state)); hf_reader_left(&in) > 0;) {
         struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
@@ -317,7 +325,7 @@ void hf_archiver_stop(struct hf_archiver *a)
     env->timer_stop(env, &a->tick);
     env->timer_stop(env, &a->drain.timer);
     archiver_upload_end(a);
-    archiver_notes_expire(a, true);
+    archiver_requests_expire(a, UINT64_MAX);
     archiver_check_stop(a);
     archiver_bases_stop(a->bases);
     if (a->executor)

@@ -6,7 +6,8 @@
  *   digests.c   the digests of the entries that are not archived yet
  *   check.c     tests of the store: for CONFIG SET, and periodically on followers
  *   notes.c     messages between the members
- *   status.c    the status, and HF.ARCHIVE
+ *   status.c    the status, and HF.ARCHIVE STATUS
+ *   requests.c  HF.ARCHIVE BASE and SYNC
  *   base.c      base backups */
 #ifndef HF_ARCHIVER_INTERNAL_H
 #define HF_ARCHIVER_INTERNAL_H
@@ -38,6 +39,8 @@ struct backoff {
 
 enum activity { ACTIVITY_LOG, ACTIVITY_BASE, ACTIVITY_PRUNE, ACTIVITY_CHECK, ACTIVITIES };
 
+enum request_kind { REQUEST_BASE = 1, REQUEST_SYNC }; /* on the wire */
+
 /* See digests.c. */
 struct digests {
     uint8_t (*ring)[16];
@@ -47,7 +50,7 @@ struct digests {
 /* What a follower has last reported to this leader. */
 struct follower {
     uint64_t id, heard_ms;
-    uint64_t first_index; /* of its journal; 0 = it cannot use the archive */
+    uint64_t first_index; /* of its journal */
 };
 
 #define FOLLOWERS_MAX 16u
@@ -85,9 +88,12 @@ struct hf_archiver {
     /* notes.c */
     struct follower followers[FOLLOWERS_MAX];
     uint64_t leader_heard_ms;
-    uint64_t deputy_id, deputy_limit; /* this member is to archive up to this index, which the leader's journal lacks */
-    struct base_request *base_requests;
-    uint64_t n_base_requests;
+    uint64_t delegated_index; /* the followers archive up to this index, which the leader's journal lacks; or 0 */
+
+    /* requests.c */
+    struct request *requests;
+    uint64_t n_requests;
+    uint64_t n_rounds; /* with a gate, that uploads have begun */
 
     /* check.c */
     struct hf_executor *check_executor;
@@ -101,6 +107,8 @@ uint64_t archiver_boot_ms(const struct hf_archiver *a);
 struct hf_journal *archiver_journal(const struct hf_archiver *a);
 /* The last entry that is applied, and that the journal is known to contain in its committed form. */
 uint64_t archiver_ready_index(const struct hf_archiver *a);
+/* The leader that this node follows, or 0. */
+uint64_t archiver_other_leader(const struct hf_archiver *a);
 /* Acts on a change of the role, the settings or the progress. */
 void archiver_review(struct hf_archiver *a);
 
@@ -133,12 +141,20 @@ void archiver_check_stop(struct hf_archiver *a);
 
 /* notes.c */
 void archiver_notes_send(struct hf_archiver *a);
-/* Returns a follower whose journal has this entry, or 0. Clears *is_known if such a follower may still report. */
-uint64_t archiver_notes_find_deputy(const struct hf_archiver *a, uint64_t index, bool *is_known);
-/* HF.ARCHIVE BASE. */
-void archiver_notes_request_base(void *archiver, struct hf_operation *op);
-/* Fails the requests that the leader has not answered in time, or all of them. */
-void archiver_notes_expire(struct hf_archiver *a, bool is_all);
+/* Whether a follower's journal has this entry, or it is too early to know. */
+bool archiver_notes_may_follower_have(const struct hf_archiver *a, uint64_t index);
+void archiver_notes_request(struct hf_archiver *a, uint64_t id, enum request_kind kind);
+void archiver_notes_reply(struct hf_archiver *a, uint64_t member, uint64_t id, uint64_t result);
+
+/* requests.c */
+void archiver_operate_base(void *archiver, struct hf_operation *op);
+void archiver_operate_sync(void *archiver, struct hf_operation *op);
+void archiver_requests_take(struct hf_archiver *a, uint64_t member, uint64_t id, enum request_kind kind);
+void archiver_requests_take_reply(struct hf_archiver *a, uint64_t id, uint64_t result);
+/* This round has archived the log up to `index`, or with 0 it has failed. */
+void archiver_requests_end_round(struct hf_archiver *a, uint64_t round, uint64_t index);
+/* Fails the requests that are overdue at this time of the boot clock. */
+void archiver_requests_expire(struct hf_archiver *a, uint64_t now_ms);
 
 /* target.c */
 struct target *archiver_target_new(const struct hf_archiver *a, const char *url);
@@ -156,10 +172,11 @@ uint64_t archiver_back_off(struct backoff *b);
 void archiver_report(struct hf_archiver *a, enum activity activity, const char *why);
 /* The cluster's wall clock. */
 int64_t archiver_now_ms(const struct hf_archiver *a);
-/* On the leader: derives the newest restorable moment from the other fields of the progress. */
+/* On the leader: derives the newest restorable moment from the other fields of the progress, and forgets a gap that
+ * is older than the retention. */
 void archiver_update_newest(struct hf_archiver *a);
 /* HF.ARCHIVE STATUS. */
-void archiver_reply_status(void *archiver, struct hf_operation *op);
+void archiver_operate_status(void *archiver, struct hf_operation *op);
 
 /* base.c */
 struct bases *archiver_bases_open(struct hf_archiver *a);

@@ -1,15 +1,13 @@
 /* notes.c: the messages between the members, of type HF_MSG_ARCHIVE. They may be lost. Each begins with u8 kind, u32
  * CRC-32C of the setting `archive` and u64 term, and is ignored unless these match. Later releases may append fields.
  *
- *   PROGRESS  from the leader, each second: the fields of hf_archiver_progress as u64, u64 deputy, u64 its limit, and
- *             the errors of the log, the bases and the pruning as strings
- *   JOURNAL   from a follower, each second: u64 first index of its journal (0 = it cannot use the archive), u64 index
- *             for which it waits
- *   BASE      from a follower: u64 id of a request for a base
- *   ACCEPTED  the reply: u64 that id, u64 the number of the request */
+ *   PROGRESS  from the leader, each second: the fields of hf_archiver_progress as u64, u64 index up to which the
+ *             followers should write (0 = none), and the errors of the log, the bases and the pruning as strings
+ *   JOURNAL   from a follower, each second: u64 first index of its journal, u64 index for which it waits
+ *   REQUEST   from a follower: u64 id, u64 kind
+ *   REPLY     u64 that id, u64 result (0 = failure) */
 #include "archiver/internal.h"
 
-#include "base/mem.h"
 #include "base/util.h"
 
 #include <stddef.h>
@@ -17,7 +15,7 @@
 
 #define SILENCE_MS (3 * TICK_MS)
 
-enum kind { NOTE_PROGRESS = 1, NOTE_JOURNAL, NOTE_BASE, NOTE_ACCEPTED };
+enum kind { NOTE_PROGRESS = 1, NOTE_JOURNAL, NOTE_REQUEST, NOTE_REPLY };
 
 #define AT(field) offsetof(struct hf_archiver_progress, field)
 static const size_t fields[] = {
@@ -28,12 +26,6 @@ static const size_t fields[] = {
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
 _Static_assert(sizeof(struct hf_archiver_progress) == N_FIELDS * sizeof(uint64_t), "a field is not sent");
-
-struct base_request {
-    struct base_request *next;
-    struct hf_operation *op;
-    uint64_t id, deadline_ms;
-};
 
 static uint32_t url_hash(const struct hf_archiver *a)
 {
@@ -73,8 +65,7 @@ static void send_progress(struct hf_archiver *a)
         memcpy(&value, (const char *)&a->progress + fields[i], sizeof value);
         hf_buf_put_u64(&note, value);
     }
-    hf_buf_put_u64(&note, a->deputy_id);
-    hf_buf_put_u64(&note, a->deputy_limit);
+    hf_buf_put_u64(&note, a->delegated_index);
     for (unsigned i = 0; i < ACTIVITY_CHECK; i++)
         hf_buf_put_slice(&note, hf_slice_str(a->errors[i]));
     hf_consensus_status(a->parts.consensus, &status);
@@ -87,26 +78,22 @@ static void send_progress(struct hf_archiver *a)
 static void take_progress(struct hf_archiver *a, struct hf_reader *in)
 {
     struct hf_archiver_progress progress = {0};
-    struct hf_consensus_status status;
     struct hf_slice errors[ACTIVITY_CHECK];
-    uint64_t deputy_id, deputy_limit;
+    uint64_t delegated_index;
 
     for (size_t i = 0; i < N_FIELDS; i++) {
         uint64_t value = hf_read_u64(in);
 
         memcpy((char *)&progress + fields[i], &value, sizeof value);
     }
-    deputy_id = hf_read_u64(in);
-    deputy_limit = hf_read_u64(in);
+    delegated_index = hf_read_u64(in);
     for (unsigned i = 0; i < ACTIVITY_CHECK; i++)
         errors[i] = hf_read_slice(in);
     if (in->failed)
         return;
-    hf_consensus_status(a->parts.consensus, &status);
     a->progress = progress;
     a->leader_heard_ms = archiver_boot_ms(a);
-    a->deputy_id = deputy_id == status.node_id ? deputy_id : 0;
-    a->deputy_limit = deputy_limit;
+    a->delegated_index = delegated_index;
     for (unsigned i = 0; i < ACTIVITY_CHECK; i++)
         snprintf(a->errors[i], sizeof a->errors[i], "%.*s", (int)errors[i].len,
                  errors[i].len ? (const char *)errors[i].ptr : "");
@@ -115,13 +102,12 @@ static void take_progress(struct hf_archiver *a, struct hf_reader *in)
 
 void archiver_notes_send(struct hf_archiver *a)
 {
-    uint64_t leader = hf_consensus_leader(a->parts.consensus);
+    uint64_t leader = archiver_other_leader(a);
 
     if (a->led_term != 0)
         send_progress(a);
-    else if (leader != 0 && hf_consensus_role(a->parts.consensus) == HF_ROLE_FOLLOWER)
-        send_pair(a, leader, NOTE_JOURNAL, *a->errors[ACTIVITY_CHECK] ? 0 : hf_journal_first_index(archiver_journal(a)),
-                  a->awaited_index);
+    else if (leader != 0)
+        send_pair(a, leader, NOTE_JOURNAL, hf_journal_first_index(archiver_journal(a)), a->awaited_index);
 }
 
 /* ---- the followers' journals ----------------------------------------------------------------------- */
@@ -138,83 +124,26 @@ static void take_journal(struct hf_archiver *a, uint64_t member, uint64_t first_
         a->awaited_index = awaited_index;
 }
 
-uint64_t archiver_notes_find_deputy(const struct hf_archiver *a, uint64_t index, bool *is_known)
+bool archiver_notes_may_follower_have(const struct hf_archiver *a, uint64_t index)
 {
     uint64_t now_ms = archiver_boot_ms(a);
 
     for (const struct follower *f = a->followers; f < a->followers + FOLLOWERS_MAX; f++)
-        if (f->first_index != 0 && f->first_index <= index && now_ms < f->heard_ms + SILENCE_MS)
-            return f->id;
-    *is_known = now_ms >= a->role_ms + SILENCE_MS;
-    return 0;
+        if (f->id != 0 && f->first_index <= index && now_ms < f->heard_ms + SILENCE_MS)
+            return true;
+    return now_ms < a->role_ms + SILENCE_MS;
 }
 
-/* ---- requests for a base --------------------------------------------------------------------------- */
+/* ---- requests -------------------------------------------------------------------------------------- */
 
-static uint64_t accept_request(struct hf_archiver *a)
+void archiver_notes_request(struct hf_archiver *a, uint64_t id, enum request_kind kind)
 {
-    uint64_t number = ++a->progress.bases_requested;
-
-    archiver_bases_wake(a->bases);
-    send_progress(a);
-    return number;
+    send_pair(a, archiver_other_leader(a), NOTE_REQUEST, id, kind);
 }
 
-void archiver_notes_request_base(void *archiver, struct hf_operation *op)
+void archiver_notes_reply(struct hf_archiver *a, uint64_t member, uint64_t id, uint64_t result)
 {
-    struct hf_archiver *a = archiver;
-    uint64_t leader = hf_consensus_leader(a->parts.consensus);
-    struct base_request *r;
-
-    if (!*a->policy.url) {
-        hf_reply_error(&op->reply, "ERR the cluster has no archive: set it with CONFIG SET archive");
-    } else if (a->is_stopped ||
-               (a->led_term == 0 && (leader == 0 || hf_consensus_role(a->parts.consensus) != HF_ROLE_FOLLOWER))) {
-        hf_reply_error(&op->reply, "NOLEADER no leader is known");
-    } else if (a->led_term != 0) {
-        hf_reply_int(&op->reply, (int64_t)accept_request(a));
-    } else {
-        r = hf_malloc(sizeof *r);
-        *r = (struct base_request){a->base_requests, op, ++a->n_base_requests, archiver_boot_ms(a) + SILENCE_MS};
-        a->base_requests = r;
-        send_pair(a, leader, NOTE_BASE, r->id, 0);
-        return;
-    }
-    hf_operation_done(op);
-}
-
-/* Number 0 means that the leader has not replied. */
-static void end_request(struct base_request **at, uint64_t number)
-{
-    struct base_request *r = *at;
-
-    *at = r->next;
-    if (number != 0)
-        hf_reply_int(&r->op->reply, (int64_t)number);
-    else
-        hf_reply_error(&r->op->reply, "UNKNOWN outcome: the leader has not confirmed the request for a base");
-    hf_operation_done(r->op);
-    hf_free(r);
-}
-
-void archiver_notes_expire(struct hf_archiver *a, bool is_all)
-{
-    for (struct base_request **at = &a->base_requests; *at;) {
-        if (is_all || archiver_boot_ms(a) >= (*at)->deadline_ms)
-            end_request(at, 0);
-        else
-            at = &(*at)->next;
-    }
-}
-
-static void take_accepted(struct hf_archiver *a, uint64_t id, uint64_t number)
-{
-    struct base_request **at = &a->base_requests;
-
-    while (*at && (*at)->id != id)
-        at = &(*at)->next;
-    if (*at)
-        end_request(at, number);
+    send_pair(a, member, NOTE_REPLY, id, result);
 }
 
 void hf_archiver_on_message(struct hf_archiver *a, uint64_t member, struct hf_slice payload)
@@ -237,8 +166,8 @@ void hf_archiver_on_message(struct hf_archiver *a, uint64_t member, struct hf_sl
         return;
     if (kind == NOTE_JOURNAL && a->led_term != 0)
         take_journal(a, member, first, second);
-    else if (kind == NOTE_BASE && a->led_term != 0)
-        send_pair(a, member, NOTE_ACCEPTED, first, accept_request(a));
-    else if (kind == NOTE_ACCEPTED)
-        take_accepted(a, first, second);
+    else if (kind == NOTE_REQUEST && a->led_term != 0 && (second == REQUEST_BASE || second == REQUEST_SYNC))
+        archiver_requests_take(a, member, first, (enum request_kind)second);
+    else if (kind == NOTE_REPLY)
+        archiver_requests_take_reply(a, first, second);
 }

@@ -35,6 +35,7 @@ int64_t archiver_now_ms(const struct hf_archiver *a)
 void archiver_update_newest(struct hf_archiver *a)
 {
     struct hf_archiver_progress *p = &a->progress;
+    int64_t retention_ms = (int64_t)a->policy.retention_ms;
 
     if (a->led_term == 0)
         return;
@@ -44,6 +45,10 @@ void archiver_update_newest(struct hf_archiver *a)
     } else if (p->n_bases != 0 && p->newest_index == 0 && p->base_index < p->gap_first_index) {
         p->newest_index = p->gap_first_index - 1;
         p->newest_ms = p->gap_from_ms;
+    }
+    if (retention_ms != 0 && p->oldest_index > p->gap_last_index && archiver_now_ms(a) - p->gap_to_ms > retention_ms) {
+        p->gap_first_index = p->gap_last_index = 0;
+        p->gap_from_ms = p->gap_to_ms = 0;
     }
 }
 
@@ -119,7 +124,7 @@ static void put_status(const struct hf_archiver_status *s, struct hf_reply *out)
     }
 }
 
-void archiver_reply_status(void *archiver, struct hf_operation *op)
+void archiver_operate_status(void *archiver, struct hf_operation *op)
 {
     struct hf_archiver_status status;
 

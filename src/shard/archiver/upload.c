@@ -24,6 +24,7 @@
 #define OBJECT_BYTES   (4u << 20) /* half of the journal's default tail, so that the entries are still in memory */
 #define BACKLOG_FACTOR 4u         /* an upload that lags writes larger objects, to hide the latency of the store */
 #define OBJECT_ENTRIES 65536u
+#define DELEGATION_MS  20000u /* a leader waits this long for the followers' next object before it leaves a gap */
 #define APPLY_POLL_MS  10u
 
 enum phase { LOCATING, VERIFYING, WRITING };
@@ -46,12 +47,13 @@ struct upload {
     bool is_foreign; /* the last object that could be verified came from another cluster */
     bool has_bases;  /* archiver_bases_begin was called */
     uint64_t archived_index;
-    uint64_t next_index; /* the first entry of the next object */
-    int64_t offset_ms;   /* of the wall clock, for the first object of a run */
+    uint64_t delegated_ms; /* boot clock: the followers' last progress; 0 after a failure */
+    uint64_t next_index;   /* the first entry of the next object */
+    int64_t offset_ms;     /* of the wall clock, for the first object of a run */
 
     /* the round */
     bool is_in_round, is_flush_wanted;
-    uint64_t goal_index;
+    uint64_t goal_index, round;
     int64_t gate_ms;        /* the wall clock before its gate; 0 = it has none */
     uint64_t round_ms;      /* boot clock: the start of the last round with a gate */
     uint64_t head_ms;       /* boot clock: the last write of the head */
@@ -148,6 +150,11 @@ static void fail(struct upload *u, const char *why)
     if (is_current(u)) {
         start_over(u, archiver_back_off(&u->backoff));
         archiver_report(a, leads(u) ? ACTIVITY_LOG : ACTIVITY_CHECK, why);
+        u->delegated_ms = 0;
+        a->check_due_ms = 0; /* on a follower, the next check clears the error */
+        if (leads(u))
+            archiver_notes_send(a);
+        archiver_requests_end_round(a, UINT64_MAX, 0);
     } else {
         HF_LOG_WARN("archive", "the last entries were not written to the previous archive", "error=\"%s\"", why);
         archiver_upload_end(a);
@@ -249,7 +256,8 @@ static int locate(struct upload *u)
     rc = hf_archive_log_last(archive, from, &u->last, &u->call);
     u->lost_sequence = rc == HF_E_NOENT ? from : 0;
     if (u->lost_sequence != 0) {
-        u->head.complete_ms = 0;
+        u->has_head = false;
+        u->head = (struct hf_archive_head){0};
         rc = hf_archive_log_last(archive, 0, &u->last, &u->call);
     }
     if (rc == HF_E_NOENT)
@@ -346,14 +354,15 @@ static void begin_run(struct upload *u)
 static void bridge_gap(struct upload *u)
 {
     struct hf_archiver *a = u->a;
-    bool is_known = true;
+    uint64_t now_ms = archiver_boot_ms(a);
 
-    a->deputy_id = archiver_notes_find_deputy(a, u->last.last_index + 1, &is_known);
-    a->deputy_limit = archiver_ready_index(a);
-    if (a->deputy_id == 0 && is_known) {
+    if (u->delegated_ms == 0 || u->last.last_index != u->archived_index)
+        u->delegated_ms = now_ms;
+    if (!archiver_notes_may_follower_have(a, u->last.last_index + 1) || now_ms - u->delegated_ms >= DELEGATION_MS) {
         begin_run(u);
         return;
     }
+    a->delegated_index = hf_journal_first_index(archiver_journal(a));
     publish(u);
     archiver_notes_send(a);
     start_over(u, TICK_MS);
@@ -406,7 +415,7 @@ static void verify(struct upload *u)
     uint64_t first = hf_journal_first_index(archiver_journal(u->a)), end = u->last.last_index;
 
     if (leads(u))
-        u->a->deputy_id = 0;
+        u->a->delegated_index = 0;
     if (!leads(u) && (u->last.sequence == 0 || end >= u->limit || end + 1 < first))
         finish(u);
     else if (leads(u) && u->gate_ms == 0)
@@ -543,6 +552,8 @@ static void on_written(struct hf_job *job)
         archiver_report(a, ACTIVITY_LOG, NULL);
     if (leads(u) && u->writes_head)
         archiver_notes_send(a);
+    if (u->complete_ms != 0)
+        archiver_requests_end_round(a, u->round, u->last.last_index);
     archiver_review(a);
 }
 
@@ -640,6 +651,7 @@ static void begin_round(struct upload *u)
     u->gate_ms = 0;
     if (leads(u) && is_due) {
         u->round_ms = now_ms;
+        u->round = ++u->a->n_rounds;
         pass_gate(u);
         return;
     }

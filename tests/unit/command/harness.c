@@ -261,6 +261,7 @@ void harness_open(struct harness *h)
         .compact_status = answer_ok,
         .archive_status = answer_ok,
         .archive_base = answer_ok,
+        .archive_sync = answer_ok,
         .users_load = answer_ok,
         .users_save = answer_ok,
     };
