@@ -46,8 +46,9 @@ async function serve_customers() {
 }
 
 export async function pictures() {
+    await cluster.start_archive();
     await serve_customers();
-    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 640 } });
+    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 760 } });
 
     await page.locator('.chart').first().waitFor();
     await take(page, 'overview');

@@ -1,6 +1,7 @@
 /* Runs the tests of this folder in one browser, one after the other: node run.js [--pictures] [part of a name ...].
  * test_ui.py starts it and has the cluster. */
 import { browser, cluster } from './browser.js';
+import * as archive from './archive.js';
 import * as copies from './copies.js';
 import * as failover from './failover.js';
 import * as faults from './faults.js';
@@ -12,7 +13,7 @@ import * as topics from './topics.js';
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [look, keys, topics, rights, failover, faults, copies];
+    : [look, keys, topics, archive, rights, failover, faults, copies];
 let passed = 0,
     failed = 0;
 

@@ -88,6 +88,17 @@ class Hands:
         for node in self.cluster.nodes:
             node.call("CONFIG", "SET", "auto-repair", "yes")
 
+    def start_archive(self):
+        leader, location = self.cluster.leader(), f"{self.cluster.dir}/archive"
+        os.mkdir(location)
+        leader.call("CONFIG", "SET", "archive", location)
+        wait_for("the first base", lambda: leader.info("archive")["archive_newest_index"] != "0")
+        return location
+
+    def break_archive(self):
+        os.rename(f"{self.cluster.dir}/archive", f"{self.cluster.dir}/unmounted")
+        self.cluster.leader().call("HF.ARCHIVE", "BASE")
+
     def processor_ms(self, number):
         """Of a node, since it was started."""
         with open(f"/proc/{self.cluster.node(number).proc.pid}/stat", encoding="ascii") as f:
