@@ -91,6 +91,42 @@ static bool on_object(void *data, const struct hf_archive_name *name)
 
 /* ---- the log ------------------------------------------------------------------------------------------- */
 
+/* Returns 1 if the object exists, even if it is damaged, 0 if it does not, or an error of the store. */
+static int exists(struct loader *l, uint64_t sequence)
+{
+    struct hf_archive_log log;
+    int rc = hf_archive_log_look(l->archive, sequence, &log, l->call);
+
+    return rc == 0 || hf_archive_is_permanent(rc) ? rc != HF_E_NOENT : rc;
+}
+
+/* A listing is not a snapshot: it may show an object that was then pruned and omit its successor, or omit a new object
+ * and show its successor. Neither is a hole. */
+static int close_false_holes(struct loader *l)
+{
+    size_t n = l->n_stretches > 0;
+
+    for (size_t i = 1; i < l->n_stretches; i++) {
+        struct stretch *before = &l->stretches[n - 1], s = l->stretches[i];
+        int rc = n == 1 ? exists(l, before->last) : 1;
+
+        if (rc == 0) {
+            *before = s;
+            continue;
+        }
+        while (rc == 1 && before->last + 1 < s.first && (rc = exists(l, before->last + 1)) == 1)
+            before->last++;
+        if (rc < 0)
+            return rc;
+        if (rc == 1)
+            before->last = s.last;
+        else
+            l->stretches[n++] = s;
+    }
+    l->n_stretches = n;
+    return 0;
+}
+
 /* Reads the first usable header from `from` to `to`, in either direction. Leaves out->sequence 0 if there is none. */
 static int look_from(struct loader *l, uint64_t from, uint64_t to, struct hf_archive_log *out)
 {
@@ -252,6 +288,8 @@ static int load(struct loader *l)
     rc = rc == HF_E_NOENT ? 0 : tolerate(l, rc);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0] && rc == 0; i++)
         rc = hf_archive_list(l->archive, kinds[i], 0, on_object, l, l->call);
+    if (rc == 0)
+        rc = close_false_holes(l);
     for (size_t i = 0; i < l->n_stretches && rc == 0; i++)
         rc = load_stretch(l, l->stretches[i]);
     for (size_t i = 0; i < l->n_manifests && rc == 0; i++)

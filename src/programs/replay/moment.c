@@ -213,6 +213,9 @@ int hf_moment_resolve(struct hf_source *source, const struct hf_moment_options *
     for (size_t i = 0; i < out->catalog->n_problems; i++)
         if (out->catalog->problems[i].rc != 0)
             fprintf(stderr, "holdfast: warning: %s\n", out->catalog->problems[i].text);
+    if (out->catalog->archive.keys && out->catalog->has_head && !out->catalog->is_encrypted)
+        fprintf(stderr, "holdfast: warning: history %s is not encrypted, although a key file is configured\n",
+                out->catalog->archive.history);
     code = read_entry(source, &t, out);
     if (code == HF_TOOL_OK && !options->is_quiet)
         print_moment(out);

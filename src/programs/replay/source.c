@@ -215,7 +215,8 @@ static int load_catalogs(struct hf_source *s, struct hf_archive a, struct hf_sli
     else if (n_failed == 0 && s->n_catalogs == 0 && wanted)
         fprintf(stderr, "holdfast: %s contains nothing of history %s\n", s->url, wanted);
     else if (n_failed == 0 && s->n_catalogs == 0)
-        fprintf(stderr, "holdfast: %s contains no archive\n", s->url);
+        fprintf(stderr, "holdfast: %s contains no archive: it has no folder of a history (32 hexadecimal digits)\n",
+                s->url);
     return n_failed == 0 && s->n_catalogs > 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 

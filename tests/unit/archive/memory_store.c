@@ -118,7 +118,7 @@ static int list(struct hf_object_store *store, const char *prefix, const char *a
         slash = strchr(name + n, '/');
         if (slash)
             slash[1] = 0;
-        if (strcmp(name, last) <= 0)
+        if (strcmp(name, last) <= 0 || (m->on_listed && !m->on_listed(name)))
             continue;
         if (++n_visited == m->fail_every)
             return fail(call, HF_E_CONN);

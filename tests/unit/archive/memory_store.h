@@ -15,6 +15,8 @@ struct memory_store {
     struct memory_object *objects; /* sorted by name */
     size_t n;
     bool ignores_conditions;
+    /* A listing that is not a snapshot calls this before each object, and omits the object if it returns false. */
+    bool (*on_listed)(const char *name);
     atomic_uint n_reads;
     unsigned fail_every; /* every n-th read fails, and a listing fails at its n-th object; 0 = never */
 };

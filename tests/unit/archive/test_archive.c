@@ -413,6 +413,23 @@ START_TEST(a_pruned_archive_has_no_problems)
 }
 END_TEST
 
+/* Objects 1 to 3 are pruned during the listing, which misses object 3 and the new object 9. */
+static bool list_during_changes(const char *name)
+{
+    for (uint64_t i = 1; i <= 3 && strstr(name, "/parts/"); i++)
+        drop(LOG(i));
+    return !strstr(name, "/log/00000000000000000003") && !strstr(name, "/log/00000000000000000009");
+}
+
+START_TEST(a_listing_during_changes_shows_no_holes)
+{
+    write_log(1, 10);
+    write_base(15);
+    memory.on_listed = list_during_changes;
+    ck_assert_str_eq(load(), "[15,50]");
+}
+END_TEST
+
 START_TEST(an_incomplete_base_is_not_used)
 {
     write_log(1, 4);
@@ -570,6 +587,7 @@ int main(void)
     tcase_add_test(c, a_later_format_is_refused);
     tcase_add_test(c, missing_objects_are_named_and_end_a_range);
     tcase_add_test(c, a_pruned_archive_has_no_problems);
+    tcase_add_test(c, a_listing_during_changes_shows_no_holes);
     tcase_add_loop_test(c, an_incomplete_base_is_not_used, 0, 3);
     tcase_add_test(c, damage_affects_only_the_moments_that_need_the_object);
     tcase_add_test(c, a_gap_begins_a_run);
