@@ -5,6 +5,7 @@
 
 #include "archive/internal.h"
 #include "base/assert.h"
+#include "base/util.h"
 #include "memory_store.h"
 
 #define N_ENTRIES 24
@@ -88,9 +89,11 @@ static void read_entries(const struct hf_archive_catalog *c, uint64_t first, uin
     hf_archive_reader_close(reader);
 }
 
-static void read_archive(const struct hf_archive_catalog *c)
+/* `at` is a time and an index to search for. */
+static void read_archive(const struct hf_archive_catalog *c, uint64_t at)
 {
     uint64_t index;
+    int rc;
 
     for (size_t i = 0; i < c->n_bases; i++) {
         uint64_t end = 0;
@@ -102,27 +105,32 @@ static void read_archive(const struct hf_archive_catalog *c)
         HF_ASSERT(hf_archive_base_for(c, c->ranges[i].first_index) && hf_archive_base_for(c, c->ranges[i].last_index));
     for (size_t i = 0; i < c->n_spans; i++)
         read_entries(c, c->spans[i].first_index, c->spans[i].last_index);
-    for (uint64_t i = 0; i < N_ENTRIES + 8; i += 5) {
-        int rc = hf_archive_index_at(c, (int64_t)i, &index, &call);
-
-        HF_ASSERT(rc == 0 || rc == HF_E_AGAIN || hf_archive_is_permanent(rc));
-        read_entries(c, i, i + 5);
-    }
+    rc = hf_archive_index_at(c, (int64_t)at, &index, &call);
+    HF_ASSERT(rc == 0 || rc == HF_E_AGAIN || hf_archive_is_permanent(rc));
+    read_entries(c, at, at + 5);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static struct memory_store original;
     struct hf_reader in = hf_reader(hf_slice(data, size));
     struct memory_store memory;
-    struct hf_archive a = {.store = &memory.store, .history = "00112233445566778899aabbccddeeff"};
+    struct hf_archive a = {.history = "00112233445566778899aabbccddeeff"};
     struct hf_archive_catalog catalog;
 
+    if (original.n == 0) {
+        memory_store_init(&original);
+        a.store = &original.store;
+        write_archive(&a);
+    }
     memory_store_init(&memory);
-    write_archive(&a);
+    a.store = &memory.store;
+    for (const struct memory_object *o = original.objects; o < original.objects + original.n; o++)
+        hf_buf_put(memory_store_find(&memory, o->name, true), o->bytes.data, o->bytes.len);
     while (hf_reader_left(&in) > 0 && !in.failed && memory.n > 0)
         change(&memory, &in);
     if (hf_archive_catalog_load(&a, &catalog, &call) == 0)
-        read_archive(&catalog);
+        read_archive(&catalog, hf_crc32c(0, data, size) % (N_ENTRIES + 8));
     hf_archive_catalog_free(&catalog);
     memory.store.close(&memory.store);
     return 0;

@@ -416,7 +416,7 @@ END_TEST
 /* Objects 1 to 3 are pruned during the listing, which misses object 3 and the new object 9. */
 static bool list_during_changes(const char *name)
 {
-    for (uint64_t i = 1; i <= 3 && strstr(name, "/parts/"); i++)
+    for (uint64_t i = 1; i <= 3 && strstr(name, "/base/"); i++)
         drop(LOG(i));
     return !strstr(name, "/log/00000000000000000003") && !strstr(name, "/log/00000000000000000009");
 }
