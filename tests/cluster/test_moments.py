@@ -60,7 +60,8 @@ def histories():
 
 
 def refused_restore(store, *options):
-    return store.refused("restore", store.url, "--dir", f"{store.scratch}/new", "--peer-address", "127.0.0.1:1", *options)
+    folder = f"{store.scratch}/new"
+    return store.refused("restore", store.url, "--dir", folder, "--peer-address", "127.0.0.1:1", *options)
 
 
 def test_the_golden_archive_is_restored():
@@ -122,6 +123,10 @@ def test_the_cluster_names_its_archive():
         name = start_archive(c, store)
         code, out, errors = tool("archive", *at(c.leader()), "list", env=store.env)
         assert code == 0 and out.startswith(f"history {name}: "), out + errors
+        c.leader().call("CONFIG", "SET", "archive-interval", 60000)
+        c.leader().call("SET", "just", "written")
+        code, out, errors = tool("import", *at(c.leader()), "--at", "now", "--dry-run", env=store.env)
+        assert code == 0 and f"the state after entry {moment(c.leader())[0]} " in errors, out + errors
         store.env = {**store.env, "AWS_SECRET_ACCESS_KEY": "wrong-secret"}
         errors = store.refused("archive", "list", store.url)
         assert "403" in errors and "wrong-secret" not in errors, errors

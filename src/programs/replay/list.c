@@ -114,7 +114,7 @@ static void print_json(const struct hf_source *source)
 
 int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv)
 {
-    struct hf_moment_options o = {0};
+    struct hf_moment_options o = {.may_lag = true};
     const struct hf_option options[] = {HF_SOURCE_OPTIONS(&o), {0}};
     struct hf_source source;
     int code = HF_TOOL_USAGE;

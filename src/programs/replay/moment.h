@@ -13,6 +13,7 @@ struct hf_moment_options {
     const char *key_file, *endpoint, *region, *ca_file;
     const char *at, *index, *before;
     uint64_t base; /* the highest index of a base to use; 0 = any */
+    bool may_lag;  /* do not ask the cluster to upload its latest writes */
     bool is_quiet; /* print only errors */
 };
 

@@ -79,7 +79,18 @@ static char *ask_setting(struct hf_tool *tool, const char *name)
     return value;
 }
 
-static int ask_cluster(struct hf_tool *tool, struct cluster *out)
+/* Without this, a user who looks for a mistake right after making it could find an earlier, similar command. */
+static void upload_latest_writes(struct hf_tool *tool)
+{
+    redisReply *reply = redisCommand(tool->link, "HF.ARCHIVE SYNC");
+
+    if (!reply || reply->type == REDIS_REPLY_ERROR)
+        fprintf(stderr, "holdfast: warning: the archive may lack the latest writes: %s\n",
+                reply ? reply->str : hf_tool_trouble(tool->link));
+    freeReplyObject(reply);
+}
+
+static int ask_cluster(struct hf_tool *tool, const struct hf_moment_options *o, struct cluster *out)
 {
     int code = HF_TOOL_FAILED;
     redisReply *reply;
@@ -98,6 +109,8 @@ static int ask_cluster(struct hf_tool *tool, struct cluster *out)
         out->history = hf_strdup(hf_tool_text(reply, "history"));
         out->endpoint = ask_setting(tool, "archive-endpoint");
         out->region = ask_setting(tool, "archive-region");
+        if (!o->may_lag)
+            upload_latest_writes(tool);
         code = HF_TOOL_OK;
     }
     freeReplyObject(reply);
@@ -270,7 +283,7 @@ int hf_source_open(struct hf_tool *tool, const struct hf_moment_options *options
     *out = (struct hf_source){.call.is_canceled = hf_tool_stop_flag()};
     code = hf_moment_check(options);
     if (code == HF_TOOL_OK && !options->archive)
-        code = ask_cluster(tool, &cluster);
+        code = ask_cluster(tool, options, &cluster);
     if (code == HF_TOOL_OK)
         code = open_archive(out, options, &cluster);
     hf_free(cluster.archive);

@@ -337,11 +337,14 @@ const char *hf_time_format(int64_t ms, char out[HF_TIME_SIZE])
 
 bool hf_time_option(const char *option, const char *text, bool is_quiet, int64_t *ms)
 {
+    static int64_t now_ms; /* the same for all options, however often they are read */
     char why[160], utc[HF_TIME_SIZE], local[HF_TIME_SIZE] = "";
     time_t seconds;
     struct tm tm;
 
-    if (!hf_time_parse(text, hf_time_now(), false, ms, why, sizeof why)) {
+    if (now_ms == 0)
+        now_ms = hf_time_now();
+    if (!hf_time_parse(text, now_ms, false, ms, why, sizeof why)) {
         fprintf(stderr, "holdfast: %s '%s' %s\n", option, text, why);
         return false;
     }
