@@ -444,6 +444,9 @@ static void continue_base(struct bases *b)
     if (has_had_fault(b)) {
         end_base(b, "the state of this node was damaged while it was copied");
         advance_at(b, 0);
+    } else if (b->reader && hf_snapshot_reader_is_growing(b->reader) && a->parts.is_disk_short(a->parts.data)) {
+        end_base(b, "the leader's disk has too little free space for a copy of the state");
+        advance_at(b, 0);
     } else if (b->step > COPYING && precedes_run(b, b->base.index)) { /* a gap has made it useless */
         end_steps(b);
         advance_at(b, 0);

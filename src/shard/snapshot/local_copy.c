@@ -708,6 +708,11 @@ bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
     return r->copy != NULL && r->copy->is_clean;
 }
 
+bool hf_snapshot_reader_is_growing(const struct hf_snapshot_reader *r)
+{
+    return r->copy != NULL && r->copy->is_settling;
+}
+
 struct hf_snapshot_blocks hf_snapshot_reader_blocks(const struct hf_snapshot_reader *r)
 {
     return r->blocks;

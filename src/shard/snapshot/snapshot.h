@@ -132,6 +132,8 @@ uint64_t hf_snapshot_reader_age_ms(const struct hf_snapshot_reader *r);
 /* Whether the copy contains live rows only. If disk space was too short for a rewrite, it is the database file
  * unchanged. */
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
+/* Whether such a copy is being written to a file after all, because the hold on the database must end. */
+bool hf_snapshot_reader_is_growing(const struct hf_snapshot_reader *r);
 struct hf_snapshot_blocks {
     bool are_any;      /* the state has blocks, whether or not they were requested */
     uint64_t bytes;    /* of the requested ones, which follow the database in the order of inspect/blocks.h */
