@@ -168,7 +168,7 @@ def test_a_tier_must_be_configured():
         assert "tier-url" in error_of(node, "HF.TOPIC", "CREATE", "t", "SET", "remote.storage.enable", "true")
         assert "tier-url" in error_of(node, "HF.TIER", "ADOPT")
         node.stop()
-        code, said = node.run("--tier-url", "s3://bucket")
+        code, said = node.run("--tier-url", "bucket/prefix")
         assert code != 0 and "https://HOST/BUCKET" in said, said
 
 

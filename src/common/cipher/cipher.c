@@ -12,11 +12,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define MAGIC        "HFSEAL\0\1"
-#define MAGIC_BYTES  8u
 #define LENGTH_BYTES 4u
 #define TAG_BYTES    16
 #define NONCE_BYTES  12u
+
+static const uint8_t magic[] = {'H', 'F', 'S', 'E', 'A', 'L', 0, 1};
 
 enum { AT_VERSION = 7, AT_KEY_ID = 8, AT_CONTEXT = 16, AT_SALT = 24, AT_CRC = 56 };
 
@@ -99,9 +99,10 @@ static void hash_context(const struct key *key, const uint8_t *header, struct hf
 struct hf_sealer *hf_sealer_new(const struct hf_keys *keys, struct hf_slice context, struct hf_buf *out)
 {
     struct hf_sealer *s = hf_calloc(1, sizeof *s);
-    uint8_t header[HF_CIPHER_HEADER_BYTES] = MAGIC;
+    uint8_t header[HF_CIPHER_HEADER_BYTES];
     const struct key *key = &keys->items[0];
 
+    memcpy(header, magic, sizeof magic);
     memcpy(header + AT_KEY_ID, key->id, KEY_ID_BYTES);
     if (RAND_bytes(header + AT_SALT, AT_CRC - AT_SALT) != 1)
         hf_fatal("OpenSSL cannot generate random bytes");
@@ -176,7 +177,7 @@ static bool has_valid_crc(const uint8_t *header)
 bool hf_is_sealed(struct hf_slice beginning, char *key_id)
 {
     uint8_t header[HF_CIPHER_HEADER_BYTES];
-    bool has_magic = beginning.len >= AT_VERSION && memcmp(beginning.ptr, MAGIC, AT_VERSION) == 0;
+    bool has_magic = beginning.len >= AT_VERSION && memcmp(beginning.ptr, magic, AT_VERSION) == 0;
 
     if (key_id)
         *key_id = 0;
@@ -185,7 +186,7 @@ bool hf_is_sealed(struct hf_slice beginning, char *key_id)
     if (has_magic && key_id && has_valid_crc(beginning.ptr))
         hf_format_hex(key_id, beginning.ptr + AT_KEY_ID, KEY_ID_BYTES);
     memcpy(header, beginning.ptr, sizeof header);
-    memcpy(header, MAGIC, MAGIC_BYTES);
+    memcpy(header, magic, sizeof magic);
     return has_magic || has_valid_crc(header);
 }
 
@@ -218,7 +219,7 @@ static int take_header(struct hf_unsealer *u, char *why, size_t why_size)
         return fail(why, why_size, HF_E_INVALID, "is not encrypted");
     if (!*id)
         return fail(why, why_size, HF_E_CORRUPT, "is damaged: a byte of its encryption header has changed");
-    if (header[AT_VERSION] != MAGIC[AT_VERSION])
+    if (header[AT_VERSION] != magic[AT_VERSION])
         return fail(why, why_size, HF_E_VERSION, "is encrypted in format %u, which needs a later release",
                     header[AT_VERSION]);
     if (!u->keys)

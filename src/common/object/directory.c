@@ -273,7 +273,7 @@ static int visit_page(const struct directory *d, struct object_page *page, hf_ob
             return object_fail(call, HF_E_CANCELED, "canceled");
         /* Other programs' files are not opened: they may be unreadable, or pipes. */
         if (object_is_name(item->name, false))
-            err = read_file(d, item->name, 0, 0, NULL, &item->size, call);
+            err = read_file(d, item->name, 0, 0, &(struct hf_buf){0}, &item->size, call);
         if (err == HF_E_NOENT) /* it has just been deleted */
             err = 0;
         else if (err == 0 || err == HF_E_PERM)
