@@ -2,10 +2,11 @@
 """Encrypted backup files, and the programs that read them.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_encryption.py [part of a test's name ...]"""
 import json
+import os
 import secrets
 from pathlib import Path
 
-from harness import Cluster, at, need_crash_points, run_tests, tool
+from harness import Cluster, at, need_crash_points, run_tests, tool, wait_level
 
 VALUE = secrets.token_hex(50_000)  # several chunks after compression
 
@@ -63,6 +64,27 @@ def test_a_complete_part_is_kept():
         old.unlink()
         ok(*words)
         assert not old.exists()
+
+
+def test_every_reader_takes_the_key():
+    with Cluster(1) as c:
+        top, node = Path(c.dir), c.leader()
+        file, key, server = top / "backup", ["--key-file", new_key(top / "key")], at(node)
+        wait_level(c)
+        node.call("SET", "k", VALUE)
+        node.call("CONFIG", "SET", "topic-block-bytes", "4000")
+        node.call("HF.TOPIC", "CREATE", "t")
+        node.call("HF.PRODUCE", "t", "VALUE", VALUE)
+        assert json.loads(ok("backup", *server, "--out", file, *key, "--json"))["record_bytes"] > 0
+        node.call("DEL", "k")
+        for words in (["sql", file, "SELECT key FROM keys"], ["export", file, "--out", top / "rdb"],
+                      ["restore", file, "--dir", top / "restored"], ["import", file, *server],
+                      ["setup", "--restore", file, "--out", top / "setup", "first=127.0.0.2"]):
+            refused("use --key-file", *words)
+            ok(*words, *key)
+        assert node.call("GET", "k") == VALUE.encode()
+        copy = top / "setup/first/backup.key"
+        assert copy.read_text() == key[1].read_text() and os.stat(copy).st_mode & 0o777 == 0o600
 
 
 if __name__ == "__main__":

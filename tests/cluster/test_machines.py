@@ -192,8 +192,10 @@ def test_restore_on_other_machines_then_remove_and_add():
     with machines(A, D, E, F) as shell:
         you = Operator(shell)
         you.on(A, "until holdfast cli SET greeting hello 2>/dev/null; do sleep 0.05; done")
-        you.back_up_by_cron(A)
-        you.setup(blocks("disasters.md", "Restore on the machines")[1])
+        you.on(A, "openssl rand -hex 32 >/var/backups/key\n"
+                  "holdfast backup --key-file /var/backups/key --out /var/backups/backup.zst")
+        you.run(f"cp machines/{A}/backups/key machines/{A}/backups/backup.zst .")
+        you.setup(blocks("disasters.md", "Restore on the machines")[1].strip() + " --key-file key")
         you.wait_for_voters(D, E, F)
         assert you.run("holdfast cli GET greeting") == "hello"
         you.setup(f"holdfast setup --remove {D}")
@@ -201,8 +203,8 @@ def test_restore_on_other_machines_then_remove_and_add():
         you.setup(f"holdfast setup --add {D}")
         you.wait_for_voters(E, D, F)
         # A mistaken address does not cost another cluster its node.
-        install = pasted(you.run(f"holdfast setup --out other --restore backup.zst {E}")).splitlines()[0]
-        assert "has the data of another node" in shell.run(install)
+        install = pasted(you.run(f"holdfast setup --out other --restore backup.zst --key-file key {E}"))
+        assert "has the data of another node" in shell.run(install.splitlines()[0])
         you.wait_for_voters(E, D, F)
 
 

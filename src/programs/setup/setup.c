@@ -348,6 +348,14 @@ static int check(struct hf_setup *s, struct call *c)
         fprintf(stderr, "holdfast: --key-file needs --restore, and a regular file that can be copied\n");
         return HF_TOOL_USAGE;
     }
+    if (s->backup && (strstr(s->backup, "://") || (stat(s->backup, &st) == 0 && S_ISDIR(st.st_mode)))) {
+        fprintf(stderr, "holdfast: --restore takes a backup file, not an archive or a directory. To make one from an "
+                        "archive, run:\n"
+                        "  holdfast dev restore ARCHIVE [--at TIME]\n"
+                        "  holdfast backup --node 127.0.0.1:PORT --out backup.zst   # the port that it has printed\n"
+                        "  holdfast dev wipe\n");
+        return HF_TOOL_FAILED;
+    }
     if (!hf_backup_use_key_file(s->key_file))
         return HF_TOOL_FAILED;
     if (s->backup && hf_backup_look(s->backup, &backup, why, sizeof why) != 0) {
