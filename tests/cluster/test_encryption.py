@@ -79,7 +79,7 @@ def test_every_reader_takes_the_key():
         node.call("DEL", "k")
         for words in (["sql", file, "SELECT key FROM keys"], ["export", file, "--out", top / "rdb"],
                       ["restore", file, "--dir", top / "restored"], ["import", file, *server],
-                      ["setup", "--restore", file, "--out", top / "setup", "first=127.0.0.2"]):
+                      ["setup", "--restore", file, "--out", top / "setup", "first=192.0.2.1"]):
             refused("use --key-file", *words)
             ok(*words, *key)
         assert node.call("GET", "k") == VALUE.encode()
