@@ -132,6 +132,7 @@ def test_the_cluster_names_its_archive():
         assert "403" in errors and "wrong-secret" not in errors, errors
     with Directory() as store:
         assert "contains no archive" in store.refused("archive", "list", store.url)
+        assert "is a file" in store.refused("archive", "list", __file__)
         assert "cannot open the archive" in store.refused("archive", "list", os.path.join(store.url, "absent"))
 
 

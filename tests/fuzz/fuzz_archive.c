@@ -6,7 +6,7 @@
 #include "archive/internal.h"
 #include "base/assert.h"
 #include "base/util.h"
-#include "memory_store.h"
+#include "unit/archive/memory_store.h"
 
 #define N_ENTRIES 24
 

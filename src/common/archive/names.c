@@ -25,7 +25,7 @@ void hf_archive_format_name(const char *history, const struct hf_archive_name *n
     const uint64_t numbers[] = {name->number, name->id, name->part};
     size_t n = (size_t)snprintf(out, HF_ARCHIVE_NAME_SIZE, "%.32s/%s", history, folders[name->kind]);
 
-    for (size_t i = 0; i < n_numbers[name->kind]; i++)
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0] && i < n_numbers[name->kind]; i++)
         n += (size_t)snprintf(out + n, HF_ARCHIVE_NAME_SIZE - n, "%c" NUMBER, i == 0 ? '/' : '-', numbers[i]);
 }
 

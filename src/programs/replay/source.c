@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 #define RETRY_FIRST_MS  100
 #define RETRY_MS_MAX    5000
@@ -239,6 +240,7 @@ static int open_archive(struct hf_source *s, const struct hf_moment_options *o, 
     char history[HF_ARCHIVE_HISTORY_SIZE] = "", *path = is_url(operand) ? NULL : realpath(operand, NULL);
     struct hf_buf names = {0};
     struct hf_archive a;
+    struct stat st;
     int code;
 
     if (!is_url(operand) && !path) {
@@ -248,6 +250,10 @@ static int open_archive(struct hf_source *s, const struct hf_moment_options *o, 
     }
     s->url = hf_strdup(path ? path : operand);
     free(path);
+    if (!is_url(operand) && stat(s->url, &st) == 0 && !S_ISDIR(st.st_mode)) {
+        fprintf(stderr, "holdfast: %s is a file, but an archive is a directory or a URL\n", operand);
+        return HF_TOOL_FAILED;
+    }
     if (o->archive)
         split_history(s->url, history);
     if (*history && o->history && strncasecmp(history, o->history, strlen(o->history)) != 0) {
