@@ -26,6 +26,7 @@ import defects_rejoin  # noqa: F401
 import defects_compact  # noqa: F401
 import defects_segments  # noqa: F401
 import defects_transactions  # noqa: F401
+import defects_archive  # noqa: F401
 
 # R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went
 # unnoticed by the scripted cases and by twenty random clusters. They may do harm all the same; they need a schedule.
