@@ -77,15 +77,16 @@ static struct sim *begin(uint64_t seed, unsigned interval_ms)
 /* Without a hold, the journals would lose their present entries. */
 static void fill_journals(struct sim *s)
 {
-    story_fill(s, "filler", 100, 20);
+    story_fill(s, "filler", 70, 20);
 }
 
 START_TEST(test_a_late_put_of_a_deposed_leader_replaces_nothing)
 {
     struct sim *s = begin(11000, 30000);
     struct node *old = &s->nodes[0], *next;
+    uint64_t put_ms = hf_sim_now_ms(s) + 3000;
 
-    story_hang(s, old, "hf-archive", 60000);
+    story_hang(s, old, "hf-archive", 3000);
     story_fill(s, "old", 15, 0); /* enough for an object */
     story_isolate(s, old);
     next = story_leader(s, old, WAIT_MS);
@@ -93,9 +94,9 @@ START_TEST(test_a_late_put_of_a_deposed_leader_replaces_nothing)
     story_fill(s, "new", 30, 0);
     story_run(s, 100);
     ck_assert_uint_gt(status_of(next).progress.archived_index, applied_index(old));
+    ck_assert_uint_lt(hf_sim_now_ms(s), put_ms);
+    story_run(s, put_ms + 100 - hf_sim_now_ms(s));
     ck_assert_int_eq(hf_consensus_role(story_member(old)), HF_ROLE_LEADER);
-    story_hang(s, old, "hf-archive", 0);
-    story_run(s, 500);
     story_end(s);
 }
 END_TEST
