@@ -151,7 +151,7 @@ def data_directories_open(level):
         c.same_digest()
 
 
-def backups_are_restored(level):
+def backups_are_restored_and_imported(level):
     with Cluster(1, binary=old_server(level)) as c:
         wait_level(c)
         node, backup = c.nodes[0], os.path.join(c.dir, "backup.zst")
@@ -167,7 +167,14 @@ def backups_are_restored(level):
         wait_level(c)
         assert replies(node, checks) == expected
 
+        node.call("FLUSHALL")
+        code, _, errors = tool("import", backup, *at(node))
+        assert code == 0, errors
+        left_out = ("HF.GETV", "HF.FENCED", "DBSIZE")  # a lock, and the key of a lease
+        kept = [(words, reply) for words, reply in zip(checks, expected) if words[0] not in left_out]
+        assert replies(node, [words for words, _ in kept]) == [reply for _, reply in kept]
+
 
 if __name__ == "__main__":
     run_tests([test_old_and_new_nodes_compute_the_same_state, *for_each_release(data_directories_open, (3, 4)),
-               *for_each_release(backups_are_restored, (3, 4))])
+               *for_each_release(backups_are_restored_and_imported, (3, 4))])

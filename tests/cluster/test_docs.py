@@ -7,7 +7,8 @@ the pages name. An example is a fenced block that begins with `$ `; lines that b
 preceding redis-cli. Setup that readers need not see is in comments of the form <!-- run: COMMAND -->.
 
 Values that vary between runs (numbers, times, IDs, the leader) are not compared. A number returned by an earlier
-command, such as a token, is substituted in later commands. --rewrite updates the output in the pages for operators."""
+command, such as a token or a position, is substituted in later commands. --rewrite updates the output in the pages for
+operators."""
 import functools
 import glob
 import os
@@ -24,6 +25,7 @@ from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, Skip, run_tes
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # These only look: they are asked again until they show what the page shows.
 LOOKS = re.compile(r"holdfast (status|member list|inspect)|tail |HF\.READ ")
+POSITION = re.compile(r"\d+\.\d+ ")  # at the start of a line of holdfast log
 # A shell of its own network; it ends with all that it started.
 SHELL = ["unshare", *(["--map-root-user"] if os.geteuid() != 0 else []), "--net", "--pid", "--fork", "--kill-child",
          "--mount-proc", "bash", "--norc"]
@@ -100,7 +102,7 @@ class Page:
         self.wrong = []
 
     def command(self, text):
-        return re.sub(r"\d{4,}", lambda m: self.numbers.get(m.group(), m.group()), text)
+        return re.sub(r"\d+\.\d+|\d{4,}", lambda m: self.numbers.get(m.group(), m.group()), text)
 
     def ask(self, command, expected):
         """The answer; a look is repeated until it is the one of the page, and so is what was refused for now."""
@@ -117,6 +119,8 @@ class Page:
         for theirs, ours in zip(expected.splitlines(), answer.splitlines()):
             if theirs.startswith("(integer) ") and ours.startswith("(integer) "):
                 self.numbers.setdefault(theirs[10:], ours[10:])
+            elif POSITION.match(theirs) and POSITION.match(ours):
+                self.numbers.setdefault(theirs.split()[0], ours.split()[0])
         return answer
 
     def block(self, lines):
@@ -128,7 +132,7 @@ class Page:
                 n += 1
             end = next((i for i in range(n, len(lines)) if lines[i].startswith("$ ")), len(lines))
             command, answer, lines = "\n".join(lines[:n]), lines[n:end], lines[end:]
-            out.append(command)
+            out.append(self.command(command))
             command = re.sub(r"^redis-cli", "redis-cli --no-raw", command[2:].split("  # ")[0])
             typed = [line[2:] for line in answer if line.startswith("> ")]
             if typed:  # into one redis-cli, which shows its answers only
@@ -188,7 +192,8 @@ def test_examples_for_operators():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
     for name in "operate/install.md", "operate/operations.md", "operate/disasters.md", "operate/topics.md":
         check(name, rewrite="--rewrite" in sys.argv)
-    for name in "../README.md", "operate/monitoring.md", "operate/backups.md", "operate/upgrading.md":
+    for name in ("../README.md", "operate/monitoring.md", "operate/backups.md", "operate/upgrading.md",
+                 "operate/archive.md"):
         check(name, before=up, rewrite="--rewrite" in sys.argv)
     check("operate/security.md", before=up, is_exact=True)
     check("internals/store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
@@ -224,7 +229,9 @@ def unknown_names(text, commands):
         word = re.match(r"(?: +--[a-z-]+ [^\s-]\S*)* +([a-z][a-z-]*)", arguments)
         if word and (subcommand, word[1]) == ("bench", "topic"):
             usage = help_of(HOLDFAST, "bench", "topic")
-        if word and subcommand in ("backup", "dev", "group", "member", "topic"):
+        if word and subcommand == "archive":
+            usage += help_of(HOLDFAST, "archive", word[1]) or ""
+        if word and subcommand in ("archive", "backup", "dev", "group", "member", "topic"):
             # The help has each word at the start of a line, in a usage line, or after another one, as in "; resume N".
             if not re.search(rf"(?m)(^  |holdfast {subcommand} ){word[1]}(\s|$)|; +{word[1]} N\b", usage):
                 yield f"holdfast {subcommand} {word[1]}"
