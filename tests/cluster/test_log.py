@@ -63,6 +63,7 @@ def check_commands(c, store):
     code, out, errors = tool("log", *at(c.followers()[0]), "--command", "FlushAll, flushdb")
     assert code == 0 and out.endswith(" ann db2 FLUSHDB\n") and out.count("\n") == 1, (out, errors)
     assert "the archive covers" in store.tool("log", store.url, "--topic", "absent")[2]
+    assert "the archive covers" in store.tool("log", store.url, "--since", "2 days ago")[2]
     for wrong in (("--command", "flushal"), ("--user", "ann"), ("--from", "x"), ("--from", 9, "--to", 8)):
         assert store.tool("log", store.url, *wrong)[0] == 2, wrong
 

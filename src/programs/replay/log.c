@@ -347,22 +347,28 @@ static bool print_history(struct log *log)
     return !log->is_incomplete;
 }
 
-/* An empty result is an answer only for the time that the archive covers. */
+/* The result is an answer only for the time that the archive covers. */
 static void report_coverage(struct log *log)
 {
     const struct hf_archive_catalog *c = log->catalog;
+    const struct log_filter *f = &log->printer.filter;
+    bool is_empty = log->printer.n_lines == 0, has_range = log->shows_effects && c->n_ranges != 0;
     char first[HF_TIME_SIZE], last[HF_TIME_SIZE];
     int64_t first_ms, last_ms;
+    uint64_t first_index;
 
     if (c->n_spans == 0) {
         report(log, "the archive has no entries yet");
         return;
     }
-    first_ms = log->shows_effects && c->n_ranges != 0 ? c->ranges[0].first_ms : c->spans[0].first_ms;
+    first_ms = has_range ? c->ranges[0].first_ms : c->spans[0].first_ms;
+    first_index = has_range ? c->ranges[0].first_index + 1 : c->spans[0].first_index;
     last_ms = c->spans[c->n_spans - 1].last_ms;
-    report(log, "nothing matches; the archive covers %s to %s", hf_time_format(first_ms, first),
-           hf_time_format(c->head.complete_ms > last_ms ? c->head.complete_ms : last_ms, last));
-    if (log->printer.filter.keys.len != 0 && !log->shows_effects)
+    if (is_empty || (log->since && f->since_ms < first_ms) || (log->from && f->first_index < first_index))
+        report(log, "%sthe archive covers %s (index %" PRIu64 ") to %s", is_empty ? "nothing matches; " : "",
+               hf_time_format(first_ms, first), first_index,
+               hf_time_format(c->head.complete_ms > last_ms ? c->head.complete_ms : last_ms, last));
+    if (is_empty && f->keys.len != 0 && !log->shows_effects)
         report(log, "--effects also finds changes by expiry, by leases and by scripts that do not declare the key");
 }
 
@@ -390,7 +396,7 @@ static int run(struct log *log)
                p->n_unreadable);
         return HF_TOOL_FAILED;
     }
-    if (p->n_lines == 0 && code == HF_TOOL_OK && !log->options.is_quiet)
+    if (code == HF_TOOL_OK && !log->options.is_quiet)
         report_coverage(log);
     return code;
 }

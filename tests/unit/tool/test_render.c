@@ -259,7 +259,8 @@ START_TEST(every_op_is_rendered)
     round_trip_golden();
     render_examples();
     render_binary_payloads();
-    for (uint16_t op = 1; op < HF_OP_LIMIT; op++) {
+    for (unsigned i = 1; i < HF_OP_LIMIT; i++) {
+        uint16_t op = (uint16_t)i;
         const struct hf_command *row = hf_command_by_op(op);
 
         ck_assert_msg(!row || hf_render_knows(op), "%s has no row in render_ops.c", row ? row->name : "");
