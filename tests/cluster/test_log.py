@@ -8,6 +8,8 @@ import subprocess
 
 from archives import Directory, start_archive, wait_archived
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, at, run_tests, tool, wait_for
+from kafka_wire import batch
+from test_kafka_login import Login
 
 
 def login(node, user):
@@ -54,11 +56,15 @@ def check_commands(c, store):
                     ("SET", "other", 1), ("EXEC",), ("UNLINK", *range(40), "k", 40), ("FLUSHDB",), ("SELECT", 0),
                     ("HF.PRODUCE", "orders", "VALUE", "v")):
         ann.call(*command)
+    kafka = Login(c.followers()[1], "PLAIN", False).enter("bob", "secret")
+    kafka.produce("orders", 0, batch([(b"id", b"w")], timestamp=5))
     wait_archived(c)
     assert lines(store, "--key", "k") == [
         'ann db2 SET k "\\x1b[2J\\n' + "v" * 95 + '"...(205 bytes)', "ann db2 DEL k  # via MULTI",
         f"ann db2 UNLINK {' '.join(map(str, range(31)))} ...(9 more) k ...(1 more)", "ann db2 FLUSHDB"]
-    assert lines(store, "--topic", "ord*") == ["ann db0 HF.PRODUCE orders VALUE v"]
+    assert lines(store, "--topic", "ord*") == [
+        "ann db0 HF.PRODUCE orders VALUE v",
+        "bob db0 HF.PRODUCE orders PARTITION 0 TIMESTAMP 5 KEY id VALUE w  # via Kafka"]
     assert [o["command"] for o in objects(store, "--command", "exec")] == [["DEL", "k"], ["SET", "other", "1"]]
     code, out, errors = tool("log", *at(c.followers()[0]), "--command", "FlushAll, flushdb")
     assert code == 0 and out.endswith(" ann db2 FLUSHDB\n") and out.count("\n") == 1, (out, errors)
@@ -130,7 +136,7 @@ def check_incomplete_output(store):
 
 
 def test_the_history_is_printed_and_filtered():
-    with Directory() as store, Cluster(3) as c:
+    with Directory() as store, Cluster(3).with_kafka() as c:
         start_archive(c, store)
         for user in ("ann", "bob"):
             c.leader().call("ACL", "SETUSER", user, "on", ">secret", "~*", "&*", "+@all")

@@ -39,6 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     HF_ASSERT(peeked.count == r.header.count);
     from = hf_senders_reader(payload);
     hf_buf_put(&senders.runs, from.in.p, hf_reader_left(&from.in));
+    senders.is_complete = from.is_complete;
     hf_entry_begin(&w);
     while (hf_entry_next(&r, &op, &command)) {
         HF_ASSERT(hf_entry_add(&w, op, command));

@@ -11,6 +11,7 @@
 #define ENTRY_VERSION 1
 #define FLAG_OFFSET   1u
 #define FLAG_SENDERS  2u
+#define FLAG_COMPLETE 4u /* senders.h */
 #define OFFSET_BYTES  8u
 
 /* Offsets inside the header, patched in place by hf_entry_finish. */
@@ -181,7 +182,7 @@ int hf_entry_peek(struct hf_entry_header *h, struct hf_slice payload)
         return HF_E_VERSION;
     if (payload.len < least)
         return HF_E_CORRUPT;
-    if ((payload.ptr[AT_FLAGS] & ~(FLAG_OFFSET | FLAG_SENDERS)) != 0)
+    if ((payload.ptr[AT_FLAGS] & ~(FLAG_OFFSET | FLAG_SENDERS | FLAG_COMPLETE)) != 0)
         return HF_E_VERSION;
     h->has_offset = payload.ptr[AT_FLAGS] & FLAG_OFFSET;
     h->offset_ms = 0;
@@ -260,6 +261,7 @@ bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *pay
 
 void hf_senders_add(struct hf_senders *s, uint32_t position, struct hf_slice user)
 {
+    s->is_complete = (position == 0 || s->is_complete) && user.ptr != NULL;
     if (user.len == s->name_len &&
         (user.len == 0 || memcmp(s->runs.data + s->runs.len - user.len, user.ptr, user.len) == 0))
         return;
@@ -272,6 +274,9 @@ void hf_senders_add(struct hf_senders *s, uint32_t position, struct hf_slice use
 
 void hf_senders_finish(struct hf_senders *s, struct hf_entry_writer *w)
 {
+    if (s->is_complete)
+        w->buf.data[AT_FLAGS] |= FLAG_COMPLETE;
+    s->is_complete = false;
     if (s->runs.len == 0)
         return;
     hf_buf_put(&w->buf, s->runs.data, s->runs.len);
@@ -286,7 +291,7 @@ struct hf_senders_reader hf_senders_reader(struct hf_slice payload)
     struct hf_slice commands, senders = {0};
 
     (void)split_body(payload, &commands, &senders);
-    return (struct hf_senders_reader){.in = hf_reader(senders)};
+    return (struct hf_senders_reader){.in = hf_reader(senders), .is_complete = payload.ptr[AT_FLAGS] & FLAG_COMPLETE};
 }
 
 struct hf_slice hf_senders_at(struct hf_senders_reader *r, uint32_t position)
@@ -295,5 +300,5 @@ struct hf_slice hf_senders_at(struct hf_senders_reader *r, uint32_t position)
         (void)hf_read_u16(&r->in);
         r->user = hf_read_bytes(&r->in, hf_read_u8(&r->in));
     }
-    return r->user;
+    return r->user.len != 0 ? r->user : hf_slice(r->is_complete ? "" : NULL, 0);
 }

@@ -4,8 +4,8 @@
  * and the state thread. The payload of a COMMAND entry is, in little-endian order:
  *
  *   u8  version (1)          an unknown version stops the node before anything is applied
- *   u8  flags                bit 0: the offset of the wall clock follows the commands (HF_LEVEL_CLOCK); bit 1: the
- *                            senders do (HF_LEVEL_ARCHIVE); any other bit is an unknown feature and stops the node
+ *   u8  flags                bit 0: the offset of the wall clock follows the commands (HF_LEVEL_CLOCK); bits 1 and 2:
+ *                            senders.h (HF_LEVEL_ARCHIVE); any other bit is an unknown feature and stops the node
  *   u16 command count        0..65535; 0 = a tick, which only advances log time
  *   u64 nonce                chosen by the proposer; identifies the proposal together with (index, term)
  *   i64 stamp_ms             the leader's log clock when it closed the entry

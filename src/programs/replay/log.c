@@ -368,7 +368,7 @@ static void report_coverage(struct log *log)
         report(log, "%sthe archive covers %s (index %" PRIu64 ") to %s", is_empty ? "nothing matches; " : "",
                hf_time_format(first_ms, first), first_index,
                hf_time_format(c->head.complete_ms > last_ms ? c->head.complete_ms : last_ms, last));
-    if (is_empty && f->keys.len != 0 && !log->shows_effects)
+    if (!log->printer.has_named_key && f->commands.len == 0 && f->keys.len != 0 && !log->shows_effects)
         report(log, "--effects also finds changes by expiry, by leases and by scripts that do not declare the key");
 }
 

@@ -26,7 +26,8 @@ struct log_printer {
     bool is_json, is_full;
     FILE *to;
     uint64_t n_lines, n_unreadable;
-    int write_error; /* an errno; nothing more is printed after it */
+    bool has_named_key; /* some line is not one for all keys */
+    int write_error;    /* an errno; nothing more is printed after it */
     void (*before_line)(void *data);
     void *data;
     /* private */

@@ -37,7 +37,7 @@ bool log_matches(const struct hf_buf *patterns, struct hf_slice text)
 
 struct hf_slice log_user(struct hf_slice sender, unsigned flags)
 {
-    return sender.len != 0 || (flags & HF_RENDER_BY_NODE) ? sender : hf_slice_str("default");
+    return sender.len != 0 || sender.ptr == NULL || (flags & HF_RENDER_BY_NODE) ? sender : hf_slice_str("default");
 }
 
 bool log_selects_place(const struct log_filter *f, const struct log_place *place)
@@ -188,6 +188,7 @@ static void print_command(void *data, const struct hf_rendered *c)
         p->n_unreadable++;
     else if (((c->flags & HF_RENDER_INTERNAL) && !f->shows_all) || !selects_keys(f, c) || !selects_command(p, c))
         return;
+    p->has_named_key = p->has_named_key || !(c->flags & HF_RENDER_ALL_KEYS);
     log_begin_line(p, &v->place, c->database);
     if (p->is_json) {
         put_json(&p->line, c);

@@ -349,7 +349,7 @@ bool hf_dispatch_is_barred(struct hf_dispatcher *d);
 /* An HF_CMD_RIGHTS command has been proposed; it has ended. */
 void hf_dispatch_begin_change(struct hf_dispatcher *d);
 void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
-/* Returns the name that the log records as the sender of a write: none for `default`, or without an archive. */
+/* Returns the sender of a write, for hf_senders_add. Without an archive it is unknown. */
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);

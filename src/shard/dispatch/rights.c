@@ -141,16 +141,15 @@ static bool has_archive(const struct hf_state *state)
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req)
 {
     struct hf_dispatcher *d = req->lane->d;
-    uint64_t index;
+    uint64_t index = hf_state_applied_index(d->state);
 
-    if (req->user == NULL || hf_rights_is_default(req->user))
-        return hf_slice(NULL, 0);
-    index = hf_state_applied_index(d->state);
     if (d->rights.settings_index != index) {
         d->rights.settings_index = index;
         d->rights.has_archive = has_archive(d->state);
     }
-    return d->rights.has_archive ? hf_rights_name(req->user) : hf_slice(NULL, 0);
+    if (!d->rights.has_archive)
+        return hf_slice(NULL, 0);
+    return req->user && !hf_rights_is_default(req->user) ? hf_rights_name(req->user) : hf_slice_str("");
 }
 
 /* ---- on the way to the leader ---------------------------------------------------------------------- */

@@ -162,7 +162,7 @@ START_TEST(unknown_version_or_flags_are_told_from_damage)
     ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_VERSION);
     ck_assert_int_eq(hf_entry_peek(&h, hf_slice(e->data, 1)), HF_E_VERSION);
     e->data[0] = 1;
-    e->data[1] = 4;
+    e->data[1] = 8;
     seal(e->data, e->len);
     ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_VERSION);
     hf_log_entry_unref(e);
@@ -197,6 +197,7 @@ START_TEST(senders_are_stored_as_runs_beside_the_commands)
     for (uint32_t i = 0; i < n; i++) {
         ck_assert(hf_entry_next(&r, &op, &payload) && op == i && hf_slice_is(payload, "payload"));
         ck_assert(hf_slice_is(hf_senders_at(&from, i), users[i]));
+        ck_assert_ptr_nonnull(hf_senders_at(&from, i).ptr);
     }
     ck_assert(!hf_entry_next(&r, &op, &payload));
 
@@ -205,14 +206,18 @@ START_TEST(senders_are_stored_as_runs_beside_the_commands)
     ck_assert_int_eq(hf_entry_decode(&r, hf_slice(e->data, e->len)), HF_E_CORRUPT);
     hf_log_entry_unref(e);
 
-    /* Without a named sender the entry is that of earlier releases. */
+    /* With an unknown sender and no named one, the entry is that of earlier releases. */
     hf_entry_begin(&w);
-    ck_assert(hf_entry_add(&w, 1, hf_slice_str("x")));
-    hf_senders_add(&senders, 0, hf_slice_str(""));
+    for (uint32_t i = 0; i < 2; i++) {
+        ck_assert(hf_entry_add(&w, 1, hf_slice(NULL, 0)));
+        hf_senders_add(&senders, i, hf_slice(i == (uint32_t)_i ? "" : NULL, 0));
+    }
     hf_senders_finish(&senders, &w);
     e = hf_entry_finish(&w, 1, 2, 3);
     ck_assert_uint_eq(e->data[1], 0);
-    ck_assert_uint_eq(e->len, HF_ENTRY_HEADER_BYTES + HF_ENTRY_COMMAND_HEADER_BYTES + 1 + HF_ENTRY_TRAILER_BYTES);
+    ck_assert_uint_eq(e->len, HF_ENTRY_HEADER_BYTES + 2 * HF_ENTRY_COMMAND_HEADER_BYTES + HF_ENTRY_TRAILER_BYTES);
+    from = hf_senders_reader(hf_slice(e->data, e->len));
+    ck_assert_ptr_null(hf_senders_at(&from, 0).ptr);
     hf_log_entry_unref(e);
     hf_entry_writer_free(&w);
 }
