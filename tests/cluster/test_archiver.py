@@ -36,7 +36,7 @@ def test_config_set_refuses_an_archive_that_cannot_work():
         node = c.leader()
         wait_level(c)
         for url, reason in [("relative/path", "absolute"), (f"{store.scratch}/absent", "absent"), (__file__, __file__),
-                            ("s3://absent-bucket/x", "absent-bucket")]:
+                            ("s3://absent-bucket/x", "absent-bucket"), (f"{node.dir}/journal", "outside the data")]:
             error = refusal(node, "CONFIG", "SET", "maxclients", 77, "archive", url)
             assert error.startswith("ERR CONFIG SET failed") and reason in error, error
         store.proxy.ignores_conditions = True

@@ -24,6 +24,35 @@ struct check {
     int rc;
 };
 
+static void ignore_name(void *data, const char *name)
+{
+    (void)data, (void)name;
+}
+
+static bool is_data_directory(struct hf_fs *fs, const char *path, int length)
+{
+    char *journal = hf_asprintf("%.*s/journal", length, path), *identity = hf_asprintf("%.*s/identity", length, path);
+    struct hf_file *file;
+    bool is_one = fs->list(fs, journal, ignore_name, NULL) == 0 && fs->open(fs, identity, HF_FS_READ, &file) == 0;
+
+    if (is_one)
+        fs->close(fs, file);
+    hf_free(journal);
+    hf_free(identity);
+    return is_one;
+}
+
+/* Such an archive would be lost with the data, and a repair or a restore would move it. */
+static bool is_in_data_directory(const struct target *t)
+{
+    const char *path = t->url + (strncmp(t->url, "file://", 7) == 0 ? 7 : 0);
+
+    for (int n = *path == '/' ? (int)strlen(path) : 0; n > 0; n--)
+        if ((path[n] == '/' || path[n] == 0) && is_data_directory(t->fs, path, n))
+            return true;
+    return false;
+}
+
 static int check_store(struct check *c)
 {
     struct hf_archive_head head;
@@ -31,6 +60,10 @@ static int check_store(struct check *c)
 
     if (rc != 0)
         return rc;
+    if (c->cb && is_in_data_directory(c->target)) {
+        snprintf(c->call.why, sizeof c->call.why, "the archive must be outside the data directories of the nodes");
+        return HF_E_INVALID;
+    }
     rc = hf_archive_head_get(&c->target->archive, &head, &c->call);
     if (!c->cb && (rc == HF_E_NOENT || (rc == 0 && head.complete_ms < c->head_ms_min))) {
         snprintf(c->call.why, sizeof c->call.why, "%s",

@@ -208,6 +208,8 @@ static void publish(struct upload *u)
     if (u->before_gap.sequence != 0)
         publish_gap(u);
     if (!u->has_bases) {
+        HF_LOG_INFO("archive", "this node writes the archive", "archive=\"%s\" history=%s index=%" PRIu64,
+                    u->target->url, u->target->archive.history, p->archived_index);
         u->has_bases = true;
         archiver_bases_begin(a->bases, u->target);
     } else if (is_new_run) {
