@@ -212,7 +212,7 @@ def test_resume_and_failover():
         command = saved, "--keys", "--topic", "t", "--existing", "fail"
 
         process = start(c, *command)
-        wait_for("the position", lambda: conn.call("KEYS", "holdfast:import:at:*"), every=0.001)
+        wait_for("the first keys", lambda: conn.call("DBSIZE") > 2000, every=0.001)
         process.kill()
         process.communicate()
         assert conn.call("DBSIZE") < n

@@ -54,6 +54,7 @@ struct request {
     enum source_kind kind;
     const char *existing;
     bool keeps;
+    uint64_t index; /* of the moment, or 0 */
 };
 
 static bool take_pattern(const struct hf_option *option, char *value) // NOLINT(readability-non-const-parameter)
@@ -135,7 +136,7 @@ static bool run_pass(struct import *im, const struct import_source *source, enum
     return source->store ? import_state(im, source) : import_rdb(im, source);
 }
 
-/* Returns false if something exists. */
+/* Returns false if something exists. The saved position exempts a resumed import from this check. */
 static bool check_absence(struct import *im, const struct import_source *source)
 {
     bool is_ok = run_pass(im, source, IMPORT_CHECKING);
@@ -146,7 +147,8 @@ static bool check_absence(struct import *im, const struct import_source *source)
     im->position = (struct import_position){0};
     if (n != 0)
         fprintf(stderr, "holdfast: nothing was imported; use --existing keep or --existing replace\n");
-    return is_ok && n == 0;
+    im->pass = IMPORT_WRITING;
+    return is_ok && n == 0 && import_save_position(im, true);
 }
 
 static int load(struct import *im, const struct import_source *source)
@@ -169,7 +171,7 @@ static int load(struct import *im, const struct import_source *source)
     return im->exit;
 }
 
-static int open_moment(struct hf_tool *tool, const struct request *r, struct import_source *source)
+static int open_moment(struct hf_tool *tool, struct request *r, struct import_source *source)
 {
     struct hf_source archive;
     struct hf_moment moment;
@@ -177,13 +179,15 @@ static int open_moment(struct hf_tool *tool, const struct request *r, struct imp
 
     if (code == HF_TOOL_OK)
         code = hf_moment_resolve(&archive, &r->from, &moment);
+    if (code == HF_TOOL_OK)
+        r->index = moment.index;
     if (code == HF_TOOL_OK && !import_open_moment(source, &moment, &r->replay))
         code = HF_TOOL_FAILED;
     hf_source_close(&archive);
     return code;
 }
 
-static int open_source(struct hf_tool *tool, const struct request *r, struct import_source *source)
+static int open_source(struct hf_tool *tool, struct request *r, struct import_source *source)
 {
     if (r->kind == SOURCE_RDB)
         return import_open_rdb(source, r->from.archive) ? HF_TOOL_OK : HF_TOOL_FAILED;
@@ -201,7 +205,7 @@ static int open_source(struct hf_tool *tool, const struct request *r, struct imp
     return HF_TOOL_OK;
 }
 
-static int run(struct hf_tool *tool, const struct request *r)
+static int run(struct hf_tool *tool, struct request *r)
 {
     struct import im = {.tool = tool, .plan = &r->plan, .refused = UINT64_MAX};
     struct import_source source = {0};
@@ -210,6 +214,8 @@ static int run(struct hf_tool *tool, const struct request *r)
     hf_tool_catch_signals();
     if (code == HF_TOOL_OK)
         code = tool->link || hf_tool_connect_any(tool) ? load(&im, &source) : HF_TOOL_NO_SERVER;
+    if (im.exit != HF_TOOL_OK && r->index != 0 && !r->from.index && !r->from.before)
+        fprintf(stderr, "holdfast: to resume at the same moment, select it with --index %" PRIu64 "\n", r->index);
     import_close(&source, im.exit != HF_TOOL_OK || code == HF_TOOL_NO_SERVER);
     hf_buf_free(&im.out);
     hf_buf_free(&im.starts);

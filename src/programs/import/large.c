@@ -224,16 +224,24 @@ bool import_large(struct import *im, const struct import_key *key)
 {
     const struct hf_rdb_record *record = &key->record;
     struct large l = {.is_interrupted = true};
+    bool may_have_named = false;
 
     if (im->word_max == 0 && !ask_word_max(im))
         return false;
     for (unsigned i = 0; i < ATTEMPTS_MAX && l.is_interrupted && im->exit == HF_TOOL_OK; i++) {
         l = (struct large){.im = im, .kind = record->kind, .is_taken = is_taken(im, record->key)};
         choose_name(&l);
-        if (!l.is_taken && !(build(&l, key) && is_complete(&l) && give_name(&l, record))) {
-            import_discard(im);
-            freeReplyObject(import_call(im, WORDS(W("UNLINK"), W(l.name))));
+        if (l.is_taken) {
+            l.is_taken = !may_have_named; /* otherwise the previous attempt has most likely succeeded */
+            break;
         }
+        if (build(&l, key) && is_complete(&l)) {
+            if (give_name(&l, record))
+                break;
+            may_have_named = l.is_interrupted;
+        }
+        import_discard(im);
+        freeReplyObject(import_call(im, WORDS(W("UNLINK"), W(l.name))));
     }
     if (l.is_interrupted && im->exit != HF_TOOL_OK)
         return false;

@@ -177,21 +177,27 @@ static bool copy_records(struct copy *c)
 
 /* ---- the offsets of groups ------------------------------------------------------------------------------- */
 
-/* The topic is new, so a group has an offset in it only if one of its members has committed during the import. */
-static void copy_offset(struct copy *c, struct hf_slice group, const redisReply *offset)
+/* The name has the arguments of HF.GROUP COMMIT, for an operator whose group had members. An offset that exists was
+ * committed during the import. */
+static void copy_offset(struct copy *c, struct hf_slice group, const redisReply *row)
 {
     struct import *im = c->im;
-    uint64_t partition = hf_tool_uint(offset, "partition");
+    uint64_t partition = hf_tool_uint(row, "partition"), offset = hf_tool_uint(row, "offset");
     struct hf_buf name = {0};
-    redisReply *reply;
 
     hf_buf_put(&name, group.ptr, group.len);
-    hf_buf_printf(&name, " %.*s %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition);
+    hf_buf_printf(&name, " %.*s %" PRIu64 " %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition, offset);
     if (import_decide(im, IMPORT_OFFSETS, hf_buf_slice(&name), false)) {
-        reply = import_call(im, WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition),
-                                      NUMBER(hf_tool_uint(offset, "offset")), W("METADATA"),
-                                      import_text(hf_tool_field(offset, "metadata"))));
-        (void)import_settle(im, IMPORT_OFFSETS, hf_buf_slice(&name), reply);
+        redisReply *reply =
+            import_call(im, WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition), NUMBER(offset),
+                                  W("IFEQ"), W("-1"), W("METADATA"), import_text(hf_tool_field(row, "metadata"))));
+
+        if (reply && import_is_error(reply, "FENCED")) {
+            im->counts[IMPORT_KEPT]++;
+            freeReplyObject(reply);
+        } else {
+            (void)import_settle(im, IMPORT_OFFSETS, hf_buf_slice(&name), reply);
+        }
     }
     hf_buf_free(&name);
 }
@@ -346,6 +352,7 @@ static void copy_topic(struct copy *c, bool was_interrupted)
 bool import_topics(struct import *im, const struct import_source *s)
 {
     struct import_position *at = &im->position;
+    struct hf_reader patterns = hf_reader(hf_buf_slice(&im->plan->topic_patterns));
     redisReply *names, *groups;
     struct copy c = {.im = im, .source = s};
     bool was_interrupted = im->is_resumed, has_match = at->cursor != 0;
@@ -364,9 +371,7 @@ bool import_topics(struct import *im, const struct import_source *s)
         has_match = true;
     }
     if (!has_match && im->exit == HF_TOOL_OK)
-        import_fail(im, IMPORT_TOPICS,
-                    hf_read_slice((struct hf_reader[]){hf_reader(hf_buf_slice(&im->plan->topic_patterns))}),
-                    "the source has no such topic");
+        import_fail(im, IMPORT_TOPICS, hf_read_slice(&patterns), "the source has no such topic");
     hf_buf_free(&c.batches);
     hf_buf_free(&c.piece);
     freeReplyObject(names);
