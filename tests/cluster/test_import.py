@@ -3,11 +3,13 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_import.py [part of a test's name ...]"""
 import json
 import os
+import signal
 import subprocess
 
 from archives import Directory, moment, start_archive
 from commands_dump import content, stream
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, run_tests, tool, wait_for, wait_level
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool, wait_for,
+                     wait_level)
 
 LATER = 4000000000000
 LIBRARY = "#!lua name=shop\nredis.register_function('price', function() return 7 end)"
@@ -55,7 +57,8 @@ def fill(conn):
     for name, size in ("stream", 1), ("stream-large", 200000):
         pipe(conn, [*(("XADD", name, f"{i}-1", "field", "x" * size) for i in range(1, 9)),
                     ("XGROUP", "CREATE", name, "g", 0),
-                    ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 3, "STREAMS", name, ">"), ("XDEL", name, "2-1", "8-1")])
+                    ("XREADGROUP", "GROUP", "g", "ann", "COUNT", 3, "STREAMS", name, ">"),
+                    ("XDEL", name, "2-1", "8-1")])
     pipe(conn, [("SELECT", 3), ("SET", "string", "three"), ("SELECT", 0)])
 
 
@@ -75,6 +78,12 @@ def check_policies(node, conn, saved):
     assert run(node, *chosen)[0] == {"imported": 1, "kept": 2}
     assert conn.call("GET", "string") == b"later" and conn.call("LLEN", "list-large") == 8301
     assert run(node, *chosen, "--existing", "REPLACE")[0] == {"imported": 3}
+    conn.call("DEL", "set")
+    token = conn.call("HF.LOCK", "set", 600000)
+    for options in ["--dry-run"], []:
+        _, err = run(node, saved, "--match", "set", "--existing", "replace", *options, code=1)
+        assert "a lock" in err.split('"set"')[1], err
+    assert conn.call("HF.UNLOCK", "set", token) == 1 and run(node, saved, "--match", "set")[0] == {"imported": 1}
     for wrong in ["--existing", "merge"], ["--keep", "--existing", "fail"], ["--topic-prefix", "x"], ["--index", 1]:
         run(node, saved, *wrong, code=2)
 
@@ -180,58 +189,41 @@ def test_flushall_is_undone():
         assert sorted(os.listdir(store.scratch)) == ["archive", "files"]
 
 
-def start(c, *args):
-    servers = ",".join(at(node)[1] for node in c.followers())
-    return subprocess.Popen([HOLDFAST, "import", *args, "--server", servers, "--json", "--quiet"], env=CLEAN, text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-
-
-def finish(process):
-    out, err = process.communicate(timeout=PATIENCE * 4)
-    assert process.returncode == 0, (out, err)
-    return json.loads(out), err
-
-
-def has_records(conn):
-    try:
-        return conn.call("HF.TOPIC", "OFFSETS", "t")[0][7] > 0
-    except ReplyError:
-        return False
-
-
 def test_resume_and_failover():
-    n = 12000
+    need_crash_points()
+    n = 3500
     with Cluster(3) as c:
         wait_level(c)
-        conn = c.followers()[0].conn()
-        pipe(conn, [("MSET", *(word for i in range(k, k + 1000) for word in (i, i))) for k in range(0, n, 1000)])
-        pipe(conn, [("HF.PRODUCE", "t", "VALUE", "v" * 600000)] * 20)
-        original = offsets(conn, "t")
+        leader, node = c.leader(), c.followers()[0]
+        conn = node.conn()
+        conn.call("MSET", *(word for i in range(n) for word in (i, i)))
+        pipe(conn, [("HF.PRODUCE", "t", "VALUE", "v" * 600000)] * 3)
+        original = conn.call("HF.FETCH", "t", 0, "FIRST")
         saved = back_up(c)
         pipe(conn, [("FLUSHALL",), ("HF.TOPIC", "DELETE", "t")])
-        command = saved, "--keys", "--topic", "t", "--existing", "fail"
+        command = "import", saved, "--keys", "--topic", "t", "--existing", "fail", "--json", "--quiet"
 
-        process = start(c, *command)
-        wait_for("the first keys", lambda: conn.call("DBSIZE") > 2000, every=0.001)
-        process.kill()
-        process.communicate()
-        assert conn.call("DBSIZE") < n
+        assert tool(*command, *at(node), env={"HOLDFAST_CRASH_AT": "import-keys:2"})[0] == -signal.SIGKILL
+        assert 1000 < conn.call("DBSIZE") < n
 
-        process = start(c, *command)
-        assert "resuming an interrupted import" in process.stderr.readline()
-        leader = c.leader()
+        process = subprocess.Popen(
+            [HOLDFAST, *command, *at(leader), *at(node)], text=True, stderr=subprocess.PIPE,
+            env={**CLEAN, "HOLDFAST_PAUSE_AT": "import-keys", "HOLDFAST_CRASH_AT": "import-records"})
+        assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
         leader.kill()
-        wait_for("the first records", lambda: has_records(conn), every=0.001)
-        process.kill()
-        process.communicate()
+        process.send_signal(signal.SIGCONT)
+        err = process.communicate(timeout=PATIENCE * 4)[1]
+        assert process.returncode == -signal.SIGKILL and "resuming an" in err and "trying again" in err, err
+        conn = node.conn()
         try:
             assert not conn.call("HF.PRODUCE", "t", "VALUE", "too early")
         except ReplyError as error:
             assert "max.message.bytes" in str(error)
+        assert "left it incomplete" in run(node, saved, "--topic", "t", code=1)[1]
 
-        counts, _ = finish(start(c, *command))
-        assert counts["imported"] + counts["kept"] == n == conn.call("DBSIZE") and counts["topics"] == 1, counts
-        assert offsets(conn, "t") == original
+        counts, _ = run(node, *command[1:])
+        assert counts["imported"] + counts.get("kept", 0) == n == conn.call("DBSIZE") and counts["topics"] == 1, counts
+        assert conn.call("HF.FETCH", "t", 0, "FIRST") == original
         assert [name for name in os.listdir(c.dir) if name.startswith("saved")] == ["saved"]
 
 

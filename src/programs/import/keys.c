@@ -45,7 +45,7 @@ static bool take_type(void *data, size_t i, redisReply *reply)
 
     if (import_is_error(reply, NULL))
         import_fail(b->im, IMPORT_KEYS, b->keys[i], reply->str);
-    else if (b->im->plan->existing == IMPORT_REPLACE && hf_slice_is(import_text(reply), "lock"))
+    else if (b->im->plan->existing == IMPORT_REPLACE && hf_slice_is(import_text(reply), "hf-lock"))
         import_fail(b->im, IMPORT_KEYS, b->keys[i], "a lock has this name");
     else
         (void)import_decide(b->im, IMPORT_KEYS, b->keys[i], !hf_slice_is(import_text(reply), "none"));

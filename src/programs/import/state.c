@@ -3,6 +3,7 @@
 #include "import/internal.h"
 
 #include "base/assert.h"
+#include "base/crashpoint.h"
 #include "command/args.h"
 #include "dump/dump.h"
 #include "resp/resp.h"
@@ -118,6 +119,8 @@ static bool take_page(struct import *im, struct hf_store *store, uint64_t *n_vis
     hf_store_rest(store);
     if (!is_ok || !is_sound(im, store) || !import_flush_keys(im))
         return false;
+    if (im->pass == IMPORT_WRITING)
+        hf_crash_point("import-keys");
     *n_visited += page.n_visited;
     at->stage += next == 0;
     at->cursor = next;

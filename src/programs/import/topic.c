@@ -4,6 +4,7 @@
  * import can append, so the end of each partition is the position from which it resumes. See internal.h. */
 #include "import/internal.h"
 
+#include "base/crashpoint.h"
 #include "batch/batch.h"
 #include "topic/topic.h"
 
@@ -53,6 +54,7 @@ static bool send_batches(struct copy *c)
                                                    NUMBER(c->end), hf_buf_slice(&c->batches))),
                           "FENCED");
 
+    hf_crash_point("import-records");
     if (is_ok)
         c->im->counts[IMPORT_RECORDS] += c->n_records;
     c->end = c->next_end;
