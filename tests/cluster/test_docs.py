@@ -87,8 +87,9 @@ def shape(text):
 
 
 def is_same(answer, expected, is_exact):
-    """is_exact: only long numbers differ."""
+    """is_exact: only long numbers differ, and the positions and times of `holdfast log`."""
     if is_exact:
+        answer, expected = (re.sub(r"^[\d.]+ \d{4}-\S+Z ", "PLACE ", text, flags=re.M) for text in (answer, expected))
         return re.fullmatch(re.sub(r"\d{4,}", r"\\d+", re.escape(expected)), answer) is not None
     return shape(answer) == shape(expected)
 
