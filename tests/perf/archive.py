@@ -35,7 +35,7 @@ def write(node, *options):
                              "__data__", patience=PATIENCE)
     assert code == 0, out + errors
     result = json.loads(out.splitlines()[-1])
-    return result["requests"], result["per_s"]
+    return result["ok"], result["per_s"]
 
 
 def wait_restorable(node):
