@@ -4,7 +4,7 @@
   HOLDFASTD=build/holdfastd [MINIO=path] tests/perf/archive.py [--s3] [--encrypt] [cost] [replay]
 
 cost    the SET rate with and without an archive, in alternating turns on one cluster. The processor time includes the
-        last upload of a turn; bases are taken between the turns
+        last upload and commit of a turn; bases are taken between the turns
 replay  the time of `holdfast restore` against the time that the writes took at full load, and the peak memory of the
         leader and of the tool, for a log of --requests writes and for one of ten times that length
 
@@ -40,8 +40,15 @@ def write(node, *options):
 
 def wait_restorable(node):
     index = moment(node)[0]
-    wait_for("the archive", lambda: status(node)["newest-index"] >= index, PATIENCE)
+    wait_for("the upload", lambda: node.call("HF.ARCHIVE", "SYNC"), PATIENCE)
+    wait_for("a base", lambda: status(node)["newest-index"] >= index, PATIENCE)
     return index
+
+
+def settle(c, is_archiving):
+    """Both kinds of turn begin and end with nothing left to write."""
+    index = wait_restorable(c.leader()) if is_archiving else moment(c.leader())[0]
+    wait_for("the commits", lambda: all(n.counter("state_durable_index") >= index for n in c.nodes), PATIENCE, 0.2)
 
 
 def busy_seconds(nodes, name=""):
@@ -57,12 +64,10 @@ def turn(c, url, load, seconds):
     """Returns the rate, the nodes' microseconds of processor time for a SET, and those of the archive's threads."""
     leader = c.leader()
     leader.call("CONFIG", "SET", "archive", url)
-    if url:
-        wait_restorable(leader)
+    settle(c, bool(url))
     before = busy_seconds(c.nodes), busy_seconds(c.nodes, "hf-archive")
     n, rate = write(leader, *load, "--time", seconds)
-    if url:
-        wait_restorable(leader)
+    settle(c, bool(url))
     after = busy_seconds(c.nodes), busy_seconds(c.nodes, "hf-archive")
     return rate, *((end - begin) * 1e6 / n for begin, end in zip(before, after))
 
