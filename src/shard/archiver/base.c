@@ -406,7 +406,7 @@ static void on_manifest_written(struct hf_job *job)
     show_newest(progress, &b->base);
     if (progress->n_bases++ == 0) {
         progress->oldest_index = b->base.index;
-        progress->oldest_ms = b->base.time_ms;
+        progress->oldest_ms = b->base.time_ms < progress->archived_ms ? b->base.time_ms : progress->archived_ms;
     }
     hf_counter_add(b->completed, 1);
     hf_counter_add(b->stored_bytes, b->base.stored_bytes);
