@@ -91,7 +91,7 @@ def random_indexes_restore_after_faults(store):
     with contextlib.closing(Relays(c)) as relays:
         c.peers = relays.peers
         with c:
-            history = start_archive(c, store)
+            history, first = start_archive(c, store), moment(c.leader())[0]
             with MixedLoad(c) as load:
                 faults = Faults(c, relays, load)
                 kinds = [faults.kill_leader, faults.isolate_leader, faults.pause_leader, faults.kill_all]
@@ -112,9 +112,10 @@ def random_indexes_restore_after_faults(store):
             assert status(c.leader())["gap-last-index"] == 0
     catalog = store.histories()[history]
     (restorable,), gaps = catalog["ranges"], catalog["gaps"]
-    assert not gaps and restorable["first_index"] <= min(load.digests) and restorable["last_index"] >= last, catalog
+    assert not gaps and restorable["first_index"] <= first and restorable["last_index"] >= last, (first, last, catalog)
     store.run("archive", "verify", store.url)
-    assert_restores(store, load.digests, [last, *rng.sample(sorted(load.digests), RESTORES - 1)])
+    indexes = sorted(i for i in load.digests if first <= i < last)  # a node that has restarted reports earlier ones
+    assert_restores(store, load.digests, [last, *rng.sample(indexes, RESTORES - 1)])
 
 
 def kill_at_each_step_of_uploads_and_pruning(store):
