@@ -73,8 +73,9 @@ LAYERS = {
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
         "archiver": "apply archive cipher command consensus dispatch entry integrity object propose snapshot",
+        "evictor": "apply broker command consensus dispatch entry store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver",
+                   "store broker compactor records tier archiver evictor",
     },
     "front": {
         "local": "script coord dump group stream topic transaction types command store resp entry",

@@ -89,6 +89,8 @@ enum hf_level {
     HF_LEVEL_CHECKSUMS = 5,    /* the state database is rewritten with page checksums */
     HF_LEVEL_TOPICS = 5,       /* topics, consumer groups, producers and their transactions */
     HF_LEVEL_ARCHIVE = 5,      /* the settings of the archive; entries record the users who sent their commands */
+    HF_LEVEL_MOVING = 5,       /* following a Redis server; the dump formats and ACL rules of Valkey */
+    HF_LEVEL_EVICTION = 5,     /* maxmemory and its policies */
     HF_LEVEL_MAX = 5           /* what this release supports */
 };
 
