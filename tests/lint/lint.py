@@ -96,6 +96,7 @@ LAYERS = {
         "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
         "import": "tool data replay archive batch command config dump inspect local rdb records resp script store "
                   "topic uv",
+        "follow": "tool command import local rdb resp tls uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
