@@ -1,0 +1,14 @@
+/* cut.h: the end of a move: `holdfast import --cut-over` and `--abandon`. Both return the exit code. */
+#ifndef HF_FOLLOW_CUT_H
+#define HF_FOLLOW_CUT_H
+
+#include "tool/tools.h"
+
+struct follow_source;
+
+/* `command` is NULL, or a shell command that switches the application (--then). */
+int follow_cut_over(struct hf_tool *tool, const struct follow_source *source, const char *command);
+/* Ends the following of all sources, and keeps the keys. */
+int follow_abandon(struct hf_tool *tool);
+
+#endif
