@@ -1,0 +1,32 @@
+/* limit.h: maxmemory and its policy. Only replicated settings determine them, so all nodes agree. */
+#ifndef HF_COMMAND_LIMIT_H
+#define HF_COMMAND_LIMIT_H
+
+#include "store/store.h"
+
+#define HF_ERR_OOM "OOM command not allowed when used memory > 'maxmemory'."
+
+enum hf_policy {
+    HF_POLICY_NOEVICTION = 0,
+    HF_POLICY_ALLKEYS_LRU,
+    HF_POLICY_ALLKEYS_LFU,
+    HF_POLICY_ALLKEYS_RANDOM,
+    HF_POLICY_VOLATILE_LRU,
+    HF_POLICY_VOLATILE_LFU,
+    HF_POLICY_VOLATILE_RANDOM,
+    HF_POLICY_VOLATILE_TTL,
+};
+/* Indexed by enum hf_policy; NULL ends the list. */
+extern const char *const hf_policy_names[];
+
+struct hf_limit {
+    uint64_t bytes; /* maxmemory; 0 = no limit */
+    enum hf_policy policy;
+    uint32_t samples;                       /* maxmemory-samples, 1 to 64 */
+    uint32_t lfu_log_factor, lfu_decay_min; /* lfu-log-factor and lfu-decay-time */
+};
+
+/* Reads the limit from the settings of the store. Deterministic. */
+struct hf_limit hf_limit_of(struct hf_store *s);
+
+#endif
