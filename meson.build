@@ -53,7 +53,8 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
     'archiver', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
-  'programs': ['config', 'server', 'tool', 'replay', 'data', 'import', 'topics', 'bench', 'dev', 'setup', 'docgen'],
+  'programs': ['config', 'server', 'tool', 'replay', 'data', 'follow', 'import', 'topics', 'bench', 'dev', 'setup',
+               'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/programs')

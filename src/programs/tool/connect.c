@@ -88,7 +88,7 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
 /* Printed once where one command connects several times. */
 static void warn_of_password(const char *server, const char *text)
 {
-    static char last[HF_TOOL_SERVER_SIZE];
+    static _Thread_local char last[HF_TOOL_SERVER_SIZE];
 
     if (strcmp(last, server) == 0)
         return;

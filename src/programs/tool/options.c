@@ -116,10 +116,8 @@ static bool decode_percents(char *text)
     return true;
 }
 
-/* Splits the URI in place; the tool keeps pointers into it. */
-static bool take_uri(const struct hf_option *option, char *uri)
+bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
 {
-    struct hf_tool *tool = option->data;
     char *slashes = strstr(uri, "://"), *at, *colon, *path, *host;
     static const char *const schemes[] = {"redis:", "valkey:", "rediss:", "valkeys:"}; /* the last two with TLS */
     int scheme = 0;
@@ -130,8 +128,8 @@ static bool take_uri(const struct hf_option *option, char *uri)
     host = slashes ? slashes + 3 : uri;
     path = strchr(host, '/');
     if (!slashes || scheme == 4 || (path && path[1] && strcmp(path, "/0") != 0)) {
-        fprintf(stderr, "holdfast: -u must be redis://[[USER]:PASSWORD@]HOST[:PORT][/0], not '%s'\n",
-                slashes && strchr(host, '@') ? "what was given" : uri);
+        fprintf(stderr, "holdfast: %s must be redis://[[USER]:PASSWORD@]HOST[:PORT][/0], not '%s'\n", what,
+                strchr(host, '@') ? "what was given" : uri);
         return false;
     }
     if (path)
@@ -146,7 +144,7 @@ static bool take_uri(const struct hf_option *option, char *uri)
         }
         tool->password = colon ? colon + 1 : host;
         if (!decode_percents(host) || (colon && !decode_percents(colon + 1))) {
-            fprintf(stderr, "holdfast: -u has a '%%' that two hexadecimal digits do not follow\n");
+            fprintf(stderr, "holdfast: %s has a '%%' that two hexadecimal digits do not follow\n", what);
             return false;
         }
         host = at + 1;
@@ -158,10 +156,15 @@ static bool take_uri(const struct hf_option *option, char *uri)
     }
     tool->host = *host ? host : HF_TOOL_HOST_DEFAULT;
     if (colon && tool->port == colon + 1 && !is_port(tool->port)) {
-        fprintf(stderr, "holdfast: -u must end with a port from 1 to 65535, not '%s'\n", tool->port);
+        fprintf(stderr, "holdfast: %s must end with a port from 1 to 65535, not '%s'\n", what, tool->port);
         return false;
     }
     return true;
+}
+
+static bool take_uri(const struct hf_option *option, char *uri)
+{
+    return hf_options_take_url(option->data, uri, option->name);
 }
 
 /* ---- the common options ------------------------------------------------------------------------------------- */

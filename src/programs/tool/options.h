@@ -32,6 +32,10 @@ int hf_options_unknown(int argc, char **argv, int i, void (*help)(void));
 bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int argc, char **argv, void (*help)(void),
                       const char **operands, int n_max, int *code);
 
+/* Applies redis://USER:PASSWORD@HOST:PORT as -u does. Splits the text in place; the tool keeps pointers into it. Prints
+ * an error about `what` and returns false if it is invalid. */
+bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what);
+
 /* The description of the common options, for --help. */
 extern const char hf_tool_options_help[];
 

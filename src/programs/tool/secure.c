@@ -23,6 +23,8 @@
 /* How long the end of this program waits for the ends of its connections. */
 #define FINISH_S 2
 
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* for the lists of contexts and relays */
+
 /* ---- one connection ------------------------------------------------------------------------------------ */
 
 static void tell_error(const char *what, const char *file, char *why, size_t why_size)
@@ -86,15 +88,10 @@ static bool load_certificate(SSL_CTX *cx, const struct hf_tool *tool, char *why,
     return ok;
 }
 
-/* One for all connections with the local node's credentials, and one for all others. */
-static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_size)
+static SSL_CTX *new_context(const struct hf_tool *tool, char *why, size_t why_size)
 {
-    static SSL_CTX *contexts[2];
-    SSL_CTX **context = &contexts[hf_tool_has_local_credentials(tool)], *cx = *context;
+    SSL_CTX *cx = SSL_CTX_new(TLS_client_method());
 
-    if (cx)
-        return cx;
-    cx = SSL_CTX_new(TLS_client_method());
     ERR_clear_error();
     SSL_CTX_set_min_proto_version(cx, TLS1_2_VERSION);
     SSL_CTX_set_mode(cx,
@@ -105,7 +102,32 @@ static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_s
         SSL_CTX_free(cx);
         return NULL;
     }
-    return *context = cx;
+    return cx;
+}
+
+/* Connections with the same options share a context, which lives until the program ends. */
+static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_size)
+{
+    static struct context {
+        char *options;
+        SSL_CTX *cx;
+        struct context *next;
+    } * contexts;
+    char *options = hf_asprintf("%d %d %s\n%s\n%s", tool->local.has_authority, tool->is_insecure,
+                                tool->ca_file ? tool->ca_file : "", tool->cert_file ? tool->cert_file : "",
+                                tool->key_file ? tool->key_file : "");
+    struct context *c;
+    SSL_CTX *cx;
+
+    pthread_mutex_lock(&lock);
+    for (c = contexts; c && strcmp(c->options, options) != 0;)
+        c = c->next;
+    cx = c ? c->cx : new_context(tool, why, why_size);
+    if (cx && !c)
+        contexts = hf_memdup(&(struct context){hf_strdup(options), cx, contexts}, sizeof *c);
+    pthread_mutex_unlock(&lock);
+    hf_free(options);
+    return cx;
 }
 
 SSL *hf_secure_new(const struct hf_tool *tool, int fd, const char *host, char *why, size_t why_size)
@@ -378,12 +400,17 @@ void hf_secure_finish(void)
 
 static bool start_relay(struct relay *r)
 {
+    bool is_started;
+
+    pthread_mutex_lock(&lock);
     join_relays(NULL);
-    if (pthread_create(&r->thread, NULL, relay_main, r) != 0)
-        return false;
-    r->next = relays;
-    relays = r;
-    return true;
+    is_started = pthread_create(&r->thread, NULL, relay_main, r) == 0;
+    if (is_started) {
+        r->next = relays;
+        relays = r;
+    }
+    pthread_mutex_unlock(&lock);
+    return is_started;
 }
 
 redisContext *hf_secure_link(const struct hf_tool *tool, redisContext *link, const char *host, struct timeval limit,

@@ -1,0 +1,3 @@
+tool_files += files(
+  'source.c',
+)
