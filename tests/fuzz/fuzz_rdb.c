@@ -1,6 +1,6 @@
 /* fuzz_rdb.c: RDB data. An accepted value must be unchanged after it is written and read back. A file must be safe to
- * read to its end, and the same holds for each of its values. The input is a file, which begins with REDIS, or a DUMP
- * payload, whose checksum is ignored. */
+ * read to its end, and the same holds for each of its values. The input is a file, which begins with REDIS or VALKEY,
+ * or a DUMP payload, whose checksum is ignored. */
 #include "fuzz.h"
 
 #include "base/assert.h"
@@ -146,6 +146,7 @@ static void check_file(struct hf_slice bytes)
     struct hf_buf room = {0}, value = {0};
     enum hf_rdb_found found;
 
+    (void)hf_rdb_file_find_number(bytes, "aof-base", &(int64_t){0});
     if (hf_rdb_file_open(&file, bytes)) {
         while ((found = hf_rdb_file_next(&file, &room, &record)) == HF_RDB_KEY || found == HF_RDB_FUNCTIONS) {
             if (found == HF_RDB_FUNCTIONS || record.kind > HF_RDB_STREAM)
@@ -164,7 +165,7 @@ static void check_file(struct hf_slice bytes)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size >= 5 && memcmp(data, "REDIS", 5) == 0)
+    if (size >= 6 && (memcmp(data, "REDIS", 5) == 0 || memcmp(data, "VALKEY", 6) == 0))
         check_file(hf_slice(data, size));
     else
         check_value(hf_slice(data, size >= HF_RDB_SEAL_BYTES ? size - HF_RDB_SEAL_BYTES : size));

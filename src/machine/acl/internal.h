@@ -83,6 +83,7 @@ enum acl_problem {
     ACL_BAD_HASH,
     ACL_FIRST_OF_SUBCOMMAND,
     ACL_TOO_MANY,
+    ACL_DATABASES,
 };
 const char *acl_problem_text(enum acl_problem problem);
 

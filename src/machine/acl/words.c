@@ -34,6 +34,8 @@ const char *acl_problem_text(enum acl_problem problem)
         return "Allowing first-arg of a subcommand is not supported";
     case ACL_TOO_MANY:
         return "There are too many rules of this kind";
+    case ACL_DATABASES:
+        return "A user cannot be limited to databases. Use key patterns, or rules such as '-select' and '+select|1'";
     }
     HF_UNREACHABLE();
 }
@@ -219,11 +221,14 @@ static enum acl_problem plain_rule(struct hf_slice word, struct hf_buf *out)
         {"-@all", "-@all"},
         {"nocommands", "-@all"},
         {"resetchannels", "resetchannels"},
+        {"alldbs", ""}, /* of Valkey; every user has it */
         {NULL, NULL},
     };
 
     if (put_known(word, out, known))
         return ACL_FINE;
+    if (hf_slice_is(word, "resetdbs") || (word.len >= 3 && hf_slice_is(hf_slice(word.ptr, 3), "db=")))
+        return ACL_DATABASES;
     switch (word.ptr[0]) {
     case '~':
     case '%':

@@ -22,13 +22,15 @@
 
 /* Part of the replicated semantics, as are the texts below. */
 static const struct hf_rdb_limits limits = {.items_max = HF_ITEMS_WORK_MAX, .bytes_max = HF_COPY_BYTES_MAX};
+static const struct hf_rdb_limits legacy = {
+    .items_max = HF_ITEMS_WORK_MAX, .bytes_max = HF_COPY_BYTES_MAX, .is_legacy = true};
 _Static_assert(HF_COPY_BYTES_MAX <= HF_STRING_BYTES_MAX && HF_COPY_BYTES_MAX <= HF_ITEM_BYTES_MAX,
                "what may be restored can be kept");
 
-/* What the value holds; false with the error in out. */
-static bool measure(struct hf_slice value, struct hf_rdb_content *content, struct hf_reply *out)
+/* Returns false, with the error in out, unless the value was read successfully. */
+static bool check_result(enum hf_rdb_result result, const struct hf_rdb_content *content, struct hf_reply *out)
 {
-    switch (hf_rdb_read(value, &limits, NULL, NULL, content)) {
+    switch (result) {
     case HF_RDB_OK:
         return true;
     case HF_RDB_UNSUPPORTED:
@@ -78,9 +80,25 @@ static int plan_options(struct hf_plan *plan, const struct hf_args *args, uint8_
     return 0;
 }
 
+/* Validates the value, and requires HF_LEVEL_MOVING only if an older member would reject it. */
+static bool plan_value(struct hf_plan *plan, struct hf_slice value, bool is_valkey)
+{
+    struct hf_rdb_content content = {.kind = HF_RDB_UNKNOWN};
+    enum hf_rdb_result result = HF_RDB_UNSUPPORTED;
+
+    if (value.len == 0 || hf_rdb_is_type_of(value.ptr[0], is_valkey)) {
+        result = hf_rdb_read(value, &legacy, NULL, NULL, &content);
+        if (result != HF_RDB_OK && result != HF_RDB_TOO_LARGE && hf_plan_is_at(plan, HF_LEVEL_MOVING)) {
+            result = hf_rdb_read(value, &limits, NULL, NULL, &content);
+            if (result == HF_RDB_OK)
+                hf_plan_needs(plan, HF_LEVEL_MOVING);
+        }
+    }
+    return check_result(result, &content, &plan->refusal);
+}
+
 static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
 {
-    struct hf_rdb_content content;
     struct hf_slice value;
     uint8_t flags = 0;
     int64_t ttl;
@@ -92,9 +110,10 @@ static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     if (ttl < 0)
         return hf_plan_refuse(plan, "ERR Invalid TTL value, must be >= 0");
-    if (!hf_rdb_unseal(args->at[3], &value))
+    if (!hf_rdb_unseal(args->at[3], &value) ||
+        (hf_rdb_is_of_valkey(args->at[3]) && !hf_plan_is_at(plan, HF_LEVEL_MOVING)))
         return hf_plan_refuse(plan, "ERR DUMP payload version or checksum are wrong");
-    if (!measure(value, &content, &plan->refusal))
+    if (!plan_value(plan, value, hf_rdb_is_of_valkey(args->at[3])))
         return HF_E_INVALID;
     hf_buf_put_u8(&plan->payload, flags);
     hf_plan_put_int64(plan, ttl);
@@ -169,7 +188,8 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_reply_error(out, "BUSYKEY Target key name already exists.");
         return;
     }
-    if (!hf_apply_may_replace(cx, l.key, out) || !measure(value, &content, out) ||
+    if (!hf_apply_may_replace(cx, l.key, out) ||
+        !check_result(hf_rdb_read(value, &limits, NULL, NULL, &content), &content, out) ||
         !hf_apply_may_copy(cx, content.bytes, out))
         return;
     l.kind = content.kind;

@@ -4,8 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 
-#define MAGIC            "REDIS"
-#define HEAD_BYTES       9u /* with four digits of the version */
+#define HEAD_BYTES       9u /* "REDIS" or "VALKEY", and the digits of the version */
 #define VERSION_WITH_SUM 5u
 
 /* What stands where a type of value could. */
@@ -48,16 +47,37 @@ static const char *shape_of_other(uint8_t record)
 
 bool hf_rdb_file_open(struct hf_rdb_file *f, struct hf_slice bytes)
 {
+    bool is_valkey = bytes.len != 0 && bytes.ptr[0] == 'V';
+    const char *magic = is_valkey ? "VALKEY" : "REDIS";
+
     *f = (struct hf_rdb_file){.in = hf_reader(bytes)};
-    if (bytes.len < HEAD_BYTES || memcmp(bytes.ptr, MAGIC, strlen(MAGIC)) != 0)
+    if (bytes.len < HEAD_BYTES || memcmp(bytes.ptr, magic, strlen(magic)) != 0)
         return false;
-    for (size_t i = strlen(MAGIC); i < HEAD_BYTES; i++) {
+    for (size_t i = strlen(magic); i < HEAD_BYTES; i++) {
         if (bytes.ptr[i] < '0' || bytes.ptr[i] > '9')
             return false;
         f->version = 10 * f->version + (bytes.ptr[i] - '0');
     }
     f->in.p += HEAD_BYTES;
-    return f->version >= 1 && f->version <= HF_RDB_VERSION_MAX;
+    return is_valkey ? f->version >= HF_RDB_VALKEY_MIN && f->version <= HF_RDB_VALKEY_MAX
+                     : f->version >= 1 && f->version <= HF_RDB_VERSION_MAX;
+}
+
+bool hf_rdb_file_find_number(struct hf_slice bytes, const char *name, int64_t *value)
+{
+    struct hf_rdb_file f;
+
+    if (!hf_rdb_file_open(&f, bytes))
+        return false;
+    while (hf_read_u8(&f.in) == RECORD_ABOUT) {
+        struct hf_rdb_text field = hf_rdb_take_text(&f.in), text = hf_rdb_take_text(&f.in);
+
+        if (f.in.failed || field.form != TEXT_PLAIN || !hf_slice_eq(field.bytes, hf_slice_str(name)))
+            continue;
+        *value = text.number;
+        return text.form == TEXT_NUMBER || (text.form == TEXT_PLAIN && hf_parse_int64(text.bytes, value));
+    }
+    return false;
 }
 
 void hf_rdb_file_close(struct hf_rdb_file *f)
@@ -119,7 +139,7 @@ static bool read_names_id(const struct hf_rdb_text *text, uint64_t *id)
     struct hf_rdb_pack pack;
     struct hf_slice bytes, first;
     int64_t v = -1;
-    bool is_good = hf_rdb_open_text(text, &room, &bytes) && hf_rdb_pack_open(&pack, FORM_LISTPACK, bytes) &&
+    bool is_good = hf_rdb_open_text(text, &room, &bytes) && hf_rdb_pack_open(&pack, FORM_LISTPACK, bytes, false) &&
                    hf_rdb_pack_next(&pack, number, &first) == ENTRY_FOUND && hf_parse_int64(first, &v) && v >= 0;
 
     hf_buf_free(&room);
@@ -186,6 +206,8 @@ enum hf_rdb_found hf_rdb_file_next(struct hf_rdb_file *f, struct hf_buf *room, s
         record->type = hf_read_u8(&f->in);
         if (f->in.failed)
             break;
+        if (record->type < RECORD_SLOT && !hf_rdb_is_type_of(record->type, f->version >= HF_RDB_VALKEY_MIN))
+            return HF_RDB_NEWER;
         switch (record->type) {
         case RECORD_END:
             return HF_RDB_END;

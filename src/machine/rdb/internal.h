@@ -26,6 +26,7 @@ enum hf_rdb_type {
     TYPE_STREAM_2 = 19,
     TYPE_SET_LISTPACK = 20,
     TYPE_STREAM_3 = 21,
+    TYPE_HASH_VALKEY = 22, /* each field has an expiry time */
     TYPE_HASH_EXPIRY = 24,
     TYPE_HASH_EXPIRY_LISTPACK = 25,
     TYPE_STREAM_4 = 26,
@@ -85,9 +86,10 @@ struct hf_rdb_pack {
     struct hf_reader in; /* the remaining entries */
     uint64_t n, stated;  /* entries read so far; the declared total, UINT64_MAX = unknown */
     uint32_t width;      /* intset: the size of a number; ziplist: the size of the last entry */
+    bool is_legacy;      /* as in hf_rdb_limits */
 };
 /* Returns false if the bytes are damaged. */
-bool hf_rdb_pack_open(struct hf_rdb_pack *p, enum hf_rdb_form form, struct hf_slice bytes);
+bool hf_rdb_pack_open(struct hf_rdb_pack *p, enum hf_rdb_form form, struct hf_slice bytes, bool is_legacy);
 enum hf_rdb_entry { ENTRY_FOUND, ENTRY_NONE, ENTRY_DAMAGED };
 /* Reads the next entry. A numeric entry is formatted into `number`. */
 enum hf_rdb_entry hf_rdb_pack_next(struct hf_rdb_pack *p, char number[HF_RDB_NUMBER_MAX], struct hf_slice *out);

@@ -40,6 +40,7 @@ static const struct {
     [TYPE_STREAM_2] = {HF_RDB_STREAM, STREAM_HEAD_2 "(" STREAM_GROUP_2 "(s8(i)))"},
     [TYPE_SET_LISTPACK] = {HF_RDB_SET, "s"},
     [TYPE_STREAM_3] = {HF_RDB_STREAM, STREAM_HEAD_2 "(" STREAM_GROUP_2 "(s88(i)))"},
+    [TYPE_HASH_VALKEY] = {HF_RDB_HASH, "(ss8)"},
     [TYPE_HASH_EXPIRY] = {HF_RDB_HASH, "8(lss)"},
     [TYPE_HASH_EXPIRY_LISTPACK] = {HF_RDB_HASH, "8s"},
     [TYPE_STREAM_4] = {HF_RDB_STREAM, STREAM_HEAD_2 "(" STREAM_GROUP_2 "(s88(i)))" STREAM_MEMORY},
@@ -55,6 +56,11 @@ enum hf_rdb_kind hf_rdb_kind(uint8_t type)
     bool is_known = type < N_TYPES && (types[type].shape || type >= TYPE_HASH_NAMES_LISTPACK);
 
     return is_known && type != TYPE_HASH_SHARED_LISTPACK ? types[type].kind : HF_RDB_UNKNOWN;
+}
+
+bool hf_rdb_is_type_of(uint8_t type, bool is_valkey)
+{
+    return is_valkey ? type <= TYPE_HASH_VALKEY : type != TYPE_HASH_VALKEY;
 }
 
 const char *hf_rdb_kind_name(enum hf_rdb_kind kind)

@@ -32,12 +32,12 @@ struct entry {
 
 /* ---- opening ----------------------------------------------------------------------------------------------- */
 
-bool hf_rdb_pack_open(struct hf_rdb_pack *p, enum hf_rdb_form form, struct hf_slice bytes)
+bool hf_rdb_pack_open(struct hf_rdb_pack *p, enum hf_rdb_form form, struct hf_slice bytes, bool is_legacy)
 {
     struct hf_reader in = hf_reader(bytes);
     uint64_t size = bytes.len;
 
-    *p = (struct hf_rdb_pack){.form = form};
+    *p = (struct hf_rdb_pack){.form = form, .is_legacy = is_legacy};
     switch (form) {
     case FORM_ZIPLIST:
         size = hf_read_u32(&in);
@@ -163,6 +163,9 @@ static void take_listpack(struct hf_rdb_pack *p, struct entry *out)
     take_listpack_value(&p->in, out);
     size = (uint64_t)(p->in.p - start);
     n = size_bytes(size);
+    /* For 16,383 and the other sizes that fill their bytes exactly, newer releases omit the leading zero byte. */
+    if (!p->is_legacy && size >> 7 * (n - 1) == 0 && hf_reader_left(&p->in) != 0 && *p->in.p != 0)
+        n--;
     end = hf_reader_take(&p->in, n);
     for (uint32_t i = 0; end && i < n; i++)
         if (end[i] != ((size >> 7 * (n - 1 - i) & 127) | (i > 0 ? 128 : 0)))

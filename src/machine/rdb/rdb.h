@@ -1,9 +1,9 @@
 /* rdb.h: reads and writes RDB, the format of Redis' DUMP payloads and dump.rdb files. The functions work on byte
  * slices, have no global state, and never allocate for a length that the input cannot fill.
  *
- * The reader accepts every encoding that Redis 2.8 to 8.10 writes for strings, lists, sets, hashes, sorted sets and
- * streams. The writer uses the oldest encodings, which all of those releases read; for a stream, it uses the oldest one
- * that can represent it completely. */
+ * The reader accepts every encoding that Redis 2.8 to 8.10 and Valkey 7 to 9 write for strings, lists, sets, hashes,
+ * sorted sets and streams. The writer uses the oldest encodings, which all of those releases read; for a stream, it
+ * uses the oldest one that can represent it completely. */
 #ifndef HF_RDB_RDB_H
 #define HF_RDB_RDB_H
 
@@ -13,6 +13,8 @@
 #include <stdint.h>
 
 #define HF_RDB_VERSION_MAX 15u /* of the format: Redis 8.10 */
+#define HF_RDB_VALKEY_MIN  80u /* Valkey 9.0; earlier releases use the versions of Redis */
+#define HF_RDB_VALKEY_MAX  82u
 #define HF_RDB_SEAL_BYTES  10u /* the trailer of a DUMP payload: version and checksum */
 
 /* The kind of a value. Streams have separate functions below. The kinds after HF_RDB_STREAM can be identified and
@@ -54,6 +56,7 @@ enum hf_rdb_result {
 struct hf_rdb_limits {
     uint64_t items_max;
     uint64_t bytes_max; /* of all strings, decompressed */
+    bool is_legacy;     /* reject the encodings that members below HF_LEVEL_MOVING reject */
 };
 
 struct hf_rdb_content {
@@ -76,6 +79,10 @@ void hf_rdb_put_item(struct hf_buf *out, enum hf_rdb_kind kind, const struct hf_
 void hf_rdb_seal(struct hf_buf *out, size_t start);
 /* Extracts the value from such a payload. Returns false if the version or the checksum is wrong. */
 bool hf_rdb_unseal(struct hf_slice payload, struct hf_slice *value);
+/* Whether an accepted payload has a version of Valkey 9 or later. */
+bool hf_rdb_is_of_valkey(struct hf_slice payload);
+/* Whether the type has the meaning that this module gives it: from 22 on, Redis and Valkey assign types differently. */
+bool hf_rdb_is_type_of(uint8_t type, bool is_valkey);
 
 /* Write a FUNCTION DUMP payload with any number of libraries. hf_rdb_unseal also accepts such a payload. */
 void hf_rdb_put_library(struct hf_buf *out, struct hf_slice code);
@@ -112,11 +119,14 @@ enum hf_rdb_found {
     HF_RDB_FUNCTIONS, /* a function library: pass record->rest to hf_rdb_take_library */
     HF_RDB_END,
     HF_RDB_BROKEN, /* the file is truncated or damaged */
-    HF_RDB_NEWER,  /* record->type belongs to a newer release of Redis */
+    HF_RDB_NEWER,  /* record->type belongs to a newer release of Redis, or is HF_RDB_VALKEY_SLOT_IMPORT */
 };
+#define HF_RDB_VALKEY_SLOT_IMPORT 243u /* the file has a part of the keys of slots that were being migrated */
 
 /* Returns false if the bytes are not an RDB file, or are from a newer release; `version` is set in the latter case. */
 bool hf_rdb_file_open(struct hf_rdb_file *f, struct hf_slice bytes);
+/* Finds a numeric auxiliary field, such as "aof-base" or "repl-stream-db", among those that precede the first key. */
+bool hf_rdb_file_find_number(struct hf_slice bytes, const char *name, int64_t *value);
 /* A compressed key is decoded into `room`, which the caller frees. */
 enum hf_rdb_found hf_rdb_file_next(struct hf_rdb_file *f, struct hf_buf *room, struct hf_rdb_record *record);
 /* After HF_RDB_END: consumes the checksum and returns whether it is correct or disabled. */

@@ -95,6 +95,15 @@ static bool take_expiry(struct reading *r, int64_t earliest_ms, int64_t *expires
     return true;
 }
 
+/* Valkey stores the time itself, or -1 for none. */
+static bool take_valkey_expiry(struct reading *r, int64_t *expires_at_ms)
+{
+    int64_t at = (int64_t)hf_read_u64(&r->in);
+
+    *expires_at_ms = at == -1 ? 0 : at == 0 ? 1 : at;
+    return (!r->in.failed && at >= -1) || end_with(r, HF_RDB_DAMAGED);
+}
+
 static bool take_item(struct reading *r, uint8_t type, int64_t earliest_ms, struct hf_rdb_item *item)
 {
     switch (type) {
@@ -106,6 +115,8 @@ static bool take_item(struct reading *r, uint8_t type, int64_t earliest_ms, stru
         return take(r, 0, &item->name) && take_score(r, &item->score);
     case TYPE_HASH_EXPIRY:
         return take_expiry(r, earliest_ms, &item->expires_at_ms) && take(r, 0, &item->name) && take(r, 1, &item->value);
+    case TYPE_HASH_VALKEY:
+        return take(r, 0, &item->name) && take(r, 1, &item->value) && take_valkey_expiry(r, &item->expires_at_ms);
     case TYPE_HASH:
         return take(r, 0, &item->name) && take(r, 1, &item->value);
     default:
@@ -162,7 +173,7 @@ static bool read_pack(struct reading *r, enum hf_rdb_form form, bool has_expiry)
 
     if (!take_from(r, &r->in, &r->room[0], &bytes))
         return false;
-    if (!hf_rdb_pack_open(&p, form, bytes))
+    if (!hf_rdb_pack_open(&p, form, bytes, r->limits->is_legacy))
         return end_with(r, HF_RDB_DAMAGED);
     while ((found = hf_rdb_pack_next(&p, numbers[2], &first)) == ENTRY_FOUND) {
         struct hf_rdb_item item = {.name = first};
@@ -214,7 +225,7 @@ static bool open_column(struct reading *r, struct column *c)
 
     c->is_packed = true;
     return take_from(r, &r->in, c->room, &bytes) &&
-           (hf_rdb_pack_open(&c->pack, FORM_LISTPACK, bytes) || end_with(r, HF_RDB_DAMAGED));
+           (hf_rdb_pack_open(&c->pack, FORM_LISTPACK, bytes, r->limits->is_legacy) || end_with(r, HF_RDB_DAMAGED));
 }
 
 static enum hf_rdb_entry next_in_column(struct reading *r, struct column *c, struct hf_slice *out)
@@ -305,6 +316,8 @@ static enum hf_rdb_result read_all(uint8_t type, struct hf_slice rest, const str
     struct reading r = {.in = hf_reader(rest), .limits = limits, .cb = cb, .data = data, .content = content};
 
     *content = (struct hf_rdb_content){.kind = hf_rdb_kind(type)};
+    if (type == TYPE_HASH_VALKEY && limits->is_legacy)
+        content->kind = HF_RDB_UNKNOWN;
     if (content->kind == HF_RDB_STREAM && !cb)
         return hf_rdb_walk_stream(type, rest, limits, NULL, NULL, content);
     if (content->kind >= HF_RDB_STREAM)

@@ -232,7 +232,8 @@ static void read_packs(struct hf_rdb_stream_reading *r)
             break;
         in = hf_reader(id);
         shared.first = hf_rdb_take_stream_id(&in);
-        if (!hf_reader_done(&in) || !hf_rdb_pack_open(&pack, FORM_LISTPACK, bytes) || !read_pack(r, &pack, &shared))
+        if (!hf_reader_done(&in) || !hf_rdb_pack_open(&pack, FORM_LISTPACK, bytes, r->limits->is_legacy) ||
+            !read_pack(r, &pack, &shared))
             hf_rdb_stream_fail(r, HF_RDB_DAMAGED);
         hf_buf_free(&shared.names);
     }

@@ -10,6 +10,8 @@ static uint16_t version_of(uint8_t type)
         return 8; /* Redis 4.0 */
     if (type == TYPE_STREAM_2)
         return 10; /* 7.0 */
+    if (type == TYPE_HASH_VALKEY)
+        return HF_RDB_VALKEY_MIN;
     if (type <= TYPE_HASH_EXPIRY_LISTPACK)
         return 12; /* 7.4 */
     if (type == TYPE_STREAM_4)
@@ -55,6 +57,13 @@ void hf_rdb_seal(struct hf_buf *out, size_t start)
     hf_buf_put_u64(out, hf_rdb_crc64(0, out->data + start, out->len - start));
 }
 
+bool hf_rdb_is_of_valkey(struct hf_slice payload)
+{
+    uint16_t version = hf_load_u16(payload.ptr + payload.len - HF_RDB_SEAL_BYTES);
+
+    return version >= HF_RDB_VALKEY_MIN && version <= HF_RDB_VALKEY_MAX;
+}
+
 bool hf_rdb_unseal(struct hf_slice payload, struct hf_slice *value)
 {
     const uint8_t *seal;
@@ -63,6 +72,6 @@ bool hf_rdb_unseal(struct hf_slice payload, struct hf_slice *value)
         return false;
     *value = hf_slice(payload.ptr, payload.len - HF_RDB_SEAL_BYTES);
     seal = payload.ptr + value->len;
-    return hf_load_u16(seal) <= HF_RDB_VERSION_MAX &&
+    return (hf_load_u16(seal) <= HF_RDB_VERSION_MAX || hf_rdb_is_of_valkey(payload)) &&
            hf_load_u64(seal + 2) == hf_rdb_crc64(0, payload.ptr, value->len + 2);
 }

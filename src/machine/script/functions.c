@@ -719,7 +719,8 @@ static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
             return hf_plan_refuse(plan,
                                   "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
     }
-    if (!hf_rdb_unseal(args->at[2], &value))
+    if (!hf_rdb_unseal(args->at[2], &value) ||
+        (hf_rdb_is_of_valkey(args->at[2]) && !hf_plan_is_at(plan, HF_LEVEL_MOVING)))
         return hf_plan_refuse(plan, "ERR DUMP payload version or checksum are wrong");
     hf_buf_put_u8(&plan->payload, (uint8_t)policy);
     mark = plan->payload.len;

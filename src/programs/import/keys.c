@@ -89,7 +89,8 @@ static bool put_restore(struct import *im, const struct import_key *key)
 
 static bool is_large(const struct import_key *key)
 {
-    static const struct hf_rdb_limits whole = {IMPORT_WHOLE_ITEMS_MAX, IMPORT_WHOLE_BYTES_MAX};
+    static const struct hf_rdb_limits whole = {.items_max = IMPORT_WHOLE_ITEMS_MAX,
+                                               .bytes_max = IMPORT_WHOLE_BYTES_MAX};
     const struct hf_rdb_record *record = &key->record;
     struct hf_rdb_content content;
     struct hf_items_info info;

@@ -477,6 +477,80 @@ START_TEST(test_names_that_hashes_share_are_added)
 }
 END_TEST
 
+/* ---- Valkey, and the sizes of listpack entries ------------------------------------------------------------ */
+
+static const struct hf_rdb_limits legacy = {.items_max = 1000, .bytes_max = 100000, .is_legacy = true};
+
+START_TEST(test_a_file_of_valkey_is_read)
+{
+    struct hf_buf bytes = read_dump("valkey-9.rdb"), room = {0}, text = {0};
+    struct hf_rdb_content content;
+    struct hf_rdb_record record;
+    struct hf_rdb_file file;
+    int64_t n = -1;
+
+    ck_assert(hf_rdb_file_open(&file, hf_buf_slice(&bytes)));
+    while (hf_rdb_file_next(&file, &room, &record) == HF_RDB_KEY) {
+        ck_assert_int_eq(hf_rdb_read_record(&record, &limits, show_item, &text, &content), HF_RDB_OK);
+        ck_assert_int_eq(hf_rdb_read_record(&record, &legacy, NULL, NULL, &content),
+                         record.type == 22 ? HF_RDB_UNSUPPORTED : HF_RDB_OK);
+    }
+    ck_assert(hf_rdb_file_sum_is_right(&file, hf_buf_slice(&bytes)));
+    hf_buf_put_u8(&text, 0);
+    ck_assert_str_eq((char *)text.data, " 'seat'='12' 'code'='x7'@4102444800000");
+    ck_assert(hf_rdb_file_find_number(hf_buf_slice(&bytes), "redis-bits", &n) && n == 64);
+    ck_assert(!hf_rdb_file_find_number(hf_buf_slice(&bytes), "repl-stream-db", &n));
+    hf_rdb_file_close(&file);
+    hf_buf_free(&bytes);
+    hf_buf_free(&text);
+    hf_buf_free(&room);
+}
+END_TEST
+
+START_TEST(test_types_that_redis_and_valkey_assign_differently_are_not_confused)
+{
+    static const char *const files[] = {"REDIS0012\x16\x01k\x01", "VALKEY082\x18\x01k\x01", "VALKEY080\xf3\x01k\x01"};
+    struct hf_buf room = {0};
+    struct hf_rdb_record record;
+    struct hf_rdb_file file;
+
+    ck_assert(hf_rdb_file_open(&file, hf_slice_str(files[_i])));
+    ck_assert_int_eq(hf_rdb_file_next(&file, &room, &record), HF_RDB_NEWER);
+    ck_assert(!hf_rdb_file_open(&file, hf_slice_str("REDIS0080")));
+    ck_assert(!hf_rdb_file_open(&file, hf_slice_str("VALKEY012")));
+}
+END_TEST
+
+START_TEST(test_both_sizes_of_an_entry_of_16383_bytes_are_read)
+{
+    static const struct {
+        const char *size;
+        uint32_t n;
+        enum hf_rdb_result result, legacy;
+    } forms[] = {
+        {"\x00\xff\xff", 3, HF_RDB_OK, HF_RDB_OK},
+        {"\x7f\xff", 2, HF_RDB_OK, HF_RDB_DAMAGED},
+        {"\x7e\xff", 2, HF_RDB_DAMAGED, HF_RDB_DAMAGED},
+    };
+    uint32_t len = 16378, bytes = 6 + 5 + len + forms[_i].n + 2 + 1;
+    struct hf_rdb_content content;
+    struct hf_buf set = {0};
+
+    hf_buf_put(&set, (uint8_t[]){20, 0x80, 0, 0, (uint8_t)(bytes >> 8), (uint8_t)bytes}, 6);
+    hf_buf_put_u32(&set, bytes);
+    hf_buf_put_u16(&set, 2);
+    hf_buf_put_u8(&set, 0xf0);
+    hf_buf_put_u32(&set, len);
+    hf_buf_printf(&set, "%*s", (int)len, "");
+    hf_buf_put(&set, forms[_i].size, forms[_i].n);
+    hf_buf_put(&set, "\x07\x01\xff", 3);
+    ck_assert_int_eq(hf_rdb_read(hf_buf_slice(&set), &legacy, NULL, NULL, &content), forms[_i].legacy);
+    ck_assert_int_eq(hf_rdb_read(hf_buf_slice(&set), &limits, NULL, NULL, &content), forms[_i].result);
+    ck_assert(forms[_i].result != HF_RDB_OK || content.items == 2);
+    hf_buf_free(&set);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("rdb");
@@ -496,6 +570,9 @@ int main(void)
     tcase_add_test(tests, test_limits_hold_for_fields_that_entries_share);
     tcase_add_test(tests, test_files_are_walked_past_what_is_not_read);
     tcase_add_test(tests, test_names_that_hashes_share_are_added);
+    tcase_add_test(tests, test_a_file_of_valkey_is_read);
+    tcase_add_loop_test(tests, test_types_that_redis_and_valkey_assign_differently_are_not_confused, 0, 3);
+    tcase_add_loop_test(tests, test_both_sizes_of_an_entry_of_16383_bytes_are_read, 0, 3);
     suite_add_tcase(suite, tests);
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
