@@ -11,6 +11,7 @@
 
 #include "command/feed.h"
 #include "command/ops.h"
+#include "command/redis.h"
 #include "local/client.h"
 #include "local/route.h"
 
@@ -390,6 +391,7 @@ static bool run_command(struct hf_net_conn *c, const struct hf_args *args)
 
         if (named != NULL)
             hf_counter_add(hf_net_command_stats(net, named)->rejected, 1);
+        hf_redis_add_alternative(args, &reply);
         hf_net_multi_refused(c, named, &reply);
         answer(c, &reply);
         return true;

@@ -70,6 +70,11 @@ const struct hf_redis_group hf_redis_groups[] = {
     {NULL, NULL},
 };
 
+const char hf_valkey_names[] =
+    "client|capa client|import-source cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
+    "cluster|migrateslots clusterscan commandlog commandlog|get commandlog|help commandlog|len commandlog|reset "
+    "delifeq script|show";
+
 /* Categories of Redis 8 whose commands Holdfast does not have. */
 static const char categories[] = "array bloom cms cuckoo json search tdigest timeseries topk";
 

@@ -1,6 +1,6 @@
 /* redisdoc.c: prints docs/reference/redis-commands.md, which lists every command of Redis 8 and whether Holdfast
  * supports it. The names come from command/redis.h, and the command table determines what is supported. This file
- * describes the differences and the reasons for omissions; a missing command without a reason is a fatal error. */
+ * describes the differences; a missing command without an alternative (hf_redis_alternative) is a fatal error. */
 #include "docgen/redisdoc.h"
 #include "base/util.h"
 #include "command/command.h"
@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define NOT_YET "not yet"
 
 /* The first one that names a command counts; "*" at the end stands for anything. */
 static const struct {
@@ -36,31 +34,11 @@ static const struct {
     {"module|list", "always empty"},
     {"shutdown", "always stops cleanly; options have no effect"},
     {"xtrim", "`~` trims exactly, too"},
-    {"script|debug", "no: it stops the server at each line"},
-    {"eval* fcall* function* script*", NOT_YET},
     {"client|tracking",
      "on every node, across any failure: see [caches in clients](../use/messages.md#caches-in-clients)"},
-    {"client|pause client|unpause", "no: a planned [leader change](../operate/operations.md) needs no pause"},
     {"asking", "accepted, without effect, on the port of [`cluster-listen`](../use/clients.md)"},
-    {"cluster cluster|countkeysinslot cluster|help cluster|info cluster|keyslot cluster|myid cluster|nodes "
-     "cluster|shards cluster|slots",
+    {"cluster cluster|*",
      "on the port of [`cluster-listen`](../use/clients.md): one range of slots, owned by the leader"},
-    {"cluster|* trimslots restore-asking", "no: all nodes have all keys, so no slots move"},
-    {"migrate", "no: `DUMP` and `RESTORE` move single keys, and `holdfast import` reads whole files"},
-    {"monitor",
-     "no: it shows the keys and values of all clients to one, and slows all of them down; see `SLOWLOG`, `INFO "
-     "commandstats` and the [metrics](../operate/monitoring.md)"},
-    {"hotkeys*", "no: see `INFO commandstats` and the [metrics](../operate/monitoring.md)"},
-    {"latency|* memory|*", "no: see the [metrics](../operate/monitoring.md)"},
-    {"bgrewriteaof bgsave save waitaof",
-     "no: a majority has every acknowledged write on disk; use `holdfast backup` for copies"},
-    {"failover replicaof slaveof psync replconf sync",
-     "no: the nodes elect their leader; `holdfast transfer` changes it"},
-    {"module*", "no: there are no modules"},
-    {"xidmprecord", "no: Redis uses it only in its own files"},
-    {"pfdebug pfselftest", "no: these test Redis itself"},
-    {"ar*", "no: arrays are specific to Redis 8.8; lists and hashes can do the same"},
-    {"v*", "no: there is no vector similarity search"},
 };
 
 static bool is_named(const char *names, const char *name)
@@ -78,27 +56,12 @@ static bool is_named(const char *names, const char *name)
     return false;
 }
 
-static const char *answer_to(const char *name, bool is_there)
+static const char *note_on(const char *name)
 {
-    for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
-        const char *text = answers[i].text;
-        bool is_missing = strcmp(text, NOT_YET) == 0 || strncmp(text, "no:", 3) == 0;
-
-        if (is_missing != is_there && is_named(answers[i].names, name))
-            return text;
-    }
-    return is_there ? "yes" : NULL;
-}
-
-static bool is_there(const char *name)
-{
-    const char *bar = strchr(name, '|');
-    const struct hf_command *c = hf_command_find(hf_slice(name, bar ? (size_t)(bar - name) : strlen(name)));
-
-    for (c = c && bar ? c->subcommands : c; c && bar && c->name; c++)
-        if (strcmp(c->name, name) == 0)
-            return true;
-    return c && !bar;
+    for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++)
+        if (is_named(answers[i].names, name))
+            return answers[i].text;
+    return "yes";
 }
 
 static void put_name(struct hf_buf *out, const char *name)
@@ -120,9 +83,9 @@ static void put_group(struct hf_buf *out, const char *title, const char *names)
         abort();
     for (char *save = NULL, *w = strtok_r(words, " ", &save); w && n < 200; w = strtok_r(NULL, " ", &save)) {
         name[n] = w;
-        answer[n] = answer_to(w, is_there(w));
+        answer[n] = hf_command_find_full(hf_slice_str(w)) ? note_on(w) : hf_redis_alternative(hf_slice_str(w));
         if (!answer[n++]) {
-            fprintf(stderr, "redisdoc.c has no answer to %s\n", w);
+            fprintf(stderr, "redis_missing.c has no alternative to %s\n", w);
             exit(1);
         }
     }
@@ -141,7 +104,7 @@ static void put_group(struct hf_buf *out, const char *title, const char *names)
             put_name(out, name[k]);
             answer[k] = NULL;
         }
-        hf_buf_printf(out, " | %s |\n", text);
+        hf_buf_printf(out, " | %s%s |\n", hf_command_find_full(hf_slice_str(name[i])) ? "" : "no: ", text);
     }
     free(words);
 }
@@ -152,9 +115,12 @@ void redisdoc_markdown(struct hf_buf *out)
         out,
         "# Commands of Redis 8\n\n"
         "This page is generated from the command table of the server (`src/programs/docgen/redisdoc.c`); do not edit "
-        "it. \"Yes\" means that replies and errors are those of Redis. "
+        "it. \"Yes\" means that replies and errors are those of Redis. The error of a missing command includes "
+        "the text after \"no\". "
         "[redis-compatibility.md](../use/redis-compatibility.md) describes differences that concern many "
         "commands, and [commands.md](commands.md) lists Holdfast's own commands.\n");
     for (const struct hf_redis_group *group = hf_redis_groups; group->title != NULL; group++)
         put_group(out, group->title, group->names);
+    put_group(out, "Bundled modules", "json.* ft.* ts.* bf.* cf.* cms.* topk.* tdigest.*");
+    put_group(out, "Only in Valkey", hf_valkey_names);
 }

@@ -1,5 +1,6 @@
 /* fake_commands.c: a command table for the tests of the Redis front, with one row for each way in which it handles
  * commands. */
+#include "command/redis.h"
 #include "fake.h"
 #include "local/client.h"
 
@@ -375,6 +376,12 @@ const struct hf_command *hf_command_resolve(const struct hf_args *args, struct h
     else
         return command;
     return NULL;
+}
+
+void hf_redis_add_alternative(const struct hf_args *args, struct hf_reply *error)
+{
+    (void)args;
+    (void)error;
 }
 
 unsigned hf_command_access(const struct hf_command *cmd, const struct hf_args *args, uint32_t n)
