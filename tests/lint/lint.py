@@ -141,7 +141,7 @@ PUBLIC = {
     "http": "admin https pages",
 
     "config": "keep",
-    "tool": "archive_status cli local options secure stop times tools",
+    "tool": "archive_status cli info local options secure stop times tools",
     "replay": "moment",
     "data": "backup_file offline segments",
 }
@@ -155,7 +155,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "storage",
-    "xxhash.h": "archive storage snapshot types stream coord topic broker compactor redis kafka notify data",
+    "xxhash.h": "archive storage snapshot types stream coord topic broker compactor redis kafka notify data follow",
     "zstd.h": "archive batch data",
     "zlib.h": "batch",
     "lz4frame.h": "batch",

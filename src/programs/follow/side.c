@@ -1,0 +1,264 @@
+/* side.c: the connection to one side of a comparison, and the names of its keys. See side.h. */
+#include "follow/side.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#define SCAN_COUNT "500"
+#define PAUSE_MS   300 /* before a new connection to the cluster */
+
+void side_put_printable(struct hf_buf *out, struct hf_slice text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        hf_buf_put_u8(out, text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
+}
+
+bool side_fail(struct side *s, int code, const char *format, ...)
+{
+    char text[HF_WHY_BYTES];
+    struct hf_buf line = {0};
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    side_put_printable(&line, hf_slice_str(text));
+    if (s->exit == HF_TOOL_OK) {
+        fprintf(stderr, "holdfast: %.*s\n", (int)line.len, (const char *)line.data);
+        s->exit = code;
+    }
+    hf_buf_free(&line);
+    return false;
+}
+
+bool side_refuse(struct side *s, const redisReply *reply)
+{
+    if (side_is_error(reply, "MOVED") || side_is_error(reply, "ASK"))
+        return side_fail(s, HF_TOOL_FAILED, "%s no longer serves all its slots; run the command again", s->server);
+    return side_fail(s, HF_TOOL_FAILED, "cannot read from %s: %s", s->server,
+                     reply->type == REDIS_REPLY_ERROR ? reply->str : "unexpected reply");
+}
+
+bool side_is_lost(const redisReply *reply)
+{
+    return !reply || side_is_error(reply, "NOLEADER") || side_is_error(reply, "UNKNOWN") ||
+           side_is_error(reply, "OVERLOADED") || side_is_error(reply, "LOADING");
+}
+
+/* A comparison must not make keys look recently used. Older servers lack the command. */
+static void prepare(struct side *s)
+{
+    freeReplyObject(redisCommand(s->link, "CLIENT NO-TOUCH ON"));
+}
+
+static bool connect_cluster(struct side *s)
+{
+    if (!hf_tool_connect_any(s->cluster))
+        return false;
+    side_close(s);
+    s->link = s->cluster->link;
+    s->server = s->cluster->link_server;
+    s->cluster->link = NULL;
+    prepare(s);
+    return true;
+}
+
+static bool select_again(struct side *s)
+{
+    redisReply *reply;
+    bool is_ok;
+
+    if (s->database == 0 || s->database == SIDE_LIBRARIES || s->lacks_database)
+        return true;
+    reply = redisCommand(s->link, "SELECT %" PRIu32, s->database);
+    is_ok = reply && reply->type != REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    return is_ok;
+}
+
+bool side_recover(struct side *s)
+{
+    if (!s->cluster)
+        return side_fail(s, HF_TOOL_NO_ANSWER, "the source %s was lost: %s", s->server,
+                         s->link->err ? hf_tool_trouble(s->link) : "it is loading its data");
+    if (s->lost_ms == 0)
+        s->lost_ms = hf_tool_now_ms();
+    while (hf_tool_now_ms() - s->lost_ms < s->cluster->timeout_ms) {
+        poll(NULL, 0, PAUSE_MS);
+        if (connect_cluster(s) && select_again(s))
+            return true;
+    }
+    return side_fail(s, HF_TOOL_NO_ANSWER, "the cluster was lost");
+}
+
+static redisReply *call(struct side *s, const char *format, va_list args)
+{
+    while (s->exit == HF_TOOL_OK) {
+        redisReply *reply;
+        va_list copy;
+
+        va_copy(copy, args);
+        reply = redisvCommand(s->link, format, copy);
+        va_end(copy);
+        if (!side_is_lost(reply)) {
+            s->lost_ms = 0;
+            return reply;
+        }
+        freeReplyObject(reply);
+        (void)side_recover(s);
+    }
+    return NULL;
+}
+
+redisReply *side_call(struct side *s, const char *format, ...)
+{
+    redisReply *reply;
+    va_list args;
+
+    va_start(args, format);
+    reply = call(s, format, args);
+    va_end(args);
+    return reply;
+}
+
+redisReply *side_expect(struct side *s, int type, const char *format, ...)
+{
+    redisReply *reply;
+    va_list args;
+
+    va_start(args, format);
+    reply = call(s, format, args);
+    va_end(args);
+    if (!reply || reply->type == type)
+        return reply;
+    side_refuse(s, reply);
+    freeReplyObject(reply);
+    return NULL;
+}
+
+/* Servers check the number of arguments before the user's permissions, so this needs none. */
+static bool has_command(struct side *s, const char *name)
+{
+    redisReply *reply = side_call(s, "%s", name);
+    bool has = reply && !side_is_error(reply, "ERR unknown command");
+
+    freeReplyObject(reply);
+    return has;
+}
+
+bool side_open_source(struct side *s, const struct hf_upstream *source, const char *server)
+{
+    char why[HF_WHY_BYTES];
+
+    *s = (struct side){.server = server, .link = hf_upstream_connect(source, server, why, sizeof why)};
+    if (!s->link)
+        return side_fail(s, HF_TOOL_NO_SERVER, "%s", why);
+    prepare(s);
+    s->has_expire_time = has_command(s, "PEXPIRETIME");
+    s->has_field_expiry = has_command(s, "HPEXPIRETIME");
+    return s->exit == HF_TOOL_OK;
+}
+
+bool side_open_cluster(struct side *s, struct hf_tool *tool)
+{
+    *s = (struct side){.cluster = tool, .has_expire_time = true, .has_field_expiry = true};
+    s->exit = connect_cluster(s) ? HF_TOOL_OK : HF_TOOL_NO_SERVER;
+    return s->exit == HF_TOOL_OK;
+}
+
+void side_close(struct side *s)
+{
+    if (s->link)
+        redisFree(s->link);
+    s->link = NULL;
+}
+
+bool side_list_databases(struct side *s, struct hf_buf *databases, uint64_t *n_keys)
+{
+    redisReply *info = side_expect(s, REDIS_REPLY_STRING, "INFO keyspace");
+
+    if (!info)
+        return false;
+    for (char *at = info->str; (at = strstr(at, "\ndb"));) {
+        hf_buf_put_u32(databases, (uint32_t)strtoul(at + 3, &at, 10));
+        if (strncmp(at, ":keys=", 6) == 0)
+            *n_keys += strtoull(at + 6, NULL, 10);
+    }
+    freeReplyObject(info);
+    return true;
+}
+
+bool side_select(struct side *s, uint32_t database)
+{
+    redisReply *reply;
+
+    if (database == s->database)
+        return s->exit == HF_TOOL_OK;
+    s->database = SIDE_LIBRARIES;
+    s->lacks_database = false;
+    reply = database == SIDE_LIBRARIES ? NULL : side_call(s, "SELECT %" PRIu32, database);
+    s->database = database;
+    if (reply && reply->type == REDIS_REPLY_ERROR) {
+        s->lacks_database = strstr(reply->str, "out of range") || strstr(reply->str, "in cluster mode");
+        if (!s->lacks_database)
+            side_refuse(s, reply);
+    }
+    freeReplyObject(reply);
+    return s->exit == HF_TOOL_OK;
+}
+
+static bool list_libraries(struct side *s, struct hf_buf *names)
+{
+    redisReply *list = side_call(s, "FUNCTION LIST");
+
+    if (list && list->type == REDIS_REPLY_ARRAY) {
+        for (size_t i = 0; i < list->elements; i++)
+            hf_buf_put_slice(names, side_text(hf_tool_field(list->element[i], "library_name")));
+    } else if (list && !side_is_error(list, "ERR unknown command")) {
+        side_refuse(s, list);
+    }
+    freeReplyObject(list);
+    return s->exit == HF_TOOL_OK;
+}
+
+bool side_scan(struct side *s, uint64_t *cursor, struct hf_buf *names)
+{
+    redisReply *page;
+
+    if (s->lacks_database)
+        return true;
+    if (s->database == SIDE_LIBRARIES)
+        return list_libraries(s, names);
+    page = side_expect(s, REDIS_REPLY_ARRAY, "SCAN %" PRIu64 " COUNT " SCAN_COUNT, *cursor);
+    if (page && page->elements == 2 && page->element[0]->str) {
+        *cursor = strtoull(page->element[0]->str, NULL, 10);
+        for (size_t i = 0; i < page->element[1]->elements; i++)
+            hf_buf_put_slice(names, side_text(page->element[1]->element[i]));
+    } else if (page) {
+        side_refuse(s, page);
+    }
+    freeReplyObject(page);
+    return s->exit == HF_TOOL_OK;
+}
+
+struct hf_slice *side_split_names(const struct hf_buf *names, size_t *n)
+{
+    struct hf_buf all = {0};
+
+    *n = 0;
+    for (struct hf_reader in = hf_reader(hf_buf_slice(names)); hf_reader_left(&in) != 0; (*n)++) {
+        struct hf_slice name = hf_read_slice(&in);
+
+        hf_buf_put(&all, &name, sizeof name);
+    }
+    return (void *)all.data;
+}
+
+void side_advance(struct hf_tool_progress *progress, uint64_t n)
+{
+    if (progress->total < progress->done + n)
+        progress->total = progress->done + n;
+    hf_tool_progress_step(progress, progress->done + n);
+}
