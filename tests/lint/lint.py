@@ -117,11 +117,11 @@ PUBLIC = {
     "datadir": "configuration damaged identity offline repairs",
 
     "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
-    "store": "items long pause redo rewrite settings subscribers verify",
+    "store": "hold items long pause redo rewrite settings subscribers verify",
     "records": "owner remote",
     "inspect": "blocks scrub show",
 
-    "command": "args carrier client doc events feed hidden local_ops metrics monitor nest operation ops redis resource "
+    "command": "args carrier client doc events feed follow hidden local_ops metrics monitor nest operation ops redis resource "
                "rows status subscription",
     "acl": "passwords rights",
     "types": "collection geohash trig",

@@ -40,7 +40,8 @@ void hf_commands_init(void)
         hf_commands_sentinel,     hf_commands_script,
         hf_commands_function,     hf_commands_user,
         hf_topic_commands,        hf_tier_commands,
-        hf_commands_group,        NULL,
+        hf_commands_group,        hf_commands_follow,
+        NULL,
     };
     static const struct hf_command *const internal[] = {hf_commands_internal,
                                                         hf_commands_internal_txn,

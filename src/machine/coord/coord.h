@@ -1,4 +1,4 @@
-/* coord.h: the command table rows of transactions, sessions, leases, locks and users. */
+/* coord.h: the command table rows of transactions, sessions, leases, locks, users and followed sources. */
 #ifndef HF_COORD_COORD_H
 #define HF_COORD_COORD_H
 
@@ -9,6 +9,7 @@ extern const struct hf_command hf_commands_once[];
 extern const struct hf_command hf_commands_lease[];
 extern const struct hf_command hf_commands_lock[];
 extern const struct hf_command hf_commands_user[];
+extern const struct hf_command hf_commands_follow[];
 
 /* Rows that clients cannot name (hf_command_internal). */
 extern const struct hf_command hf_commands_internal_txn[];

@@ -1,4 +1,5 @@
 coord_files = files(
+  'follow.c',
   'lease.c',
   'lifetime.c',
   'lock.c',

@@ -10,6 +10,7 @@
 #include "dump/dump.h"
 #include "dump/stream.h"
 #include "rdb/rdb.h"
+#include "store/hold.h"
 #include "store/long.h"
 
 /* In the payload of RESTORE. */
@@ -150,7 +151,7 @@ static bool load_item(void *data, const struct hf_rdb_item *from)
     case HF_RDB_HASH:
         if (from->expires_at_ms != 0)
             item.expires_at_ms = hf_expiry_from_wall(store, from->expires_at_ms);
-        if (item.expires_at_ms == 0 || item.expires_at_ms > l->cx->now_ms)
+        if (item.expires_at_ms == 0 || !hf_store_is_overdue(store, item.expires_at_ms))
             hf_store_item_put(store, l->key, HF_TYPE_HASH, l->cx->revision, &item);
         break;
     case HF_RDB_ZSET:
@@ -195,7 +196,7 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     l.kind = content.kind;
     l.expires_at_ms = restored_expiry(cx, flags, ttl);
     hf_store_del(cx->store, l.key);
-    if (l.expires_at_ms == 0 || l.expires_at_ms > cx->now_ms) {
+    if (l.expires_at_ms == 0 || !hf_store_is_overdue(cx->store, l.expires_at_ms)) {
         if (l.kind == HF_RDB_STREAM)
             stream_restore(cx, l.key, value, &limits);
         else

@@ -8,6 +8,7 @@
 #include "types/collection.h"
 
 #include "base/util.h"
+#include "store/hold.h"
 
 /* ---- XACK, XACKDEL ------------------------------------------------------------------------------- */
 
@@ -156,8 +157,13 @@ static void apply_xclaim(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         return;
     }
     time_ms = delivery_time(cx, flags, time_ms);
-    if (stream_id_cmp(stream_load_id(last.ptr), h.group.last) > 0)
-        h.group.last = stream_load_id(last.ptr);
+    if (stream_id_cmp(stream_load_id(last.ptr), h.group.last) > 0) {
+        /* Redis 7.0 replicates XREADGROUP as XCLAIM alone, without the number of entries read. */
+        if (hf_store_is_following(cx->store))
+            stream_advance_group(&h, stream_load_id(last.ptr));
+        else
+            h.group.last = stream_load_id(last.ptr);
+    }
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     for (uint32_t i = 0; i < ids.n; i++) {
         struct stream_id id = stream_load_id(ids.at + (size_t)i * STREAM_ID_BYTES);

@@ -98,6 +98,17 @@ static void go_on_to(struct stream_handing *h, struct stream_id id, struct strea
     g->last = id;
 }
 
+void stream_advance_group(struct stream_handing *h, struct stream_id id)
+{
+    struct stream_id after = h->group.last;
+    struct stream_entry entry;
+
+    if (stream_id_next(&after) && stream_has(h->st, id) && stream_rank(h->st, after) == stream_rank(h->st, id) &&
+        stream_entry_at(h->st, 0, &entry))
+        go_on_to(h, id, entry.id);
+    h->group.last = id;
+}
+
 static void read_new(struct stream_handing *h, struct delivery *d)
 {
     struct stream_id after = h->group.last, first = {0, 0};

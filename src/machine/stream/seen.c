@@ -81,6 +81,15 @@ bool stream_is_seen(struct stream *st, struct hf_slice producer, struct hf_slice
     return is_seen;
 }
 
+/* Older ids of the producer are forgotten too: Redis forgets them in order. */
+void stream_forget_id(struct stream *st, struct hf_slice producer, struct hf_slice id)
+{
+    struct stream_id entry;
+
+    while (stream_is_seen(st, producer, id, &entry) && forget_oldest(st, producer, true))
+        ;
+}
+
 static uint64_t count_of(const struct stream *st, struct hf_slice producer)
 {
     struct hf_buf prefix = {0};

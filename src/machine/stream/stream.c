@@ -4,6 +4,7 @@
 
 #include "command/args.h"
 #include "command/feed.h"
+#include "command/follow.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "stream/rows.h"
@@ -22,6 +23,7 @@ struct xadd {
     struct stream_id id;
     struct hf_slice producer, iid;
     bool is_hashed; /* IDMPAUTO: the fields are their own id */
+    bool is_added;  /* HF_FOLLOW_XADD_OPTION */
     struct stream_trim trim;
 };
 
@@ -53,7 +55,7 @@ static int plan_id(struct hf_plan *plan, struct hf_slice text, struct xadd *x)
         x->flags |= HF_XADD_AUTO_ID;
         return 0;
     }
-    if (x->flags & HF_XADD_IDMP)
+    if ((x->flags & HF_XADD_IDMP) && !x->is_added)
         return hf_plan_refuse(plan, "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
     if (text.len > 2 && text.ptr[text.len - 2] == '-' && text.ptr[text.len - 1] == '*') {
         x->flags |= HF_XADD_AUTO_SEQ;
@@ -103,6 +105,11 @@ static int plan_xadd(struct hf_plan *plan, const struct hf_args *args)
     uint32_t i = 2;
     int rc = 0;
 
+    if (hf_arg_is(args, i, HF_FOLLOW_XADD_OPTION) && hf_plan_is_at(plan, HF_LEVEL_MOVING)) {
+        hf_plan_needs(plan, HF_LEVEL_MOVING);
+        x.is_added = true;
+        i++;
+    }
     for (bool is_option = true; is_option && rc == 0;) {
         uint32_t before = i;
 
@@ -164,7 +171,7 @@ static void apply_xadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         return;
     }
     id = stream_load_id(id_bytes.ptr);
-    if ((flags & HF_XADD_IDMP) && stream_is_seen(&st, producer, iid, &id)) {
+    if ((flags & HF_XADD_IDMP) && (flags & HF_XADD_AUTO_ID) && stream_is_seen(&st, producer, iid, &id)) {
         st.facts.n_repeated++;
         stream_save(&st);
         stream_reply_id(out, id);
@@ -179,6 +186,8 @@ static void apply_xadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     st.facts.added++;
     if (!st.is_there)
         stream_save(&st);
+    if ((flags & HF_XADD_IDMP) && !(flags & HF_XADD_AUTO_ID))
+        stream_forget_id(&st, producer, iid);
     if (flags & HF_XADD_IDMP)
         stream_remember(&st, producer, iid, id);
     stream_add(&st, id, fields);
@@ -380,6 +389,44 @@ static void apply_xcfgset(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         st.facts.idmp_ids = ids;
     stream_save(&st);
     hf_reply_ok(out);
+}
+
+static int plan_xidmprecord(struct hf_plan *plan, const struct hf_args *args)
+{
+    struct stream_id id;
+
+    if (!stream_parse_id(args->at[4], 0, &id))
+        return hf_plan_refuse(plan, STREAM_ERR_ID);
+    if (args->at[2].len == 0 || args->at[3].len == 0)
+        return hf_plan_refuse(plan, args->at[2].len == 0 ? "ERR producer ID must be non-empty"
+                                                         : "ERR idempotent ID must be non-empty");
+    for (uint32_t i = 1; i <= 3; i++)
+        hf_plan_put_bytes(plan, args->at[i]);
+    stream_put_id(&plan->payload, id);
+    return 0;
+}
+
+static void apply_xidmprecord(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_slice key = hf_read_slice(in), producer = hf_read_slice(in), iid = hf_read_slice(in);
+    struct hf_slice id_bytes = hf_read_bytes(in, STREAM_ID_BYTES);
+    struct stream_id id, seen;
+    struct stream st;
+
+    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+        return;
+    seen = id = stream_load_id(id_bytes.ptr);
+    if (!st.is_there || !stream_has(&st, id)) {
+        hf_reply_error(out, st.is_there ? "ERR No such message in stream" : HF_ERR_NO_SUCH_KEY);
+        return;
+    }
+    if (!stream_is_seen(&st, producer, iid, &seen))
+        stream_remember(&st, producer, iid, id);
+    stream_save(&st);
+    if (stream_id_cmp(seen, id) == 0)
+        hf_reply_ok(out);
+    else
+        hf_reply_error(out, "ERR IID already exists for this producer with a different stream ID");
 }
 
 /* ---- reads --------------------------------------------------------------------------------------- */
@@ -611,6 +658,16 @@ const struct hf_command hf_commands_stream[] = {
     {WRITE("xcfgset", HF_OP_XCFGSET, -2, HF_CMD_FAST, plan_xcfgset, apply_xcfgset),
      DOC("8.6.0", "O(log N)", "key:key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
          "Sets how long producer ids are remembered, and how many per producer (XADD IDMP).")},
+    {.name = "xidmprecord",
+     .op = HF_OP_XIDMPRECORD,
+     .level = HF_LEVEL_MOVING,
+     .arity = 5,
+     .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_DENYOOM,
+     .keys = HF_ONE_KEY,
+     .plan = plan_xidmprecord,
+     .apply = apply_xidmprecord,
+     DOC("8.6.2", "O(log N)", "key:key pid:string iid:string id:string",
+         "Records the producer's id of an existing entry. Redis writes this command to append-only files.")},
     {READ("xlen", 2, HF_CMD_FAST, read_xlen), .keys = HF_ONE_KEY,
      DOC("5.0.0", "O(log N)", "key:key", "Returns the number of entries of a stream.")},
     {READ("xrange", -4, 0, read_xrange), .keys = HF_ONE_KEY,

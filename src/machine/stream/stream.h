@@ -192,6 +192,8 @@ bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf
 void stream_end_handing(struct stream_handing *h);
 /* Assigns the pending entry to this consumer, regardless of its previous owner. */
 void stream_hand_over(struct stream_handing *h, const struct stream_pending *pending);
+/* Sets the group's last id, and counts the entry as read if it is the next one. */
+void stream_advance_group(struct stream_handing *h, struct stream_id id);
 /* Drops the pending entry of an id that was deleted from the stream. */
 void stream_forget(struct stream_handing *h, struct stream_id id);
 static inline uint64_t stream_one_more(uint64_t count)
@@ -228,6 +230,7 @@ enum stream_deleted stream_delete(struct stream *st, struct stream_id id, enum s
 /* Reports whether the producer's id is remembered, and if so sets *entry to the id of its stream entry. */
 bool stream_is_seen(struct stream *st, struct hf_slice producer, struct hf_slice id, struct stream_id *entry);
 void stream_remember(struct stream *st, struct hf_slice producer, struct hf_slice id, struct stream_id entry);
+void stream_forget_id(struct stream *st, struct hf_slice producer, struct hf_slice id);
 void stream_forget_all(struct stream *st);
 /* Visits the remembered ids by producer, oldest first. cb returns false to stop. */
 typedef bool (*stream_seen_cb)(void *data, struct hf_slice producer, struct hf_slice id, struct stream_id entry);

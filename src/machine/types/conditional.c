@@ -10,6 +10,7 @@
 #include "types/types.h"
 
 #include "base/util.h"
+#include "store/hold.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -178,7 +179,7 @@ static void put_string(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_s
     } else if (expiry->kind == HF_EXPIRY_ABSOLUTE) {
         row.expires_at_ms = hf_expiry_from_wall(cx->store, expiry->ms);
     }
-    if (row.expires_at_ms != 0 && row.expires_at_ms <= cx->now_ms)
+    if (row.expires_at_ms != 0 && hf_store_is_overdue(cx->store, row.expires_at_ms))
         hf_store_del(cx->store, key);
     else
         hf_store_put(cx->store, key, &row);

@@ -6,6 +6,7 @@
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "store/hold.h"
 #include "types/types.h"
 
 /* Redis keeps the end of a field in 46 bits: the year 4199. A relative one must stay below that with any clock of this
@@ -183,7 +184,7 @@ static enum field_state change_expiry(struct hf_apply_ctx *cx, struct hf_slice k
     struct hf_item item = {.name = name, .expires_at_ms = expires_at_ms};
     struct hf_buf value = {0};
 
-    if (expires_at_ms != 0 && expires_at_ms <= cx->now_ms) {
+    if (expires_at_ms != 0 && hf_store_is_overdue(cx->store, expires_at_ms)) {
         hf_store_item_del(cx->store, key, cx->revision, name);
         return FIELD_DELETED;
     }
@@ -494,7 +495,7 @@ static void apply_hsetex(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         item.value = hf_read_slice(&fields);
         if (kind == HF_EXPIRY_UNCHANGED && hf_store_item_get(cx->store, key, item.name, &old))
             item.expires_at_ms = old.expires_at_ms;
-        if (item.expires_at_ms != 0 && item.expires_at_ms <= cx->now_ms)
+        if (item.expires_at_ms != 0 && hf_store_is_overdue(cx->store, item.expires_at_ms))
             hf_store_item_del(cx->store, key, cx->revision, item.name);
         else
             hf_store_item_put(cx->store, key, HF_TYPE_HASH, cx->revision, &item);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "command/carrier.h"
+#include "store/hold.h"
 
 #include <stdio.h>
 
@@ -139,7 +140,7 @@ static void apply_expire(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         hf_reply_int(out, 0);
         return;
     }
-    if (expiry <= cx->now_ms)
+    if (hf_store_is_overdue(cx->store, expiry))
         hf_store_del(cx->store, key);
     else
         hf_store_touch(cx->store, key, cx->revision, expiry);

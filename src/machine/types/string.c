@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/util.h"
+#include "store/hold.h"
 
 static bool is_wrong_type(const struct hf_row *row, struct hf_reply *out)
 {
@@ -202,7 +203,7 @@ static void apply_set(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     } else if (set.flags & HF_SET_ABSOLUTE) {
         row.expires_at_ms = hf_expiry_from_wall(cx->store, set.expiry);
     }
-    if (row.expires_at_ms != 0 && row.expires_at_ms <= cx->now_ms)
+    if (row.expires_at_ms != 0 && hf_store_is_overdue(cx->store, row.expires_at_ms))
         hf_store_del(cx->store, set.key);
     else
         hf_store_put(cx->store, set.key, &row);
@@ -383,7 +384,7 @@ static void apply_getex(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     }
     expiry =
         kind == HF_EXPIRY_RELATIVE ? hf_expiry_from_now(cx->now_ms, expiry) : hf_expiry_from_wall(cx->store, expiry);
-    if (expiry <= cx->now_ms)
+    if (hf_store_is_overdue(cx->store, expiry))
         hf_store_del(cx->store, key);
     else
         hf_store_touch(cx->store, key, cx->revision, expiry);

@@ -5,6 +5,7 @@
 #include "base/util.h"
 #include "batch/batch.h"
 #include "command/carrier.h"
+#include "command/follow.h"
 #include "config/config.h"
 #include "group/ops.h"
 #include "rdb/rdb.h"
@@ -393,6 +394,16 @@ static void transaction(struct hf_renderer *r)
     branch(r, "MULTI");
 }
 
+static void followed(struct hf_renderer *r)
+{
+    render_enter(r);
+    for (uint32_t n = hf_read_u32(&r->in); has_next(r, &n);) {
+        r->command.database = hf_read_u8(&r->in);
+        (void)hf_read_u8(&r->in);
+        render_nested(r);
+    }
+}
+
 static void txn(struct hf_renderer *r)
 {
     static const char *const kinds[] = {"", "VERSION k", "VALUE k", "EXISTS k", "ABSENT k", "LOCK k i"};
@@ -659,6 +670,10 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SESSION_KEEPALIVE] = ROW("$ u", .flags = INTERNAL),
     [HF_OP_SESSION_CLOSE] = ROW("$ u"),
     [HF_OP_ONCE] = ROW("$ uu ACK?u _uu %", 0, inside),
+    [HF_OP_FOLLOW_CLAIM] = ROW("$ n uu"),
+    [HF_OP_FOLLOW_APPLY] = ROW("$ n _uub u _uuu %", 0, followed),
+    [HF_OP_FOLLOW_END] = ROW("$ *nu"),
+    [HF_OP_XIDMPRECORD] = ROW("$ kbbx"),
     [HF_OP_LEASE_GRANT] = ROW("$ i"),
     [HF_OP_LEASE_KEEPALIVE] = ROW("$ u", .flags = INTERNAL),
     [HF_OP_LEASE_REVOKE] = ROW("$ u"),

@@ -7,6 +7,7 @@
 #include "store/internal.h"
 
 #include "base/mem.h"
+#include "store/hold.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -180,6 +181,33 @@ void expiry_free(struct hf_store *s)
     free_index(&s->due_lease_keys);
 }
 
+/* ---- the hold ------------------------------------------------------------------------------------ */
+
+void hf_store_hold_expiry(struct hf_store *s, bool is_held)
+{
+    hf_store_setting_put(s, hf_slice_str(HF_SETTING_HOLD), hf_slice_str(is_held ? "yes" : ""));
+}
+
+bool hf_store_is_expiry_held(struct hf_store *s)
+{
+    return settings_find(&s->settings, hf_slice_str(HF_SETTING_HOLD)).len != 0;
+}
+
+void hf_store_set_following(struct hf_store *s, bool is_following)
+{
+    s->is_following = is_following;
+}
+
+bool hf_store_is_following(const struct hf_store *s)
+{
+    return s->is_following;
+}
+
+bool hf_store_is_overdue(const struct hf_store *s, int64_t expires_at_ms)
+{
+    return store_is_overdue(s, expires_at_ms);
+}
+
 /* ---- what is due --------------------------------------------------------------------------------- */
 
 int64_t hf_store_next_due_ms(struct hf_store *s)
@@ -196,6 +224,8 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
     for (unsigned i = 0; i < 4; i++)
         if (due == 0 || (keys[i] != 0 && keys[i] < due))
             due = keys[i];
+    if (due != 0 && hf_store_is_expiry_held(s))
+        due = 0;
     for (unsigned i = 0; i < 2; i++) {
         const struct grants *t = grants[i];
         const struct grant *next = hf_heap_first(&t->due);
@@ -258,6 +288,8 @@ static unsigned expire_keys(struct hf_store *s, unsigned n_max)
 {
     unsigned n = 0;
 
+    if (hf_store_is_expiry_held(s))
+        return 0;
     while (n < n_max && delete_first(s, &s->cache.due, &s->due_keys, first_stored_by_now(s, &s->due_keys)))
         n++;
     hf_counter_add(s->stats.expired, n);
@@ -293,6 +325,8 @@ static unsigned expire_items(struct hf_store *s, unsigned n_max)
     struct due_index *x = &s->due_items;
     unsigned n;
 
+    if (hf_store_is_expiry_held(s))
+        return 0;
     for (n = 0; n < n_max; n++) {
         const struct due *stored = first_stored_by_now(s, x);
         const struct hf_heap *heap = &s->cache.items;

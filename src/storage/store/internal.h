@@ -161,6 +161,7 @@ struct hf_store {
     char err_text[512];
 
     bool in_entry;
+    bool is_following; /* hold.h */
     bool is_reading;   /* a transaction is open */
     unsigned number;   /* of the selected database */
     unsigned selected; /* its place */
@@ -440,11 +441,15 @@ static inline void store_worked(struct hf_store *s, uint64_t steps)
 
 /* ---- bookkeeping shared by store.c and others ------------------------------------------------------ */
 
+static inline bool store_is_overdue(const struct hf_store *s, int64_t expires_at_ms)
+{
+    return expires_at_ms <= (s->is_following ? 0 : s->meta.log_time_ms);
+}
 static inline bool store_is_live(const struct hf_store *s, int64_t expires_at_ms)
 {
     if (expires_at_ms < 0)
         return leases_is_live(&s->leases, (uint64_t)-expires_at_ms);
-    return expires_at_ms == 0 || expires_at_ms > s->meta.log_time_ms;
+    return expires_at_ms == 0 || !store_is_overdue(s, expires_at_ms);
 }
 /* Whether a row with this value in its expiry column is live. Sets the lease and the expiry of *row. */
 static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, struct hf_row *row)
@@ -454,7 +459,7 @@ static inline bool store_judge(const struct hf_store *s, int64_t expires_at_ms, 
     row->lease = 0;
     row->expires_at_ms = expires_at_ms;
     if (expires_at_ms >= 0)
-        return expires_at_ms == 0 || expires_at_ms > s->meta.log_time_ms;
+        return expires_at_ms == 0 || !store_is_overdue(s, expires_at_ms);
     row->lease = (uint64_t)-expires_at_ms;
     lease = grants_find(&s->leases.t, row->lease);
     row->expires_at_ms = lease ? lease->expires_at_ms : 0;

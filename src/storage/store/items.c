@@ -31,7 +31,7 @@ static bool is_by_place(const struct row *root)
 
 static bool item_is_live(const struct hf_store *s, const struct item *item)
 {
-    return item->expires_at_ms == 0 || item->expires_at_ms > s->meta.log_time_ms;
+    return item->expires_at_ms == 0 || !store_is_overdue(s, item->expires_at_ms);
 }
 
 /* ---- reading ------------------------------------------------------------------------------------- */

@@ -177,6 +177,12 @@ static const char *const examples[][2] = {
     {"_setting other x", "!_SETTING other (redacted)"},
     {"_node-password 2 " HASH " 9", "!_NODE-PASSWORD 2 (redacted) 9"},
 
+    /* Following a Redis server. */
+    {"hf.follow claim s 7 0", "HF.FOLLOW CLAIM s 7 0"},
+    {"hf.follow apply s 7 1 id 90 0 0 99 2 incr a", "[HF.FOLLOW APPLY s 90] INCRBY a 1"},
+    {"hf.follow end s 7", "HF.FOLLOW END s 7"},
+    {"xidmprecord k p i 1-1", "XIDMPRECORD k p i 1-1"},
+
     /* Kafka clients, and the leader's duties for topics. */
     {"_producer-init", "!_PRODUCER-INIT"},
     {"_producer-expire 1 2", "!_PRODUCER-EXPIRE 1 2"},
