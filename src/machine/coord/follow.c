@@ -510,7 +510,8 @@ static const struct hf_command subcommands[] = {
      .arity = 2,
      .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
      .read = read_list,
-     DOC("O(N) with N the number of sources", "", "Returns a map for each followed source, with its position and lag.")},
+     DOC("O(N) with N the number of sources", "",
+         "Returns a map for each followed source, with its position and lag.")},
     HF_ROW_HELP("hf.follow", HF_GROUP_HOLDFAST),
     {.name = NULL},
 };

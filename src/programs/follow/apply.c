@@ -431,8 +431,7 @@ static bool check_no_own_keys(struct follow_applier *a)
     }
     if (has_keys)
         follow_link_fail(&a->link, HF_TOOL_FAILED,
-                         "the cluster already has keys, which following would delete; to allow that, add --existing "
-                         "replace");
+                         "the cluster already has keys, which following would delete; to allow that, add --replace");
     return !follow_is_failed(a);
 }
 

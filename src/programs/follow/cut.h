@@ -4,10 +4,10 @@
 
 #include "tool/tools.h"
 
-struct follow_source;
+struct hf_upstream;
 
 /* `command` is NULL, or a shell command that switches the application (--then). */
-int follow_cut_over(struct hf_tool *tool, const struct follow_source *source, const char *command);
+int follow_cut_over(struct hf_tool *tool, const struct hf_upstream *source, const char *command);
 /* Ends the following of all sources, and keeps the keys. */
 int follow_abandon(struct hf_tool *tool);
 
