@@ -4,11 +4,11 @@
 #define HF_COMMAND_FOLLOW_H
 
 enum hf_follow_op {
-    HF_OP_FOLLOW_CLAIM = 225, /* bytes name, u64 run, u64 previous run */
-    HF_OP_FOLLOW_APPLY = 226, /* bytes name, u64 run, u64 seq, bytes id, u64 offset, u64 partial, u64 database,
+    HF_OP_FOLLOW_CLAIM = 224, /* bytes name, u64 run, u64 previous run */
+    HF_OP_FOLLOW_APPLY = 225, /* bytes name, u64 run, u64 seq, bytes id, u64 offset, u64 partial, u64 database,
                                * u64 source offset, (u8 database, u8 is optional, command)* */
-    HF_OP_FOLLOW_END = 227,   /* (bytes name, u64 run)* */
-    HF_OP_XIDMPRECORD = 228,  /* bytes key, bytes producer, bytes its id, u64 u64 entry id */
+    HF_OP_FOLLOW_END = 226,   /* (bytes name, u64 run)* */
+    HF_OP_XIDMPRECORD = 227,  /* bytes key, bytes producer, bytes its id, u64 u64 entry id */
 };
 
 #define HF_FOLLOW_SOURCES_MAX 128u

@@ -44,7 +44,6 @@ static const struct {
     {"module|load module|loadex module|unload", "there are no modules; use `FUNCTION LOAD` to run code in the server"},
     {"script|debug", "use `redis.log()`, or debug the script on a Redis server"},
     {"script|show", "use `FUNCTION LOAD` and `FUNCTION LIST WITHCODE` for code that must be read back"},
-    {"xidmprecord", "use `XADD` with `IDMP`"},
     {"pfdebug pfselftest", "these commands test Redis itself; use `PFCOUNT` or `GET` to inspect a HyperLogLog"},
     {"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop "
      "arring arscan arseek arset",
