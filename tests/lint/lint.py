@@ -121,8 +121,8 @@ PUBLIC = {
     "records": "owner remote",
     "inspect": "blocks scrub show",
 
-    "command": "args carrier client doc events feed follow hidden local_ops metrics monitor nest operation ops redis resource "
-               "rows status subscription",
+    "command": "args carrier client doc events feed follow hidden local_ops metrics monitor nest operation ops redis "
+               "resource rows status subscription",
     "acl": "passwords rights",
     "types": "collection geohash trig",
     "stream": "rows",

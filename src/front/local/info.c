@@ -6,6 +6,7 @@
 #include "command/metrics.h"
 #include "command/monitor.h"
 #include "command/status.h"
+#include "coord/coord.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
@@ -197,6 +198,7 @@ static void put_replication(struct info *info)
     }
     for (uint32_t i = 0; is_leader && i < st->n_peers; i++)
         n += st->peers[i].is_connected;
+    hf_follow_print_info(info->cx, &info->text);
     put(info, "connected_slaves", n);
     for (uint32_t i = 0, shown = 0; is_leader && i < st->n_peers; i++) {
         const struct hf_node_peer_status *peer = &st->peers[i];

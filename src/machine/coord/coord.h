@@ -11,6 +11,9 @@ extern const struct hf_command hf_commands_lock[];
 extern const struct hf_command hf_commands_user[];
 extern const struct hf_command hf_commands_follow[];
 
+/* Appends lines for INFO about the followed sources, if there are any. */
+void hf_follow_print_info(const struct hf_read_ctx *cx, struct hf_buf *text);
+
 /* Rows that clients cannot name (hf_command_internal). */
 extern const struct hf_command hf_commands_internal_txn[];
 extern const struct hf_command hf_commands_internal_user[];

@@ -435,12 +435,36 @@ static void apply_end(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     hf_reply_ok(out);
 }
 
-/* ---- HF.FOLLOW LIST ------------------------------------------------------------------------------ */
+/* ---- HF.FOLLOW LIST, INFO ------------------------------------------------------------------------ */
 
 struct listing {
-    struct hf_reply *out;
     int64_t now_ms;
+    struct hf_reply *out;
+    struct hf_buf *text;
+    uint32_t n;
 };
+
+static struct listing begin_listing(const struct hf_read_ctx *cx)
+{
+    int64_t now_ms = hf_store_log_time_ms(cx->store);
+
+    return (struct listing){.now_ms = now_ms > cx->shown_clock_ms ? now_ms : cx->shown_clock_ms};
+}
+
+static const char *phase_of(const struct position *p)
+{
+    return p->reason.len != 0 ? "stopped" : p->id.len != 0 ? "streaming" : "loading";
+}
+
+static uint64_t lag_of(const struct position *p)
+{
+    return p->source_offset > p->offset ? p->source_offset - p->offset : 0;
+}
+
+static uint64_t idle_ms_of(const struct position *p, const struct listing *l)
+{
+    return l->now_ms > p->written_ms ? (uint64_t)(l->now_ms - p->written_ms) : 0;
+}
 
 static void put_text(struct hf_reply *out, const char *name, struct hf_slice value)
 {
@@ -464,26 +488,50 @@ static void list_source(void *data, struct hf_slice setting, struct hf_slice val
     p = decode(value);
     hf_reply_map(l->out, 10);
     put_text(l->out, "name", p.name);
-    put_text(l->out, "phase", hf_slice_str(p.reason.len != 0 ? "stopped" : p.id.len != 0 ? "streaming" : "loading"));
+    put_text(l->out, "phase", hf_slice_str(phase_of(&p)));
     put_number(l->out, "run", p.run);
     put_text(l->out, "id", p.id);
     put_number(l->out, "offset", p.offset);
     put_number(l->out, "partial", p.partial);
     put_number(l->out, "database", p.database);
-    put_number(l->out, "lag-bytes", p.source_offset > p.offset ? p.source_offset - p.offset : 0);
-    put_number(l->out, "idle-ms", l->now_ms > p.written_ms ? (uint64_t)(l->now_ms - p.written_ms) : 0);
+    put_number(l->out, "lag-bytes", lag_of(&p));
+    put_number(l->out, "idle-ms", idle_ms_of(&p, l));
     put_text(l->out, "error", p.reason);
 }
 
 static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct listing l = {out, hf_store_log_time_ms(cx->store)};
+    struct listing l = begin_listing(cx);
 
     (void)args;
-    if (l.now_ms < cx->shown_clock_ms)
-        l.now_ms = cx->shown_clock_ms;
+    l.out = out;
     hf_reply_array(out, take_census(cx->store).sources);
     hf_store_setting_visit(cx->store, list_source, &l);
+}
+
+static void print_source(void *data, struct hf_slice setting, struct hf_slice value)
+{
+    struct listing *l = data;
+    struct position p;
+
+    if (!is_position(setting))
+        return;
+    p = decode(value);
+    hf_buf_printf(l->text,
+                  "followed%" PRIu32 ":phase=%s,offset=%" PRIu64 ",lag_bytes=%" PRIu64 ",idle_ms=%" PRIu64
+                  ",name=%.*s\r\n",
+                  l->n++, phase_of(&p), p.offset, lag_of(&p), idle_ms_of(&p, l), (int)p.name.len, p.name.ptr);
+}
+
+void hf_follow_print_info(const struct hf_read_ctx *cx, struct hf_buf *text)
+{
+    struct listing l = begin_listing(cx);
+
+    if (!hf_store_is_expiry_held(cx->store))
+        return;
+    l.text = text;
+    hf_buf_printf(text, "expiry_held:1\r\nfollowed_sources:%" PRIu32 "\r\n", take_census(cx->store).sources);
+    hf_store_setting_visit(cx->store, print_source, &l);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */

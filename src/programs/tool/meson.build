@@ -7,6 +7,7 @@ tool_files = files(
   'connect.c',
   'edit.c',
   'holdfast.c',
+  'follow_status.c',
   'info.c',
   'local.c',
   'member.c',

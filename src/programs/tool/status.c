@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/util.h"
 #include "tool/archive_status.h"
+#include "tool/follow_status.h"
 #include "tool/info.h"
 #include "tool/options.h"
 #include "tool/tools.h"
@@ -534,6 +535,7 @@ static void print_table(const struct survey *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    hf_follow_print_summary(s->info);
     hf_archive_print_summary(s->info);
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].archive_error)
@@ -630,7 +632,9 @@ static void print_json(const struct survey *s)
         print_json_fault(&out, "fault", &node->fault);
         hf_buf_put_u8(&out, '}');
     }
-    hf_buf_printf(&out, "],\"archive\":%s", s->info ? "" : "null");
+    hf_buf_printf(&out, "],\"following\":");
+    hf_follow_print_json(&out, s->info);
+    hf_buf_printf(&out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
         hf_archive_print_json(&out, s->info);
     hf_buf_printf(&out, "}\n");
