@@ -1,5 +1,6 @@
 /* fake_store.c: implements store.h on a sorted array. This is the reference model for the real store and the command
  * handlers, simple enough to verify by reading. It implements only what commands use. */
+#include "store/hold.h"
 #include "store/items.h"
 #include "store/long.h"
 #include "store/pause.h"
@@ -45,6 +46,7 @@ struct fake_script {
 };
 
 struct hf_store {
+    bool is_following;
     struct fake_row *rows; /* of the selected database */
     size_t n;
     struct shelf others[HF_DATABASE_BROKER + 1]; /* and of those that are not */
@@ -410,7 +412,7 @@ static bool is_dead(const struct hf_store *s, const struct fake_row *r)
 {
     if (r->row.lease != 0)
         return !is_lease_alive(s, find_lease(s, r->row.lease));
-    return r->row.expires_at_ms != 0 && r->row.expires_at_ms <= s->meta.log_time_ms;
+    return r->row.expires_at_ms != 0 && hf_store_is_overdue(s, r->row.expires_at_ms);
 }
 
 /* The first key of a lease, s->n when it has none. */
@@ -433,7 +435,7 @@ static void remove_lease(struct hf_store *s, struct fake_lease *l)
 
 static bool is_item_dead(const struct hf_store *s, const struct hf_item *item)
 {
-    return item->expires_at_ms != 0 && item->expires_at_ms <= s->meta.log_time_ms;
+    return item->expires_at_ms != 0 && hf_store_is_overdue(s, item->expires_at_ms);
 }
 
 /* The field that expired first, and its key when it was the last one. */
@@ -699,6 +701,34 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
             due = s->sessions[i]->session.expires_at_ms;
     }
     return due;
+}
+
+/* The model does not hold expiry: tests of the hold use the real store. */
+void hf_store_hold_expiry(struct hf_store *s, bool is_held)
+{
+    hf_store_setting_put(s, hf_slice_str(HF_SETTING_HOLD), hf_slice_str(is_held ? "yes" : ""));
+}
+
+bool hf_store_is_expiry_held(struct hf_store *s)
+{
+    struct hf_slice value;
+
+    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_HOLD), &value);
+}
+
+void hf_store_set_following(struct hf_store *s, bool is_following)
+{
+    s->is_following = is_following;
+}
+
+bool hf_store_is_following(const struct hf_store *s)
+{
+    return s->is_following;
+}
+
+bool hf_store_is_overdue(const struct hf_store *s, int64_t expires_at_ms)
+{
+    return expires_at_ms <= (s->is_following ? 0 : s->meta.log_time_ms);
 }
 
 int64_t hf_store_log_time_ms(const struct hf_store *s)
