@@ -32,6 +32,7 @@ fuzz_targets = {
   'listing': {'deps': [object_dep]},
   'proxy': {'deps': [proxy_dep, resp_dep, apply_dep, consensus_dep], 'inc': [propose_doubles_inc],
     'sources': propose_doubles},
+  'psync': {'deps': [], 'sources': files('../../src/programs/follow/psync.c')},
   'rdb': {'deps': [rdb_dep]},
   'redo': {'deps': [store_dep]},
   'render': {'deps': [local_dep, config_dep, datadir_dep, rdb_dep, batch_dep], 'sources': render_files},

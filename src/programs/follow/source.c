@@ -336,3 +336,29 @@ void hf_upstream_free_shards(struct hf_upstream_shards *shards)
     hf_buf_free(&shards->nodes);
     *shards = (struct hf_upstream_shards){0};
 }
+
+/* A node lists the slots that it migrates as [SLOT->-NODE], and those that it imports as [SLOT-<-NODE]. */
+bool hf_upstream_is_settled(const struct hf_upstream *source, const struct hf_upstream_shards *shards, char *why,
+                            size_t why_size)
+{
+    bool is_settled = true;
+
+    for (size_t i = 0; shards->is_cluster && is_settled && i < shards->n; i++) {
+        const char *server = shards->shard[i].server;
+        redisContext *link = hf_upstream_connect(source, server, why, why_size);
+        redisReply *nodes = link ? redisCommand(link, "CLUSTER NODES") : NULL;
+
+        is_settled = nodes && nodes->type == REDIS_REPLY_STRING;
+        if (link && !is_settled) {
+            snprintf(why, why_size, "%s does not report its slots (CLUSTER NODES): %s", server,
+                     nodes && nodes->str ? nodes->str : hf_tool_trouble(link));
+        } else if (is_settled && (strstr(nodes->str, "->-") || strstr(nodes->str, "-<-"))) {
+            snprintf(why, why_size, "%s is migrating a slot; let the resharding finish first", server);
+            is_settled = false;
+        }
+        freeReplyObject(nodes);
+        if (link)
+            redisFree(link);
+    }
+    return is_settled;
+}

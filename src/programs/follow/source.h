@@ -70,6 +70,9 @@ struct hf_upstream_shards {
 bool hf_upstream_find_shards(const struct hf_upstream *source, struct hf_upstream_shards *shards, char *why,
                              size_t why_size);
 void hf_upstream_free_shards(struct hf_upstream_shards *shards);
+/* Whether every primary answers and none is migrating a slot. If not, fills `why`. */
+bool hf_upstream_is_settled(const struct hf_upstream *source, const struct hf_upstream_shards *shards, char *why,
+                            size_t why_size);
 
 static inline bool hf_upstream_has_key(const struct hf_upstream_shard *shard, struct hf_slice key)
 {

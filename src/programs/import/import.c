@@ -3,6 +3,7 @@
 
 #include "base/util.h"
 #include "data/backup_file.h"
+#include "import/live.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -14,7 +15,8 @@
 static void print_help(void)
 {
     printf("usage: holdfast import dump.rdb | BACKUP [options]\n"
-           "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n\n"
+           "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
+           "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
            "Loads a file saved by Redis 2.8 to 8, a backup, or a moment of an archive into the running cluster.\n"
            "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
            "continues after a failover; if it is interrupted, run it again.\n\n"
@@ -34,8 +36,9 @@ static void print_help(void)
            "      --restart               start over instead of resuming an interrupted import\n"
            "      --tmp DIR               directory for the unpacked backup (default: next to it) or the replay\n"
            "      --quiet                 do not show progress\n"
-           "      --json                  print the result as JSON\n\n"
-           "Options for an archive:\n%s%s%s\n"
+           "      --json                  print the result as JSON\n\n");
+    import_live_print_help();
+    printf("Options for an archive:\n%s%s%s\n"
            "Locks, leases with their keys, and sessions are never imported. Module values and arrays are skipped.\n"
            "Both are listed on stderr.\n\n"
            "Exit status: 0 success; 1 something was not imported, or the source is damaged; 2 invalid usage; 3 no\n"
@@ -51,6 +54,7 @@ struct request {
     struct import_plan plan;
     struct hf_moment_options from;
     struct hf_replay_options replay;
+    struct import_live live;
     enum source_kind kind;
     const char *existing;
     bool keeps;
@@ -223,6 +227,29 @@ static int run(struct hf_tool *tool, struct request *r)
     return code;
 }
 
+static int run_live(struct hf_tool *tool, struct request *r)
+{
+    const struct import_plan *p = &r->plan;
+    bool has_file_options = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX || p->has_functions ||
+                            p->has_users || p->has_settings || p->topic_patterns.len != 0 || *p->topic_prefix ||
+                            r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history ||
+                            r->from.key_file;
+
+    r->live.follow.folder = r->replay.tmp;
+    r->live.follow.restarts = p->restarts;
+    r->live.follow.is_quiet = p->is_quiet;
+    return import_live_run(tool, &r->live, (char *)(uintptr_t)r->from.archive, has_file_options);
+}
+
+static int run_stored(struct hf_tool *tool, struct request *r)
+{
+    const char *error = complete_request(r);
+
+    if (error)
+        fprintf(stderr, "holdfast: %s\nusage: holdfast import SOURCE [options] (see --help)\n", error);
+    return !error && hf_tool_default_server(tool) ? run(tool, r) : HF_TOOL_USAGE;
+}
+
 int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
 {
     struct request r = {.plan = {.database = UINT64_MAX, .topic_prefix = ""}};
@@ -244,17 +271,13 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--quiet", .flag = &p->is_quiet},
         HF_MOMENT_OPTIONS(&r.from),
         HF_REPLAY_MEMORY_OPTION(&r.replay),
+        IMPORT_LIVE_OPTIONS(&r.live),
         {0},
     };
     int code;
 
-    if (hf_options_parse(tool, options, argc, argv, print_help, &r.from.archive, 1, &code)) {
-        const char *error = complete_request(&r);
-
-        if (error)
-            fprintf(stderr, "holdfast: %s\nusage: holdfast import SOURCE [options] (see --help)\n", error);
-        code = !error && hf_tool_default_server(tool) ? run(tool, &r) : HF_TOOL_USAGE;
-    }
+    if (hf_options_parse(tool, options, argc, argv, print_help, &r.from.archive, 1, &code))
+        code = import_live_is_meant(&r.live, r.from.archive) ? run_live(tool, &r) : run_stored(tool, &r);
     hf_buf_free(&p->key_patterns);
     hf_buf_free(&p->topic_patterns);
     return code;

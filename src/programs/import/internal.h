@@ -6,6 +6,7 @@
 #define HF_IMPORT_INTERNAL_H
 
 #include "base/fs.h"
+#include "follow/apply.h"
 #include "rdb/rdb.h"
 #include "store/store.h"
 #include "tool/tools.h"
@@ -72,8 +73,9 @@ struct import {
     uint64_t n_listed;
 
     /* link.c */
-    struct hf_buf out, starts; /* the pending commands, and the u64 offset of each */
-    uint64_t database;         /* in which they must run */
+    struct follow_applier *applier; /* if set, it gets the commands, and there are no replies */
+    struct hf_buf out, starts;      /* the pending commands, and the u64 offset of each */
+    uint64_t database;              /* in which they must run */
     uint64_t selected;
     uint64_t lost_ms; /* since when the cluster has been unavailable; 0 = it is available */
     bool is_repeated; /* the command of the current reply may have been executed before */
@@ -142,6 +144,10 @@ bool import_matches(const struct hf_buf *patterns, struct hf_slice name); /* tru
 /* Adds a key, which the patterns have selected, to the batch, or imports it at once if it is large. */
 bool import_key(struct import *im, const struct import_key *key);
 bool import_flush_keys(struct import *im);
+/* Replaces a key of a snapshot through the applier, even if it has expired. Prints an error on failure. */
+bool import_apply_record(struct follow_applier *applier, const struct hf_rdb_record *record);
+/* Builds a large value under its own name, for im->applier. Prints an error on failure. */
+bool import_apply_large(struct import *im, const struct import_key *key);
 /* The key becomes visible only when it is complete. */
 bool import_large(struct import *im, const struct import_key *key);
 /* Adds the commands that create this stream under `name`, and calls `flush` when many have accumulated. */

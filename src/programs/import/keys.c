@@ -2,6 +2,7 @@
 #include "import/internal.h"
 
 #include "base/util.h"
+#include "resp/resp.h"
 #include "store/items.h"
 #include "store/long.h"
 
@@ -136,10 +137,20 @@ static bool enter_database(struct import *im, uint64_t database)
     return true;
 }
 
+static bool is_supported(struct import *im, const struct hf_rdb_record *record)
+{
+    char why[128];
+
+    if (record->kind <= HF_RDB_STREAM)
+        return true;
+    snprintf(why, sizeof why, "it is %s", hf_rdb_kind_name(record->kind));
+    import_fail(im, IMPORT_KEYS, record->key, why);
+    return false;
+}
+
 bool import_key(struct import *im, const struct import_key *key)
 {
     const struct hf_rdb_record *record = &key->record;
-    char why[128];
 
     if (record->expires_at_ms != 0 && record->expires_at_ms <= import_now_ms()) {
         im->counts[IMPORT_EXPIRED]++;
@@ -151,11 +162,8 @@ bool import_key(struct import *im, const struct import_key *key)
         im->counts[IMPORT_ELSEWHERE]++;
         return true;
     }
-    if (record->kind > HF_RDB_STREAM) {
-        snprintf(why, sizeof why, "it is %s", hf_rdb_kind_name(record->kind));
-        import_fail(im, IMPORT_KEYS, record->key, why);
+    if (!is_supported(im, record))
         return true;
-    }
     if (im->pass != IMPORT_WRITING) {
         import_put(im, WORDS(W("TYPE"), record->key));
     } else if (is_large(key)) {
@@ -166,4 +174,59 @@ bool import_key(struct import *im, const struct import_key *key)
     }
     hf_buf_put_slice(&im->keys, record->key);
     return (im->starts.len / 8 < IMPORT_BATCH_KEYS && im->out.len < IMPORT_SEND_BYTES) || import_flush_keys(im);
+}
+
+/* ---- keys of a snapshot that a stream of commands continues ---------------------------------------------- */
+
+struct string {
+    struct follow_applier *applier;
+    const struct hf_rdb_record *record;
+};
+
+/* SET costs both sides less than RESTORE. */
+static bool apply_string(void *data, const struct hf_rdb_item *item)
+{
+    const struct string *s = data;
+    const struct hf_rdb_record *record = s->record;
+
+    return follow_load(
+        s->applier, (uint32_t)record->database,
+        (struct hf_slice[]){W("SET"), record->key, item->value, W("PXAT"), NUMBER(record->expires_at_ms)},
+        record->expires_at_ms != 0 ? 5 : 3);
+}
+
+static bool apply_whole(struct import *im, const struct hf_rdb_record *record)
+{
+    static const struct hf_rdb_limits none = {.items_max = UINT64_MAX, .bytes_max = UINT64_MAX};
+    struct hf_rdb_content content;
+    struct hf_buf value = {0};
+    bool is_ok;
+
+    if (record->kind == HF_RDB_STRING) {
+        enum hf_rdb_result result =
+            hf_rdb_read_record(record, &none, apply_string, &(struct string){im->applier, record}, &content);
+
+        if (result != HF_RDB_OK && result != HF_RDB_STOPPED)
+            import_fail(im, IMPORT_KEYS, record->key, "its value is damaged");
+        return result == HF_RDB_OK;
+    }
+    hf_rdb_put_record(&value, record);
+    hf_rdb_seal(&value, 0);
+    is_ok = follow_load(im->applier, (uint32_t)record->database,
+                        WORDS(W("RESTORE"), record->key, NUMBER(record->expires_at_ms), hf_buf_slice(&value),
+                              W("ABSTTL"), W("REPLACE")));
+    hf_buf_free(&value);
+    return is_ok;
+}
+
+bool import_apply_record(struct follow_applier *applier, const struct hf_rdb_record *record)
+{
+    struct import im = {.applier = applier, .database = record->database, .word_max = HF_RESP_BULK_BYTES_LIMIT};
+    struct import_key key = {.record = *record};
+    bool is_ok =
+        is_supported(&im, record) && (is_large(&key) ? import_apply_large(&im, &key) : apply_whole(&im, record));
+
+    hf_buf_free(&im.out);
+    hf_buf_free(&im.starts);
+    return is_ok;
 }

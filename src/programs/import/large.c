@@ -26,7 +26,8 @@ static const struct {
 struct large {
     struct import *im;
     enum hf_rdb_kind kind;
-    char name[48];
+    struct hf_slice name; /* under which the value is built */
+    char temporary[48];
     struct hf_buf words; /* of the next command */
     uint32_t n_words;
     uint64_t length;     /* that the value has at least; fields with an expiry do not count */
@@ -60,7 +61,8 @@ static bool flush(void *data)
 {
     struct large *l = data;
 
-    import_put(l->im, WORDS(W("PEXPIRE"), W(l->name), W(NAME_LIVES_MS)));
+    if (!l->im->applier)
+        import_put(l->im, WORDS(W("PEXPIRE"), l->name, W(NAME_LIVES_MS)));
     return send_all(l);
 }
 
@@ -69,7 +71,7 @@ static void end_command(struct large *l)
     if (l->n_words == 0)
         return;
     import_put_command(l->im, l->n_words + 2, commands[l->kind].add);
-    import_put_word(&l->im->out, W(l->name));
+    import_put_word(&l->im->out, l->name);
     hf_buf_put(&l->im->out, l->words.data, l->words.len);
     l->n_words = 0;
     l->words.len = 0;
@@ -117,9 +119,9 @@ static bool put_item(void *data, const struct hf_rdb_item *item)
     }
     l->length += item->expires_at_ms == 0;
     if (item->expires_at_ms != 0) { /* a command for each, since their times differ */
-        if (item->expires_at_ms > import_now_ms())
-            import_put(l->im, WORDS(W("HSETEX"), W(l->name), W("PXAT"), NUMBER(item->expires_at_ms), W("FIELDS"),
-                                    W("1"), item->name, item->value));
+        if (l->im->applier || item->expires_at_ms > import_now_ms())
+            import_put(l->im, WORDS(W("HSETEX"), l->name, W("PXAT"), NUMBER(item->expires_at_ms), W("FIELDS"), W("1"),
+                                    item->name, item->value));
     } else if (l->kind == HF_RDB_ZSET) {
         put_scored(l, item);
     } else {
@@ -157,7 +159,8 @@ static void choose_name(struct large *l)
     if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id)
         hf_store_u64(id, hf_tool_now_ms());
     hf_format_hex(hex, id, sizeof id);
-    snprintf(l->name, sizeof l->name, IMPORT_OWN_PREFIX "%s", hex);
+    snprintf(l->temporary, sizeof l->temporary, IMPORT_OWN_PREFIX "%s", hex);
+    l->name = W(l->temporary);
 }
 
 static bool build(struct large *l, const struct import_key *key)
@@ -167,7 +170,7 @@ static bool build(struct large *l, const struct import_key *key)
     enum hf_rdb_result result;
 
     if (l->kind == HF_RDB_STREAM)
-        result = import_put_stream(l->im, W(l->name), key, flush, l, &l->length);
+        result = import_put_stream(l->im, l->name, key, flush, l, &l->length);
     else if (key->store)
         result = hf_dump_items(key->store, key->record.key, put_item, l) ? HF_RDB_OK : HF_RDB_STOPPED;
     else
@@ -186,7 +189,7 @@ static bool build(struct large *l, const struct import_key *key)
 /* A FLUSHALL during the build would leave only the later part. */
 static bool is_complete(struct large *l)
 {
-    redisReply *reply = import_call(l->im, WORDS(W(commands[l->kind].measure), W(l->name)));
+    redisReply *reply = import_call(l->im, WORDS(W(commands[l->kind].measure), l->name));
 
     l->is_interrupted = !reply;
     if (reply && reply->type == REDIS_REPLY_INTEGER && (uint64_t)reply->integer < l->length)
@@ -202,10 +205,10 @@ static bool give_name(struct large *l, const struct hf_rdb_record *record)
 
     import_put(im, WORDS(W("MULTI")));
     if (record->expires_at_ms != 0)
-        import_put(im, WORDS(W("PEXPIREAT"), W(l->name), NUMBER(record->expires_at_ms)));
+        import_put(im, WORDS(W("PEXPIREAT"), l->name, NUMBER(record->expires_at_ms)));
     else
-        import_put(im, WORDS(W("PERSIST"), W(l->name)));
-    import_put(im, WORDS(W(im->plan->existing == IMPORT_REPLACE ? "RENAME" : "RENAMENX"), W(l->name), record->key));
+        import_put(im, WORDS(W("PERSIST"), l->name));
+    import_put(im, WORDS(W(im->plan->existing == IMPORT_REPLACE ? "RENAME" : "RENAMENX"), l->name, record->key));
     import_put(im, WORDS(W("EXEC")));
     return send_all(l) && !l->is_taken;
 }
@@ -241,7 +244,7 @@ bool import_large(struct import *im, const struct import_key *key)
             may_have_named = l.is_interrupted;
         }
         import_discard(im);
-        freeReplyObject(import_call(im, WORDS(W("UNLINK"), W(l.name))));
+        freeReplyObject(import_call(im, WORDS(W("UNLINK"), l.name)));
     }
     if (l.is_interrupted && im->exit != HF_TOOL_OK)
         return false;
@@ -256,4 +259,20 @@ bool import_large(struct import *im, const struct import_key *key)
     else
         im->counts[IMPORT_KEYS]++;
     return im->exit == HF_TOOL_OK;
+}
+
+bool import_apply_large(struct import *im, const struct import_key *key)
+{
+    const struct hf_rdb_record *record = &key->record;
+    struct large l = {.im = im, .kind = record->kind, .name = record->key};
+
+    import_put(im, WORDS(W("UNLINK"), l.name));
+    if (!build(&l, key)) {
+        if (*l.why)
+            import_fail(im, IMPORT_KEYS, l.name, l.why);
+        return false;
+    }
+    if (record->expires_at_ms != 0)
+        import_put(im, WORDS(W("PEXPIREAT"), l.name, NUMBER(record->expires_at_ms)));
+    return send_all(&l);
 }

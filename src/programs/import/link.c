@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "resp/resp.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -182,11 +183,33 @@ static bool exchange(struct import *im, uint8_t *progress, import_reply_cb cb, v
     return is_complete;
 }
 
+static bool apply_pending(struct import *im)
+{
+    static const struct hf_resp_limits limits = {HF_RESP_BULK_BYTES_LIMIT, UINT64_MAX, INT32_MAX,
+                                                 HF_RESP_INLINE_BYTES_DEFAULT, false};
+    struct hf_resp_parser parser;
+    bool is_ok = true;
+
+    hf_resp_parser_init(&parser, &limits);
+    for (size_t at = 0, used = 0; is_ok && at < im->out.len; at += used) {
+        if (hf_resp_parse(&parser, hf_slice(im->out.data + at, im->out.len - at), &used) == HF_RESP_COMMAND)
+            is_ok = follow_load(im->applier, (uint32_t)im->database, parser.args.at, parser.args.n);
+        else
+            is_ok = end(im, HF_TOOL_FAILED, "an element of a value is longer than 512 MB");
+    }
+    hf_resp_parser_free(&parser);
+    import_discard(im);
+    return is_ok;
+}
+
 static bool send_pending(struct import *im, bool repeats, import_reply_cb cb, void *data)
 {
-    uint8_t *progress = hf_calloc(count_pending(im) + 1, 1);
+    uint8_t *progress;
     bool is_complete = false;
 
+    if (im->applier)
+        return apply_pending(im);
+    progress = hf_calloc(count_pending(im) + 1, 1);
     while (!is_complete && prepare(im)) {
         is_complete = exchange(im, progress, cb, data);
         if (!repeats)

@@ -4,6 +4,7 @@ tool_files += files(
   'keys.c',
   'large.c',
   'link.c',
+  'live.c',
   'rdb.c',
   'report.c',
   'resume.c',

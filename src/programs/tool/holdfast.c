@@ -32,7 +32,7 @@ static const struct {
     {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, false},
     {"check", "verify all data on the disk of every member", hf_tool_check, false},
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},
-    {"import", "load a dump.rdb, a backup or an archive moment into the cluster", hf_tool_import, false},
+    {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, false},
     {"sql", "query the keys of a backup, an archive or a stopped node with SQL", hf_tool_sql, false},
     {"export", "write those keys to a plain SQLite database", hf_tool_export, false},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},

@@ -9,3 +9,6 @@ test_render = executable('test_render', files('test_render.c'), render_files, in
   c_args: ['-DHF_GOLDEN_DIR="' + meson.project_source_root() / 'tests/golden/command' + '"'],
   dependencies: [base_dep, local_dep, config_dep, datadir_dep, rdb_dep, batch_dep, check_dep])
 test('render', test_render, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
+test('psync', executable('test_psync', files('test_psync.c', '../../../src/programs/follow/psync.c',
+    '../../../src/programs/follow/spool.c'),
+  include_directories: inc, dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)

@@ -1,0 +1,250 @@
+/* follow.c: starts the threads of each shard, shows the progress, and watches the shards of a Redis Cluster. See
+ * follow.h. */
+#include "follow/shard.h"
+
+#include "base/mem.h"
+#include "local/local.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define TICK_MS         20
+#define SHARDS_MS       1000u /* between two queries of a Redis Cluster's shards */
+#define TERMINAL_MS     250u  /* between two reports of the progress */
+#define JSON_MS         1000u
+#define LINE_MS         5000u
+#define CONNECT_MS      5000u      /* a receiver that is connecting cannot be stopped */
+#define CAUGHT_UP_BYTES (1u << 20) /* a cut-over applies this much well within a second */
+
+struct move {
+    const struct hf_tool *tool;
+    struct hf_upstream source;
+    struct hf_tool login;
+    struct follow_options options;
+    struct hf_upstream_shards found;
+    struct follow_shard *shards;
+    size_t n, n_running;
+    atomic_bool is_stopping;
+
+    bool is_terminal, has_caught_up;
+    uint64_t shown_ms, shown_commands;
+};
+
+/* ---- progress -------------------------------------------------------------------------------------------- */
+
+/* Of all shards, the earliest applies. */
+enum stage { STAGE_CONNECTING, STAGE_RECEIVING, STAGE_LOADING, STAGE_FOLLOWING };
+
+struct progress {
+    enum stage stage;
+    uint64_t received_bytes, snapshot_bytes, loaded_bytes, n_keys, lag_bytes, n_commands;
+};
+
+static struct progress measure(const struct move *m)
+{
+    struct progress p = {.stage = STAGE_FOLLOWING};
+
+    for (size_t i = 0; i < m->n; i++) {
+        const struct follow_shard *shard = &m->shards[i];
+        bool is_streaming = shard->is_streaming;
+        uint64_t offset = shard->offset;
+        struct follow_reception r = follow_receiver_status(shard->receiver);
+        enum stage stage = STAGE_LOADING;
+
+        if (r.link != FOLLOW_LINK_STREAM)
+            stage = r.link == FOLLOW_LINK_SNAPSHOT ? STAGE_RECEIVING : STAGE_CONNECTING;
+        else if (is_streaming && !r.has_snapshot)
+            stage = STAGE_FOLLOWING;
+        p.stage = stage < p.stage ? stage : p.stage;
+        p.lag_bytes += stage == STAGE_FOLLOWING && r.offset > offset ? r.offset - offset : 0;
+        p.received_bytes += r.snapshot_bytes;
+        p.snapshot_bytes += shard->snapshot_bytes;
+        p.loaded_bytes += shard->loaded_bytes;
+        p.n_keys += shard->n_keys;
+        p.n_commands += shard->n_commands;
+    }
+    return p;
+}
+
+static void print_line(const struct move *m, const struct progress *p, uint64_t commands_per_s)
+{
+    char size[32], line[128];
+
+    if (p->stage == STAGE_CONNECTING) {
+        snprintf(line, sizeof line, "connecting to the source");
+    } else if (p->stage == STAGE_RECEIVING) {
+        hf_tool_format_bytes(size, sizeof size, p->received_bytes);
+        snprintf(line, sizeof line, "receiving the snapshot: %s", size);
+    } else if (p->stage == STAGE_LOADING) {
+        hf_tool_format_bytes(size, sizeof size, p->snapshot_bytes);
+        snprintf(line, sizeof line, "loading the snapshot: %" PRIu64 "%% of %s, %" PRIu64 " keys",
+                 p->snapshot_bytes != 0 ? p->loaded_bytes * 100 / p->snapshot_bytes : 0, size, p->n_keys);
+    } else {
+        snprintf(line, sizeof line, "following: lag %" PRIu64 " bytes, %" PRIu64 " commands/s", p->lag_bytes,
+                 commands_per_s);
+    }
+    /* The cursor stays at the start of the line, so that a message replaces it. */
+    fprintf(stderr, m->is_terminal ? "%s\033[K\r" : "%s\n", line);
+}
+
+static void print_json(const struct progress *p)
+{
+    static const char *const stages[] = {"connecting", "receiving", "loading", "following"};
+
+    printf("{\"stage\":\"%s\",\"received_bytes\":%" PRIu64 ",\"snapshot_bytes\":%" PRIu64 ",\"loaded_bytes\":%" PRIu64
+           ",\"keys\":%" PRIu64 ",\"commands\":%" PRIu64 ",\"lag_bytes\":%" PRIu64 "}\n",
+           stages[p->stage], p->received_bytes, p->snapshot_bytes, p->loaded_bytes, p->n_keys, p->n_commands,
+           p->lag_bytes);
+    fflush(stdout);
+}
+
+static void show_progress(struct move *m)
+{
+    struct progress p = measure(m);
+    bool is_json = m->tool->style == HF_TOOL_JSON;
+    bool catches_up = !m->has_caught_up && p.stage == STAGE_FOLLOWING && p.lag_bytes <= CAUGHT_UP_BYTES;
+    uint64_t elapsed_ms = hf_tool_now_ms() - m->shown_ms;
+
+    m->has_caught_up = catches_up || (m->has_caught_up && p.stage != STAGE_LOADING);
+    if (catches_up && !m->options.is_quiet)
+        fprintf(stderr, "holdfast: the cluster has caught up; --verify and --cut-over can run beside this command\n");
+    if (elapsed_ms < (is_json ? JSON_MS : m->is_terminal ? TERMINAL_MS : LINE_MS) && !(is_json && catches_up))
+        return;
+    if (is_json)
+        print_json(&p);
+    else if (!m->options.is_quiet)
+        print_line(m, &p, (p.n_commands - m->shown_commands) * 1000 / elapsed_ms);
+    m->shown_ms += elapsed_ms;
+    m->shown_commands = p.n_commands;
+}
+
+/* ---- the shards ------------------------------------------------------------------------------------------ */
+
+/* Returns false after a resharding. While no node answers, the receivers report that. */
+static bool update_shards(struct move *m)
+{
+    char why[HF_WHY_BYTES];
+    bool is_same;
+
+    if (!hf_upstream_find_shards(&m->source, &m->found, why, sizeof why))
+        return true;
+    is_same = m->found.n == m->n;
+    for (size_t i = 0; is_same && i < m->n; i++)
+        is_same = strcmp(m->found.shard[i].name, m->shards[i].source.name) == 0;
+    for (size_t i = 0; is_same && i < m->n; i++)
+        follow_receiver_redirect(m->shards[i].receiver, m->found.shard[i].server);
+    if (!is_same)
+        fprintf(stderr, "holdfast: slots of the source have moved to another shard; " FOLLOW_RESHARDING_ADVICE "\n");
+    return is_same;
+}
+
+static int start_shard(struct move *m, struct follow_shard *shard, const struct hf_upstream_shard *found)
+{
+    const struct follow_position *from = NULL;
+
+    *shard = (struct follow_shard){
+        .options = &m->options, .source = *found, .is_of_cluster = m->found.is_cluster, .is_stopping = &m->is_stopping};
+    shard->applier = follow_open(m->tool, found->name, m->found.is_cluster ? shard->source.slots : NULL);
+    if (follow_position(shard->applier)->phase == FOLLOW_STREAMING && !m->options.restarts &&
+        follow_resume(shard->applier)) {
+        from = follow_position(shard->applier);
+        shard->offset = from->offset;
+        shard->is_streaming = true;
+    }
+    if (follow_is_failed(shard->applier))
+        return follow_exit(shard->applier) != HF_TOOL_OK ? follow_exit(shard->applier) : HF_TOOL_FAILED;
+    shard->receiver = follow_receiver_start(&m->source, found->server, m->options.folder, from, m->options.is_quiet);
+    if (!shard->receiver)
+        return HF_TOOL_FAILED;
+    if (pthread_create(&shard->thread, NULL, follow_shard_run, shard) == 0)
+        return HF_TOOL_OK;
+    fprintf(stderr, "holdfast: cannot start a thread for %s\n", found->server);
+    return HF_TOOL_FAILED;
+}
+
+static bool has_any_ended(const struct move *m)
+{
+    for (size_t i = 0; i < m->n; i++)
+        if (m->shards[i].has_ended)
+            return true;
+    return false;
+}
+
+static int supervise(struct move *m)
+{
+    uint64_t queried_ms = hf_tool_now_ms();
+
+    for (m->shown_ms = queried_ms; !hf_tool_is_stopped() && !has_any_ended(m); poll(NULL, 0, TICK_MS)) {
+        show_progress(m);
+        if (!m->found.is_cluster || hf_tool_now_ms() - queried_ms < SHARDS_MS)
+            continue;
+        if (!update_shards(m))
+            return HF_TOOL_FAILED;
+        queried_ms = hf_tool_now_ms();
+    }
+    return HF_TOOL_OK;
+}
+
+static int finish(struct move *m, int code)
+{
+    bool is_ended = false, is_held = false;
+
+    m->is_stopping = true;
+    if (m->is_terminal && !m->options.is_quiet)
+        fprintf(stderr, "\033[K");
+    for (size_t i = 0; i < m->n && m->shards[i].applier; i++) {
+        struct follow_shard *shard = &m->shards[i];
+
+        if (i < m->n_running)
+            pthread_join(shard->thread, NULL);
+        if (shard->receiver)
+            follow_receiver_stop(shard->receiver);
+        code = code != HF_TOOL_OK ? code : shard->exit;
+        is_ended = is_ended || follow_is_ended(shard->applier);
+        is_held = is_held || follow_position(shard->applier)->phase != FOLLOW_NONE;
+        follow_close(shard->applier);
+    }
+    if (is_ended && !m->options.is_quiet)
+        fprintf(stderr, "holdfast: the cluster no longer follows %s, after --cut-over or --abandon\n",
+                m->source.server);
+    else if (is_held && !is_ended)
+        fprintf(stderr, "holdfast: the move is not finished, and keys do not expire; continue with --follow, or end it "
+                        "with `holdfast import --abandon`\n");
+    return code;
+}
+
+int follow_run(struct hf_tool *tool, const struct hf_upstream *source, const struct follow_options *options)
+{
+    struct move m = {.tool = tool, .source = *source, .login = *source->login, .options = *options};
+    const char *tmp = getenv("TMPDIR");
+    char why[HF_WHY_BYTES];
+    int code = HF_TOOL_OK;
+
+    if (!hf_upstream_find_shards(source, &m.found, why, sizeof why))
+        code = HF_TOOL_NO_SERVER;
+    else if (!hf_upstream_is_settled(source, &m.found, why, sizeof why))
+        code = HF_TOOL_FAILED;
+    if (code != HF_TOOL_OK) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        hf_upstream_free_shards(&m.found);
+        return code;
+    }
+    m.source.login = &m.login;
+    m.login.timeout_ms = tool->is_timeout_given ? tool->timeout_ms : CONNECT_MS;
+    if (!m.options.folder)
+        m.options.folder = tmp && *tmp ? tmp : "/var/tmp";
+    m.is_terminal = isatty(STDERR_FILENO) == 1;
+    m.n = m.found.n;
+    m.shards = hf_calloc(m.n, sizeof *m.shards);
+    hf_commands_init();
+    hf_tool_catch_signals();
+    while (m.n_running < m.n &&
+           (code = start_shard(&m, &m.shards[m.n_running], &m.found.shard[m.n_running])) == HF_TOOL_OK)
+        m.n_running++;
+    code = finish(&m, code == HF_TOOL_OK ? supervise(&m) : code);
+    hf_upstream_free_shards(&m.found);
+    hf_free(m.shards);
+    return code;
+}
