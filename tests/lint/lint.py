@@ -117,19 +117,19 @@ PUBLIC = {
     "datadir": "configuration damaged identity offline repairs",
 
     "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long pause redo rewrite settings subscribers verify",
+    "store": "hold items long pause redo rewrite settings size subscribers verify",
     "records": "owner remote",
     "inspect": "blocks scrub show",
 
-    "command": "args carrier client doc events feed follow hidden local_ops metrics monitor nest operation ops redis "
-               "resource rows status subscription",
+    "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
+               "redis resource rows status subscription",
     "acl": "passwords rights",
     "types": "collection geohash trig",
     "stream": "rows",
     "topic": "compact errors ops tier tier_ops",
     "group": "ops",
     "transaction": "ops",
-    "apply": "replay rewrite",
+    "apply": "limit replay rewrite",
 
     "archiver": "metrics",
     "integrity": "compare heal scrub",

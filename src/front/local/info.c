@@ -3,6 +3,7 @@
  * the same moment. */
 #include "base/util.h"
 #include "command/args.h"
+#include "command/limit.h"
 #include "command/metrics.h"
 #include "command/monitor.h"
 #include "command/status.h"
@@ -10,6 +11,7 @@
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
+#include "store/size.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -108,19 +110,61 @@ static void put_clients(struct info *info)
     put(info, "clients_in_timeout_table", 0);
 }
 
+/* Tools compare used_memory with maxmemory, so with a limit it is the size that is limited. */
+struct memory {
+    struct hf_limit limit;
+    struct hf_size size;
+    uint64_t used, peak;
+};
+
+static struct memory find_memory(const struct hf_read_ctx *cx)
+{
+    struct memory m = {.limit = hf_limit_of(cx->store), .size = hf_store_size(cx->store)};
+
+    m.used = m.limit.bytes != 0 ? m.size.bytes : cx->status->rss_bytes;
+    m.peak = m.used > cx->status->rss_peak_bytes ? m.used : cx->status->rss_peak_bytes;
+    return m;
+}
+
+static void reply_number(struct hf_reply *out, const char *name, uint64_t v)
+{
+    hf_reply_bulk_str(out, name);
+    hf_reply_int(out, (int64_t)v);
+}
+
+void hf_read_memory_stats(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct memory m = find_memory(cx);
+    uint64_t keys = 0;
+
+    (void)args;
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+        keys += hf_store_count_in(cx->store, i, NULL);
+    hf_reply_map(out, 6);
+    reply_number(out, "peak.allocated", m.peak);
+    reply_number(out, "total.allocated", m.used);
+    reply_number(out, "keys.count", keys);
+    reply_number(out, "keys.bytes-per-key", keys != 0 ? m.size.bytes / keys : 0);
+    reply_number(out, "dataset.bytes", m.size.bytes);
+    reply_number(out, "allocator.resident", cx->status->rss_bytes);
+}
+
 static void put_memory(struct info *info)
 {
     const struct hf_node_status *st = info->st;
+    struct memory m = find_memory(info->cx);
 
-    put(info, "used_memory", st->rss_bytes);
-    put_human(info, "used_memory_human", st->rss_bytes);
+    put(info, "used_memory", m.used);
+    put_human(info, "used_memory_human", m.used);
     put(info, "used_memory_rss", st->rss_bytes);
     put_human(info, "used_memory_rss_human", st->rss_bytes);
-    put(info, "used_memory_peak", st->rss_peak_bytes);
-    put_human(info, "used_memory_peak_human", st->rss_peak_bytes);
-    put(info, "maxmemory", 0);
-    put_text(info, "maxmemory_human", "0B");
-    put_text(info, "maxmemory_policy", "noeviction");
+    put(info, "used_memory_peak", m.peak);
+    put_human(info, "used_memory_peak_human", m.peak);
+    put(info, "used_memory_dataset", m.size.bytes);
+    put(info, "used_memory_dataset_partial", m.size.is_partial);
+    put(info, "maxmemory", m.limit.bytes);
+    put_human(info, "maxmemory_human", m.limit.bytes);
+    put_text(info, "maxmemory_policy", hf_policy_names[m.limit.policy]);
     put_text(info, "mem_fragmentation_ratio", "1.00");
     put_text(info, "mem_allocator", "libc");
 }

@@ -25,7 +25,8 @@ extern const struct hf_command hf_subcommands_command[];
 
 /* COMMAND without a subcommand (introspect.c). */
 void hf_local_command(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
-/* INFO (info.c). */
+/* INFO and MEMORY STATS (info.c). */
+void hf_read_memory_stats(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 #endif

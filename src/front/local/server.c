@@ -6,6 +6,7 @@
 #include "local/rows.h"
 #include "store/items.h"
 #include "store/long.h"
+#include "store/size.h"
 #include "types/types.h"
 
 #include "base/mem.h"
@@ -245,7 +246,7 @@ static void read_debug_digest(struct hf_read_ctx *cx, const struct hf_args *args
 
 /* ---- small ones ---------------------------------------------------------------------------------- */
 
-/* Approximate cost of a row besides its key and value: the entry in the row cache, and SQLite's cell and index. */
+/* Below HF_LEVEL_EVICTION, where a script must get the same estimate as on an earlier release. */
 #define ROW_OVERHEAD_BYTES 96
 
 static void read_memory_usage(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -274,7 +275,9 @@ static void read_memory_usage(struct hf_read_ctx *cx, const struct hf_args *args
     }
     bytes = args->at[2].len + string.len + ROW_OVERHEAD_BYTES;
     if (hf_type_is_collection(row.type))
-        bytes += hf_items_memory(cx, args->at[2]);
+        bytes += hf_items_memory(cx, args->at[2]); /* also requests a tick for expired fields */
+    if (hf_store_level(cx->store) >= HF_LEVEL_EVICTION)
+        bytes = hf_store_key_size(cx->store, args->at[2]);
     hf_reply_int(out, (int64_t)bytes);
 }
 
@@ -459,10 +462,21 @@ static const struct hf_command memory_subcommands[] = {
         .keys = HF_KEY_AT_2,
         .read = read_memory_usage,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Returns an estimate of the memory that a key uses.",
+                .summary = "Returns the size of a key and its value, as maxmemory counts it.",
                 .since = "4.0.0",
                 .complexity = "O(1)",
                 .args = "key:key [SAMPLES count:integer]"},
+    },
+    {
+        .name = "memory|stats",
+        .arity = 2,
+        .flags = HF_CMD_READ | HF_CMD_NOGATE,
+        .read = hf_read_memory_stats,
+        .doc = {.group = HF_GROUP_SERVER,
+                .summary = "Returns the size of keys and values, and the memory of this node.",
+                .since = "4.0.0",
+                .complexity = "O(1)",
+                .args = ""},
     },
     HF_ROW_HELP("memory", HF_GROUP_SERVER),
     {.name = NULL},

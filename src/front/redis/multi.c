@@ -556,8 +556,10 @@ static uint8_t database_of(const struct hf_net_txn *txn)
 /* The words of HF_COMMAND_EXEC. Those of the client stay where they are; the numbers stand in the request. */
 static struct hf_net_request *request_of_exec(struct hf_net_conn *c, struct hf_net_txn *txn)
 {
-    struct hf_carrier all = {database_of(txn), hf_notify_origin(&c->notify), hf_net_carried_user(c, c->net->exec),
-                             hf_notify_tracking_wants_reads(&c->notify, c->net->exec)};
+    struct hf_carrier all = {.database = database_of(txn),
+                             .origin = hf_notify_origin(&c->notify),
+                             .user = hf_net_carried_user(c, c->net->exec),
+                             .wants_reads = hf_notify_tracking_wants_reads(&c->notify, c->net->exec)};
     uint32_t n_numbers = 1 + txn->n_watched + txn->n_queued;
     size_t n_bytes = (size_t)n_numbers * NUMBER_BYTES;
     struct hf_net_request *request = hf_net_request_new(c, c->net->exec, (uint32_t)words_to_send(txn), n_bytes);

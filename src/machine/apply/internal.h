@@ -12,6 +12,7 @@
 #define HF_APPLY_INTERNAL_H
 
 #include "apply/apply.h"
+#include "apply/limit.h"
 #include "apply/long_read.h"
 #include "apply/redo.h"
 #include "apply/replay.h"
@@ -31,7 +32,7 @@ void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
 void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, bool is_all,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice value), void *data);
 
-enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE };
+enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE, JOB_MEASURE };
 
 /* An item is an entry or a read; the lowest bit of its address distinguishes them. */
 #define ITEM_IS_READ ((uintptr_t)1)
@@ -65,6 +66,8 @@ struct state_job {
     bool has_settings;            /* ITEMS, SWAP: `settings` and `level` are filled in */
     struct hf_buf settings;       /* in the format of hf_settings_list */
     uint32_t level;
+    struct hf_limit limit; /* with has_settings */
+    struct hf_size size;
     struct hf_redo_piece piece;        /* empty if none was created */
     struct hf_feed feed;               /* ITEMS: the changes of the entries */
     struct hf_records_changes records; /* ITEMS, SWAP: blocks to write and files to delete */
@@ -133,6 +136,10 @@ struct hf_state {
     bool are_settings_told; /* false until the initial settings are reported */
     struct hf_buf users;    /* the initial users until they are reported, as in hf_feed */
 
+    struct hf_limit limit;
+    struct hf_size size;
+    bool is_measuring; /* a MEASURE job is in progress */
+
     struct hf_task task;
     struct state_job *open; /* collects the items of this loop iteration */
     uint32_t n_out;         /* item jobs in progress */
@@ -156,7 +163,7 @@ struct hf_state {
     struct {
         struct hf_counter *entries, *commands, *reads, *hits, *misses, *long_reads, *restarts;
         struct hf_histogram *wait_us, *run_us, *entry_us;
-        struct hf_gauge *queued_bytes;
+        struct hf_gauge *queued_bytes, *size_bytes, *limit_bytes;
     } stats;
 };
 

@@ -30,6 +30,7 @@
 #define QUEUE_JOBS       4u           /* a full queue has so many */
 #define SETTLE_ROWS      4096u        /* taken over by one job: less than a millisecond */
 #define FREE_ROWS        16384u       /* likewise */
+#define MEASURE_ROWS     256u         /* likewise, unless they are read from the disk */
 #define CLOSE_SCRIPTS_MS 1000u        /* scripts may delay hf_state_close for this long */
 
 static void finish_job(struct hf_job *job);
@@ -290,6 +291,9 @@ static void run_in_turn(struct state_job *j)
     case JOB_FREE:
         hf_store_free_some(st->store, FREE_ROWS);
         break;
+    case JOB_MEASURE:
+        hf_store_size_some(st->store, MEASURE_ROWS);
+        break;
     case JOB_SWAP:
         run_swap(j);
         break;
@@ -316,6 +320,9 @@ static void run_in_turn(struct state_job *j)
     hf_store_rest(st->store);
     if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
+    if (j->has_settings)
+        j->limit = hf_limit_of(st->store);
+    j->size = hf_store_size(st->store);
     j->next_due_ms = hf_store_next_due_ms(st->store);
     j->log_time_ms = hf_store_log_time_ms(st->store);
     j->changed_bytes = hf_store_changed_bytes(st->store);
@@ -549,11 +556,42 @@ static void take_records(struct state_job *j)
     hf_records_take(st->records, &j->records);
 }
 
+static void report_size(struct hf_state *st, struct hf_size size, const struct hf_limit *limit)
+{
+    st->size = size;
+    hf_gauge_set(st->stats.size_bytes, (int64_t)size.bytes);
+    if (!limit)
+        return;
+    st->limit = *limit;
+    hf_gauge_set(st->stats.limit_bytes, (int64_t)limit->bytes);
+}
+
+/* One job at a time, so that entries and reads wait for one step at most. */
+static void go_on_measuring(struct hf_state *st)
+{
+    if (!st->size.is_partial || st->level < HF_LEVEL_EVICTION || st->is_measuring || st->is_closing)
+        return;
+    st->is_measuring = true;
+    state_submit(st, state_job_new(st, JOB_MEASURE));
+}
+
+struct hf_size hf_state_size(const struct hf_state *st)
+{
+    return st->size;
+}
+
+const struct hf_limit *hf_state_limit(const struct hf_state *st)
+{
+    return &st->limit;
+}
+
 static void finish_job(struct hf_job *job)
 {
     struct state_job *j = job->data;
     struct hf_state *st = j->st;
 
+    if (j->kind == JOB_MEASURE)
+        st->is_measuring = false;
     if (j->is_damaged && j->database >= st->suspended_database)
         state_fail(st, HF_E_CORRUPT, j->why);
     if (st->is_suspended && j->database <= st->suspended_database) {
@@ -563,6 +601,8 @@ static void finish_job(struct hf_job *job)
     take_records(j);
     if (j->piece.bytes.len != 0)
         redo_files_append(st->redo, &j->piece);
+    if (j->err == 0 && (!st->is_failed || j->is_swapped))
+        report_size(st, j->size, j->has_settings ? &j->limit : NULL);
     if (j->kind == JOB_REPORT)
         st->borrowed_index = 0;
     if (j->err == 0 && st->borrowed_index == 0)
@@ -589,6 +629,7 @@ static void finish_job(struct hf_job *job)
         if (j->kind != JOB_SWAP)
             report_due(st, j->next_due_ms);
         commit_on_job(st, j);
+        go_on_measuring(st);
     }
     state_job_recycle(j);
     state_give_room(st);
@@ -809,6 +850,9 @@ int64_t hf_state_time_ms(const struct hf_state *st)
 
 static void register_stats(struct hf_state *st, struct hf_stats *stats)
 {
+    st->stats.size_bytes =
+        hf_stats_gauge(stats, "keyspace_bytes", NULL, "Size of keys and values, which maxmemory limits");
+    st->stats.limit_bytes = hf_stats_gauge(stats, "keyspace_limit_bytes", NULL, "The setting maxmemory; 0 = no limit");
     st->stats.entries = hf_stats_counter(stats, "apply_entries_total", NULL, "Log entries applied");
     st->stats.commands =
         hf_stats_counter(stats, "apply_replies_total", NULL, "Replies made for commands proposed here");
@@ -861,6 +905,7 @@ static void clean_records(struct hf_state *st)
 int hf_state_open(struct hf_env *env, const struct hf_state_config *config, const struct hf_state_events *events,
                   struct hf_stats *stats, struct hf_state **out, struct hf_store_meta *meta, char *why, size_t why_size)
 {
+    struct hf_limit limit;
     struct hf_state *st = hf_calloc(1, sizeof *st);
     int err = hf_store_open(&config->store, stats, &st->store, why, why_size);
 
@@ -920,6 +965,8 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
     st->time_ms = hf_store_log_time_ms(st->store);
     st->first_due_ms = st->is_blank ? 0 : hf_store_next_due_ms(st->store);
     hf_settings_list(st->store, &st->settings, &st->level);
+    limit = hf_limit_of(st->store);
+    report_size(st, hf_store_size(st->store), &limit);
     hf_store_user_visit(st->store, put_user, &st->users);
     if (!st->is_blank)
         clean_records(st);

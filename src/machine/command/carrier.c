@@ -11,6 +11,7 @@
 #define HAS_ORIGIN  0x80u
 #define HAS_USER    0x40u
 #define WANTS_READS 0x20u /* also added to the number in the word */
+#define IS_FULL     0x10u /* likewise */
 
 /* The part up to the next slash, which leaves `rest`; false: there is none. */
 static bool take_part(struct hf_slice *rest, struct hf_slice *part)
@@ -32,7 +33,7 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     bool has_origin = take_part(&word, &part), has_user = false;
 
     if (!hf_parse_int64(part, &database) || database < 0 ||
-        ((uint64_t)database & ~(uint64_t)WANTS_READS) >= HF_DATABASES_MAX)
+        ((uint64_t)database & ~(uint64_t)(WANTS_READS | IS_FULL)) >= HF_DATABASES_MAX)
         return false;
     if (has_origin) {
         has_user = take_part(&word, &part);
@@ -41,13 +42,19 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     }
     if (has_user && word.len == 0)
         return false;
-    *out = (struct hf_carrier){(uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin, word, database >= WANTS_READS};
+    *out = (struct hf_carrier){(uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin, word, database >= WANTS_READS,
+                               (database & IS_FULL) != 0};
     return true;
+}
+
+static unsigned number_of(const struct hf_carrier *carrier)
+{
+    return carrier->database | (carrier->wants_reads ? WANTS_READS : 0) | (carrier->is_full ? IS_FULL : 0);
 }
 
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 {
-    size_t n = hf_format_int64((char *)out, carrier->database | (carrier->wants_reads ? WANTS_READS : 0));
+    size_t n = hf_format_int64((char *)out, number_of(carrier));
 
     if (carrier->origin != 0 || carrier->user.len != 0) {
         out[n++] = '/';
@@ -62,8 +69,8 @@ size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 
 void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 {
-    hf_buf_put_u8(to, (uint8_t)(carrier->database | (carrier->origin != 0 ? HAS_ORIGIN : 0) |
-                                (carrier->user.len != 0 ? HAS_USER : 0) | (carrier->wants_reads ? WANTS_READS : 0)));
+    hf_buf_put_u8(to, (uint8_t)(number_of(carrier) | (carrier->origin != 0 ? HAS_ORIGIN : 0) |
+                                (carrier->user.len != 0 ? HAS_USER : 0)));
     if (carrier->origin != 0)
         hf_buf_put_u64(to, carrier->origin);
     if (carrier->user.len != 0)
@@ -73,14 +80,14 @@ void hf_carrier_put(struct hf_buf *to, const struct hf_carrier *carrier)
 struct hf_carrier hf_carrier_read(struct hf_reader *in)
 {
     unsigned first = hf_read_u8(in);
-    struct hf_carrier carrier = {.database = (uint8_t)(first & ~(HAS_ORIGIN | HAS_USER | WANTS_READS)),
+    struct hf_carrier carrier = {.database = (uint8_t)(first % HF_DATABASES_MAX),
+                                 .is_full = (first & IS_FULL) != 0,
                                  .wants_reads = (first & WANTS_READS) != 0};
 
     if (first & HAS_ORIGIN)
         carrier.origin = hf_read_u64(in);
     if (first & HAS_USER)
         carrier.user = hf_read_slice(in);
-    in->failed = in->failed || carrier.database >= HF_DATABASES_MAX;
     return carrier;
 }
 

@@ -8,11 +8,14 @@
 
 /* Every word that an error of this server begins with; "other" catches what is not here. */
 static const char *const words[] = {
-    "ERR",          "WRONGTYPE", "UNKNOWN",     "NOLEADER",     "OVERLOADED", "NOSPACE",  "NOAUTH",         "WRONGPASS",
-    "NOPROTO",      "READONLY",  "EXECABORT",   "LOADING",      "BUSY",       "TIMEOUT",  "SESSIONEXPIRED", "ONCEGONE",
-    "ONCEMISMATCH", "ONCEDONE",  "ONCEFULL",    "LEASEEXPIRED", "FENCED",     "MOVED",    "CLUSTERDOWN",    "NOQUORUM",
-    "NOGROUP",      "BUSYGROUP", "BUSYKEY",     "NOSCRIPT",     "NOTBUSY",    "NOPERM",   "NOHISTORY",      "UNBLOCKED",
-    "INVALIDOBJ",   "NOTOPIC",   "TOPICEXISTS", "OUTOFRANGE",   "GROUPBUSY",  "TRYAGAIN", "other",
+    "ERR",        "WRONGTYPE",    "UNKNOWN",     "NOLEADER", "OVERLOADED",
+    "NOSPACE",    "NOAUTH",       "WRONGPASS",   "NOPROTO",  "READONLY",
+    "EXECABORT",  "LOADING",      "BUSY",        "TIMEOUT",  "SESSIONEXPIRED",
+    "ONCEGONE",   "ONCEMISMATCH", "ONCEDONE",    "ONCEFULL", "LEASEEXPIRED",
+    "FENCED",     "MOVED",        "CLUSTERDOWN", "NOQUORUM", "NOGROUP",
+    "BUSYGROUP",  "BUSYKEY",      "NOSCRIPT",    "NOTBUSY",  "NOPERM",
+    "NOHISTORY",  "UNBLOCKED",    "INVALIDOBJ",  "NOTOPIC",  "TOPICEXISTS",
+    "OUTOFRANGE", "GROUPBUSY",    "TRYAGAIN",    "OOM",      "other",
 };
 _Static_assert(sizeof(words) / sizeof(words[0]) == HF_ERROR_WORDS, "a counter for each word");
 

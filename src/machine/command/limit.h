@@ -2,7 +2,7 @@
 #ifndef HF_COMMAND_LIMIT_H
 #define HF_COMMAND_LIMIT_H
 
-#include "store/store.h"
+#include "command/command.h"
 
 #define HF_ERR_OOM "OOM command not allowed when used memory > 'maxmemory'."
 
@@ -28,5 +28,16 @@ struct hf_limit {
 
 /* Reads the limit from the settings of the store. Deterministic. */
 struct hf_limit hf_limit_of(struct hf_store *s);
+
+/* Whether a command may add data to keys. Locks, leases, sessions, topics, users and scripts' code do not count. */
+enum hf_growth {
+    HF_GROWTH_NONE,
+    HF_GROWTH_BY_SCRIPT, /* depends on the script's flags and on what it calls */
+    HF_GROWTH_DIRECT,
+};
+/* Of one row, without nested commands. Scripts apply it, so it is part of the replicated semantics. */
+enum hf_growth hf_row_growth(const struct hf_command *row);
+/* The highest of the command and those nested in it. */
+enum hf_growth hf_command_growth(const struct hf_command *cmd, const struct hf_args *args);
 
 #endif

@@ -46,7 +46,7 @@
 
 /* Error replies by first word (INFO errorstats). The list of words is fixed, with "other" for the rest, so neither
  * clients nor other nodes can make it grow. */
-#define HF_ERROR_WORDS 39
+#define HF_ERROR_WORDS 40
 struct hf_error_stats {
     struct hf_counter *of[HF_ERROR_WORDS];
 };

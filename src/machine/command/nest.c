@@ -127,42 +127,60 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
     return check_size(plan);
 }
 
-struct growth {
+struct search {
+    hf_nested_match match;
+    void *data;
     uint32_t depth;
-    bool is_possible;
+    bool is_found;
 };
 
-static bool may_grow(const struct hf_command *cmd, const struct hf_args *args, uint32_t depth);
+static void search_in(struct search *s, const struct hf_command *cmd, const struct hf_args *args);
 
-static bool look_at_growth(void *data, const struct hf_args *words)
+static bool search_words(void *data, const struct hf_args *words)
 {
-    struct growth *g = data;
+    struct search *s = data;
     struct hf_reply none = {.discard = true};
     const struct hf_command *row;
 
     /* The words are a client's and were not planned yet: their depth has no other bound here. */
-    if (words->n == 0 || g->depth >= HF_NEST_DEPTH_MAX)
+    if (words->n == 0 || s->depth > HF_NEST_DEPTH_MAX)
         return true;
     row = hf_command_resolve_internal(words);
     if (row == NULL)
         row = hf_command_resolve(words, &none);
-    g->is_possible = row != NULL && may_grow(row, words, g->depth + 1);
-    return !g->is_possible;
+    if (row != NULL)
+        search_in(s, row, words);
+    return !s->is_found;
 }
 
-static bool may_grow(const struct hf_command *cmd, const struct hf_args *args, uint32_t depth)
+static void search_in(struct search *s, const struct hf_command *cmd, const struct hf_args *args)
 {
-    struct growth g = {.depth = depth};
+    if (!(cmd->flags & HF_CMD_WRAPS)) {
+        s->is_found = s->is_found || s->match(s->data, cmd, args);
+        return;
+    }
+    s->depth++;
+    cmd->visit(args, &(struct hf_inside){.data = s, .on_command = search_words});
+    s->depth--;
+}
 
-    if (!(cmd->flags & HF_CMD_WRAPS))
-        return cmd->may_grow != NULL ? cmd->may_grow(args) : (cmd->flags & HF_CMD_DENYOOM) != 0;
-    cmd->visit(args, &(struct hf_inside){.data = &g, .on_command = look_at_growth});
-    return g.is_possible;
+bool hf_nested_find(const struct hf_command *cmd, const struct hf_args *args, hf_nested_match match, void *data)
+{
+    struct search s = {.match = match, .data = data};
+
+    search_in(&s, cmd, args);
+    return s.is_found;
+}
+
+static bool may_grow(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)data;
+    return row->may_grow != NULL ? row->may_grow(args) : (row->flags & HF_CMD_DENYOOM) != 0;
 }
 
 bool hf_command_may_grow(const struct hf_command *cmd, const struct hf_args *args)
 {
-    return may_grow(cmd, args, 0);
+    return hf_nested_find(cmd, args, may_grow, NULL);
 }
 
 /* ---- applying ------------------------------------------------------------------------------------ */

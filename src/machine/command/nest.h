@@ -43,4 +43,8 @@ void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out);
 /* Skips one `command`. */
 void hf_skip_nested(struct hf_reader *in);
 
+/* Calls match for the command, or if it wraps others for each of those, until it returns true. */
+typedef bool (*hf_nested_match)(void *data, const struct hf_command *row, const struct hf_args *args);
+bool hf_nested_find(const struct hf_command *cmd, const struct hf_args *args, hf_nested_match match, void *data);
+
 #endif

@@ -200,6 +200,7 @@ static const struct hf_redis_row rows[] = {
     {"ltrim", "write", "write list slow", {"RW delete"}},
     {"memory", "", "slow", {NULL}},
     {"memory|help", "loading stale", "slow", {NULL}},
+    {"memory|stats", "", "slow", {NULL}},
     {"memory|usage", "readonly", "read slow", {"RO"}},
     {"mget", "readonly fast", "read string fast", {"RO access"}},
     {"module", "", "slow", {NULL}},

@@ -251,6 +251,8 @@ const struct hf_command *script_resolve(const struct hf_args *words, bool is_leg
     for (size_t i = 0; is_legacy && i < sizeof added / sizeof added[0]; i++)
         if (hf_slice_is(words->at[0], added[i]))
             return NULL;
+    if (is_legacy && words->n > 1 && hf_slice_is(words->at[0], "memory") && hf_slice_is(words->at[1], "stats"))
+        return NULL;
     return hf_command_resolve(words, problem);
 }
 

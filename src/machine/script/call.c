@@ -12,11 +12,13 @@
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/feed.h"
+#include "command/limit.h"
 #include "command/monitor.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "script/memory.h"
 #include "store/pause.h"
+#include "store/size.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -34,6 +36,7 @@ struct world {
     struct hf_plan plan;
     uint32_t level;
     bool is_read_only, is_in_entry;
+    bool is_full;           /* its first write must not add data */
     size_t reply_bytes_max; /* of one command */
     struct hf_monitored monitored;
     struct hf_slice user_name;
@@ -182,6 +185,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
         run_read(w, row, words, out);
     } else if (w->is_read_only || !w->apply) {
         hf_reply_error(out, ERR_READ_ONLY);
+    } else if (w->is_full && !call->has_written && hf_row_growth(row) != HF_GROWTH_NONE) {
+        hf_reply_error(out, HF_ERR_OOM);
     } else {
         uint64_t before = hf_store_work(w->store);
 
@@ -322,6 +327,11 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     struct hf_reply own = {0}; /* also where nobody waits for it: whether it is an error decides what stays */
     bool is_code_right;
 
+    w.is_full = hf_store_is_full(cx->store) && !request->allows_oom && !request->is_read_only;
+    if (w.is_full && request->has_flags) {
+        hf_reply_error(out, HF_ERR_OOM);
+        return false;
+    }
     hf_store_save(cx->store);
     if (run(&w, request, hf_prng_next(&cx->prng), !out->discard, &is_code_right, &own)) {
         hf_store_keep(cx->store);

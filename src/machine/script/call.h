@@ -17,6 +17,7 @@ struct script_request {
     const struct hf_slice *keys, *args;
     uint32_t n_keys, n_args;
     bool is_read_only;
+    bool has_flags, allows_oom; /* has_flags: a function, or a script that begins with "#!" */
 };
 
 /* Runs a script within an entry. If it ends with an error, its changes are undone. Returns true if the code compiled,

@@ -189,6 +189,8 @@ static bool run_script(struct hf_apply_ctx *cx, struct hf_read_ctx *read, struct
     if (!read_flags(script, &flags, &r->code.text, out))
         return false;
     r->is_read_only = r->is_read_only || (flags & SCRIPT_NO_WRITES);
+    r->has_flags = r->code.text.len != script.len;
+    r->allows_oom = (flags & SCRIPT_ALLOW_OOM) != 0;
     if (read) {
         script_read(read, r, out);
         return false;

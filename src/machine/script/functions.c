@@ -485,6 +485,8 @@ static void call(struct hf_store *store, struct hf_apply_ctx *cx, struct hf_read
         return;
     }
     r->is_read_only = r->is_read_only || (f.flags & SCRIPT_NO_WRITES);
+    r->has_flags = true;
+    r->allows_oom = (f.flags & SCRIPT_ALLOW_OOM) != 0;
     if (cx)
         script_note_reader('f', name, (f.flags & SCRIPT_NO_WRITES) != 0);
     memcpy(text, f.name.ptr, f.name.len);

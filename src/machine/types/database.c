@@ -10,6 +10,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "store/items.h"
+#include "store/size.h"
 #include "types/types.h"
 
 static bool take_database(const struct hf_args *args, uint32_t i, uint8_t *database)
@@ -42,6 +43,8 @@ static int plan_in(struct hf_plan *plan, const struct hf_args *args)
         return hf_plan_refuse(plan, HF_ERR_DATABASE);
     if (carrier.wants_reads)
         hf_plan_needs(plan, HF_LEVEL_CORRECTIONS);
+    if (carrier.is_full)
+        hf_plan_needs(plan, HF_LEVEL_EVICTION);
     hf_carrier_put(&plan->payload, &carrier);
     plan->database = carrier.database;
     rc = hf_plan_nested(plan, &words, ALLOWED, "select");
@@ -75,7 +78,11 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         hf_reads_begin(&reads, out);
         cx->reads = &reads;
     }
+    if (carrier.is_full)
+        hf_store_set_full(cx->store, true);
     hf_apply_nested(cx, in, out);
+    if (carrier.is_full)
+        hf_store_set_full(cx->store, false);
     if (cx->reads == &reads)
         hf_reads_end(&reads, out);
     cx->reads = outer_reads;

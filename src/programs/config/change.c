@@ -23,6 +23,7 @@ struct hf_config_run {
     char **origin;       /* where the value at the start came from */
     char **kept;         /* set at run time for this node: in the file */
     char **own;          /* of a setting that the cluster's replaced: what it was before */
+    char **unset;        /* the warning about a value that is ignored (hf_config_note_unset) */
     char **inert;        /* values of Redis' parameters without effect */
     bool *is_inert_kept; /* set at run time: in the file */
 };
@@ -42,6 +43,7 @@ struct hf_config_run *hf_config_run_new(void)
     run->origin = hf_calloc(hf_n_settings, sizeof *run->origin);
     run->kept = hf_calloc(hf_n_settings, sizeof *run->kept);
     run->own = hf_calloc(hf_n_settings, sizeof *run->own);
+    run->unset = hf_calloc(hf_n_settings, sizeof *run->unset);
     run->inert = hf_calloc(hf_n_redis_parameters, sizeof *run->inert);
     run->is_inert_kept = hf_calloc(hf_n_redis_parameters, sizeof *run->is_inert_kept);
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
@@ -57,12 +59,14 @@ void hf_config_run_free(struct hf_config_run *run)
         hf_free(run->origin[i]);
         hf_free(run->kept[i]);
         hf_free(run->own[i]);
+        hf_free(run->unset[i]);
     }
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         hf_free(run->inert[i]);
     hf_free(run->origin);
     hf_free(run->kept);
     hf_free(run->own);
+    hf_free(run->unset);
     hf_free(run->inert);
     hf_free(run->is_inert_kept);
     hf_free(run);
@@ -87,6 +91,24 @@ void hf_config_note_origin(struct hf_config *c, const struct hf_setting *s, cons
 const char *hf_config_origin(const struct hf_config *c, const struct hf_setting *s)
 {
     return c->run->origin[place_of(s)];
+}
+
+void hf_config_note_unset(struct hf_config *c, const struct hf_setting *s, const char *value, const char *source)
+{
+    char **warning = &c->run->unset[place_of(s)];
+
+    if (hf_slice_is(hf_slice_str(value), s->value))
+        return;
+    hf_free(*warning);
+    *warning = hf_asprintf("%s has no effect; set it again with CONFIG SET", source);
+}
+
+const char *hf_config_unset_warning(const struct hf_config *c)
+{
+    for (size_t i = 0; i < hf_n_settings; i++)
+        if (c->run->unset[i] && !c->run->own[i])
+            return c->run->unset[i];
+    return "";
 }
 
 bool hf_config_is_default(const struct hf_config *c, const char *name)
@@ -388,6 +410,12 @@ static int read_line(struct hf_config *c, char *line, char *why, size_t why_size
         c->run->is_inert_kept[inert] = true;
         return 0;
     }
+    if (s && hf_setting_is_of_eviction(s)) { /* it stays in the file, so that the warning survives a restart */
+        snprintf(before, sizeof before, "the stored %s", s->name);
+        hf_config_note_unset(c, s, value, before);
+        replace_text(&c->run->kept[place_of(s)], value);
+        return 0;
+    }
     /* notify-keyspace-events belongs to the cluster now, and was a node's own in version 0.1. */
     if (!s || (s->scope != LIVE && s->type != EVENTS)) {
         HF_LOG_WARN("config", "a setting that was changed at run time means nothing to this release: left out",
@@ -409,6 +437,15 @@ static int read_line(struct hf_config *c, char *line, char *why, size_t why_size
     return 0;
 }
 
+/* The cluster's settings are not known yet. */
+static void log_unset(const struct hf_config *c)
+{
+    for (size_t i = 0; i < hf_n_settings; i++)
+        if (c->run->unset[i])
+            HF_LOG_WARN("config", "only a value that is set for the whole cluster can evict keys or refuse writes",
+                        "problem=\"%s, unless that was done\"", c->run->unset[i]);
+}
+
 int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, size_t err_size)
 {
     char *path = hf_asprintf("%s/settings", c->dir);
@@ -419,6 +456,7 @@ int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, si
     int rc = hf_fs_read_small(fs, path, FILE_BYTES_MAX, &data, &n);
 
     if (rc == HF_E_NOENT) {
+        log_unset(c);
         hf_free(path);
         return 0;
     }
@@ -445,6 +483,7 @@ int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, si
             "%s, which keeps what CONFIG SET changed on this node, cannot be used: %s. Delete it to start with the "
             "settings of file and command line, and change again with CONFIG SET what has to be changed",
             path, why);
+    log_unset(c);
     hf_free(data);
     hf_free(path);
     return rc;
@@ -503,6 +542,8 @@ bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_
     }
     if (!read_change(&change, name, value, err, err_size))
         return false;
+    if (hf_setting_is_of_eviction(s))
+        replace_text(&c->run->kept[place_of(s)], NULL); /* the next version of the file omits an earlier release's */
     if (*own == NULL) {
         hf_setting_print(c, s, text, sizeof text);
         replace_text(own, text);

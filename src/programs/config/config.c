@@ -26,7 +26,9 @@ static bool load_environment(struct hf_config *c, char *err, size_t err_size)
         value = getenv(name);
         if (!value)
             continue;
-        if (!hf_setting_give(c, &hf_settings_table[i], value, name, why, sizeof why)) {
+        if (hf_setting_is_of_eviction(&hf_settings_table[i])) {
+            hf_config_note_unset(c, &hf_settings_table[i], value, name);
+        } else if (!hf_setting_give(c, &hf_settings_table[i], value, name, why, sizeof why)) {
             snprintf(err, err_size, "environment variable %s: %s", name, why);
             return false;
         }

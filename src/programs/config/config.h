@@ -75,6 +75,9 @@ struct hf_config {
     char *topics_dir, *tier_url, *tier_region, *tier_access_key, *tier_secret_key, *tier_ca_file;
     uint64_t tier_grace_s;
     bool enable_debug_command;
+    /* eviction: cluster-wide, and read from the state */
+    char *maxmemory_policy;
+    uint64_t maxmemory, maxmemory_samples, lfu_log_factor, lfu_decay_min;
     /* the archive */
     char *archive; /* cluster-wide, like the next line; the archiver reads them from the state */
     uint64_t archive_interval_ms, archive_base_interval_s, archive_retention_s;
@@ -134,6 +137,10 @@ bool hf_config_takes_password(const struct hf_config *c, struct hf_slice passwor
 /* Loads the file "settings" in c->dir, if it exists. It overrides the startup sources, and each conflict with a given
  * value is logged. On failure, `err` names the file and the remedy. */
 HF_MUST_CHECK int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, size_t err_size);
+
+/* Returns "" or a warning about a maxmemory setting that this node has stored or was given, but that has no effect
+ * because it was never set for the cluster. */
+const char *hf_config_unset_warning(const struct hf_config *c);
 
 /* CONFIG GET: calls cb for every name that matches the glob, including Redis' names for our settings. */
 void hf_config_get(const struct hf_config *c, struct hf_slice pattern,

@@ -14,16 +14,11 @@
 #define FROM_0    HF_REDIS_NUMBER, 0, INT_MAX, NULL
 #define FROM_0_ON HF_REDIS_NUMBER, 0, INT64_MAX, NULL
 #define BYTES_ON  HF_REDIS_BYTES, 0, INT64_MAX, NULL
-#define EVICTION                                                                                                       \
-    "volatile-lru|volatile-lfu|volatile-random|volatile-ttl|allkeys-lru|allkeys-lfu|allkeys-random|noeviction"
 
 const struct hf_redis_parameter hf_redis_parameters[] = {
     {"save", "", HF_REDIS_SAVE, 0, 0, NULL, HF_REDIS_KEPT},
     {"appendonly", "yes", YES_NO, HF_REDIS_KEPT},
     {"appendfsync", "always", HF_REDIS_CHOICE, 0, 0, "everysec|always|no", HF_REDIS_KEPT},
-    {"maxmemory", "0", HF_REDIS_BYTES, 0, INT64_MAX, NULL, HF_REDIS_KEPT},
-    {"maxmemory-policy", "noeviction", HF_REDIS_CHOICE, 0, 0, EVICTION, HF_REDIS_KEPT},
-    {"maxmemory-samples", "5", HF_REDIS_NUMBER, 1, INT_MAX, NULL, HF_REDIS_KEPT},
     {"databases", "16", HF_REDIS_NUMBER, 1, INT_MAX, NULL, HF_REDIS_IMMUTABLE},
     /* Followers take writes, and clients look here to know. */
     {"replica-read-only", "no", YES_NO, HF_REDIS_IGNORED},

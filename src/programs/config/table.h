@@ -15,6 +15,8 @@
 
 #include "config/config.h"
 
+#include <string.h>
+
 /* The types whose syntax is not obvious:
  *   TEXT     any text; not empty if `low` is 1
  *   SECRET   text that never appears in a log or a report
@@ -98,6 +100,12 @@ static inline bool hf_setting_is_clusters(const struct hf_setting *s)
     return s->scope >= CLUSTER;
 }
 
+/* Earlier releases stored these settings for each node, or ignored them, so such values must not take effect. */
+static inline bool hf_setting_is_of_eviction(const struct hf_setting *s)
+{
+    return s->scope == REPLICATED && (strncmp(s->name, "maxmemory", 9) == 0 || strncmp(s->name, "lfu-", 4) == 0);
+}
+
 /* ---- value.c ---- */
 
 /* Finds a setting by its name or its Redis name, ignoring case. Returns NULL if there is none. */
@@ -164,6 +172,8 @@ struct hf_config_run *hf_config_run_new(void);
 void hf_config_run_free(struct hf_config_run *run);
 /* Records the source of a value: "--maxclients", a file or a variable. */
 void hf_config_note_origin(struct hf_config *c, const struct hf_setting *s, const char *origin);
+/* Records that a value of an eviction setting is ignored. `source` begins the warning. */
+void hf_config_note_unset(struct hf_config *c, const struct hf_setting *s, const char *value, const char *source);
 /* Returns NULL if the setting has its default. */
 const char *hf_config_origin(const struct hf_config *c, const struct hf_setting *s);
 

@@ -21,7 +21,7 @@ static const struct {
      "always an error: the time and number of accesses are not recorded, since each read "
      "would have to go through the log"},
     {"object|refcount", "always 1"},
-    {"memory|usage", "an estimate"},
+    {"memory|usage memory|stats", "sizes as [maxmemory](../use/caching.md) counts them"},
     {"latency|history latency|latest latency|reset",
      "always empty; see `SLOWLOG` and the [metrics](../operate/monitoring.md)"},
     {"slowlog|get", "reports the time from request to reply"},

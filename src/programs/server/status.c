@@ -44,6 +44,8 @@ struct hf_node_status *hf_server_status(void *data)
         (uint64_t)hf_gauge_get(hf_stats_gauge(s->stats, "store_database_bytes", NULL, "Size of the database file"));
     st->config_file = s->config.config_file;
     if (!*st->warning)
+        st->warning = hf_config_unset_warning(&s->config);
+    if (!*st->warning)
         st->warning = hf_peer_port_warning(&s->config);
     return st;
 }

@@ -362,6 +362,9 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         append_lane(&d->wait_appends, lane);
         lane->is_full = true;
         break;
+    case WAIT_SIZE:
+        append_lane(&d->wait_size, lane);
+        break;
     }
     if (lane->is_full && wait != WAIT_ROOM && wait != WAIT_APPENDS && lane->n <= d->config.lane_queue_max / 2) {
         lane->is_full = false;
@@ -416,6 +419,10 @@ static void on_run(struct hf_task *task)
             d->is_waking_appends = true;
             wake(d, &d->wait_appends, WAIT_APPENDS, all);
             d->is_waking_appends = false;
+        }
+        if (all || d->wakes_size) {
+            d->wakes_size = false;
+            wake(d, &d->wait_size, WAIT_SIZE, all);
         }
         while ((lane = d->ready.first) != NULL)
             move_lane(d, lane);

@@ -101,6 +101,10 @@ uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
+/* Under a policy that evicts, determines whether writes that may add data to keys start, wait, or fail with OOM. Under
+ * noeviction, the dispatcher compares the size with maxmemory itself. */
+enum hf_fullness { HF_FULLNESS_ROOM, HF_FULLNESS_EVICTING, HF_FULLNESS_FULL };
+void hf_dispatcher_set_fullness(struct hf_dispatcher *d, enum hf_fullness fullness);
 
 /* What a blocking command has taken for its client, such as the element of a BLPOP. */
 struct hf_taken;
@@ -143,6 +147,7 @@ struct hf_dispatch_req {
     bool is_userless;                /* the user that another node named does not exist any more */
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
+    uint64_t growing_bytes; /* limit.c */
     union {
         struct hf_propose_req propose;
         struct hf_state_read read;

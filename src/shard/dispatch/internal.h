@@ -43,6 +43,7 @@ enum hf_wait {
     WAIT_RIGHTS,  /* a change of users is in progress, or not applied here yet */
     WAIT_MEMORY,  /* for its copy */
     WAIT_APPENDS, /* too many bytes of appends to topics are in flight */
+    WAIT_SIZE,    /* for eviction, or for writes in flight that may reach maxmemory */
 };
 
 struct lane_list {
@@ -125,7 +126,7 @@ struct hf_dispatcher {
     struct hf_prng prng;
 
     struct hf_lane *lanes;
-    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory, wait_appends;
+    struct lane_list ready, wait_leader, wait_link, wait_room, wait_rights, wait_memory, wait_appends, wait_size;
     struct req_list done;
     struct req_list gate_reads; /* started in this run: they share the next gate */
     struct gate_batch *spare_gates;
@@ -192,6 +193,9 @@ struct hf_dispatcher {
     hf_local_handler *local_handler;
     void *local_data;
     uint64_t full_node_id; /* see hf_dispatcher_set_full_node */
+    enum hf_fullness fullness;
+    uint64_t growing_bytes; /* the estimated growth by proposed writes */
+    bool wakes_size;
 
     struct hf_dispatch_req *operating; /* its `operate` is running and has not replied yet */
     struct hf_plan plan;
@@ -289,6 +293,17 @@ void hf_dispatch_try_to_read(struct hf_dispatch_req *req);
 void hf_dispatch_write_after_all(struct hf_dispatch_req *req);
 /* Repeats the read on this node's state. */
 void hf_dispatch_read_again(struct hf_dispatch_req *req);
+
+/* limit.c */
+enum hf_admission {
+    ADMIT,
+    ADMIT_AS_FULL, /* it runs scripts, and must be planned with hf_carrier.is_full */
+    ADMIT_LATER,
+    ADMIT_NEVER, /* its reply is set */
+};
+/* Sets req->growing_bytes. */
+enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req);
+void hf_dispatch_wake_growing(struct hf_dispatcher *d);
 
 /* feed.c */
 void hf_dispatch_update_wants(struct hf_dispatcher *d);

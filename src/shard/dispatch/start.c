@@ -125,6 +125,8 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
 
     (void)reply; /* it is in req->reply */
     hf_dispatch_landed(req);
+    d->growing_bytes -= req->growing_bytes;
+    hf_dispatch_wake_growing(d);
     if (req->command->flags & HF_CMD_RIGHTS)
         hf_dispatch_end_change(d, fate);
     switch (fate) {
@@ -187,6 +189,7 @@ static bool must_wait_for_room(const struct hf_dispatcher *d, const struct hf_la
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
+    enum hf_admission admission;
     int rc;
 
     if (!hf_dispatch_may_start(lane, KIND_WRITE, 0, term))
@@ -195,11 +198,22 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
         return WAIT_RIGHTS;
     if (d->full_node_id != 0 && hf_command_may_grow(req->command, &req->args))
         return fail_first(req, HF_CAUSE_DISK_FULL, d->full_node_id);
+    admission = hf_dispatch_admit(d, req);
+    if (admission == ADMIT_LATER)
+        return WAIT_SIZE;
+    if (admission == ADMIT_NEVER) {
+        hf_dispatch_leave_queue(lane, req);
+        hf_dispatch_finish(req, END_REJECTED);
+        return WAIT_NOTHING;
+    }
     if (must_wait_for_room(d, lane))
         return WAIT_ROOM;
     if (!hf_dispatch_take_memory(d, lane, hf_dispatch_copy_bytes(&req->args), &d->plan.payload))
         return WAIT_MEMORY;
-    if (hf_dispatch_plan(req) != 0) {
+    req->context.carrier.is_full = admission == ADMIT_AS_FULL;
+    rc = hf_dispatch_plan(req);
+    req->context.carrier.is_full = false; /* it may yet be forwarded to another leader */
+    if (rc != 0) {
         struct hf_slice refusal = hf_buf_slice(&d->plan.refusal.buf);
 
         hf_dispatch_leave_queue(lane, req);
@@ -223,6 +237,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
+        d->growing_bytes += req->growing_bytes;
         hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
         if (req->command->flags & HF_CMD_RIGHTS)
             hf_dispatch_begin_change(d);

@@ -14,6 +14,8 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_PEEK] = "SELECT slot, type, version, expires_at FROM keys WHERE slot BETWEEN ?1 AND ?2 AND key = ?3",
     [STMT_AHEAD] = "SELECT slot, type, version, expires_at, value, key FROM keys WHERE slot >= ?1 ORDER BY slot",
     [STMT_SCAN] = "SELECT slot, type, version, expires_at, key FROM keys WHERE slot BETWEEN ?1 AND ?2 ORDER BY slot",
+    [STMT_MEASURE] = "SELECT type, key, length(value), CASE WHEN type & 15 >= 3 THEN value END FROM keys "
+                     "WHERE slot BETWEEN ?1 AND ?2",
     [STMT_FILTER] = "SELECT slot FROM keys WHERE slot > ?1 ORDER BY slot",
     /* SQLite begins at the lower bound that is named first; the index is one of rows with expires_at > 0. */
     [STMT_DUE] = "SELECT slot, expires_at, key FROM keys WHERE (expires_at, key) >= (?2, ?3) AND expires_at <= ?1 "
@@ -59,6 +61,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_SUBSCRIBERS_DROP] = "DELETE FROM subscribers WHERE node = ?1",
     [STMT_DATABASE_PUT] = "INSERT OR REPLACE INTO databases (id, key_count, expiring_count, digest) "
                           "VALUES (?1, ?2, ?3, ?4)",
+    [STMT_SIZE_PUT] = "INSERT OR REPLACE INTO sizes (id, bytes, unmeasured) VALUES (?1, ?2, ?3)",
     [STMT_LEASE_PUT] = "INSERT OR REPLACE INTO leases (id, ttl_ms, expires_at, key_count) VALUES (?1, ?2, ?3, ?4)",
     [STMT_LEASE_DELETE] = "DELETE FROM leases WHERE id = ?1",
     [STMT_SESSION_PUT] = "INSERT OR REPLACE INTO sessions (id, ttl_ms, expires_at, lowest_seq) "

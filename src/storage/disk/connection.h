@@ -10,6 +10,7 @@ enum stmt {
     STMT_PEEK,       /* the same without the value */
     STMT_AHEAD,      /* first rowid -> whole rows from there on, ascending */
     STMT_SCAN,       /* rowid range -> rows without values, ascending */
+    STMT_MEASURE,    /* rowid range -> type, key, length of the value, the value if it is the root of a tree */
     STMT_FILTER,     /* rowid -> the following rowids, ascending */
     STMT_DUE,        /* time, cursor (expiry, key, rowid) -> rows in this order */
     STMT_DUE_LEASE,  /* -(lease id), cursor (key, rowid) -> its rows in this order */
@@ -47,6 +48,7 @@ enum stmt {
     STMT_SUBSCRIBERS_DELETE, /* node, kind, name */
     STMT_SUBSCRIBERS_DROP,   /* node */
     STMT_DATABASE_PUT,
+    STMT_SIZE_PUT,
     STMT_LEASE_PUT,
     STMT_LEASE_DELETE,
     STMT_SESSION_PUT,

@@ -87,11 +87,15 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "expiring_count INTEGER NOT NULL, "
                                 "digest BLOB NOT NULL) STRICT;"
                                 "CREATE INDEX IF NOT EXISTS keys_by_lease ON keys (expires_at, key) "
-                                "WHERE expires_at < 0";
+                                "WHERE expires_at < 0;"
+                                "CREATE TABLE IF NOT EXISTS sizes ("
+                                "id INTEGER PRIMARY KEY, "
+                                "bytes INTEGER NOT NULL, "
+                                "unmeasured INTEGER NOT NULL) STRICT";
 static const char count_later_sql[] = "SELECT count(*) FROM sqlite_schema WHERE name IN "
                                       "('settings', 'leases', 'sessions', 'results', 'nodes', 'dropped', 'due', "
-                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease')";
-#define LATER_N 11
+                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes')";
+#define LATER_N 12
 
 static int set_wal(sqlite3 *db, bool *is_wal)
 {

@@ -73,7 +73,7 @@ bool places_read(const struct settings *t, struct places *out)
 
 /* ---- places ---------------------------------------------------------------------------------------- */
 
-static uint64_t keys_at(const struct hf_store *s, unsigned place, uint64_t *expiring)
+uint64_t databases_keys_at(const struct hf_store *s, unsigned place, uint64_t *expiring)
 {
     struct database all = {.keys = s->meta.keys, .expiring = s->keys_expiring};
 
@@ -98,7 +98,7 @@ static unsigned find_unused(const struct hf_store *s, unsigned but)
 {
     unsigned i = HF_DATABASES_MAX - 1;
 
-    while (i != 0 && (i == but || is_emptying(s, i) || keys_at(s, s->places.of[i], NULL) != 0))
+    while (i != 0 && (i == but || is_emptying(s, i) || databases_keys_at(s, s->places.of[i], NULL) != 0))
         i--;
     return i;
 }
@@ -153,7 +153,7 @@ static bool delete_some(struct hf_store *s, unsigned place, uint64_t n)
     hf_buf_free(&keys);
     s->changes.is_paused = false;
     s->selected = before;
-    return s->err != 0 || keys_at(s, place, NULL) == 0;
+    return s->err != 0 || databases_keys_at(s, place, NULL) == 0;
 }
 
 static void delete_all(struct hf_store *s, unsigned place)
@@ -227,7 +227,7 @@ uint64_t hf_store_count_in(const struct hf_store *s, unsigned database, uint64_t
 {
     HF_ASSERT(database < PLACES_MAX);
     if (!is_emptying(s, database))
-        return keys_at(s, store_place_of(s, database), expiring);
+        return databases_keys_at(s, store_place_of(s, database), expiring);
     if (expiring)
         *expiring = 0;
     return 0;
@@ -235,14 +235,14 @@ uint64_t hf_store_count_in(const struct hf_store *s, unsigned database, uint64_t
 
 uint64_t hf_store_count(const struct hf_store *s)
 {
-    return keys_at(s, s->selected, NULL);
+    return databases_keys_at(s, s->selected, NULL);
 }
 
 uint64_t hf_store_count_expiring(const struct hf_store *s)
 {
     uint64_t n;
 
-    keys_at(s, s->selected, &n);
+    databases_keys_at(s, s->selected, &n);
     return n;
 }
 

@@ -69,6 +69,7 @@ void generation_freeze_tables(struct hf_store *s)
     leases_freeze(s);
     sessions_freeze(s);
     freeze_databases(s);
+    size_freeze(s);
 }
 
 bool hf_store_freeze(struct hf_store *s)

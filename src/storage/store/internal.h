@@ -12,6 +12,7 @@
  *   redo.c         writing redo files; restore.c reads them at a start
  *   settings.c     replicated settings; also offset.c, scripts.c, users.c and subscribers.c
  *   databases.c    the places of the numbered databases
+ *   size.c         the size of keys and values
  *   grants.c       the common part of leases.c and sessions.c
  *   changes.c      the record of changed keys
  *   visit.c        scans, random keys, the full digest
@@ -162,6 +163,7 @@ struct hf_store {
 
     bool in_entry;
     bool is_following; /* hold.h */
+    bool is_full;      /* see hf_store_set_full */
     bool is_reading;   /* a transaction is open */
     unsigned number;   /* of the selected database */
     unsigned selected; /* its place */
@@ -362,6 +364,8 @@ int store_read_tables(const struct refusal *r, struct hf_store *s);
 
 /* ---- databases.c ---------------------------------------------------------------------------------------- */
 
+/* The number of keys in a place. expiring may be NULL. */
+uint64_t databases_keys_at(const struct hf_store *s, unsigned place, uint64_t *expiring);
 /* Called for each entry: deletes some keys of a flushed database. */
 void databases_empty_some(struct hf_store *s);
 /* Called at the end of each entry. */
@@ -371,6 +375,15 @@ void databases_cleared(struct hf_store *s);
 void databases_put_back(struct hf_store *s, const struct places *before);
 /* Like hf_store_scan, but includes expired rows. */
 uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data);
+
+/* ---- size.c --------------------------------------------------------------------------------------------- */
+
+uint64_t size_of_row(const struct row *r);
+/* A row of a numbered database enters (sign 1) or leaves (sign -1) the state. */
+void size_count(struct hf_store *s, const struct row *r, uint64_t sign);
+/* Requires the key counts of all places. */
+int size_load(const struct refusal *r, struct hf_store *s);
+void size_freeze(struct hf_store *s);
 
 /* ---- collections --------------------------------------------------------------------------------------- */
 

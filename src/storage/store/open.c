@@ -75,7 +75,7 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
     sqlite3_finalize(st);
     for (unsigned i = 0; i < 2; i++)
         s->digest[i] -= s->databases[HF_DATABASE_BROKER].digest[i];
-    return err;
+    return err == 0 ? size_load(r, s) : err;
 }
 
 /* Where the ids of nodes go on, whether trees wait to be freed, and what is due first. */

@@ -50,10 +50,18 @@ struct settings {
     struct subscribers subscribers;
 };
 
-/* The sums over the keys in one place. Those of place 0 are the remainder of the totals. */
+/* See size.c. */
+struct place_size {
+    uint64_t bytes;
+    uint64_t unmeasured; /* the first scan position that `bytes` does not cover; 0 = it covers all */
+    bool is_changed;     /* since it was last frozen */
+};
+
+/* The sums over the keys in one place. Those of place 0 are the remainder of the totals, except for its size. */
 struct database {
     uint64_t keys, expiring, digest[2];
     bool is_changed; /* since the last freeze */
+    struct place_size size;
 };
 
 /* The place of each database's keys; see databases.c. */

@@ -25,4 +25,9 @@ uint64_t hf_store_key_size(struct hf_store *s, struct hf_slice key);
 /* Between entries: measures about n_max more keys, if the size is partial. */
 void hf_store_size_some(struct hf_store *s, uint64_t n_max);
 
+/* Whether the leader found the size above its limit when it proposed the command that is being applied. The entry
+ * carries this fact, so scripts may depend on it. Like the selected database, it is the context of a command. */
+void hf_store_set_full(struct hf_store *s, bool is_full);
+bool hf_store_is_full(const struct hf_store *s);
+
 #endif

@@ -74,6 +74,7 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
             s->digest[i] += sign * digest[i];
         s->meta.keys += sign;
         s->keys_expiring += expiring;
+        size_count(s, r, sign);
     }
     if (database != 0) {
         for (unsigned i = 0; i < 2; i++)
@@ -479,8 +480,9 @@ void hf_store_clear(struct hf_store *s)
     leases_forget_keys(&s->leases);
     memcpy(s->digest, s->settings.digest, sizeof s->digest); /* settings are not keys: they stay */
     s->meta.keys = s->keys_expiring = 0;
-    for (unsigned i = 1; i < HF_DATABASES_MAX; i++)
-        s->databases[i] = (struct database){.is_changed = s->databases[i].keys != 0 || s->databases[i].is_changed};
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+        s->databases[i] = (struct database){.is_changed = s->databases[i].keys != 0 || s->databases[i].is_changed,
+                                            .size.is_changed = true};
     s->is_cleared = s->hides_below = true;
     s->redo.phase = REDO_GIVEN_UP;
     s->has_absent = false;

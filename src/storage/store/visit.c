@@ -308,6 +308,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     struct refusal refusal = {s->path, s->c.db, true, s->err_text, sizeof s->err_text};
     struct settings settings = {0};
     uint64_t sum[2], digest[2], leases[2] = {0}, sessions[2] = {0}, keys = 0, expiring = 0;
+    uint64_t sizes[PLACES_MAX] = {0};
     struct tree_check trees;
     int64_t next = INT64_MIN;
     bool is_right = true;
@@ -341,6 +342,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
         sum[0] += digest[0];
         sum[1] += digest[1];
         keys += !row_is_brokers(r);
+        sizes[hash_database(r->hash)] += size_of_row(r);
         expiring += row_expires(r) != 0;
         is_right = is_right && (!type_has_items(row_type(r)) ||
                                 trees_add_row(&trees, hash_database(r->hash), row_type(r), key, row_value(r)));
@@ -352,6 +354,9 @@ bool hf_store_digest_is_right(struct hf_store *s)
         return false;
     for (unsigned i = 0; i < 2; i++)
         if (sum[i] + leases[i] + sessions[i] != store_digest(s, i))
+            return false;
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
+        if (s->databases[i].size.unmeasured == 0 && s->databases[i].size.bytes != sizes[i])
             return false;
     return s->err == 0 && keys == s->meta.keys && expiring == s->keys_expiring;
 }

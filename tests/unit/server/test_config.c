@@ -416,9 +416,9 @@ START_TEST(test_config_set_keeps_parameters_of_redis)
     char *longest = hf_malloc(2000);
 
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
-    ck_assert(set(&c, "save", "3600 1", "maxmemory", "100mb"));
+    ck_assert(set(&c, "save", "3600 1", "proto-max-bulk-len", "100mb"));
     ck_assert_str_eq(get(&c, "save").last, "save=3600 1");
-    ck_assert_str_eq(get(&c, "maxmemory").last, "maxmemory=104857600");
+    ck_assert_str_eq(get(&c, "proto-max-bulk-len").last, "proto-max-bulk-len=104857600");
     ck_assert(set(&c, "save", "", NULL, NULL));
     ck_assert_str_eq(get(&c, "save").last, "save=");
     ck_assert(!hf_config_check(&c, &name, &zero, 1, &is_cluster, err, sizeof err));
@@ -532,7 +532,7 @@ START_TEST(test_changes_are_kept_and_win)
     ck_assert_int_eq(load_settings(&c), 0); /* no file, nothing said */
     ck_assert(set(&c, "maxclients", "20", "requirepass", " a \\n\nb\\ "));
     ck_assert(set(&c, "loglevel", "notice", "save", ""));
-    ck_assert(set(&c, "maxclients", "21", "maxmemory", "1gb"));
+    ck_assert(set(&c, "maxclients", "21", "hz", "20"));
     lose_power();
     hf_config_free(&c);
 
@@ -541,7 +541,7 @@ START_TEST(test_changes_are_kept_and_win)
     ck_assert_uint_eq(c.maxclients, 21);
     ck_assert_str_eq(c.requirepass, " a \\n\nb\\ ");
     ck_assert_str_eq(c.log_level, "info");
-    ck_assert_str_eq(get(&c, "maxmemory").last, "maxmemory=1073741824");
+    ck_assert_str_eq(get(&c, "hz").last, "hz=20");
     ck_assert(set(&c, "timeout", "9", NULL, NULL)); /* what was kept stays */
     hf_config_free(&c);
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
@@ -639,7 +639,8 @@ START_TEST(test_settings_kept_by_the_first_release)
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
     ck_assert_msg(load_settings(&c) == 0, "%s", err);
     ck_assert_str_eq(c.requirepass, " a \\n\nb\\ ");
-    ck_assert_str_eq(get(&c, "maxmemory").last, "maxmemory=lots");
+    ck_assert_str_eq(get(&c, "maxmemory").last, "maxmemory=0");
+    ck_assert_str_eq(hf_config_unset_warning(&c), "the stored maxmemory has no effect; set it again with CONFIG SET");
     ck_assert_str_eq(get(&c, "databases").last, "databases=16");
     ck_assert_str_eq(get(&c, "replica-read-only").last, "replica-read-only=no");
     ck_assert(set(&c, "timeout", "9", NULL, NULL));
@@ -647,6 +648,9 @@ START_TEST(test_settings_kept_by_the_first_release)
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
     ck_assert_int_eq(load_settings(&c), 0);
     ck_assert_str_eq(c.requirepass, " a \\n\nb\\ ");
+    ck_assert_str_ne(hf_config_unset_warning(&c), "");
+    ck_assert(hf_config_set_cluster(&c, hf_slice_str("maxmemory"), hf_slice_str("0"), err, sizeof err));
+    ck_assert_str_eq(hf_config_unset_warning(&c), "");
     hf_config_free(&c);
 }
 END_TEST

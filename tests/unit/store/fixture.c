@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "store/internal.h"
+#include "store/size.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -269,6 +270,8 @@ struct hf_store *run_history(const struct history *h, uint64_t seed)
         memcpy(digests[index], hf_store_meta(s)->digest, 16);
         memcpy(worlds + index * h->world_bytes, world, h->world_bytes);
         known = index > known ? index : known;
+        if (what % 3 == 0)
+            hf_store_size_some(s, 2);
         if (what % 2 == 0)
             redo_disk_complete(&disk, s);
         else

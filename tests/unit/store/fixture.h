@@ -82,6 +82,7 @@ Suite *suite_items(void);
 Suite *suite_orders(void);
 Suite *suite_show(void);
 Suite *suite_long(void);
+Suite *suite_size(void);
 Suite *suite_undo(void);
 Suite *suite_databases(void);
 Suite *suite_broker(void);

@@ -21,6 +21,7 @@ int main(void)
     srunner_add_suite(runner, suite_orders());
     srunner_add_suite(runner, suite_show());
     srunner_add_suite(runner, suite_long());
+    srunner_add_suite(runner, suite_size());
     srunner_add_suite(runner, suite_undo());
     srunner_add_suite(runner, suite_databases());
     srunner_add_suite(runner, suite_broker());

@@ -131,7 +131,7 @@ const COLUMNS = [
     { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },
     { title: 'Clock', class: 'number', cell: of_info(clock_text) },
     { title: 'Clients', class: 'number', cell: of_info((i) => count(Number(i.connected_clients))) },
-    { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory))) },
+    { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory_rss))) },
     { title: 'Up for', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
 ];
 

@@ -1,0 +1,55 @@
+/* fake_size.c: store/size.h for the model in fake_store.c. Unlike the real store, it counts the gaps of long strings.
+ */
+#include "store/items.h"
+#include "store/size.h"
+
+static bool is_full_now;
+
+uint64_t hf_store_key_size(struct hf_store *s, struct hf_slice key)
+{
+    struct hf_items_info info = {0};
+    struct hf_row row;
+
+    if (!hf_store_get(s, key, &row))
+        return 0;
+    (void)hf_store_items_info(s, key, &info);
+    return HF_SIZE_PER_KEY + key.len + row.value.len + info.bytes + info.count * HF_SIZE_PER_ITEM;
+}
+
+static bool note_key(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    hf_buf_put_slice(data, key);
+    return true;
+}
+
+struct hf_size hf_store_size(const struct hf_store *store)
+{
+    struct hf_store *s = (struct hf_store *)(uintptr_t)store;
+    unsigned selected = hf_store_selected(s);
+    struct hf_size size = {0};
+
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+        struct hf_buf keys = {0};
+
+        hf_store_select(s, i);
+        (void)hf_store_scan(s, 0, UINT64_MAX, note_key, &keys);
+        for (struct hf_reader in = hf_reader(hf_buf_slice(&keys)); hf_reader_left(&in) != 0;)
+            size.bytes += hf_store_key_size(s, hf_read_slice(&in));
+        hf_buf_free(&keys);
+    }
+    hf_store_select(s, selected);
+    return size;
+}
+
+void hf_store_set_full(struct hf_store *s, bool is_full)
+{
+    (void)s;
+    is_full_now = is_full;
+}
+
+bool hf_store_is_full(const struct hf_store *s)
+{
+    (void)s;
+    return is_full_now;
+}
