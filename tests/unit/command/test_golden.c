@@ -28,7 +28,7 @@ static const char *const scripts[] = {
     "once",        "range",  "scan",    "server",   "set",       "sets",        "acl",        "setting",     "sort",
     "transaction", "zset",   "script",  "function", "passwords", "topic",
 #ifndef HF_ON_MODEL
-    "bitmap_long",
+    "bitmap_long", "follow",
 #endif
 };
 #define N_SCRIPTS (sizeof(scripts) / sizeof(scripts[0]))
