@@ -291,7 +291,8 @@ static bool are_shards_unchanged(struct cut *c)
 
     if (!c->shards.is_cluster)
         return true;
-    if (!hf_upstream_find_shards(c->source, &now, why, sizeof why))
+    if (!hf_upstream_is_settled(c->source, &c->shards, why, sizeof why) ||
+        !hf_upstream_find_shards(c->source, &now, why, sizeof why))
         return FAIL(c, "%s", why);
     is_same = now.n == c->shards.n;
     for (size_t i = 0; i < now.n && is_same; i++)

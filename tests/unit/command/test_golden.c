@@ -22,13 +22,16 @@
 #include <stdlib.h>
 
 static const char *const scripts[] = {
+#ifndef HF_ON_MODEL
+    "follow",
+#endif
     "bitmap",      "client", "cluster", "sentinel", "command",   "conditional", "connection", "consistency", "database",
     "dump",        "expire", "geo",     "getset",   "hash",      "holdfast",    "hyperlog",   "key",         "lcs",
     "blocking",    "pubsub", "stream",  "lease",    "list",      "lock",        "long",       "member",      "number",
     "once",        "range",  "scan",    "server",   "set",       "sets",        "acl",        "setting",     "sort",
     "transaction", "zset",   "script",  "function", "passwords", "topic",
 #ifndef HF_ON_MODEL
-    "bitmap_long", "follow",
+    "bitmap_long",
 #endif
 };
 #define N_SCRIPTS (sizeof(scripts) / sizeof(scripts[0]))
