@@ -158,7 +158,7 @@ LIBRARIES = {
     "sqlite3.h": "storage",
     "xxhash.h": "archive storage snapshot types stream coord topic broker compactor redis kafka notify data follow",
     "zstd.h": "archive batch data",
-    "zlib.h": "batch",
+    "zlib.h": "batch import",
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
     "microhttpd.h": "http",

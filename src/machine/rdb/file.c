@@ -86,15 +86,23 @@ void hf_rdb_file_close(struct hf_rdb_file *f)
     *f = (struct hf_rdb_file){0};
 }
 
-bool hf_rdb_file_sum_is_right(struct hf_rdb_file *f, struct hf_slice bytes)
+void hf_rdb_file_sum_up(struct hf_rdb_file *f, struct hf_slice bytes)
 {
     size_t n = (size_t)(f->in.p - bytes.ptr);
+
+    f->sum = hf_rdb_crc64(f->sum, bytes.ptr + f->summed, n - f->summed);
+    f->summed = n;
+}
+
+bool hf_rdb_file_sum_is_right(struct hf_rdb_file *f, struct hf_slice bytes)
+{
     uint64_t sum;
 
     if (f->version < VERSION_WITH_SUM)
         return true;
+    hf_rdb_file_sum_up(f, bytes);
     sum = hf_read_u64(&f->in);
-    return !f->in.failed && (sum == 0 || sum == hf_rdb_crc64(0, bytes.ptr, n));
+    return !f->in.failed && (sum == 0 || sum == f->sum);
 }
 
 /* ---- names that hashes share ------------------------------------------------------------------------------- */

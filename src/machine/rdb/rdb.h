@@ -100,6 +100,8 @@ struct hf_rdb_file {
     struct hf_reader in; /* the remaining input; save this and `database` to resume here later */
     uint64_t database;
     uint32_t version;
+    uint64_t sum; /* the checksum of the first `summed` bytes */
+    size_t summed;
     struct hf_rdb_template *templates; /* private: field names shared by several hashes */
     size_t n_templates, cap;
 };
@@ -129,6 +131,8 @@ bool hf_rdb_file_open(struct hf_rdb_file *f, struct hf_slice bytes);
 bool hf_rdb_file_find_number(struct hf_slice bytes, const char *name, int64_t *value);
 /* A compressed key is decoded into `room`, which the caller frees. */
 enum hf_rdb_found hf_rdb_file_next(struct hf_rdb_file *f, struct hf_buf *room, struct hf_rdb_record *record);
+/* Adds the bytes read so far to the checksum, so that hf_rdb_file_sum_is_right need not read them again. Optional. */
+void hf_rdb_file_sum_up(struct hf_rdb_file *f, struct hf_slice bytes);
 /* After HF_RDB_END: consumes the checksum and returns whether it is correct or disabled. */
 bool hf_rdb_file_sum_is_right(struct hf_rdb_file *f, struct hf_slice bytes);
 void hf_rdb_file_close(struct hf_rdb_file *f);

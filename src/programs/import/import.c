@@ -3,6 +3,7 @@
 
 #include "base/util.h"
 #include "data/backup_file.h"
+#include "import/files.h"
 #include "import/live.h"
 #include "local/local.h"
 #include "replay/moment.h"
@@ -14,29 +15,33 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast import dump.rdb | BACKUP [options]\n"
-           "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
-           "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
-           "Loads a file saved by Redis 2.8 to 8, a backup, or a moment of an archive into the running cluster.\n"
-           "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
-           "continues after a failover; if it is interrupted, run it again.\n\n"
-           "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
-           "      --keys                  all keys, with their expiry times\n"
-           "      --match PATTERN         the keys that match this pattern; may be repeated\n"
-           "      --database N            the keys of this database\n"
-           "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
-           "      --users                 users, except `default`\n"
-           "      --settings              cluster settings, except archive* and cluster-requirepass\n"
-           "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n\n"
-           "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
-           "      --existing POLICY       for whatever exists: keep (default), replace (default for a dump.rdb), or\n"
-           "                              fail before anything is written\n"
-           "      --keep                  the same as --existing keep\n"
-           "      --dry-run               list what would change, and write nothing\n"
-           "      --restart               start over instead of resuming an interrupted import\n"
-           "      --tmp DIR               directory for the unpacked backup (default: next to it) or the replay\n"
-           "      --quiet                 do not show progress\n"
-           "      --json                  print the result as JSON\n\n");
+    printf(
+        "usage: holdfast import dump.rdb | AOF | appendonlydir | - | BACKUP [options]\n"
+        "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
+        "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
+        "Loads the files of Redis 2.8 to 8 or Valkey, a backup, or a moment of an archive into the running cluster.\n"
+        "The files may be compressed with gzip; - is the standard input. Append-only files are imported as a whole.\n"
+        "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
+        "continues after a failover; if it is interrupted, run it again.\n\n"
+        "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
+        "      --keys                  all keys, with their expiry times\n"
+        "      --match PATTERN         the keys that match this pattern; may be repeated\n"
+        "      --database N            the keys of this database\n"
+        "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
+        "      --users                 users, except `default`\n"
+        "      --settings              cluster settings, except archive* and cluster-requirepass\n"
+        "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n\n"
+        "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
+        "      --existing POLICY       for whatever exists: keep (default), replace (default for files of Redis), or\n"
+        "                              fail before anything is written\n"
+        "      --keep                  the same as --existing keep\n"
+        "      --dry-run               list what would change, and write nothing\n"
+        "      --restart               start over instead of resuming an interrupted import\n"
+        "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
+        "                              copy of a pipe or a gzip file\n"
+        "      --single-file           import one file of an appendonlydir, although it lacks writes\n"
+        "      --quiet                 do not show progress\n"
+        "      --json                  print the result as JSON\n\n");
     import_live_print_help();
     printf("Options for an archive:\n%s%s%s\n"
            "Locks, leases with their keys, and sessions are never imported. Module values and arrays are skipped.\n"
@@ -55,6 +60,7 @@ struct request {
     struct hf_moment_options from;
     struct hf_replay_options replay;
     struct import_live live;
+    struct import_files files;
     enum source_kind kind;
     const char *existing;
     bool keeps;
@@ -101,8 +107,11 @@ static const char *complete_request(struct request *r)
     r->kind = identify(r->from.archive);
     if (r->kind != SOURCE_ARCHIVE && (has_moment || r->from.history))
         return "--at, --index, --before and --history need an archive, and the operand is not one";
-    if (r->kind == SOURCE_RDB && needs_state && access(r->from.archive, R_OK) == 0)
+    if (r->kind == SOURCE_RDB && needs_state &&
+        (access(r->from.archive, R_OK) == 0 || strcmp(r->from.archive, "-") == 0))
         return "--users, --settings and --topic need a backup or an archive";
+    if (r->kind != SOURCE_RDB && r->files.is_single)
+        return "--single-file needs a file of Redis";
     if (*p->topic_prefix && p->topic_patterns.len == 0)
         return "--topic-prefix needs --topic";
     if (*p->topic_prefix && !hf_topic_name_is_valid(hf_slice_str(p->topic_prefix)))
@@ -193,8 +202,13 @@ static int open_moment(struct hf_tool *tool, struct request *r, struct import_so
 
 static int open_source(struct hf_tool *tool, struct request *r, struct import_source *source)
 {
-    if (r->kind == SOURCE_RDB)
-        return import_open_rdb(source, r->from.archive) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (r->kind == SOURCE_RDB) {
+        r->files.tmp = r->replay.tmp;
+        if (!import_open_files(&r->files, r->from.archive))
+            return HF_TOOL_FAILED;
+        source->rdb = r->files.rdb;
+        return HF_TOOL_OK;
+    }
     /* Unpacking and replaying take long, so a wrong address or password is reported first. */
     if (!hf_tool_connect_any(tool))
         return HF_TOOL_NO_SERVER;
@@ -216,11 +230,14 @@ static int run(struct hf_tool *tool, struct request *r)
     int code = open_source(tool, r, &source);
 
     hf_tool_catch_signals();
+    if (code == HF_TOOL_OK && !tool->link && !hf_tool_connect_any(tool))
+        code = HF_TOOL_NO_SERVER;
     if (code == HF_TOOL_OK)
-        code = tool->link || hf_tool_connect_any(tool) ? load(&im, &source) : HF_TOOL_NO_SERVER;
+        code = r->files.n_commands != 0 ? import_aof(&im, &r->files, r->from.archive) : load(&im, &source);
     if (im.exit != HF_TOOL_OK && r->index != 0 && !r->from.index && !r->from.before)
         fprintf(stderr, "holdfast: to resume at the same moment, select it with --index %" PRIu64 "\n", r->index);
     import_close(&source, im.exit != HF_TOOL_OK || code == HF_TOOL_NO_SERVER);
+    import_close_files(&r->files);
     hf_buf_free(&im.out);
     hf_buf_free(&im.starts);
     hf_buf_free(&im.keys);
@@ -233,7 +250,7 @@ static int run_live(struct hf_tool *tool, struct request *r)
     bool has_file_options = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX || p->has_functions ||
                             p->has_users || p->has_settings || p->topic_patterns.len != 0 || *p->topic_prefix ||
                             r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history ||
-                            r->from.key_file;
+                            r->from.key_file || r->files.is_single;
 
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
@@ -267,6 +284,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--keep", .flag = &r.keeps},
         {"--dry-run", .flag = &p->is_dry},
         {"--restart", .flag = &p->restarts},
+        {"--single-file", .flag = &r.files.is_single},
         {"--tmp", .text = &r.replay.tmp},
         {"--quiet", .flag = &p->is_quiet},
         HF_MOMENT_OPTIONS(&r.from),

@@ -158,7 +158,7 @@ enum hf_rdb_result import_put_stream(struct import *im, struct hf_slice name, co
 
 /* An RDB file, or the state of a backup or of a moment. */
 struct import_source {
-    struct hf_slice rdb;
+    struct hf_slice rdb; /* borrowed from import_files */
     struct hf_store *store;
     struct hf_fs fs;
     const char *topics_dir;
@@ -172,7 +172,6 @@ struct import_source {
 /* These print an error and return false on failure; import_close is needed in either case. */
 struct hf_moment;
 struct hf_replay_options;
-bool import_open_rdb(struct import_source *s, const char *path);
 bool import_open_backup(struct import_source *s, const char *path, const char *tmp, const struct import_plan *plan);
 bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
                         const struct hf_replay_options *options);

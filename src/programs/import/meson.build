@@ -1,6 +1,10 @@
 tool_files += files(
+  'aof.c',
+  'aof_format.c',
   'catalog.c',
+  'files.c',
   'import.c',
+  'input.c',
   'keys.c',
   'large.c',
   'link.c',

@@ -1,85 +1,56 @@
 /* rdb.c: reads the dump.rdb of Redis. The whole file is validated before the first key is sent, and values are sent in
- * the encoding that the file uses. See internal.h. */
-#include "import/internal.h"
+ * the encoding that the file uses. See internal.h and files.h. */
+#include "import/files.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-static bool open_file(const char *path, struct hf_slice *bytes)
+static void report_damage(const char *name, const char *what, size_t at)
 {
-    char reason[128];
-    struct stat st;
-    void *at = MAP_FAILED;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd >= 0 && fstat(fd, &st) == 0) {
-        if (!S_ISREG(st.st_mode) || st.st_size == 0) {
-            fprintf(stderr, "holdfast: %s is %s\n", path, st.st_size == 0 ? "empty" : "no regular file");
-            close(fd);
-            return false;
-        }
-        at = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
-    }
-    if (at == MAP_FAILED)
-        fprintf(stderr, "holdfast: cannot read %s: %s\n", path, strerror_r(errno, reason, sizeof reason));
-    else
-        *bytes = hf_slice(at, (size_t)st.st_size);
-    if (fd >= 0)
-        close(fd);
-    return at != MAP_FAILED;
+    fprintf(stderr, "holdfast: %s %s (byte %zu); nothing was imported\n", name, what, at);
 }
 
-static bool say_damage(const char *path, const char *what, uint64_t at)
-{
-    fprintf(stderr, "holdfast: %s %s (byte %" PRIu64 "); nothing was imported\n", path, what, at);
-    return false;
-}
-
-static bool check_file(const char *path, struct hf_slice bytes)
+bool import_check_rdb(const char *name, struct hf_slice bytes, size_t *len, uint64_t *n_keys, uint64_t *checksum)
 {
     struct hf_rdb_record record;
     struct hf_rdb_file f;
     struct hf_buf room = {0};
     enum hf_rdb_found found;
     bool is_good = false;
-    uint64_t at;
+    size_t released = 0;
 
     if (!hf_rdb_file_open(&f, bytes)) {
-        if (f.version > 0)
-            fprintf(stderr, "holdfast: %s has version %" PRIu32 " of Redis' format; versions up to %u can be read\n",
-                    path, f.version, HF_RDB_VERSION_MAX);
-        else
-            fprintf(stderr, "holdfast: %s is no dump of Redis (a dump.rdb, which SAVE writes) and no backup\n", path);
+        fprintf(stderr,
+                "holdfast: %s has version %" PRIu32
+                " of the RDB format; versions 1 to %u (Redis) and %u to %u (Valkey) "
+                "can be read\n",
+                name, f.version, HF_RDB_VERSION_MAX, HF_RDB_VALKEY_MIN, HF_RDB_VALKEY_MAX);
         return false;
     }
-    do
+    do {
         found = hf_rdb_file_next(&f, &room, &record);
-    while (found == HF_RDB_KEY || found == HF_RDB_FUNCTIONS);
-    at = (uint64_t)(f.in.p - bytes.ptr);
-    if (found == HF_RDB_NEWER)
+        *n_keys += found == HF_RDB_KEY;
+        hf_rdb_file_sum_up(&f, bytes);
+        import_release(bytes, f.summed, &released);
+    } while (found == HF_RDB_KEY || found == HF_RDB_FUNCTIONS);
+    if (found == HF_RDB_NEWER && record.type == HF_RDB_VALKEY_SLOT_IMPORT)
+        report_damage(name, "was saved while slots were being migrated to its server, and has a part of their keys",
+                      f.summed);
+    else if (found == HF_RDB_NEWER)
         fprintf(stderr,
-                "holdfast: %s has a value of type %u, which only newer releases of Redis write; nothing was imported\n",
-                path, record.type);
+                "holdfast: %s has a value of type %u, which only newer releases of Redis or Valkey write; nothing was "
+                "imported\n",
+                name, record.type);
     else if (found == HF_RDB_BROKEN)
-        say_damage(path, "ends too early, or is damaged", at);
+        report_damage(name, "is truncated or damaged", f.summed);
     else if (!hf_rdb_file_sum_is_right(&f, bytes))
-        say_damage(path, "is damaged: its checksum is wrong", at);
-    else if (hf_reader_left(&f.in) > 0)
-        say_damage(path, "goes on behind its end, as the append-only files of older releases do: let Redis SAVE", at);
+        report_damage(name, "is damaged: its checksum is wrong", f.summed);
     else
         is_good = true;
+    *len = (size_t)(f.in.p - bytes.ptr);
+    *checksum = f.sum;
     hf_rdb_file_close(&f);
     hf_buf_free(&room);
     return is_good;
-}
-
-bool import_open_rdb(struct import_source *s, const char *path)
-{
-    return open_file(path, &s->rdb) && check_file(path, s->rdb);
 }
 
 bool import_rdb(struct import *im, const struct import_source *s)
@@ -89,6 +60,7 @@ bool import_rdb(struct import *im, const struct import_source *s)
     struct import_key key = {0};
     struct hf_buf room = {0};
     struct hf_rdb_file file;
+    size_t released = 0;
     bool is_ok = true;
 
     (void)hf_rdb_file_open(&file, s->rdb);
@@ -106,6 +78,7 @@ bool import_rdb(struct import *im, const struct import_source *s)
                  import_matches(&plan->key_patterns, key.record.key))
             is_ok = import_key(im, &key) && (!hf_tool_is_stopped() || import_flush_keys(im));
         hf_tool_progress_step(&progress, (uint64_t)(file.in.p - s->rdb.ptr));
+        import_release(s->rdb, (size_t)(file.in.p - s->rdb.ptr), &released);
     }
     is_ok = is_ok && import_flush_keys(im);
     if (is_ok)

@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -106,8 +105,6 @@ bool import_open_moment(struct import_source *s, const struct hf_moment *moment,
 
 void import_close(struct import_source *s, bool will_resume)
 {
-    if (s->rdb.ptr)
-        munmap((void *)(uintptr_t)s->rdb.ptr, s->rdb.len);
     if (s->store)
         hf_store_close(s->store);
     if (s->stats)

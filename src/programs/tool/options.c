@@ -332,7 +332,7 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
                       const char **operands, int n_max, int *code)
 {
     for (int i = 1, n = 0; (i = hf_options_read(tool, table, argc, argv, i)) != argc; i++) {
-        if (i < 0 || argv[i][0] == '-' || n == n_max) {
+        if (i < 0 || (argv[i][0] == '-' && argv[i][1] != 0) || n == n_max) {
             *code = i < 0 ? HF_TOOL_USAGE : hf_options_unknown(argc, argv, i, help);
             return false;
         }

@@ -1,0 +1,243 @@
+/* files.c: identifies and validates the files of Redis. Nothing is written unless all are intact. See files.h. */
+#include "import/files.h"
+
+#include "base/mem.h"
+#include "base/util.h"
+#include "import/aof_format.h"
+
+#include <dirent.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#define END_MARK_BYTES 40u /* of a diskless transfer; `redis-cli --rdb -` cannot remove it from its output */
+
+static bool begins_with(struct hf_slice bytes, const char *text)
+{
+    return bytes.len >= strlen(text) && memcmp(bytes.ptr, text, strlen(text)) == 0;
+}
+
+static const char *file_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+/* ---- one file -------------------------------------------------------------------------------------------- */
+
+static bool refuse_format(const char *name, struct hf_slice bytes)
+{
+    static const struct {
+        const char *magic, *program;
+    } formats[] = {{"\x28\xb5\x2f\xfd", "zstd"}, {"\xfd\x37zXZ", "xz"}, {"BZh", "bzip2"}, {"\x04\x22\x4d\x18", "lz4"}};
+
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        if (begins_with(bytes, formats[i].magic)) {
+            fprintf(stderr, "holdfast: %s is compressed with %s; use `%s -dc FILE | holdfast import -`\n", name,
+                    formats[i].program, formats[i].program);
+            return false;
+        }
+    }
+    if (begins_with(bytes, "PK\x03\x04") || (bytes.len > 262 && memcmp(bytes.ptr + 257, "ustar", 5) == 0))
+        fprintf(stderr, "holdfast: %s is a tar or zip file; extract it first\n", name);
+    else
+        fprintf(stderr,
+                "holdfast: %s is not an RDB file, an append-only file or a backup (a backup cannot be read from a pipe "
+                "or a gzip file)\n",
+                name);
+    return false;
+}
+
+static bool is_end_mark(const struct import_file *file)
+{
+    uint64_t n = 0;
+
+    for (size_t i = file->start;
+         i < file->bytes.len && file->bytes.ptr[i] && strchr("0123456789abcdef", file->bytes.ptr[i]); i++)
+        n++;
+    return file->start != 0 && n == END_MARK_BYTES && file->start + n == file->bytes.len;
+}
+
+static void note_command(struct import_files *f, struct hf_slice name)
+{
+    static const char *const sweepers[] = {"FLUSHALL", "FLUSHDB", "SWAPDB"};
+
+    f->n_commands++;
+    for (size_t i = 0; i < sizeof sweepers / sizeof sweepers[0]; i++)
+        if (hf_slice_is(name, sweepers[i]))
+            f->sweeper = sweepers[i];
+}
+
+/* Like Redis, this accepts an incomplete command or transaction only at the end of the last file. */
+static bool check_commands(struct import_files *f, struct import_file *file, const char *name, bool is_last)
+{
+    uint64_t n_complete = f->n_commands;
+    size_t released = 0, summed = file->start;
+    enum aof_found found;
+    struct aof_reader r;
+
+    aof_open(&r, file->bytes, file->start);
+    while ((found = aof_next(&r)) == AOF_COMMAND) {
+        note_command(f, r.parser.args.at[0]);
+        n_complete = r.is_in_transaction ? n_complete : f->n_commands;
+        f->checksum = hf_rdb_crc64(f->checksum, file->bytes.ptr + summed, r.at - summed);
+        summed = r.at;
+        import_release(file->bytes, r.at, &released);
+    }
+    aof_close(&r);
+    f->n_commands = n_complete;
+    file->end = r.complete;
+    if (found == AOF_END)
+        return true;
+    if (found == AOF_TRUNCATED && is_last) {
+        fprintf(stderr, "holdfast: %s ends inside a %s; its last %zu bytes are ignored, as Redis would ignore them\n",
+                name, r.is_in_transaction ? "transaction" : "command", file->bytes.len - file->end);
+        return true;
+    }
+    fprintf(stderr, "holdfast: %s is %s (byte %zu); nothing was imported. redis-check-aof can examine it\n", name,
+            found == AOF_TRUNCATED ? "truncated, and is not the last file" : "damaged", r.at);
+    return false;
+}
+
+/* Takes over the mapping. */
+static bool add_file(struct import_files *f, const char *name, struct hf_slice bytes, bool is_last)
+{
+    struct import_file *file;
+
+    f->at = hf_realloc(f->at, (f->n + 1) * sizeof *f->at);
+    file = &f->at[f->n++];
+    *file = (struct import_file){.bytes = bytes};
+    if (begins_with(bytes, "REDIS") || begins_with(bytes, "VALKEY")) {
+        if (f->n != 1) {
+            fprintf(stderr, "holdfast: %s contains RDB data, but is not the base file; nothing was imported\n", name);
+            return false;
+        }
+        if (!import_check_rdb(name, bytes, &file->start, &f->n_keys, &f->checksum))
+            return false;
+        f->rdb = hf_slice(bytes.ptr, file->start);
+    } else if (bytes.len != 0 && !begins_with(bytes, "*") && !begins_with(bytes, "#")) {
+        return refuse_format(name, bytes);
+    }
+    file->end = file->start;
+    return is_end_mark(file) || check_commands(f, file, name, is_last);
+}
+
+/* ---- a manifest ------------------------------------------------------------------------------------------ */
+
+/* `gzip -r` renames the files, but not their entries in the manifest. */
+static bool add_listed_file(struct import_files *f, const char *manifest, struct hf_slice name, bool is_last)
+{
+    char *path = hf_asprintf("%s%.*s%.*s.gz", strchr(manifest, '/') ? "" : "./", (int)(file_name(manifest) - manifest),
+                             manifest, (int)name.len, (const char *)name.ptr);
+    char *dot = strrchr(path, '.');
+    bool has_compressed = access(path, F_OK) == 0, is_ok;
+    struct hf_slice bytes;
+
+    *dot = 0;
+    if (has_compressed && access(path, F_OK) != 0)
+        *dot = '.';
+    is_ok = import_map(path, f->tmp, &bytes) && add_file(f, path, bytes, is_last);
+    hf_free(path);
+    return is_ok;
+}
+
+static bool open_manifest(struct import_files *f, const char *path)
+{
+    struct hf_buf names = {0};
+    struct hf_slice bytes;
+    char why[256];
+    bool is_ok;
+
+    if (!import_map(path, f->tmp, &bytes))
+        return false;
+    is_ok = aof_read_manifest(bytes, &names, why, sizeof why);
+    import_unmap(bytes);
+    if (!is_ok)
+        fprintf(stderr, "holdfast: %s is not a valid manifest: %s\n", path, why);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); is_ok && hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in);
+
+        is_ok = add_listed_file(f, path, name, hf_reader_left(&in) == 0);
+    }
+    hf_buf_free(&names);
+    return is_ok;
+}
+
+static bool is_manifest(const char *name)
+{
+    return fnmatch("*.manifest", name, 0) == 0 || fnmatch("*.manifest.gz", name, 0) == 0;
+}
+
+/* Closes dir. Redis writes a new manifest under the prefix "temp-". */
+static bool open_directory(struct import_files *f, const char *path, DIR *dir)
+{
+    const struct dirent *item;
+    char *manifest = NULL;
+    unsigned n = 0;
+    bool is_ok;
+
+    while ((item = readdir(dir)) != NULL)
+        if (is_manifest(item->d_name) && item->d_name[0] != '.' && fnmatch("temp-*", item->d_name, 0) != 0 && n++ == 0)
+            manifest = hf_asprintf("%s%s%s", path, *file_name(path) ? "/" : "", item->d_name);
+    closedir(dir);
+    if (n == 0)
+        fprintf(stderr,
+                "holdfast: the directory %s is not an archive and has no manifest; name an RDB file, an append-only "
+                "file or an appendonlydir\n",
+                path);
+    else if (n > 1)
+        fprintf(stderr, "holdfast: the directory %s has several manifests; name one of them\n", path);
+    is_ok = n == 1 && open_manifest(f, manifest);
+    hf_free(manifest);
+    return is_ok;
+}
+
+/* ---- the operand ----------------------------------------------------------------------------------------- */
+
+/* A replica of Valkey uses the snapshot of its primary as a base, which then lacks the field aof-base. */
+static bool check_completeness(const struct import_files *f, const char *path, const char *name)
+{
+    int64_t is_base = 0;
+    const char *lack;
+
+    (void)hf_rdb_file_find_number(f->rdb, "aof-base", &is_base);
+    if (fnmatch("*.[0-9]*.incr.aof*", file_name(path), 0) == 0)
+        lack = "an incremental file of an append-only directory, and lacks all earlier writes";
+    else if (fnmatch("*.[0-9]*.base.[ra][do][bf]*", file_name(path), 0) == 0 || (is_base && f->n_commands == 0))
+        lack = "the base file of an append-only directory, and lacks all later writes";
+    else
+        return true;
+    fprintf(stderr,
+            "holdfast: %s is %s. Import the directory with the manifest, or use --single-file; nothing was "
+            "imported\n",
+            name, lack);
+    return false;
+}
+
+bool import_open_files(struct import_files *f, const char *path)
+{
+    bool is_stdin = strcmp(path, "-") == 0;
+    const char *name = is_stdin ? "the standard input" : path;
+    DIR *dir = is_stdin ? NULL : opendir(path);
+    struct hf_slice bytes;
+
+    if (dir)
+        return open_directory(f, path, dir);
+    if (is_manifest(file_name(path)))
+        return open_manifest(f, path);
+    if (!import_map(path, f->tmp, &bytes))
+        return false;
+    if (bytes.len == 0) {
+        fprintf(stderr, "holdfast: %s is empty\n", name);
+        return false;
+    }
+    return add_file(f, name, bytes, true) && (f->is_single || check_completeness(f, path, name));
+}
+
+void import_close_files(struct import_files *f)
+{
+    for (size_t i = 0; i < f->n; i++)
+        import_unmap(f->at[i].bytes);
+    hf_free(f->at);
+}
