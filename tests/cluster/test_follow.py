@@ -94,11 +94,11 @@ def check_refusals(c, node):
         with_user = source.url.replace("//", "//mover:s3cret%40@")
         for status, text, *args in (
                 (2, "exactly one of", with_user), (2, "do not apply", "--follow", with_user, "--match", "a*"),
-                (2, "must be redis://", "--follow", with_user + "/3"),
+                (2, "must be redis://", "--follow", with_user + "/3"), (2, "takes no", "--follow=" + with_user),
                 (3, "requires a password", "--follow", source.url),
                 (3, "refuses the password", "--follow", with_user.replace("%40", "")),
                 (1, "choose another directory", "--follow", with_user, "--tmp", password),
-                (1, "+psync", "--follow", source.url, "--source-user", "mover", "--source-password-file", password)):
+                (1, "+psync", "--follow", source.url.replace("//", "//mover@"), "--source-password-file", password)):
             code, _, err = tool("import", *args, *at(node))
             assert code == status and text in err and "s3cret" not in err, (args, code, err)
         source.call("ACL", "SETUSER", "mover", "+psync")
@@ -197,6 +197,14 @@ def test_shards():
             follower.wait_end(1, "a resharding cannot be followed")
         code, _, err = tool("import", "--follow", two.url, *at(node))
         assert code == 1 and "let the resharding finish" in err, err
+        for shard in two, heir:
+            shard.call("CLUSTER", "SETSLOT", slot, "NODE", two.call("CLUSTER", "MYID"))
+        code, _, err = tool("import", "--follow", two.url, "--replace", *at(node))
+        assert code == 1 and "before a resharding" in err, err
+        assert tool("import", "--abandon", *at(node))[0] == 0
+        with Follower(node, two.url, "--replace") as follower:
+            follower.wait_text("caught up")
+            assert node.call("MGET", a, b + "after") == [b"2", b"1"] and node.call("DBSIZE") == 2
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include "follow/shard.h"
 
 #include "base/mem.h"
+#include "follow/apply_link.h"
 #include "local/local.h"
 
 #include <inttypes.h>
@@ -140,6 +141,35 @@ static bool update_shards(struct move *m)
     return is_same;
 }
 
+/* The keys of a shard that no longer exists would be neither updated nor deleted. */
+static int check_followed_names(const struct move *m)
+{
+    struct follow_link cluster;
+    redisReply *list = follow_link_open(&cluster, m->tool, m->tool->timeout_ms) ? follow_link_list(&cluster) : NULL;
+    size_t n_known = 0;
+
+    for (size_t i = 0; list && i < m->found.n; i++)
+        n_known += follow_link_find(list, m->found.shard[i].name) != NULL;
+    if (list && n_known != list->elements)
+        follow_link_fail(&cluster, HF_TOOL_FAILED,
+                         "the cluster has an unfinished move from another source, or from before a resharding (see "
+                         "`holdfast status`); run `holdfast import --abandon`, and start again with --replace");
+    freeReplyObject(list);
+    hf_tool_disconnect(&cluster.tool);
+    return cluster.exit;
+}
+
+static int find_shards(struct move *m)
+{
+    char why[HF_WHY_BYTES];
+    bool is_found = hf_upstream_find_shards(&m->source, &m->found, why, sizeof why);
+
+    if (is_found && hf_upstream_is_settled(&m->source, &m->found, why, sizeof why))
+        return check_followed_names(m);
+    fprintf(stderr, "holdfast: %s\n", why);
+    return is_found ? HF_TOOL_FAILED : HF_TOOL_NO_SERVER;
+}
+
 static int start_shard(struct move *m, struct follow_shard *shard, const struct hf_upstream_shard *found)
 {
     const struct follow_position *from = NULL;
@@ -219,15 +249,9 @@ int follow_run(struct hf_tool *tool, const struct hf_upstream *source, const str
 {
     struct move m = {.tool = tool, .source = *source, .login = *source->login, .options = *options};
     const char *tmp = getenv("TMPDIR");
-    char why[HF_WHY_BYTES];
-    int code = HF_TOOL_OK;
+    int code = find_shards(&m);
 
-    if (!hf_upstream_find_shards(source, &m.found, why, sizeof why))
-        code = HF_TOOL_NO_SERVER;
-    else if (!hf_upstream_is_settled(source, &m.found, why, sizeof why))
-        code = HF_TOOL_FAILED;
     if (code != HF_TOOL_OK) {
-        fprintf(stderr, "holdfast: %s\n", why);
         hf_upstream_free_shards(&m.found);
         return code;
     }

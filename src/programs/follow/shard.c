@@ -193,6 +193,8 @@ static bool step(struct run *r)
     /* A cluster with keys is refused before the snapshot is transferred, but only after the source has agreed. */
     if (reception.link == FOLLOW_LINK_SNAPSHOT && follow_position(shard->applier)->phase == FOLLOW_NONE && !begin(r))
         return false;
+    if (reception.link == FOLLOW_LINK_STREAM) /* --replace applies only to the first synchronization */
+        r->may_replace = false;
     if (shard->is_streaming && !apply_input(r, reception.id))
         return false;
     if ((shard->is_streaming || r->has_begun) && !follow_poll(shard->applier, reception.offset))

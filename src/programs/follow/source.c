@@ -35,14 +35,6 @@ bool hf_upstream_is_url(const char *text)
     return false;
 }
 
-static void hide_credentials(char *url)
-{
-    char *slashes = strstr(url, "://"), *at = strrchr(url, '@');
-
-    if (slashes && at && at > slashes)
-        memset(slashes + 3, '*', (size_t)(at - slashes - 3));
-}
-
 static bool read_password(struct hf_upstream *source, const char *path)
 {
     char why[128] = "it must contain one line";
@@ -62,10 +54,11 @@ bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, ch
                       const struct hf_upstream_options *options)
 {
     struct hf_tool *login = hf_malloc(sizeof *login);
-    const char *error = NULL;
+    const char *variable = getenv("HOLDFAST_SOURCE_PASSWORD"), *error = NULL;
+    const char *at = strrchr(url, '@'), *colon = strchr(strstr(url, "://") + 3, ':');
+    bool has_one_word = at && (!colon || colon > at) && at[-1] != '/';
 
     *login = (struct hf_tool){.user = options->user,
-                              .password = getenv("HOLDFAST_SOURCE_PASSWORD"),
                               .port = PORT_DEFAULT,
                               .is_insecure = options->is_insecure,
                               .ca_file = options->ca_file,
@@ -74,9 +67,17 @@ bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, ch
                               .sni = options->sni,
                               .timeout_ms = tool->timeout_ms};
     *source = (struct hf_upstream){.login = login, .url = hf_strdup(url)};
-    hide_credentials(url);
-    if (!hf_options_take_url(login, source->url, "the source") ||
-        (options->password_file && !read_password(source, options->password_file)))
+    hf_options_hide_credentials(url);
+    if (!hf_options_take_url(login, source->url, "the source"))
+        return false;
+    /* For redis-cli, redis://WORD@HOST has a password. If there is another password, the word is the user. */
+    if (has_one_word && !login->user && (options->password_file || (variable && *variable))) {
+        login->user = login->password;
+        login->password = NULL;
+    }
+    if (!login->password || !*login->password)
+        login->password = variable;
+    if (options->password_file && !read_password(source, options->password_file))
         return false;
     hf_address_join(source->server, sizeof source->server, login->host, (unsigned)strtoul(login->port, NULL, 10));
     if (!login->is_secure &&

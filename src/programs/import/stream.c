@@ -9,6 +9,8 @@
 #include <stdio.h>
 
 #define PENDING_AT_ONCE 8192u
+/* A cluster that follows a source serves no application yet, so an exact copy matters more than a short pause. */
+#define PENDING_APPLIED_AT_ONCE 900000u
 
 /* What Redis remembers of producers unless it is told otherwise: older forms say nothing of it. */
 #define IDMP_SECONDS 100u
@@ -59,7 +61,7 @@ static enum hf_rdb_result read_parts(const struct import_key *key, hf_rdb_stream
 static bool comes_later(struct stream *s, const struct hf_rdb_stream_part *part)
 {
     return part->what == HF_RDB_STREAM_PENDING && part->consumer != HF_RDB_STREAM_NOBODY &&
-           s->n_pending++ >= PENDING_AT_ONCE;
+           s->n_pending++ >= (s->im->applier ? PENDING_APPLIED_AT_ONCE : PENDING_AT_ONCE);
 }
 
 static bool put_in_frame(void *data, const struct hf_rdb_stream_part *part)

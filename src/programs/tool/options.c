@@ -162,6 +162,15 @@ bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
     return true;
 }
 
+void hf_options_hide_credentials(char *text)
+{
+    char *slashes = strstr(text, "://");
+    const char *at = strrchr(text, '@');
+
+    if (slashes && at && at > slashes)
+        memset(slashes + 3, '*', (size_t)(at - slashes - 3));
+}
+
 static bool take_uri(const struct hf_option *option, char *uri)
 {
     return hf_options_take_url(option->data, uri, option->name);
@@ -324,6 +333,7 @@ int hf_options_unknown(int argc, char **argv, int i, void (*help)(void))
         help();
         return HF_TOOL_OK;
     }
+    hf_options_hide_credentials(argv[i]);
     fprintf(stderr, "holdfast: %s takes no '%s' (try holdfast %s --help)\n", argv[0], argv[i], argv[0]);
     return HF_TOOL_USAGE;
 }

@@ -35,6 +35,8 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
 /* Applies redis://USER:PASSWORD@HOST:PORT as -u does. Splits the text in place; the tool keeps pointers into it. Prints
  * an error about `what` and returns false if it is invalid. */
 bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what);
+/* Overwrites the user and the password if the text contains a URL. */
+void hf_options_hide_credentials(char *text);
 
 /* The description of the common options, for --help. */
 extern const char hf_tool_options_help[];
