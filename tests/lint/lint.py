@@ -94,9 +94,9 @@ LAYERS = {
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "script store topic transaction types uv",
         "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
+        "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "store topic uv",
-        "follow": "tool command local rdb resp tls uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",

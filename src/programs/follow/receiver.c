@@ -54,7 +54,7 @@ struct session {
     char why[HF_WHY_BYTES];
 };
 
-static void set_link(struct follow_receiver *r, enum follow_link link)
+static void set_link(struct follow_receiver *r, enum follow_link_state link)
 {
     pthread_mutex_lock(&r->lock);
     if (r->status.link != FOLLOW_LINK_FAILED)

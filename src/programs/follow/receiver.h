@@ -7,7 +7,7 @@
 #include "follow/source.h"
 #include "follow/spool.h"
 
-enum follow_link {
+enum follow_link_state {
     FOLLOW_LINK_DOWN,
     FOLLOW_LINK_SNAPSHOT, /* the primary prepares or sends a snapshot */
     FOLLOW_LINK_STREAM,
@@ -15,7 +15,7 @@ enum follow_link {
 };
 
 struct follow_reception {
-    enum follow_link link;
+    enum follow_link_state link;
     uint64_t snapshot_bytes;    /* received so far, with FOLLOW_LINK_SNAPSHOT */
     bool has_snapshot;          /* a complete one waits; `id` and `offset` then belong to its stream */
     char id[FOLLOW_ID_MAX + 1]; /* "" before the first snapshot */

@@ -142,6 +142,8 @@ static redisContext *connect_within(const struct hf_upstream *source, const char
     if (link)
         redisFree(link);
     rename_options(why, why_size);
+    if (source->login->is_secure && !source->login->cert_file && strstr(why, "no answer from"))
+        snprintf(why + strlen(why), why_size - strlen(why), "; if it requires a client certificate, use --source-cert");
     return NULL;
 }
 
