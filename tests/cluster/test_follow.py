@@ -68,8 +68,8 @@ def keyspace(server):
 
 
 def check_snapshots(node):
-    for kind, is_diskless in zip(available()[1:], ("no", "yes")):
-        with Source(kind, ["--repl-diskless-sync", is_diskless]) as source:
+    for kind in available()[1:][-1:]:  # one whose fields can expire
+        with Source(kind) as source:
             fill(source.conn())
             source.call("FUNCTION", "LOAD", LIBRARY)
             with Follower(node, source.url, "--replace", "--json") as follower:
@@ -122,7 +122,8 @@ def test_snapshots_and_refusals():
 
 
 def test_resynchronizations():
-    with Cluster(1) as c, Source(extra=["--repl-backlog-size", 16384]) as source, Proxy(source.port) as proxy, \
+    settings = ["--repl-backlog-size", 16384, "--repl-diskless-sync", "no"]
+    with Cluster(1) as c, Source(extra=settings) as source, Proxy(source.port) as proxy, \
             Source(extra=["--replicaof", "127.0.0.1", source.port]) as replica:
         wait_level(c)
         node, conn = c.leader(), source.conn()
