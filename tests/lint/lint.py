@@ -60,6 +60,7 @@ LAYERS = {
         "group": "acl topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl types command store resp rdb entry",
+        "export": "command dump rdb script store stream",
         "apply": "command records store topic entry trace",
     },
     "shard": {
@@ -68,7 +69,8 @@ LAYERS = {
         "propose": "consensus command entry apply resp trace",
         "proxy": "command peer resp",
         "dispatch": "acl command propose proxy consensus apply resp entry trace integrity",
-        "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity",
+        "operate": "acl command apply consensus members propose dispatch snapshot records store resp entry integrity "
+                   "export inspect",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
@@ -93,7 +95,8 @@ LAYERS = {
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "script store topic transaction types uv",
-        "data": "tool archive cipher command datadir rdb replay resp inspect object records store topic uv",
+        "data": "tool archive cipher command datadir export local rdb replay resp inspect object records store topic "
+                "uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "store topic uv",
@@ -123,6 +126,7 @@ PUBLIC = {
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
                "redis resource rows status subscription",
+    "rdb": "file_write",
     "acl": "passwords rights",
     "types": "collection geohash trig",
     "stream": "rows",

@@ -53,4 +53,7 @@ static inline bool hf_node_is_leader(const struct hf_node_status *status)
     return strcmp(status->role, "leader") == 0;
 }
 
+#define HF_ERR_NO_REPLICAS                                                                                             \
+    "ERR Redis cannot be a replica of Holdfast; use redis-cli --rdb or holdfast export --rdb for a copy"
+
 #endif

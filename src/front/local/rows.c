@@ -49,6 +49,7 @@ void hf_commands_init(void)
         hf_commands_watch,
         hf_commands_unwatch,
         hf_commands_member,
+        hf_commands_sync,
         hf_commands_compact,
         hf_commands_archive,
         hf_commands_check,

@@ -11,6 +11,7 @@ extern const struct hf_command hf_commands_server[];
 extern const struct hf_command hf_commands_import[];
 extern const struct hf_command hf_commands_compact[];
 extern const struct hf_command hf_commands_archive[];
+extern const struct hf_command hf_commands_sync[];
 extern const struct hf_command hf_commands_member[];
 extern const struct hf_command hf_commands_check[];
 extern const struct hf_command hf_commands_pubsub[];

@@ -114,7 +114,7 @@ static bool can_take(const struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
-    if (c->net->clients->config.is_held ||
+    if (c->net->clients->config.is_held || c->sync != NULL ||
         (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
     if (c->head == NULL)
@@ -290,6 +290,14 @@ static void run_special(struct hf_net_conn *c, const struct hf_command *command,
     hf_reply_free(&reply);
 }
 
+static void run_sync(struct hf_net_conn *c)
+{
+    struct hf_reply error = {{NULL, 0, 0}, false};
+
+    hf_net_sync_start(c, &error);
+    answer(c, &error);
+}
+
 static void run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     switch (command->special) {
@@ -318,6 +326,8 @@ static void run(struct hf_net_conn *c, const struct hf_command *command, const s
     }
     if ((command->flags & HF_CMD_LOCAL) != 0)
         run_local(c, command, args);
+    else if (command == c->net->sync)
+        run_sync(c);
     else
         submit(c, command, args, c->client.read_level, c->client.bound_ms);
 }
@@ -357,7 +367,7 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
 {
     if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
         return c->in_flight != 0;
-    return (command->flags & HF_CMD_FRAMING) != 0 || c->notify.awaited.link != NULL;
+    return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.link != NULL;
 }
 
 /* False: the command must wait until all earlier ones are answered. */
@@ -733,6 +743,8 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         hf_net_conn_close(c, false);
         return;
     }
+    if (c->sync != NULL)
+        hf_net_sync_attend(c);
     /* The kernel has taken it all, and there is more: now and then in the next turn, when others were heard. */
     if (hf_net_has_answer(c) && hf_stream_queued(c->stream) < HF_NET_PART_BYTES) {
         if (++net->n_parts % HF_NET_PARTS_A_TURN != 0) {
@@ -790,6 +802,8 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
 
     hf_net_taken_look(c);
     look_at_unread(c, now_ms);
+    if (c->sync != NULL)
+        hf_net_sync_tick(c);
     /* One that is still there may wait for a slow command, such as HF.WAIT; whether one that has ended is there, nobody
      * knows. */
     if (progress != c->progress || !(c->has_ended || (c->client.close_after_reply && c->head == NULL))) {
@@ -820,6 +834,8 @@ static void leave(struct hf_net_conn *c)
 
     unmark(c);
     c->is_closing = true;
+    if (c->sync != NULL)
+        hf_net_sync_leave(c);
     hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);

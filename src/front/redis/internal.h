@@ -9,6 +9,7 @@
  * taken.c       elements removed for a client that may not receive the reply
  * leader.c      redirects clients of the cluster port, and publishes Sentinel events
  * leaderless.c  closes the connections that need a leader when this node has none
+ * sync.c        sends an RDB file in reply to SYNC
  * slowlog.c     the slow log
  * hot.c         the keys that clients use most
  * oversize.c    logs commands refused for their size
@@ -121,6 +122,7 @@ struct hf_net_conn {
     size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
     struct hf_net_taken *taken; /* newest first */
+    struct hf_net_sync *sync;   /* the reply to SYNC is under way; no further command runs */
     struct hf_notify_conn notify;
     uint32_t watch_era;   /* incremented when the watched keys are discarded; never 0 */
     uint64_t active_ms;   /* last time bytes were received or sent */
@@ -175,6 +177,8 @@ struct hf_net {
     uint32_t n_spare;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
     const struct hf_command *exec, *versions; /* the rows that EXEC and WATCH become */
+    const struct hf_command *sync;
+    struct hf_net_sync *syncs; /* also those whose client has left */
     bool is_closing;
     void (*done)(void *data);
     void *done_data;
@@ -285,6 +289,16 @@ void hf_net_slowlog_look(struct hf_net *net);
 void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us);
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
 void hf_net_slowlog_clear(struct hf_net *net);
+
+/* sync.c */
+/* Runs SYNC, when all earlier replies are encoded. Sets c->sync, or writes an error. */
+void hf_net_sync_start(struct hf_net_conn *c, struct hf_reply *error);
+/* With c->sync: after output was written, once a second, and when the connection closes. */
+void hf_net_sync_attend(struct hf_net_conn *c);
+void hf_net_sync_tick(struct hf_net_conn *c);
+void hf_net_sync_leave(struct hf_net_conn *c);
+/* After all connections were closed. */
+void hf_net_syncs_close(struct hf_net *net);
 
 /* session.c */
 /* Moves a reply to the owner of the session, unless it is empty or a push message. */

@@ -1,2 +1,2 @@
-net_lib = static_library('hf_net', files('conn.c', 'hot.c', 'leader.c', 'leaderless.c', 'login.c', 'multi.c', 'net.c', 'oversize.c', 'request.c', 'session.c', 'slowlog.c', 'taken.c'), include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, client_dep, notify_dep])
+net_lib = static_library('hf_net', files('conn.c', 'hot.c', 'leader.c', 'leaderless.c', 'login.c', 'multi.c', 'net.c', 'oversize.c', 'request.c', 'session.c', 'slowlog.c', 'sync.c', 'taken.c'), include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, client_dep, notify_dep])
 net_dep = declare_dependency(link_with: net_lib, include_directories: inc, dependencies: [base_dep, resp_dep, command_dep, dispatch_dep, client_dep, notify_dep])

@@ -453,6 +453,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
     net->command_stats = hf_calloc((size_t)hf_command_count() + 1, sizeof *net->command_stats);
     net->exec = hf_command_internal(hf_slice_str(HF_COMMAND_EXEC));
     net->versions = hf_command_internal(hf_slice_str(HF_COMMAND_VERSIONS));
+    net->sync = hf_command_find(hf_slice_str("sync"));
     register_metrics(net);
     net->notify = hf_notify_open(&(struct hf_notify_config){.env = env,
                                                             .dispatcher = dispatcher,
@@ -483,5 +484,6 @@ void hf_net_close(struct hf_net *net, void (*done)(void *data), void *data)
     net->done_data = data;
     while (net->first != NULL)
         hf_net_conn_close(net->first, true);
+    hf_net_syncs_close(net);
     net->env->post(net->env, &net->task); /* done never comes from inside this call */
 }

@@ -61,6 +61,8 @@ struct hf_client {
     uint8_t database;              /* set by SELECT */
     bool is_sentinel;              /* connected to the Sentinel port */
     bool is_cluster;               /* connected to the cluster port */
+    bool is_rdb_only;              /* REPLCONF rdb-only */
+    bool wants_only_functions;     /* REPLCONF rdb-filter-only */
     bool is_in_multi;              /* between MULTI and EXEC or DISCARD */
     uint32_t n_queued, n_watched;  /* queued commands, and watched keys */
     uint64_t multi_bytes;          /* memory of both */

@@ -52,6 +52,8 @@ struct hf_operator_ops {
     /* START returns a map of id, index, term, bytes, digest (hex), level, read-index and live-only, and for a state
      * with blocks also records, record-bytes and remote-segments. READ returns a bulk string. */
     void (*backup_start)(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
+    /* For SYNC: starts a backup whose bytes are an RDB file, and returns an array of its id and its size. */
+    void (*backup_start_rdb)(void *data, struct hf_operation *op, bool only_functions);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
     /* HF.CHECK START returns the number of the check. STATUS returns a map. */

@@ -19,7 +19,7 @@ static const struct {
     {"failover cluster|failover sentinel|failover", "use `holdfast transfer` to change the leader"},
     {"replicaof slaveof",
      "use `holdfast member` to add a node, or `holdfast import --follow` to replicate from a Redis server"},
-    {"psync replconf sync", "Redis cannot be a replica of Holdfast; use `holdfast export --rdb` for a copy"},
+    {"psync", "Redis cannot be a replica of Holdfast; use `holdfast export --rdb` for a copy"},
     {"migrate", "use `DUMP` and `RESTORE` for single keys, or `holdfast export --rdb` for all"},
     {"restore-asking", "use `RESTORE`"},
     {"cluster|meet cluster|forget cluster|replicate cluster|reset sentinel|monitor sentinel|remove",

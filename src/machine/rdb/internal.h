@@ -2,7 +2,7 @@
 #ifndef HF_RDB_INTERNAL_H
 #define HF_RDB_INTERNAL_H
 
-#include "rdb/rdb.h"
+#include "rdb/file_write.h"
 
 /* These numbers are part of the format of files and payloads. */
 enum hf_rdb_type {
@@ -48,7 +48,6 @@ enum hf_rdb_type {
 
 /* Reads a length. Invalid input makes the reader fail. */
 uint64_t hf_rdb_take_length(struct hf_reader *in);
-void hf_rdb_put_length(struct hf_buf *out, uint64_t n);
 
 /* An encoded string. */
 struct hf_rdb_text {
@@ -63,10 +62,12 @@ struct hf_rdb_text hf_rdb_take_text(struct hf_reader *in);
 bool hf_rdb_open_text(const struct hf_rdb_text *text, struct hf_buf *room, struct hf_slice *out);
 /* Validates a string and returns its length, without decoding it. */
 bool hf_rdb_check_text(const struct hf_rdb_text *text, size_t *len);
-void hf_rdb_put_text(struct hf_buf *out, struct hf_slice text);
 
 /* Returns false if the text is not a number. */
 bool hf_rdb_parse_score(struct hf_slice text, double *score);
+
+/* write.c: the type in which a string or a collection is written. */
+uint8_t hf_rdb_oldest_type(enum hf_rdb_kind kind);
 
 /* ---- kind.c: skipping values --------------------------------------------------------------------------------- */
 

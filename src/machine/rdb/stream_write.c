@@ -8,6 +8,7 @@
 /* Of one pack of entries, as in Redis. */
 #define PACK_ENTRIES_MAX 100u
 #define PACK_BYTES_MAX   4096u
+#define LONG_WORD_HEAD   5u /* the bytes before a word of 4096 bytes or more */
 
 enum { ENTRY_SHARES_FIELDS = 2 };
 
@@ -22,7 +23,8 @@ struct hf_rdb_stream_writer {
     struct hf_rdb_stream_id top; /* the first entry of the stream */
     size_t packs_at, groups_at;  /* places of lengths in `out` */
     uint32_t n_packs, n_groups;
-    bool has_top;
+    uint32_t per_pack; /* entries in each pack, if their number is written in advance; else 0 */
+    bool has_top, has_short_sizes;
     /* The pack that is not in `out` yet. */
     struct hf_rdb_stream_id first;
     struct hf_buf names, entries; /* names: words of the first entry */
@@ -79,6 +81,17 @@ static struct hf_slice first_word(const struct hf_rdb_stream_part *part)
 
 /* ---- entries --------------------------------------------------------------------------------------------- */
 
+static void put_word(const struct hf_rdb_stream_writer *w, struct hf_buf *pack, struct hf_slice word)
+{
+    size_t size_at = pack->len + LONG_WORD_HEAD + word.len;
+
+    hf_rdb_listpack_put(pack, word);
+    if (w->has_short_sizes && hf_rdb_has_two_encodings(word.len)) { /* drop the leading zero of its size */
+        memmove(pack->data + size_at, pack->data + size_at + 1, --pack->len - size_at);
+        pack->data[size_at] &= 127;
+    }
+}
+
 static void end_pack(struct hf_rdb_stream_writer *w)
 {
     struct hf_reader names = hf_reader(hf_buf_slice(&w->names));
@@ -91,7 +104,7 @@ static void end_pack(struct hf_rdb_stream_writer *w)
     hf_rdb_listpack_put_number(&head, 0); /* deleted */
     hf_rdb_listpack_put_number(&head, w->n_names);
     for (uint32_t i = 0; i < w->n_names; i++) {
-        hf_rdb_listpack_put(&head, hf_read_slice(&names));
+        put_word(w, &head, hf_read_slice(&names));
         (void)hf_read_slice(&names);
     }
     hf_rdb_listpack_put_number(&head, 0);
@@ -131,7 +144,7 @@ static void put_entry(struct hf_rdb_stream_writer *w, const struct hf_rdb_stream
     uint32_t n_parts = 3 + part->n_words / 2;
     bool shares;
 
-    if (w->n == PACK_ENTRIES_MAX || w->entries.len >= PACK_BYTES_MAX)
+    if (w->per_pack != 0 ? w->n == w->per_pack : w->n == PACK_ENTRIES_MAX || w->entries.len >= PACK_BYTES_MAX)
         end_pack(w);
     if (w->n == 0) {
         w->first = part->id;
@@ -153,7 +166,7 @@ static void put_entry(struct hf_rdb_stream_writer *w, const struct hf_rdb_stream
         struct hf_slice word = hf_read_slice(&words);
 
         if (!shares || i % 2 != 0)
-            hf_rdb_listpack_put(&w->entries, word);
+            put_word(w, &w->entries, word);
     }
     hf_rdb_listpack_put_number(&w->entries, n_parts);
     w->n_parts += n_parts + 1;
@@ -163,13 +176,15 @@ static void put_entry(struct hf_rdb_stream_writer *w, const struct hf_rdb_stream
 static void put_facts(struct hf_rdb_stream_writer *w, const struct hf_rdb_stream_part *part)
 {
     end_pack(w);
-    fill_length(w->out, w->packs_at, w->n_packs);
+    if (w->per_pack == 0)
+        fill_length(w->out, w->packs_at, w->n_packs);
     hf_rdb_put_length(w->out, part->entries);
     put_id_of_lengths(w->out, part->id);
     put_id_of_lengths(w->out, w->top);
     put_id_of_lengths(w->out, part->deleted);
     hf_rdb_put_length(w->out, part->count);
-    w->groups_at = reserve_length(w->out);
+    if (w->per_pack == 0)
+        w->groups_at = reserve_length(w->out);
 }
 
 /* ---- groups ---------------------------------------------------------------------------------------------- */
@@ -299,6 +314,18 @@ struct hf_rdb_stream_writer *hf_rdb_stream_begin(struct hf_buf *out, enum hf_rdb
     w->form = form;
     hf_buf_put_u8(out, types[form]);
     w->packs_at = reserve_length(out);
+    return w;
+}
+
+struct hf_rdb_stream_writer *hf_rdb_stream_begin_entries(struct hf_buf *out, uint64_t n, uint32_t per_pack,
+                                                         bool has_short_sizes)
+{
+    struct hf_rdb_stream_writer *w = hf_calloc(1, sizeof *w);
+
+    w->out = out;
+    w->per_pack = per_pack;
+    w->has_short_sizes = has_short_sizes;
+    hf_rdb_put_length(out, (n + per_pack - 1) / per_pack);
     return w;
 }
 

@@ -19,7 +19,7 @@ static uint16_t version_of(uint8_t type)
     return type == TYPE_STREAM_5 ? 14 : HF_RDB_VERSION_MAX;
 }
 
-void hf_rdb_put_begin(struct hf_buf *out, enum hf_rdb_kind kind, uint64_t items, int64_t earliest_ms)
+uint8_t hf_rdb_oldest_type(enum hf_rdb_kind kind)
 {
     static const uint8_t types[] = {[HF_RDB_STRING] = TYPE_STRING,
                                     [HF_RDB_LIST] = TYPE_LIST,
@@ -28,7 +28,12 @@ void hf_rdb_put_begin(struct hf_buf *out, enum hf_rdb_kind kind, uint64_t items,
                                     [HF_RDB_ZSET] = TYPE_ZSET};
 
     HF_ASSERT(kind < HF_RDB_STREAM);
-    hf_buf_put_u8(out, earliest_ms != 0 ? TYPE_HASH_EXPIRY : types[kind]);
+    return types[kind];
+}
+
+void hf_rdb_put_begin(struct hf_buf *out, enum hf_rdb_kind kind, uint64_t items, int64_t earliest_ms)
+{
+    hf_buf_put_u8(out, earliest_ms != 0 ? TYPE_HASH_EXPIRY : hf_rdb_oldest_type(kind));
     if (earliest_ms != 0)
         hf_buf_put_u64(out, (uint64_t)earliest_ms);
     if (kind != HF_RDB_STRING)

@@ -193,7 +193,7 @@ static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan 
     char why[1024] = "";
     uint64_t file_bytes = 0;
 
-    if (!plan->node && !plan->is_stale && !plan->save.is_quiet && from->is_leader)
+    if (!plan->node && !plan->is_stale && !plan->save.is_quiet && !plan->save.is_database && from->is_leader)
         fprintf(stderr, "holdfast: no follower can be asked: the leader %s gives the backup\n", source.node);
     if (hf_backup_start(&source, &info, why, sizeof why)) {
         if (plan->is_stale)
@@ -206,10 +206,10 @@ static enum hf_backup_outcome take_from(struct hf_tool *tool, const struct plan 
         hf_backup_end(&source);
     }
     snprintf(info.key_id, sizeof info.key_id, "%s", hf_backup_key_id() ? hf_backup_key_id() : "");
-    if (outcome == HF_BACKUP_SAVED)
-        print_result(tool, source.node, plan->save.path, &info, file_bytes);
-    else
+    if (outcome != HF_BACKUP_SAVED)
         fprintf(stderr, "holdfast: %s\n", why);
+    else if (!plan->save.is_database)
+        print_result(tool, source.node, plan->save.path, &info, file_bytes);
     return outcome;
 }
 
@@ -240,6 +240,18 @@ static int run_backup(struct hf_tool *tool, const struct plan *plan)
         outcome = take_from(tool, plan, &list[i]);
     }
     return outcome == HF_BACKUP_SAVED ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+int hf_backup_fetch_database(struct hf_tool *tool, const char *node, bool is_stale, const char *path, bool is_quiet)
+{
+    struct plan plan = {.node = node,
+                        .is_stale = is_stale,
+                        .records = HF_BACKUP_NO_RECORDS,
+                        .save = {.path = path, .replace = true, .is_quiet = is_quiet, .is_database = true}};
+
+    if (node)
+        hf_tool_change_server(tool, node);
+    return hf_tool_default_server(tool) ? run_backup(tool, &plan) : HF_TOOL_USAGE;
 }
 
 /* ---- verify ------------------------------------------------------------------------------------------------ */

@@ -35,4 +35,8 @@ void hf_backup_end(struct hf_backup_source *b);
 /* Returns the applied index of a node, or 0 if the node does not report it. */
 uint64_t hf_backup_applied_index(const struct hf_tool *tool, const char *node);
 
+/* Writes the database of a member to the new file `path`, which is deleted after an error. The member is chosen as for
+ * a backup unless `node` is set. Returns the exit code, and has printed any error. Defined in backup.c. */
+int hf_backup_fetch_database(struct hf_tool *tool, const char *node, bool is_stale, const char *path, bool is_quiet);
+
 #endif

@@ -56,8 +56,8 @@ static enum hf_backup_outcome fetch(struct saving *s, uint64_t database_bytes, u
     struct hf_tool_progress progress;
     bool is_read;
 
-    hf_tool_progress_begin(&progress, "backing up", s->source->done + database_bytes + record_bytes, true,
-                           s->target->is_quiet);
+    hf_tool_progress_begin(&progress, s->target->is_database ? "fetching" : "backing up",
+                           s->source->done + database_bytes + record_bytes, true, s->target->is_quiet);
     is_read = hf_backup_fetch(s->source, database_bytes, &sink, &progress, s->why, s->why_size) &&
               hf_backup_fetch(s->source, record_bytes, &sink, &progress, s->why, s->why_size);
     hf_tool_progress_end(&progress);
@@ -82,7 +82,8 @@ static enum hf_backup_outcome fetch_raw(struct saving *s)
 
     if (fd < 0)
         return fail_errno(s, "cannot create", s->raw_path);
-    if (fstatvfs(fd, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize / 2 < s->info->bytes) {
+    if (!s->target->is_database && fstatvfs(fd, &disk) == 0 &&
+        (uint64_t)disk.f_bavail * disk.f_frsize / 2 < s->info->bytes) {
         hf_tool_format_bytes(needed, sizeof needed, 2 * s->info->bytes);
         snprintf(s->why, s->why_size,
                  "%s cannot leave deleted data out of its copy, and doing so here needs %s of free disk space: name "
@@ -196,6 +197,14 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
     struct saving s = {.source = source, .target = target, .info = info, .why = why, .why_size = why_size};
     enum hf_backup_outcome outcome;
 
+    if (target->is_database) {
+        s.raw_path = hf_strdup(target->path);
+        outcome = fetch_raw(&s);
+        if (outcome != HF_BACKUP_SAVED)
+            hf_tool_remove_database(s.raw_path);
+        hf_free(s.raw_path);
+        return outcome;
+    }
     if (source->is_clean || target->is_raw_allowed)
         return write_file(&s, fetch_all, file_bytes);
     s.raw_path = temporary_path(target, "raw");

@@ -1,5 +1,7 @@
-/* export.c: `holdfast export`, which writes the keys of a backup or a database file to an ordinary SQLite database.
- * Like a backup, the output is named FILE.part until it is complete. */
+/* export.c: `holdfast export`, which writes the keys of the cluster, a backup, a database file or a moment of an
+ * archive to an RDB file or to an ordinary SQLite database. Like a backup, the output is named FILE.part until it is
+ * complete. */
+#include "data/export_rdb.h"
 #include "data/state_file.h"
 
 #include "base/json.h"
@@ -10,6 +12,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -17,18 +20,30 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast export FILE|ARCHIVE --out PLAIN.db [options]\n\n"
-           "Writes the keys in FILE, a backup or the database (state-N.db) of a stopped node, or those at a moment\n"
-           "of ARCHIVE, to an ordinary SQLite database with indexes and the tables that `holdfast sql --help` lists.\n"
-           "The input is not modified.\n\n"
-           "      --out PLAIN.db          the new file; it is named PLAIN.db.part until it is complete\n"
-           "      --force                 replace PLAIN.db if it exists\n"
-           "      --tmp DIR               directory for unpacking a backup (default: next to it), for replaying an\n"
-           "                              archive (default: $TMPDIR or /var/tmp), and for sorting\n"
+    printf("usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- [--target RELEASE] [options]\n"
+           "       holdfast export [FILE|ARCHIVE] --out PLAIN.db [options]\n\n"
+           "Writes the keys of one consistent state to a file for other programs. The input is FILE, a backup or the\n"
+           "database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the running cluster\n"
+           "with every previously acknowledged write. The input is not modified.\n\n"
+           "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
+           "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
+           "                              file cannot represent, such as locks and topics, is reported\n"
+           "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The\n"
+           "                              expiry of hash fields needs redis-7.4 or valkey-9, which do not load each\n"
+           "                              other's files\n"
+           "      --out PLAIN.db          write an ordinary SQLite database with indexes and the tables that\n"
+           "                              `holdfast sql --help` lists\n"
+           "      --force                 replace the output if it exists; it has the suffix .part until complete\n"
+           "      --node HOST:PORT        read this node of the cluster; default: a follower, or else the leader\n"
+           "      --stale                 do not require a leader; writes that the node has not received are missing\n"
+           "      --tmp DIR               directory for unpacking a backup (default: next to it), for the copy of a\n"
+           "                              cluster (default: next to the output), for replaying an archive (default:\n"
+           "                              $TMPDIR or /var/tmp), and for sorting\n"
            "      --quiet                 do not show progress\n"
-           "      --json                  print the result as JSON\n\n");
+           "%s\n",
+           hf_tool_options_help);
     hf_tool_print_archive_help();
-    printf("Exit status: 0 success; 1 failure, and PLAIN.db was not created; 2 invalid usage.\n");
+    printf("Exit status: 0 success; 1 failure, and no file was created; 2 invalid usage; 3 no server reached.\n");
 }
 
 static void tell_errno(const char *what, const char *path)
@@ -89,26 +104,38 @@ static bool show_rows(void *data, enum hf_show_stage stage, uint64_t done, uint6
 }
 
 struct plan {
-    struct hf_state_input in;
-    const char *out;
-    bool replace;
+    struct hf_state_input in; /* needs_store: the output is RDB */
+    const char *out, *node;
+    bool replace, is_stale;
+    bool is_piped; /* to standard output */
+    struct hf_export rdb;
 };
 
-/* `part` stays only when it is complete: then just its name is wrong. */
-static bool write_file(const struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *bytes)
+static bool write_tables(const struct plan *plan, struct hf_show *show, const char *part)
 {
     struct watch w = {.stage = HF_SHOW_WRITING, .is_quiet = plan->in.from.is_quiet};
+    char why[1024] = "";
+    int rc;
+
+    hf_tool_progress_begin(&w.progress, "exporting", 0, false, plan->in.from.is_quiet);
+    rc = hf_show_export(show, part, show_rows, &w, why, sizeof why);
+    hf_tool_progress_end(&w.progress);
+    if (rc != 0)
+        fprintf(stderr, "holdfast: %s%s\n",
+                hf_tool_is_stopped() ? "stopped" : "the export failed: ", hf_tool_is_stopped() ? "" : why);
+    return rc == 0;
+}
+
+/* `part` stays only when it is complete: then just its name is wrong. */
+static bool write_file(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *bytes)
+{
     struct stat st;
     char why[1024] = "";
     int rc;
 
     hf_tool_catch_signals();
-    hf_tool_progress_begin(&w.progress, "exporting", 0, false, plan->in.from.is_quiet);
-    rc = hf_show_export(show, part, show_rows, &w, why, sizeof why);
-    hf_tool_progress_end(&w.progress);
-    if (rc != 0) {
-        fprintf(stderr, "holdfast: %s%s\n",
-                hf_tool_is_stopped() ? "stopped" : "the export failed: ", hf_tool_is_stopped() ? "" : why);
+    if (!(plan->in.needs_store ? export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet)
+                               : write_tables(plan, show, part))) {
         hf_tool_remove_database(part);
         return false;
     }
@@ -126,59 +153,118 @@ static bool write_file(const struct plan *plan, struct hf_show *show, const char
 
 static void print_result(const struct hf_tool *tool, const struct plan *plan, uint64_t index, uint64_t bytes)
 {
+    bool is_json = tool->style == HF_TOOL_JSON;
     struct hf_buf out = {0};
     char size[32];
 
-    if (tool->style == HF_TOOL_JSON) {
+    if (is_json) {
         hf_buf_printf(&out, "{");
         hf_json_member(&out, "file", plan->out, HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"bytes\":%" PRIu64 "}\n", index, bytes);
+        hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"bytes\":%" PRIu64, index, bytes);
     } else {
         hf_tool_format_bytes(size, sizeof size, bytes);
-        hf_buf_printf(&out, "%s: the state at index %" PRIu64 ", %s\n", plan->out, index, size);
+        hf_buf_printf(&out, "%s: the state at index %" PRIu64 ", %s", plan->is_piped ? "standard output" : plan->out,
+                      index, size);
     }
-    fwrite(out.data, 1, out.len, stdout);
+    if (plan->in.needs_store)
+        export_put_rdb_counts(&plan->rdb, is_json, &out);
+    hf_buf_printf(&out, "%s\n", is_json ? "}" : "");
+    fwrite(out.data, 1, out.len, plan->is_piped ? stderr : stdout);
     hf_buf_free(&out);
 }
 
-static int run(const struct hf_tool *tool, const struct plan *plan)
+static bool may_write(const struct plan *plan)
 {
     struct stat from, to;
-    struct hf_show *show;
-    uint64_t index, bytes = 0;
-    char *part;
-    bool is_done = false;
-    int fd, code;
 
-    if (stat(plan->in.from.archive, &from) == 0 && stat(plan->out, &to) == 0 && from.st_ino == to.st_ino &&
-        from.st_dev == to.st_dev) {
-        fprintf(stderr, "holdfast: %s is the file to read: name another one\n", plan->out);
-        return HF_TOOL_FAILED;
+    if (plan->is_piped) {
+        if (!isatty(STDOUT_FILENO))
+            return true;
+        fprintf(stderr, "holdfast: an RDB file is not written to a terminal: redirect the output, or name a file\n");
+        return false;
     }
-    if (!hf_tool_may_write(plan->out, plan->replace))
-        return HF_TOOL_FAILED;
-    code = hf_tool_open_state(&plan->in, &show);
+    if (plan->in.from.archive && stat(plan->in.from.archive, &from) == 0 && stat(plan->out, &to) == 0 &&
+        from.st_ino == to.st_ino && from.st_dev == to.st_dev) {
+        fprintf(stderr, "holdfast: %s is the file to read: name another one\n", plan->out);
+        return false;
+    }
+    return hf_tool_may_write(plan->out, plan->replace);
+}
+
+static int open_input(struct hf_tool *tool, struct plan *plan, struct hf_show **show)
+{
+    const char *tmpdir = getenv("TMPDIR");
+
+    if (plan->in.from.archive)
+        return hf_tool_open_state(&plan->in, show);
+    if (plan->is_piped && !plan->in.replay.tmp)
+        plan->in.replay.tmp = tmpdir && *tmpdir ? tmpdir : "/var/tmp";
+    return hf_tool_open_cluster(tool, &plan->in, plan->node, plan->is_stale, plan->is_piped ? "export" : plan->out,
+                                show);
+}
+
+static int run(struct hf_tool *tool, struct plan *plan)
+{
+    struct hf_show *show = NULL;
+    uint64_t index, bytes = 0;
+    bool is_done = false;
+    int code = may_write(plan) ? open_input(tool, plan, &show) : HF_TOOL_FAILED;
+
     if (code != HF_TOOL_OK)
         return code;
     index = hf_show_info(show)->meta.applied_index;
-    part = hf_asprintf("%s.part", plan->out);
-    fd = open_part(part);
-    if (fd >= 0) {
-        is_done = write_file(plan, show, part, fd, &bytes);
-        close(fd);
+    if (plan->is_piped) {
+        is_done = export_write_rdb(&plan->rdb, show, STDOUT_FILENO, "standard output", plan->in.from.is_quiet);
+        bytes = plan->rdb.bytes;
+    } else {
+        char *part = hf_asprintf("%s.part", plan->out);
+        int fd = open_part(part);
+
+        if (fd >= 0) {
+            is_done = write_file(plan, show, part, fd, &bytes);
+            close(fd);
+        }
+        hf_free(part);
     }
     hf_show_close(show);
-    hf_free(part);
     if (is_done)
         print_result(tool, plan, index, bytes);
     return is_done ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
+/* Returns what is wrong with the options, or NULL. */
+static const char *complete_plan(struct plan *plan, const char *rdb, const char *target)
+{
+    const struct hf_moment_options *from = &plan->in.from;
+
+    if (!rdb == !plan->out)
+        return "usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- or --out PLAIN.db (see --help)";
+    if (target && !rdb)
+        return "holdfast: --target applies only to --rdb";
+    if (target && !hf_export_parse_target(target, &plan->rdb.target))
+        return "holdfast: --target takes redis-VERSION from 7.0 on or valkey-VERSION, such as redis-8 or valkey-9.1";
+    if (from->archive && (plan->node || plan->is_stale))
+        return "holdfast: --node and --stale apply only to the export of a running cluster";
+    if (!from->archive && (hf_moment_is_given(from) || from->history || from->key_file))
+        return "holdfast: a moment, --history and --key-file need an archive or a backup as the input";
+    if (rdb) {
+        plan->out = rdb;
+        plan->in.needs_store = true;
+        plan->is_piped = strcmp(rdb, "-") == 0;
+    }
+    return NULL;
+}
+
 int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
+    const char *rdb = NULL, *target = NULL, *problem;
     const struct hf_option options[] = {
         {"--out", .text = &plan.out},
+        {"--rdb", .needs = "a file, or - for standard output", .text = &rdb},
+        {"--target", .needs = "a release such as redis-8 or valkey-9", .text = &target},
+        {"--node", .text = &plan.node},
+        {"--stale", .flag = &plan.is_stale},
         HF_STATE_INPUT_OPTIONS(&plan.in),
         {"--force", .flag = &plan.replace},
         {0},
@@ -187,8 +273,9 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
-    if (!plan.in.from.archive || !plan.out) {
-        fprintf(stderr, "usage: holdfast export FILE|ARCHIVE --out PLAIN.db (see --help)\n");
+    problem = complete_plan(&plan, rdb, target);
+    if (problem) {
+        fprintf(stderr, "%s\n", problem);
         return HF_TOOL_USAGE;
     }
     return run(tool, &plan);

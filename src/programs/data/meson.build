@@ -4,6 +4,7 @@ tool_files += files(
   'backup_file.c',
   'backup_save.c',
   'export.c',
+  'export_rdb.c',
   'offline.c',
   'owner.c',
   'restore.c',

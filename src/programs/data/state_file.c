@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "command/command.h"
-#include "data/backup_file.h"
+#include "data/backup_fetch.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,19 +40,27 @@ static bool read_beginning(const char *path, uint8_t out[4])
     return false;
 }
 
-static struct hf_show *open_database(const char *path)
+static struct hf_show *open_database(const struct hf_state_input *in, const char *path)
 {
     struct hf_show *show;
     char why[1024] = "";
 
-    if (hf_show_open(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
+    if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
         fprintf(stderr, "holdfast: %s\n", why);
     return show;
 }
 
-static struct hf_show *open_backup(const char *path, const char *tmp, bool is_quiet)
+static char *temporary_path(const char *beside, const char *tmp)
 {
-    const char *slash = strrchr(path, '/');
+    const char *slash = strrchr(beside, '/');
+
+    return tmp ? hf_asprintf("%s/%s.%ld.state", tmp, slash ? slash + 1 : beside, (long)getpid())
+               : hf_asprintf("%s.%ld.state", beside, (long)getpid());
+}
+
+static struct hf_show *open_backup(const struct hf_state_input *in)
+{
+    const char *path = in->from.archive, *tmp = hf_backup_tmp(in->replay.tmp);
     struct hf_backup_info info;
     struct hf_show *show = NULL;
     char why[1024] = "", *database;
@@ -67,13 +75,11 @@ static struct hf_show *open_backup(const char *path, const char *tmp, bool is_qu
                 info.level, info.version);
         return NULL;
     }
-    tmp = hf_backup_tmp(tmp);
-    database = tmp ? hf_asprintf("%s/%s.%ld.state", tmp, slash ? slash + 1 : path, (long)getpid())
-                   : hf_asprintf("%s.%ld.state", path, (long)getpid());
+    database = temporary_path(path, tmp);
     hf_tool_catch_signals();
-    is_unpacked = hf_backup_unpack(path, database, NULL, &info, is_quiet, why, sizeof why) == 0;
+    is_unpacked = hf_backup_unpack(path, database, NULL, &info, in->from.is_quiet, why, sizeof why) == 0;
     if (is_unpacked) {
-        show = open_database(database);
+        show = open_database(in, database);
         hf_tool_remove_database(database); /* SQLite has it open */
     } else {
         /* When it is not the backup that is wrong, another place may do. */
@@ -84,22 +90,23 @@ static struct hf_show *open_backup(const char *path, const char *tmp, bool is_qu
     return show;
 }
 
-static struct hf_show *open_file(const char *path, const char *tmp, bool is_quiet)
+static struct hf_show *open_file(const struct hf_state_input *in)
 {
+    const char *path = in->from.archive;
     struct hf_show *show;
     uint8_t first[4];
 
     if (!read_beginning(path, first))
         return NULL;
     if (hf_backup_is_one(path))
-        return open_backup(path, tmp, is_quiet);
+        return open_backup(in);
     if (memcmp(first, zstd_begins, sizeof first) == 0) {
         fprintf(stderr, "holdfast: %s is compressed, but no backup of `holdfast backup`: unpack it with zstd -d\n",
                 path);
         return NULL;
     }
-    show = open_database(path);
-    if (show && hf_show_is_unclosed(show) && !is_quiet)
+    show = open_database(in, path);
+    if (show && hf_show_is_unclosed(show) && (!in->from.is_quiet || in->needs_store))
         fprintf(stderr,
                 "holdfast: the node of %s did not stop cleanly: this is its state at index %" PRIu64
                 "; later changes are in its journal only\n",
@@ -127,7 +134,7 @@ static int open_archive(const struct hf_state_input *in, struct hf_show **out)
     if (code == HF_TOOL_OK) {
         if (!options.is_quiet)
             fprintf(stderr, "%s\n", replay.proof);
-        *out = open_database(replay.database);
+        *out = open_database(in, replay.database);
         hf_replay_end(&replay, false); /* SQLite has the file open */
     }
     hf_source_close(&source);
@@ -158,6 +165,19 @@ int hf_tool_use_file(const struct hf_moment_options *from)
     return hf_backup_use_key_file(from->key_file) ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
+static int end_opening(int code, struct hf_show **out)
+{
+    signal(SIGINT, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
+    signal(SIGHUP, SIG_DFL);
+    if (*out && hf_tool_is_stopped()) {
+        hf_show_close(*out);
+        *out = NULL;
+        fprintf(stderr, "holdfast: stopped\n");
+    }
+    return code == HF_TOOL_OK && !*out ? HF_TOOL_FAILED : code;
+}
+
 int hf_tool_open_state(const struct hf_state_input *in, struct hf_show **out)
 {
     int code;
@@ -168,14 +188,21 @@ int hf_tool_open_state(const struct hf_state_input *in, struct hf_show **out)
     if (hf_source_is_archive(in->from.archive))
         code = open_archive(in, out);
     else if ((code = hf_tool_use_file(&in->from)) == HF_TOOL_OK)
-        *out = open_file(in->from.archive, in->replay.tmp, in->from.is_quiet);
-    signal(SIGINT, SIG_DFL);
-    signal(SIGTERM, SIG_DFL);
-    signal(SIGHUP, SIG_DFL);
-    if (*out && hf_tool_is_stopped()) {
-        hf_show_close(*out);
-        *out = NULL;
-        fprintf(stderr, "holdfast: stopped\n");
+        *out = open_file(in);
+    return end_opening(code, out);
+}
+
+int hf_tool_open_cluster(struct hf_tool *tool, const struct hf_state_input *in, const char *node, bool is_stale,
+                         const char *beside, struct hf_show **out)
+{
+    char *database = temporary_path(beside, in->replay.tmp);
+    int code = hf_backup_fetch_database(tool, node, is_stale, database, in->from.is_quiet);
+
+    *out = NULL;
+    if (code == HF_TOOL_OK) {
+        *out = open_database(in, database);
+        hf_tool_remove_database(database); /* SQLite has it open */
     }
-    return code == HF_TOOL_OK && !*out ? HF_TOOL_FAILED : code;
+    hf_free(database);
+    return end_opening(code, out);
 }

@@ -10,6 +10,7 @@
 struct hf_state_input {
     struct hf_moment_options from;   /* from.archive is the operand, also if it is a file */
     struct hf_replay_options replay; /* replay.tmp is also used for a backup, and for SQLite's temporary files */
+    bool needs_store;                /* open it with hf_show_open_store */
 };
 
 /* clang-format off */
@@ -28,5 +29,9 @@ int hf_tool_use_file(const struct hf_moment_options *from);
 /* Returns the exit code, and has printed any error. A backup is unpacked next to its file unless `tmp` is set.
  * Temporary files are unlinked before this function returns, so they do not outlive the process. */
 int hf_tool_open_state(const struct hf_state_input *in, struct hf_show **out);
+/* The same for the current state of the cluster, which is fetched like a backup. `node` may be NULL. The copy is
+ * written next to the path `beside` unless `tmp` is set. */
+int hf_tool_open_cluster(struct hf_tool *tool, const struct hf_state_input *in, const char *node, bool is_stale,
+                         const char *beside, struct hf_show **out);
 
 #endif

@@ -34,7 +34,7 @@ static const struct {
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},
     {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, false},
     {"sql", "query the keys of a backup, an archive or a stopped node with SQL", hf_tool_sql, false},
-    {"export", "write those keys to a plain SQLite database", hf_tool_export, false},
+    {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, false},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
     {"recover", "make a stopped node serve again after the loss of a majority", hf_tool_recover, true},
     {"repair", "wipe a stopped, damaged node so that it fetches the state from its peers", hf_tool_repair, true},

@@ -8,6 +8,8 @@
  * The copy is verified and contains live rows only (snapshot.h). Expired or flushed keys remain as rows until log
  * entries delete them, so START waits a limited time for that.
  *
+ * For SYNC, the copy is then converted to an RDB file, and READ returns chunks of that.
+ *
  * A backup that is not read for backup_idle_ms is closed, so that a client that has gone or forgot END does not fill
  * the disk. Backup ids start at the wall clock's milliseconds, so that they differ from those of an earlier process. */
 #include "apply/rewrite.h"
@@ -49,6 +51,7 @@ enum backup_step {
     PURGING,      /* until expired and flushed keys are deleted */
     COMMITTING,   /* until that is in the database's file */
     COPYING,
+    CONVERTING,
     OPEN
 };
 
@@ -65,9 +68,11 @@ struct backup {
     enum hf_backup_records records;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     struct hf_snapshot_request request;
-    struct hf_snapshot_reader *reader; /* from OPEN on */
-    struct hf_operation *op;           /* START until the copy is made */
-    struct reading *first, *last;      /* the first is under way, the others wait for it */
+    struct hf_snapshot_reader *reader; /* from CONVERTING on */
+    struct rdb_file *rdb;              /* likewise, with is_rdb */
+    bool is_rdb, only_functions;
+    struct hf_operation *op;      /* START until the copy is made */
+    struct reading *first, *last; /* the first is under way, the others wait for it */
     bool is_ended;
     uint64_t used_ms;
 };
@@ -82,6 +87,8 @@ static void free_backup(struct backup *b)
     *at = b->next;
     o->n_backups--;
     hf_gauge_set(o->backups_gauge, o->n_backups);
+    if (b->rdb)
+        rdb_file_close(b->rdb);
     if (b->reader)
         hf_snapshot_reader_close(b->reader);
     hf_free(b);
@@ -93,7 +100,7 @@ static const char no_such_backup[] =
 static struct backup *find_backup(struct hf_operator *o, uint64_t id)
 {
     for (struct backup *b = o->backups; b; b = b->next)
-        if (b->id == id && b->reader && !b->is_ended)
+        if (b->id == id && b->step == OPEN && !b->is_ended)
             return b;
     return NULL;
 }
@@ -114,12 +121,14 @@ static bool refuse_if_faulty(const struct backup *b, struct hf_reply *out)
 /* Of the database and the blocks after it. */
 static uint64_t total_bytes(const struct backup *b)
 {
+    if (b->rdb)
+        return rdb_file_bytes(b->rdb);
     return hf_snapshot_reader_info(b->reader)->bytes + hf_snapshot_reader_blocks(b->reader).bytes;
 }
 
 static bool is_idle(const struct backup *b)
 {
-    return b->reader && !b->first;
+    return b->step == OPEN && !b->first;
 }
 
 static void arm_timer(struct hf_operator *o)
@@ -160,6 +169,51 @@ static void put_number(struct hf_reply *out, const char *name, uint64_t n)
     hf_reply_int(out, (int64_t)n);
 }
 
+static void on_converted(void *data, int rc, const char *why)
+{
+    struct backup *b = data;
+    struct hf_operation *op = b->op;
+
+    b->op = NULL;
+    if (rc != 0) {
+        hf_reply_errorf(&op->reply, "%s the RDB file could not be written: %s%s", rc == HF_E_NOSPC ? "NOSPACE" : "ERR",
+                        why, rc == HF_E_NOSPC ? "; holdfast export --rdb needs no space on the node" : "");
+        free_backup(b);
+    } else {
+        b->step = OPEN;
+        b->used_ms = b->o->env->boot_ms(b->o->env);
+        arm_timer(b->o);
+        op->index = hf_snapshot_reader_info(b->reader)->index;
+        op->term = hf_snapshot_reader_info(b->reader)->term;
+        hf_reply_array(&op->reply, 2);
+        hf_reply_int(&op->reply, (int64_t)b->id);
+        hf_reply_int(&op->reply, (int64_t)total_bytes(b));
+        HF_LOG_INFO("operate", "sending an RDB file", "id=%" PRIu64 " index=%" PRIu64 " bytes=%" PRIu64, b->id,
+                    op->index, total_bytes(b));
+    }
+    hf_operation_done(op);
+}
+
+static void convert(struct backup *b)
+{
+    struct rdb_file_request request = {.env = b->o->env,
+                                       .workers = &b->o->rdb_workers,
+                                       .id = b->id,
+                                       .free_bytes_min = hf_snapshots_free_min(b->o->snapshots),
+                                       .only_functions = b->only_functions,
+                                       .data = b,
+                                       .cb = on_converted};
+    int rc = HF_E_NOSPC; /* the only reason for a copy that is not clean */
+
+    b->step = CONVERTING;
+    if (hf_snapshot_reader_is_clean(b->reader)) {
+        request.copy = hf_snapshot_reader_path(b->reader);
+        rc = rdb_file_make(&request, &b->rdb);
+    }
+    if (rc != 0)
+        on_converted(b, rc, hf_strerror(rc));
+}
+
 static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_snapshot_reader *reader, const char *why)
 {
     struct backup *b = request->data;
@@ -169,6 +223,11 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     struct hf_snapshot_blocks blocks;
     char digest[2 * sizeof info->digest + 1];
 
+    if (rc == 0 && b->is_rdb) {
+        b->reader = reader;
+        convert(b);
+        return;
+    }
     b->op = NULL;
     if (rc != 0) {
         free_backup(b);
@@ -304,9 +363,9 @@ static void on_read_index(struct hf_read_index *question, int rc)
         o->env->timer_start(o->env, &o->backup_wait_timer, rc == 0 ? 0 : WAIT_LOOK_MS);
 }
 
-void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
+/* Returns NULL if the operation has failed. */
+static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op, enum hf_backup_records records)
 {
-    struct hf_operator *o = data;
     struct backup *b;
 
     if (o->n_backups >= o->config.backups_max) {
@@ -316,7 +375,7 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale,
                         "ends, or use another node",
                         o->n_backups);
         hf_operation_done(op);
-        return;
+        return NULL;
     }
     b = hf_calloc(1, sizeof *b);
     b->o = o;
@@ -336,15 +395,35 @@ void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale,
     b->question.data = b;
     b->question.cb = on_read_index;
     b->last_fault_ms = hf_integrity_last(o->config.integrity)->ended_ms;
-    if (refuse_if_faulty(b, &op->reply)) {
-        free_backup(b);
-        hf_operation_done(op);
-    } else if (is_stale) {
+    if (!refuse_if_faulty(b, &op->reply))
+        return b;
+    free_backup(b);
+    hf_operation_done(op);
+    return NULL;
+}
+
+void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records)
+{
+    struct hf_operator *o = data;
+    struct backup *b = new_backup(o, op, records);
+
+    if (b && is_stale) {
         b->request.at_least = hf_state_applied_index(o->state);
         go_on(o, b);
-    } else {
+    } else if (b) {
         ask_leader(b);
     }
+}
+
+void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions)
+{
+    struct backup *b = new_backup(data, op, HF_BACKUP_NO_RECORDS);
+
+    if (!b)
+        return;
+    b->is_rdb = true;
+    b->only_functions = only_functions;
+    ask_leader(b);
 }
 
 void hf_operator_on_durable(struct hf_operator *o, uint64_t index)
@@ -363,7 +442,10 @@ void hf_operator_on_durable(struct hf_operator *o, uint64_t index)
 
 static void start_reading(struct backup *b)
 {
-    hf_snapshot_reader_read(b->reader, &b->first->read);
+    if (b->rdb)
+        rdb_file_read(b->rdb, &b->first->read);
+    else
+        hf_snapshot_reader_read(b->reader, &b->first->read);
 }
 
 static struct hf_operation *take_reading(struct backup *b)
@@ -385,7 +467,7 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     struct hf_operation *op = b->first->op;
 
     b->used_ms = o->env->boot_ms(o->env);
-    if (rc != 0 && read->offset >= hf_snapshot_reader_info(b->reader)->bytes) {
+    if (rc != 0 && !b->rdb && read->offset >= hf_snapshot_reader_info(b->reader)->bytes) {
         hf_reply_errorf(&op->reply, "ERR a block of records cannot be read: %s; see the log of this node",
                         hf_strerror(rc));
     } else if (rc != 0) {
@@ -394,7 +476,7 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     } else if (!refuse_if_faulty(b, &op->reply)) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
-        if (read->offset + bytes.len == total_bytes(b))
+        if (!b->rdb && read->offset + bytes.len == total_bytes(b))
             hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
     }
     (void)take_reading(b);
@@ -487,4 +569,5 @@ void hf_operate_backups_close(struct hf_operator *o)
         if (op)
             hf_operation_fail(op, closing_text);
     }
+    rdb_workers_close(o->env, &o->rdb_workers);
 }

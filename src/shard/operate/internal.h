@@ -3,6 +3,7 @@
  *   operate.c    opening and closing; membership and leadership; the feature level
  *   submit.c     the operator's own commands
  *   backup.c     backups: local copies that a client reads in chunks
+ *   rdb_file.c   the RDB file of a backup for SYNC
  *   check.c      HF.CHECK
  *   setting.c    CONFIG SET, and the effect of applied settings
  *   awaited.c    the setting that is read from the leader before clients are served
@@ -14,6 +15,7 @@
 
 #include "command/operation.h"
 #include "operate/operate.h"
+#include "operate/rdb_file.h"
 
 /* The prefix of configuration settings in the state. */
 #define HF_SETTING_CONFIG "config."
@@ -43,6 +45,7 @@ struct hf_operator {
 
     uint64_t durable_index;
     struct backup *backups;
+    struct rdb_workers rdb_workers;
     uint32_t n_backups;
     uint64_t last_backup_id;
     struct hf_timer backup_timer, backup_wait_timer;
@@ -95,6 +98,7 @@ void hf_operate_submit(struct hf_operator *o, const struct hf_slice *words, uint
 
 /* backup.c */
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
+void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);
 void hf_operate_backups_open(struct hf_operator *o, struct hf_stats *stats);

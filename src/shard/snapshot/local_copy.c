@@ -540,6 +540,11 @@ void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes)
     s->free_bytes_min = free_bytes;
 }
 
+uint64_t hf_snapshots_free_min(const struct hf_snapshots *s)
+{
+    return s->free_bytes_min;
+}
+
 /* ---- sharing ------------------------------------------------------------------------------------- */
 
 static bool is_usable(const struct copy *c)
@@ -706,6 +711,12 @@ uint64_t hf_snapshot_reader_age_ms(const struct hf_snapshot_reader *r)
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r)
 {
     return r->copy != NULL && r->copy->is_clean;
+}
+
+const char *hf_snapshot_reader_path(const struct hf_snapshot_reader *r)
+{
+    HF_ASSERT(hf_snapshot_reader_is_clean(r));
+    return r->copy->path;
 }
 
 bool hf_snapshot_reader_is_growing(const struct hf_snapshot_reader *r)

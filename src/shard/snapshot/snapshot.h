@@ -114,6 +114,7 @@ bool hf_snapshots_release_database(struct hf_snapshots *s);
 bool hf_snapshots_has_old_copies(struct hf_snapshots *s);
 /* A copy is rewritten only while the disk keeps this much free. */
 void hf_snapshots_set_free_min(struct hf_snapshots *s, uint64_t free_bytes);
+uint64_t hf_snapshots_free_min(const struct hf_snapshots *s);
 
 /* Requests a verified local copy for a backup. cb is called once, with 0 and a reader, or with an error and `why`. */
 struct hf_snapshot_reader;
@@ -132,6 +133,8 @@ uint64_t hf_snapshot_reader_age_ms(const struct hf_snapshot_reader *r);
 /* Whether the copy contains live rows only. If disk space was too short for a rewrite, it is the database file
  * unchanged. */
 bool hf_snapshot_reader_is_clean(const struct hf_snapshot_reader *r);
+/* The closed database file of a clean copy, for direct reading until the reader is closed. */
+const char *hf_snapshot_reader_path(const struct hf_snapshot_reader *r);
 /* Whether such a copy is being written to a file after all, because the hold on the database must end. */
 bool hf_snapshot_reader_is_growing(const struct hf_snapshot_reader *r);
 struct hf_snapshot_blocks {

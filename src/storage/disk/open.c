@@ -6,6 +6,8 @@
 #include "disk/wal.h"
 #include "disk/writer.h"
 
+#include "base/mem.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -201,6 +203,26 @@ int reader_open(struct refusal *r, struct connection *c, const struct hf_store_c
              "; PRAGMA mmap_size = 0; PRAGMA trusted_schema = OFF",
              (config->page_cache_bytes ? config->page_cache_bytes : 16u << 20) / 1024);
     rc = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = connection_prepare(c, 0, STMT_READ_N);
+    return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
+}
+
+/* A file of an earlier release lacks some tables. SQLite then finds the empty ones of the attached database. */
+int reader_adopt(const struct refusal *r, struct connection *c)
+{
+    static const char create[] = "CREATE TABLE IF NOT EXISTS ";
+    int rc = sqlite3_exec(r->db, "ATTACH ':memory:' AS absent", NULL, NULL, NULL);
+
+    c->db = r->db;
+    for (const char *at = later_sql; rc == SQLITE_OK && (at = strstr(at, create)) != NULL;) {
+        char *sql;
+
+        at += strlen(create);
+        sql = hf_asprintf("CREATE TABLE absent.%.*s", (int)strcspn(at, ";"), at);
+        rc = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
+        hf_free(sql);
+    }
     if (rc == SQLITE_OK)
         rc = connection_prepare(c, 0, STMT_READ_N);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");

@@ -65,6 +65,8 @@ int writer_open(struct refusal *r, struct hf_writer *w, const struct hf_store_co
 int writer_prepare(const struct refusal *r, struct hf_writer *w);
 /* Opens the connection that the state thread reads with. It becomes r->db, and must be closed even after an error. */
 int reader_open(struct refusal *r, struct connection *c, const struct hf_store_config *config);
+/* The same on r->db, a connection to a closed file, which c takes over even after an error. */
+int reader_adopt(const struct refusal *r, struct connection *c);
 /* After a rewrite: connects the writer, which has no connection, and *reader to config->path. That file has the rows
  * of the writer's last commit and no WAL. *reader must be closed even after an error. */
 int writer_reconnect(struct hf_writer *w, const struct hf_store_config *config, struct vfs_prints *prints,

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/open.h"
 #include "store/settings.h"
+#include "store/verify.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -86,7 +87,7 @@ static bool is_same(int fd, const struct stat *then)
                       now.st_mtim.tv_sec == then->st_mtim.tv_sec && now.st_mtim.tv_nsec == then->st_mtim.tv_nsec);
 }
 
-int show_check_unchanged(const struct hf_show *s, char *why, size_t why_size)
+int hf_show_check_unchanged(const struct hf_show *s, char *why, size_t why_size)
 {
     if (is_same(s->fd, &s->as_of) && is_same(s->wal_fd, &s->wal_as_of))
         return 0;
@@ -181,12 +182,27 @@ static int read_facts(struct hf_show *s, const struct refusal *r, uint32_t level
                  s->info.level, level_max);
         return disk_refuse(r, HF_E_VERSION, what);
     }
-    if (rc == SQLITE_OK)
-        rc = show_create_tables(s);
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
 }
 
-int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size)
+static int prepare_tables(struct hf_show *s, const struct refusal *r)
+{
+    int rc = show_create_tables(s);
+
+    if (rc != SQLITE_OK)
+        return disk_refuse_sqlite(r, rc, "cannot read the state database");
+    show_restrict(s, true);
+    return 0;
+}
+
+static int prepare_store(struct hf_show *s, const struct refusal *r)
+{
+    s->db = NULL;
+    return store_open_closed(r, &s->store);
+}
+
+static int open_show(const char *path, uint32_t level_max, int (*prepare)(struct hf_show *s, const struct refusal *r),
+                     struct hf_show **out, char *why, size_t why_size)
 {
     struct hf_show *s = hf_calloc(1, sizeof *s);
     struct refusal r = {path, NULL, false, why, why_size};
@@ -202,19 +218,36 @@ int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, cha
         err = open_database(s, &r);
     if (err == 0)
         err = read_facts(s, &r, level_max);
+    if (err == 0)
+        err = prepare(s, &r);
     if (err != 0) {
         hf_show_close(s);
         return err;
     }
-    show_restrict(s, true);
     *out = s;
     return 0;
+}
+
+int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size)
+{
+    return open_show(path, level_max, prepare_tables, out, why, why_size);
+}
+
+int hf_show_open_store(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size)
+{
+    return open_show(path, level_max, prepare_store, out, why, why_size);
+}
+
+struct hf_store *hf_show_store(const struct hf_show *s)
+{
+    return s->store;
 }
 
 void hf_show_close(struct hf_show *s)
 {
     if (!s)
         return;
+    hf_store_abandon(s->store);
     sqlite3_close(s->db);
     if (s->fd >= 0)
         close(s->fd);
@@ -381,5 +414,5 @@ int hf_show_run(struct hf_show *s, const char *sql, const struct hf_show_rows *t
         }
         sqlite3_finalize(st);
     }
-    return err != 0 ? err : show_check_unchanged(s, why, why_size);
+    return err != 0 ? err : hf_show_check_unchanged(s, why, why_size);
 }

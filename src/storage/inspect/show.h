@@ -16,6 +16,13 @@ struct hf_show;
  * process, most likely a node, has the file open, HF_E_VERSION for a newer schema or a feature level above level_max,
  * HF_E_CORRUPT, HF_E_NOENT and others. `why` names the file. */
 HF_MUST_CHECK int hf_show_open(const char *path, uint32_t level_max, struct hf_show **out, char *why, size_t why_size);
+/* Like hf_show_open, but the file is read through hf_show_store and not through SQL. */
+HF_MUST_CHECK int hf_show_open_store(const char *path, uint32_t level_max, struct hf_show **out, char *why,
+                                     size_t why_size);
+/* For reading only. Call hf_show_check_unchanged afterwards. */
+struct hf_store *hf_show_store(const struct hf_show *s);
+/* Returns HF_E_AGAIN if the file has changed since it was opened. */
+HF_MUST_CHECK int hf_show_check_unchanged(const struct hf_show *s, char *why, size_t why_size);
 void hf_show_close(struct hf_show *s); /* NULL allowed */
 const struct hf_store_info *hf_show_info(const struct hf_show *s);
 /* Whether the node did not stop cleanly, so that later changes exist only in its journal. */

@@ -114,5 +114,5 @@ int hf_show_export(struct hf_show *s, const char *path,
     if (rc != SQLITE_OK)
         (void)run(s, "DETACH plain");
     show_restrict(s, true);
-    return err != 0 ? err : show_check_unchanged(s, why, why_size);
+    return err != 0 ? err : hf_show_check_unchanged(s, why, why_size);
 }

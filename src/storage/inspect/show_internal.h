@@ -17,6 +17,7 @@
 
 struct hf_show {
     sqlite3 *db;
+    struct hf_store *store; /* has taken over db, or NULL */
     char *path;
     struct hf_store_info info;
     uint64_t key_seed;
@@ -140,8 +141,6 @@ bool show_is_text(struct hf_slice bytes);
 
 /* Describes SQLite's error in `why` and returns the hf_err. */
 int show_fail(const struct hf_show *s, int sqlite_rc, char *why, size_t why_size);
-/* Returns HF_E_AGAIN if the file has changed since it was opened. */
-int show_check_unchanged(const struct hf_show *s, char *why, size_t why_size);
 /* Sets whether only read-only statements can be prepared. */
 void show_restrict(struct hf_show *s, bool is_restricted);
 

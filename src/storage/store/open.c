@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define CLOSED_MEMORY_BYTES (8u << 20) /* a closed file is read once, in order */
+
 /* Meta row, settings, leases and sessions, and whether this release may go on with them (R26). */
 static int read_state(const struct refusal *r, struct hf_store *s)
 {
@@ -192,14 +194,10 @@ static void release(struct hf_store *s)
     hf_free(s);
 }
 
-int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,
-                  size_t why_size)
+static struct hf_store *new_store(const struct hf_store_config *config, struct hf_stats *stats)
 {
     struct hf_store *s = hf_calloc(1, sizeof *s);
-    struct refusal r = {config->path, NULL, true, why, why_size};
-    int err;
 
-    *out = NULL;
     s->path = hf_strdup(config->path);
     s->memory_max = config->memory_max ? config->memory_max : 64u << 20;
     s->level_max = config->level_max;
@@ -218,6 +216,30 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
     register_stats(s, stats);
     cache_init(&s->cache, &s->leases);
     cache_init(&s->broker, &s->leases);
+    return s;
+}
+
+int store_open_closed(const struct refusal *r, struct hf_store **out)
+{
+    struct hf_store *s = new_store(&(struct hf_store_config){.path = r->path, .memory_max = CLOSED_MEMORY_BYTES}, NULL);
+    int err = reader_adopt(r, &s->c);
+
+    if (err == 0)
+        err = store_read_tables(r, s);
+    if (err != 0)
+        hf_store_abandon(s);
+    *out = err == 0 ? s : NULL;
+    return err;
+}
+
+int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,
+                  size_t why_size)
+{
+    struct hf_store *s = new_store(config, stats);
+    struct refusal r = {config->path, NULL, true, why, why_size};
+    int err;
+
+    *out = NULL;
     if (config->is_blank)
         hf_store_fail(s, HF_E_CANCELED, "there is no usable state");
     err = config->is_blank ? 0 : open_database(&r, s, config);

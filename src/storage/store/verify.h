@@ -13,4 +13,8 @@ int store_verify_rows(const struct refusal *r);
 /* hf_store_verify of r->path, for synced_check_wal. */
 int store_verify_closed(const struct refusal *r, const char *vfs);
 
+/* open.c: opens a store for reading only, on a connection to a file that does not change. The store takes over r->db,
+ * even after an error, and is closed with hf_store_abandon. */
+int store_open_closed(const struct refusal *r, struct hf_store **out);
+
 #endif

@@ -1,0 +1,207 @@
+/* sync.c: answers SYNC for `redis-cli --rdb`. The node writes the file as a kind of backup (shard/operate), and this
+ * file reads it with HF.BACKUP READ as fast as the client receives it. The client gets a line feed every second until
+ * the file is ready, then "$LENGTH\r\n" and the bytes; then the connection is closed.
+ *
+ * A transfer has a lane of its own and outlives its connection, so that the file is released at once even if the client
+ * leaves before its id is known. */
+#include "redis/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "local/client.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define WORDS_MAX   5
+#define NUMBER_SIZE 24
+
+struct hf_net_sync {
+    struct hf_dispatch_req req; /* must be first: a closed lane frees the block */
+    struct hf_slice words[WORDS_MAX];
+    char numbers[3][NUMBER_SIZE];
+    struct hf_net_sync *next;
+    struct hf_net *net;
+    struct hf_net_conn *conn; /* NULL = the client needs nothing more */
+    struct hf_lane *lane;
+    bool is_waiting; /* for the reply to req */
+    uint64_t id;     /* of the backup; 0 = the file is not ready */
+    uint64_t bytes, offset;
+};
+
+static void release(struct hf_dispatch_req *req)
+{
+    hf_reply_free(&req->reply);
+    hf_free(req);
+}
+
+static void free_sync(struct hf_net_sync *s)
+{
+    struct hf_net_sync **at = &s->net->syncs;
+    bool is_waiting = s->is_waiting;
+
+    while (*at != s)
+        at = &(*at)->next;
+    *at = s->next;
+    hf_lane_close(s->lane, release);
+    if (!is_waiting)
+        release(&s->req);
+}
+
+/* The rights of the client were checked for SYNC, so the node itself is the user. */
+static void submit(struct hf_net_sync *s, const struct hf_command *command, uint32_t n_words,
+                   void (*cb)(struct hf_dispatch_req *req))
+{
+    hf_reply_free(&s->req.reply);
+    s->req = (struct hf_dispatch_req){.data = s, .cb = cb, .command = command, .args = {s->words, n_words}};
+    s->is_waiting = true;
+    hf_lane_submit(s->lane, &s->req);
+}
+
+static void submit_backup(struct hf_net_sync *s, const char *subcommand, const uint64_t *numbers, uint32_t n,
+                          void (*cb)(struct hf_dispatch_req *req))
+{
+    s->words[0] = hf_slice_str("hf.backup");
+    s->words[1] = hf_slice_str(subcommand);
+    for (uint32_t i = 0; i < n; i++) {
+        snprintf(s->numbers[i], NUMBER_SIZE, "%" PRIu64, numbers[i]);
+        s->words[2 + i] = hf_slice_str(s->numbers[i]);
+    }
+    submit(s, hf_command_resolve(&(struct hf_args){s->words, 2 + n}, &(struct hf_reply){.discard = true}), 2 + n, cb);
+}
+
+static void on_ended(struct hf_dispatch_req *req)
+{
+    struct hf_net_sync *s = req->data;
+
+    s->is_waiting = false;
+    free_sync(s);
+}
+
+/* Detaches the connection, and ends the backup as soon as no request is in flight. */
+static void finish(struct hf_net_sync *s)
+{
+    if (s->conn != NULL) {
+        s->conn->sync = NULL;
+        hf_net_conn_mark(s->conn);
+    }
+    s->conn = NULL;
+    if (!s->is_waiting && s->id != 0)
+        submit_backup(s, "end", &s->id, 1, on_ended);
+    else if (!s->is_waiting)
+        free_sync(s);
+}
+
+static void on_chunk(struct hf_dispatch_req *req)
+{
+    struct hf_net_sync *s = req->data;
+    struct hf_net_conn *c = s->conn;
+    struct hf_reader in;
+    struct hf_slice bytes;
+    bool is_chunk;
+
+    s->is_waiting = false;
+    hf_dispatch_format_error(req);
+    in = hf_reader(hf_buf_slice(&req->reply.buf));
+    is_chunk = hf_read_u8(&in) == HF_REPLY_BULK;
+    bytes = hf_read_slice(&in);
+    if (c != NULL && is_chunk) {
+        hf_buf_put(&c->out, bytes.ptr, bytes.len);
+        s->offset += bytes.len;
+        c->client.close_after_reply = s->offset == s->bytes;
+        hf_net_conn_mark(c);
+    } else if (c != NULL) { /* an error reply would be taken for a part of the file */
+        HF_LOG_WARN("net", "client closed: its RDB file cannot be sent", "client=%" PRIu64 " addr=%s error=\"%.*s\"",
+                    c->client.id, c->client.addr, (int)bytes.len, (const char *)bytes.ptr);
+        c->client.killed = true;
+    }
+    if (c == NULL || !is_chunk || s->offset == s->bytes)
+        finish(s);
+}
+
+static uint64_t take_number(struct hf_reader *in)
+{
+    (void)hf_read_u8(in);
+    return hf_read_u64(in);
+}
+
+static void on_ready(struct hf_dispatch_req *req)
+{
+    struct hf_net_sync *s = req->data;
+    struct hf_net_conn *c = s->conn;
+    struct hf_reader in;
+
+    s->is_waiting = false;
+    hf_dispatch_format_error(req);
+    in = hf_reader(hf_buf_slice(&req->reply.buf));
+    if (hf_read_u8(&in) == HF_REPLY_ARRAY) {
+        (void)hf_read_u32(&in);
+        s->id = take_number(&in);
+        s->bytes = take_number(&in);
+    }
+    if (c != NULL && hf_login_is_audited(req->command))
+        hf_login_audit(&c->login, req->command, &req->args, hf_buf_slice(&req->reply.buf), req->entry, req->term);
+    if (c != NULL && s->id != 0) {
+        hf_buf_printf(&c->out, "$%" PRIu64 "\r\n", s->bytes);
+        hf_net_conn_mark(c);
+        return;
+    }
+    if (c != NULL)
+        hf_net_request_answer(c, &req->reply, c->client.protocol, false);
+    finish(s);
+}
+
+void hf_net_sync_start(struct hf_net_conn *c, struct hf_reply *error)
+{
+    struct hf_net_sync *s;
+
+    /* A replica sends SYNC when PSYNC has failed, and would then wait for changes forever. */
+    if (!c->client.is_rdb_only || c->session != NULL) {
+        hf_reply_error(error, HF_ERR_NO_REPLICAS);
+        return;
+    }
+    if (hf_client_listens(&c->client) || c->client.tracking.flags != 0) {
+        hf_reply_error(error, "ERR SYNC needs a connection that receives no messages");
+        return;
+    }
+    s = c->sync = hf_calloc(1, sizeof *s);
+    s->net = c->net;
+    s->conn = c;
+    s->lane = hf_lane_open(c->net->dispatcher);
+    s->next = c->net->syncs;
+    c->net->syncs = s;
+    s->words[0] = hf_slice_str("sync");
+    s->words[1] = hf_slice_str("functions");
+    submit(s, c->net->sync, c->client.wants_only_functions ? 2 : 1, on_ready);
+}
+
+void hf_net_sync_attend(struct hf_net_conn *c)
+{
+    struct hf_net_sync *s = c->sync;
+
+    if (!s->is_waiting && hf_net_conn_unread(c) < HF_NET_PART_BYTES)
+        submit_backup(s, "read", (uint64_t[]){s->id, s->offset, HF_NET_PART_BYTES}, 3, on_chunk);
+}
+
+void hf_net_sync_tick(struct hf_net_conn *c)
+{
+    if (c->sync->id != 0)
+        return;
+    hf_buf_put_u8(&c->out, '\n');
+    hf_net_conn_mark(c);
+}
+
+void hf_net_sync_leave(struct hf_net_conn *c)
+{
+    struct hf_net_sync *s = c->sync;
+
+    if (s->id == 0 && hf_login_is_audited(s->req.command))
+        hf_login_audit(&c->login, s->req.command, &s->req.args, hf_slice(NULL, 0), 0, 0);
+    finish(s);
+}
+
+void hf_net_syncs_close(struct hf_net *net)
+{
+    while (net->syncs != NULL)
+        free_sync(net->syncs);
+}

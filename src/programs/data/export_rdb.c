@@ -1,0 +1,97 @@
+/* export_rdb.c: see export_rdb.h. */
+#include "data/export_rdb.h"
+
+#include "base/log.h"
+#include "local/local.h"
+#include "tool/tools.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <unistd.h>
+
+struct output {
+    const struct hf_export *e;
+    int fd, error;
+    struct hf_tool_progress progress;
+};
+
+static int write_bytes(void *data, struct hf_slice bytes)
+{
+    struct output *o = data;
+
+    for (size_t at = 0; at < bytes.len && !hf_tool_is_stopped();) {
+        ssize_t n = write(o->fd, bytes.ptr + at, bytes.len - at);
+
+        if (n >= 0) {
+            at += (size_t)n;
+        } else if (errno == EAGAIN) { /* inherited in non-blocking mode */
+            (void)poll(&(struct pollfd){.fd = o->fd, .events = POLLOUT}, 1, -1);
+        } else if (errno != EINTR) {
+            o->error = errno;
+            return HF_E_IO;
+        }
+    }
+    hf_tool_progress_step(&o->progress, o->e->keys);
+    return hf_tool_is_stopped() ? HF_E_CANCELED : 0;
+}
+
+static void print_losses(const struct hf_export *e)
+{
+    struct hf_buf out = {0};
+
+    for (enum hf_export_loss loss = 0; loss < HF_LOSSES; loss++) {
+        if (e->losses[loss].n == 0)
+            continue;
+        hf_buf_printf(&out, "%s  ", out.len == 0 ? "holdfast: this RDB format cannot represent:\n" : "");
+        hf_export_describe_loss(e, loss, &out);
+        hf_buf_put_u8(&out, '\n');
+    }
+    if (out.len != 0)
+        fwrite(out.data, 1, out.len, stderr);
+    hf_buf_free(&out);
+}
+
+bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const char *name, bool is_quiet)
+{
+    struct output o = {.e = e, .fd = fd};
+    char why[HF_WHY_BYTES];
+    const char *reason = why;
+    int rc;
+
+    hf_commands_init();
+    hf_log_silence(true); /* the store would log the error that is printed below */
+    e->data = &o;
+    e->write = write_bytes;
+    hf_tool_progress_begin(&o.progress, "exporting", hf_show_info(show)->meta.keys, false, is_quiet);
+    o.progress.unit = "keys";
+    rc = hf_export_rdb(e, hf_show_store(show));
+    hf_tool_progress_end(&o.progress);
+    e->data = NULL;
+    if (o.error != 0) {
+        fprintf(stderr, "holdfast: cannot write %s: %s\n", name, strerror_r(o.error, why, sizeof why));
+    } else if (rc == HF_E_CANCELED) {
+        fprintf(stderr, "holdfast: stopped\n");
+    } else if (hf_show_check_unchanged(show, why, sizeof why) != 0 ||
+               hf_store_error(hf_show_store(show), &reason) != 0) {
+        fprintf(stderr, "holdfast: the export failed: %s\n", reason);
+    } else {
+        print_losses(e);
+        return true;
+    }
+    return false;
+}
+
+void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out)
+{
+    if (!is_json) {
+        hf_buf_printf(out, ", %" PRIu64 " key%s", e->keys, e->keys == 1 ? "" : "s");
+        if (e->libraries != 0)
+            hf_buf_printf(out, ", %" PRIu64 " function librar%s", e->libraries, e->libraries == 1 ? "y" : "ies");
+        return;
+    }
+    hf_buf_printf(out, ",\"keys\":%" PRIu64 ",\"libraries\":%" PRIu64 ",\"losses\":{", e->keys, e->libraries);
+    for (enum hf_export_loss loss = 0; loss < HF_LOSSES; loss++)
+        hf_buf_printf(out, "%s\"%s\":%" PRIu64, loss != 0 ? "," : "", hf_export_loss_name(loss), e->losses[loss].n);
+    hf_buf_put_u8(out, '}');
+}

@@ -1,0 +1,13 @@
+/* export_rdb.h: the output of `holdfast export --rdb`. */
+#ifndef HF_DATA_EXPORT_RDB_H
+#define HF_DATA_EXPORT_RDB_H
+
+#include "export/export.h"
+#include "inspect/show.h"
+
+/* Writes `e` to fd, which `name` describes in messages. Prints the losses, or an error and returns false. */
+bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const char *name, bool is_quiet);
+/* Appends the counts of `e` to the result: members of a JSON object, or text. */
+void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out);
+
+#endif
