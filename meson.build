@@ -51,7 +51,7 @@ layers = {
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
     'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
-    'archiver', 'replica'],
+    'archiver', 'evictor', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
   'programs': ['config', 'server', 'tool', 'replay', 'data', 'follow', 'import', 'topics', 'bench', 'dev', 'setup',
                'docgen'],

@@ -75,7 +75,7 @@ LAYERS = {
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch object records topic",
         "archiver": "apply archive cipher command consensus dispatch entry integrity object propose snapshot",
-        "evictor": "apply broker command consensus dispatch entry store",
+        "evictor": "apply command dispatch store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
                    "store broker compactor records tier archiver evictor",
     },
@@ -120,7 +120,7 @@ PUBLIC = {
     "datadir": "configuration damaged identity offline repairs",
 
     "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long pause redo rewrite settings size subscribers verify",
+    "store": "hold items long pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
     "inspect": "blocks scrub show",
 

@@ -22,6 +22,7 @@ TCase *tier_cases(void);
 TCase *archive_cases(void);
 TCase *time_cases(void);
 TCase *election_cases(void);
+TCase *eviction_cases(void);
 TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *stream_cases(void);

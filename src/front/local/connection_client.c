@@ -482,7 +482,8 @@ const struct hf_command hf_subcommands_client[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_FAST,
         .local = local_no_touch,
         .doc = {.group = HF_GROUP_CONNECTION,
-                .summary = "Accepted and shown in CLIENT LIST; access times are not kept.",
+                .summary =
+                    "Sets whether this connection's reads leave the access time and frequency of keys unchanged.",
                 .since = "7.2.0",
                 .complexity = "O(1)",
                 .args = "(ON | OFF)"},

@@ -205,7 +205,7 @@ static void put_stats(struct info *info)
     put(info, "total_net_output_bytes", counter(info, HF_METRIC_OUTPUT_BYTES, "Bytes sent to clients"));
     put(info, "rejected_connections", counter(info, HF_METRIC_REJECTED, "Client connections refused over the limit"));
     put(info, "expired_keys", counter(info, HF_METRIC_EXPIRED, "Keys deleted because they expired"));
-    put(info, "evicted_keys", 0);
+    put(info, "evicted_keys", counter(info, HF_METRIC_EVICTED, "Keys deleted because of maxmemory"));
     put(info, "keyspace_hits", counter(info, HF_METRIC_HITS, "Lookups of keys by reads that found one"));
     put(info, "keyspace_misses", counter(info, HF_METRIC_MISSES, "Lookups of keys by reads that found none"));
     put(info, "pubsub_channels", gauge(info, HF_METRIC_CHANNELS, HF_METRIC_CHANNELS_HELP));

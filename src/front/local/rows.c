@@ -70,17 +70,12 @@ void hf_commands_init(void)
         hf_commands_follow,
         NULL,
     };
-    static const struct hf_command *const internal[] = {hf_commands_internal,
-                                                        hf_commands_internal_txn,
-                                                        hf_commands_internal_database,
-                                                        hf_commands_internal_take,
-                                                        hf_commands_internal_user,
-                                                        hf_commands_internal_publish,
-                                                        hf_topic_internal_commands,
-                                                        hf_tier_internal_commands,
-                                                        hf_commands_transaction_internal,
-                                                        hf_commands_group_internal,
-                                                        NULL};
+    static const struct hf_command *const internal[] = {hf_commands_internal,          hf_commands_internal_txn,
+                                                        hf_commands_internal_database, hf_commands_internal_evict,
+                                                        hf_commands_internal_take,     hf_commands_internal_user,
+                                                        hf_commands_internal_publish,  hf_topic_internal_commands,
+                                                        hf_tier_internal_commands,     hf_commands_transaction_internal,
+                                                        hf_commands_group_internal,    NULL};
 
     hf_command_table_init(rows, internal);
 }

@@ -269,6 +269,7 @@ static void read_memory_usage(struct hf_read_ctx *cx, const struct hf_args *args
         hf_reply_error(out, HF_ERR_SYNTAX);
         return;
     }
+    cx->is_passive = true;
     if (!hf_read_string(cx, args->at[2], &row, &string)) {
         hf_reply_null(out);
         return;

@@ -48,7 +48,7 @@ static void send_counts(struct hf_notify *nt, struct hf_notify_node *node, const
     struct hf_buf all = {0};
 
     if (node->lacks_all) {
-        hf_buf_put_u8(&all, 1);
+        hf_buf_put_u8(&all, HF_TOLD_ALL_COUNTS);
         hf_notify_topics_visit(nt, put_topic_of_ours, &all);
         node->lacks_all = !hf_dispatcher_tell(nt->config.dispatcher, node->id, hf_buf_slice(&all));
         hf_buf_free(&all);
@@ -63,7 +63,7 @@ static void on_timer(struct hf_timer *timer)
     struct hf_buf changes = {0};
     struct hf_notify_topic *t;
 
-    hf_buf_put_u8(&changes, 0);
+    hf_buf_put_u8(&changes, HF_TOLD_CHANGED_COUNTS);
     for (t = nt->topics.unsent; t; t = t->next_unsent)
         hf_notify_topic_put(&changes, t);
     for (uint32_t i = 0; i < HF_NOTIFY_NODES_MAX; i++)
@@ -102,12 +102,13 @@ static void forget_node(struct hf_notify *nt, const struct hf_notify_node *node)
 void hf_notify_census_receive(void *data, uint64_t id, struct hf_slice bytes)
 {
     struct hf_notify *nt = data;
-    struct hf_notify_node *node = find_node(nt, id, true);
     struct hf_reader in = hf_reader(bytes);
+    uint8_t told = hf_read_u8(&in);
+    struct hf_notify_node *node = told <= HF_TOLD_ALL_COUNTS ? find_node(nt, id, true) : NULL;
 
     if (!node || nt->is_closing)
         return;
-    if (hf_read_u8(&in) != 0)
+    if (told == HF_TOLD_ALL_COUNTS)
         forget_node(nt, node);
     while (hf_reader_left(&in) != 0) {
         uint8_t kind = hf_read_u8(&in);

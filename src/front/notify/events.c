@@ -23,10 +23,11 @@ uint32_t hf_notify_event_classes(const char *letters)
         {'h', HF_EVENTS_HASH},
         {'z', HF_EVENTS_ZSET},
         {'x', HF_EVENTS_EXPIRED},
+        {'e', HF_EVENTS_EVICTED},
         {'t', HF_EVENTS_STREAM},
         {'n', HF_EVENTS_NEW},
         {'A', HF_EVENTS_GENERIC | HF_EVENTS_STRING | HF_EVENTS_LIST | HF_EVENTS_SET | HF_EVENTS_HASH | HF_EVENTS_ZSET |
-                  HF_EVENTS_EXPIRED | HF_EVENTS_STREAM},
+                  HF_EVENTS_EXPIRED | HF_EVENTS_EVICTED | HF_EVENTS_STREAM},
     };
     uint32_t classes = 0;
 

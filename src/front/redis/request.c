@@ -317,7 +317,8 @@ static struct hf_carrier carrier_of(struct hf_net_conn *c, const struct hf_comma
     return (struct hf_carrier){.database = c->client.database,
                                .origin = command->flags & HF_CMD_READ ? 0 : hf_notify_origin(&c->notify),
                                .user = hf_net_carried_user(c, command),
-                               .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command)};
+                               .wants_reads = hf_notify_tracking_wants_reads(&c->notify, command),
+                               .is_passive = c->client.no_touch && (command->flags & HF_CMD_READ)};
 }
 
 static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)

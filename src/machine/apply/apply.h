@@ -70,6 +70,7 @@ struct hf_state_read {
                                           * time; 0 = none */
     uint64_t seed;                       /* for RANDOMKEY */
     bool may_wait;                       /* see hf_read_ctx */
+    bool is_bounded;                     /* it limits its own work, and is never restarted as a long read */
     const struct hf_node_status *status; /* for INFO and similar commands; must stay valid until cb */
     bool is_failed;                      /* out: no reply, because the state has failed */
     struct hf_reply reply;               /* out; owned by the caller in cb */

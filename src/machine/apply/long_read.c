@@ -101,6 +101,8 @@ static bool trial_may_go_on(struct hf_pauses *p)
 {
     struct run *r = HF_CONTAINER_OF(p, struct run, pauses);
 
+    if (r->req->is_bounded)
+        return true;
     if (r->st->reads_take_long)
         return end_trial(r);
     return ++r->n_asked % ASKED_EACH != 0 || r->st->env->boot_ns(r->st->env) < r->ends_ns || end_trial(r);

@@ -12,6 +12,7 @@
 #define HAS_USER    0x40u
 #define WANTS_READS 0x20u /* also added to the number in the word */
 #define IS_FULL     0x10u /* likewise */
+#define IS_PASSIVE  0x40u /* only in the word */
 
 /* The part up to the next slash, which leaves `rest`; false: there is none. */
 static bool take_part(struct hf_slice *rest, struct hf_slice *part)
@@ -33,7 +34,7 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     bool has_origin = take_part(&word, &part), has_user = false;
 
     if (!hf_parse_int64(part, &database) || database < 0 ||
-        ((uint64_t)database & ~(uint64_t)(WANTS_READS | IS_FULL)) >= HF_DATABASES_MAX)
+        ((uint64_t)database & ~(uint64_t)(WANTS_READS | IS_FULL | IS_PASSIVE)) >= HF_DATABASES_MAX)
         return false;
     if (has_origin) {
         has_user = take_part(&word, &part);
@@ -42,8 +43,9 @@ bool hf_carrier_parse(struct hf_slice word, struct hf_carrier *out)
     }
     if (has_user && word.len == 0)
         return false;
-    *out = (struct hf_carrier){(uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin, word, database >= WANTS_READS,
-                               (database & IS_FULL) != 0};
+    *out = (struct hf_carrier){
+        (uint8_t)(database % HF_DATABASES_MAX), (uint64_t)origin,          word,
+        (database & WANTS_READS) != 0,          (database & IS_FULL) != 0, (database & IS_PASSIVE) != 0};
     return true;
 }
 
@@ -54,7 +56,7 @@ static unsigned number_of(const struct hf_carrier *carrier)
 
 size_t hf_carrier_print(const struct hf_carrier *carrier, uint8_t *out)
 {
-    size_t n = hf_format_int64((char *)out, number_of(carrier));
+    size_t n = hf_format_int64((char *)out, number_of(carrier) | (carrier->is_passive ? IS_PASSIVE : 0));
 
     if (carrier->origin != 0 || carrier->user.len != 0) {
         out[n++] = '/';

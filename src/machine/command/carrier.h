@@ -21,12 +21,13 @@ struct hf_carrier {
     struct hf_slice user; /* whose permissions scripts run with; "" = `default`. Borrowed */
     bool wants_reads;     /* CLIENT TRACKING: the reply is wrapped with the keys that scripts read. Feature level 5 */
     bool is_full;         /* scripts run as if above maxmemory. Only the leader sets it. Feature level 5 */
+    bool is_passive;      /* of a READ: CLIENT NO-TOUCH. Never in the log. Feature level 5 */
 };
 
 /* Returns false if the command runs as it is, without _in or _in-read. */
 static inline bool hf_carrier_is_needed(const struct hf_carrier *c)
 {
-    return c->database != 0 || c->origin != 0 || c->user.len != 0 || c->wants_reads || c->is_full;
+    return c->database != 0 || c->origin != 0 || c->user.len != 0 || c->wants_reads || c->is_full || c->is_passive;
 }
 
 /* The carrier as an argument. Its length is at most HF_CARRIER_BYTES plus that of the user, and is returned. */

@@ -87,6 +87,7 @@ struct hf_read_ctx {
     bool is_too_long;                    /* out: the limit was exceeded; the reply is then discarded */
     bool is_in_entry;                    /* nested in a write: the reply must be the same on all nodes */
     bool is_in_script;
+    bool is_passive;        /* lookups do not count as a use of the key, for eviction */
     bool may_wait;          /* an XREAD that finds nothing returns the ids to resume after, as a PUSH */
     bool needs_write;       /* out, with seems_to_read: it must run as a WRITE; the reply is then discarded */
     struct hf_slice user;   /* the user that scripts run as; "" = `default` */

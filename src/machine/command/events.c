@@ -33,6 +33,6 @@ void hf_key_events(const struct hf_feed_record *r, void (*cb)(void *data, enum h
             if (events[i].name)
                 cb(data, events[i].class, events[i].name);
     }
-    if (!exists && !moves_key)
+    if (!exists && !moves_key && op.event.class != HF_EVENTS_EVICTED)
         cb(data, HF_EVENTS_GENERIC, "del");
 }

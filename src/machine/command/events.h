@@ -18,6 +18,7 @@ enum hf_event_class {
     HF_EVENTS_EXPIRED = 1 << 8,
     HF_EVENTS_STREAM = 1 << 9,
     HF_EVENTS_NEW = 1 << 10,
+    HF_EVENTS_EVICTED = 1 << 11,
 };
 
 struct hf_event {

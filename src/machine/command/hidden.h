@@ -18,6 +18,7 @@
 /* id hash since: registers the requirepass of a node (acl/passwords.h) */
 #define HF_COMMAND_NODE_PASSWORD "_node-password"
 #define HF_COMMAND_LEVEL         "_level" /* level: raises the cluster's feature level */
+#define HF_COMMAND_EVICT         "_evict" /* the payload of HF_OP_EVICT: returns the number of deleted keys */
 /* EXEC. Arguments: the number of watched keys, the key and decimal version of each, then for each command of the
  * transaction the number of its words and the words. */
 #define HF_COMMAND_EXEC     "_exec"

@@ -19,6 +19,11 @@ enum hf_policy {
 /* Indexed by enum hf_policy; NULL ends the list. */
 extern const char *const hf_policy_names[];
 
+static inline bool hf_policy_is_lfu(enum hf_policy policy)
+{
+    return policy == HF_POLICY_ALLKEYS_LFU || policy == HF_POLICY_VOLATILE_LFU;
+}
+
 struct hf_limit {
     uint64_t bytes; /* maxmemory; 0 = no limit */
     enum hf_policy policy;

@@ -6,6 +6,7 @@
 
 #include "store/items.h"
 #include "store/long.h"
+#include "store/usage.h"
 
 bool hf_read_is_due(struct hf_read_ctx *cx, int64_t expires_at_ms)
 {
@@ -44,7 +45,7 @@ bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps)
     return true;
 }
 
-static bool seen(struct hf_read_ctx *cx, bool is_found, const struct hf_row *row)
+static bool seen(struct hf_read_ctx *cx, struct hf_slice key, bool is_found, const struct hf_row *row)
 {
     if (!is_found) {
         cx->misses++;
@@ -53,22 +54,24 @@ static bool seen(struct hf_read_ctx *cx, bool is_found, const struct hf_row *row
     if (hf_read_is_due(cx, row->expires_at_ms))
         return false;
     cx->hits++;
+    if (!cx->is_passive)
+        hf_store_note_read(cx->store, key);
     return true;
 }
 
 bool hf_read_row(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row)
 {
-    return seen(cx, hf_store_get(cx->store, key, row), row);
+    return seen(cx, key, hf_store_get(cx->store, key, row), row);
 }
 
 bool hf_read_peek(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row)
 {
-    return seen(cx, hf_store_peek(cx->store, key, row), row);
+    return seen(cx, key, hf_store_peek(cx->store, key, row), row);
 }
 
 bool hf_read_string(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row, struct hf_string *string)
 {
-    return seen(cx, hf_store_find_string(cx->store, key, row, string), row);
+    return seen(cx, key, hf_store_find_string(cx->store, key, row, string), row);
 }
 
 bool hf_read_item(struct hf_read_ctx *cx, struct hf_slice key, struct hf_slice name, struct hf_item *item)

@@ -34,6 +34,7 @@
 #define HF_METRIC_HITS                  "keyspace_hits_total"    /* counter: sum of hf_read_ctx.hits */
 #define HF_METRIC_MISSES                "keyspace_misses_total"  /* counter: sum of hf_read_ctx.misses */
 #define HF_METRIC_EXPIRED               "keyspace_expired_total" /* counter: keys removed by expiry */
+#define HF_METRIC_EVICTED               "keyspace_evicted_total" /* counter: keys removed by eviction */
 /* Counters of shard/broker. */
 #define HF_METRIC_APPENDED_RECORDS      "topic_appended_records_total"
 #define HF_METRIC_APPENDED_RECORDS_HELP "Records appended to topics; every node counts all of them"

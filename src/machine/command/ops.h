@@ -178,7 +178,8 @@ enum hf_op {
     HF_OP_SUBSCRIBERS = 155,      /* u64 node, u64 session, u64 number, (u8 kind, u32 count, bytes name)... */
     HF_OP_NODE_PASSWORD = 156,    /* u64 node, bytes hash ("" = none), u64 since; level 5 */
     HF_OP_VERIFIERS_ADD = 157,    /* bytes user, bytes salt and SCRAM verifiers; level 5 */
-    HF_OP_MAX = 157,
+    HF_OP_EVICT = 158,            /* u64 maxmemory, u8 hf_policy, (u8 database, u64 version, bytes key)...; level 5 */
+    HF_OP_MAX = 158,
     /* Level 5. The folders of the broker define the ops of these ranges, each in its ops.h. */
     HF_OP_FIRST_TOPIC = 160,
     HF_OP_FIRST_TIER = 185,

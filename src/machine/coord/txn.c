@@ -206,6 +206,7 @@ static void read_versions(struct hf_read_ctx *cx, const struct hf_args *args, st
     struct hf_row row;
 
     hf_reply_array(out, args->n - 1);
+    cx->is_passive = true;
     for (uint32_t i = 1; i < args->n; i++)
         hf_reply_int(out, hf_read_peek(cx, args->at[i], &row) ? (int64_t)row.version : 0);
 }

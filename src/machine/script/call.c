@@ -124,6 +124,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
         cx.clock_ms = w->read->clock_ms;
         cx.shown_clock_ms = w->read->shown_clock_ms;
         cx.is_in_entry = w->read->is_in_entry;
+        cx.is_passive = w->read->is_passive;
         hf_reads_note(w->read->reads, row, words);
     } else if (w->apply) {
         hf_reads_note(w->apply->reads, row, words);

@@ -1,9 +1,11 @@
 /* key.c: the commands on keys of any type: existence, expiry, renaming, copying and scanning. */
 #include "command/args.h"
+#include "command/limit.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "store/items.h"
 #include "store/long.h"
+#include "store/usage.h"
 #include "types/collection.h"
 #include "types/types.h"
 
@@ -38,20 +40,33 @@ static void apply_del(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     hf_reply_int(out, n_deleted);
 }
 
-static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+static int64_t count_existing(struct hf_read_ctx *cx, const struct hf_args *args)
 {
     struct hf_row row;
     int64_t n = 0;
 
     for (uint32_t i = 1; i < args->n; i++)
         n += hf_read_peek(cx, args->at[i], &row);
-    hf_reply_int(out, n);
+    return n;
+}
+
+static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    cx->is_passive = true;
+    hf_reply_int(out, count_existing(cx, args));
+}
+
+static void read_touch(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    cx->is_passive = false; /* despite CLIENT NO-TOUCH */
+    hf_reply_int(out, count_existing(cx, args));
 }
 
 static void read_type(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_row row;
 
+    cx->is_passive = true;
     hf_reply_status(out, hf_type_name(hf_read_peek(cx, args->at[1], &row) ? row.type : HF_TYPE_NONE));
 }
 
@@ -174,6 +189,7 @@ static int64_t expiry_of(struct hf_read_ctx *cx, struct hf_slice key, bool is_le
 {
     struct hf_row row;
 
+    cx->is_passive = true;
     if (!hf_read_peek(cx, key, &row))
         return -2;
     if (row.expires_at_ms == 0)
@@ -539,6 +555,7 @@ static void read_object_encoding(struct hf_read_ctx *cx, const struct hf_args *a
     struct hf_string string;
     struct hf_row row;
 
+    cx->is_passive = true;
     if (hf_read_string(cx, args->at[2], &row, &string))
         hf_reply_bulk_str(out, row.type == HF_TYPE_STRING || row.type == HF_TYPE_LOCK
                                    ? encoding_name(cx, &row, &string)
@@ -547,37 +564,53 @@ static void read_object_encoding(struct hf_read_ctx *cx, const struct hf_args *a
         hf_reply_null(out);
 }
 
+#define POLICY_NOTE                                                                                                    \
+    "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+
+/* Replies with null if the key is absent. */
+static bool find_object(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct hf_row row;
+
+    cx->is_passive = true;
+    if (hf_read_peek(cx, args->at[2], &row))
+        return true;
+    hf_reply_null(out);
+    return false;
+}
+
+/* The use of keys differs between nodes. */
+static bool may_show_use(const struct hf_read_ctx *cx)
+{
+    return !cx->is_in_entry && !cx->is_in_script;
+}
+
 static void read_object_freq(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct hf_row row;
-
-    if (hf_read_peek(cx, args->at[2], &row))
-        hf_reply_error(out, "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
-                            "that when switching between policies at runtime LRU and LFU data will take some time to "
-                            "adjust.");
+    if (!find_object(cx, args, out))
+        return;
+    if (!hf_policy_is_lfu(hf_limit_of(cx->store).policy))
+        hf_reply_error(out, "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " POLICY_NOTE);
+    else if (!may_show_use(cx))
+        hf_reply_error(out, "ERR OBJECT FREQ is not available in scripts and transactions");
     else
-        hf_reply_null(out);
+        hf_reply_int(out, hf_store_use_of(cx->store, args->at[2]).frequency);
 }
 
-static void read_object_number(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, int64_t v)
-{
-    struct hf_row row;
-
-    if (hf_read_peek(cx, args->at[2], &row))
-        hf_reply_int(out, v);
-    else
-        hf_reply_null(out);
-}
-
-/* Access times are not kept. */
 static void read_object_idletime(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    read_object_number(cx, args, out, 0);
+    if (!find_object(cx, args, out))
+        return;
+    if (hf_policy_is_lfu(hf_limit_of(cx->store).policy))
+        hf_reply_error(out, "ERR An LFU maxmemory policy is selected, idle time not tracked. " POLICY_NOTE);
+    else
+        hf_reply_int(out, may_show_use(cx) ? (int64_t)(hf_store_use_of(cx->store, args->at[2]).idle_ms / 1000) : 0);
 }
 
 static void read_object_refcount(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    read_object_number(cx, args, out, 1);
+    if (find_object(cx, args, out))
+        hf_reply_int(out, 1);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -602,7 +635,7 @@ static const struct hf_command object_subcommands[] = {
         .keys = HF_KEY_AT_2,
         .read = read_object_freq,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns an error for an existing key, because access frequencies are not tracked.",
+                .summary = "Returns the logarithmic access frequency of a key. Requires an LFU maxmemory-policy.",
                 .since = "4.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -614,7 +647,7 @@ static const struct hf_command object_subcommands[] = {
         .keys = HF_KEY_AT_2,
         .read = read_object_idletime,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns 0 for an existing key, because access times are not tracked.",
+                .summary = "Returns the seconds since a key was last used, or 0 without an LRU maxmemory-policy.",
                 .since = "2.2.3",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -683,9 +716,9 @@ const struct hf_command hf_commands_key[] = {
         .arity = -2,
         .flags = HF_CMD_READ | HF_CMD_FAST,
         .keys = HF_ALL_KEYS,
-        .read = read_exists,
+        .read = read_touch,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Counts how many of the named keys exist. Access times are not tracked.",
+                .summary = "Marks keys as used, for eviction, and counts how many of them exist.",
                 .since = "3.2.1",
                 .complexity = "O(N) with N the number of keys",
                 .args = "key:key..."},

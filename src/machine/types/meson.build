@@ -8,6 +8,7 @@ types_files = files(
   'conditional.c',
   'database.c',
   'decimal.c',
+  'evict.c',
   'geo.c',
   'geohash.c',
   'hash.c',

@@ -31,6 +31,7 @@ extern const struct hf_command hf_commands_holdfast[];
 
 /* Rows that clients cannot name (hf_command_internal). */
 extern const struct hf_command hf_commands_internal[];
+extern const struct hf_command hf_commands_internal_evict[];
 extern const struct hf_command hf_commands_internal_database[];
 extern const struct hf_command hf_commands_internal_take[];
 extern const struct hf_command hf_commands_internal_publish[];

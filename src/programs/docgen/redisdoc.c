@@ -16,10 +16,10 @@ static const struct {
     const char *names, *text;
 } answers[] = {
     {"incrbyfloat hincrbyfloat", "uses exact decimal arithmetic"},
-    {"client|no-evict client|no-touch", "accepted, without effect"},
-    {"object|freq object|idletime",
-     "always an error: the time and number of accesses are not recorded, since each read "
-     "would have to go through the log"},
+    {"client|no-evict", "accepted, without effect"},
+    {"client|no-touch", "applies to reads outside transactions"},
+    {"object|freq", "approximate; an error in scripts and transactions"},
+    {"object|idletime", "approximate; 0 without an LRU policy, and in scripts and transactions"},
     {"object|refcount", "always 1"},
     {"memory|usage memory|stats", "sizes as [maxmemory](../use/caching.md) counts them"},
     {"latency|history latency|latest latency|reset",

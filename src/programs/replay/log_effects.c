@@ -118,6 +118,8 @@ static void print_changes(struct cause *cause, struct log_place place, struct hf
             print_effect(cause, place, &r, "expired", true);
         if (c->is_all)
             print_effect(cause, place, &r, r.op == HF_OP_SWAPDB ? "swapped" : "flushed", false);
+        else if (r.op == HF_OP_EVICT)
+            print_effect(cause, place, &r, "evicted", false);
         else if (c->before != HF_TYPE_NONE)
             print_effect(cause, place, &r, c->after != HF_TYPE_NONE ? "changed" : "deleted", false);
         else if (c->after != HF_TYPE_NONE)

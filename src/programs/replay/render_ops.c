@@ -459,6 +459,15 @@ static void user_names(struct hf_renderer *r)
         render_layout(r, "n _b");
 }
 
+static void victims(struct hf_renderer *r)
+{
+    while (has_more(r)) {
+        r->command.database = hf_read_u8(&r->in);
+        render_layout(r, "$ _u k");
+        render_emit(r);
+    }
+}
+
 /* A value is shown only if this release knows that it is not secret. */
 static void setting(struct hf_renderer *r)
 {
@@ -792,6 +801,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SUBSCRIBERS] = ROW("$ uuu +cwb", .flags = BOOKKEEPING),
     [HF_OP_NODE_PASSWORD] = ROW("$ usu", .flags = BOOKKEEPING),
     [HF_OP_VERIFIERS_ADD] = ROW("$ ns", .flags = BOOKKEEPING),
+    [HF_OP_EVICT] = ROW("%", 9, victims, HF_RENDER_BY_NODE),
 
     [OP_APPEND] = ROW("%", 0, kafka_records),
     [OP_PRODUCE] = ROW("$ t PARTITION?i TIMESTAMP?i %", 0, produce),

@@ -92,6 +92,8 @@ void hf_dispatcher_add_listener(struct hf_dispatcher *d, struct hf_feed_listener
 void hf_dispatcher_remove_listener(struct hf_dispatcher *d, struct hf_feed_listener *listener);
 /* Sets the listener's hf_feed_wants, initially none. Returns the log index after which the feed includes them. */
 uint64_t hf_dispatcher_set_wants(struct hf_dispatcher *d, struct hf_feed_listener *listener, unsigned wants);
+/* The first byte of a message for hf_dispatcher_tell. */
+enum hf_told { HF_TOLD_CHANGED_COUNTS = 0, HF_TOLD_ALL_COUNTS = 1, HF_TOLD_USAGE = 2 };
 /* Sends bytes to the listeners of another node. Returns false if that is not possible now. The message is lost if the
  * connection breaks. */
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes);
@@ -101,10 +103,17 @@ uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
-/* Under a policy that evicts, determines whether writes that may add data to keys start, wait, or fail with OOM. Under
- * noeviction, the dispatcher compares the size with maxmemory itself. */
+
+/* While maxmemory is set, the leader asks whether each write that may add data to keys starts, waits or fails. */
 enum hf_fullness { HF_FULLNESS_ROOM, HF_FULLNESS_EVICTING, HF_FULLNESS_FULL };
-void hf_dispatcher_set_fullness(struct hf_dispatcher *d, enum hf_fullness fullness);
+struct hf_growing {
+    uint64_t in_flight, ended; /* the estimated bytes of such writes */
+};
+/* With NULL, all writes start. */
+void hf_dispatcher_set_admission(struct hf_dispatcher *d,
+                                 enum hf_fullness (*admit)(void *data, struct hf_growing growing), void *data);
+/* Asks again for the writes that wait. The end of a write does so too. */
+void hf_dispatcher_wake_growing(struct hf_dispatcher *d);
 
 /* What a blocking command has taken for its client, such as the element of a BLPOP. */
 struct hf_taken;

@@ -193,8 +193,9 @@ struct hf_dispatcher {
     hf_local_handler *local_handler;
     void *local_data;
     uint64_t full_node_id; /* see hf_dispatcher_set_full_node */
-    enum hf_fullness fullness;
-    uint64_t growing_bytes; /* the estimated growth by proposed writes */
+    enum hf_fullness (*admit)(void *data, struct hf_growing growing);
+    void *admit_data;
+    struct hf_growing growing;
     bool wakes_size;
 
     struct hf_dispatch_req *operating; /* its `operate` is running and has not replied yet */
@@ -303,7 +304,6 @@ enum hf_admission {
 };
 /* Sets req->growing_bytes. */
 enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req);
-void hf_dispatch_wake_growing(struct hf_dispatcher *d);
 
 /* feed.c */
 void hf_dispatch_update_wants(struct hf_dispatcher *d);

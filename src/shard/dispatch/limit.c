@@ -1,38 +1,22 @@
-/* limit.c: the leader enforces maxmemory before it proposes a write that may add data to keys.
- *
- * The size is known only for applied entries, so such writes also wait while those in flight could take it more than a
- * small part beyond the limit. One write is always admitted, however large it is. */
+/* limit.c: the leader enforces maxmemory before it proposes a write that may add data to keys. This file finds those
+ * writes and estimates their growth; shard/evictor decides. */
 #include "apply/limit.h"
 #include "command/hidden.h"
 #include "dispatch/internal.h"
 
-#define SLACK_PARTS 20u /* the limit divided by this */
-
-void hf_dispatcher_set_fullness(struct hf_dispatcher *d, enum hf_fullness fullness)
+void hf_dispatcher_set_admission(struct hf_dispatcher *d,
+                                 enum hf_fullness (*admit)(void *data, struct hf_growing growing), void *data)
 {
-    d->fullness = fullness;
-    hf_dispatch_wake_growing(d);
+    d->admit = admit;
+    d->admit_data = data;
 }
 
-void hf_dispatch_wake_growing(struct hf_dispatcher *d)
+void hf_dispatcher_wake_growing(struct hf_dispatcher *d)
 {
     if (!d->wait_size.first)
         return;
     d->wakes_size = true;
     hf_dispatch_ask_run(d);
-}
-
-static enum hf_fullness find_fullness(const struct hf_dispatcher *d, const struct hf_limit *limit)
-{
-    uint64_t bytes = hf_state_size(d->state).bytes;
-    enum hf_fullness fullness = d->fullness;
-
-    if (limit->policy == HF_POLICY_NOEVICTION)
-        fullness = bytes > limit->bytes ? HF_FULLNESS_FULL : HF_FULLNESS_ROOM;
-    if (fullness == HF_FULLNESS_ROOM && d->growing_bytes != 0 &&
-        bytes + d->growing_bytes > limit->bytes + limit->bytes / SLACK_PARTS)
-        return HF_FULLNESS_EVICTING;
-    return fullness;
 }
 
 static uint64_t estimate_growth(const struct hf_args *args)
@@ -46,13 +30,13 @@ static uint64_t estimate_growth(const struct hf_args *args)
 
 enum hf_admission hf_dispatch_admit(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
-    const struct hf_limit *limit = hf_state_limit(d->state);
-    enum hf_growth growth = limit->bytes != 0 ? hf_command_growth(req->command, &req->args) : HF_GROWTH_NONE;
+    bool is_limited = d->admit != NULL && hf_state_limit(d->state)->bytes != 0;
+    enum hf_growth growth = is_limited ? hf_command_growth(req->command, &req->args) : HF_GROWTH_NONE;
 
     req->growing_bytes = 0;
     if (growth == HF_GROWTH_NONE)
         return ADMIT;
-    switch (find_fullness(d, limit)) {
+    switch (d->admit(d->admit_data, d->growing)) {
     case HF_FULLNESS_ROOM:
         req->growing_bytes = estimate_growth(&req->args);
         return ADMIT;

@@ -156,7 +156,9 @@ static void take_leave(void *state)
 
 static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
 {
-    for (const struct hf_feed_listener *l = note_arrival(state)->d->listeners; l; l = l->next)
+    const struct hf_lane *lane = state;
+
+    for (const struct hf_feed_listener *l = lane->d->listeners; l; l = l->next)
         if (l->on_told)
             l->on_told(l->data, node, bytes);
 }

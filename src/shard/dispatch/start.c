@@ -125,8 +125,9 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
 
     (void)reply; /* it is in req->reply */
     hf_dispatch_landed(req);
-    d->growing_bytes -= req->growing_bytes;
-    hf_dispatch_wake_growing(d);
+    d->growing.in_flight -= req->growing_bytes;
+    d->growing.ended += req->growing_bytes;
+    hf_dispatcher_wake_growing(d);
     if (req->command->flags & HF_CMD_RIGHTS)
         hf_dispatch_end_change(d, fate);
     switch (fate) {
@@ -237,7 +238,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     req->op.propose.reply = &req->reply.buf;
     rc = hf_propose(d->proposer, &req->op.propose, &d->plan);
     if (rc == 0) {
-        d->growing_bytes += req->growing_bytes;
+        d->growing.in_flight += req->growing_bytes;
         hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
         if (req->command->flags & HF_CMD_RIGHTS)
             hf_dispatch_begin_change(d);
@@ -399,6 +400,8 @@ static struct hf_request request_for_leader(struct hf_dispatch_req *req)
     hf_dispatch_name_user(req, &request);
     if (hf_state_level(req->lane->d->state) < HF_LEVEL_TRACES)
         request.trace = 0;
+    if (hf_state_level(req->lane->d->state) < HF_LEVEL_EVICTION)
+        request.carrier.is_passive = false;
     if (req->waiter && req->command->flags & HF_CMD_WRITE)
         request.wait = hf_dispatch_forward_wait(req);
     return request;

@@ -10,6 +10,7 @@
 #include "command/operation.h"
 #include "command/status.h"
 #include "compactor/compactor.h"
+#include "evictor/evictor.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
 #include "records/owner.h"
@@ -34,6 +35,7 @@ struct hf_replica {
     struct hf_dispatcher *dispatcher;
     struct hf_broker *broker;
     struct hf_compactor *compactor;
+    struct hf_evictor *evictor;
     struct hf_tier *tier;
     struct hf_archiver *archiver;
     struct hf_archiver_metrics archive_metrics;
@@ -99,6 +101,7 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
     hf_dispatcher_on_role(node->dispatcher);
     hf_broker_on_role(node->broker, role == HF_ROLE_LEADER ? term : 0);
     hf_archiver_on_role(node->archiver, role == HF_ROLE_LEADER ? term : 0);
+    hf_evictor_on_role(node->evictor, role == HF_ROLE_LEADER ? term : 0);
     hf_operator_on_role(node->operator, role);
     tell_leader(node);
 }
@@ -302,6 +305,7 @@ static void on_digest(void *data, uint64_t index, const uint8_t digest[16])
     struct hf_replica *node = data;
 
     hf_compare_on_digest(node->compare, index, digest);
+    hf_evictor_on_change(node->evictor);
     if (node->archiver)
         hf_archiver_on_digest(node->archiver, index, digest);
 }
@@ -348,6 +352,7 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
         hf_operator_on_setting(node->operator, name, value);
     if (node->archiver)
         hf_archiver_on_setting(node->archiver, name, value);
+    hf_evictor_on_change(node->evictor);
     tell_leader(node); /* what may be sent to it depends on the feature level */
 }
 
@@ -727,6 +732,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->broker = hf_broker_open(
         &(struct hf_broker_parts){env, node->consensus, node->state, node->proposer, node->dispatcher, stats});
     node->compactor = hf_compactor_open(node->broker);
+    node->evictor = hf_evictor_open(env, node->state, node->proposer, node->dispatcher, dc.seed);
     node->tier = hf_tier_open(node->broker, &config->tier);
     open_archiver(node);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
@@ -813,6 +819,7 @@ void hf_replica_close(struct hf_replica *node)
     if (node->dispatcher)
         hf_dispatcher_stop(node->dispatcher);
     hf_broker_stop(node->broker);
+    hf_evictor_stop(node->evictor);
     hf_tier_stop(node->tier);
     hf_archiver_stop(node->archiver);
     hf_space_close(node->space);
@@ -831,6 +838,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_proxy_close(node->proxy);
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
+    hf_evictor_close(node->evictor);
     hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);
     hf_tier_close(node->tier);

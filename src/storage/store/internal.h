@@ -16,6 +16,7 @@
  *   grants.c       the common part of leases.c and sessions.c
  *   changes.c      the record of changed keys
  *   visit.c        scans, random keys, the full digest
+ *   sample.c       candidates for eviction; usage.c records the use of keys
  *   pause.c        long reads that pause for other work
  *   expiry.c       deleting what has expired
  *   tree.c         lookups in B+trees; tree_change.c changes them
@@ -181,6 +182,7 @@ struct hf_store {
     struct ahead ahead;
     struct filter filter;
     struct changes changes;
+    struct hf_usage *usage;   /* borrowed; may be NULL */
     struct hf_pauses *pauses; /* of the running read; NULL = none */
     struct scan *scan;        /* a paused scan, which is notified of changed keys */
     struct row *loaded;       /* a clean row too large to cache; valid until the next read or hf_store_rest */
@@ -221,7 +223,7 @@ struct hf_store {
 
     struct {
         struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *keys;
-        struct hf_counter *hits, *misses, *expired;
+        struct hf_counter *hits, *misses, *expired, *evicted;
     } stats;
 };
 
@@ -326,6 +328,9 @@ void changes_note_all(struct hf_store *s, unsigned database);
 void changes_forget(struct changes *c, uint32_t n);
 void changes_free(struct changes *c);
 
+/* usage.c: like changes_note. Requires s->usage. */
+void usage_note_change(struct hf_store *s, const struct row *r, bool is_gone);
+
 /* ---- pause.c -------------------------------------------------------------------------------------------- */
 
 /* Whether the running read may continue. No borrowed data may be in use, even inside the store. */
@@ -373,6 +378,8 @@ void databases_end(struct hf_store *s);
 /* Called by hf_store_clear: no database has keys. */
 void databases_cleared(struct hf_store *s);
 void databases_put_back(struct hf_store *s, const struct places *before);
+/* Visits the live keys at the positions from `from` to before `to`. */
+void store_scan_between(struct hf_store *s, uint64_t from, uint64_t to, hf_store_visit_cb cb, void *data);
 /* Like hf_store_scan, but includes expired rows. */
 uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data);
 

@@ -159,6 +159,7 @@ static void register_stats(struct hf_store *s, struct hf_stats *st)
     s->stats.hits = hf_stats_counter(st, "store_cache_hits_total", NULL, "Row lookups answered from memory");
     s->stats.misses = hf_stats_counter(st, "store_cache_misses_total", NULL, "Row lookups that asked the database");
     s->stats.expired = hf_stats_counter(st, "keyspace_expired_total", NULL, "Keys deleted because they expired");
+    s->stats.evicted = hf_stats_counter(st, "keyspace_evicted_total", NULL, "Keys deleted because of maxmemory");
     w->stats.rows_written = hf_stats_counter(st, "store_rows_written_total", NULL, "Rows written to the database");
 }
 

@@ -70,6 +70,8 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
     } else {
         if (s->changes.is_on)
             changes_note(s, r, sign != 1);
+        if (s->usage)
+            usage_note_change(s, r, sign != 1);
         for (unsigned i = 0; i < 2; i++)
             s->digest[i] += sign * digest[i];
         s->meta.keys += sign;

@@ -197,6 +197,14 @@ uint64_t hf_store_scan(struct hf_store *s, uint64_t cursor, uint64_t count, hf_s
     return next;
 }
 
+void store_scan_between(struct hf_store *s, uint64_t from, uint64_t to, hf_store_visit_cb cb, void *data)
+{
+    struct range g = {0};
+
+    scan_until(s, &g, from, to, UINT64_MAX, cb, data);
+    range_free(&g);
+}
+
 uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count, hf_store_visit_cb cb, void *data)
 {
     struct range g = {.has_dead = true};

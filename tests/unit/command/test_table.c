@@ -264,6 +264,7 @@ START_TEST(test_op_numbers_never_change)
         "_subscribers",
         "_node-password",
         "_verifiers-add",
+        "_evict",
     };
 
     hf_commands_init();

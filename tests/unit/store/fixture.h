@@ -89,6 +89,7 @@ Suite *suite_broker(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);
 Suite *suite_warm(void);
+Suite *suite_eviction(void);
 Suite *suite_filter(void);
 Suite *suite_patch(void);
 Suite *suite_pace(void);

@@ -256,6 +256,16 @@ static void render_binary_payloads(void)
     hf_buf_put_slice(&payload, hf_slice_str("on #" HASH));
     expect(HF_OP_USERS, hf_buf_slice(&payload), "ACL LOAD ann");
     expect(HF_OP_VERIFIERS_ADD, hf_slice(payload.data + 1, payload.len - 1), "!_VERIFIERS-ADD ann (redacted)");
+
+    payload.len = 0;
+    hf_buf_put_u64(&payload, 1000);
+    hf_buf_put_u8(&payload, 1);
+    for (uint64_t version = 1; version <= 2; version++) {
+        hf_buf_put_u8(&payload, 0);
+        hf_buf_put_u64(&payload, version);
+        hf_buf_put_slice(&payload, hf_slice_str(version == 1 ? "a" : "b"));
+    }
+    expect(HF_OP_EVICT, hf_buf_slice(&payload), "_EVICT a; _EVICT b");
     hf_buf_free(&payload);
     hf_buf_free(&batch);
 }

@@ -1,0 +1,29 @@
+/* evictor.h: keeps the size of keys and values at maxmemory. Under an LRU or LFU policy, every node records the use of
+ * keys and reports its reads to the others. The leader chooses victims, proposes their deletion, and decides whether
+ * writes that add data start, wait or fail. Loop thread only.
+ *
+ *   evictor.c   the steps on the state thread, the proposals, and the reports
+ *   victims.c   the choice of keys
+ *   gate.c      the admission of writes */
+#ifndef HF_EVICTOR_EVICTOR_H
+#define HF_EVICTOR_EVICTOR_H
+
+#include "dispatch/dispatch.h"
+
+struct hf_evictor;
+
+/* Borrows all arguments. */
+struct hf_evictor *hf_evictor_open(struct hf_env *env, struct hf_state *state, struct hf_proposer *proposer,
+                                   struct hf_dispatcher *dispatcher, uint64_t seed);
+/* The remaining functions accept NULL. */
+
+/* led_term is 0 unless this node is the leader. */
+void hf_evictor_on_role(struct hf_evictor *e, uint64_t led_term);
+/* The size or the limit may have changed. */
+void hf_evictor_on_change(struct hf_evictor *e);
+/* Call it before the state is closed. */
+void hf_evictor_stop(struct hf_evictor *e);
+/* Call it after the state and the proposer are closed. */
+void hf_evictor_close(struct hf_evictor *e);
+
+#endif

@@ -1,0 +1,187 @@
+/* sample.c: see sample.h. Rows are stored in the order of their hashes, so a range of hashes is a random sample that is
+ * read sequentially, and the same range in every database gives each its share. Successive samples are adjacent, which
+ * examines all keys equally often. If few keys have an expiry, or only the soonest are wanted, the samples come from
+ * the expiry index and from the heap of changed rows instead. */
+#include "store/sample.h"
+
+#include "store/internal.h"
+
+#define SPARSE_RATIO  16u   /* the index is used if less than one in this many keys has an expiry */
+#define EFFORT        4u    /* a sample examines at most about this many candidates for each wanted key */
+#define OBSOLETE_ROWS 8192u /* of the index, which a sample skips in addition */
+
+enum { STORED, CHANGED };
+
+struct sample {
+    struct hf_store *s;
+    struct hf_sampler *at;
+    enum hf_sample_kind kind;
+    uint32_t n_wanted, n_found;
+    hf_sample_cb cb;
+    void *data;
+};
+
+static bool offer(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    struct sample *x = data;
+
+    if (hf_row_is_evictable(row) && store_is_live(x->s, row->expires_at_ms) &&
+        (x->kind == HF_SAMPLE_ANY || row->expires_at_ms != 0)) {
+        x->n_found++;
+        x->cb(x->data, key, row);
+    }
+    return true;
+}
+
+/* ---- by hash ------------------------------------------------------------------------------------- */
+
+/* Hashes are counted in units of 2^SHIFT, so that the size of the whole range fits into 64 bits. */
+#define SHIFT  (64u - STORE_GROUP_BITS)
+#define HASHES (UINT64_C(1) << STORE_GROUP_BITS)
+
+static void sample_range(struct sample *x, uint64_t from, uint64_t to)
+{
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+        unsigned shift;
+
+        if (hf_store_count_in(x->s, i, NULL) == 0)
+            continue;
+        hf_store_select(x->s, i);
+        shift = STORE_GROUP_BITS - store_group_bits(x->s, x->s->selected);
+        store_scan_between(x->s, from >> shift, to >> shift, offer, x);
+    }
+}
+
+static void sample_hashes(struct sample *x, uint64_t n_candidates)
+{
+    uint64_t width = n_candidates > x->n_wanted ? HASHES / n_candidates * x->n_wanted + 1 : HASHES;
+    uint64_t left = width < HASHES / EFFORT ? width * EFFORT : HASHES;
+
+    while (left != 0 && x->n_found < x->n_wanted) {
+        uint64_t from = x->at->hash, step = width / 4 + 1;
+
+        step = step < left ? step : left;
+        step = step < HASHES - from ? step : HASHES - from;
+        sample_range(x, from, from + step);
+        left -= step;
+        x->at->hash = (from + step) % HASHES;
+        x->at->n_ends[STORED] += x->at->hash == 0;
+        x->at->n_ends[CHANGED] += x->at->hash == 0;
+    }
+}
+
+/* ---- by expiry ----------------------------------------------------------------------------------- */
+
+static void offer_at(struct sample *x, unsigned place, struct hf_slice key)
+{
+    struct hf_row row;
+
+    for (unsigned i = 0; i < HF_DATABASES_MAX; i++) {
+        if (store_place_of(x->s, i) != place || hf_store_count_in(x->s, i, NULL) == 0)
+            continue;
+        hf_store_select(x->s, i);
+        if (hf_store_peek(x->s, key, &row))
+            offer(x, key, &row);
+    }
+}
+
+static void resume_at(struct hf_sampler *at, int64_t due_ms, struct hf_slice key)
+{
+    at->due_ms = due_ms;
+    at->due_key.len = 0;
+    hf_buf_put(&at->due_key, key.ptr, key.len);
+}
+
+/* Evicted rows stay in the index until the next commit. A sample of the soonest keys therefore resumes at the first
+ * evictable row of the previous one, and returns to the start only after a commit. */
+static void sample_stored(struct sample *x)
+{
+    struct hf_store *s = x->s;
+    struct hf_sampler *at = x->at;
+    sqlite3_stmt *st = store_stmt(s, STMT_DUE);
+    struct hf_buf from = {0};
+    uint64_t left = (uint64_t)x->n_wanted * EFFORT + OBSOLETE_ROWS;
+    bool has_more = false;
+
+    if (x->kind == HF_SAMPLE_SOONEST && at->durable_index != hf_store_durable_index(s))
+        resume_at(at, 0, hf_slice(NULL, 0));
+    at->durable_index = hf_store_durable_index(s);
+    hf_buf_put(&from, at->due_key.data, at->due_key.len);
+    if (st) {
+        sqlite3_bind_int64(st, 1, INT64_MAX);
+        sqlite3_bind_int64(st, 2, at->due_ms);
+        bind_slice(st, 3, hf_buf_slice(&from));
+    }
+    while (st && (has_more = store_step(s, STMT_DUE))) {
+        unsigned place = rowid_database(sqlite3_column_int64(st, 0));
+        struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
+        const struct cell *cell = cache_find(&s->cache, key_hash(s->key_seed, place, key), key);
+
+        if (x->kind != HF_SAMPLE_SOONEST || x->n_found == 0)
+            resume_at(at, sqlite3_column_int64(st, 1), key);
+        if (x->n_found == x->n_wanted || left-- == 0)
+            break;
+        if (!cell || row_is_clean(cell->row))
+            offer_at(x, place, key);
+    }
+    if (has_more) {
+        store_done(s, STMT_DUE);
+    } else if (x->kind != HF_SAMPLE_SOONEST || x->n_found == 0) {
+        resume_at(at, 0, hf_slice(NULL, 0));
+        at->n_ends[STORED]++;
+    }
+    hf_buf_free(&from);
+}
+
+/* The first rows of a heap are only roughly its least ones, but they include the least. */
+static void sample_changed(struct sample *x)
+{
+    const struct hf_heap *heap = &x->s->cache.due;
+    uint32_t n_before = x->n_found, i = x->at->n_changed;
+    uint64_t end = i + (uint64_t)x->n_wanted * EFFORT;
+
+    while (i < heap->n && i < end && x->n_found - n_before < x->n_wanted) {
+        const struct row *r = heap->at[++i];
+
+        offer_at(x, hash_database(r->hash), row_key(r));
+    }
+    x->at->n_ends[CHANGED] += i >= heap->n;
+    x->at->n_changed = i >= heap->n || (x->kind == HF_SAMPLE_SOONEST && x->n_found != n_before) ? 0 : i;
+}
+
+/* ---- interface ----------------------------------------------------------------------------------- */
+
+bool hf_store_sample(struct hf_store *s, struct hf_sampler *sampler, enum hf_sample_kind kind, uint32_t n,
+                     hf_sample_cb cb, void *data)
+{
+    struct sample x = {.s = s, .at = sampler, .kind = kind, .n_wanted = n, .cb = cb, .data = data};
+    uint64_t n_candidates = kind == HF_SAMPLE_ANY ? s->meta.keys : s->keys_expiring;
+    unsigned selected = hf_store_selected(s);
+    bool is_exhausted;
+
+    if (n_candidates == 0)
+        return false;
+    if (kind == HF_SAMPLE_SOONEST || n_candidates < s->meta.keys / SPARSE_RATIO) {
+        sample_stored(&x);
+        sample_changed(&x);
+    } else {
+        sample_hashes(&x, n_candidates);
+    }
+    hf_store_select(s, selected);
+    /* The first end may have been reached from the middle. */
+    is_exhausted = x.n_found == 0 && sampler->n_ends[STORED] >= 2 && sampler->n_ends[CHANGED] >= 2;
+    if (x.n_found != 0 || is_exhausted)
+        sampler->n_ends[STORED] = sampler->n_ends[CHANGED] = 0;
+    return !is_exhausted;
+}
+
+void hf_store_evict(struct hf_store *s, struct hf_slice key)
+{
+    hf_counter_add(s->stats.evicted, hf_store_del(s, key));
+}
+
+void hf_sampler_free(struct hf_sampler *sampler)
+{
+    hf_buf_free(&sampler->due_key);
+    *sampler = (struct hf_sampler){0};
+}
