@@ -22,7 +22,7 @@ SETTINGS = {
     "logfile": "no other file is opened", "requirepass": "locks the test out", "maxclients": "has a limit here",
     "timeout": "closes the test's connection", "proto-max-bulk-len": "has a limit here",
     "client-query-buffer-limit": "has a limit here", "enable-debug-command": "fixed at the start",
-    "hz": "Redis brings it into a range",
+    "hz": "Redis brings it into a range", "maxmemory-samples": "at most 64, as in later versions of Redis",
     "activedefrag": "depends on the memory allocator", "tls-replication": "fixed at the start",
 }
 
