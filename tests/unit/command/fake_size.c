@@ -1,7 +1,9 @@
-/* fake_size.c: store/size.h for the model in fake_store.c. Unlike the real store, it counts the gaps of long strings.
- */
+/* fake_size.c: store/size.h for the model in fake_store.c, and what commands use of sample.h and usage.h. Unlike the
+ * real store, it counts the gaps of long strings. */
 #include "store/items.h"
+#include "store/sample.h"
 #include "store/size.h"
+#include "store/usage.h"
 
 static bool is_full_now;
 
@@ -52,4 +54,22 @@ bool hf_store_is_full(const struct hf_store *s)
 {
     (void)s;
     return is_full_now;
+}
+
+void hf_store_evict(struct hf_store *s, struct hf_slice key)
+{
+    (void)hf_store_del(s, key);
+}
+
+void hf_store_note_read(struct hf_store *s, struct hf_slice key)
+{
+    (void)s;
+    (void)key;
+}
+
+struct hf_use hf_store_use_of(const struct hf_store *s, struct hf_slice key)
+{
+    (void)s;
+    (void)key;
+    return (struct hf_use){0};
 }
