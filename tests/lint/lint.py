@@ -125,7 +125,7 @@ PUBLIC = {
     "inspect": "blocks scrub show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
-               "redis resource rows status subscription",
+               "pause redis resource rows status subscription",
     "rdb": "file_write",
     "acl": "passwords rights",
     "types": "collection geohash trig",

@@ -9,9 +9,12 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define PORT_TRIES 16 /* port 0, several addresses: a port that is free at one may be taken at another */
@@ -284,6 +287,69 @@ static int find_addresses(const char *host, union any_address *list, size_t *n)
     return 0;
 }
 
+void hf_address_of_unix(char out[HF_UNIX_ADDRESS_BYTES], const char *path, unsigned mode)
+{
+    snprintf(out, HF_UNIX_ADDRESS_BYTES, "%.*s:%o", HF_UNIX_PATH_MAX, path, mode);
+}
+
+/* Deletes the socket file that a killed process has left. Returns 0 or an errno value. */
+static int remove_stale(const struct sockaddr_un *a)
+{
+    struct stat st;
+    int fd, error;
+
+    if (lstat(a->sun_path, &st) != 0)
+        return errno == ENOENT ? 0 : errno;
+    if (!S_ISSOCK(st.st_mode))
+        return EEXIST;
+    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return errno;
+    error = connect(fd, (const struct sockaddr *)a, sizeof *a) == 0 || errno == EAGAIN ? EADDRINUSE : errno;
+    close(fd);
+    if (error != ECONNREFUSED)
+        return error;
+    return unlink(a->sun_path) == 0 ? 0 : errno;
+}
+
+static int open_unix(const char *address, int backlog, struct hf_listen_sockets *out)
+{
+    struct sockaddr_un a = {.sun_family = AF_UNIX};
+    const char *colon = strrchr(address, ':');
+    mode_t mode;
+    int fd, error;
+
+    if (colon == NULL || colon - address > HF_UNIX_PATH_MAX)
+        return HF_E_INVALID;
+    memcpy(a.sun_path, address, (size_t)(colon - address));
+    mode = (mode_t)strtoul(colon + 1, NULL, 8);
+    error = remove_stale(&a);
+    if (error != 0)
+        return hf_err_from_errno(error);
+    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return hf_err_from_errno(errno);
+    /* Nobody can connect before listen, so the initial permissions of the file do not matter. */
+    if (bind(fd, (const struct sockaddr *)&a, sizeof a) != 0 || (mode != 0 && chmod(a.sun_path, mode) != 0) ||
+        listen(fd, backlog) != 0) {
+        error = errno;
+        hf_listen_close(fd);
+        return hf_err_from_errno(error);
+    }
+    out->fd[out->n++] = fd;
+    return 0;
+}
+
+void hf_listen_close(int fd)
+{
+    struct sockaddr_un a = {0};
+    socklen_t len = sizeof a;
+
+    if (getsockname(fd, (struct sockaddr *)&a, &len) == 0 && a.sun_family == AF_UNIX && a.sun_path[0] == '/')
+        unlink(a.sun_path);
+    close(fd);
+}
+
 int hf_listen_open(const char *address, int backlog, struct hf_listen_sockets *out)
 {
     union any_address list[HF_LISTEN_SOCKETS_MAX];
@@ -293,6 +359,8 @@ int hf_listen_open(const char *address, int backlog, struct hf_listen_sockets *o
     int rc;
 
     out->n = 0;
+    if (address[0] == '/')
+        return open_unix(address, backlog, out);
     if (!hf_address_split(address, host, &port))
         return HF_E_INVALID;
     rc = find_addresses(host, list, &n);

@@ -44,9 +44,20 @@ struct hf_listen_sockets {
     int fd[HF_LISTEN_SOCKETS_MAX]; /* non-blocking; all have the same port */
 };
 
+/* The longest path of a Unix socket. */
+#define HF_UNIX_PATH_MAX 107
+/* Writes the address of a Unix socket for hf_listen_open: the absolute path, a colon and the permissions in octal.
+ * Permissions of 0 leave them to the umask. */
+#define HF_UNIX_ADDRESS_BYTES (HF_UNIX_PATH_MAX + 16)
+void hf_address_of_unix(char out[HF_UNIX_ADDRESS_BYTES], const char *path, unsigned mode);
+/* Closes a listening socket, and deletes its file if it is a Unix socket. */
+void hf_listen_close(int fd);
+
 /* Blocks while it resolves a name, so use it only at startup. Addresses of the name that this machine does not have are
  * skipped, as long as one remains. Returns HF_E_INVALID for a malformed address, HF_E_ADDRINUSE, or HF_E_NOADDRESS if
- * the name is unknown or the address does not (yet) belong to this machine. */
+ * the name is unknown or the address does not (yet) belong to this machine.
+ *
+ * The file of a Unix socket on which nobody listens is replaced. Any other kind of file yields HF_E_EXISTS. */
 HF_MUST_CHECK int hf_listen_open(const char *address, int backlog, struct hf_listen_sockets *out);
 
 #endif

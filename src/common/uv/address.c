@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <sys/un.h>
 
 bool hf_uv_address_numeric(const char *host, uint16_t port, struct sockaddr_storage *out)
 {
@@ -39,6 +40,10 @@ void hf_uv_address_format(const struct sockaddr_storage *addr, char *out, size_t
             inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof(host));
             snprintf(out, cap, "[%s]:%u", host, ntohs(in6->sin6_port));
         }
+    } else if (addr->ss_family == AF_UNIX) {
+        const struct sockaddr_un *un = (const struct sockaddr_un *)(const void *)addr;
+
+        snprintf(out, cap, "%.*s:0", (int)(cap - sizeof ":0"), un->sun_path);
     } else {
         snprintf(out, cap, "?:0");
     }

@@ -195,7 +195,7 @@ static void close_sockets(struct hf_listener *l)
         l->e->env.timer_stop(&l->e->env, &l->pause);
         l->is_closing = true; /* seen by on_readable when on_accept closes its own listener */
         uv_close((uv_handle_t *)&l->poll, on_poll_closed);
-        close(l->fd); /* after uv_close, which took it out of epoll; the address is free again at once */
+        hf_listen_close(l->fd); /* after uv_close, which took it out of epoll; the address is free again at once */
         if (l->reserve_fd != RESERVE_CLOSED)
             close(l->reserve_fd);
     }
@@ -248,7 +248,7 @@ uint16_t hf_uv_listener_port(const struct hf_listener *l)
     socklen_t len = sizeof(addr);
 
     memset(&addr, 0, sizeof(addr));
-    if (getsockname(l->fd, &addr.any, &len) != 0)
+    if (getsockname(l->fd, &addr.any, &len) != 0 || addr.any.sa_family == AF_UNIX)
         return 0;
     return ntohs(addr.any.sa_family == AF_INET6 ? addr.v6.sin6_port : addr.v4.sin_port);
 }

@@ -1,4 +1,4 @@
-/* stream.c: TCP streams, both incoming (from listener.c) and outgoing.
+/* stream.c: TCP streams, both incoming (from listener.c) and outgoing, and incoming streams of Unix sockets.
  *
  *     RESOLVING -> CONNECTING <-> RETRYING        outgoing only; RETRYING closes the failed socket and tries the
  *          |           |              |           next address of the name, each with the full time limit
@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define KEEPALIVE_S       15
@@ -66,6 +67,7 @@ struct stream {
     struct hf_buf out, sending; /* sending.len > 0 = a uv_write is on its way */
     bool wants_input;
     bool is_reading;
+    bool is_unix;       /* of a Unix socket with a path */
     bool has_ended;     /* the other side sends nothing more, and on_end was told so */
     size_t unconfirmed; /* when it was closed */
 };
@@ -150,6 +152,8 @@ static size_t count_unconfirmed(struct stream *st)
     int n = 0;
     uv_os_fd_t fd;
 
+    if (st->is_unix) /* the kernel puts output directly into the other side's queue, and cannot take it back */
+        return stream_queued(&st->pub);
     if (uv_fileno((uv_handle_t *)&st->tcp, &fd) != 0 || ioctl(fd, SIOCOUTQ, &n) != 0)
         return 0;
     return stream_queued(&st->pub) + (size_t)n;
@@ -328,6 +332,7 @@ static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
 
         if (rc < 0 && rc != UV_EAGAIN) {
             begin_close(st, hf_uv_err_to_hf(rc)); /* told by on_close */
+            st->unconfirmed += n;
             return 0;
         }
         if (rc > 0) {
@@ -457,9 +462,13 @@ static int stream_connect(struct hf_env *env, const char *address, uint64_t time
 struct stream *hf_uv_stream_adopt(struct uv_env *e, int fd)
 {
     struct stream *st = stream_new(e, STREAM_OPEN);
+    struct sockaddr_un own = {0};
+    socklen_t len = sizeof own;
     int rc = uv_tcp_open(&st->tcp, fd);
 
     HF_ASSERT(rc == 0); /* fails only for what is no socket */
+    st->is_unix =
+        getsockname(fd, (struct sockaddr *)&own, &len) == 0 && own.sun_family == AF_UNIX && own.sun_path[0] == '/';
     st->deadline.data = st;
     st->deadline.cb = on_deadline;
     set_options(st, false);
@@ -561,7 +570,7 @@ static void stream_name(struct hf_stream *s, bool peer, char *out, size_t cap)
     struct sockaddr_storage addr = {0};
     int len = sizeof(addr);
 
-    if (peer)
+    if (peer && !st->is_unix) /* the other end of a Unix socket has no name */
         uv_tcp_getpeername(&st->tcp, (struct sockaddr *)&addr, &len);
     else
         uv_tcp_getsockname(&st->tcp, (struct sockaddr *)&addr, &len);

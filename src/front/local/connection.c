@@ -192,12 +192,42 @@ static void local_reset(struct hf_local_ctx *cx, const struct hf_args *args, str
     client->authenticated = !cx->ops->auth_required(cx->ops->data);
     client->no_evict = false;
     client->no_touch = false;
+    client->is_monitor = false;
     client->reply_mode = HF_CLIENT_REPLY_ON;
     client->read_level = HF_READ_LINEARIZABLE;
     client->bound_ms = 0;
     client->wants_tokens = false;
     hf_client_set_text(&client->name, hf_slice(NULL, 0));
     hf_reply_status(out, "RESET");
+}
+
+static void local_monitor(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)args;
+    cx->client->is_monitor = true;
+    hf_reply_ok(out);
+}
+
+/* Every acknowledged write is already synced to the disks of the leader and of a majority. */
+static void local_waitaof(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    int64_t n_local, n_replicas, timeout_ms;
+
+    if (!hf_arg_int64(args, 1, &n_local)) {
+        hf_reply_error(out, HF_ERR_NOT_INTEGER);
+    } else if (n_local < 0 || n_local > 1) {
+        hf_reply_error(out, "ERR value is out of range, value must between 0 and 1");
+    } else if (!hf_arg_int64(args, 2, &n_replicas) || n_replicas < 0) {
+        hf_reply_error(out, "ERR value is out of range, must be positive");
+    } else if (!hf_arg_int64(args, 3, &timeout_ms)) {
+        hf_reply_error(out, "ERR timeout is not an integer or out of range");
+    } else if (timeout_ms < 0) {
+        hf_reply_error(out, "ERR timeout is negative");
+    } else {
+        hf_reply_array(out, 2);
+        hf_reply_int(out, 1);
+        hf_reply_int(out, cx->ops->replicas_in_sync(cx->ops->data));
+    }
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
@@ -284,6 +314,30 @@ const struct hf_command hf_commands_connection[] = {
                 .since = "6.2.0",
                 .complexity = "O(1)",
                 .args = ""},
+    },
+    {
+        .name = "monitor",
+        .arity = 1,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION,
+        .local = local_monitor,
+        .audit = {.kind = HF_AUDIT_SETTINGS},
+        .doc = {.group = HF_GROUP_SERVER,
+                .summary = "Streams the commands of this node's clients.",
+                .since = "1.0.0",
+                .complexity = "O(1)",
+                .args = ""},
+    },
+    {
+        .name = "waitaof",
+        .arity = 4,
+        .flags = HF_CMD_LOCAL | HF_CMD_FRAMING,
+        .local = local_waitaof,
+        .doc = {.group = HF_GROUP_SERVER,
+                .summary = "Returns immediately 1 for the leader, and the number of followers that have every "
+                           "acknowledged write on disk.",
+                .since = "7.2.0",
+                .complexity = "O(1)",
+                .args = "numlocal:integer numreplicas:integer timeout:integer"},
     },
     {
         .name = "client",

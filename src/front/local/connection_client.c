@@ -2,6 +2,7 @@
 #include "command/args.h"
 #include "local/client.h"
 #include "local/rows.h"
+#include "types/types.h"
 
 #include "base/util.h"
 #include "command/local_ops.h"
@@ -20,9 +21,11 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
     uint64_t age_ms = now_ms > c->connected_ms ? now_ms - c->connected_ms : 0;
     uint64_t idle_ms = now_ms > c->last_command_ms ? now_ms - c->last_command_ms : 0;
     const uint32_t *n_subscriptions = c->n_subscriptions;
-    char flags[13];
+    char flags[15];
     size_t n = 0;
 
+    if (c->is_monitor)
+        flags[n++] = 'O';
     if (hf_client_listens(c))
         flags[n++] = 'P';
     if (c->is_blocked)
@@ -39,6 +42,8 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
         flags[n++] = 'c';
     if (c->killed)
         flags[n++] = 'A';
+    if (hf_client_is_unix(c))
+        flags[n++] = 'U';
     if (c->no_evict)
         flags[n++] = 'e';
     if (c->no_touch)
@@ -464,6 +469,36 @@ const struct hf_command hf_subcommands_client[] = {
                 .since = "5.0.0",
                 .complexity = "O(log N) with N the number of clients",
                 .args = "client-id:integer [TIMEOUT | ERROR]"},
+    },
+    {
+        .name = "client|pause",
+        .op = HF_OP_CLIENT_PAUSE,
+        .level = HF_LEVEL_MOVING,
+        .arity = -3,
+        .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS,
+        .plan = hf_plan_pause,
+        .apply = hf_apply_pause,
+        .audit = {.kind = HF_AUDIT_SETTINGS, .first = 2},
+        .doc = {.group = HF_GROUP_CONNECTION,
+                .summary = "Delays the writes, or the reads and writes, of the clients of all nodes.",
+                .since = "3.0.0",
+                .complexity = "O(1)",
+                .args = "timeout:integer [WRITE | ALL]"},
+    },
+    {
+        .name = "client|unpause",
+        .op = HF_OP_CLIENT_UNPAUSE,
+        .level = HF_LEVEL_MOVING,
+        .arity = 2,
+        .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_RIGHTS,
+        .plan = hf_plan_unpause,
+        .apply = hf_apply_unpause,
+        .audit = {.kind = HF_AUDIT_SETTINGS},
+        .doc = {.group = HF_GROUP_CONNECTION,
+                .summary = "Ends CLIENT PAUSE on all nodes.",
+                .since = "6.2.0",
+                .complexity = "O(N) with N the number of connections",
+                .args = ""},
     },
     {
         .name = "client|no-evict",

@@ -12,6 +12,7 @@
 #include "local/route.h"
 #include "local/rows.h"
 #include "store/size.h"
+#include "types/types.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -102,12 +103,18 @@ static void put_server(struct info *info)
 
 static void put_clients(struct info *info)
 {
+    int64_t now_ms = hf_store_log_time_ms(info->cx->store);
+    struct hf_pause pause = hf_pause_in_effect(info->cx->store, now_ms);
+    int64_t pause_ms = hf_read_left_ms(info->cx, pause.until_ms);
+
     put(info, "connected_clients", info->st->connected_clients);
     put(info, "cluster_connections", 0);
     put(info, "maxclients", info->st->maxclients);
     put(info, "blocked_clients", info->st->blocked_clients);
     put(info, "tracking_clients", gauge(info, HF_METRIC_TRACKING, HF_METRIC_TRACKING_HELP));
     put(info, "clients_in_timeout_table", 0);
+    put_text(info, "paused_actions", pause_ms == 0 ? "none" : pause.is_all ? "all" : "write");
+    put(info, "paused_timeout_milliseconds", (uint64_t)pause_ms);
 }
 
 /* Tools compare used_memory with maxmemory, so with a limit it is the size that is limited. */

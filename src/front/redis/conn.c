@@ -25,11 +25,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* Such a client receives output without sending commands. It has the output limits of subscribers and is never idle. */
+static bool is_streaming(const struct hf_net_conn *c)
+{
+    return c->notify.n_subscriptions != 0 || c->client.is_monitor;
+}
+
 uint64_t hf_net_conn_output_max(const struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
-    return c->notify.n_subscriptions != 0 ? config->pubsub_bytes_max : config->output_bytes_max;
+    return is_streaming(c) ? config->pubsub_bytes_max : config->output_bytes_max;
 }
 
 size_t hf_net_conn_unread(const struct hf_net_conn *c)
@@ -192,6 +198,8 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
         hf_net_multi_forget(c);
         hf_notify_reset(&c->notify);
     }
+    if (!c->is_closing && (c->client.is_monitor || net->monitors != NULL))
+        hf_net_monitor_update(c);
 }
 
 static void run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
@@ -273,10 +281,13 @@ static void run_import(struct hf_net_conn *c, const struct hf_command *command, 
         return;
     }
     row = hf_command_find(words.at[0]);
-    if (hf_net_multi_queue(c, row, &words, &reply))
+    if (hf_net_multi_queue(c, row, &words, &reply)) {
         answer(c, &reply);
-    else
+    } else {
+        if (c->net->monitors != NULL)
+            hf_net_monitor_report(c, c->client.database, command, args);
         submit(c, row, &words, c->client.read_level, c->client.bound_ms);
+    }
     hf_free(words.at);
 }
 
@@ -300,6 +311,11 @@ static void run_sync(struct hf_net_conn *c)
 
 static void run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
+    if (c->net->monitors != NULL) {
+        if (command->special == HF_SPECIAL_EXEC)
+            hf_net_multi_report(c);
+        hf_net_monitor_report(c, c->client.database, command, args);
+    }
     switch (command->special) {
     case HF_SPECIAL_MULTI:
     case HF_SPECIAL_EXEC:
@@ -781,8 +797,8 @@ static void on_end(struct hf_stream *s)
 static void look_at_unread(struct hf_net_conn *c, uint64_t now_ms)
 {
     const struct hf_net_config *config = &c->net->config;
-    uint64_t bytes = c->notify.n_subscriptions != 0 ? config->pubsub_lasting_bytes : config->output_lasting_bytes;
-    uint64_t ms = c->notify.n_subscriptions != 0 ? config->pubsub_lasting_ms : config->output_lasting_ms;
+    uint64_t bytes = is_streaming(c) ? config->pubsub_lasting_bytes : config->output_lasting_bytes;
+    uint64_t ms = is_streaming(c) ? config->pubsub_lasting_ms : config->output_lasting_ms;
 
     if (bytes == 0 || hf_net_conn_unread(c) <= bytes) {
         c->lasting_since_ms = 0;
@@ -820,7 +836,7 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
                now_ms - (c->parser.skips_line ? c->refused_ms : c->active_ms) >= HF_NET_SKIP_MS) {
         c->client.close_after_reply = true;
         hf_net_conn_mark(c);
-    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && c->notify.n_subscriptions == 0 &&
+    } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && !is_streaming(c) &&
                now_ms - c->active_ms >= net->config.idle_timeout_ms) {
         HF_LOG_DEBUG("net", "idle client closed", "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
         hf_net_conn_close(c, true);
@@ -836,6 +852,8 @@ static void leave(struct hf_net_conn *c)
     c->is_closing = true;
     if (c->sync != NULL)
         hf_net_sync_leave(c);
+    c->client.is_monitor = false;
+    hf_net_monitor_update(c);
     hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);

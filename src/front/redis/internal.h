@@ -10,6 +10,7 @@
  * leader.c      redirects clients of the cluster port, and publishes Sentinel events
  * leaderless.c  closes the connections that need a leader when this node has none
  * sync.c        sends an RDB file in reply to SYNC
+ * monitor.c     MONITOR
  * slowlog.c     the slow log
  * hot.c         the keys that clients use most
  * oversize.c    logs commands refused for their size
@@ -139,7 +140,7 @@ struct hf_net_conn {
     uint64_t progress;         /* commands run plus bytes sent; see HF_NET_LAST_ANSWERS_MS */
     uint64_t progress_ms;      /* when that last changed */
     struct hf_net_conn *dirty_prev, *dirty_next;
-    struct hf_net_conn *prev, *next;
+    struct hf_net_conn *prev, *next, *next_monitor;
 };
 
 struct hf_net_local_data {
@@ -166,6 +167,7 @@ struct hf_net {
     struct hf_task task;
     struct hf_timer tick, next_turn;
     struct hf_net_conn *first, *last; /* all that are not closing */
+    struct hf_net_conn *monitors;     /* those that have sent MONITOR */
     struct hf_net_conn *dirty_first, *dirty_last;
     uint32_t n_dirty, n_parts;
     size_t held_bytes;  /* of all clients */
@@ -270,6 +272,17 @@ void hf_net_leaderless_note(struct hf_net_conn *c, const struct hf_dispatch_req 
 void hf_net_leaderless_error(struct hf_net_conn *c, enum hf_outcome outcome);
 void hf_net_leaderless_tick(struct hf_net *net, uint64_t now_ms);
 
+/* monitor.c */
+/* Adds the connection to net->monitors or removes it, according to client.is_monitor. */
+void hf_net_monitor_update(struct hf_net_conn *c);
+bool hf_net_monitor_is_allowed(const struct hf_net_conn *c);
+/* Sends a command of this client to net->monitors. */
+void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struct hf_command *command,
+                           const struct hf_args *args);
+/* Returns the position from which the words of AUTH, HELLO or a command with nested ones may contain a password, or
+ * args->n. */
+uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args);
+
 /* oversize.c */
 /* Called for each error reply. Logs it if it is a refusal for size. */
 void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
@@ -363,6 +376,8 @@ enum hf_read_level hf_net_multi_level(const struct hf_net_conn *c, enum hf_read_
 bool hf_net_multi_answered(struct hf_net_conn *c, struct hf_net_request *request);
 /* Writes the commands of an EXEC request to the audit log, each with its part of the reply. */
 void hf_net_multi_audit(const struct hf_net_request *request, struct hf_slice answer);
+/* Passes the queued commands to hf_net_monitor_report, unless the transaction has been aborted. */
+void hf_net_multi_report(struct hf_net_conn *c);
 /* Discards the transaction and the watched keys. */
 void hf_net_multi_forget(struct hf_net_conn *c);
 void hf_net_txn_free(struct hf_net_txn *txn);

@@ -23,7 +23,7 @@ void hf_net_admit(struct hf_net *net)
 {
     for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
         if (hf_login_readmit(&c->login) && !c->client.authenticated &&
-            (hf_client_listens(&c->client) || c->client.tracking.flags != 0))
+            (hf_client_listens(&c->client) || c->client.tracking.flags != 0 || c->client.is_monitor))
             c->client.killed = true;
         hf_net_conn_mark(c);
     }
@@ -36,9 +36,10 @@ void hf_net_login_look(struct hf_net *net)
         const struct hf_rights_user *user = c->login.user;
 
         if (!hf_login_has_changed(&c->login) || user->may_all ||
-            (user->acl != NULL && hf_notify_may_listen(&c->notify, user->acl)))
+            (user->acl != NULL && hf_notify_may_listen(&c->notify, user->acl) &&
+             (!c->client.is_monitor || hf_net_monitor_is_allowed(c))))
             continue;
-        HF_LOG_INFO("net", "client closed: its user was deleted, or may not listen to its channels any more",
+        HF_LOG_INFO("net", "client closed: its user was deleted, or may no longer use its channels or MONITOR",
                     "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
         c->client.killed = true;
         hf_net_conn_mark(c);

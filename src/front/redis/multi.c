@@ -500,6 +500,17 @@ static struct hf_args words_of(const struct hf_net_txn *txn, const struct queued
     return args;
 }
 
+void hf_net_multi_report(struct hf_net_conn *c)
+{
+    for (uint32_t i = 0; is_open(c) && !c->txn->is_aborted && i < c->txn->n_queued; i++) {
+        const struct queued_command *q = &c->txn->queue[i];
+        struct hf_args args = words_of(c->txn, q);
+
+        hf_net_monitor_report(c, q->database, q->command, &args);
+        hf_free(args.at);
+    }
+}
+
 static void run_queued_local(struct hf_net_conn *c, const struct hf_net_txn *txn, const struct queued_command *q,
                              struct hf_reply *out)
 {

@@ -398,11 +398,11 @@ void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, int pr
 
 void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
 {
-    struct hf_net_request *request, *before = NULL;
+    struct hf_net_request *request, *before = c->in_flight == 0 ? c->tail : NULL;
 
     if (c->is_over_limit || c->is_closing)
         return;
-    for (request = c->head; request != NULL && request->is_done; request = request->next)
+    for (request = before != NULL ? NULL : c->head; request != NULL && request->is_done; request = request->next)
         before = request;
     request = new_request(c->net, 0);
     request->protocol = c->client.protocol;

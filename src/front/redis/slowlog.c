@@ -71,7 +71,10 @@ static bool has_word(struct hf_slice text, const char *word)
 /* CONFIG SET of any password: the value stays out of it. And what ACL commands say of users, as in Redis. */
 static bool is_secret(const struct hf_args *words, uint32_t i)
 {
-    if (i >= 2 && hf_slice_is(words->at[0], "acl"))
+    const struct hf_command *command = hf_command_find(words->at[0]);
+    struct hf_args before = {words->at, i + 1};
+
+    if ((i >= 2 && hf_slice_is(words->at[0], "acl")) || (command != NULL && i >= hf_net_first_secret(command, &before)))
         return true;
     return i >= 3 && i % 2 == 1 && words->at[0].len == 6 && has_word(words->at[0], "config") &&
            (has_word(words->at[i - 1], "pass") || has_word(words->at[i - 1], "auth"));

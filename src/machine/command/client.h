@@ -63,6 +63,7 @@ struct hf_client {
     bool is_cluster;               /* connected to the cluster port */
     bool is_rdb_only;              /* REPLCONF rdb-only */
     bool wants_only_functions;     /* REPLCONF rdb-filter-only */
+    bool is_monitor;               /* between MONITOR and RESET */
     bool is_in_multi;              /* between MULTI and EXEC or DISCARD */
     uint32_t n_queued, n_watched;  /* queued commands, and watched keys */
     uint64_t multi_bytes;          /* memory of both */
@@ -71,6 +72,12 @@ struct hf_client {
     bool is_blocked;             /* waits for a key; current only during hf_local_ops.clients */
     struct hf_tracking tracking; /* flags 0 = off */
 };
+
+/* Reports whether the client uses the Unix socket. Its addresses are then "/path:0". */
+static inline bool hf_client_is_unix(const struct hf_client *c)
+{
+    return c->addr[0] == '/';
+}
 
 /* Reports whether the client has any subscription or HF.WATCH. */
 static inline bool hf_client_listens(const struct hf_client *c)

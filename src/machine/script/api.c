@@ -245,13 +245,17 @@ static int redis_set_repl(lua_State *L)
 const struct hf_command *script_resolve(const struct hf_args *words, bool is_legacy, struct hf_reply *problem)
 {
     /* The nodes of level 4 do not know these, and a script can store the error. */
-    static const char *const added[] = {"hf.archive", "hf.follow",  "xidmprecord", "hf.check", "hf.compact", "hf.fetch",
-                                        "hf.group",   "hf.produce", "hf.tier",     "hf.topic", "replconf",   "sync"};
+    static const char *const added[] = {"hf.archive", "hf.follow", "xidmprecord", "hf.check", "hf.compact",
+                                        "hf.fetch",   "hf.group",  "hf.produce",  "hf.tier",  "hf.topic",
+                                        "replconf",   "sync",      "monitor",     "waitaof"};
 
     for (size_t i = 0; is_legacy && i < sizeof added / sizeof added[0]; i++)
         if (hf_slice_is(words->at[0], added[i]))
             return NULL;
     if (is_legacy && words->n > 1 && hf_slice_is(words->at[0], "memory") && hf_slice_is(words->at[1], "stats"))
+        return NULL;
+    if (is_legacy && words->n > 1 && hf_slice_is(words->at[0], "client") &&
+        (hf_slice_is(words->at[1], "pause") || hf_slice_is(words->at[1], "unpause")))
         return NULL;
     return hf_command_resolve(words, problem);
 }

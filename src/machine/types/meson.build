@@ -19,6 +19,7 @@ types_files = files(
   'lcs.c',
   'list.c',
   'merge.c',
+  'pause.c',
   'publish.c',
   'random.c',
   'sample.c',

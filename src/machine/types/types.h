@@ -4,6 +4,7 @@
 #define HF_TYPES_TYPES_H
 
 #include "command/command.h"
+#include "command/pause.h"
 #include "command/subscription.h"
 
 extern const struct hf_command hf_commands_key[];
@@ -35,6 +36,14 @@ extern const struct hf_command hf_commands_internal_evict[];
 extern const struct hf_command hf_commands_internal_database[];
 extern const struct hf_command hf_commands_internal_take[];
 extern const struct hf_command hf_commands_internal_publish[];
+
+/* The handlers of CLIENT PAUSE and CLIENT UNPAUSE. */
+int hf_plan_pause(struct hf_plan *plan, const struct hf_args *args);
+void hf_apply_pause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+int hf_plan_unpause(struct hf_plan *plan, const struct hf_args *args);
+void hf_apply_unpause(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+/* Returns the pause at this log time, with until_ms 0 if there is none. */
+struct hf_pause hf_pause_in_effect(struct hf_store *store, int64_t now_ms);
 
 /* Visits the names that have subscribers according to the state, in byte order. */
 void hf_subscribers_list(struct hf_store *store, enum hf_subscription kind,

@@ -118,7 +118,7 @@ void hf_bench_link_open(struct hf_bench_run *run, struct hf_bench_link *c)
         hf_bench_link_drop_by_errno(run, c);
         return;
     }
-    if (run->tool->is_secure) {
+    if (run->tool->is_secure && to->address.ss_family != AF_UNIX) {
         char why[256];
 
         c->ssl = hf_secure_new(run->tool, -1, to->host, why, sizeof why);

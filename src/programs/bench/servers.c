@@ -14,14 +14,20 @@ static void add_server(struct hf_bench_servers *servers, const redisContext *lin
     struct addrinfo *found;
     char port[16];
 
-    /* Not that of the socket: with TLS a thread stands between. */
-    snprintf(port, sizeof port, "%d", link->tcp.port);
-    if (getaddrinfo(link->tcp.host, port, &number, &found) != 0)
-        return;
-    memcpy(&s->address, found->ai_addr, found->ai_addrlen);
-    s->size = found->ai_addrlen;
-    freeaddrinfo(found);
-    hf_tool_split_server(server, s->host, sizeof s->host, &(int){0});
+    if (server[0] == '/') {
+        s->size = sizeof s->address;
+        if (getpeername(link->fd, (struct sockaddr *)&s->address, &s->size) != 0)
+            return;
+    } else {
+        /* Not that of the socket: with TLS a thread stands between. */
+        snprintf(port, sizeof port, "%d", link->tcp.port);
+        if (getaddrinfo(link->tcp.host, port, &number, &found) != 0)
+            return;
+        memcpy(&s->address, found->ai_addr, found->ai_addrlen);
+        s->size = found->ai_addrlen;
+        freeaddrinfo(found);
+        hf_tool_split_server(server, s->host, sizeof s->host, &(int){0});
+    }
     snprintf(s->name, sizeof s->name, "%s", server);
     servers->n++;
 }

@@ -134,8 +134,25 @@ bool hf_config_advertises_tls(const struct hf_config *c)
     return *tls && (!*plain || hf_address_port(c->advertise) == hf_address_port(tls));
 }
 
+static bool check_unixsocket(const struct hf_config *c, char *err, size_t err_size)
+{
+    const char *mode = c->unixsocketperm;
+
+    if (*c->unixsocket && (*c->unixsocket != '/' || strlen(c->unixsocket) > HF_UNIX_PATH_MAX))
+        snprintf(err, err_size, "unixsocket must be an absolute path of at most %d bytes", HF_UNIX_PATH_MAX);
+    else if (strpbrk(c->unixsocket, " \t\r\n"))
+        snprintf(err, err_size, "unixsocket must not contain white space, which separates the fields of CLIENT LIST");
+    else if (mode[strspn(mode, "01234567")] != 0 || strtoul(mode, NULL, 8) > 0777)
+        snprintf(err, err_size, "unixsocketperm must be an octal number from 0 to 777");
+    else
+        return true;
+    return false;
+}
+
 bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_size)
 {
+    if (!check_unixsocket(c, err, err_size))
+        return false;
     if (!hf_config_check_timeouts(c->heartbeat_ms, c->election_timeout_ms, err, err_size))
         return false;
     if (*c->join && *c->peers) {

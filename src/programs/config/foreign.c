@@ -13,7 +13,6 @@ static const struct {
 } directives[] = {
     {"bind", "use listen HOST:PORT"},
     {"port", "use listen HOST:PORT"},
-    {"unixsocket*", "use listen HOST:PORT; there are no Unix sockets"},
     {"protected-mode", "use listen and requirepass"},
     {"rename-command", "use aclfile, or a line `user`, to forbid commands"},
     {"acl-pubsub-default", "give users the rule allchannels"},

@@ -6,6 +6,7 @@
 #include "batch/batch.h"
 #include "command/carrier.h"
 #include "command/follow.h"
+#include "command/pause.h"
 #include "config/config.h"
 #include "group/ops.h"
 #include "rdb/rdb.h"
@@ -799,6 +800,8 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_ACL_DELUSER] = ROW("$ *n"),
     [HF_OP_USERS] = ROW("ACL LOAD %", 1, user_names, HF_RENDER_BY_NODE),
     [HF_OP_SUBSCRIBERS] = ROW("$ uuu +cwb", .flags = BOOKKEEPING),
+    [HF_OP_CLIENT_PAUSE] = ROW("$ i @0=WRITE|ALL", 1),
+    [HF_OP_CLIENT_UNPAUSE] = ROW("$"),
     [HF_OP_NODE_PASSWORD] = ROW("$ usu", .flags = BOOKKEEPING),
     [HF_OP_VERIFIERS_ADD] = ROW("$ ns", .flags = BOOKKEEPING),
     [HF_OP_EVICT] = ROW("%", 9, victims, HF_RENDER_BY_NODE),

@@ -1,11 +1,13 @@
 /* ports.c: opens the Redis and Kafka fronts with their ports, and the HTTP port with the page. */
 #include "server/server.h"
 
+#include "base/address.h"
 #include "http/https.h"
 #include "http/pages.h"
 #include "server/history.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 static void list_members(void *data, enum hf_kafka_listener listener, struct hf_kafka_members *out)
 {
@@ -80,6 +82,22 @@ static int listen_for_clients(struct hf_server *s, char *why, size_t why_size)
     return rc;
 }
 
+static int listen_on_unixsocket(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    char address[HF_UNIX_ADDRESS_BYTES];
+    int rc;
+
+    hf_address_of_unix(address, c->unixsocket, (unsigned)strtoul(c->unixsocketperm, NULL, 8));
+    rc = hf_net_listen(s->net, HF_NET_PORT_ORDINARY, address, false);
+    if (rc < 0)
+        snprintf(why, why_size, "cannot listen for clients on the Unix socket %s: %s", c->unixsocket,
+                 rc == HF_E_EXISTS  ? "the file exists and is not a socket"
+                 : rc == HF_E_NOENT ? "its directory does not exist"
+                                    : hf_strerror(rc));
+    return rc;
+}
+
 static int listen_for_kafka(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -126,6 +144,8 @@ int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
 
     open_fronts(s);
     rc = listen_for_clients(s, why, why_size);
+    if (rc == 0 && *s->config.unixsocket)
+        rc = listen_on_unixsocket(s, why, why_size);
     if (rc == 0)
         rc = listen_for_kafka(s, why, why_size);
     return rc == 0 && *s->config.http_listen ? open_http(s, why, why_size) : rc;

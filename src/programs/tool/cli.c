@@ -235,7 +235,7 @@ static const struct {
     const char *name, *why;
 } refused[] = {
     {"-3", "this tool speaks RESP2"},
-    {"-s", "there are no sockets of files: use --server HOST:PORT"},
+    {"-s", "use --server /PATH"},
     {"--stat", "see holdfast status"},
     {"--cluster", "see holdfast member"},
     {"--rdb", "see holdfast backup"},

@@ -1,4 +1,5 @@
 /* connect.c: opens connections according to the options, and runs commands on them. See tools.h. */
+#include "base/address.h"
 #include "base/mem.h"
 #include "tool/secure.h"
 #include "tool/tools.h"
@@ -85,6 +86,17 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
     return link;
 }
 
+static redisContext *connect_to_socket(const char *path, struct timeval limit, char *why, size_t why_size)
+{
+    redisContext *link = strlen(path) <= HF_UNIX_PATH_MAX ? redisConnectUnixWithTimeout(path, limit) : NULL;
+
+    if (link != NULL && link->err == 0)
+        return link;
+    snprintf(why, why_size, "%s", link != NULL ? link->errstr : "the path is too long for a Unix socket");
+    redisFree(link);
+    return NULL;
+}
+
 /* Printed once where one command connects several times. */
 static void warn_of_password(const char *server, const char *text)
 {
@@ -134,20 +146,24 @@ redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, ui
                               size_t why_size)
 {
     char host[HF_TOOL_SERVER_SIZE], reason[512];
+    struct timeval limit = timeval_of(timeout_ms < CONNECT_TIMEOUT_MS ? timeout_ms : CONNECT_TIMEOUT_MS);
+    bool is_unix = server[0] == '/';
     int port;
     redisContext *link;
 
-    if (!hf_tool_split_server(server, host, sizeof host, &port)) {
+    if (is_unix) {
+        link = connect_to_socket(server, limit, reason, sizeof reason);
+    } else if (hf_tool_split_server(server, host, sizeof host, &port)) {
+        link = connect_to_any(host, port, limit, reason, sizeof reason);
+    } else {
         snprintf(why, why_size, "%s is not HOST:PORT", server);
         return NULL;
     }
-    link = connect_to_any(host, port, timeval_of(timeout_ms < CONNECT_TIMEOUT_MS ? timeout_ms : CONNECT_TIMEOUT_MS),
-                          reason, sizeof reason);
     if (!link) {
         snprintf(why, why_size, "cannot connect to %s: %s", server, reason);
         return NULL;
     }
-    if (tool->is_secure) {
+    if (tool->is_secure && !is_unix) { /* with a Unix socket, TLS applies only to the other nodes */
         link = hf_secure_link(tool, link, host, timeval_of(timeout_ms), reason, sizeof reason);
         if (!link) {
             snprintf(why, why_size, "no TLS with %s: %s", server, reason);

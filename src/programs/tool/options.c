@@ -22,6 +22,7 @@ const char hf_tool_options_help[] =
     "      --server HOST:PORT      node to connect to (or HOLDFAST_SERVER). Repeat it or use commas to try several\n"
     "                              in turn. Default: " HF_TOOL_SERVER_DEFAULT " or another local node of its cluster;\n"
     "                              otherwise the node in " HF_SERVICE_SETTINGS ", with its password and certificates\n"
+    "      --server /PATH          the same for a node's Unix socket, which never uses TLS\n"
     "  -h HOST, -p PORT            the same for one node; either may be omitted\n"
     "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
     "      --user NAME, --askpass  user name for AUTH; prompt for the password\n"
@@ -48,7 +49,7 @@ static bool is_server(const char *server)
     char host[HF_TOOL_SERVER_SIZE];
     int port;
 
-    return hf_tool_split_server(server, host, sizeof host, &port);
+    return server[0] == '/' || hf_tool_split_server(server, host, sizeof host, &port);
 }
 
 /* Adds the servers of a list with commas or blanks between them. False: said on stderr what is wrong with `origin`. */

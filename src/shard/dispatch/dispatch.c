@@ -596,6 +596,7 @@ int hf_dispatcher_open(struct hf_env *env, const struct hf_dispatch_config *conf
     hf_dispatch_wrap_init(d);
     hf_dispatch_waits_init(d, config->seed);
     hf_dispatch_rights_init(d);
+    hf_dispatch_pause_init(d);
     d->run_task.data = d->poll_timer.data = d->former_timer.data = d->memory.timer.data = d;
     d->run_task.cb = on_run;
     d->poll_timer.cb = on_poll;
@@ -630,6 +631,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
     d->env->unpost(d->env, &d->run_task);
     d->env->timer_stop(d->env, &d->poll_timer);
     d->env->timer_stop(d->env, &d->former_timer);
+    d->env->timer_stop(d->env, &d->pause_timer);
     d->env->timer_stop(d->env, &d->await_timer);
     d->env->timer_stop(d->env, &d->memory.timer);
     for (struct hf_lane *lane = d->lanes; lane; lane = lane->all_next) {
@@ -659,6 +661,7 @@ void hf_dispatcher_on_role(struct hf_dispatcher *d)
 {
     /* In the run, because the proposer may hear of the role after us. */
     d->wakes_all = true;
+    hf_dispatch_recheck_paused(d);
     hf_dispatch_ask_run(d);
 }
 

@@ -69,6 +69,10 @@ void hf_dispatcher_on_delivered(struct hf_dispatcher *d, uint64_t index);
 void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing);
 /* The entries delivered so far will not appear in the feed. */
 void hf_dispatcher_on_gap(struct hf_dispatcher *d);
+/* For state.on_setting. */
+void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, struct hf_slice value);
+/* Reports whether CLIENT PAUSE is in effect, as far as this node knows. */
+bool hf_dispatcher_is_paused(struct hf_dispatcher *d);
 /* For state.on_feed. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 /* Runs a LOCAL command that HF.NODE has requested. The user's permissions have been checked. */
@@ -206,7 +210,7 @@ bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how);
 /* The client has received it; or it cannot any more, and the data is put back. */
 void hf_taken_arrived(struct hf_taken *t);
 void hf_taken_return(struct hf_taken *t);
-/* Reports whether a command of this lane waits for a key. */
+/* Reports whether a command of this lane waits for a key, or for the end of CLIENT PAUSE. */
 bool hf_lane_is_blocked(const struct hf_lane *lane);
 /* Back-pressure: returns true while no input should be read from the client. on_ready is called when that ends. */
 bool hf_lane_is_full(const struct hf_lane *lane);

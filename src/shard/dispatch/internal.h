@@ -8,6 +8,7 @@
  *   remote.c     lanes of other nodes' clients
  *   node.c       HF.NODE
  *   rights.c     permission checks where a command takes effect
+ *   pause.c      CLIENT PAUSE
  *   feed.c       the listeners of the feed
  *   wait*.c      blocking commands (wait.h)
  *   topic.c      hooks, and the limit on appends
@@ -21,6 +22,7 @@
 
 #include "base/table.h"
 #include "command/metrics.h"
+#include "command/pause.h"
 #include "command/status.h"
 #include "dispatch/dispatch.h"
 #include "trace/trace.h"
@@ -72,6 +74,7 @@ struct hf_lane {
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
+    bool is_paused;       /* its first waiting command is held by CLIENT PAUSE */
     uint64_t leader_term; /* see hf_lane_open_as_leader; 0 = an ordinary lane */
     void (*on_ready)(void *data);
     void *ready_data;
@@ -154,6 +157,10 @@ struct hf_dispatcher {
         struct hf_buf buf;    /* its length is the part that has been touched */
         struct hf_timer timer;
     } memory;
+
+    /* pause.c */
+    struct hf_pause pause;
+    struct hf_timer pause_timer;
 
     /* topic.c */
     struct hf_command_hook *hooks;
@@ -368,6 +375,17 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, enum hf_fate fate);
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);
+
+/* pause.c */
+void hf_dispatch_pause_init(struct hf_dispatcher *d);
+/* Reports whether CLIENT PAUSE prevents this command from starting. */
+bool hf_dispatch_is_paused(struct hf_dispatch_req *req);
+/* Keeps such a command waiting, or returns it to the node of its client. */
+enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req);
+/* Clears is_paused. */
+void hf_dispatch_resume_lane(struct hf_lane *lane);
+/* Lets all paused lanes try again. */
+void hf_dispatch_recheck_paused(struct hf_dispatcher *d);
 
 /* node.c */
 enum hf_wait hf_dispatch_start_ask(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,

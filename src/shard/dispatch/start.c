@@ -480,6 +480,10 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     }
     if (lane->leader_term != 0 && (!leads || term != lane->leader_term))
         return fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
+    if (lane->is_paused)
+        hf_dispatch_resume_lane(lane);
+    if (d->pause.until_ms != 0 && hf_dispatch_is_paused(req))
+        return hf_dispatch_hold(lane, req);
     if (!hf_dispatch_find_user(req))
         return WAIT_RIGHTS;
     /* Elsewhere the leader looks, or the read is looked at when it is answered. */

@@ -364,7 +364,7 @@ static void take(struct hf_waiter *w)
     int rc;
 
     /* What may have been taken for it already is its own. */
-    if (!w->is_uncertain && w->req->user && hf_dispatch_is_barred(d)) {
+    if (!w->is_uncertain && ((w->req->user && hf_dispatch_is_barred(d)) || hf_dispatcher_is_paused(d))) {
         w->state = WAITING;
         call_later(w);
         return;
@@ -549,7 +549,7 @@ void hf_dispatch_leave(struct hf_lane *lane)
 
 bool hf_lane_is_blocked(const struct hf_lane *lane)
 {
-    return lane->blocked != NULL || (lane->waiting.first && lane->waiting.first->waiter);
+    return lane->blocked != NULL || (lane->waiting.first && (lane->waiting.first->waiter || lane->is_paused));
 }
 
 bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how)

@@ -348,6 +348,8 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
     if (node->is_closing)
         return;
     hf_members_set_level(node->consensus, hf_state_level(node->state));
+    if (node->dispatcher)
+        hf_dispatcher_on_setting(node->dispatcher, name, value);
     if (node->operator)
         hf_operator_on_setting(node->operator, name, value);
     if (node->archiver)

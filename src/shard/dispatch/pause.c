@@ -1,0 +1,142 @@
+/* pause.c: holds the commands of clients during CLIENT PAUSE (command/pause.h).
+ *
+ * A paused command stays first in its lane on the node of its client. If a node forwards one before it has applied the
+ * pause, the leader refuses it, so paused commands never fill the link that CLIENT UNPAUSE needs.
+ *
+ * CLIENT PAUSE has HF_CMD_RIGHTS, so the leader starts no client's write between proposing and applying it, or after
+ * an election before it has applied the earlier entries (rights.c). No write can therefore follow it in the log. */
+#include "base/log.h"
+#include "command/ops.h"
+#include "dispatch/internal.h"
+
+#include <inttypes.h>
+
+/* Paused lanes are checked at least this often, which bounds the delay given to the timer. */
+#define CHECK_MS 60000
+
+/* Returns 0 if there is no pause. A follower that does not know the cluster's clock yet leaves it to the leader. */
+static int64_t remaining_ms(struct hf_dispatcher *d)
+{
+    uint64_t term;
+    int64_t now_ms;
+
+    if (d->pause.until_ms == 0)
+        return 0;
+    now_ms = hf_dispatch_leads(d) ? hf_propose_clock_ms(d->proposer) : hf_propose_cluster_clock(d->proposer, &term);
+    if (now_ms >= d->pause.until_ms)
+        d->pause.until_ms = 0;
+    return now_ms != 0 && d->pause.until_ms != 0 ? d->pause.until_ms - now_ms : 0;
+}
+
+bool hf_dispatcher_is_paused(struct hf_dispatcher *d)
+{
+    return remaining_ms(d) != 0;
+}
+
+/* Visits the commands of a transaction, and sets *data if one of them writes. */
+static bool find_write(void *data, const struct hf_args *words)
+{
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *row = hf_command_resolve_internal(words);
+    bool *writes = data;
+
+    if (row == NULL)
+        row = hf_command_resolve(words, &none);
+    if (row != NULL && row->op == HF_OP_IN)
+        row->visit(words, &(struct hf_inside){.data = data, .on_command = find_write});
+    else if (row == NULL || (row->flags & HF_CMD_WRITE))
+        *writes = true;
+    return !*writes;
+}
+
+/* Internal commands other than EXEC come from nodes or from Kafka clients, and are not paused. */
+static bool is_affected(const struct hf_dispatch_req *req, bool is_all)
+{
+    const struct hf_command *row = req->command;
+    bool writes = false;
+
+    if (row->op == HF_OP_EXEC) {
+        row->visit(&req->args, &(struct hf_inside){.data = &writes, .on_command = find_write});
+        return writes || is_all;
+    }
+    if (row->id == UINT16_MAX || (row->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE | HF_CMD_RIGHTS)))
+        return false;
+    return (row->flags & HF_CMD_WRITE) || (is_all && !(row->flags & HF_CMD_ADMIN));
+}
+
+bool hf_dispatch_is_paused(struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = req->lane->d;
+
+    return hf_dispatcher_is_paused(d) && is_affected(req, d->pause.is_all);
+}
+
+enum hf_wait hf_dispatch_hold(struct hf_lane *lane, struct hf_dispatch_req *req)
+{
+    struct hf_dispatcher *d = lane->d;
+    int64_t ms = remaining_ms(d);
+
+    if (lane->is_remote) {
+        hf_dispatch_leave_queue(lane, req);
+        hf_dispatch_return(req);
+        return WAIT_NOTHING;
+    }
+    if (hf_consensus_leader(d->consensus) == 0) /* this node might not learn of CLIENT UNPAUSE */
+        return WAIT_LEADER;
+    lane->is_paused = true;
+    if (!hf_timer_is_active(&d->pause_timer))
+        d->env->timer_start(d->env, &d->pause_timer, (uint64_t)(ms < CHECK_MS ? ms : CHECK_MS));
+    return WAIT_LANE;
+}
+
+void hf_dispatch_resume_lane(struct hf_lane *lane)
+{
+    uint64_t now_ns = lane->d->env->boot_ns(lane->d->env);
+
+    lane->is_paused = false;
+    /* The pause counts neither towards NOLEADER nor as latency. */
+    for (struct hf_dispatch_req *req = lane->waiting.first; req; req = req->next)
+        req->started_ns = req->queued_ns = now_ns;
+}
+
+void hf_dispatch_recheck_paused(struct hf_dispatcher *d)
+{
+    d->env->timer_stop(d->env, &d->pause_timer);
+    for (struct hf_lane *lane = d->lanes; lane; lane = lane->all_next)
+        if (lane->is_paused)
+            hf_dispatch_look_again(lane);
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    hf_dispatch_recheck_paused(timer->data);
+}
+
+void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, struct hf_slice value)
+{
+    bool was_paused;
+
+    if (!hf_slice_is(name, HF_SETTING_PAUSE))
+        return;
+    was_paused = hf_dispatcher_is_paused(d);
+    d->pause = hf_pause_parse(value);
+    if (hf_dispatcher_is_paused(d))
+        HF_LOG_INFO("dispatch", "clients are paused by CLIENT PAUSE", "mode=%s remaining_ms=%" PRId64,
+                    d->pause.is_all ? "all" : "write", remaining_ms(d));
+    else if (was_paused)
+        HF_LOG_INFO("dispatch", "clients are resumed by CLIENT UNPAUSE", "index=%" PRIu64,
+                    hf_state_applied_index(d->state));
+    hf_dispatch_recheck_paused(d);
+}
+
+void hf_dispatch_pause_init(struct hf_dispatcher *d)
+{
+    struct hf_reader in = hf_reader(hf_state_settings(d->state));
+
+    d->pause_timer = (struct hf_timer){.data = d, .cb = on_timer};
+    while (!in.failed && hf_reader_left(&in) != 0) {
+        struct hf_slice name = hf_read_slice(&in), value = hf_read_slice(&in);
+
+        hf_dispatcher_on_setting(d, name, value);
+    }
+}
