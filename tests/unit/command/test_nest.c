@@ -263,6 +263,27 @@ START_TEST(test_highest_level_inside_decides)
 }
 END_TEST
 
+/* A script plans on every node, so below level 5 it must fail as it does on an older member. */
+START_TEST(test_only_new_encodings_of_valkey_need_level_5)
+{
+    static const uint8_t string[] = {0, 1, 118, 80, 0, 94, 34, 7, 35, 135, 106, 237, 58};
+    static const uint8_t hash[] = {22,  1,   1,  102, 1, 118, 255, 255, 255, 255, 255, 255,
+                                   255, 255, 80, 0,   2, 57,  114, 161, 68,  17,  210, 177};
+    struct hf_slice words[] = {hf_slice_str("RESTORE"), hf_slice_str("k"), hf_slice_str("0"),
+                               _i == 0 ? hf_slice(string, sizeof string) : hf_slice(hash, sizeof hash)};
+    struct hf_args args = {words, 4};
+    struct harness h;
+
+    harness_open(&h);
+    ck_assert_int_eq(hf_command_plan(hf_command_find(words[0]), &h.plan, &args), 0);
+    ck_assert_uint_eq(h.plan.level, _i == 0 ? 4 : 5);
+    h.plan.level_max = 4;
+    ck_assert_int_ne(hf_command_plan(hf_command_find(words[0]), &h.plan, &args), 0);
+    ck_assert_ptr_nonnull(memmem(h.plan.refusal.buf.data, h.plan.refusal.buf.len, "version or checksum", 19));
+    harness_close(&h);
+}
+END_TEST
+
 /* ---- payloads that no leader writes -------------------------------------------------------------- */
 
 static void put_command(struct hf_buf *b, uint16_t op, const struct hf_buf *payload)
@@ -547,6 +568,7 @@ Suite *suite_nest(void)
     tcase_add_test(tc, test_reads_that_may_stand_inside_are_those_of_the_level);
     tcase_add_test(tc, test_depth_is_bounded_before_anything_is_proposed);
     tcase_add_test(tc, test_highest_level_inside_decides);
+    tcase_add_loop_test(tc, test_only_new_encodings_of_valkey_need_level_5, 0, 2);
     tcase_add_test(tc, test_commands_that_no_leader_nests_are_malformed);
     tcase_add_test(tc, test_depth_is_bounded_in_the_log_too);
     tcase_add_loop_test(tc, test_damaged_payloads_fail_and_do_no_harm, 0, 4);
