@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/carrier.h"
+#include "command/follow.h"
 #include "command/metrics.h"
 #include "command/operation.h"
 #include "command/ops.h"
@@ -288,19 +289,12 @@ const struct hf_command *hf_command_by_op(uint16_t op)
     return op < HF_OP_LIMIT ? table.by_op[op] : NULL;
 }
 
-void hf_planned_keys(uint16_t op, struct hf_slice payload,
-                     void (*cb)(void *data, unsigned database, struct hf_slice key), void *data)
+static void visit_planned(unsigned database, uint16_t op, struct hf_slice payload,
+                          void (*cb)(void *data, unsigned database, struct hf_slice key), void *data)
 {
     struct hf_reader in = hf_reader(payload);
-    const struct hf_command *row;
-    unsigned database = 0;
+    const struct hf_command *row = hf_command_by_op(op);
 
-    if (op == HF_OP_IN) {
-        database = hf_carrier_read(&in).database;
-        op = hf_read_u16(&in);
-        in = hf_reader(hf_read_slice(&in));
-    }
-    row = hf_command_by_op(op);
     if (row == NULL || row->planned_keys.form == HF_PLANNED_NONE || database >= HF_DATABASES_MAX)
         return;
     hf_read_bytes(&in, row->planned_keys.offset);
@@ -312,6 +306,32 @@ void hf_planned_keys(uint16_t op, struct hf_slice payload,
         cb(data, database, key);
         if (row->planned_keys.form == HF_PLANNED_PAIRS)
             (void)hf_read_slice(&in);
+    }
+}
+
+void hf_planned_keys(uint16_t op, struct hf_slice payload,
+                     void (*cb)(void *data, unsigned database, struct hf_slice key), void *data)
+{
+    struct hf_reader in = hf_reader(payload);
+    unsigned database;
+
+    if (op == HF_OP_IN) {
+        database = hf_carrier_read(&in).database;
+        op = hf_read_u16(&in);
+        visit_planned(database, op, hf_read_slice(&in), cb, data);
+    } else if (op == HF_OP_FOLLOW_APPLY) {
+        (void)hf_read_slice(&in);
+        (void)hf_read_bytes(&in, 2 * sizeof(uint64_t));
+        (void)hf_read_slice(&in);
+        (void)hf_read_bytes(&in, 4 * sizeof(uint64_t));
+        for (uint32_t n = hf_read_u32(&in); n != 0 && !in.failed; n--) {
+            database = hf_read_u8(&in);
+            (void)hf_read_u8(&in);
+            op = hf_read_u16(&in);
+            visit_planned(database, op, hf_read_slice(&in), cb, data);
+        }
+    } else {
+        visit_planned(0, op, payload, cb, data);
     }
 }
 

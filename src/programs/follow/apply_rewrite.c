@@ -184,7 +184,7 @@ static const struct rule {
 } rules[] = {
 #define RULE(name, n_head, per, adjust)                                                                                \
     {                                                                                                                  \
-        name, sizeof name - 1, n_head, per, adjust                                                                     \
+        (name), sizeof(name) - 1, (n_head), (per), (adjust)                                                            \
     }
     RULE("ping", 1, 0, drop),
     RULE("replconf", 1, 0, drop),

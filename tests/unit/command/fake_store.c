@@ -46,7 +46,6 @@ struct fake_script {
 };
 
 struct hf_store {
-    bool is_following;
     struct fake_row *rows; /* of the selected database */
     size_t n;
     struct shelf others[HF_DATABASE_BROKER + 1]; /* and of those that are not */
@@ -701,34 +700,6 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
             due = s->sessions[i]->session.expires_at_ms;
     }
     return due;
-}
-
-/* The model does not hold expiry: tests of the hold use the real store. */
-void hf_store_hold_expiry(struct hf_store *s, bool is_held)
-{
-    hf_store_setting_put(s, hf_slice_str(HF_SETTING_HOLD), hf_slice_str(is_held ? "yes" : ""));
-}
-
-bool hf_store_is_expiry_held(struct hf_store *s)
-{
-    struct hf_slice value;
-
-    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_HOLD), &value);
-}
-
-void hf_store_set_following(struct hf_store *s, bool is_following)
-{
-    s->is_following = is_following;
-}
-
-bool hf_store_is_following(const struct hf_store *s)
-{
-    return s->is_following;
-}
-
-bool hf_store_is_overdue(const struct hf_store *s, int64_t expires_at_ms)
-{
-    return expires_at_ms <= (s->is_following ? 0 : s->meta.log_time_ms);
 }
 
 int64_t hf_store_log_time_ms(const struct hf_store *s)
