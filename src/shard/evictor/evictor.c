@@ -12,7 +12,7 @@
 #include "evictor/victims.h"
 #include "store/usage.h"
 
-#define BUSY_TICK_MS    20u        /* between reports while keys are read */
+#define BUSY_TICK_MS    20u        /* between reports while keys are read, and after a failure */
 #define IDLE_TICK_MS    200u       /* otherwise, and after a failed proposal */
 #define INBOX_BYTES_MAX (1u << 20) /* of reports from other nodes; further ones are dropped */
 #define NODES_MAX       32u
@@ -52,7 +52,7 @@ struct hf_evictor {
     struct hf_plan plan;
     struct hf_propose_req proposal;
     uint64_t proposed_bytes;
-    bool is_proposing, is_paused; /* the latter until the next tick */
+    bool is_proposing, is_backing_off; /* the latter until the next tick */
     struct gate gate;
 
     /* The last search that has found nothing to evict. */
@@ -116,7 +116,7 @@ static void on_proposed(struct hf_propose_req *req, enum hf_fate fate, struct hf
     e->is_proposing = false;
     if (e->is_stopped)
         return;
-    e->is_paused = fate != HF_FATE_APPLIED;
+    e->is_backing_off = fate != HF_FATE_APPLIED;
     if (fate == HF_FATE_APPLIED && e->proposed_bytes != 0 && e->gate.ceiling != 0)
         gate_on_evicted(&e->gate, hf_state_size(e->state).bytes, e->proposed_bytes);
     hf_dispatcher_wake_growing(e->dispatcher);
@@ -140,7 +140,7 @@ static void propose(struct hf_evictor *e, const struct victims *v)
         rc = hf_propose_tick(e->proposer, &e->proposal);
     }
     e->is_proposing = rc == 0;
-    e->is_paused = rc != 0;
+    e->is_backing_off = rc != 0;
 }
 
 static void take_victims(struct hf_evictor *e)
@@ -223,7 +223,7 @@ static void on_stepped(struct hf_state_read *read)
         return;
     schedule(e);
     if (read->is_failed) {
-        e->needs_step = e->is_paused = true;
+        e->needs_step = e->is_backing_off = true;
         return;
     }
     if (!policy_needs_usage(s->policy)) {
@@ -270,18 +270,19 @@ static void on_task(struct hf_task *task)
     e->futile.is_new = false;
     follow_limit(e);
     /* After a futile search, only a waiting write or a tick starts the next one. */
-    wants_victims = must_evict(e) && !e->is_proposing && !is_futile(e) && (e->futile.index == 0 || e->futile.is_wanted);
-    if (!e->is_stepping && !e->is_paused && (wants_victims || e->needs_step))
+    wants_victims = must_evict(e) && !e->is_proposing && !is_futile(e) &&
+                    (e->futile.index == 0 || e->futile.is_wanted) && !hf_dispatcher_is_paused(e->dispatcher);
+    if (!e->is_stepping && !e->is_backing_off && (wants_victims || e->needs_step))
         start_step(e, wants_victims);
-    if (!hf_timer_is_active(&e->timer) && (e->step.usage != NULL || e->is_paused || must_evict(e)))
-        e->env->timer_start(e->env, &e->timer, e->is_stepping || e->is_paused ? BUSY_TICK_MS : IDLE_TICK_MS);
+    if (!hf_timer_is_active(&e->timer) && (e->step.usage != NULL || e->is_backing_off || must_evict(e)))
+        e->env->timer_start(e->env, &e->timer, e->is_stepping || e->is_backing_off ? BUSY_TICK_MS : IDLE_TICK_MS);
 }
 
 static void on_tick(struct hf_timer *timer)
 {
     struct hf_evictor *e = timer->data;
 
-    e->is_paused = false;
+    e->is_backing_off = false;
     e->futile.is_wanted = true;
     if (e->step.usage != NULL && (e->inbox.len != 0 || hf_usage_has_report(e->step.usage)))
         e->needs_step = true;
@@ -329,7 +330,7 @@ void hf_evictor_on_change(struct hf_evictor *e)
         return;
     follow_limit(e);
     /* At once, so that the reads that follow the reply to CONFIG SET are recorded. */
-    if (e->needs_step && !e->is_stepping && !e->is_paused)
+    if (e->needs_step && !e->is_stepping && !e->is_backing_off)
         start_step(e, false);
     if (must_evict(e))
         schedule(e);
