@@ -197,9 +197,25 @@ static void check_types(struct check *c, uint32_t database, struct hf_tool_progr
     hf_buf_free(&names);
 }
 
+static bool may_scan(struct check *c)
+{
+    static const char *const commands[] = {"SCAN 0 COUNT 1", "TYPE key", "PTTL key"};
+    bool may = true;
+
+    for (size_t i = 0; may && i < sizeof commands / sizeof commands[0]; i++) {
+        redisReply *reply = side_call(&c->side, commands[i]);
+
+        may = reply && !side_is_error(reply, "NOPERM") && !side_is_error(reply, "ERR unknown");
+        if (reply && !may)
+            report(c, WARNING, "unchecked", "types", "the source refused %s: %s", commands[i], reply->str);
+        freeReplyObject(reply);
+    }
+    return may;
+}
+
 static void check_data(struct check *c)
 {
-    bool scans = check_modules(c);
+    bool scans = check_modules(c) && may_scan(c);
     struct hf_tool_progress progress;
     struct hf_buf databases = {0};
     uint64_t n_keys = 0;
