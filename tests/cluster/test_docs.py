@@ -26,6 +26,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 # These only look: they are asked again until they show what the page shows.
 LOOKS = re.compile(r"holdfast (status|member list|inspect)|tail |HF\.READ ")
 POSITION = re.compile(r"\d+\.\d+ ")  # at the start of a line of holdfast log
+MEASURE = re.compile(r"(?<=without writes: )\d+|(?<=the state at index )\d+, [\d.]+ k?B")
 # A shell of its own network; it ends with all that it started.
 SHELL = ["unshare", *(["--map-root-user"] if os.geteuid() != 0 else []), "--net", "--pid", "--fork", "--kill-child",
          "--mount-proc", "bash", "--norc"]
@@ -87,9 +88,10 @@ def shape(text):
 
 
 def is_same(answer, expected, is_exact):
-    """is_exact: only long numbers differ, and the positions and times of `holdfast log`."""
+    """is_exact: only long numbers differ, the positions and times of `holdfast log`, and the measures of a move."""
     if is_exact:
         answer, expected = (re.sub(r"^[\d.]+ \d{4}-\S+Z ", "PLACE ", text, flags=re.M) for text in (answer, expected))
+        answer, expected = (MEASURE.sub("#", text) for text in (answer, expected))
         return re.fullmatch(re.sub(r"\d{4,}", r"\\d+", re.escape(expected)), answer) is not None
     return shape(answer) == shape(expected)
 
