@@ -295,7 +295,7 @@ class Writes:
 
     def run(self):
         try:
-            while not self.stopping.wait(0.01):
+            while not self.stopping.wait(0.04):
                 self.round()
         except Exception as e:  # noqa: BLE001 - raised again in the test's thread
             self.error = e

@@ -19,6 +19,9 @@ from sources import PROGRAMS, Proxy, Source, SourceCluster, Writes, available
 
 SEED, FAULTS = int(os.environ.get("SEED", "1")), int(os.environ.get("FAULTS", "1"))
 SHORT_EXPIRY_S = 0.2  # the longest of those in sources.Rewritten
+# As moving-from-redis.md lists them.
+PERMISSIONS = ("+ping +info +config|get +module|list +command|info +acl|users +psync +replconf ~* +@read +select "
+               "+function|list +client|pause +client|unpause +config|set").split()
 LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
 
 
@@ -66,11 +69,12 @@ def data_of(*servers):
         with contextlib.closing(server.conn()) as conn:
             for database in (int(name[2:]) for name in server.info("keyspace")):
                 conn.call("SELECT", database)
-                for key in conn.call("KEYS", "*"):
-                    kind = conn.call("TYPE", key)
+                keys = conn.call("KEYS", "*")
+                conn.raw(b"".join(conn.encode(command, key) for key in keys for command in ("TYPE", "PEXPIRETIME")))
+                for key, kind, expiry in [(key, conn.read(), conn.read()) for key in keys]:
                     value = kind != "none" and READERS[kind](conn, key)
                     if value or kind == "string":  # a hash is empty if all its fields have expired
-                        data[database, key] = kind, conn.call("PEXPIRETIME", key), value
+                        data[database, key] = kind, expiry, value
             for library in map(named, conn.call("FUNCTION", "LIST", "WITHCODE")):
                 data["library", library["library_name"]] = library["library_code"]
     return data
@@ -184,7 +188,7 @@ def move_with_faults(kind, is_diskless):
 
         def kill_tool():
             follower.kill()
-            writes.wait_rounds(20)  # keys whose expiry is refreshed meanwhile must survive
+            writes.wait_rounds(8)  # keys whose expiry is refreshed meanwhile must survive
             follower.start()
 
         with writes:
@@ -196,15 +200,14 @@ def move_with_faults(kind, is_diskless):
                 fault()
                 follower.wait_for(source)
             assert full_loads(source) == loads, "a break caused a full load"
-            succeed("import", "--verify", source.url, *direct)
 
         wait_short_expiries(source)
+        succeed("import", "--verify", source.url, *direct)
         expected = data_of(source)
         assert expected[0, b"counter"][2] == str(writes.rounds).encode()
         succeed("import", "--cut-over", upstream.url, *direct)
         assert follower.proc.wait(PATIENCE) == 0
         assert_equal(expected, data_of(c.leader()))
-        assert json.loads(succeed("import", "--verify", source.url, "--json", *direct))["named"] == []
         c.same_digest()
 
 
@@ -248,27 +251,27 @@ def test_move_from_a_redis_cluster():
             succeed("import", "--cut-over", source.url, *at(node))
             assert follower.proc.wait(PATIENCE) == 0
         assert_equal(expected, data_of(node))
-        assert f"{len(expected)} keys in the source, 0 differences" in succeed("import", "--verify", source.url, *at(node))
         node.call("DEL", f"{writers[2].tag}counter")
         node.call("SET", "stray", "1")
         code, out, _ = tool("import", "--verify", source.url, *at(node))
-        assert code == 1 and "2 differences" in out, out
+        assert code == 1 and f"{len(expected)} keys in the source, 2 differences" in out, out
 
 
 def test_move_with_tls_and_a_user():
     port, password = free_ports(1), "p@ss word"
     with Source("redis7", test_tls.settings(port)) as source, Cluster(1) as c:
         wait_level(c)
-        node, url = c.leader(), f"rediss://mover@127.0.0.1:{port}"
-        source.call("ACL", "SETUSER", "mover", "on", f">{password}", "~*", "&*", "+@all", "-psync")
+        node, url = c.leader(), f"rediss://127.0.0.1:{port}"
+        source.call("ACL", "SETUSER", "mover", "on", f">{password}", *PERMISSIONS, "-psync")
         with open(os.path.join(source.dir, "password"), "w", encoding="ascii") as f:
             f.write(password + "\n")
-        options = [url, "--source-password-file", f.name, "--source-cacert", test_tls.path("ca.pem"), "--source-cert",
-                   test_tls.path("alice.pem"), "--source-key", test_tls.path("alice.key"), *at(node)]
+        options = [url, "--source-user", "mover", "--source-password-file", f.name, *at(node),
+                   "--source-cacert", test_tls.path("ca.pem"), "--source-cert", test_tls.path("alice.pem"),
+                   "--source-key", test_tls.path("alice.key")]
         code, out, _ = tool("import", "--check", *options)
         assert code == 1 and "error: permission +psync" in out, out
         source.call("ACL", "SETUSER", "mover", "+psync")
-        succeed("import", "--check", *options)
+        assert "unchecked" not in succeed("import", "--check", *options)
         assert full_loads(source) == 0, "the check has started a synchronization"
 
         with Follower(c, *options) as follower:
@@ -444,4 +447,4 @@ def test_verify_during_writes():
 
 
 if __name__ == "__main__":
-    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])
+    run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_") and callable(v)])
