@@ -413,7 +413,10 @@ def test_verify_finds_each_difference():
                 theirs, ours = fill(source, kind != "redis7"), fill(node, kind != "redis7")
                 theirs.call("PFCOUNT", "hll:1")
                 theirs.call("PFDEBUG", "TODENSE", "hll:2")
-                result, _ = verify(source, node)
+                with Proxy(node.port) as proxy:
+                    proxy.cut_after(150000)  # within the values
+                    result, _ = verify(source, proxy)
+                    assert proxy.n_accepted == 2
                 assert result == {"keys": 35, "function_libraries": 1, "differences": 0, "changing": 0, "named": []}
 
                 for words, _, _ in CHANGES:
