@@ -35,7 +35,7 @@ static const struct {
     {"client|import-source", "use `holdfast import --follow`"},
     {"commandlog commandlog|*", "use `SLOWLOG`"},
     {"latency|doctor latency|graph latency|histogram", "use `SLOWLOG`, `INFO commandstats` or the metrics"},
-    {"memory|doctor memory|malloc-stats memory|stats", "use `INFO memory` or the metrics"},
+    {"memory|doctor memory|malloc-stats", "use `INFO memory` or the metrics"},
     {"memory|purge", "use the setting `state-memory` to limit the memory of a node"},
     {"debug|*", "use `INFO`, `OBJECT`, `MEMORY USAGE` or `holdfast sql` to inspect the state"},
     {"module|load module|loadex module|unload", "there are no modules; use `FUNCTION LOAD` to run code in the server"},
@@ -76,7 +76,6 @@ void hf_redis_add_alternative(const struct hf_args *args, struct hf_reply *error
     const struct hf_command *row = hf_command_find(args->at[0]);
     struct hf_reader in = hf_reader(hf_buf_slice(&error->buf));
     struct hf_buf text = {0};
-    struct hf_slice old;
     const char *alternative = NULL;
 
     if (row == NULL) {
@@ -88,6 +87,8 @@ void hf_redis_add_alternative(const struct hf_args *args, struct hf_reply *error
         text.len = 0;
     }
     if (alternative != NULL) {
+        struct hf_slice old;
+
         (void)hf_read_u8(&in);
         old = hf_read_slice(&in);
         hf_buf_put(&text, old.ptr, old.len);
