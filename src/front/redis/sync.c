@@ -160,7 +160,7 @@ void hf_net_sync_start(struct hf_net_conn *c, struct hf_reply *error)
         hf_reply_error(error, HF_ERR_NO_REPLICAS);
         return;
     }
-    if (hf_client_listens(&c->client) || c->client.tracking.flags != 0) {
+    if (hf_client_listens(&c->client) || c->client.is_monitor || c->client.tracking.flags != 0) {
         hf_reply_error(error, "ERR SYNC needs a connection that receives no messages");
         return;
     }
