@@ -13,7 +13,7 @@
 #include "store/usage.h"
 
 #define BUSY_TICK_MS    20u        /* between reports while keys are read, and after a failure */
-#define IDLE_TICK_MS    200u       /* otherwise, and after a failed proposal */
+#define IDLE_TICK_MS    200u       /* otherwise */
 #define INBOX_BYTES_MAX (1u << 20) /* of reports from other nodes; further ones are dropped */
 #define NODES_MAX       32u
 #define SEARCH_PARTS    5u /* futile searches for victims take at most one of this many parts of the time */
