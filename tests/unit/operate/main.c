@@ -155,6 +155,18 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
     copies[n_copies++] = req;
 }
 
+uint64_t hf_snapshots_free_min(const struct hf_snapshots *s)
+{
+    (void)s;
+    return 0;
+}
+
+const char *hf_snapshot_reader_path(const struct hf_snapshot_reader *r)
+{
+    (void)r;
+    return "copy.db";
+}
+
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r)
 {
     ck_assert(!r->is_closed);

@@ -1,6 +1,7 @@
 /* doubles.c: see doubles.h. */
 #include "doubles.h"
 
+#include "apply/limit.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "value/reply.h"
@@ -362,6 +363,14 @@ uint64_t hf_state_queued_index(const struct hf_state *st)
 uint32_t hf_state_level(const struct hf_state *st)
 {
     return st->level;
+}
+
+const struct hf_limit *hf_state_limit(const struct hf_state *st)
+{
+    static const struct hf_limit none;
+
+    (void)st;
+    return &none;
 }
 
 struct hf_slice hf_state_settings(const struct hf_state *st)
