@@ -321,7 +321,9 @@ static void xadd(struct hf_renderer *r)
     struct hf_reader fields;
     size_t start;
 
-    render_layout(r, r->head[0] & HF_XADD_IDMP ? "IDMP bb" : "_bb");
+    if ((r->head[0] & HF_XADD_IDMP) && !(r->head[0] & HF_XADD_AUTO_ID))
+        literal(r, HF_FOLLOW_XADD_OPTION);
+    render_layout(r, r->head[0] & HF_XADD_IDMP ? "@0&||NOMKSTREAM IDMP bb" : "@0&||NOMKSTREAM _bb");
     trim(r);
     start = r->text.len;
     if (r->head[0] & HF_XADD_AUTO_ID)
@@ -758,7 +760,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_IN] = ROW("%", 0, carried),
     [HF_OP_MOVE] = ROW("$ k @0c", 1),
     [HF_OP_SWAPDB] = ROW("$ cc", .flags = HF_RENDER_ALL_KEYS),
-    [HF_OP_XADD] = ROW("$ k @0&||NOMKSTREAM %", 1, xadd),
+    [HF_OP_XADD] = ROW("$ k %", 1, xadd),
     [HF_OP_XTRIM] = ROW("$ k %", 0, trim),
     [HF_OP_XDEL] = ROW("$ k _b *x", 1),
     [HF_OP_XDELEX] = ROW("$ k _b " REFS " IDS #x", 1),

@@ -179,7 +179,7 @@ static const char *const examples[][2] = {
 
     /* Following a Redis server. */
     {"hf.follow claim s 7 0", "HF.FOLLOW CLAIM s 7 0"},
-    {"hf.follow apply s 7 1 id 90 0 0 99 2 incr a", "[HF.FOLLOW APPLY s 90] INCRBY a 1"},
+    {"hf.follow apply s 7 1 id 90 0 0 99 2 incr a", "[HF.FOLLOW APPLY s 90] INCR a"},
     {"hf.follow end s 7", "HF.FOLLOW END s 7"},
     {"xidmprecord k p i 1-1", "XIDMPRECORD k p i 1-1"},
 
