@@ -6,6 +6,7 @@ The crash points need a build with -Dcrash_points=true."""
 import glob
 import json
 import os
+import pathlib
 import shutil
 import signal
 import sqlite3
@@ -434,6 +435,11 @@ def test_death_while_the_state_is_written():
         finish(c, load)
 
 
+def is_in_journal(node, text):
+    """INFO reports an entry before it is written."""
+    return any(text in path.read_bytes() for path in pathlib.Path(node.dir, "journal").glob("*.seg"))
+
+
 def test_death_while_a_suffix_is_cut():
     """A leader that was cut off has entries that others replaced; it dies while it cuts them off."""
     need_crash_points()
@@ -444,13 +450,12 @@ def test_death_while_a_suffix_is_cut():
         conn = old.conn()
         with load.held():
             c.same_digest()
-            last = int(old.info()["raft_last_index"])
             for n in others:
                 n.kill()
             # Into its journal, and to nobody else.
             for i in range(20):
                 conn.send("SET", f"never:{i}", "x" * 1000)
-            wait_for("an entry of its own", lambda: int(old.info()["raft_last_index"]) > last)
+            wait_for("an entry of its own", lambda: is_in_journal(old, b"never:0"), 30, 0.1)
             old.kill()
         for n in others:
             n.start()
