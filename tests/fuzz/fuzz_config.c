@@ -196,7 +196,7 @@ static void try_settings(struct hf_fs *fs, char kind, const uint8_t *data, size_
             change(&c, fs, line);
         hf_free(text);
         for (size_t i = 0; i < hf_n_settings; i++)
-            if (hf_settings_table[i].scope == CLUSTER)
+            if (hf_settings_table[i].scope == CLUSTER || hf_settings_table[i].scope == REPLICATED)
                 HF_ASSERT(hf_config_set_cluster(&c, hf_slice_str(hf_settings_table[i].name), hf_slice(NULL, 0), why,
                                                 sizeof(why)));
     } else if (kind == 'w') {

@@ -992,7 +992,7 @@ START_TEST(test_damaged_pages_are_found_by_the_check_and_poison_when_met)
     ck_assert_int_eq(stat(path, &st), 0);
     memset(junk, 0xa5, sizeof junk);
     f = fopen(path, "r+");
-    for (long page = 16; page < st.st_size / 4096; page++) {
+    for (long page = 20; page < st.st_size / 4096; page++) { /* after the small tables, which a start reads */
         fseek(f, page * 4096, SEEK_SET);
         fwrite(junk, 1, sizeof junk, f);
     }
