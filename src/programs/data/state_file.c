@@ -42,7 +42,7 @@ static bool read_beginning(const char *path, uint8_t out[4])
 
 static struct hf_show *open_database(const struct hf_state_input *in, const char *path)
 {
-    struct hf_show *show;
+    struct hf_show *show = NULL;
     char why[1024] = "";
 
     if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
