@@ -263,7 +263,7 @@ void hf_senders_add(struct hf_senders *s, uint32_t position, struct hf_slice use
 {
     s->is_complete = (position == 0 || s->is_complete) && user.ptr != NULL;
     if (user.len == s->name_len &&
-        (user.len == 0 || memcmp(s->runs.data + s->runs.len - user.len, user.ptr, user.len) == 0))
+        (user.len == 0 || hf_slice_eq(hf_slice(s->runs.data + s->runs.len - user.len, user.len), user)))
         return;
     HF_ASSERT(position < HF_ENTRY_COMMANDS_MAX && user.len <= UINT8_MAX);
     hf_buf_put_u16(&s->runs, (uint16_t)position);
