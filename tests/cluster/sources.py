@@ -273,7 +273,7 @@ class Writes:
         return self.random.choice(([["MOVE", key, one]], [["COPY", key, key, "DB", one, "REPLACE"]],
                                    [["SWAPDB", one, other]], [["SELECT", 2], ["FLUSHDB"]], []))
 
-    def library(self):
+    def function_command(self):
         name = self.random.choice(("one", "two"))
         code = f"#!lua name={name}\nredis.register_function('{name}', function() return {self.rounds} end)"
         return self.random.choice((["FUNCTION", "LOAD", "REPLACE", code], ["FUNCTION", "LOAD", code],
@@ -285,7 +285,7 @@ class Writes:
         at = self.random.randrange(n)
         batch[at:at + 5] = [["MULTI"], *batch[at:at + 5], ["EXEC"]]
         if not self.tag:
-            batch = [["SELECT", self.random.choice((0, 0, 0, 1, 2, 15))], *batch, self.library(),
+            batch = [["SELECT", self.random.choice((0, 0, 0, 1, 2, 15))], *batch, self.function_command(),
                      *self.between_databases(), ["SELECT", 0]]
         batch += [["PUBLISH", "channel", "message"], ["INCR", f"{self.tag}counter"]]
         self.conn.raw(b"".join(Conn.encode(*words) for words in batch))
