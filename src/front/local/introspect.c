@@ -128,6 +128,7 @@ static const char *group_word(enum hf_command_group group)
     case HF_GROUP_SCRIPTING:
         return "scripting";
     case HF_GROUP_HOLDFAST:
+    case HF_GROUP_SQL:
         return "holdfast";
     case HF_GROUP_TOPIC:
         return "topic";

@@ -77,6 +77,7 @@ static uint32_t of_group(const struct hf_command *row)
         return HF_CATEGORY_SCRIPTING;
     case HF_GROUP_SERVER:
     case HF_GROUP_CLUSTER:
+    case HF_GROUP_SQL:
         return 0;
     }
     return 0;

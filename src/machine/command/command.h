@@ -143,6 +143,7 @@ enum hf_command_flags {
                                       * browser requests share it */
     HF_CMD_OF_NODE = 1 << 18,        /* LOCAL: only inspects the node, so HF.NODE may run it anywhere */
     HF_CMD_ANY_USER = 1 << 19,       /* LOCAL: allowed for any authenticated user, regardless of categories */
+    HF_CMD_SQL = 1 << 20,            /* WRITE or READ: its statements run on an SQL thread (shard/tables) */
 };
 
 /* Commands that concern the connection rather than the state. The Redis front end (dispatch for WAIT) handles them. */
@@ -239,6 +240,7 @@ enum hf_command_group {
     HF_GROUP_SCRIPTING,
     HF_GROUP_HOLDFAST,
     HF_GROUP_TOPIC,
+    HF_GROUP_SQL,
 };
 
 /* Callbacks for nested commands, and for keys that the row's key positions do not cover. Each returns false to end the

@@ -232,6 +232,7 @@ static const struct {
     {HF_GROUP_PUBSUB, "Publish and subscribe"},
     {HF_GROUP_TRANSACTIONS, "Transactions"},
     {HF_GROUP_SCRIPTING, "Scripts and functions"},
+    {HF_GROUP_SQL, "SQL"},
     {HF_GROUP_HOLDFAST, "Holdfast"},
     {HF_GROUP_TOPIC, "Topics"},
     {HF_GROUP_SERVER, "The server"},

@@ -180,12 +180,13 @@ enum hf_op {
     HF_OP_VERIFIERS_ADD = 157,    /* bytes user, bytes salt and SCRAM verifiers; level 5 */
     HF_OP_EVICT = 158,            /* u64 maxmemory, u8 hf_policy, (u8 database, u64 version, bytes key)...; level 5 */
     HF_OP_MAX = 158,
-    /* Level 5. The folders of the broker define the ops of these ranges, each in its ops.h. */
+    /* Level 5. The folders of the broker and of SQL define the ops of these ranges, each in its ops.h. */
     HF_OP_FIRST_TOPIC = 160,
     HF_OP_FIRST_TIER = 185,
     HF_OP_FIRST_GROUP = 195,
     HF_OP_FIRST_TRANSACTION = 215,
-    HF_OP_LIMIT = 230,
+    HF_OP_FIRST_SQL = 230,
+    HF_OP_LIMIT = 245,
 };
 
 /* Flags and enums in the payloads above. */
