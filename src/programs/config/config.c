@@ -122,7 +122,7 @@ void hf_config_plain_address(const struct hf_config *c, char *out, size_t cap)
 bool hf_config_wants_tls(const struct hf_config *c)
 {
     return c->tls_port != 0 || *c->tls_listen || c->cluster_tls || c->kafka_tls || c->kafka_second_tls || c->http_tls ||
-           strcmp(c->tls_replication, "no") != 0;
+           c->sql_tls || strcmp(c->tls_replication, "no") != 0;
 }
 
 bool hf_config_advertises_tls(const struct hf_config *c)

@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/sql_limits.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -76,6 +77,10 @@ struct hf_config {
     char *topics_dir, *tier_url, *tier_region, *tier_access_key, *tier_secret_key, *tier_ca_file;
     uint64_t tier_grace_s;
     bool enable_debug_command;
+    /* SQL */
+    char *sql_listen;
+    bool sql_tls;
+    struct hf_sql_limits sql;
     /* eviction: cluster-wide, and read from the state */
     char *maxmemory_policy;
     uint64_t maxmemory, maxmemory_samples, lfu_log_factor, lfu_decay_min;

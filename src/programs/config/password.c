@@ -71,6 +71,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
         hf_buf_put(out, value.ptr, value.len);
         if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
             return HF_LEVEL_TOPICS;
+        if (name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql-"))
+            return HF_LEVEL_SQL;
         if (name.len >= 7 && hf_slice_is(hf_slice(name.ptr, 7), "archive"))
             return HF_LEVEL_ARCHIVE;
         if (hf_setting_is_of_eviction(hf_setting_find((const char *)name.ptr, name.len)))

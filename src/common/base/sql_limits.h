@@ -1,0 +1,33 @@
+/* sql_limits.h: the limits on users' SQL. Each field is a setting (programs/config/table.c) that can change at run
+ * time, so a job takes a copy when it starts. */
+#ifndef HF_BASE_SQL_LIMITS_H
+#define HF_BASE_SQL_LIMITS_H
+
+#include <stdint.h>
+
+struct hf_sql_limits {
+    uint64_t statement_ms;      /* sql-statement-timeout */
+    uint64_t transaction_ms;    /* sql-transaction-timeout: from BEGIN to the end of an open transaction */
+    uint64_t idle_ms;           /* sql-idle-timeout: between two requests of an open transaction */
+    uint64_t queue_ms;          /* sql-queue-timeout: waiting for the writer or for a reader */
+    uint64_t memory_bytes;      /* sql-memory: SQLite's allocations for one statement */
+    uint64_t result_bytes;      /* sql-result-bytes: the results of one request */
+    uint64_t transaction_bytes; /* sql-transaction-bytes: the changes of one transaction to existing pages */
+    uint64_t temporary_bytes;   /* sql-temp-bytes: the temporary files of one connection */
+    uint64_t readers;           /* sql-readers: threads that run queries */
+};
+
+/* The defaults of the settings, for programs that have no configuration. */
+#define HF_SQL_LIMITS_DEFAULT                                                                                          \
+    ((struct hf_sql_limits){.statement_ms = 30000,                                                                     \
+                            .transaction_ms = 60000,                                                                   \
+                            .idle_ms = 5000,                                                                           \
+                            .queue_ms = 60000,                                                                         \
+                            .memory_bytes = UINT64_C(512) << 20,                                                       \
+                            .result_bytes = UINT64_C(128) << 20,                                                       \
+                            .transaction_bytes = UINT64_C(256) << 20,                                                  \
+                            .temporary_bytes = UINT64_C(256) << 30,                                                    \
+                            .readers = 8})
+#define HF_SQL_READERS_MAX 64u
+
+#endif
