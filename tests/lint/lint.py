@@ -33,6 +33,7 @@ LAYERS = {
         "batch": "",
         "object": "libcurl",
         "cipher": "",
+        "pipeline": "",
         "archive": "cipher entry object",
     },
     "raft": {
