@@ -1,0 +1,18 @@
+/* sql_rights.h: a user's permissions on SQL tables, in a form that any thread may consult. acl/rights.h creates them,
+ * and engine/guard.h enforces them. */
+#ifndef HF_BASE_SQL_RIGHTS_H
+#define HF_BASE_SQL_RIGHTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum hf_sql_access { HF_SQL_ACCESS_READ, HF_SQL_ACCESS_WRITE, HF_SQL_ACCESS_SCHEMA };
+
+/* Immutable. Zeroed rights allow everything. */
+struct hf_sql_rights {
+    bool (*allows)(const struct hf_sql_rights *rights, const char *table, enum hf_sql_access access);
+    void *user;
+    uint64_t id; /* differs between rights that differ; 0 if `allows` is NULL */
+};
+
+#endif
