@@ -169,6 +169,10 @@ uint64_t hf_state_reported_index(const struct hf_state *st);
 /* Return the path and VFS of the current database, for copying it. Loop thread; valid until a swap. */
 const char *hf_state_path(const struct hf_state *st);
 const char *hf_state_vfs(const struct hf_state *st);
+/* Returns the source of snapshots of the SQL pages (store/pages.h). It outlives swaps and suspensions. */
+struct hf_pages *hf_state_pages(const struct hf_state *st);
+/* Call after hf_pages_read has returned HF_E_CORRUPT: the state thread then reports the damage, even if it is idle. */
+void hf_state_check(struct hf_state *st);
 /* Returns the segment files. They outlive swaps and suspensions. */
 struct hf_records *hf_state_records(const struct hf_state *st);
 /* Returns the cluster's feature level (setting "level") as of the last entry whose effects were reported. Loop
