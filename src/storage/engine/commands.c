@@ -1,0 +1,324 @@
+/* commands.c: the virtual table hf_commands. See commands.h. */
+#include "engine/commands.h"
+
+#include "base/mem.h"
+
+#include <sqlite3.h>
+
+#define N_ARGS 16
+#define DECLARATION                                                                                                    \
+    "CREATE TABLE x(words, arg1 HIDDEN, arg2 HIDDEN, arg3 HIDDEN, arg4 HIDDEN, arg5 HIDDEN, arg6 HIDDEN, "             \
+    "arg7 HIDDEN, arg8 HIDDEN, arg9 HIDDEN, arg10 HIDDEN, arg11 HIDDEN, arg12 HIDDEN, arg13 HIDDEN, arg14 HIDDEN, "    \
+    "arg15 HIDDEN, arg16 HIDDEN)"
+#define WORDS_MAX (1u << 20)
+
+struct mark {
+    size_t len;
+    uint32_t n;
+};
+
+struct commands {
+    sqlite3 *db;
+    const struct hf_engine_caller *caller;
+    struct hf_buf rows; /* of the open transaction */
+    uint32_t n_rows;
+    struct hf_buf savepoints; /* struct mark, by level */
+    struct hf_buf committed;
+    uint32_t n_committed;
+};
+
+struct table {
+    sqlite3_vtab base;
+    struct commands *commands;
+    sqlite3_stmt *split;
+};
+
+static struct commands *commands_of(sqlite3_vtab *vtab)
+{
+    return ((struct table *)vtab)->commands;
+}
+
+static int on_connect(sqlite3 *db, void *data, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+{
+    struct table *t;
+    int rc = sqlite3_declare_vtab(db, DECLARATION);
+
+    (void)argc, (void)argv, (void)error;
+    if (rc == SQLITE_OK) /* allows it in triggers; the rights of the statement's user apply to each command */
+        rc = sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS);
+    if (rc != SQLITE_OK)
+        return rc;
+    t = hf_calloc(1, sizeof *t);
+    t->commands = data;
+    *out = &t->base;
+    return SQLITE_OK;
+}
+
+static int on_disconnect(sqlite3_vtab *vtab)
+{
+    sqlite3_finalize(((struct table *)vtab)->split);
+    hf_free(vtab);
+    return SQLITE_OK;
+}
+
+/* ---- reading: the table is always empty ---------------------------------------------------------- */
+
+static int on_best_index(sqlite3_vtab *vtab, sqlite3_index_info *info)
+{
+    (void)vtab;
+    info->estimatedCost = 1;
+    return SQLITE_OK;
+}
+
+static int on_open(sqlite3_vtab *vtab, sqlite3_vtab_cursor **out)
+{
+    (void)vtab;
+    *out = hf_calloc(1, sizeof **out);
+    return SQLITE_OK;
+}
+
+static int on_close(sqlite3_vtab_cursor *cursor)
+{
+    hf_free(cursor);
+    return SQLITE_OK;
+}
+
+static int on_filter(sqlite3_vtab_cursor *cursor, int index, const char *name, int argc, sqlite3_value **argv)
+{
+    (void)cursor, (void)index, (void)name, (void)argc, (void)argv;
+    return SQLITE_OK;
+}
+
+static int on_eof(sqlite3_vtab_cursor *cursor)
+{
+    (void)cursor;
+    return 1;
+}
+
+/* ---- inserting ----------------------------------------------------------------------------------- */
+
+static int fail(struct table *t, int rc, struct hf_slice message)
+{
+    sqlite3_free(t->base.zErrMsg);
+    t->base.zErrMsg = sqlite3_mprintf(COMMANDS_TABLE ": %.*s", (int)message.len, (const char *)message.ptr);
+    return rc;
+}
+
+static int fail_str(struct table *t, int rc, const char *message)
+{
+    return fail(t, rc, hf_slice_str(message));
+}
+
+/* A number becomes its text, and NULL an empty word. */
+static int put_word(struct hf_buf *words, sqlite3_value *value)
+{
+    int type = sqlite3_value_type(value);
+    const void *bytes = type == SQLITE_BLOB ? sqlite3_value_blob(value) : sqlite3_value_text(value);
+    size_t len = (size_t)sqlite3_value_bytes(value);
+
+    if (bytes == NULL && type != SQLITE_NULL && (type != SQLITE_BLOB || len != 0))
+        return SQLITE_NOMEM;
+    hf_buf_put_slice(words, hf_slice(bytes, len));
+    return SQLITE_OK;
+}
+
+/* Older versions of SQLite end a JSON string at an escaped zero byte. */
+static bool has_zero_byte(const char *json)
+{
+    for (json = strchr(json, '\\'); json != NULL && json[1] != '\0'; json = strchr(json + 2, '\\'))
+        if (strncmp(json + 1, "u0000", 5) == 0)
+            return true;
+    return false;
+}
+
+static int put_array(struct table *t, sqlite3_value *array, struct hf_buf *words, size_t *n)
+{
+    sqlite3 *db = t->commands->db;
+    const char *json = sqlite3_value_type(array) == SQLITE_TEXT ? (const char *)sqlite3_value_text(array) : NULL;
+    int rc = SQLITE_OK;
+
+    if (json == NULL || json[strspn(json, " \t\r\n")] != '[')
+        return fail_str(t, SQLITE_ERROR, "words must be a JSON array, such as json_array('SET', 'key', 'value')");
+    if (has_zero_byte(json))
+        return fail_str(t, SQLITE_ERROR, "a word with a zero byte must be passed in a column from arg1 to arg16");
+    if (t->split == NULL)
+        rc = sqlite3_prepare_v3(db, "SELECT value FROM json_each(?)", -1, SQLITE_PREPARE_PERSISTENT, &t->split, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_bind_text(t->split, 1, json, -1, SQLITE_STATIC);
+    while (rc == SQLITE_OK && *n <= WORDS_MAX && (rc = sqlite3_step(t->split)) == SQLITE_ROW) {
+        rc = put_word(words, sqlite3_column_value(t->split, 0));
+        ++*n;
+    }
+    if (*n > WORDS_MAX)
+        rc = fail_str(t, SQLITE_TOOBIG, "a command has more than 1048576 words");
+    else if (rc != SQLITE_DONE)
+        rc = fail_str(t, rc, rc == SQLITE_NOMEM ? sqlite3_errstr(rc) : sqlite3_errmsg(db));
+    sqlite3_reset(t->split);
+    if (t->split != NULL)
+        sqlite3_clear_bindings(t->split);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int add_row(struct table *t, struct hf_slice encoded, size_t n)
+{
+    struct commands *c = t->commands;
+    struct hf_slice *words = hf_malloc((n + 1) * sizeof *words);
+    struct hf_reader in = hf_reader(encoded);
+    struct hf_buf error = {0};
+    size_t start = c->rows.len;
+    int rc = SQLITE_OK;
+
+    for (size_t i = 0; i < n; i++)
+        words[i] = hf_read_slice(&in);
+    if (!c->caller->command(c->caller->data, words, n, &c->rows, &error)) {
+        rc = fail(t, SQLITE_ERROR, hf_buf_slice(&error));
+    } else if (c->n_committed + c->n_rows >= COMMANDS_MAX || c->committed.len + c->rows.len > COMMANDS_BYTES_MAX) {
+        hf_buf_printf(&error, "a transaction may have at most %u commands and %u bytes of them; work in parts",
+                      COMMANDS_MAX, COMMANDS_BYTES_MAX);
+        rc = fail(t, SQLITE_TOOBIG, hf_buf_slice(&error));
+    }
+    if (rc == SQLITE_OK)
+        c->n_rows++;
+    else
+        c->rows.len = start;
+    hf_buf_free(&error);
+    hf_free(words);
+    return rc;
+}
+
+/* UPDATE and DELETE find no rows, so every call is an INSERT. */
+static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)
+{
+    struct table *t = (struct table *)vtab;
+    const struct hf_engine_caller *caller = t->commands->caller;
+    struct hf_buf words = {0};
+    size_t n = 0;
+    int rc;
+
+    *rowid = sqlite3_last_insert_rowid(t->commands->db);
+    if (argc != 3 + N_ARGS || caller == NULL || caller->command == NULL)
+        return fail_str(t, SQLITE_READONLY, "commands cannot be run here");
+    while (argc > 3 && sqlite3_value_type(argv[argc - 1]) == SQLITE_NULL)
+        argc--;
+    rc = sqlite3_value_type(argv[2]) != SQLITE_NULL || argc == 3 ? put_array(t, argv[2], &words, &n) : SQLITE_OK;
+    for (int i = 3; i < argc && rc == SQLITE_OK; i++, n++)
+        rc = put_word(&words, argv[i]);
+    if (rc == SQLITE_OK)
+        rc = add_row(t, hf_buf_slice(&words), n);
+    hf_buf_free(&words);
+    return rc;
+}
+
+/* ---- transactions -------------------------------------------------------------------------------- */
+
+static int on_forget(sqlite3_vtab *vtab)
+{
+    struct commands *c = commands_of(vtab);
+
+    if (c->rows.cap > HF_BUF_LARGE_BYTES)
+        hf_buf_free(&c->rows);
+    c->rows.len = c->savepoints.len = c->n_rows = 0;
+    return SQLITE_OK;
+}
+
+static int on_commit(sqlite3_vtab *vtab)
+{
+    struct commands *c = commands_of(vtab);
+
+    hf_buf_move(&c->committed, &c->rows);
+    c->n_committed += c->n_rows;
+    return on_forget(vtab);
+}
+
+/* Level -1 is a SAVEPOINT that began the transaction. */
+static int on_release(sqlite3_vtab *vtab, int level)
+{
+    struct commands *c = commands_of(vtab);
+    size_t len = level > 0 ? (size_t)level * sizeof(struct mark) : 0;
+
+    if (c->savepoints.len > len)
+        c->savepoints.len = len;
+    return SQLITE_OK;
+}
+
+/* Of the savepoints that were set before the first row, SQLite reports only the innermost. */
+static int on_savepoint(sqlite3_vtab *vtab, int level)
+{
+    struct commands *c = commands_of(vtab);
+    struct mark mark = {c->rows.len, c->n_rows};
+
+    on_release(vtab, level);
+    while (level >= 0 && c->savepoints.len <= (size_t)level * sizeof mark)
+        hf_buf_put(&c->savepoints, &mark, sizeof mark);
+    return SQLITE_OK;
+}
+
+static int on_rollback_to(sqlite3_vtab *vtab, int level)
+{
+    struct commands *c = commands_of(vtab);
+    struct mark mark;
+
+    if (level < 0)
+        return on_forget(vtab);
+    if ((size_t)level * sizeof mark < c->savepoints.len) {
+        memcpy(&mark, c->savepoints.data + (size_t)level * sizeof mark, sizeof mark);
+        c->rows.len = mark.len;
+        c->n_rows = mark.n;
+    }
+    return on_release(vtab, level + 1);
+}
+
+static const sqlite3_module module = {
+    .iVersion = 2,
+    .xConnect = on_connect,
+    .xBestIndex = on_best_index,
+    .xDisconnect = on_disconnect,
+    .xOpen = on_open,
+    .xClose = on_close,
+    .xFilter = on_filter,
+    .xEof = on_eof,
+    .xUpdate = on_update,
+    .xBegin = on_forget,
+    .xCommit = on_commit,
+    .xRollback = on_forget,
+    .xSavepoint = on_savepoint,
+    .xRelease = on_release,
+    .xRollbackTo = on_rollback_to,
+};
+
+struct commands *commands_open(sqlite3 *db)
+{
+    struct commands *c = hf_calloc(1, sizeof *c);
+
+    c->db = db;
+    if (sqlite3_create_module(db, COMMANDS_TABLE, &module, c) == SQLITE_OK)
+        return c;
+    hf_free(c);
+    return NULL;
+}
+
+void commands_free(struct commands *c)
+{
+    if (c == NULL)
+        return;
+    hf_buf_free(&c->rows);
+    hf_buf_free(&c->savepoints);
+    hf_buf_free(&c->committed);
+    hf_free(c);
+}
+
+void commands_use(struct commands *c, const struct hf_engine_caller *caller)
+{
+    c->caller = caller;
+}
+
+bool commands_pending(const struct commands *c)
+{
+    return c->n_committed != 0;
+}
+
+void commands_take(struct commands *c, struct hf_buf *out)
+{
+    hf_buf_move(out, &c->committed);
+    c->n_committed = 0;
+}
