@@ -504,6 +504,8 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */
         lane->d->wakes_awaiting = true;
     hf_dispatch_leave(lane);
+    if (lane->has_run_sql)
+        lane->d->sql.leave(lane->d->sql.data, lane);
     remove_lane(lane);
     make_ready(lane);
 }

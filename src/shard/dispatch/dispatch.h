@@ -194,6 +194,35 @@ void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hoo
 /* Delivers req->reply. */
 void hf_hook_finish(struct hf_dispatch_req *req);
 
+/* Runs the commands that have HF_CMD_SQL, or contain one that has (shard/tables). */
+struct hf_dispatch_sql {
+    void *data;
+    /* On the leader of `term`: a planned WRITE is in flight until hf_dispatch_end_sql or hf_dispatch_fail_sql, which
+     * must not be called from inside this call. The callee may take the plan's payload. */
+    void (*write)(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
+    /* A READ may run on this node's state. */
+    void (*read)(void *data, struct hf_dispatch_req *req);
+    /* A lane that has run SQL on this node is closed. Its commands in flight must still be ended. */
+    void (*leave)(void *data, const struct hf_lane *lane);
+};
+/* Copies `sql`. */
+void hf_dispatcher_set_sql(struct hf_dispatcher *d, const struct hf_dispatch_sql *sql);
+/* Repeats the checks that a write passed when it started, because its statements have taken time (R47). */
+enum hf_clearance {
+    HF_CLEARANCE_NOW,
+    HF_CLEARANCE_LATER, /* users are being changed, or clients are paused */
+    HF_CLEARANCE_NEVER, /* the reply and the outcome are set */
+};
+enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows);
+/* Proposes a plan on behalf of the command. The contract is that of hf_propose; op->data and op->cb are the caller's.
+ */
+HF_MUST_CHECK int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf_propose_req *op, struct hf_plan *plan);
+/* With APPLIED the reply is set, and `index` is that of its entry, or 0. With REFUSED the command returns to its lane.
+ */
+void hf_dispatch_end_sql(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index);
+/* With HF_CAUSE_NONE, the reply and the outcome are set. */
+void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause);
+
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
 /* Opens a lane for the decisions of the leader of this term. Its commands are never forwarded: once this node does not
  * lead that term, they fail with HF_OUTCOME_NO_LEADER. */

@@ -12,6 +12,7 @@
  *   feed.c       the listeners of the feed
  *   wait*.c      blocking commands (wait.h)
  *   topic.c      hooks, and the limit on appends
+ *   sql.c        writes that contain SQL
  *   trace.c      spans of sampled commands
  *
  * All work happens in one task per loop turn, "the run". Callbacks from lower layers only record the result of a
@@ -33,7 +34,16 @@ enum { REQ_WAITING = 1, REQ_STARTED, REQ_DONE };
 /* How a finished command is counted. REFUSED is for remote clients only: the command returns to its node. */
 enum end { END_RAN = 1, END_REJECTED, END_REFUSED };
 
-enum lane_kind { KIND_NONE = 0, KIND_WRITE, KIND_READ, KIND_FORWARDED, KIND_INDEXED, KIND_LOCAL, KIND_OPERATE };
+enum lane_kind {
+    KIND_NONE = 0,
+    KIND_WRITE,
+    KIND_SQL, /* a write whose statements run first; an ordinary write would overtake it */
+    KIND_READ,
+    KIND_FORWARDED,
+    KIND_INDEXED,
+    KIND_LOCAL,
+    KIND_OPERATE,
+};
 
 /* What the first waiting command of a lane waits for. */
 enum hf_wait {
@@ -74,6 +84,7 @@ struct hf_lane {
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
+    bool has_run_sql;     /* on this node: hf_dispatch_sql.leave is due */
     bool is_paused;       /* its first waiting command is held by CLIENT PAUSE */
     uint64_t leader_term; /* see hf_lane_open_as_leader; 0 = an ordinary lane */
     void (*on_ready)(void *data);
@@ -197,6 +208,7 @@ struct hf_dispatcher {
 
     const struct hf_command *in, *in_read; /* wrap.c */
     struct hf_feed_listener *listeners;
+    struct hf_dispatch_sql sql;
     hf_local_handler *local_handler;
     void *local_data;
     uint64_t full_node_id; /* see hf_dispatcher_set_full_node */
@@ -267,6 +279,12 @@ void hf_dispatch_watch_former(struct hf_dispatcher *d);
 /* The presumed leader of this term has denied that it leads. It is not asked again for a short time. */
 void hf_dispatch_note_refusal(struct hf_dispatcher *d, uint64_t term);
 bool hf_dispatch_is_refusing(const struct hf_dispatcher *d, uint64_t term);
+
+/* A write that was proposed, or passed to hf_dispatch_sql.write, has ended. */
+void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index);
+
+/* sql.c */
+bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
 
 /* wrap.c. The returned arguments are valid until the next call for the same command. */
 void hf_dispatch_wrap_init(struct hf_dispatcher *d);

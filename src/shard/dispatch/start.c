@@ -117,13 +117,11 @@ static enum hf_wait start_operate(struct hf_dispatcher *d, struct hf_lane *lane,
 
 /* ---- writes ------------------------------------------------------------------------------------------- */
 
-static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
+void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)
 {
-    struct hf_dispatch_req *req = op->data;
     struct hf_dispatcher *d = req->lane->d;
     uint64_t term = req->lane->term;
 
-    (void)reply; /* it is in req->reply */
     hf_dispatch_landed(req);
     d->growing.in_flight -= req->growing_bytes;
     d->growing.ended += req->growing_bytes;
@@ -132,10 +130,10 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
         hf_dispatch_end_change(d, fate);
     switch (fate) {
     case HF_FATE_APPLIED:
-        req->index = req->entry = op->index;
+        req->index = req->entry = index;
         req->term = term;
         hf_dispatch_call_hook(req);
-        hf_dispatch_finish(req, END_RAN);
+        hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
         break;
     case HF_FATE_REFUSED:
         hf_dispatch_return(req);
@@ -148,6 +146,12 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
         d->wakes_room = true;
         hf_dispatch_ask_run(d);
     }
+}
+
+static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
+{
+    (void)reply; /* it is in req->reply */
+    hf_dispatch_end_write(op->data, fate, op->index);
 }
 
 /* ---- feature levels ------------------------------------------------------------------------------------ */
@@ -190,10 +194,11 @@ static bool must_wait_for_room(const struct hf_dispatcher *d, const struct hf_la
 static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                 uint64_t term)
 {
+    enum lane_kind kind = d->sql.write && hf_dispatch_has_sql(req) ? KIND_SQL : KIND_WRITE;
     enum hf_admission admission;
     int rc;
 
-    if (!hf_dispatch_may_start(lane, KIND_WRITE, 0, term))
+    if (!hf_dispatch_may_start(lane, kind, 0, term))
         return WAIT_LANE;
     if ((req->user || req->command->flags & HF_CMD_RIGHTS) && hf_dispatch_is_barred(d))
         return WAIT_RIGHTS;
@@ -228,6 +233,13 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     if (req->waiter) {
         hf_dispatch_take_off(lane, req, KIND_WRITE, 0, term);
         hf_dispatch_start_wait(req);
+        return WAIT_NOTHING;
+    }
+    if (kind == KIND_SQL) {
+        d->growing.in_flight += req->growing_bytes;
+        hf_dispatch_take_off(lane, req, KIND_SQL, 0, term);
+        lane->has_run_sql = true;
+        d->sql.write(d->sql.data, req, &d->plan, term);
         return WAIT_NOTHING;
     }
     memset(&req->op.propose, 0, sizeof req->op.propose);

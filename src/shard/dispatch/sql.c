@@ -1,0 +1,61 @@
+/* sql.c: writes that contain SQL. They start like any write, but shard/tables runs their statements and proposes the
+ * result. */
+#include "command/nest.h"
+#include "dispatch/internal.h"
+
+void hf_dispatcher_set_sql(struct hf_dispatcher *d, const struct hf_dispatch_sql *sql)
+{
+    d->sql = *sql;
+}
+
+static bool is_sql(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)data;
+    (void)args;
+    return (row->flags & HF_CMD_SQL) != 0;
+}
+
+bool hf_dispatch_has_sql(const struct hf_dispatch_req *req)
+{
+    if (!(req->command->flags & HF_CMD_WRAPS))
+        return is_sql(NULL, req->command, NULL);
+    return hf_nested_find(req->command, &req->args, is_sql, NULL);
+}
+
+enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)
+{
+    struct hf_dispatcher *d = req->lane->d;
+
+    if ((req->user && hf_dispatch_is_barred(d)) || hf_dispatch_is_paused(req))
+        return HF_CLEARANCE_LATER;
+    if (hf_dispatch_is_refused(req))
+        return HF_CLEARANCE_NEVER;
+    if (!grows || d->full_node_id == 0)
+        return HF_CLEARANCE_NOW;
+    req->detail = d->full_node_id;
+    hf_dispatch_set_cause(req, HF_CAUSE_DISK_FULL);
+    return HF_CLEARANCE_NEVER;
+}
+
+int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf_propose_req *op, struct hf_plan *plan)
+{
+    op->trace = req->context.trace;
+    op->user = hf_dispatch_sender(req);
+    return hf_propose(req->lane->d->proposer, op, plan);
+}
+
+void hf_dispatch_end_sql(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index)
+{
+    if (fate == HF_FATE_REFUSED) {
+        hf_reply_free(&req->reply);
+        req->queued_ns = req->lane->d->env->boot_ns(req->lane->d->env); /* it had a leader until now */
+    }
+    hf_dispatch_end_write(req, fate, index);
+}
+
+void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause)
+{
+    if (cause != HF_CAUSE_NONE)
+        hf_dispatch_set_cause(req, cause);
+    hf_dispatch_end_write(req, HF_FATE_APPLIED, 0);
+}
