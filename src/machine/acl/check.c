@@ -305,6 +305,38 @@ void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refus
     }
 }
 
+/* ---- SQL tables ---------------------------------------------------------------------------------- */
+
+static bool matches_any_case(const struct acl_text *pattern, struct hf_slice text)
+{
+    return hf_glob_match(acl_slice(pattern), text, true);
+}
+
+static bool may_run_named(const struct acl_selector *s, const char *name)
+{
+    static const struct hf_args no_args;
+    const struct hf_command *row = hf_command_find(hf_slice_str(name));
+
+    return row != NULL && may_run(s, row, &no_args);
+}
+
+bool hf_acl_may_use_table(const struct hf_acl_user *u, const char *table, enum hf_sql_access access)
+{
+    bool is_read = access == HF_SQL_ACCESS_READ, may = false;
+    struct hf_buf key = {0};
+
+    hf_buf_printf(&key, "%s:%s", access == HF_SQL_ACCESS_SCHEMA ? "schema" : "table", table);
+    for (uint32_t i = 0; u != NULL && i < u->n && !may; i++) {
+        const struct acl_selector *s = &u->selectors[i];
+
+        may = (may_run_named(s, "sql.exec") || (is_read && may_run_named(s, "sql.query"))) &&
+              may_use(s, (struct hf_resource){HF_RESOURCE_KEY, hf_buf_slice(&key)},
+                      is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE, matches_any_case);
+    }
+    hf_buf_free(&key);
+    return may;
+}
+
 /* ---- subscriptions ------------------------------------------------------------------------------- */
 
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key)

@@ -71,6 +71,7 @@ struct hf_acl_user {
     struct acl_list passwords;
     struct acl_selector *selectors; /* the root selector, then those written in parentheses */
     uint32_t n;
+    uint32_t n_borrowers; /* holders of hf_rights_hold_sql; each frees the user once more */
 };
 
 enum acl_problem {

@@ -1,6 +1,7 @@
 /* rights.c: the loop thread's table of users. */
 #include "acl/rights.h"
 
+#include "acl/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -294,4 +295,25 @@ bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *co
         return false;
     }
     return hf_acl_check(u->acl, command, args, refusal ? refusal : &unused) == HF_ACL_ALLOWED;
+}
+
+static bool allows_table(const struct hf_sql_rights *rights, const char *table, enum hf_sql_access access)
+{
+    return hf_acl_may_use_table(rights->user, table, access);
+}
+
+struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u)
+{
+    if (u == NULL || u->may_all)
+        return (struct hf_sql_rights){0};
+    if (u->acl == NULL)
+        return (struct hf_sql_rights){allows_table, hf_acl_user_new(), UINT64_MAX};
+    u->acl->n_borrowers++;
+    return (struct hf_sql_rights){allows_table, u->acl, u->changed};
+}
+
+void hf_rights_release_sql(struct hf_sql_rights *rights)
+{
+    hf_acl_user_free(rights->user);
+    *rights = (struct hf_sql_rights){0};
 }

@@ -79,4 +79,10 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,
                      struct hf_acl_refusal *refusal);
 
+/* Returns the user's current permissions on SQL tables, which later changes of the user do not affect. A NULL user may
+ * do everything. Until they are released, any thread may use them, and also their `user`: a struct hf_acl_user, which
+ * is NULL if everything is allowed. */
+struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u);
+void hf_rights_release_sql(struct hf_sql_rights *rights);
+
 #endif

@@ -47,6 +47,10 @@ void hf_acl_user_free(struct hf_acl_user *u)
 {
     if (u == NULL)
         return;
+    if (u->n_borrowers != 0) {
+        u->n_borrowers--;
+        return;
+    }
     clear(u);
     hf_free(u);
 }

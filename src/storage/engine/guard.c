@@ -1,0 +1,478 @@
+/* guard.c: the authorizer of users' connections, and the course of a statement.
+ *
+ * SQLite consults the authorizer only while it compiles. A change of the user or of the schema therefore expires all
+ * compiled statements, including those that FTS5 and R*Tree keep. Views and triggers run with the permissions of the
+ * statement's user. SQLite does not report every read, for example those of NATURAL JOIN, so hf_guard_check also
+ * searches the compiled program for tables that the user may not read. */
+#include "engine/guard_internal.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define ROW_BYTES_MAX (HF_GUARD_VALUE_BYTES_MAX + (1u << 20))
+/* A statement can contain the largest row in hexadecimal. */
+#define STATEMENT_BYTES_MAX (2 * ROW_BYTES_MAX)
+
+struct hf_guard {
+    sqlite3 *db;
+    struct guard_catalog catalog;
+    struct hf_buf hidden; /* pointers to the objects that the user of rights_id may not read */
+    uint64_t rights_id;   /* of the latest statement */
+    /* The current statement. */
+    const struct hf_sql_rights *rights; /* NULL: the engine's own */
+    struct hf_guard_memory memory;
+    unsigned seen;
+    char *new_virtual_table;
+    int failure; /* of loading the catalog */
+    char refusal[400];
+};
+
+__attribute__((format(printf, 2, 3))) static int refuse(struct hf_guard *g, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    if (g->refusal[0] == '\0')
+        vsnprintf(g->refusal, sizeof g->refusal, format, args);
+    va_end(args);
+    return SQLITE_DENY;
+}
+
+/* ---- permissions --------------------------------------------------------------------------------- */
+
+static bool allows(const struct hf_guard *g, const char *table, enum hf_sql_access access)
+{
+    return g->rights->allows == NULL || (g->failure == SQLITE_OK && g->rights->allows(g->rights, table, access));
+}
+
+static int require(struct hf_guard *g, const char *table, enum hf_sql_access access)
+{
+    static const char *const verbs[] = {"read", "write to", "change the schema of"};
+
+    return allows(g, table, access) ? SQLITE_OK : refuse(g, "no permission to %s \"%.200s\"", verbs[access], table);
+}
+
+static bool is_internal(const char *name)
+{
+    return sqlite3_strnicmp(name, "sqlite_", 7) == 0;
+}
+
+/* The schema, counters and statistics are visible to all users, except for the samples of rows in sqlite_stat4. */
+static bool is_public(const char *name)
+{
+    return is_internal(name) && sqlite3_stricmp(name, "sqlite_stat4") != 0;
+}
+
+/* A name that is not in the catalog belongs to a table-valued function, a common table expression, hf_commands or a
+ * table that this statement creates. */
+static int authorize_rows(struct hf_guard *g, const char *name, enum hf_sql_access access)
+{
+    const struct guard_object *o;
+
+    if (g->rights->allows == NULL)
+        return SQLITE_OK;
+    if (g->failure != SQLITE_OK)
+        return SQLITE_DENY;
+    o = guard_catalog_find(&g->catalog, name);
+    if (o == NULL || (access == HF_SQL_ACCESS_READ && is_public(name)) ||
+        (g->seen & HF_GUARD_SCHEMA && is_internal(name)))
+        return SQLITE_OK;
+    /* A module compiles both reads and writes of its shadow tables for either use. SQLite refuses direct writes, and
+     * hf_guard_check direct reads. */
+    if (o->is_shadow && allows(g, o->table, access == HF_SQL_ACCESS_READ ? HF_SQL_ACCESS_WRITE : HF_SQL_ACCESS_READ))
+        return SQLITE_OK;
+    return require(g, o->table, access);
+}
+
+static bool is_new_shadow(const struct hf_guard *g, const char *name)
+{
+    size_t len = g->new_virtual_table != NULL ? strlen(g->new_virtual_table) : 0;
+
+    return len != 0 && sqlite3_strnicmp(name, g->new_virtual_table, (int)len) == 0 && name[len] == '_';
+}
+
+static int authorize_schema(struct hf_guard *g, const char *name)
+{
+    const struct guard_object *o = guard_catalog_find(&g->catalog, name);
+    bool is_consequence = g->seen & HF_GUARD_SCHEMA && (is_internal(name) || is_new_shadow(g, name));
+
+    g->seen |= HF_GUARD_SCHEMA;
+    return is_consequence ? SQLITE_OK : require(g, o != NULL ? o->table : name, HF_SQL_ACCESS_SCHEMA);
+}
+
+static void find_hidden(struct hf_guard *g)
+{
+    const struct hf_table *objects = &g->catalog.objects;
+
+    g->hidden.len = 0;
+    for (const struct guard_object *o = hf_table_first(objects); o != NULL; o = hf_table_next(objects, &o->link))
+        if (o->root_page != 0 && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ))
+            hf_buf_put(&g->hidden, (const void *)&o, sizeof(void *));
+}
+
+/* Returns an object with this root page that the user may not read, or any such object for page 0. */
+static const struct guard_object *hidden_at(const struct hf_guard *g, int64_t root_page)
+{
+    const struct guard_object *o;
+
+    for (size_t at = 0; g->rights->allows != NULL && at < g->hidden.len; at += sizeof(void *)) {
+        memcpy((void *)&o, g->hidden.data + at, sizeof(void *));
+        if (root_page == 0 || o->root_page == root_page)
+            return o;
+    }
+    return NULL;
+}
+
+/* ---- pragmas ------------------------------------------------------------------------------------- */
+
+enum pragma_rule {
+    PRAGMA_ALLOWED,
+    PRAGMA_CHECK,     /* reads the rows of one table or of all */
+    PRAGMA_STORED,    /* setting it changes the database */
+    PRAGMA_READ_ONLY, /* setting it is refused */
+    PRAGMA_FIXED,     /* setting it is ignored: it tunes a local file, and programs send it by habit */
+    PRAGMA_IGNORED,   /* maintains a local file */
+};
+
+static const struct {
+    const char *name;
+    enum pragma_rule rule;
+} pragmas[] = {
+    {"analysis_limit", PRAGMA_FIXED},
+    {"application_id", PRAGMA_STORED},
+    {"auto_vacuum", PRAGMA_READ_ONLY},
+    {"busy_timeout", PRAGMA_FIXED},
+    {"cache_size", PRAGMA_FIXED},
+    {"collation_list", PRAGMA_ALLOWED},
+    {"compile_options", PRAGMA_ALLOWED},
+    {"data_version", PRAGMA_READ_ONLY},
+    {"database_list", PRAGMA_ALLOWED},
+    {"defer_foreign_keys", PRAGMA_ALLOWED},
+    {"encoding", PRAGMA_READ_ONLY},
+    {"foreign_key_check", PRAGMA_CHECK},
+    {"foreign_key_list", PRAGMA_ALLOWED},
+    {"foreign_keys", PRAGMA_ALLOWED},
+    {"freelist_count", PRAGMA_READ_ONLY},
+    {"function_list", PRAGMA_ALLOWED},
+    {"index_info", PRAGMA_ALLOWED},
+    {"index_list", PRAGMA_ALLOWED},
+    {"index_xinfo", PRAGMA_ALLOWED},
+    {"integrity_check", PRAGMA_CHECK},
+    {"journal_mode", PRAGMA_FIXED},
+    {"journal_size_limit", PRAGMA_FIXED},
+    {"legacy_alter_table", PRAGMA_READ_ONLY},
+    {"max_page_count", PRAGMA_READ_ONLY},
+    {"mmap_size", PRAGMA_FIXED},
+    {"module_list", PRAGMA_ALLOWED},
+    {"optimize", PRAGMA_IGNORED},
+    {"page_count", PRAGMA_READ_ONLY},
+    {"page_size", PRAGMA_READ_ONLY},
+    {"quick_check", PRAGMA_CHECK},
+    {"read_uncommitted", PRAGMA_FIXED},
+    {"recursive_triggers", PRAGMA_READ_ONLY},
+    {"schema_version", PRAGMA_READ_ONLY},
+    {"synchronous", PRAGMA_FIXED},
+    {"table_info", PRAGMA_ALLOWED},
+    {"table_list", PRAGMA_ALLOWED},
+    {"table_xinfo", PRAGMA_ALLOWED},
+    {"temp_store", PRAGMA_FIXED},
+    {"user_version", PRAGMA_STORED},
+    {"wal_autocheckpoint", PRAGMA_FIXED},
+    {"wal_checkpoint", PRAGMA_IGNORED},
+    {"writable_schema", PRAGMA_READ_ONLY},
+};
+
+static int authorize_check(struct hf_guard *g, const char *argument)
+{
+    const struct guard_object *o = argument != NULL ? guard_catalog_find(&g->catalog, argument) : NULL;
+
+    if (o == NULL || (argument[0] >= '0' && argument[0] <= '9')) /* a number limits the errors, and checks all tables */
+        o = hidden_at(g, 0);
+    return o != NULL ? require(g, o->table, HF_SQL_ACCESS_READ) : SQLITE_OK;
+}
+
+/* Dumps and connection strings set some pragmas to the value that they always have here. */
+static bool is_unchanged(const char *name, const char *value)
+{
+    static const char *const off[] = {"0", "off", "false", "no", "none"};
+
+    if (sqlite3_stricmp(name, "encoding") == 0)
+        return sqlite3_stricmp(value, "UTF-8") == 0 || sqlite3_stricmp(value, "UTF8") == 0;
+    if (sqlite3_stricmp(name, "page_size") == 0)
+        return strcmp(value, "4096") == 0;
+    for (size_t i = 0; i < sizeof off / sizeof off[0]; i++)
+        if (sqlite3_stricmp(value, off[i]) == 0)
+            return sqlite3_stricmp(name, "schema_version") != 0;
+    return false;
+}
+
+static int authorize_pragma(struct hf_guard *g, const char *name, const char *value)
+{
+    g->seen |= HF_GUARD_PRAGMA;
+    for (size_t i = 0; i < sizeof pragmas / sizeof pragmas[0]; i++) {
+        if (sqlite3_stricmp(name, pragmas[i].name) != 0)
+            continue;
+        switch (pragmas[i].rule) {
+        case PRAGMA_ALLOWED:
+            return SQLITE_OK;
+        case PRAGMA_CHECK:
+            return authorize_check(g, value);
+        case PRAGMA_STORED:
+            return value != NULL ? require(g, pragmas[i].name, HF_SQL_ACCESS_SCHEMA) : SQLITE_OK;
+        case PRAGMA_READ_ONLY:
+            if (value == NULL)
+                return SQLITE_OK;
+            return is_unchanged(name, value) ? SQLITE_IGNORE : refuse(g, "PRAGMA %s cannot be set", pragmas[i].name);
+        case PRAGMA_FIXED:
+            return value != NULL ? SQLITE_IGNORE : SQLITE_OK;
+        case PRAGMA_IGNORED:
+            return SQLITE_IGNORE;
+        }
+    }
+    return refuse(g, "PRAGMA %.100s is not supported", name);
+}
+
+/* ---- the authorizer ------------------------------------------------------------------------------ */
+
+static int authorize_function(struct hf_guard *g, const char *name)
+{
+    static const char *const refused[] = {"load_extension", "fts3_tokenizer", "sqlite_log"};
+
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++)
+        if (sqlite3_stricmp(name, refused[i]) == 0)
+            return refuse(g, "the function %s is not supported", refused[i]);
+    return SQLITE_OK;
+}
+
+static int refuse_temporary(struct hf_guard *g)
+{
+    return refuse(g, "temporary tables, views and triggers are not supported; use WITH or an ordinary table");
+}
+
+static int authorize_write(struct hf_guard *g, int action, const char *table, const char *database)
+{
+    /* Every temporary object begins with a row in sqlite_temp_master. */
+    if (action == SQLITE_INSERT && sqlite3_stricmp(database, "temp") == 0)
+        return refuse_temporary(g);
+    if (!is_internal(table))
+        g->seen |= HF_GUARD_ROWS;
+    return authorize_rows(g, table, HF_SQL_ACCESS_WRITE);
+}
+
+/* The meaning of `first` and `second` depends on the action; see sqlite3_set_authorizer. */
+static int authorize(void *data, int action, const char *first, const char *second, const char *database,
+                     const char *trigger)
+{
+    struct hf_guard *g = data;
+
+    (void)trigger;
+    if (g->rights == NULL)
+        return SQLITE_OK;
+    switch (action) {
+    case SQLITE_SELECT:
+    case SQLITE_RECURSIVE:
+        return SQLITE_OK;
+    case SQLITE_READ:
+        return authorize_rows(g, first, HF_SQL_ACCESS_READ);
+    case SQLITE_INSERT:
+    case SQLITE_UPDATE:
+    case SQLITE_DELETE:
+        return authorize_write(g, action, first, database);
+    case SQLITE_FUNCTION:
+        return authorize_function(g, second);
+    case SQLITE_PRAGMA:
+        return authorize_pragma(g, first, second);
+    case SQLITE_TRANSACTION:
+        g->seen |= first[0] == 'B' ? HF_GUARD_BEGIN : first[0] == 'C' ? HF_GUARD_COMMIT : HF_GUARD_ROLLBACK;
+        return SQLITE_OK;
+    case SQLITE_SAVEPOINT:
+        g->seen |= first[0] == 'B' ? HF_GUARD_SAVEPOINT : HF_GUARD_RELEASE;
+        return SQLITE_OK;
+    case SQLITE_CREATE_VTABLE:
+        hf_free(g->new_virtual_table);
+        g->new_virtual_table = hf_strdup(first);
+        return authorize_schema(g, first);
+    case SQLITE_CREATE_TABLE:
+        /* ANALYZE creates its tables before it names any other. Users cannot create a table of such a name. */
+        return is_internal(first) ? SQLITE_OK : authorize_schema(g, first);
+    case SQLITE_CREATE_VIEW:
+    case SQLITE_DROP_TABLE:
+    case SQLITE_DROP_VIEW:
+    case SQLITE_DROP_VTABLE:
+    case SQLITE_ANALYZE:
+        return authorize_schema(g, first);
+    case SQLITE_REINDEX: /* also part of CREATE INDEX */
+        return guard_catalog_find(&g->catalog, first) != NULL ? authorize_schema(g, first) : SQLITE_OK;
+    case SQLITE_CREATE_INDEX:
+    case SQLITE_CREATE_TRIGGER:
+    case SQLITE_DROP_INDEX:
+    case SQLITE_DROP_TRIGGER:
+    case SQLITE_ALTER_TABLE:
+        return authorize_schema(g, second);
+    case SQLITE_CREATE_TEMP_TABLE:
+    case SQLITE_CREATE_TEMP_INDEX:
+    case SQLITE_CREATE_TEMP_TRIGGER:
+    case SQLITE_CREATE_TEMP_VIEW:
+        return refuse_temporary(g);
+    case SQLITE_ATTACH: /* also the first step of VACUUM */
+    case SQLITE_DETACH:
+        return refuse(g, "ATTACH and VACUUM are not supported; holdfast export and import copy or compact a database");
+    default:
+        return refuse(g, "this kind of statement is not supported");
+    }
+}
+
+/* ---- connections --------------------------------------------------------------------------------- */
+
+static int confine(sqlite3 *db)
+{
+    static const char *modules[] = {"fts5",      "fts5vocab",  "rtree",      "rtree_i32", "json_each",
+                                    "json_tree", "jsonb_each", "jsonb_tree", NULL};
+    int rc = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_drop_modules(db, modules);
+    sqlite3_limit(db, SQLITE_LIMIT_ATTACHED, 0);
+    sqlite3_limit(db, SQLITE_LIMIT_WORKER_THREADS, 0);
+    sqlite3_limit(db, SQLITE_LIMIT_LENGTH, ROW_BYTES_MAX);
+    sqlite3_limit(db, SQLITE_LIMIT_SQL_LENGTH, STATEMENT_BYTES_MAX);
+    sqlite3_limit(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, HF_GUARD_PATTERN_BYTES_MAX);
+    /* Builds of SQLite differ in these, and every member must be able to parse the schema. */
+    sqlite3_limit(db, SQLITE_LIMIT_COLUMN, 2000);
+    sqlite3_limit(db, SQLITE_LIMIT_EXPR_DEPTH, 1000);
+    sqlite3_limit(db, SQLITE_LIMIT_COMPOUND_SELECT, 500);
+    sqlite3_limit(db, SQLITE_LIMIT_FUNCTION_ARG, 127);
+    return rc == SQLITE_OK ? guard_add_functions(db) : rc;
+}
+
+struct hf_guard *hf_guard_open(sqlite3 *db)
+{
+    struct hf_guard *g;
+
+    if (confine(db) != SQLITE_OK)
+        return NULL;
+    g = hf_calloc(1, sizeof *g);
+    g->db = db;
+    sqlite3_set_authorizer(db, authorize, g);
+    return g;
+}
+
+void hf_guard_close(struct hf_guard *g)
+{
+    if (g == NULL)
+        return;
+    sqlite3_set_authorizer(g->db, NULL, NULL);
+    guard_catalog_free(&g->catalog);
+    hf_buf_free(&g->hidden);
+    hf_free(g->new_virtual_table);
+    hf_free(g);
+}
+
+/* ---- statements ---------------------------------------------------------------------------------- */
+
+static void restrict_to(struct hf_guard *g, const struct hf_sql_rights *rights)
+{
+    bool is_new = rights->id != g->rights_id;
+
+    g->failure = guard_catalog_update(&g->catalog, g->db, &is_new);
+    g->rights = rights;
+    if (g->failure != SQLITE_OK) {
+        g->catalog.is_current = false;
+        g->hidden.len = 0;
+    } else if (is_new) {
+        find_hidden(g);
+        sqlite3_set_authorizer(g->db, authorize, g); /* expires all statements */
+    }
+}
+
+void hf_guard_begin(struct hf_guard *g, const struct hf_sql_rights *rights, const struct hf_sql_limits *limits)
+{
+    g->seen = 0;
+    g->failure = SQLITE_OK;
+    g->refusal[0] = '\0';
+    guard_memory_begin(&g->memory, limits->memory_bytes);
+    if (rights->allows != NULL)
+        restrict_to(g, rights);
+    else /* after a rollback, this user's statements could give the catalog's version to another schema */
+        g->catalog.is_current = false;
+    g->rights = rights;
+    g->rights_id = rights->id;
+}
+
+static int check_program(struct hf_guard *g, const char *sql)
+{
+    char *text = sqlite3_mprintf("EXPLAIN %s", sql + strspn(sql, "; \t\r\n"));
+    sqlite3_stmt *program = NULL;
+    int rc = text != NULL ? sqlite3_prepare_v2(g->db, text, -1, &program, NULL) : SQLITE_NOMEM;
+
+    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(program)) == SQLITE_ROW) {
+        const char *opcode = (const char *)sqlite3_column_text(program, 1);
+        const struct guard_object *o = NULL;
+
+        if (opcode == NULL)
+            rc = SQLITE_NOMEM;
+        else if (strcmp(opcode, "OpenRead") == 0 || strcmp(opcode, "ReopenIdx") == 0)
+            o = hidden_at(g, sqlite3_column_int64(program, 3));
+        if (o != NULL && require(g, o->table, HF_SQL_ACCESS_READ) != SQLITE_OK)
+            rc = SQLITE_AUTH;
+    }
+    if (rc != SQLITE_DONE && g->refusal[0] == '\0') {
+        (void)refuse(g, "%s", sqlite3_errmsg(g->db));
+        g->failure = rc;
+    }
+    sqlite3_finalize(program);
+    sqlite3_free(text);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt)
+{
+    if (g->failure != SQLITE_OK || stmt == NULL || hidden_at(g, 0) == NULL || sqlite3_stmt_isexplain(stmt))
+        return g->failure;
+    /* A program that has run since statements last expired was checked for this user and schema. */
+    if (sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_RUN, 0) != 0 && !sqlite3_expired(stmt))
+        return SQLITE_OK;
+    return check_program(g, sqlite3_sql(stmt));
+}
+
+unsigned hf_guard_seen(const struct hf_guard *g)
+{
+    return g->seen;
+}
+
+int hf_guard_end(struct hf_guard *g, int rc, const char **message)
+{
+    (void)hf_guard_suspend();
+    g->rights = NULL;
+    hf_free(g->new_virtual_table);
+    g->new_virtual_table = NULL;
+    *message = NULL;
+    if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE)
+        return rc;
+    if (g->memory.excess == GUARD_STACK) {
+        *message = "the statement, or the views and triggers that it uses, are nested too deeply";
+        return SQLITE_TOOBIG;
+    }
+    if (g->memory.excess == GUARD_HEAP) {
+        snprintf(g->refusal, sizeof g->refusal, "the statement needs more than %" PRId64 " bytes (sql-memory)",
+                 g->memory.limit);
+        *message = g->refusal;
+        return SQLITE_NOMEM;
+    }
+    if (g->failure != SQLITE_OK) {
+        *message = g->refusal[0] != '\0' ? g->refusal : sqlite3_errstr(g->failure);
+        return g->failure;
+    }
+    if (g->refusal[0] == '\0')
+        return rc;
+    *message = g->refusal;
+    return SQLITE_AUTH;
+}

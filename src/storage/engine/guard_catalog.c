@@ -1,0 +1,113 @@
+/* guard_catalog.c: maps the objects of the schema to the tables whose permissions apply to them. The authorizer cannot
+ * query the connection, so the catalog is loaded before a statement of a restricted user. */
+#include "engine/guard_internal.h"
+
+#include "base/mem.h"
+
+#include <string.h>
+
+static uint64_t hash_of(const char *name)
+{
+    uint64_t hash = 0;
+
+    for (; *name != '\0'; name++)
+        hash = hash * 31 + ((uint8_t)*name | 0x20);
+    return hash;
+}
+
+struct guard_object *guard_catalog_find(const struct guard_catalog *c, const char *name)
+{
+    struct guard_object *o = hf_table_find(&c->objects, hash_of(name));
+
+    while (o != NULL && sqlite3_stricmp(o->name, name) != 0)
+        o = hf_table_find_next(&o->link);
+    return o;
+}
+
+static void clear(struct guard_catalog *c)
+{
+    for (struct guard_object *o = hf_table_first(&c->objects), *next; o != NULL; o = next) {
+        next = hf_table_next(&c->objects, &o->link);
+        hf_free(o->table);
+        hf_free(o);
+    }
+    hf_table_free(&c->objects);
+    c->is_current = false;
+}
+
+void guard_catalog_free(struct guard_catalog *c)
+{
+    clear(c);
+    sqlite3_finalize(c->read_version);
+}
+
+static void add(struct guard_catalog *c, const char *name, const char *table, int64_t root_page)
+{
+    size_t size = strlen(name) + 1;
+    struct guard_object *o = hf_calloc(1, sizeof *o + size);
+
+    memcpy(o->name, name, size);
+    o->table = hf_strdup(table);
+    o->root_page = root_page;
+    hf_table_add(&c->objects, &o->link, hash_of(name));
+}
+
+/* The name of a shadow table is that of its virtual table, '_' and a suffix. */
+static void mark_shadow(struct guard_catalog *c, const char *name)
+{
+    struct guard_object *o = guard_catalog_find(c, name);
+    char *suffix = o != NULL ? strrchr(o->table, '_') : NULL;
+
+    if (suffix != NULL) {
+        *suffix = '\0';
+        o->is_shadow = true;
+    }
+}
+
+static int load(struct guard_catalog *c, sqlite3 *db)
+{
+    static const char query[] = "SELECT name, tbl_name, rootpage FROM sqlite_master WHERE type <> 'trigger'";
+    sqlite3_stmt *stmt;
+    int rc = sqlite3_prepare_v2(db, query, -1, &stmt, NULL);
+
+    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+        const char *name = (const char *)sqlite3_column_text(stmt, 0);
+        const char *table = (const char *)sqlite3_column_text(stmt, 1);
+
+        if (name == NULL || table == NULL)
+            rc = SQLITE_CORRUPT;
+        else
+            add(c, name, table, sqlite3_column_int64(stmt, 2));
+    }
+    sqlite3_finalize(stmt);
+    if (rc != SQLITE_DONE)
+        return rc;
+    rc = sqlite3_prepare_v2(db, "PRAGMA main.table_list", -1, &stmt, NULL);
+    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+        if (sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 2), "shadow") == 0)
+            mark_shadow(c, (const char *)sqlite3_column_text(stmt, 1));
+    }
+    sqlite3_finalize(stmt);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int guard_catalog_update(struct guard_catalog *c, sqlite3 *db, bool *is_new)
+{
+    int version, rc = SQLITE_OK;
+
+    if (c->read_version == NULL)
+        rc = sqlite3_prepare_v3(db, "PRAGMA schema_version", -1, SQLITE_PREPARE_PERSISTENT, &c->read_version, NULL);
+    if (rc != SQLITE_OK)
+        return rc;
+    (void)sqlite3_step(c->read_version);
+    version = sqlite3_column_int(c->read_version, 0);
+    rc = sqlite3_reset(c->read_version);
+    if (rc != SQLITE_OK || (c->is_current && version == c->version))
+        return rc;
+    clear(c);
+    *is_new = true;
+    rc = load(c, db);
+    c->version = version;
+    c->is_current = rc == SQLITE_OK;
+    return rc;
+}
