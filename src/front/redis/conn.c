@@ -828,6 +828,8 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
     }
     if (hf_login_is_overdue(&c->login, now_ms)) {
         hf_net_conn_close(c, true);
+    } else if (c->has_ended && c->lane != NULL && hf_lane_query_ms(c->lane) >= HF_NET_LAST_QUERY_MS) {
+        hf_net_conn_close(c, true);
     } else if (now_ms - c->progress_ms >= HF_NET_LAST_ANSWERS_MS) {
         HF_LOG_DEBUG("net", "client closed: it does not take its last answers", "client=%" PRIu64 " addr=%s",
                      c->client.id, c->client.addr);

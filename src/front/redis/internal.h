@@ -43,6 +43,8 @@
 #define HF_NET_STRANGER_OUTPUT_BYTES (16u << 10)
 /* A client that has shut down its sending side still receives its replies, unless it reads nothing for this long. */
 #define HF_NET_LAST_ANSWERS_MS 60000u
+/* A client that has stopped sending has probably gone, so an SQL query of it is interrupted after this time. */
+#define HF_NET_LAST_QUERY_MS 1000u
 /* Time for the client's host to acknowledge a reply that contains removed elements (taken.c). */
 #define HF_NET_CONFIRMED_MS 10000u
 /* A client is closed if it pauses this long inside a command that was refused for its size, or if a refused line

@@ -222,6 +222,18 @@ HF_MUST_CHECK int hf_dispatch_propose_sql(struct hf_dispatch_req *req, struct hf
 void hf_dispatch_end_sql(struct hf_dispatch_req *req, enum hf_fate fate, uint64_t index);
 /* With HF_CAUSE_NONE, the reply and the outcome are set. */
 void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause);
+/* A READ that was passed to hf_dispatch_sql.read must see req->needed_index. Those of a lane must end in order. */
+enum hf_sql_read_end {
+    HF_SQL_READ_DONE,         /* the reply and the index are set */
+    HF_SQL_READ_UNREADABLE,   /* it is forwarded. The reply is set, for the case that this node is the leader */
+    HF_SQL_READ_NEEDS_WRITER, /* it starts again as a WRITE */
+    HF_SQL_READ_UNWANTED,     /* hf_dispatch_wants_sql_read returned false */
+};
+void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end end);
+bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req);
+/* Reports whether such a READ continues a read-only transaction, and then sets *pipeline. */
+struct hf_pipeline;
+bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline);
 
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
 /* Opens a lane for the decisions of the leader of this term. Its commands are never forwarded: once this node does not
@@ -241,6 +253,8 @@ void hf_taken_arrived(struct hf_taken *t);
 void hf_taken_return(struct hf_taken *t);
 /* Reports whether a command of this lane waits for a key, or for the end of CLIENT PAUSE. */
 bool hf_lane_is_blocked(const struct hf_lane *lane);
+/* Returns how long the lane has had SQL queries running on this node without a reply, or 0 if it has none. */
+uint64_t hf_lane_query_ms(const struct hf_lane *lane);
 /* Back-pressure: returns true while no input should be read from the client. on_ready is called when that ends. */
 bool hf_lane_is_full(const struct hf_lane *lane);
 void hf_lane_set_ready_cb(struct hf_lane *lane, void (*on_ready)(void *data), void *data);

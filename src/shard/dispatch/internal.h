@@ -101,6 +101,8 @@ struct hf_lane {
     struct hf_dispatch_req *ticking; /* a read that waits for log time to advance; nothing starts meanwhile */
     struct req_list held;            /* later reads that have run already, and run again after it */
     uint32_t n_in_state;             /* reads on the state thread */
+    bool reads_sql;                  /* the reads in flight are SQL queries, which other reads could overtake */
+    uint64_t query_ms;               /* when the first of them started, or the last one ended (boot clock) */
     bool has_ticked;                 /* log time has advanced; those reads must return to `held` first */
 };
 

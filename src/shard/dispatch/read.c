@@ -29,6 +29,9 @@
  * returns to its lane, and the reads after it are repeated. These commands are always forwarded as writes, because
  * other commands may follow immediately.
  *
+ * SQL queries start in the same ways, but go to shard/tables instead of the state thread. They are never in flight
+ * together with other reads of their lane, which would see a different state.
+ *
  * A linearizable read that finds a key due by the leader's clock but not by log time must wait for log time to advance
  * (R4). The leader proposes a tick for it; a follower waits for the tick that the leader proposes on its own. The read
  * then runs again, as do the later reads of its lane that ran meanwhile and would otherwise show an older state. No
@@ -38,6 +41,7 @@
 #include "base/util.h"
 #include "command/status.h"
 #include "dispatch/wait.h"
+#include "pipeline/pipeline.h"
 
 /* How long a question for a read index may take before it is asked again. */
 #define QUESTION_TIMEOUT_MS 1000u
@@ -81,6 +85,20 @@ static void bypass_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     hf_dispatch_finish(req, END_RAN);
 }
 
+static bool is_sql(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    return (req->command->flags & HF_CMD_SQL) && d->sql.read != NULL;
+}
+
+static void give_to_sql(struct hf_dispatcher *d, struct hf_dispatch_req *req)
+{
+    req->needed_index = hf_state_queued_index(d->state);
+    req->lane->has_run_sql = true;
+    if (req->context.trace != 0)
+        hf_dispatch_trace_stage(req, HF_TRACE_CONFIRM);
+    d->sql.read(d->sql.data, req);
+}
+
 static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     struct hf_state_read *read = &req->op.read;
@@ -94,6 +112,10 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     }
     if (d->is_bypassing && !is_local) {
         bypass_state(d, req);
+        return;
+    }
+    if (is_sql(d, req)) {
+        give_to_sql(d, req);
         return;
     }
     memset(read, 0, sizeof *read);
@@ -256,6 +278,70 @@ static void on_read(struct hf_state_read *read)
         return;
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, END_RAN);
+}
+
+/* ---- SQL queries -------------------------------------------------------------------------------------- */
+
+bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req)
+{
+    const struct hf_lane *lane = req->lane;
+
+    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && !is_overtaken(lane, req);
+}
+
+void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end end)
+{
+    struct hf_lane *lane = req->lane;
+    struct hf_dispatcher *d = lane->d;
+
+    if (req->context.trace != 0)
+        hf_dispatch_trace_stage(req, HF_TRACE_READ);
+    lane->query_ms = now_ms(d);
+    if (d->is_stopped) {
+        req->index = 0;
+        hf_dispatch_landed(req);
+        hf_dispatch_fail(req, HF_CAUSE_STOPPING);
+        return;
+    }
+    if (end == HF_SQL_READ_UNREADABLE && (lane->is_remote || hf_dispatch_leads(d)))
+        end = HF_SQL_READ_DONE;
+    if (end == HF_SQL_READ_DONE && hf_dispatch_wants_sql_read(req)) {
+        if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
+            lane->is_token_behind = false;
+        hf_dispatch_landed(req);
+        hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
+        return;
+    }
+    if (end == HF_SQL_READ_NEEDS_WRITER)
+        hf_dispatch_write_after_all(req);
+    req->is_for_leader |= end == HF_SQL_READ_UNREADABLE;
+    req->index = 0;
+    req->outcome = HF_OUTCOME_REPLIED;
+    req->queued_ns = d->env->boot_ns(d->env); /* its run time was no wait for a leader */
+    give_back(req);
+}
+
+bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline)
+{
+    return req->writer != NULL && hf_pipeline_parse(req->args.at[1], pipeline) == NULL &&
+           pipeline->stream.transaction == HF_SQL_OPEN_READ;
+}
+
+/* A single statement of an open transaction reads only that transaction's snapshot, so it needs no gate. */
+static bool has_snapshot(const struct hf_dispatch_req *req)
+{
+    struct hf_pipeline pipeline;
+    struct hf_step step;
+
+    return hf_dispatch_continues_sql_read(req, &pipeline) && pipeline.count <= 1 &&
+           (!hf_step_next(&pipeline.steps, &step) || step.kind != HF_STEP_SEQUENCE);
+}
+
+uint64_t hf_lane_query_ms(const struct hf_lane *lane)
+{
+    bool is_reading = lane->kind == KIND_READ || lane->kind == KIND_INDEXED || lane->kind == KIND_LOCAL;
+
+    return is_reading && lane->reads_sql ? now_ms(lane->d) - lane->query_ms : 0;
 }
 
 /* ---- commands that seem to read only ------------------------------------------------------------------ */
@@ -591,6 +677,14 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     enum hf_read_level level = req->level;
 
     req->clock_ms = 0;
+    if (lane->n_in_flight == 0) {
+        lane->reads_sql = is_sql(d, req);
+        lane->query_ms = lane->reads_sql ? now_ms(d) : 0;
+    } else if (lane->reads_sql != is_sql(d, req) && lane->kind != KIND_FORWARDED) {
+        return WAIT_LANE;
+    }
+    if (is_sql(d, req) && has_snapshot(req))
+        level = HF_READ_EVENTUAL;
     if (req->command->special == HF_SPECIAL_WAIT)
         return start_wait(d, lane, req);
     if (req->command->special == HF_SPECIAL_NODE)

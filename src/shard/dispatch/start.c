@@ -506,8 +506,14 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     }
     if (req->command->flags & HF_CMD_OPERATE)
         return start_operate(d, lane, req);
-    if (req->command->flags & HF_CMD_READ)
+    if (req->command->flags & HF_CMD_READ) {
+        if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < HF_LEVEL_SQL) {
+            d->plan.level = HF_LEVEL_SQL;
+            return wait_for_level(d, lane, req, leads);
+        }
+        req->missing_level = 0;
         return hf_dispatch_start_read(d, lane, req, leads, term);
+    }
     if (hf_dispatch_must_wait_to_append(req)) {
         req->queued_ns = d->env->boot_ns(d->env);
         return WAIT_APPENDS;

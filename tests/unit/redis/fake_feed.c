@@ -62,6 +62,12 @@ bool hf_lane_unblock(struct hf_lane *lane, enum hf_unblock how)
     return false;
 }
 
+uint64_t hf_lane_query_ms(const struct hf_lane *lane)
+{
+    (void)lane;
+    return 0;
+}
+
 bool hf_lane_is_blocked(const struct hf_lane *lane)
 {
     (void)lane;

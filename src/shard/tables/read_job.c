@@ -1,0 +1,112 @@
+/* read_job.c: runs queries on a reader's thread. See read_job.h. */
+#include "tables/read_job.h"
+
+#include "sql/sql.h"
+
+/* After this much time or output a job returns, so that its replies are delivered and other lanes get their turn. */
+#define JOB_NS    2000000u
+#define JOB_BYTES (1u << 20)
+/* A query that has done less work than this was slow only because its thread was preempted. */
+#define POLLS_MIN 8u
+
+static int read_page(void *data, uint32_t page, uint8_t *out)
+{
+    struct hf_read_job *job = data;
+    int rc = hf_pages_read(job->snapshot, page, out);
+
+    job->has_page_failed |= rc != 0 && rc != HF_E_LIMIT;
+    job->has_found_damage |= rc == HF_E_CORRUPT;
+    return rc;
+}
+
+static bool should_stop(void *data)
+{
+    struct hf_read_job *job = data;
+
+    if (job->budget_ns != 0 && ++job->n_polls > POLLS_MIN && job->env->boot_ns(job->env) >= job->deadline_ns)
+        return true;
+    return atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
+}
+
+static void name_transaction(const struct hf_read_job *job, struct hf_buf *bytes)
+{
+    struct hf_results results;
+
+    if (hf_results_parse(hf_buf_slice(bytes), &results) != NULL)
+        return;
+    results.stream.node = job->node;
+    results.stream.id = job->id;
+    results.stream.turn = job->turn;
+    hf_results_set_stream(bytes->data, &results.stream);
+}
+
+static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, struct hf_buf *scratch,
+                                   struct hf_buf *results)
+{
+    const struct hf_engine_caller caller = {
+        .limits = job->limits, .rights = q->rights, .wall_ms = job->wall_ms, .should_stop = should_stop, .data = job};
+    struct hf_pipeline pipeline;
+    struct hf_slice request;
+    const char *fault;
+
+    scratch->len = results->len = 0;
+    if (!hf_sql_request(&q->req->args, scratch, &request, &q->reply))
+        return HF_QUERY_DONE;
+    fault = hf_pipeline_parse(request, &pipeline);
+    if (fault != NULL) {
+        hf_reply_errorf(&q->reply, "ERR invalid SQL request: %s", fault);
+        return HF_QUERY_DONE;
+    }
+    job->running = q;
+    job->n_polls = 0;
+    job->has_page_failed = false;
+    switch (hf_engine_run(job->engine, &pipeline, &caller, results)) {
+    case HF_ENGINE_DONE:
+        break;
+    case HF_ENGINE_STOPPED:
+        hf_engine_rollback(job->engine);
+        return HF_QUERY_STOPPED;
+    case HF_ENGINE_NEEDS_WRITER:
+        return HF_QUERY_NEEDS_WRITER;
+    case HF_ENGINE_UNREADABLE:
+        hf_reply_error(&q->reply, "ERR the SQLite of this node cannot read the schema");
+        return HF_QUERY_UNREADABLE;
+    }
+    if (job->has_page_failed && !job->continues)
+        hf_engine_rollback(job->engine);
+    if (hf_engine_in_transaction(job->engine)) {
+        name_transaction(job, results);
+        job->opener = q;
+    }
+    hf_sql_reply(q->req->command, hf_buf_slice(results), &q->reply);
+    return job->has_page_failed && !job->continues ? HF_QUERY_UNREADABLE : HF_QUERY_DONE;
+}
+
+void hf_read_job_run(struct hf_read_job *job)
+{
+    struct hf_engine_source source = {read_page, job, job->snapshot->state, job->snapshot->epoch};
+    uint64_t now_ns = job->env->boot_ns(job->env), end_ns = now_ns + JOB_NS;
+    struct hf_buf scratch = {0}, results = {0};
+    const void *skipped = NULL;
+    size_t bytes = 0;
+
+    if (!job->continues)
+        hf_engine_rollback(job->engine); /* a transaction that has timed out */
+    hf_engine_use(job->engine, &source, 0);
+    for (uint32_t i = 0; i < job->n && now_ns < end_ns && bytes < JOB_BYTES && job->opener == NULL; i++) {
+        struct hf_query *q = &job->queries[i];
+        uint64_t start_ns = now_ns;
+
+        if (q->owner == skipped)
+            continue;
+        job->deadline_ns = start_ns + job->budget_ns;
+        q->end = run_query(job, q, &scratch, &results);
+        if (q->end != HF_QUERY_DONE)
+            skipped = q->owner;
+        now_ns = job->env->boot_ns(job->env);
+        q->duration_ns = now_ns - start_ns;
+        bytes += q->reply.buf.len;
+    }
+    hf_buf_free(&scratch);
+    hf_buf_free(&results);
+}

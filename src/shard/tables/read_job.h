@@ -1,0 +1,59 @@
+/* read_job.h: the work that readers.c gives to a thread: queries that run on one engine at one snapshot. */
+#ifndef HF_TABLES_READ_JOB_H
+#define HF_TABLES_READ_JOB_H
+
+#include "base/sql_limits.h"
+#include "base/sql_rights.h"
+#include "dispatch/dispatch.h"
+#include "engine/engine.h"
+#include "pipeline/pipeline.h"
+#include "store/pages.h"
+
+#include <stdatomic.h>
+
+enum hf_query_end {
+    HF_QUERY_NOT_RUN = 0,
+    HF_QUERY_DONE,
+    HF_QUERY_UNREADABLE,   /* like DONE, but the reply reports a fault of this node's state */
+    HF_QUERY_STOPPED,      /* it was canceled or exceeded the job's budget, and has no reply */
+    HF_QUERY_NEEDS_WRITER, /* it has no reply */
+};
+
+struct hf_query {
+    struct hf_dispatch_req *req;
+    void *owner; /* equal for the queries of one lane, which are adjacent */
+    const atomic_bool *is_canceled;
+    struct hf_sql_rights rights;
+    /* out */
+    enum hf_query_end end;
+    struct hf_reply reply;
+    uint64_t duration_ns;
+};
+
+struct hf_read_job {
+    struct hf_query *queries;
+    uint32_t n;
+    struct hf_env *env;
+    struct hf_engine *engine;
+    struct hf_pages_snapshot *snapshot;
+    struct hf_sql_limits limits;
+    uint64_t wall_ms;
+    uint64_t budget_ns; /* of one query; 0 = none */
+    /* The identity that a transaction gets in the results if it is open after a query. The job ends with that query. */
+    uint64_t node, id, turn;
+    bool continues; /* the only query continues the transaction that is open in the engine */
+    /* out */
+    const struct hf_query *opener; /* the query that has left a transaction open, or NULL */
+    bool has_found_damage;         /* in the state database */
+    /* private */
+    struct hf_query *running;
+    uint64_t deadline_ns;
+    uint32_t n_polls;
+    bool has_page_failed;
+};
+
+/* On a reader's thread. After a query that is not DONE, the later ones of its owner are not run. Neither are those that
+ * would make the job long. */
+void hf_read_job_run(struct hf_read_job *job);
+
+#endif

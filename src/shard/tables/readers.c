@@ -1,0 +1,741 @@
+/* readers.c: schedules SQL queries on threads. See readers.h.
+ *
+ * Dispatch passes a query here after its gate. The snapshot is taken later, when a thread is free, and statements are
+ * prepared only at that snapshot. The queries of a lane form a line and run in order, so none sees an older state than
+ * its predecessor.
+ *
+ * A query has no effects, so it can be stopped and run again. It therefore starts in the first class, and moves on if
+ * it exceeds the budget:
+ *
+ *   SHORT    many in one job, on threads that never run anything for long
+ *   MEDIUM   alone, on a thread of low priority. It has a budget only on the last such thread that is free of LONG ones
+ *   LONG     alone, on a thread of low priority, up to the statement timeout
+ *
+ * Engines are pooled and lent to jobs. BEGIN TRANSACTION READONLY keeps its job's engine and snapshot. Its later
+ * requests cannot run twice, so they are MEDIUM without a budget. */
+#include "tables/readers.h"
+
+#include "base/mem.h"
+#include "base/table.h"
+#include "base/util.h"
+#include "tables/read_job.h"
+
+#define SHORT_NS  2000000u
+#define MEDIUM_NS 250000000u
+/* Of one SHORT job, and of one line in it. */
+#define JOB_QUERIES_MAX  128u
+#define LINE_QUERIES_MAX 64u
+/* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
+#define SHORT_REQUEST_BYTES_MAX (64u << 10)
+#define SPARE_ENGINES_MAX       32u
+#define TIMER_MS                50u
+
+enum query_class { CLASS_SHORT, CLASS_MEDIUM, CLASS_LONG, N_CLASSES };
+
+/* It exists while it has requests, and is then either in a queue or in a job. */
+struct line {
+    struct hf_table_link link;
+    struct line *next;
+    const struct hf_lane *lane;
+    struct hf_dispatch_req *first, *last;
+    uint64_t queued_ns;
+    atomic_bool is_canceled;
+};
+
+struct queue {
+    struct line *first, *last;
+};
+
+struct transaction {
+    struct transaction *next;
+    uint64_t id, turn, began_ms, used_ms;
+    struct hf_buf user;
+    struct hf_engine *engine;
+    struct hf_pages_snapshot *snapshot;
+    bool is_running;
+};
+
+struct reader {
+    struct hf_readers *r;
+    struct hf_executor *executor;
+    struct hf_job job;
+    struct hf_read_job work;
+    struct transaction *transaction; /* that the job continues */
+    struct hf_engine *surplus;       /* to be freed on the thread */
+    enum query_class class;
+    bool is_busy;
+    bool is_held; /* its job is done, and waits for the state */
+    struct hf_query queries[];
+};
+
+struct hf_readers {
+    struct hf_readers_config config;
+    struct hf_env *env;
+    struct hf_prng prng;
+    struct hf_table lines;
+    struct queue queues[N_CLASSES];
+    struct reader *quick[HF_SQL_READERS_MAX], *slow[HF_SQL_READERS_MAX];
+    uint32_t n_unbounded; /* jobs without a budget */
+    struct hf_engine **spare;
+    size_t n_spare, spare_cap;
+    struct transaction *transactions;
+    uint32_t n_transactions;
+    struct hf_state_read barrier;
+    bool is_in_state, has_state_failed, is_stopped;
+    struct hf_task task;
+    struct hf_timer timer;
+    struct hf_counter *long_total, *canceled_total, *timeouts_total;
+    struct hf_gauge *queries_gauge, *long_gauge, *transactions_gauge;
+    struct hf_histogram *duration_us;
+};
+
+static uint64_t now_ms(const struct hf_readers *r)
+{
+    return r->env->boot_ms(r->env);
+}
+
+static void keep_timer(struct hf_readers *r)
+{
+    if (!r->is_stopped && !hf_timer_is_active(&r->timer))
+        r->env->timer_start(r->env, &r->timer, TIMER_MS);
+}
+
+static void ask_start(struct hf_readers *r)
+{
+    if (!r->is_stopped)
+        r->env->post(r->env, &r->task);
+}
+
+/* ---- lines -------------------------------------------------------------------------------------------- */
+
+static uint64_t hash_of(const struct hf_lane *lane)
+{
+    return ((uint64_t)(uintptr_t)lane * UINT64_C(0x9e3779b97f4a7c15)) >> 24;
+}
+
+static struct line *find_line(const struct hf_readers *r, const struct hf_lane *lane)
+{
+    struct line *line = hf_table_find(&r->lines, hash_of(lane));
+
+    while (line != NULL && line->lane != lane)
+        line = hf_table_find_next(&line->link);
+    return line;
+}
+
+static void push(struct queue *queue, struct line *line)
+{
+    line->next = NULL;
+    *(queue->first ? &queue->last->next : &queue->first) = line;
+    queue->last = line;
+}
+
+static struct line *pop(struct queue *queue)
+{
+    struct line *line = queue->first;
+
+    if (line != NULL)
+        queue->first = line->next;
+    return line;
+}
+
+static void prepend(struct queue *queue, const struct queue *front)
+{
+    if (front->first == NULL)
+        return;
+    if (queue->first == NULL)
+        queue->last = front->last;
+    front->last->next = queue->first;
+    queue->first = front->first;
+}
+
+static void end_first(struct hf_readers *r, struct line *line, enum hf_sql_read_end end)
+{
+    struct hf_dispatch_req *req = line->first;
+
+    line->first = req->next;
+    hf_gauge_add(r->queries_gauge, -1);
+    hf_dispatch_end_sql_read(req, end);
+}
+
+static void refuse_first(struct hf_readers *r, struct line *line, const char *error)
+{
+    line->first->outcome = HF_OUTCOME_OVERLOADED;
+    hf_reply_error(&line->first->reply, error);
+    end_first(r, line, HF_SQL_READ_DONE);
+}
+
+/* Ends the leading requests whose replies nobody wants. Frees the line and returns false if none remains. */
+static bool trim(struct hf_readers *r, struct line *line)
+{
+    while (line->first != NULL && !hf_dispatch_wants_sql_read(line->first))
+        end_first(r, line, HF_SQL_READ_UNWANTED);
+    if (line->first != NULL)
+        return true;
+    hf_table_remove(&r->lines, &line->link);
+    hf_free(line);
+    return false;
+}
+
+static bool is_short(const struct hf_dispatch_req *req)
+{
+    struct hf_pipeline pipeline;
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < req->args.n; i++)
+        bytes += req->args.at[i].len;
+    return bytes <= SHORT_REQUEST_BYTES_MAX && !hf_dispatch_continues_sql_read(req, &pipeline);
+}
+
+static void enqueue(struct hf_readers *r, struct line *line, enum query_class class)
+{
+    if (!trim(r, line))
+        return;
+    line->queued_ns = r->env->boot_ns(r->env);
+    push(&r->queues[class == CLASS_SHORT && !is_short(line->first) ? CLASS_MEDIUM : class], line);
+    ask_start(r);
+}
+
+/* ---- engines and transactions ------------------------------------------------------------------------- */
+
+static uint64_t engine_monotonic_ms(void *data)
+{
+    struct hf_env *env = data;
+
+    return env->boot_ms(env);
+}
+
+static struct hf_engine *take_engine(struct hf_readers *r)
+{
+    if (r->n_spare > 0)
+        return r->spare[--r->n_spare];
+    return hf_engine_new(&(struct hf_engine_config){
+        .fs = r->env->fs, .temp_dir = r->config.temp_dir, .monotonic_ms = engine_monotonic_ms, .data = r->env});
+}
+
+static void put_back(struct hf_readers *r, struct hf_engine *engine, struct hf_pages_snapshot *snapshot)
+{
+    if (r->n_spare == r->spare_cap) {
+        r->spare_cap = 2 * r->spare_cap + 8;
+        r->spare = hf_realloc(r->spare, r->spare_cap * sizeof(struct hf_engine *));
+    }
+    r->spare[r->n_spare++] = engine;
+    hf_pages_release(snapshot);
+}
+
+static struct hf_slice user_of(const struct hf_dispatch_req *req)
+{
+    return req->user ? hf_rights_name(req->user) : hf_slice_str("");
+}
+
+/* Without its transaction, the engine reports the stream as aborted. */
+static struct transaction *find_transaction(const struct hf_readers *r, const struct hf_dispatch_req *req,
+                                            const struct hf_sql_stream *stream)
+{
+    for (struct transaction *t = r->transactions; t != NULL && stream->node == r->config.node_id; t = t->next) {
+        if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
+            hf_slice_eq(hf_buf_slice(&t->user), user_of(req)))
+            return t;
+    }
+    return NULL;
+}
+
+static void begin_transaction(struct hf_readers *r, struct reader *reader)
+{
+    struct transaction *t = hf_calloc(1, sizeof *t);
+    struct hf_slice user = user_of(reader->work.opener->req);
+
+    t->id = reader->work.id;
+    t->began_ms = now_ms(r);
+    t->engine = reader->work.engine;
+    t->snapshot = reader->work.snapshot;
+    hf_buf_put(&t->user, user.ptr, user.len);
+    t->next = r->transactions;
+    r->transactions = reader->transaction = t;
+    hf_gauge_set(r->transactions_gauge, ++r->n_transactions);
+    keep_timer(r);
+}
+
+static void end_transaction(struct hf_readers *r, struct transaction *t)
+{
+    struct transaction **at = &r->transactions;
+
+    while (*at != t)
+        at = &(*at)->next;
+    *at = t->next;
+    hf_gauge_set(r->transactions_gauge, --r->n_transactions);
+    put_back(r, t->engine, t->snapshot);
+    hf_buf_free(&t->user);
+    hf_free(t);
+}
+
+/* ---- waiting for the state ---------------------------------------------------------------------------- */
+
+static void finish_job(struct reader *reader);
+
+/* Reports whether the state can still get to this index. */
+static bool will_reach(const struct hf_readers *r, uint64_t index)
+{
+    return !r->is_stopped && !r->has_state_failed && !hf_state_is_suspended(r->config.state) &&
+           index <= hf_state_queued_index(r->config.state);
+}
+
+static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)cx;
+    (void)args;
+    hf_reply_ok(out);
+}
+
+static void finish_held(struct hf_readers *r)
+{
+    for (uint32_t i = 0; i < HF_SQL_READERS_MAX; i++) {
+        if (r->quick[i] && r->quick[i]->is_held)
+            finish_job(r->quick[i]);
+        if (r->slow[i] && r->slow[i]->is_held)
+            finish_job(r->slow[i]);
+    }
+}
+
+static void on_barrier(struct hf_state_read *read)
+{
+    struct hf_readers *r = read->data;
+
+    hf_reply_free(&read->reply);
+    r->is_in_state = false;
+    r->has_state_failed = read->is_failed;
+    finish_held(r);
+    ask_start(r);
+}
+
+/* Calls on_barrier after the entries that are queued now, or earlier if a barrier is queued already. */
+static void wait_for_state(struct hf_readers *r)
+{
+    static const struct hf_command row = {.name = "sql barrier", .flags = HF_CMD_READ, .read = read_nothing};
+
+    if (r->is_in_state)
+        return;
+    r->is_in_state = true;
+    r->barrier = (struct hf_state_read){.data = r, .cb = on_barrier, .command = &row, .is_bounded = true};
+    hf_state_read(r->config.state, &r->barrier);
+}
+
+/* ---- the end of a job --------------------------------------------------------------------------------- */
+
+static bool have_rights_changed(const struct hf_query *q)
+{
+    struct hf_sql_rights rights = hf_rights_hold_sql(q->req->user);
+    bool have_changed = rights.id != q->rights.id;
+
+    hf_rights_release_sql(&rights);
+    return have_changed;
+}
+
+/* Ends the first request of the query's line. Returns false if that has to run again instead. */
+static bool deliver(struct reader *reader, struct hf_query *q)
+{
+    struct hf_readers *r = reader->r;
+    struct line *line = q->owner;
+
+    if (q->end == HF_QUERY_NOT_RUN || q->end == HF_QUERY_STOPPED)
+        return false;
+    /* The snapshot may contain what was written after the user lost a permission (R47). */
+    if (!reader->work.continues && have_rights_changed(q))
+        return false;
+    if (q->end == HF_QUERY_NEEDS_WRITER) {
+        end_first(r, line, HF_SQL_READ_NEEDS_WRITER);
+        return true;
+    }
+    if (q == reader->work.opener && reader->transaction == NULL) {
+        if (r->n_transactions >= HF_READERS_TRANSACTIONS_MAX) {
+            refuse_first(r, line, "OVERLOADED too many read-only SQL transactions are open on this node");
+            return true;
+        }
+        begin_transaction(r, reader);
+    }
+    hf_histogram_record(r->duration_us, q->duration_ns / 1000);
+    q->req->reply = q->reply;
+    q->req->index = reader->work.snapshot->index;
+    q->reply = (struct hf_reply){0};
+    end_first(r, line, q->end == HF_QUERY_DONE ? HF_SQL_READ_DONE : HF_SQL_READ_UNREADABLE);
+    return true;
+}
+
+/* Handles the queries of one line, and returns the query after them. */
+static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, struct queue *unserved)
+{
+    const struct hf_query *first = q, *end = reader->queries + reader->work.n;
+    struct hf_readers *r = reader->r;
+    struct line *line = q->owner;
+    bool is_in_order = true, is_stopped = false;
+
+    for (; q < end && q->owner == line; q++) {
+        is_stopped |= is_in_order && q->end == HF_QUERY_STOPPED;
+        is_in_order = is_in_order && deliver(reader, q);
+        hf_rights_release_sql(&q->rights);
+        hf_reply_free(&q->reply);
+    }
+    if (is_stopped && atomic_load(&line->is_canceled))
+        hf_counter_add(r->canceled_total, 1);
+    else if (is_stopped && reader->class == CLASS_SHORT)
+        hf_counter_add(r->long_total, 1);
+    if (first->end == HF_QUERY_NOT_RUN)
+        push(unserved, line);
+    else
+        enqueue(r, line, !is_stopped ? CLASS_SHORT : reader->class == CLASS_SHORT ? CLASS_MEDIUM : CLASS_LONG);
+    return q;
+}
+
+static void finish_job(struct reader *reader)
+{
+    struct hf_read_job *work = &reader->work;
+    struct hf_readers *r = reader->r;
+    struct queue unserved = {0};
+
+    /* A snapshot can be newer than what the state has reported, which includes changes of permissions. */
+    reader->is_held =
+        hf_state_applied_index(r->config.state) < work->snapshot->index && will_reach(r, work->snapshot->index);
+    if (reader->is_held) {
+        wait_for_state(r);
+        return;
+    }
+    if (work->has_found_damage && !r->is_stopped)
+        hf_state_check(r->config.state);
+    for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
+        q = finish_line(reader, q, &unserved);
+    prepend(&r->queues[CLASS_SHORT], &unserved);
+    if (reader->transaction == NULL) {
+        put_back(r, work->engine, work->snapshot);
+    } else if (work->opener == NULL) {
+        end_transaction(r, reader->transaction);
+    } else {
+        reader->transaction->turn = work->turn;
+        reader->transaction->used_ms = now_ms(r);
+        reader->transaction->is_running = false;
+    }
+    r->n_unbounded -= work->budget_ns == 0;
+    hf_gauge_add(r->long_gauge, -(reader->class != CLASS_SHORT));
+    reader->is_busy = false;
+    ask_start(r);
+}
+
+static void on_job_done(struct hf_job *job)
+{
+    finish_job(job->data);
+}
+
+/* ---- the start of a job ------------------------------------------------------------------------------- */
+
+static void run_job(struct hf_job *job)
+{
+    struct reader *reader = job->data;
+
+    if (reader->surplus != NULL)
+        hf_engine_free(reader->surplus);
+    hf_read_job_run(&reader->work);
+}
+
+static uint32_t quick_max(const struct hf_readers *r)
+{
+    return r->config.limits->readers < 8 ? 1 : (uint32_t)r->config.limits->readers / 4;
+}
+
+static uint32_t slow_max(const struct hf_readers *r)
+{
+    return (uint32_t)r->config.limits->readers - quick_max(r);
+}
+
+static struct reader *open_reader(struct hf_readers *r, bool is_quick)
+{
+    struct reader *reader = hf_calloc(1, sizeof *reader + (is_quick ? JOB_QUERIES_MAX : 1) * sizeof(struct hf_query));
+
+    if (r->env->executor_open(r->env, is_quick ? "hf-sql-read" : "hf-sql-long", &reader->executor) != 0) {
+        hf_free(reader);
+        return NULL;
+    }
+    if (!is_quick)
+        r->env->executor_give_way(r->env, reader->executor);
+    reader->r = r;
+    reader->job = (struct hf_job){.data = reader, .run = run_job, .done = on_job_done};
+    return reader;
+}
+
+/* Returns NULL if all are busy, or no further thread can be started now. */
+static struct reader *find_idle(struct hf_readers *r, bool is_quick)
+{
+    struct reader **readers = is_quick ? r->quick : r->slow;
+    uint32_t n = is_quick ? quick_max(r) : slow_max(r);
+
+    for (uint32_t i = 0; i < n; i++) {
+        if (readers[i] == NULL)
+            readers[i] = open_reader(r, is_quick);
+        if (readers[i] == NULL || !readers[i]->is_busy)
+            return readers[i];
+    }
+    return NULL;
+}
+
+static void add_query(struct reader *reader, struct line *line, struct hf_dispatch_req *req)
+{
+    reader->queries[reader->work.n++] = (struct hf_query){
+        .req = req, .owner = line, .is_canceled = &line->is_canceled, .rights = hf_rights_hold_sql(req->user)};
+}
+
+/* Returns the next line whose first request may run at the snapshot. Those that must wait move to `early`. */
+static struct line *next_line(struct hf_readers *r, struct queue *queue, const struct hf_pages_snapshot *snapshot,
+                              struct queue *early)
+{
+    struct line *line;
+
+    while ((line = pop(queue)) != NULL) {
+        if (!trim(r, line))
+            continue;
+        if (snapshot != NULL && snapshot->index >= line->first->needed_index)
+            return line;
+        if (snapshot != NULL && will_reach(r, line->first->needed_index)) {
+            push(early, line);
+            wait_for_state(r);
+            continue;
+        }
+        hf_reply_error(&line->first->reply, "LOADING the SQL tables of this node are not available now");
+        end_first(r, line, HF_SQL_READ_UNREADABLE);
+        enqueue(r, line, CLASS_SHORT);
+    }
+    return NULL;
+}
+
+static void fill_job(struct reader *reader, struct queue *queue)
+{
+    struct hf_read_job *work = &reader->work;
+    uint32_t n_max = reader->class == CLASS_SHORT ? JOB_QUERIES_MAX : 1;
+    struct queue early = {0};
+    struct line *line;
+
+    while (work->n < n_max && (line = next_line(reader->r, queue, work->snapshot, &early)) != NULL) {
+        uint32_t end = work->n + LINE_QUERIES_MAX < n_max ? work->n + LINE_QUERIES_MAX : n_max;
+        struct hf_dispatch_req *req = line->first;
+
+        do {
+            add_query(reader, line, req);
+            req = req->next;
+        } while (req != NULL && work->n < end && req->needed_index <= work->snapshot->index && is_short(req));
+    }
+    prepend(queue, &early);
+}
+
+/* Makes the job use the engine and snapshot of the transaction that its query continues, if there is one. */
+static void continue_transaction(struct reader *reader)
+{
+    const struct hf_dispatch_req *req = reader->queries[0].req;
+    struct hf_read_job *work = &reader->work;
+    struct hf_pipeline pipeline;
+    struct transaction *t;
+
+    if (!hf_dispatch_continues_sql_read(req, &pipeline) ||
+        (t = find_transaction(reader->r, req, &pipeline.stream)) == NULL)
+        return;
+    hf_pages_release(work->snapshot);
+    t->is_running = true;
+    reader->transaction = t;
+    work->continues = true;
+    work->budget_ns = 0;
+    work->engine = t->engine;
+    work->snapshot = t->snapshot;
+    work->id = t->id;
+    work->turn = t->turn + 1;
+}
+
+static uint64_t cluster_wall_ms(const struct hf_readers *r)
+{
+    uint64_t term;
+    int64_t offset_ms, clock_ms = hf_propose_cluster_clock(r->config.proposer, &term);
+
+    if (clock_ms == 0 || !hf_state_wall_offset(r->config.state, &offset_ms))
+        return (uint64_t)r->env->wall_ms(r->env);
+    return (uint64_t)(clock_ms + offset_ms);
+}
+
+/* Returns false if no job was started. */
+static bool start_job(struct hf_readers *r, enum query_class class, uint64_t budget_ns)
+{
+    struct reader *reader = r->queues[class].first ? find_idle(r, class == CLASS_SHORT) : NULL;
+    struct hf_read_job *work;
+
+    if (reader == NULL)
+        return false;
+    work = &reader->work;
+    *work = (struct hf_read_job){.queries = reader->queries,
+                                 .env = r->env,
+                                 .snapshot = hf_pages_snapshot(hf_state_pages(r->config.state)),
+                                 .limits = *r->config.limits,
+                                 .wall_ms = cluster_wall_ms(r),
+                                 .budget_ns = budget_ns,
+                                 .node = r->config.node_id,
+                                 .id = hf_prng_next(&r->prng) | 1};
+    reader->class = class;
+    reader->transaction = NULL;
+    fill_job(reader, &r->queues[class]);
+    if (work->n == 0) {
+        hf_pages_release(work->snapshot);
+        return false;
+    }
+    if (class != CLASS_SHORT)
+        continue_transaction(reader);
+    if (work->engine == NULL)
+        work->engine = take_engine(r);
+    reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_engine(r) : NULL;
+    reader->is_busy = true;
+    r->n_unbounded += work->budget_ns == 0;
+    hf_gauge_add(r->long_gauge, class != CLASS_SHORT);
+    r->env->executor_submit(r->env, reader->executor, &reader->job);
+    return true;
+}
+
+static bool may_start_unbounded(const struct hf_readers *r)
+{
+    return r->n_unbounded == 0 || r->n_unbounded + 1 < slow_max(r);
+}
+
+static void start_jobs(struct hf_task *task)
+{
+    struct hf_readers *r = task->data;
+
+    while (start_job(r, CLASS_SHORT, SHORT_NS))
+        continue;
+    while (may_start_unbounded(r) && start_job(r, CLASS_LONG, 0))
+        continue;
+    while (start_job(r, CLASS_MEDIUM, may_start_unbounded(r) ? 0 : MEDIUM_NS))
+        continue;
+    if (r->lines.n > 0)
+        keep_timer(r);
+}
+
+/* ---- timeouts ----------------------------------------------------------------------------------------- */
+
+static void expire_queue(struct hf_readers *r, enum query_class class)
+{
+    uint64_t now_ns = r->env->boot_ns(r->env), limit_ns = r->config.limits->queue_ms * 1000000;
+    struct queue queue = r->queues[class];
+    struct line *line;
+
+    r->queues[class].first = NULL;
+    while ((line = pop(&queue)) != NULL) {
+        if (!trim(r, line))
+            continue;
+        if (now_ns - line->queued_ns < limit_ns) {
+            push(&r->queues[class], line);
+            continue;
+        }
+        hf_counter_add(r->timeouts_total, 1);
+        refuse_first(r, line, "OVERLOADED no SQL reader became free within sql-queue-timeout; see sql-readers");
+        enqueue(r, line, CLASS_SHORT);
+    }
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    struct hf_readers *r = timer->data;
+    const struct hf_sql_limits *limits = r->config.limits;
+    uint64_t now = now_ms(r);
+    struct transaction *next;
+
+    for (struct transaction *t = r->transactions; t != NULL; t = next) {
+        next = t->next;
+        if (!t->is_running && (now - t->used_ms >= limits->idle_ms || now - t->began_ms >= limits->transaction_ms)) {
+            hf_counter_add(r->timeouts_total, 1);
+            end_transaction(r, t);
+        }
+    }
+    for (enum query_class class = CLASS_SHORT; class < N_CLASSES; class ++)
+        expire_queue(r, class);
+    start_jobs(&r->task);
+    if (r->transactions != NULL)
+        keep_timer(r);
+}
+
+/* ---- interface ---------------------------------------------------------------------------------------- */
+
+void hf_readers_read(struct hf_readers *r, struct hf_dispatch_req *req)
+{
+    struct line *line = find_line(r, req->lane);
+
+    hf_gauge_add(r->queries_gauge, 1);
+    req->next = NULL;
+    if (line != NULL) {
+        line->last->next = req;
+        line->last = req;
+        return;
+    }
+    line = hf_calloc(1, sizeof *line);
+    line->lane = req->lane;
+    line->first = line->last = req;
+    hf_table_add(&r->lines, &line->link, hash_of(req->lane));
+    enqueue(r, line, CLASS_SHORT);
+}
+
+void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
+{
+    struct line *line = find_line(r, lane);
+
+    if (line != NULL)
+        atomic_store(&line->is_canceled, true);
+}
+
+struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
+{
+    struct hf_readers *r = hf_calloc(1, sizeof *r);
+    struct hf_stats *stats = config->stats;
+
+    r->config = *config;
+    r->env = config->env;
+    hf_prng_seed(&r->prng, config->seed);
+    r->task = (struct hf_task){.data = r, .cb = start_jobs};
+    r->timer = (struct hf_timer){.data = r, .cb = on_timer};
+    r->duration_us = hf_stats_histogram(stats, "sql_read_seconds", NULL, "Run time of SQL requests that only read");
+    r->long_total = hf_stats_counter(stats, "sql_reads_long_total", NULL,
+                                     "SQL reads that took over 2 ms and moved to a thread of low priority");
+    r->canceled_total = hf_stats_counter(stats, "sql_reads_canceled_total", NULL,
+                                         "SQL reads that were interrupted because their client had gone");
+    r->timeouts_total =
+        hf_stats_counter(stats, "sql_read_timeouts_total", NULL,
+                         "SQL reads that found no free thread, and read-only transactions that expired");
+    r->queries_gauge = hf_stats_gauge(stats, "sql_reads_pending", NULL, "SQL reads that are running or waiting");
+    r->long_gauge =
+        hf_stats_gauge(stats, "sql_reads_long", NULL, "SQL reads that are running on threads of low priority");
+    r->transactions_gauge = hf_stats_gauge(stats, "sql_read_transactions", NULL, "Open read-only SQL transactions");
+    return r;
+}
+
+static void close_reader(struct hf_readers *r, struct reader **reader)
+{
+    if (*reader != NULL)
+        r->env->executor_close(r->env, (*reader)->executor);
+    hf_free(*reader);
+    *reader = NULL;
+}
+
+void hf_readers_stop(struct hf_readers *r)
+{
+    r->is_stopped = true;
+    r->env->unpost(r->env, &r->task);
+    r->env->timer_stop(r->env, &r->timer);
+    for (struct line *line = hf_table_first(&r->lines); line != NULL; line = hf_table_next(&r->lines, &line->link))
+        atomic_store(&line->is_canceled, true);
+    finish_held(r);
+    for (uint32_t i = 0; i < HF_SQL_READERS_MAX; i++) {
+        close_reader(r, &r->quick[i]);
+        close_reader(r, &r->slow[i]);
+    }
+    for (enum query_class class = CLASS_SHORT; class < N_CLASSES; class ++)
+        expire_queue(r, class); /* a stopped dispatcher wants no reply */
+    while (r->transactions != NULL)
+        end_transaction(r, r->transactions);
+    while (r->n_spare > 0)
+        hf_engine_free(take_engine(r));
+}
+
+void hf_readers_close(struct hf_readers *r)
+{
+    hf_table_free(&r->lines);
+    hf_free(r->spare);
+    hf_free(r);
+}

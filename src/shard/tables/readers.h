@@ -1,0 +1,37 @@
+/* readers.h: runs SQL requests that only read, at a snapshot of this node's state, on threads of their own. Loop thread
+ * only. */
+#ifndef HF_TABLES_READERS_H
+#define HF_TABLES_READERS_H
+
+#include "base/sql_limits.h"
+#include "dispatch/dispatch.h"
+
+/* Open read-only transactions on one node. Each has a connection. */
+#define HF_READERS_TRANSACTIONS_MAX 256u
+
+struct hf_readers;
+
+/* The pointers are borrowed until hf_readers_close. */
+struct hf_readers_config {
+    struct hf_env *env;
+    struct hf_state *state;
+    struct hf_proposer *proposer;
+    struct hf_stats *stats;
+    const struct hf_sql_limits *limits; /* may change at any time */
+    const char *temp_dir;
+    uint64_t node_id;
+    uint64_t seed; /* different at each start */
+};
+
+/* Threads and connections start at their first use. */
+struct hf_readers *hf_readers_open(const struct hf_readers_config *config);
+/* For hf_dispatch_sql.read and hf_dispatch_sql.leave. */
+void hf_readers_read(struct hf_readers *r, struct hf_dispatch_req *req);
+void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane);
+/* Interrupts the running queries, joins the threads and ends all requests. Call it after hf_dispatcher_stop and before
+ * hf_state_close. */
+void hf_readers_stop(struct hf_readers *r);
+/* Call it after hf_state_close. */
+void hf_readers_close(struct hf_readers *r);
+
+#endif
