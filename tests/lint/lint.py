@@ -120,8 +120,8 @@ PUBLIC = {
     "consensus": "core",
     "datadir": "configuration damaged identity offline repairs",
 
-    "disk": "connection file pace rewrite_copy row tree_node vfs wal warm writer",
-    "store": "hold items long pause redo rewrite sample settings size subscribers usage verify",
+    "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
+    "store": "hold items long pages pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
     "inspect": "blocks scrub show",
 

@@ -117,6 +117,7 @@ struct hf_state {
     atomic_bool is_in_hurry;     /* closing with many queued entries, which the next start replays */
 
     struct hf_monitor monitor;
+    struct hf_pages *pages;
 
     /* Owned by the thread that has the turn (long_read.h). */
     struct hf_store_config store_config; /* except for the path */

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/metrics.h"
+#include "store/pages.h"
 #include "trace/trace.h"
 
 #include <inttypes.h>
@@ -233,8 +234,10 @@ static void run_swap(struct state_job *j)
     j->err = hf_store_open(&config, st->registry, &st->store, j->why, sizeof j->why);
     if (j->err == 0)
         j->err = hf_accept_store(st->store, config.path, j->why, sizeof j->why);
-    if (j->err == 0)
+    if (j->err == 0) {
+        hf_store_use_pages(st->store, st->pages);
         tell_swapped_users(j, &users);
+    }
     hf_buf_free(&users);
     if (j->err != 0) {
         j->is_damaged = j->err == HF_E_CORRUPT;
@@ -308,6 +311,8 @@ static void run_in_turn(struct state_job *j)
     }
     if (st->is_blank)
         return;
+    if (st->store != NULL)
+        hf_store_rest(st->store);
     if (j->err == 0 && st->store != NULL) {
         j->err = hf_store_error(st->store, &text);
         if (j->err != 0)
@@ -317,7 +322,6 @@ static void run_in_turn(struct state_job *j)
     if (st->store == NULL)
         return;
     j->is_damaged = j->err != 0 && hf_store_error(st->store, NULL) == HF_E_CORRUPT;
-    hf_store_rest(st->store);
     if (j->kind != JOB_FREEZE && !st->is_stopped && !redo_files_are_busy(st->redo) && hf_store_redo_is_due(st->store))
         hf_store_redo_piece(st->store, false, &j->piece);
     if (j->has_settings)
@@ -790,6 +794,17 @@ const char *hf_state_vfs(const struct hf_state *st)
     return st->vfs;
 }
 
+struct hf_pages *hf_state_pages(const struct hf_state *st)
+{
+    return st->pages;
+}
+
+void hf_state_check(struct hf_state *st)
+{
+    if (!st->is_closing)
+        (void)open_job(st);
+}
+
 struct hf_records *hf_state_records(const struct hf_state *st)
 {
     return st->records;
@@ -919,6 +934,8 @@ int hf_state_open(struct hf_env *env, const struct hf_state_config *config, cons
         err = HF_E_CORRUPT;
         goto close_store;
     }
+    st->pages = hf_pages_new();
+    hf_store_use_pages(st->store, st->pages);
     err = env->executor_open(env, "hf-state", &st->executor);
     if (err == 0)
         err = env->executor_open(env, "hf-writer", &st->write_executor);
@@ -984,6 +1001,7 @@ close_store:
     if (st->executor)
         env->executor_close(env, st->executor);
     hf_store_abandon(st->store);
+    hf_pages_unref(st->pages);
 free_state:
     hf_free(st);
     return err;
@@ -1017,6 +1035,7 @@ void hf_state_close(struct hf_state *st)
     redo_files_close(st->redo);
     hf_records_close(st->records);
     long_reads_free(st);
+    hf_pages_unref(st->pages);
     while (st->pool) {
         struct state_job *j = st->pool;
         st->pool = j->next;

@@ -28,6 +28,7 @@ static const char *const stmt_sql[STMT_N] = {
                        "ORDER BY due_at, key, database = 0, database", /* as by rowids */
     [STMT_ITEMS_NEXT] = "SELECT due_at FROM due WHERE due_at > ?1 ORDER BY due_at LIMIT 1",
     [STMT_NODE] = "SELECT bytes FROM nodes WHERE id = ?1",
+    [STMT_PAGE] = "SELECT version, bytes FROM pages WHERE id = ?1",
     [STMT_READ] = "BEGIN",
     [STMT_READ_END] = "COMMIT",
     [STMT_ALL] = "SELECT slot, type, version, expires_at, value, key FROM keys",
@@ -62,6 +63,8 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DATABASE_PUT] = "INSERT OR REPLACE INTO databases (id, key_count, expiring_count, digest) "
                           "VALUES (?1, ?2, ?3, ?4)",
     [STMT_SIZE_PUT] = "INSERT OR REPLACE INTO sizes (id, bytes, unmeasured) VALUES (?1, ?2, ?3)",
+    [STMT_PAGE_PUT] = "INSERT INTO pages (id, version, bytes) VALUES (?1, ?2, ?3) "
+                      "ON CONFLICT (id) DO UPDATE SET version = ?2, bytes = ?3",
     [STMT_LEASE_PUT] = "INSERT OR REPLACE INTO leases (id, ttl_ms, expires_at, key_count) VALUES (?1, ?2, ?3, ?4)",
     [STMT_LEASE_DELETE] = "DELETE FROM leases WHERE id = ?1",
     [STMT_SESSION_PUT] = "INSERT OR REPLACE INTO sessions (id, ttl_ms, expires_at, lowest_seq) "
@@ -80,6 +83,8 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DROPPED_PUT] = "INSERT OR REPLACE INTO dropped (id, nodes) VALUES (?1, ?2)",
     [STMT_DROPPED_DELETE] = "DELETE FROM dropped WHERE id = ?1",
     [STMT_DROPPED_CLEAR] = "DELETE FROM dropped WHERE NOT " SQL_IS_BROKER_TREE,
+    [STMT_PAGES_DELETE] = "DELETE FROM pages WHERE id IN "
+                          "(SELECT id FROM pages WHERE id >= ?1 AND id < ?2 ORDER BY id LIMIT ?3)",
 };
 
 /* ---- errors -------------------------------------------------------------------------------------- */

@@ -18,6 +18,7 @@ enum stmt {
     STMT_ITEMS_DUE,  /* time, cursor (time, key, database) -> collections in this order */
     STMT_ITEMS_NEXT, /* time -> the earliest time after it */
     STMT_NODE,       /* id -> bytes */
+    STMT_PAGE,       /* id -> version, bytes */
     STMT_READ,       /* begins a transaction */
     STMT_READ_END,
     STMT_ALL, /* every row, for the digest check */
@@ -49,6 +50,7 @@ enum stmt {
     STMT_SUBSCRIBERS_DROP,   /* node */
     STMT_DATABASE_PUT,
     STMT_SIZE_PUT,
+    STMT_PAGE_PUT, /* id, version, bytes */
     STMT_LEASE_PUT,
     STMT_LEASE_DELETE,
     STMT_SESSION_PUT,
@@ -66,6 +68,7 @@ enum stmt {
     STMT_DROPPED_PUT,
     STMT_DROPPED_DELETE,
     STMT_DROPPED_CLEAR, /* except the broker's trees */
+    STMT_PAGES_DELETE,  /* first id, end id, limit */
     STMT_N,
 };
 

@@ -93,11 +93,15 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "CREATE TABLE IF NOT EXISTS sizes ("
                                 "id INTEGER PRIMARY KEY, "
                                 "bytes INTEGER NOT NULL, "
-                                "unmeasured INTEGER NOT NULL) STRICT";
+                                "unmeasured INTEGER NOT NULL) STRICT;"
+                                "CREATE TABLE IF NOT EXISTS pages ("
+                                "id INTEGER PRIMARY KEY, "
+                                "version INTEGER NOT NULL, "
+                                "bytes BLOB NOT NULL) STRICT";
 static const char count_later_sql[] = "SELECT count(*) FROM sqlite_schema WHERE name IN "
                                       "('settings', 'leases', 'sessions', 'results', 'nodes', 'dropped', 'due', "
-                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes')";
-#define LATER_N 12
+                                      "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes', 'pages')";
+#define LATER_N 13
 
 static int set_wal(sqlite3 *db, bool *is_wal)
 {

@@ -27,6 +27,8 @@ static const struct {
                    "INSERT INTO keys (slot, key, type, version, expires_at, value) VALUES (?, ?, ?, ?, ?, ?)"},
     [COPY_NODES] = {"nodes", "SELECT id, bytes FROM nodes WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
                     "INSERT INTO nodes (id, bytes) VALUES (?, ?)"},
+    [COPY_PAGES] = {"pages", "SELECT id, version, bytes FROM pages WHERE id BETWEEN ?1 AND ?2 ORDER BY id",
+                    "INSERT INTO pages (id, version, bytes) VALUES (?, ?, ?)"},
     [COPY_BY_EXPIRY] = {"keys_by_expiry",
                         "SELECT expires_at, key, slot FROM keys INDEXED BY keys_by_expiry "
                         "WHERE (expires_at, key) >= (?1, ?2) AND expires_at > 0 ORDER BY expires_at, key, slot",
@@ -41,7 +43,8 @@ static const struct {
 };
 
 static const char *const remove_sql[] = {[COPY_KEYS] = "DELETE FROM keys WHERE slot BETWEEN ?1 AND ?2",
-                                         [COPY_NODES] = "DELETE FROM nodes WHERE id BETWEEN ?1 AND ?2"};
+                                         [COPY_NODES] = "DELETE FROM nodes WHERE id BETWEEN ?1 AND ?2",
+                                         [COPY_PAGES] = "DELETE FROM pages WHERE id BETWEEN ?1 AND ?2"};
 
 /* Once table `keys` is complete, its changes are carried over to the three B-trees that are derived from it. */
 static const char due_triggers_sql[] =
@@ -168,6 +171,8 @@ static int copy_rows(struct copier *c, sqlite3_stmt *from, sqlite3_stmt *to, int
 
 static bool is_skipped(struct copier *c, int64_t id)
 {
+    if (c->part != COPY_NODES)
+        return c->part == COPY_PAGES && c->skips_dropped && !page_is_live(&c->head, (uint64_t)id);
     while (c->n_skipped < c->skipped.n && c->skipped.at[c->n_skipped] < id)
         c->n_skipped++;
     return c->n_skipped < c->skipped.n && c->skipped.at[c->n_skipped] == id;
@@ -184,7 +189,7 @@ static int begin_part(struct copier *c, enum copy_part part)
 int copier_step(struct copier *c, int64_t *n_left)
 {
     sqlite3_stmt *st = c->select[c->part];
-    bool is_index = c->part > COPY_NODES;
+    bool is_index = c->part >= COPY_TABLES;
     /* The next step begins at the first entry with the same time and key, of which each database may have one. */
     unsigned n = 0, n_min = is_index ? HF_DATABASES_MAX : 1;
     int rc = SQLITE_OK, err = 0;
@@ -196,7 +201,7 @@ int copier_step(struct copier *c, int64_t *n_left)
         sqlite3_bind_int64(st, 2, INT64_MAX);
     while (err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW && (n++ < n_min || *n_left > 0)) {
         c->n_rows++;
-        if (c->part != COPY_NODES || !is_skipped(c, sqlite3_column_int64(st, 0)))
+        if (!is_skipped(c, sqlite3_column_int64(st, 0)))
             err = copy_row(c, st, c->insert[c->part], n_left);
     }
     if (err == 0)
@@ -361,14 +366,14 @@ static int begin_writing(const struct copier *c)
 
 static int prepare(struct copier *c)
 {
-    enum copy_part end = c->has_indexes ? COPY_NODES + 1 : COPY_PARTS;
+    enum copy_part end = c->has_indexes ? COPY_TABLES : COPY_PARTS;
     int err = 0;
 
     for (enum copy_part i = COPY_KEYS; i < end && err == 0; i++) {
         err = check_read(c, sqlite3_prepare_v2(c->from.db, parts[i].select, -1, &c->select[i], NULL));
         if (err == 0)
             err = check_write(c, sqlite3_prepare_v2(c->to.db, parts[i].insert, -1, &c->insert[i], NULL));
-        if (err == 0 && i <= COPY_NODES)
+        if (err == 0 && i < COPY_TABLES)
             err = check_write(c, sqlite3_prepare_v2(c->to.db, remove_sql[i], -1, &c->remove[i], NULL));
     }
     return err;
@@ -417,7 +422,7 @@ static void close_new_file(struct copier *c)
         sqlite3_finalize(c->select[i]);
         sqlite3_finalize(c->insert[i]);
         c->select[i] = c->insert[i] = NULL;
-        if (i <= COPY_NODES) {
+        if (i < COPY_TABLES) {
             sqlite3_finalize(c->remove[i]);
             c->remove[i] = NULL;
         }
@@ -507,10 +512,13 @@ int rewrite_copy(const struct refusal *from, const char *to_path, const char *vf
 {
     struct copier c;
     int64_t n_left = INT64_MAX;
+    bool has_head;
     int err = copier_open(&c, from, to_path, vfs, with_checksums);
 
     if (err == 0)
         err = skip_dropped(&c);
+    if (err == 0)
+        err = page_head_load(from, &c.head, &has_head);
     while (err == 0 && c.part != COPY_PARTS)
         err = copier_step(&c, &n_left);
     if (err == 0)

@@ -3,14 +3,15 @@
 #ifndef HF_DISK_REWRITE_COPY_H
 #define HF_DISK_REWRITE_COPY_H
 
-#include "disk/file.h"
+#include "disk/page.h"
 
 /* Copies the live rows through a connection that is in a read transaction, omitting the trees in table `dropped`.
  * to_path must not exist. On success it is a synced file without a WAL; after an error the caller deletes it. */
 int rewrite_copy(const struct refusal *from, const char *to_path, const char *vfs, bool with_checksums);
 
 /* The B-trees that may be large, in the order in which they are copied. */
-enum copy_part { COPY_KEYS, COPY_NODES, COPY_BY_EXPIRY, COPY_BY_LEASE, COPY_DUE, COPY_PARTS };
+enum copy_part { COPY_KEYS, COPY_NODES, COPY_PAGES, COPY_BY_EXPIRY, COPY_BY_LEASE, COPY_DUE, COPY_PARTS };
+#define COPY_TABLES (COPY_PAGES + 1) /* the first parts are tables with rowids; the others derive from `keys` */
 
 struct ids {
     int64_t *at;
@@ -21,8 +22,8 @@ void ids_add(struct ids *ids, int64_t id);
 void ids_sort(struct ids *ids);
 
 /* The same copy in steps. The source may change between two of them, if copier_sync has been called for every changed
- * row of `keys` and `nodes` before the next copier_step and before copier_finish. After an error only copier_close is
- * allowed. */
+ * row of `keys`, `nodes` and `pages` before the next copier_step and before copier_finish. After an error only
+ * copier_close is allowed. */
 struct copier {
     struct refusal from, to;
     const char *vfs;
@@ -32,12 +33,13 @@ struct copier {
     struct hf_buf key;         /* ... and its second column, in an index */
     int64_t n_rows;            /* incremented by copier_step for each row; the owner may reset it */
     bool skips_dropped;        /* table `dropped`, the nodes below first_node and those in `skipped` are left out */
+    struct page_head head;     /* with skips_dropped: garbage in table `pages` is left out too */
     int64_t first_node;
     struct ids skipped;
     size_t n_skipped;
     bool has_indexes;     /* the first copier_finish has created them */
     bool is_source_error; /* the error came from reading the source */
-    sqlite3_stmt *select[COPY_PARTS], *insert[COPY_PARTS], *remove[COPY_NODES + 1];
+    sqlite3_stmt *select[COPY_PARTS], *insert[COPY_PARTS], *remove[COPY_TABLES];
 };
 
 /* `from` is copied; its texts, to_path and vfs are borrowed. copier_close must follow, also after an error. */
@@ -45,7 +47,7 @@ int copier_open(struct copier *c, const struct refusal *from, const char *to_pat
                 bool with_checksums);
 /* Copies the next rows: *n_left of them, or fewer large ones. Subtracts their number. */
 int copier_step(struct copier *c, int64_t *n_left);
-/* Whether the copy has reached this row of COPY_KEYS or COPY_NODES. */
+/* Whether the copy has reached this row of one of the COPY_TABLES. */
 bool copier_has_passed(const struct copier *c, enum copy_part part, int64_t id);
 /* Copies the rows from `first` to `last` again, as far as the copy has reached them, and subtracts their number from
  * *n_left. A range of keys must consist of whole scan positions. */

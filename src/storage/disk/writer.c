@@ -251,6 +251,15 @@ static void touch_top_of_tree(struct hf_writer *w, const struct row *r)
     }
 }
 
+static void note_written(struct hf_writer *w)
+{
+    const struct generation *g = &w->gen;
+    uint64_t n = g->rows.n + (uint64_t)g->pages.n * PAGE_ROWS;
+
+    if (n != 0)
+        w->rows_permille = (uint32_t)(1000 * (w->next + (uint64_t)g->pages.n_written * PAGE_ROWS) / n);
+}
+
 /* Runs are for generations with a row for each page of the database or more. */
 static void write_rows(struct hf_writer *w, uint64_t n_max)
 {
@@ -263,7 +272,7 @@ static void write_rows(struct hf_writer *w, uint64_t n_max)
             touch_top_of_tree(w, rows->at[w->next].row);
             w->next_touch = w->next + TOUCH_ROWS;
             w->n_writes++; /* a writer that gets little processor time, as beside a long script, is not hung */
-            w->rows_permille = (uint32_t)(1000ull * w->next / rows->n);
+            note_written(w);
         }
         for (w->run_end = w->next; w->run_end < rows->n && w->run_end - w->next < run_max && n_max != 0; w->run_end++) {
             row_vec_prefetch(rows, w->run_end);
@@ -332,6 +341,7 @@ static void begin(struct hf_writer *w)
     w->started_us = disk_now_us();
     w->next = w->run_end = w->next_touch = 0;
     sort_refs(w->gen.rows.at, w->gen.rows.n);
+    writer_begin_pages(w);
     run(w, STMT_BEGIN);
     if (w->gen.is_cleared) {
         clear_keys(w);
@@ -528,7 +538,12 @@ static enum hf_written work(struct hf_writer *w, uint64_t n_max)
     case PHASE_ROWS:
         write_rows(w, n_max);
         if (w->next == w->gen.rows.n)
+            w->phase = w->gen.pages.n != 0 || w->gen.pages.has_garbage ? PHASE_PAGES : PHASE_FREE;
+        break;
+    case PHASE_PAGES:
+        if (writer_put_pages(w, n_max))
             w->phase = PHASE_FREE;
+        note_written(w);
         break;
     case PHASE_FREE:
         if (n_max > w->n_free)
@@ -618,6 +633,9 @@ void generation_free(struct generation *g)
     for (uint32_t i = g->n_settled; i < g->rows.n; i++)
         row_free(g->rows.at[i].row);
     hf_free(g->rows.at);
+    for (uint32_t i = g->pages.n_settled; i < g->pages.n; i++)
+        hf_free(g->pages.at[i]);
+    hf_free(g->pages.at);
     hf_buf_free(&g->steps);
     hf_buf_free(&g->configuration);
     memset(g, 0, sizeof *g);

@@ -4,6 +4,7 @@
 
 #include "base/stats.h"
 #include "disk/connection.h"
+#include "disk/page.h"
 #include "disk/row.h"
 
 #include <stdatomic.h>
@@ -17,6 +18,7 @@
 struct generation {
     struct row_vec rows;
     uint32_t n_settled;
+    struct page_generation pages;
     struct hf_buf steps;
     bool is_cleared; /* delete all stored keys first */
     uint64_t nodes_made, last_dropped;
@@ -25,7 +27,7 @@ struct generation {
     uint64_t keys_expiring, key_seed;
 };
 
-enum phase { PHASE_IDLE, PHASE_BEGIN, PHASE_ROWS, PHASE_FREE, PHASE_COMMIT, PHASE_CHECKPOINT, PHASE_CUT };
+enum phase { PHASE_IDLE, PHASE_BEGIN, PHASE_ROWS, PHASE_PAGES, PHASE_FREE, PHASE_COMMIT, PHASE_CHECKPOINT, PHASE_CUT };
 
 struct hf_writer {
     struct connection c;
@@ -42,12 +44,13 @@ struct hf_writer {
     uint64_t n_free;                /* tree nodes to free in this transaction */
     uint64_t committed_dropped;     /* rows of `dropped` up to this id are committed and may be freed */
     bool has_garbage;               /* some of those rows remain */
+    bool has_page_garbage;          /* the last deletion in table `pages` was incomplete */
     uint64_t database_pages;        /* as of the last commit */
     int wal_pages;                  /* as reported by the last commit */
     uint64_t wal_file_bytes;        /* as of the last checkpoint */
     bool is_disk_short;             /* as of the last commit */
     _Atomic uint64_t n_writes;      /* writes to files */
-    _Atomic uint32_t rows_permille; /* of gen.rows that are written */
+    _Atomic uint32_t rows_permille; /* of gen.rows and gen.pages that are written */
     _Atomic uint64_t committed_writes, committed_pages; /* n_writes and wal_pages at the last commit */
     _Atomic bool is_ending, is_checkpointing;
     atomic_bool is_in_hurry;  /* do not pause between syncs */

@@ -157,13 +157,15 @@ static void take(struct place *p, uint64_t hash, struct hf_slice key, int64_t la
 
 void hf_store_read_ahead(struct hf_store *s, const atomic_bool *is_ending)
 {
-    struct place place = {.s = s, .st = store_stmt(s, STMT_AHEAD)};
+    struct place place = {.s = s};
     struct ahead *a = &s->ahead;
     uint32_t n = a->n;
 
     HF_ASSERT(!s->in_entry);
     a->n = 0;
     ahead_forget(s);
+    pages_read_ahead(s, is_ending);
+    place.st = store_stmt(s, STMT_AHEAD);
     if (!place.st || n == 0)
         return;
     for (a->absent_bits = 4; 1ull << a->absent_bits < 2ull * n;)

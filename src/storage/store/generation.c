@@ -15,19 +15,19 @@
 uint64_t hf_store_changed_bytes(const struct hf_store *s)
 {
     return store_changed_row_bytes(s) + s->sessions.unsaved_bytes + s->dropped_steps.len + s->broker_steps.len +
-           s->table_steps.len;
+           s->table_steps.len + pages_changed_bytes(&s->pages);
 }
 
 uint64_t hf_store_frozen_bytes(const struct hf_store *s)
 {
-    return s->cache.frozen_bytes + s->broker.frozen_bytes;
+    return s->cache.frozen_bytes + s->broker.frozen_bytes + s->pages.n_frozen * sizeof(struct page);
 }
 
 uint64_t hf_store_held_bytes(const struct hf_store *s)
 {
     /* A table has about two cells for each row; its size itself doubles now and then, which would be felt. */
     return 2 * store_cached_rows(s) * sizeof(struct cell) + store_changed_rows(s) * sizeof(struct row_ref) +
-           store_changed_row_bytes(s) + hf_store_frozen_bytes(s);
+           store_changed_row_bytes(s) + s->cache.frozen_bytes + s->broker.frozen_bytes + pages_held_bytes(&s->pages);
 }
 
 uint64_t hf_store_memory_max(const struct hf_store *s)
@@ -37,7 +37,7 @@ uint64_t hf_store_memory_max(const struct hf_store *s)
 
 bool hf_store_has_garbage(const struct hf_store *s)
 {
-    return s->has_garbage;
+    return s->has_garbage || pages_have_garbage(&s->pages);
 }
 
 struct hf_writer *hf_store_writer(struct hf_store *s)
@@ -70,6 +70,7 @@ void generation_freeze_tables(struct hf_store *s)
     sessions_freeze(s);
     freeze_databases(s);
     size_freeze(s);
+    pages_freeze_head(s);
 }
 
 bool hf_store_freeze(struct hf_store *s)
@@ -80,7 +81,7 @@ bool hf_store_freeze(struct hf_store *s)
     HF_ASSERT(!s->in_entry);
     if (s->err != 0 || w->phase != PHASE_IDLE || w->is_committed)
         return false;
-    if (s->meta.applied_index == s->durable_meta.applied_index && !s->has_garbage)
+    if (s->meta.applied_index == s->durable_meta.applied_index && !hf_store_has_garbage(s))
         return false;
     generation_freeze_tables(s);
     g->steps = s->table_steps;
@@ -92,6 +93,7 @@ bool hf_store_freeze(struct hf_store *s)
     redo_freeze(s);
     cache_freeze(&s->cache, &g->rows);
     cache_freeze(&s->broker, &g->rows);
+    pages_freeze(s, &g->pages);
     dropped_forget_new(s);
     g->n_settled = 0;
     g->is_cleared = s->is_cleared;
@@ -138,6 +140,8 @@ bool hf_store_settle(struct hf_store *s, uint64_t n_max)
         filter_note_settled(s, r);
         cache_settle(store_cache_of(s, r), r);
     }
+    if (!pages_settle(s, &g->pages, n_max))
+        return false;
     generation_free(g);
     w->is_committed = false;
     store_make_room(s, NULL);

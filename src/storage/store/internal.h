@@ -24,6 +24,10 @@
  *   items.c        collections
  *   long.c         long strings
  *   dropped.c      queues the trees of deleted collections for the writer
+ *   pages.c        changes of the users' SQL pages; page_diff.c has their format
+ *   page_cache.c   those pages in memory, and snapshots
+ *   page_commit.c  their share of the memory, and their part of generations and redo files
+ *   page_check.c   their verification
  *   verify.c       verification of a whole file; tree_check.c verifies its trees
  *   rewrite.c      replaces the open file with a compact one
  *
@@ -43,6 +47,7 @@
 #include "store/cache.h"
 #include "store/grants.h"
 #include "store/items.h"
+#include "store/page_state.h"
 #include "store/pause.h"
 #include "store/settings.h"
 #include "store/store.h"
@@ -172,6 +177,7 @@ struct hf_store {
     uint64_t emptied_upto;   /* scan position */
     struct row_cache cache;  /* of the numbered databases; FLUSHALL replaces it */
     struct row_cache broker; /* of HF_DATABASE_BROKER */
+    struct page_state pages;
     struct before before;
     struct row_cache *old_caches; /* left by FLUSHALL; freed a few rows at a time */
     /* The last key that was found neither in the cache nor in the database, unless a row was created since. A command

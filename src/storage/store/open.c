@@ -168,6 +168,7 @@ static void release(struct hf_store *s)
 {
     while (hf_store_free_some(s, UINT64_MAX))
         ;
+    pages_free(s);
     connection_reset(&s->c);
     connection_close(&s->c);
     cache_free(&s->cache);
@@ -215,6 +216,7 @@ static struct hf_store *new_store(const struct hf_store_config *config, struct h
     if (!stats)
         stats = s->own_stats = hf_stats_new();
     register_stats(s, stats);
+    pages_init(s, config->vfs, stats);
     cache_init(&s->cache, &s->leases);
     cache_init(&s->broker, &s->leases);
     return s;
@@ -227,7 +229,9 @@ int store_open_closed(const struct refusal *r, struct hf_store **out)
 
     if (err == 0)
         err = store_read_tables(r, s);
-    if (err != 0)
+    if (err == 0)
+        pages_open(s, true);
+    else
         hf_store_abandon(s);
     *out = err == 0 ? s : NULL;
     return err;
@@ -250,6 +254,8 @@ int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, 
     }
     disk_copy_meta(&s->durable_meta, &s->durable_configuration, &s->meta);
     redo_next_file(s, 0, false);
+    if (!config->is_blank)
+        pages_open(s, false);
     store_update_gauges(s);
     hf_store_measure(s);
     *out = s;

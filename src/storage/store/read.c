@@ -17,6 +17,7 @@ void hf_store_fail(struct hf_store *s, int err, const char *text)
         return;
     s->err = err;
     s->in_entry = false;
+    s->pages.shared->is_usable = false;
     snprintf(s->err_text, sizeof s->err_text, "%s", text);
     if (err != HF_E_CANCELED) /* see hf_writer_end_soon */
         HF_LOG_ERROR("store", "failed", "error=\"%s\"", s->err_text);
@@ -53,7 +54,7 @@ static bool reads_broker(const struct hf_store *s, enum stmt which)
 
 sqlite3_stmt *store_stmt(struct hf_store *s, enum stmt which)
 {
-    if (s->err != 0 || (s->hides_below && !reads_broker(s, which)))
+    if (s->err != 0 || (s->hides_below && which != STMT_PAGE && !reads_broker(s, which)))
         return NULL;
     if (!s->is_reading) {
         store_step(s, STMT_READ);
@@ -69,6 +70,8 @@ void hf_store_rest(struct hf_store *s)
     s->is_reading = false;
     row_free(s->loaded);
     s->loaded = NULL;
+    if (!s->in_entry)
+        pages_rest(s);
     store_update_gauges(s);
 }
 
@@ -143,7 +146,7 @@ static uint64_t broker_bytes(const struct hf_store *s)
 
 void store_make_room(struct hf_store *s, const struct row *keep)
 {
-    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter), n_vain = 0;
+    uint64_t bytes_max = s->memory_max - filter_bytes(&s->filter) - s->pages.claimed_bytes, n_vain = 0;
 
     while (s->cache.bytes + broker_bytes(s) > bytes_max) {
         struct row_cache *c = clean_bytes(&s->broker) > clean_bytes(&s->cache) ? &s->broker : &s->cache;

@@ -109,7 +109,8 @@ void redo_freeze(struct hf_store *s)
 
 static bool is_wanted(const struct hf_store *s)
 {
-    return s->err == 0 && s->redo.phase != REDO_GIVEN_UP && (s->redo.phase != REDO_NOT_YET || has_many_rows(s));
+    return s->err == 0 && s->redo.phase != REDO_GIVEN_UP && s->pages.unsaved.n <= PAGES_UNSAVED_MAX &&
+           (s->redo.phase != REDO_NOT_YET || has_many_rows(s));
 }
 
 static bool is_base_committed(const struct hf_store *s)
@@ -213,12 +214,13 @@ static void put_rest(struct hf_buf *out, struct hf_store *s)
     hf_buf_put_u64(out, s->next_broker_node);
     hf_buf_put_u64(out, s->next_dropped);
     hf_buf_put_u64(out, s->nodes_made);
-    hf_buf_put_u64(out, store_changed_row_bytes(s) + hf_store_frozen_bytes(s));
+    hf_buf_put_u64(out, store_changed_row_bytes(s) + pages_changed_bytes(&s->pages) + hf_store_frozen_bytes(s));
     hf_buf_put_u64(out, redo_tables_sum(s));
     generation_freeze_tables(s);
     put_steps(out, &s->dropped_steps, &r->dropped_saved);
     put_steps(out, &s->broker_steps, &r->broker_saved);
     put_steps(out, &s->table_steps, &r->tables_saved);
+    pages_put_redo(s, out);
     r->point_index = s->meta.applied_index;
 }
 

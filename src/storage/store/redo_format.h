@@ -7,7 +7,8 @@
  *   row      u8 flags, u64 hash, i64 rowid, i64 due_at, u32 length of the value, canonical encoding (disk/row.h)
  *   rest     the facts (redo_put_facts), u64 next tree node, u64 the same of the broker, u64 next row of `dropped`,
  *            u64 tree nodes created, u64 memory held, u64 redo_tables_sum, bytes steps for `dropped`, bytes the same of
- *            the broker, bytes steps for the other small tables
+ *            the broker, bytes steps for the other small tables, u32 number of SQL pages, and
+ *            for each u64 id, u64 version and its content
  *
  * The checksum is XXH3-64, seeded with the checksum of the previous piece. The first piece is seeded with a hash of the
  * format and of the facts at the base. A file is thus valid for only one state, and only as far as its pieces were
@@ -21,7 +22,7 @@
 
 #include "store/internal.h"
 
-#define REDO_FORMAT       3u /* files of another format are ignored */
+#define REDO_FORMAT       4u /* files of another format are ignored */
 #define REDO_HEADER_BYTES 12u
 
 enum { REDO_IS_POINT = 1, REDO_BASE_IS_COMMITTED = 2 };

@@ -18,6 +18,7 @@ struct rest {
     struct facts facts;
     uint64_t next_node, next_broker_node, next_dropped, nodes_made, held_bytes, tables_sum;
     struct hf_slice dropped, broker, tables; /* steps; borrowed from the piece */
+    struct hf_slice pages;
 };
 
 struct restore {
@@ -133,6 +134,7 @@ static bool read_rest(struct restore *t, struct hf_reader *in)
     r->dropped = hf_read_slice(in);
     r->broker = hf_read_slice(in);
     r->tables = hf_read_slice(in);
+    r->pages = pages_read_redo(in);
     return hf_reader_done(in) && steps_are_whole(r->dropped) && steps_are_whole(r->broker) &&
            steps_are_whole(r->tables) && r->facts.meta.applied_index >= t->s->meta.applied_index &&
            r->facts.meta.applied_index <= t->index_max && r->held_bytes <= t->s->memory_max;
@@ -160,6 +162,7 @@ static void reach_point(struct restore *t)
     hf_buf_put(&s->dropped_steps, r->dropped.ptr, r->dropped.len);
     hf_buf_put(&s->broker_steps, r->broker.ptr, r->broker.len);
     hf_buf_put(&s->table_steps, r->tables.ptr, r->tables.len);
+    pages_restore(s, r->pages);
 }
 
 /* Return false when the file counts no further. link: the one that the file must have, 0 = any. */
@@ -244,6 +247,8 @@ static bool fill_heaps(struct hf_store *s)
 
 static int go_back(const struct refusal *r, struct hf_store *s, const char *reason)
 {
+    int err;
+
     HF_LOG_WARN("store", "redo files are not used, the journal has their changes", "reason=\"%s\"", reason);
     connection_reset(&s->writer->c);
     s->writer->c.err = 0;
@@ -255,7 +260,11 @@ static int go_back(const struct refusal *r, struct hf_store *s, const char *reas
     hf_buf_free(&s->broker_steps);
     hf_buf_free(&s->table_steps);
     s->nodes_made = 0;
-    return store_read_tables(r, s);
+    pages_forget(s);
+    err = store_read_tables(r, s);
+    if (err == 0)
+        pages_open(s, false);
+    return err;
 }
 
 int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, uint64_t index_max, char *why,
@@ -294,6 +303,7 @@ int hf_store_restore(struct hf_store *s, const struct hf_redo_source *source, ui
     cache_save_all(&s->cache);
     cache_save_all(&s->broker);
     redo_next_file(s, t.link, true);
+    pages_open(s, false);
     store_update_gauges(s);
     return 0;
 }

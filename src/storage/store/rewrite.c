@@ -1,8 +1,9 @@
 /* rewrite.c: see rewrite.h.
  *
- * SQLite's update hook on the writer's connection reports each changed row of `keys` and `nodes`. Those that the copy
- * has passed are noted and copied again before the copy goes on, so the new file equals the old one up to the copy's
- * position whenever nothing is noted (R61). FLUSHALL deletes rows without the hook, and makes the rewrite start over.
+ * SQLite's update hook on the writer's connection reports each changed row of `keys`, `nodes` and `pages`. Those that
+ * the copy has passed are noted and copied again before the copy goes on, so the new file equals the old one up to the
+ * copy's position whenever nothing is noted (R61). FLUSHALL deletes rows without the hook, and makes the rewrite start
+ * over.
  *
  * Deleted collections are not copied: the rewrite waits until the writer has freed those that were in table `dropped`
  * at its start. */
@@ -45,7 +46,7 @@ struct hf_rewrite {
     uint64_t floor_bytes, done_bytes;
     struct copier copier;
     struct vfs_prints *prints; /* of the new file, once it is ready */
-    struct changed changed[COPY_NODES + 1];
+    struct changed changed[COPY_TABLES];
     int64_t n_owed;                 /* rows by which the copy has to advance before the next generation */
     bool is_cleared, has_committed; /* by a generation since the copy began; since it was last complete */
     bool is_unlinked;
@@ -161,7 +162,9 @@ static void widen_ranges(struct changed *c, size_t n_max)
 static void note_change(void *data, int operation, const char *database, const char *table, sqlite3_int64 id)
 {
     struct hf_rewrite *rw = data;
-    enum copy_part part = strcmp(table, "keys") == 0 ? COPY_KEYS : COPY_NODES;
+    enum copy_part part = strcmp(table, "keys") == 0    ? COPY_KEYS
+                          : strcmp(table, "pages") == 0 ? COPY_PAGES
+                                                        : COPY_NODES;
     struct changed *c = &rw->changed[part];
 
     (void)database;
@@ -172,7 +175,7 @@ static void note_change(void *data, int operation, const char *database, const c
     }
     if (part == COPY_NODES && strcmp(table, "nodes") != 0)
         return;
-    if (operation == SQLITE_INSERT || rw->copier.part > COPY_NODES) /* an update may add an entry to an index */
+    if (operation == SQLITE_INSERT || rw->copier.part >= COPY_TABLES) /* an update may add an entry to an index */
         rw->n_owed += ROWS_OWED;
     if (!copier_has_passed(&rw->copier, part, id))
         return;
@@ -202,7 +205,8 @@ static int copy_changes(struct hf_rewrite *rw, enum copy_part part, int64_t *n_l
 
 static bool has_changes(const struct hf_rewrite *rw)
 {
-    return rw->changed[COPY_KEYS].ids.n != 0 || rw->changed[COPY_NODES].ids.n != 0;
+    return rw->changed[COPY_KEYS].ids.n != 0 || rw->changed[COPY_NODES].ids.n != 0 ||
+           rw->changed[COPY_PAGES].ids.n != 0;
 }
 
 /* ---- copying ------------------------------------------------------------------------------------- */
@@ -212,8 +216,8 @@ static void stop_copying(struct hf_rewrite *rw)
     if (rw->stage != STAGE_REMOVE)
         sqlite3_update_hook(rw->w->c.db, NULL, NULL);
     copier_close(&rw->copier);
-    forget_changes(&rw->changed[COPY_KEYS], COPY_KEYS);
-    forget_changes(&rw->changed[COPY_NODES], COPY_NODES);
+    for (enum copy_part part = COPY_KEYS; part < COPY_TABLES; part++)
+        forget_changes(&rw->changed[part], part);
     rw->is_cleared = false;
     rw->n_owed = 0;
     rw->done_bytes = 0;
@@ -275,7 +279,7 @@ static enum hf_rewrite_next begin_copy(struct hf_rewrite *rw)
     bool has_garbage = false;
 
     rw->err = has_old_garbage(rw, &has_garbage);
-    if (has_garbage)
+    if (has_garbage || rw->w->has_page_garbage)
         return HF_REWRITE_COMMIT;
     if (rw->err == 0 && usage.file_bytes == 0)
         rw->err = disk_refuse(&r, HF_E_IO, "cannot determine its size");
@@ -297,10 +301,8 @@ static int copy_some(struct hf_rewrite *rw, int64_t *n_left)
 
     if (err == 0 && !c->to.db)
         err = copier_reopen(c);
-    if (err == 0)
-        err = copy_changes(rw, COPY_KEYS, n_left);
-    if (err == 0)
-        err = copy_changes(rw, COPY_NODES, n_left);
+    for (enum copy_part part = COPY_KEYS; part < COPY_TABLES && err == 0; part++)
+        err = copy_changes(rw, part, n_left);
     while (err == 0 && *n_left > 0 && c->part != COPY_PARTS) {
         HF_ASSERT(!has_changes(rw));
         err = copier_step(c, n_left);
@@ -402,6 +404,7 @@ void hf_store_adopt(struct hf_store *s, struct hf_rewrite_reader *reader)
     s->c = reader->c;
     s->path = reader->path;
     *reader = old;
+    pages_set_database(s->pages.shared, s->path, s->pages.vfs, NULL);
     hf_rewrite_reader_free(reader);
     hf_store_measure(s);
 }

@@ -118,6 +118,8 @@ int settings_load(const struct refusal *r, struct settings *out)
         err = scripts_load(r, out);
     if (err == 0)
         err = subscribers_load(r, out);
+    if (err == 0)
+        err = pages_load_head(r, out);
     if (err != 0)
         settings_free(out);
     return err;

@@ -4,7 +4,7 @@
 #define HF_STORE_SETTINGS_H
 
 #include "base/table.h"
-#include "disk/file.h"
+#include "disk/page.h"
 #include "store/store.h"
 #include "store/subscribers.h"
 
@@ -44,10 +44,13 @@ struct subscribers {
 struct settings {
     struct setting *at;
     unsigned n;
-    uint64_t digest[2]; /* sum of the terms, including scripts and subscribers */
+    uint64_t digest[2]; /* sum of the terms, including scripts, subscribers and the head of the SQL pages */
     bool is_changed;    /* since the last freeze */
     struct scripts scripts;
     struct subscribers subscribers;
+    struct page_head page_head; /* see pages.c */
+    bool has_page_head;         /* the database had its row when it was loaded */
+    bool is_page_head_changed;  /* since the last freeze */
 };
 
 /* See size.c. */

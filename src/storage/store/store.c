@@ -193,6 +193,7 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
     }
     HF_ASSERT(s->in_entry);
     databases_end(s);
+    pages_end_entry(s, s->meta.applied_index + 1);
     h = XXH3_128bits(entry_bytes.ptr, entry_bytes.len);
     memcpy(both, s->meta.history, 16);
     hf_store_u64(both + 16, h.low64);

@@ -96,6 +96,7 @@ void hf_store_save(struct hf_store *s)
                                 .next_dropped = s->next_dropped,
                                 .nodes_made = s->nodes_made,
                                 .places = s->places};
+    pages_save(s);
 }
 
 void hf_store_keep(struct hf_store *s)
@@ -208,6 +209,7 @@ void hf_store_undo(struct hf_store *s)
         HF_ASSERT(u->is_open);
         u->is_open = s->broker.undo.is_open = false;
         s->changes.is_paused = true;
+        pages_undo(s);
         put_back_leases(s);
         if (s->before.cleared)
             put_back_cleared(s);

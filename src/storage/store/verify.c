@@ -2,6 +2,7 @@
  * recomputed from the rows. It is part of the store because opening and rewriting depend on it. */
 #include "store/verify.h"
 #include "store/grants.h"
+#include "store/page_state.h"
 #include "store/settings.h"
 #include "store/tree_check.h"
 
@@ -83,6 +84,7 @@ struct verify {
     bool is_canceled;
     struct database databases[PLACES_MAX]; /* number 0 has those of all */
     struct tree_check trees;
+    struct page_sums pages;
     uint64_t expiry_sum; /* of (rowid, expires_at, key) of the rows that expire: the index must hold the same */
 };
 
@@ -209,6 +211,13 @@ static int check_nodes(struct verify *v, int64_t first, int64_t last)
     return err;
 }
 
+static int report_pages(void *data)
+{
+    struct verify *v = data;
+
+    return report(v, v->databases[0].keys) ? canceled(v) : 0;
+}
+
 /* The rows of one index. */
 static int read_index(struct verify *v, const char *sql, uint64_t *n, uint64_t *sum)
 {
@@ -304,6 +313,8 @@ static int check_sums(struct verify *v, const struct file_state *f)
     if (memcmp(digest, f->facts.meta.digest, sizeof digest) != 0)
         return disk_refuse(v->r, HF_E_CORRUPT, "damaged: the digest of the rows is not what table meta says");
     err = check_databases(v);
+    if (err == 0)
+        err = pages_check_sums(v->r, &f->settings.page_head, &v->pages);
     return err == 0 ? trees_finish(v->r, &v->trees) : err;
 }
 
@@ -315,6 +326,8 @@ static int check_content(struct verify *v, const struct file_state *f)
         err = check_rows(v, &f->facts, INT64_MIN, INT64_MAX);
     if (err == 0)
         err = check_nodes(v, INT64_MIN, INT64_MAX - 1);
+    if (err == 0)
+        err = pages_add_rows(v->r, &f->settings.page_head, 0, 1, &v->pages, report_pages, v);
     if (err == 0)
         err = check_expiry_index(v);
     return err == 0 ? check_sums(v, f) : err;
@@ -382,6 +395,7 @@ struct hf_store_digest {
     } databases[PLACES_MAX];                 /* as in struct verify */
     _Atomic uint64_t rows;                   /* for progress, as they are read */
     _Atomic uint64_t nodes, node_check, due; /* struct tree_sums */
+    _Atomic uint64_t page_sum[2], n_pages;   /* struct page_sums */
 };
 
 struct hf_store_digest *hf_store_digest_new(const char *path, const char *vfs,
@@ -466,6 +480,8 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
             err = check_share(&v, &state.facts, share, least_rowid < 0);
         if (err == 0)
             err = check_nodes(&v, first_node(&v, share), first_node(&v, share + 1) - 1);
+        if (err == 0)
+            err = pages_add_rows(&r, &state.settings.page_head, share, SHARES, &v.pages, report_pages, &v);
         if (err == 0 && report(&v, v.databases[0].keys))
             err = canceled(&v);
         if (err != 0)
@@ -479,6 +495,9 @@ int hf_store_digest_work(struct hf_store_digest *d, char *why, size_t why_size)
         atomic_fetch_add(&d->nodes, v.trees.sums.nodes);
         atomic_fetch_add(&d->node_check, v.trees.sums.check);
         atomic_fetch_add(&d->due, v.trees.sums.due);
+        atomic_fetch_add(&d->page_sum[0], v.pages.sum.half[0]);
+        atomic_fetch_add(&d->page_sum[1], v.pages.sum.half[1]);
+        atomic_fetch_add(&d->n_pages, v.pages.n);
         atomic_fetch_add(&d->done_shares, 1);
     }
     if (err != 0)
@@ -509,6 +528,7 @@ int hf_store_digest_check(struct hf_store_digest *d, struct hf_store_info *info,
     if (err == 0)
         err = trees_start(&r, state.facts.key_seed, &v.trees);
     v.trees.sums = (struct tree_sums){atomic_load(&d->nodes), atomic_load(&d->node_check), atomic_load(&d->due)};
+    v.pages = (struct page_sums){{{d->page_sum[0], d->page_sum[1]}}, d->n_pages};
     if (err == 0)
         err = check_sums(&v, &state);
     free_state(&state);

@@ -318,6 +318,7 @@ bool hf_store_digest_is_right(struct hf_store *s)
     uint64_t sum[2], digest[2], leases[2] = {0}, sessions[2] = {0}, keys = 0, expiring = 0;
     uint64_t sizes[PLACES_MAX] = {0};
     struct tree_check trees;
+    struct page_sums pages = {0};
     int64_t next = INT64_MIN;
     bool is_right = true;
     int err;
@@ -326,6 +327,10 @@ bool hf_store_digest_is_right(struct hf_store *s)
         return false;
     err = settings_load(&refusal, &settings); /* what the database holds, not what memory does */
     memcpy(sum, settings.digest, sizeof sum);
+    if (err == 0)
+        err = pages_add_rows(&refusal, &settings.page_head, 0, 1, &pages, NULL, NULL);
+    if (err == 0)
+        err = pages_check_sums(&refusal, &settings.page_head, &pages);
     settings_free(&settings);
     if (err == 0)
         err = leases_load(&refusal, NULL, leases);

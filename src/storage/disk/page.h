@@ -1,0 +1,84 @@
+/* page.h: a page of the users' SQL database (store/pages.h) in memory and in table `pages`, and the head, which
+ * determines the rows of that table that belong to the state. All other rows are garbage: they are never read, are not
+ * part of the digest, and each member deletes them at its own speed. */
+#ifndef HF_DISK_PAGE_H
+#define HF_DISK_PAGE_H
+
+#include "base/buf.h"
+#include "base/table.h"
+#include "disk/file.h"
+
+#define PAGE_BYTES   4000u
+#define PAGE_ROWS    16u /* writing a page costs about as much as writing this many small rows */
+#define PAGE_CURRENT UINT64_MAX
+
+enum page_status {
+    PAGE_CLEAN,
+    PAGE_CHANGED,
+    PAGE_SAVED,  /* changed, and in a redo file */
+    PAGE_FROZEN, /* owned by the writer's generation */
+};
+
+/* One version of a page. Its id, version and bytes do not change after the entry that created it. */
+struct page {
+    struct hf_table_link link; /* the hash is the id */
+    struct page *next, *previous;
+    uint64_t version; /* index of the entry that wrote it */
+    uint64_t until;   /* index of the entry that replaced it, or PAGE_CURRENT */
+    enum page_status status;
+    bool is_in_table;
+    uint8_t bytes[PAGE_BYTES];
+};
+
+static inline uint64_t page_id(uint32_t file, uint32_t number)
+{
+    return (uint64_t)file << 32 | number;
+}
+
+/* Consecutive pages of one file, each of which has a row. */
+struct page_run {
+    uint32_t n;
+    uint64_t sum[2];
+    uint64_t id;     /* of a series that was sent ahead; 0 = none */
+    int64_t part_ms; /* log time of its last part */
+};
+enum page_run_kind {
+    RUN_FILE,     /* the database */
+    RUN_TAIL,     /* sent ahead; follows its last page */
+    RUN_NEW_FILE, /* sent ahead; has the next file number */
+    PAGE_RUNS,
+};
+/* The row with id 0. It is absent or all zeros in a state that has no pages. */
+struct page_head {
+    uint32_t file;
+    struct page_run runs[PAGE_RUNS];
+};
+#define PAGE_HEAD_BYTES (4u + PAGE_RUNS * 36u)
+
+/* The id of the first page of a run. */
+static inline uint64_t page_run_start(const struct page_head *h, enum page_run_kind kind)
+{
+    return page_id(h->file + (kind == RUN_NEW_FILE), 1) + (kind == RUN_TAIL ? h->runs[RUN_FILE].n : 0);
+}
+/* Whether this row of table `pages` belongs to the state. */
+bool page_is_live(const struct page_head *h, uint64_t id);
+void page_head_write(const struct page_head *h, uint8_t out[PAGE_HEAD_BYTES]);
+/* *is_stored is false if the row, or in a file of an earlier release the table, is absent. */
+int page_head_load(const struct refusal *r, struct page_head *out, bool *is_stored);
+
+/* The part of a generation that concerns pages. */
+struct page_generation {
+    struct page **at;
+    uint32_t n, n_written, n_settled;
+    bool has_garbage; /* the writer should delete garbage */
+    struct page_head head;
+    uint32_t oldest_file; /* files from this one on may have snapshots */
+};
+
+struct hf_writer;
+/* Call at the start of each attempt to write the generation. */
+void writer_begin_pages(struct hf_writer *w);
+/* Writes pages worth about n_max rows, and after the last one deletes some garbage. Returns true when finished. */
+bool writer_put_pages(struct hf_writer *w, uint64_t n_max);
+
+#endif

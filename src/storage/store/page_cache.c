@@ -1,0 +1,431 @@
+/* page_cache.c: the versions of pages in memory, and snapshots; see page_cache.h. */
+#include "store/page_cache.h"
+
+#include "base/mem.h"
+#include "disk/writer.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define CLEAN_SHARE        16u          /* of the memory: clean pages may always use this much */
+#define READER_CACHE_BYTES (256u << 10) /* for the upper levels of table `pages` */
+
+/* ---- lists --------------------------------------------------------------------------------------- */
+
+static void insert_after(struct page_list *list, struct page *previous, struct page *page)
+{
+    page->previous = previous;
+    page->next = previous ? previous->next : list->first;
+    *(previous ? &previous->next : &list->first) = page;
+    *(page->next ? &page->next->previous : &list->last) = page;
+    list->n++;
+}
+
+void page_list_append(struct page_list *list, struct page *page)
+{
+    insert_after(list, list->last, page);
+}
+
+void page_list_remove(struct page_list *list, struct page *page)
+{
+    *(page->previous ? &page->previous->next : &list->first) = page->next;
+    *(page->next ? &page->next->previous : &list->last) = page->previous;
+    list->n--;
+}
+
+void page_enter_clean(struct hf_pages *p, struct page *page)
+{
+    insert_after(&p->clean, page->is_in_table ? p->clean.last : NULL, page);
+    atomic_store_explicit(&p->n_clean, p->clean.n, memory_order_relaxed);
+}
+
+void page_leave_clean(struct hf_pages *p, struct page *page)
+{
+    page_list_remove(&p->clean, page);
+    atomic_store_explicit(&p->n_clean, p->clean.n, memory_order_relaxed);
+}
+
+/* ---- versions ------------------------------------------------------------------------------------ */
+
+struct page *page_find(const struct hf_pages *p, uint64_t id, uint64_t index)
+{
+    struct page *page = hf_table_find(&p->table, id);
+
+    while (page && (page->version > index || page->until <= index))
+        page = hf_table_find_next(&page->link);
+    return page;
+}
+
+static void leave_table(struct hf_pages *p, struct page *page)
+{
+    if (page->is_in_table)
+        hf_table_remove(&p->table, &page->link);
+    page->is_in_table = false;
+}
+
+static struct page *evict(struct hf_pages *p)
+{
+    struct page *page = p->clean.first;
+
+    page_leave_clean(p, page);
+    leave_table(p, page);
+    return page;
+}
+
+/* Whether n_more additional pages would exceed the limit, and enough pages are clean to evict one. */
+static bool is_full(const struct hf_pages *p, uint64_t n_more)
+{
+    return (p->n_allocated + n_more) * sizeof(struct page) > p->bytes_max &&
+           p->n_clean * sizeof(struct page) > p->memory_max / CLEAN_SHARE;
+}
+
+/* Memory is reused, not freed: several threads allocate pages, and each malloc arena would keep its own peak. */
+struct page *page_add(struct hf_pages *p, uint64_t id, uint64_t version, enum page_status status)
+{
+    struct page *page;
+
+    if (p->clean.first && (!p->clean.first->is_in_table || is_full(p, 1))) {
+        page = evict(p);
+    } else {
+        page = hf_malloc(sizeof *page);
+        p->n_allocated++;
+    }
+    page->version = version;
+    page->until = PAGE_CURRENT;
+    page->status = status;
+    page->is_in_table = true;
+    hf_table_add(&p->table, &page->link, id);
+    return page;
+}
+
+struct page *page_add_clean(struct hf_pages *p, uint64_t id, uint64_t version, const uint8_t *bytes)
+{
+    struct page *page = page_add(p, id, version, PAGE_CLEAN);
+
+    memcpy(page->bytes, bytes, PAGE_BYTES);
+    page_enter_clean(p, page);
+    return page;
+}
+
+void page_discard(struct hf_pages *p, struct page *page)
+{
+    leave_table(p, page);
+    if (page->status != PAGE_FROZEN)
+        page_enter_clean(p, page);
+}
+
+/* `newest` is the newest snapshot that precedes the replacement of this version, or NULL. */
+static void keep_for(struct hf_pages *p, struct snapshot *newest, struct page *page)
+{
+    if (newest && newest->shown.index >= page->version) {
+        page_list_append(&newest->kept, page);
+        p->n_kept++;
+    } else {
+        page_discard(p, page);
+    }
+}
+
+void page_retire(struct hf_pages *p, struct page *page)
+{
+    keep_for(p, p->newest, page);
+}
+
+void pages_trim(struct hf_pages *p)
+{
+    if (!is_full(p, 0))
+        return;
+    pthread_mutex_lock(&p->mutex);
+    for (; is_full(p, 0); p->n_allocated--)
+        hf_free(evict(p));
+    pthread_mutex_unlock(&p->mutex);
+}
+
+/* ---- snapshots ----------------------------------------------------------------------------------- */
+
+static void note_oldest_file(struct hf_pages *p)
+{
+    atomic_store_explicit(&p->oldest_file, p->oldest ? p->oldest->file : p->file, memory_order_relaxed);
+}
+
+static void end_snapshot(struct hf_pages *p, struct snapshot *snap, int err)
+{
+    snap->err = err;
+    *(snap->older ? &snap->older->newer : &p->oldest) = snap->newer;
+    *(snap->newer ? &snap->newer->older : &p->newest) = snap->older;
+    p->n_kept -= snap->kept.n;
+    while (snap->kept.first) {
+        struct page *page = snap->kept.first;
+
+        page_list_remove(&snap->kept, page);
+        keep_for(p, snap->older, page);
+    }
+    note_oldest_file(p);
+}
+
+void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t index)
+{
+    const struct page_run *run = &head->runs[RUN_FILE];
+
+    p->epoch += p->file != head->file;
+    p->file = head->file;
+    p->state = (struct hf_pages_state){run->n, {{run->sum[0], run->sum[1]}}};
+    p->index = index;
+    while (p->n_kept * sizeof(struct page) > p->memory_max / PAGES_KEPT_SHARE)
+        end_snapshot(p, p->oldest, HF_E_LIMIT);
+    note_oldest_file(p);
+}
+
+struct hf_pages_snapshot *hf_pages_snapshot(struct hf_pages *p)
+{
+    struct snapshot *snap = hf_malloc(sizeof *snap);
+    bool is_usable;
+
+    pthread_mutex_lock(&p->mutex);
+    is_usable = p->is_usable;
+    if (is_usable) {
+        *snap = (struct snapshot){.shown = {p->index, p->epoch, p->state},
+                                  .pages = hf_pages_ref(p),
+                                  .older = p->newest,
+                                  .n_refs = 1,
+                                  .file = p->file};
+        *(p->newest ? &p->newest->newer : &p->oldest) = snap;
+        p->newest = snap;
+    }
+    pthread_mutex_unlock(&p->mutex);
+    if (is_usable)
+        return &snap->shown;
+    hf_free(snap);
+    return NULL;
+}
+
+struct hf_pages_snapshot *hf_pages_snapshot_ref(struct hf_pages_snapshot *snapshot)
+{
+    ((struct snapshot *)snapshot)->n_refs++;
+    return snapshot;
+}
+
+void hf_pages_release(struct hf_pages_snapshot *snapshot)
+{
+    struct snapshot *snap = (struct snapshot *)snapshot;
+    struct hf_pages *p;
+
+    if (!snap || --snap->n_refs != 0)
+        return;
+    p = snap->pages;
+    pthread_mutex_lock(&p->mutex);
+    if (snap->err == 0)
+        end_snapshot(p, snap, HF_E_CANCELED);
+    pthread_mutex_unlock(&p->mutex);
+    hf_free(snap);
+    hf_pages_unref(p);
+}
+
+/* ---- reading ------------------------------------------------------------------------------------- */
+
+bool page_load(struct connection *c, uint64_t id, uint64_t version_max, uint64_t *version, uint8_t *bytes)
+{
+    sqlite3_stmt *st = c->stmt[STMT_PAGE];
+    bool is_valid;
+
+    sqlite3_bind_int64(st, 1, (int64_t)id);
+    is_valid = connection_step(c, STMT_PAGE);
+    if (is_valid) {
+        const void *stored = sqlite3_column_blob(st, 1);
+
+        if (!stored && sqlite3_errcode(c->db) == SQLITE_NOMEM)
+            connection_fail(c, SQLITE_NOMEM, "cannot read table pages");
+        *version = (uint64_t)sqlite3_column_int64(st, 0);
+        is_valid = stored && sqlite3_column_bytes(st, 1) == PAGE_BYTES && *version <= version_max;
+        if (is_valid)
+            memcpy(bytes, stored, PAGE_BYTES);
+        connection_done(c, STMT_PAGE);
+    }
+    if (!is_valid)
+        connection_fail_damaged(c, "a page of the SQL database is missing or invalid");
+    return is_valid;
+}
+
+static void close_reader(struct page_reader *reader)
+{
+    connection_close(&reader->c);
+    hf_free(reader);
+}
+
+static struct page_reader *take_reader(struct hf_pages *p)
+{
+    struct hf_store_config config = {.path = p->path, .vfs = p->vfs, .page_cache_bytes = READER_CACHE_BYTES};
+    struct page_reader *reader;
+    struct refusal r;
+
+    pthread_mutex_lock(&p->mutex);
+    reader = p->idle;
+    if (reader)
+        p->idle = reader->next;
+    pthread_mutex_unlock(&p->mutex);
+    if (reader)
+        return reader;
+    reader = hf_calloc(1, sizeof *reader);
+    reader->c.path = p->path;
+    r = (struct refusal){p->path, NULL, true, reader->c.err_text, sizeof reader->c.err_text};
+    reader->c.err = reader_open(&r, &reader->c, &config);
+    return reader;
+}
+
+/* Copies the page if it is in memory, and then returns 0. HF_E_NOENT means that it is not. */
+static int read_memory(struct hf_pages *p, const struct snapshot *snap, uint64_t id, uint8_t *out)
+{
+    struct page *page = snap->err == 0 ? page_find(p, id, snap->shown.index) : NULL;
+
+    if (!page)
+        return snap->err != 0 ? snap->err : HF_E_NOENT;
+    memcpy(out, page->bytes, PAGE_BYTES);
+    if (page->status == PAGE_CLEAN && page->until == PAGE_CURRENT) {
+        page_leave_clean(p, page);
+        page_enter_clean(p, page);
+    }
+    return 0;
+}
+
+/* Each page is read in a transaction of its own, because a long one would prevent the WAL from being reset (R38). The
+ * page may have been replaced and committed since the lookup in memory. The snapshot's version is then in memory, so
+ * the row, or the error about its version, counts only if a second lookup fails too. */
+static int read_disk(struct hf_pages *p, const struct snapshot *snap, uint64_t id, uint8_t *out)
+{
+    struct page_reader *reader = p->closed ? NULL : take_reader(p);
+    struct connection *c = reader ? &reader->c : p->closed;
+    uint64_t version = 0;
+    bool is_loaded = c->err == 0 && page_load(c, id, snap->shown.index, &version, out);
+    int err;
+
+    pthread_mutex_lock(&p->mutex);
+    err = read_memory(p, snap, id, out);
+    if (err == HF_E_NOENT && is_loaded) {
+        page_add_clean(p, id, version, out);
+        err = 0;
+    } else if (err == HF_E_NOENT) {
+        err = c->err == HF_E_CORRUPT || c->err == HF_E_NOMEM ? c->err : HF_E_IO;
+    }
+    if (err == HF_E_CORRUPT) {
+        snprintf(p->damage, sizeof p->damage, "%s", c->err_text);
+        p->is_damaged = true;
+    }
+    if (reader && is_loaded) {
+        reader->next = p->idle;
+        p->idle = reader;
+    }
+    pthread_mutex_unlock(&p->mutex);
+    if (reader && !is_loaded)
+        close_reader(reader);
+    return err;
+}
+
+int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *out)
+{
+    const struct snapshot *snap = (const struct snapshot *)snapshot;
+    struct hf_pages *p = snap->pages;
+    uint64_t id = page_id(snap->file, number);
+    int err;
+
+    if (number == 0 || number > snapshot->state.n_pages) {
+        memset(out, 0, PAGE_BYTES);
+        return 0;
+    }
+    pthread_mutex_lock(&p->mutex);
+    err = read_memory(p, snap, id, out);
+    pthread_mutex_unlock(&p->mutex);
+    if (err != HF_E_NOENT)
+        return err;
+    pthread_rwlock_rdlock(&p->disk);
+    err = p->path ? read_disk(p, snap, id, out) : HF_E_CANCELED;
+    pthread_rwlock_unlock(&p->disk);
+    return err;
+}
+
+const char *hf_pages_strerror(int err)
+{
+    if (err == HF_E_LIMIT)
+        return "the snapshot is too old: the pages that have changed since it began exceed a quarter of state-memory";
+    if (err == HF_E_CANCELED)
+        return "the state of this node was closed or replaced during the read; try again";
+    if (err == HF_E_CORRUPT)
+        return "the state database is damaged";
+    return err == HF_E_NOMEM ? "out of memory" : "cannot read the state database";
+}
+
+/* ---- lifetime ------------------------------------------------------------------------------------ */
+
+struct hf_pages *hf_pages_new(void)
+{
+    struct hf_pages *p = hf_calloc(1, sizeof *p);
+    pthread_rwlockattr_t attributes;
+
+    p->n_refs = 1;
+    pthread_mutex_init(&p->mutex, NULL);
+    pthread_rwlockattr_init(&attributes);
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&p->disk, &attributes);
+    pthread_rwlockattr_destroy(&attributes);
+    return p;
+}
+
+struct hf_pages *hf_pages_ref(struct hf_pages *p)
+{
+    p->n_refs++;
+    return p;
+}
+
+void hf_pages_unref(struct hf_pages *p)
+{
+    if (!p || --p->n_refs != 0)
+        return;
+    HF_ASSERT(p->n_allocated == 0 && !p->path);
+    pthread_mutex_destroy(&p->mutex);
+    pthread_rwlock_destroy(&p->disk);
+    hf_free(p);
+}
+
+void pages_set_database(struct hf_pages *p, const char *path, const char *vfs, struct connection *closed)
+{
+    pthread_rwlock_wrlock(&p->disk);
+    while (p->idle) {
+        struct page_reader *reader = p->idle;
+
+        p->idle = reader->next;
+        close_reader(reader);
+    }
+    hf_free(p->path);
+    hf_free(p->vfs);
+    p->path = path ? hf_strdup(path) : NULL;
+    p->vfs = vfs ? hf_strdup(vfs) : NULL;
+    p->closed = closed;
+    pthread_rwlock_unlock(&p->disk);
+}
+
+void pages_clear(struct hf_pages *p)
+{
+    struct hf_table table;
+    struct page_list clean;
+
+    pthread_mutex_lock(&p->mutex);
+    p->is_usable = false;
+    while (p->oldest)
+        end_snapshot(p, p->oldest, HF_E_CANCELED);
+    table = p->table;
+    clean = p->clean;
+    p->table = (struct hf_table){0};
+    p->clean = (struct page_list){0};
+    p->n_allocated = p->n_clean = 0;
+    p->is_damaged = false;
+    p->epoch++;
+    pthread_mutex_unlock(&p->mutex);
+    for (struct page *page = clean.first, *next; page && !page->is_in_table; page = next) {
+        next = page->next;
+        hf_free(page);
+    }
+    for (struct page *page = hf_table_first(&table), *next; page; page = next) {
+        next = hf_table_next(&table, &page->link);
+        if (page->status != PAGE_FROZEN)
+            hf_free(page);
+    }
+    hf_table_free(&table);
+}

@@ -1,0 +1,97 @@
+/* page_cache.h: the SQL pages in memory, which the state thread shares with the threads that read snapshots. Private to
+ * this folder and its tests.
+ *
+ * The table has the current version of each changed, frozen or recently used page, and each replaced version that a
+ * snapshot can see. A page that it lacks for some snapshot has therefore not changed since that snapshot, and the state
+ * database has it. The mutex is never held while a file is read, and entries that change no page do not take it. */
+#ifndef HF_STORE_PAGE_CACHE_H
+#define HF_STORE_PAGE_CACHE_H
+
+#include "disk/connection.h"
+#include "disk/page.h"
+#include "store/pages.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define PAGES_KEPT_SHARE 4u /* of the memory, for replaced versions */
+
+struct page_list {
+    struct page *first, *last;
+    uint32_t n;
+};
+
+struct snapshot {
+    struct hf_pages_snapshot shown; /* must be first */
+    struct hf_pages *pages;
+    struct snapshot *older, *newer;
+    struct page_list kept; /* the replaced versions for which this is the newest snapshot that sees them */
+    atomic_uint n_refs;
+    uint32_t file;
+    int err; /* not 0: it has left the list, and reading fails */
+};
+
+struct page_reader {
+    struct connection c;
+    struct page_reader *next;
+};
+
+struct hf_pages {
+    atomic_uint n_refs;
+    atomic_bool is_usable, is_damaged;
+    _Atomic uint64_t index;       /* of the last applied entry */
+    _Atomic uint64_t bytes_max;   /* the part of the memory that rows do not use */
+    _Atomic uint32_t n_allocated; /* pages in memory, including spare ones */
+    _Atomic uint32_t n_clean;     /* clean.n */
+    _Atomic uint32_t oldest_file; /* that of the oldest snapshot, or else the current one */
+
+    pthread_mutex_t mutex; /* protects the following, the links and status of pages, and snapshots */
+    struct hf_table table;
+    struct page_list clean; /* current versions, least recently used first; spare memory precedes them */
+    struct snapshot *oldest, *newest;
+    uint32_t n_kept;
+    struct hf_pages_state state; /* as of `index` */
+    uint32_t file;
+    uint64_t epoch, memory_max;
+    struct page_reader *idle;
+    char damage[512];
+
+    pthread_rwlock_t disk; /* shared while a thread reads the database; protects the following */
+    char *path, *vfs;
+    struct connection *closed; /* the only connection of a store on a closed file, or NULL */
+};
+
+void page_list_append(struct page_list *list, struct page *page);
+void page_list_remove(struct page_list *list, struct page *page);
+/* Reads a row of table `pages` through a statement that is ready. Returns false after an error of the connection; an
+ * absent row, or one with a version above version_max, is damage. */
+bool page_load(struct connection *c, uint64_t id, uint64_t version_max, uint64_t *version, uint8_t *bytes);
+
+/* ---- with the mutex held ------------------------------------------------------------------------- */
+
+/* Returns the version that the state after this index has, or NULL. PAGE_CURRENT - 1 selects the current one. */
+struct page *page_find(const struct hf_pages *p, uint64_t id, uint64_t index);
+/* Adds a current version that is in no list. It may evict a clean page. Its bytes are not initialized. */
+struct page *page_add(struct hf_pages *p, uint64_t id, uint64_t version, enum page_status status);
+/* Adds a version that was read from the database. */
+struct page *page_add_clean(struct hf_pages *p, uint64_t id, uint64_t version, const uint8_t *bytes);
+void page_enter_clean(struct hf_pages *p, struct page *page);
+void page_leave_clean(struct hf_pages *p, struct page *page);
+/* Discards a version that is in no list. A frozen one must be discarded again when it is settled. */
+void page_discard(struct hf_pages *p, struct page *page);
+/* Keeps a replaced version, which is in no list, if a snapshot sees it; otherwise discards it. */
+void page_retire(struct hf_pages *p, struct page *page);
+/* Makes this head visible to new snapshots, and ends the oldest ones if too many versions are kept. */
+void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t index);
+
+/* ---- without it ---------------------------------------------------------------------------------- */
+
+/* Frees clean pages until the memory is within bytes_max. */
+void pages_trim(struct hf_pages *p);
+/* Sets the database that snapshots read, or with two NULLs none. Waits for the reads of single pages that are in
+ * progress, and closes their connections. */
+void pages_set_database(struct hf_pages *p, const char *path, const char *vfs, struct connection *closed);
+/* Ends all snapshots and frees all pages except frozen ones. */
+void pages_clear(struct hf_pages *p);
+
+#endif

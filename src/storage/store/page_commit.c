@@ -1,0 +1,227 @@
+/* page_commit.c: the SQL pages in the life of a store: opening, memory, generations and redo files. */
+#include "store/internal.h"
+
+#include "base/mem.h"
+
+#include <string.h>
+
+#define GROWTH_SHARE    128u /* of the memory: rows leave this much free, so that the pages can grow */
+#define REDO_PAGE_BYTES (16u + PAGE_BYTES)
+
+/* ---- opening and closing ------------------------------------------------------------------------- */
+
+void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
+{
+    struct page_state *t = &s->pages;
+
+    t->shared = hf_pages_new();
+    t->vfs = vfs ? hf_strdup(vfs) : NULL;
+    t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of the SQL database");
+    t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of the SQL database");
+}
+
+void pages_open(struct hf_store *s, bool is_closed_file)
+{
+    struct page_state *t = &s->pages;
+    struct hf_pages *p = t->shared;
+
+    t->has_garbage = s->settings.has_page_head;
+    t->collected_file = s->settings.page_head.file;
+    pages_set_database(p, s->path, t->vfs, is_closed_file ? &s->c : NULL);
+    pthread_mutex_lock(&p->mutex);
+    p->bytes_max = p->memory_max = s->memory_max;
+    pages_publish(p, &s->settings.page_head, s->meta.applied_index);
+    p->is_usable = true;
+    pthread_mutex_unlock(&p->mutex);
+}
+
+void pages_forget(struct hf_store *s)
+{
+    struct page_state *t = &s->pages;
+
+    pages_clear(t->shared);
+    pages_set_database(t->shared, NULL, NULL, NULL);
+    t->unsaved = t->saved = (struct page_list){0};
+}
+
+void pages_free(struct hf_store *s)
+{
+    pages_forget(s);
+    hf_pages_unref(s->pages.shared);
+    hf_free(s->pages.vfs);
+    hf_free(s->pages.steps);
+    hf_buf_free(&s->pages.expected);
+}
+
+struct hf_pages *hf_store_pages(struct hf_store *s)
+{
+    return s->pages.shared;
+}
+
+void hf_store_use_pages(struct hf_store *s, struct hf_pages *p)
+{
+    HF_ASSERT(s->pages.shared->n_allocated == 0 && !p->is_usable);
+    pages_forget(s);
+    hf_pages_unref(s->pages.shared);
+    s->pages.shared = hf_pages_ref(p);
+    if (s->err == 0)
+        pages_open(s, false);
+}
+
+/* ---- memory -------------------------------------------------------------------------------------- */
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+uint64_t pages_changed_bytes(const struct page_state *t)
+{
+    return ((uint64_t)t->unsaved.n + t->saved.n) * sizeof(struct page);
+}
+
+uint64_t pages_held_bytes(const struct page_state *t)
+{
+    uint32_t n_clean = t->shared->n_clean, n_allocated = t->shared->n_allocated;
+
+    return (n_allocated - least(n_clean, n_allocated)) * sizeof(struct page);
+}
+
+/* Pages may use all memory that rows do not use. Rows give way until pages have half of it, or what they cannot
+ * evict. */
+void pages_rest(struct hf_store *s)
+{
+    struct page_state *t = &s->pages;
+    struct hf_pages *p = t->shared;
+    uint64_t bytes = p->n_allocated * sizeof(struct page), held = pages_held_bytes(t), half = s->memory_max / 2;
+
+    if (p->is_damaged) {
+        char text[sizeof p->damage];
+
+        pthread_mutex_lock(&p->mutex);
+        memcpy(text, p->damage, sizeof text);
+        pthread_mutex_unlock(&p->mutex);
+        hf_store_fail(s, HF_E_CORRUPT, text);
+    }
+    if (bytes != 0 && s->err == 0) {
+        t->claimed_bytes =
+            least(bytes + s->memory_max / GROWTH_SHARE, held > half ? least(held, half + half / 2) : half);
+        store_make_room(s, NULL);
+    }
+    bytes = s->cache.bytes + s->broker.bytes + filter_bytes(&s->filter);
+    atomic_store_explicit(&p->bytes_max, s->memory_max - least(bytes, s->memory_max), memory_order_relaxed);
+    pages_trim(p);
+    hf_gauge_set(t->stats.cache_bytes, (int64_t)(p->n_allocated * sizeof(struct page)));
+    hf_gauge_set(t->stats.database_bytes, (int64_t)s->settings.page_head.runs[RUN_FILE].n * HF_PAGE_SIZE);
+}
+
+/* ---- generations --------------------------------------------------------------------------------- */
+
+bool pages_have_garbage(const struct page_state *t)
+{
+    return t->has_garbage || t->shared->oldest_file > t->collected_file;
+}
+
+void pages_freeze_head(struct hf_store *s)
+{
+    uint8_t bytes[PAGE_HEAD_BYTES];
+
+    if (!s->settings.is_page_head_changed)
+        return;
+    page_head_write(&s->settings.page_head, bytes);
+    steps_put(&s->table_steps, STMT_PAGE_PUT, "iib", INT64_C(0), INT64_C(0), hf_slice(bytes, sizeof bytes));
+    s->settings.is_page_head_changed = false;
+}
+
+static void freeze_list(struct page_list *list, struct page_generation *g)
+{
+    for (struct page *page = list->first; page; page = page->next) {
+        page->status = PAGE_FROZEN;
+        g->at[g->n++] = page;
+    }
+    *list = (struct page_list){0};
+}
+
+void pages_freeze(struct hf_store *s, struct page_generation *out)
+{
+    struct page_state *t = &s->pages;
+
+    *out = (struct page_generation){.head = s->settings.page_head, .oldest_file = t->shared->oldest_file};
+    out->has_garbage = t->has_garbage || out->oldest_file > t->collected_file;
+    t->has_garbage = false;
+    t->collected_file = out->oldest_file;
+    t->n_frozen = t->unsaved.n + t->saved.n;
+    if (t->n_frozen == 0)
+        return;
+    out->at = hf_malloc(t->n_frozen * sizeof(struct page *));
+    pthread_mutex_lock(&t->shared->mutex);
+    freeze_list(&t->saved, out);
+    freeze_list(&t->unsaved, out);
+    pthread_mutex_unlock(&t->shared->mutex);
+}
+
+bool pages_settle(struct hf_store *s, struct page_generation *g, uint64_t n_max)
+{
+    struct page_state *t = &s->pages;
+
+    t->has_garbage = t->has_garbage || (g->has_garbage && s->writer->has_page_garbage);
+    if (g->n_settled == g->n)
+        return true;
+    pthread_mutex_lock(&t->shared->mutex);
+    for (; g->n_settled < g->n && n_max != 0; n_max--, t->n_frozen--) {
+        struct page *page = g->at[g->n_settled++];
+
+        page->status = PAGE_CLEAN;
+        if (!page->is_in_table || page->until == PAGE_CURRENT) /* otherwise a snapshot keeps it */
+            page_enter_clean(t->shared, page);
+    }
+    pthread_mutex_unlock(&t->shared->mutex);
+    return g->n_settled == g->n;
+}
+
+/* ---- redo files ---------------------------------------------------------------------------------- */
+
+void pages_put_redo(struct hf_store *s, struct hf_buf *out)
+{
+    struct page_state *t = &s->pages;
+
+    hf_buf_put_u32(out, t->unsaved.n);
+    while (t->unsaved.first) {
+        struct page *page = t->unsaved.first;
+
+        hf_buf_put_u64(out, page->link.hash);
+        hf_buf_put_u64(out, page->version);
+        hf_buf_put(out, page->bytes, PAGE_BYTES);
+        pthread_mutex_lock(&t->shared->mutex);
+        page_list_remove(&t->unsaved, page);
+        page->status = PAGE_SAVED;
+        page_list_append(&t->saved, page);
+        pthread_mutex_unlock(&t->shared->mutex);
+    }
+}
+
+struct hf_slice pages_read_redo(struct hf_reader *in)
+{
+    return hf_read_bytes(in, (size_t)hf_read_u32(in) * REDO_PAGE_BYTES);
+}
+
+/* No snapshot exists yet, so a page has one version. */
+void pages_restore(struct hf_store *s, struct hf_slice pages)
+{
+    struct hf_pages *p = s->pages.shared;
+
+    pthread_mutex_lock(&p->mutex);
+    HF_ASSERT(!p->oldest);
+    for (size_t at = 0; at < pages.len; at += REDO_PAGE_BYTES) {
+        uint64_t id = hf_load_u64(pages.ptr + at);
+        struct page *page = page_find(p, id, PAGE_CURRENT - 1);
+
+        if (!page) {
+            page = page_add(p, id, 0, PAGE_SAVED);
+            page_list_append(&s->pages.saved, page);
+        }
+        page->version = hf_load_u64(pages.ptr + at + 8);
+        memcpy(page->bytes, pages.ptr + at + 16, PAGE_BYTES);
+    }
+    pthread_mutex_unlock(&p->mutex);
+}

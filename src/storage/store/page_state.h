@@ -1,0 +1,84 @@
+/* page_state.h: the state thread's part of the SQL pages. Private to this folder and its tests. */
+#ifndef HF_STORE_PAGE_STATE_H
+#define HF_STORE_PAGE_STATE_H
+
+#include "base/stats.h"
+#include "store/page_cache.h"
+
+#define PAGES_UNSAVED_MAX 2048u /* with more, replaying entries is cheaper than writing the redo file */
+
+struct settings;
+
+/* A version that the current entry has created, and the one that it replaced in memory, or NULL. */
+struct page_step {
+    struct page *made, *replaced;
+};
+
+struct page_state {
+    struct hf_pages *shared;
+    char *vfs;
+    struct page_list unsaved, saved; /* changed pages, by whether a redo file has them */
+    uint32_t n_frozen;
+    struct page_step *steps;
+    uint32_t n_steps, cap_steps;
+    bool is_entry_changing;  /* the current entry has changed a page or the head */
+    bool has_garbage;        /* table `pages` may have garbage that no generation was asked to delete */
+    uint32_t collected_file; /* the last generation was asked to delete all files before this one */
+    uint64_t claimed_bytes;  /* the memory that rows must leave to pages */
+    struct hf_buf expected;  /* u32 numbers of pages to prefetch */
+    uint32_t n_steps_before; /* at the savepoint */
+    struct page_head head_before;
+    struct {
+        struct hf_gauge *database_bytes, *cache_bytes;
+    } stats;
+};
+
+/* ---- pages.c ------------------------------------------------------------------------------------- */
+
+/* Loads the head into the settings, and adds it to their digest. */
+int pages_load_head(const struct refusal *r, struct settings *out);
+/* Called at the end of each entry. */
+void pages_end_entry(struct hf_store *s, uint64_t index);
+void pages_save(struct hf_store *s);
+void pages_undo(struct hf_store *s);
+void pages_read_ahead(struct hf_store *s, const atomic_bool *is_ending);
+
+/* ---- page_commit.c ------------------------------------------------------------------------------- */
+
+void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats);
+/* Allows snapshots, after the small tables have been loaded. */
+void pages_open(struct hf_store *s, bool is_closed_file);
+/* Discards all pages in memory, and ends all snapshots. */
+void pages_forget(struct hf_store *s);
+void pages_free(struct hf_store *s);
+/* Between entries: divides the memory between rows and pages, and takes over damage that a reader has found. */
+void pages_rest(struct hf_store *s);
+uint64_t pages_changed_bytes(const struct page_state *t);
+/* The memory that eviction cannot free. */
+uint64_t pages_held_bytes(const struct page_state *t);
+bool pages_have_garbage(const struct page_state *t);
+/* Converts a change of the head to a step. */
+void pages_freeze_head(struct hf_store *s);
+void pages_freeze(struct hf_store *s, struct page_generation *out);
+/* Returns true when all are settled. */
+bool pages_settle(struct hf_store *s, struct page_generation *g, uint64_t n_max);
+/* Appends the unsaved pages to a point of a redo file, and marks them as saved. */
+void pages_put_redo(struct hf_store *s, struct hf_buf *out);
+/* Reads what pages_put_redo has appended; pages_restore makes them changed pages. */
+struct hf_slice pages_read_redo(struct hf_reader *in);
+void pages_restore(struct hf_store *s, struct hf_slice pages);
+
+/* ---- page_check.c -------------------------------------------------------------------------------- */
+
+struct page_sums {
+    struct hf_pages_sum sum;
+    uint64_t n;
+};
+/* Adds one of n_shares parts of the rows that belong to the state. report is called regularly, and cancels the check by
+ * returning an error. */
+int pages_add_rows(const struct refusal *r, const struct page_head *head, unsigned share, unsigned n_shares,
+                   struct page_sums *sums, int (*report)(void *data), void *data);
+/* Compares the sums of all shares with the head. */
+int pages_check_sums(const struct refusal *r, const struct page_head *head, const struct page_sums *sums);
+
+#endif
