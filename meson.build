@@ -49,7 +49,7 @@ layers = {
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'inspect'],
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'coord', 'topic', 'group', 'transaction', 'script',
-    'export', 'apply'],
+    'sql', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
     'archiver', 'evictor', 'replica'],
   'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],

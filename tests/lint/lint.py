@@ -61,6 +61,7 @@ LAYERS = {
         "group": "acl topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl types command store resp rdb entry",
+        "sql": "acl types command pipeline store",
         "export": "command dump rdb script store stream",
         "apply": "command records store topic entry trace",
     },
@@ -81,7 +82,7 @@ LAYERS = {
                    "store broker compactor records tier archiver evictor",
     },
     "front": {
-        "local": "script coord dump group stream topic transaction types command store resp entry",
+        "local": "script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local tls",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify",
@@ -95,7 +96,7 @@ LAYERS = {
                   "store trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
-                  "script store topic transaction types uv",
+                  "script sql store topic transaction types uv",
         "data": "tool archive cipher command datadir export local rdb replay resp inspect object records store topic "
                 "uv",
         "follow": "tool command local rdb resp tls uv",
@@ -134,6 +135,7 @@ PUBLIC = {
     "topic": "compact errors ops tier tier_ops",
     "group": "ops",
     "transaction": "ops",
+    "sql": "ops",
     "apply": "limit replay rewrite",
 
     "archiver": "metrics",

@@ -6,6 +6,8 @@
 
 enum hf_growth hf_row_growth(const struct hf_command *row)
 {
+    if ((row->flags & HF_CMD_SQL) && (row->flags & HF_CMD_WRITE)) /* through hf_commands */
+        return HF_GROWTH_BY_SCRIPT;
     switch (row->op) {
     case HF_OP_EVAL:
     case HF_OP_EVALSHA:

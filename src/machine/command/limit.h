@@ -37,7 +37,7 @@ struct hf_limit hf_limit_of(struct hf_store *s);
 /* Whether a command may add data to keys. Locks, leases, sessions, topics, users and scripts' code do not count. */
 enum hf_growth {
     HF_GROWTH_NONE,
-    HF_GROWTH_BY_SCRIPT, /* depends on the script's flags and on what it calls */
+    HF_GROWTH_BY_SCRIPT, /* depends on what a script or an SQL statement calls */
     HF_GROWTH_DIRECT,
 };
 /* Of one row, without nested commands. Scripts apply it, so it is part of the replicated semantics. */

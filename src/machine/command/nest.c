@@ -99,7 +99,7 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
         hf_reply_errorf(&plan->refusal, "ERR commands stand inside each other more than %u deep", HF_NEST_DEPTH_MAX);
         return -1;
     }
-    if (row->flags & HF_CMD_READ) {
+    if ((row->flags & HF_CMD_READ) && !(row->flags & HF_CMD_SQL)) {
         hf_plan_needs(plan, row->level);
         put_read(plan, words);
         return check_size(plan);

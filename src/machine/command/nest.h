@@ -4,7 +4,7 @@
  *
  * A READ command is stored as its arguments (HF_OP_READ) and uses log time only. HF.ONCE may store its reply in the
  * state, so the replies of READ rows are also part of the replicated semantics: a new row or a changed reply needs a
- * new feature level.
+ * new feature level. SQL.QUERY is the exception: the leader runs it, and the entry has its reply (sql/ops.h).
  *
  * ONCE may contain EXEC, TXN and FENCED; EXEC and TXN may contain FENCED; FENCED may contain TXN. Planning limits the
  * depth to HF_NEST_DEPTH_MAX, so apply never encounters more. */

@@ -177,7 +177,9 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
 
     if (!row || !script_may_call(w->user, w->user_name, row, words, out) || run_local(w, row, words, out))
         return;
-    if (!is_allowed(row) || (row->local && w->level < row->level)) { /* PUBSUB was LOCAL below its level */
+    if (row->flags & HF_CMD_SQL) {
+        hf_reply_error(out, "ERR SQL is not allowed from script; use MULTI or HF.TXN, or the table hf_commands");
+    } else if (!is_allowed(row) || (row->local && w->level < row->level)) { /* PUBSUB was LOCAL below its level */
         hf_reply_error(out, "ERR This Redis command is not allowed from script");
     } else if (row->level > w->level) {
         hf_reply_errorf(out, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, row->level,

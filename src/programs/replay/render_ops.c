@@ -2,6 +2,7 @@
  * Payload formats never change, so the numbers of their private enums are repeated here. */
 #include "replay/render_layout.h"
 
+#include "base/mem.h"
 #include "base/util.h"
 #include "batch/batch.h"
 #include "command/carrier.h"
@@ -10,6 +11,8 @@
 #include "config/config.h"
 #include "group/ops.h"
 #include "rdb/rdb.h"
+#include "sql/ops.h"
+#include "sql/sql.h"
 #include "topic/ops.h"
 #include "topic/tier_ops.h"
 #include "topic/topic.h"
@@ -630,6 +633,100 @@ static void reset_target(struct hf_renderer *r)
     render_layout(r, target <= HF_GROUP_RESET_SHIFT ? targets[target] : "");
 }
 
+/* ---- SQL ----------------------------------------------------------------------------------------- */
+
+/* Marks the keys and the topic, so that filters find them. */
+static void sql_command(struct hf_renderer *r)
+{
+    struct hf_reply none = {.discard = true};
+    struct hf_args words = {.n = hf_read_u32(&r->in)};
+    const struct hf_command *row;
+    uint32_t key = 0;
+    bool has_key;
+
+    r->in.failed = r->in.failed || words.n == 0 || words.n > hf_reader_left(&r->in) / 4;
+    if (r->in.failed)
+        return;
+    words.at = hf_malloc(words.n * sizeof *words.at);
+    for (uint32_t i = 0; i < words.n; i++)
+        words.at[i] = hf_read_slice(&r->in);
+    row = hf_command_resolve(&words, &none);
+    has_key = row != NULL && hf_command_next_key(row, &words, &key);
+    render_word(r, words.at[0], HF_RENDER_PLAIN);
+    for (uint32_t i = 1; i < words.n; i++) {
+        bool is_key = has_key && i == key, is_topic = i == 1 && row != NULL && row->op == OP_PRODUCE;
+
+        render_word(r, words.at[i], is_topic ? HF_RENDER_TOPIC : is_key ? HF_RENDER_KEY : HF_RENDER_VALUE);
+        if (is_key)
+            has_key = hf_command_next_key(row, &words, &key);
+    }
+    hf_free(words.at);
+}
+
+/* The log has pages, so the statement is only a hint. The rows of hf_commands follow it. */
+static void sql_change(struct hf_renderer *r, struct hf_slice summary, const struct hf_pages_change *change,
+                       struct hf_slice commands)
+{
+    struct hf_reader outer = r->in, diffs = hf_reader(change->diffs);
+    struct hf_slice runs;
+    uint32_t number, n_pages = 0;
+
+    while (hf_pages_diff_next(&diffs, &number, &runs))
+        n_pages++;
+    if (hf_pages_sum_eq(change->before, change->after.sum) && commands.len == 0)
+        r->command.flags |= HF_RENDER_INTERNAL;
+    literal(r, "SQL");
+    render_word(r, summary, HF_RENDER_VALUE);
+    literal(r, "PAGES");
+    render_int(r, n_pages);
+    r->in.failed = r->in.failed || diffs.failed;
+    if (r->in.failed)
+        return;
+    render_emit(r);
+    literal(r, "hf_commands");
+    render_enter(r);
+    r->command.database = 0;
+    for (r->in = hf_reader(commands); has_more(r); render_emit(r))
+        sql_command(r);
+    outer.failed = r->in.failed;
+    r->in = outer;
+}
+
+static void sql_commit(struct hf_renderer *r)
+{
+    struct hf_slice summary = hf_read_slice(&r->in);
+    struct hf_pages_change change;
+
+    render_layout(r, "_bc");
+    change = hf_sql_read_change(&r->in);
+    sql_change(r, summary, &change, hf_read_slice(&r->in));
+}
+
+/* Shows the last alternative, which assumes that all conditions are true. */
+static void sql_results(struct hf_renderer *r)
+{
+    struct hf_slice summary = hf_read_slice(&r->in), commands = {0};
+    struct hf_pages_change change = {0};
+
+    while (has_more(r)) {
+        change = hf_sql_read_change(&r->in);
+        commands = hf_read_slice(&r->in);
+        (void)hf_read_slice(&r->in);
+    }
+    sql_change(r, summary, &change, commands);
+}
+
+/* It is never nested, and does not count towards the depth. */
+static void sql_around(struct hf_renderer *r)
+{
+    struct hf_reader ahead = r->in;
+
+    r->in.failed = r->in.failed || r->depth != 1 || hf_read_u16(&ahead) == HF_OP_SQL_AROUND;
+    r->depth--;
+    render_nested(r);
+    r->depth++;
+}
+
 /* ---- the table ----------------------------------------------------------------------------------- */
 
 #define INTERNAL    HF_RENDER_INTERNAL
@@ -851,4 +948,10 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_OFFSETS] = ROW("$ biiibbbi +tiiib", .flags = INTERNAL),
     [HF_OP_TRANSACTION_END] = ROW("$ biiii", .flags = INTERNAL),
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
+
+    [HF_OP_SQL] = ROW("%", 0, sql_commit),
+    [HF_OP_SQL_AROUND] = ROW("_bcuuuu %", 0, sql_around),
+    [HF_OP_SQL_RESULTS] = ROW("%", 0, sql_results),
+    [HF_OP_SQL_STATEMENT] = ROW("$ _b", .flags = INTERNAL),
+    [HF_OP_SQL_AHEAD] = ROW("$ _uuu FIRST w _b", .flags = INTERNAL),
 };

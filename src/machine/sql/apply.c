@@ -1,0 +1,272 @@
+/* apply.c: encodes and applies the ops of ops.h. Each names the sum of the pages on which the leader built it, and does
+ * nothing on other pages. Its reply is the fate, or an array of the client's reply and the fate. */
+#include "sql/internal.h"
+
+#include "command/feed.h"
+#include "command/nest.h"
+#include "sql/ops.h"
+#include "store/size.h"
+
+/* ---- encoding ------------------------------------------------------------------------------------ */
+
+static void put_sum(struct hf_buf *out, struct hf_pages_sum sum)
+{
+    hf_buf_put_u64(out, sum.half[0]);
+    hf_buf_put_u64(out, sum.half[1]);
+}
+
+static struct hf_pages_sum read_sum(struct hf_reader *in)
+{
+    struct hf_pages_sum sum;
+
+    sum.half[0] = hf_read_u64(in);
+    sum.half[1] = hf_read_u64(in);
+    return sum;
+}
+
+static void put_change(struct hf_buf *out, const struct hf_pages_change *change)
+{
+    put_sum(out, change->before);
+    put_sum(out, change->after.sum);
+    hf_buf_put_u32(out, change->after.n_pages);
+    hf_buf_put_u64(out, change->ahead_id);
+    hf_buf_put_slice(out, change->diffs);
+}
+
+struct hf_pages_change hf_sql_read_change(struct hf_reader *in)
+{
+    struct hf_pages_change change;
+
+    change.before = read_sum(in);
+    change.after.sum = read_sum(in);
+    change.after.n_pages = hf_read_u32(in);
+    change.ahead_id = hf_read_u64(in);
+    change.diffs = hf_read_slice(in);
+    return change;
+}
+
+static void put_sender(struct hf_buf *out, const struct hf_sql_sender *sender)
+{
+    hf_buf_put_slice(out, sender->user);
+    hf_buf_put_u8(out, sender->is_full);
+}
+
+static struct hf_sql_sender read_sender(struct hf_reader *in)
+{
+    struct hf_sql_sender sender = {.user = hf_read_slice(in)};
+
+    sender.is_full = hf_read_u8(in) != 0;
+    return sender;
+}
+
+static struct hf_buf *begin_plan(struct hf_plan *plan, uint16_t op)
+{
+    plan->op = op;
+    plan->level = HF_LEVEL_SQL;
+    plan->payload.len = plan->refusal.buf.len = 0;
+    return &plan->payload;
+}
+
+void hf_sql_plan_commit(struct hf_plan *plan, const struct hf_sql_commit *commit)
+{
+    struct hf_buf *out = begin_plan(plan, HF_OP_SQL);
+
+    hf_buf_put_slice(out, commit->summary);
+    put_sender(out, &commit->sender);
+    put_change(out, &commit->change);
+    hf_buf_put_slice(out, commit->commands);
+}
+
+void hf_sql_plan_ahead(struct hf_plan *plan, struct hf_pages_sum before, const struct hf_pages_ahead *part)
+{
+    struct hf_buf *out = begin_plan(plan, HF_OP_SQL_AHEAD);
+
+    put_sum(out, before);
+    hf_buf_put_u64(out, part->id);
+    hf_buf_put_u32(out, part->first);
+    hf_buf_put_slice(out, part->pages);
+}
+
+void hf_sql_plan_around(struct hf_plan *plan, const struct hf_sql_sender *sender, struct hf_pages_sum before,
+                        struct hf_pages_sum expected, struct hf_slice command)
+{
+    struct hf_buf *out = begin_plan(plan, HF_OP_SQL_AROUND);
+
+    put_sender(out, sender);
+    put_sum(out, before);
+    put_sum(out, expected);
+    hf_buf_put(out, command.ptr, command.len);
+}
+
+void hf_sql_put_result(struct hf_buf *out, const struct hf_pages_change *change, struct hf_slice commands,
+                       struct hf_slice reply)
+{
+    put_change(out, change);
+    hf_buf_put_slice(out, commands);
+    hf_buf_put_slice(out, reply);
+}
+
+struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+
+    if (op != HF_OP_SQL)
+        return hf_slice(NULL, 0);
+    (void)hf_read_slice(&in);
+    (void)read_sender(&in);
+    return hf_sql_read_change(&in).diffs;
+}
+
+enum hf_sql_fate hf_sql_fate_of(struct hf_slice reply, struct hf_slice *inner)
+{
+    struct hf_reader in = hf_reader(reply);
+    enum hf_reply_tag tag = hf_read_u8(&in);
+
+    *inner = hf_slice(NULL, 0);
+    if (tag == HF_REPLY_ARRAY) {
+        (void)hf_read_u32(&in);
+        *inner = hf_read_bytes(&in, hf_reader_left(&in) - 1 - sizeof(int64_t));
+        (void)hf_read_u8(&in);
+    } else if (tag != HF_REPLY_INT) { /* the replies of the entry were too large to keep */
+        *inner = reply;
+        return HF_SQL_DIVERTED;
+    }
+    return (enum hf_sql_fate)hf_read_u64(&in);
+}
+
+/* ---- applying ------------------------------------------------------------------------------------ */
+
+static bool is_current(const struct hf_apply_ctx *cx, struct hf_pages_sum sum)
+{
+    return hf_pages_sum_eq(hf_store_pages_state(cx->store).sum, sum);
+}
+
+/* NULL ends it. These ops are never nested, so no other sender is in effect. */
+static void set_sender(struct hf_apply_ctx *cx, const struct hf_sql_sender *sender)
+{
+    cx->user = sender ? sender->user : hf_slice(NULL, 0);
+    hf_store_set_full(cx->store, sender && sender->is_full);
+}
+
+/* The change must match. The pages change last, so a failed command leaves none to undo. */
+static bool commit(struct hf_apply_ctx *cx, const struct hf_pages_change *change, struct hf_slice commands,
+                   struct hf_reader *in, struct hf_reply *error)
+{
+    if (commands.len != 0 && !sql_apply_commands(cx, commands, in, error))
+        return false;
+    (void)hf_store_pages_patch(cx->store, change);
+    return true;
+}
+
+static void apply_commit(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_reply error = {.discard = out->discard};
+    struct hf_sql_commit c;
+
+    c.summary = hf_read_slice(in);
+    c.sender = read_sender(in);
+    c.change = hf_sql_read_change(in);
+    c.commands = hf_read_slice(in);
+    if (!hf_reader_done(in))
+        return;
+    if (!hf_store_pages_match(cx->store, &c.change)) {
+        hf_reply_int(out, HF_SQL_MISSED);
+        return;
+    }
+    set_sender(cx, &c.sender);
+    if (commit(cx, &c.change, c.commands, in, &error)) {
+        hf_reply_int(out, HF_SQL_APPLIED);
+    } else {
+        hf_reply_array(out, 2);
+        hf_buf_put(&out->buf, error.buf.data, error.buf.len);
+        hf_reply_int(out, HF_SQL_DIVERTED);
+    }
+    set_sender(cx, NULL);
+    hf_reply_free(&error);
+}
+
+static void apply_ahead(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_pages_sum before = read_sum(in);
+    struct hf_pages_ahead part = {.id = hf_read_u64(in)};
+
+    part.first = hf_read_u32(in);
+    part.pages = hf_read_slice(in);
+    if (part.id == 0 || part.pages.len % HF_PAGE_BYTES != 0)
+        in->failed = true;
+    if (hf_reader_done(in))
+        hf_reply_int(out, is_current(cx, before) && hf_store_pages_put_ahead(cx->store, &part) ? HF_SQL_APPLIED
+                                                                                               : HF_SQL_MISSED);
+}
+
+/* It does not count towards HF_NEST_DEPTH_MAX, which the command inside may have reached. */
+static void apply_around(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    struct hf_sql_sender sender = read_sender(in);
+    struct hf_pages_sum before = read_sum(in);
+    struct hf_pages_sum expected = read_sum(in);
+    const struct hf_command *row = hf_command_by_op(hf_read_u16(in));
+    struct hf_reader inner = hf_reader(hf_read_slice(in));
+
+    if (row == NULL || !(row->flags & HF_CMD_WRAPS))
+        in->failed = true;
+    if (row == NULL || !hf_reader_done(in))
+        return;
+    if (!is_current(cx, before)) {
+        hf_reply_int(out, HF_SQL_MISSED);
+        return;
+    }
+    hf_reply_array(out, 2);
+    set_sender(cx, &sender);
+    row->apply(cx, &inner, out);
+    set_sender(cx, NULL);
+    hf_reply_int(out, is_current(cx, expected) ? HF_SQL_APPLIED : HF_SQL_DIVERTED);
+    in->failed = !hf_reader_done(&inner);
+}
+
+/* The leader has run the statement for every outcome of the conditions before it, but not for a failure of the commands
+ * of an earlier statement. */
+static void apply_results(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    bool is_found = false;
+
+    (void)hf_read_slice(in);
+    while (hf_reader_left(in) != 0 && !in->failed) {
+        struct hf_pages_change change = hf_sql_read_change(in);
+        struct hf_slice commands = hf_read_slice(in);
+        struct hf_slice reply = hf_read_slice(in);
+
+        in->failed = in->failed || !hf_reply_is_valid(reply);
+        if (in->failed || is_found || !hf_store_pages_match(cx->store, &change))
+            continue;
+        is_found = true;
+        if (commit(cx, &change, commands, in, out) && !out->discard)
+            hf_buf_put(&out->buf, reply.ptr, reply.len);
+    }
+    if (!is_found)
+        hf_reply_error(out, "TRANSACTION_ABORTED the statement was not executed, because an earlier statement of this "
+                            "transaction was rolled back by a row of hf_commands");
+}
+
+/* The leader runs only the statements in MULTI, HF.TXN, HF.ONCE and HF.FENCED. */
+static void apply_statement(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    (void)cx;
+    (void)hf_read_slice(in);
+    hf_reply_error(out, "ERR SQL can not be used inside this command");
+}
+
+#define ROW(name_, op_, flags_, apply_)                                                                                \
+    {                                                                                                                  \
+        .name = (name_), .op = (op_), .level = HF_LEVEL_SQL, .arity = 1, .flags = (flags_), .apply = (apply_)          \
+    }
+
+/* They have no plan, so that no node accepts them as words. */
+const struct hf_command hf_commands_sql_internal[] = {
+    ROW("_sql", HF_OP_SQL, HF_CMD_NO_MULTI, apply_commit),
+    ROW("_sql-around", HF_OP_SQL_AROUND, HF_CMD_NO_MULTI, apply_around),
+    ROW("_sql-results", HF_OP_SQL_RESULTS, 0, apply_results),
+    ROW("_sql-statement", HF_OP_SQL_STATEMENT, 0, apply_statement),
+    ROW("_sql-ahead", HF_OP_SQL_AHEAD, HF_CMD_NO_MULTI, apply_ahead),
+    {.name = NULL},
+};

@@ -1,0 +1,181 @@
+/* commands.c: checks and applies the rows of hf_commands. Like the commands of a script, they are planned and checked
+ * against the user's rights on every node, at the position of their transaction in the log. */
+#include "sql/internal.h"
+
+#include "acl/acl.h"
+#include "base/mem.h"
+#include "command/args.h"
+#include "command/feed.h"
+#include "command/limit.h"
+#include "command/nest.h"
+#include "store/settings.h"
+#include "store/size.h"
+
+#define TABLE "hf_commands"
+
+/* The text of a flat error. */
+static struct hf_slice text_of(const struct hf_reply *error)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&error->buf));
+
+    (void)hf_read_u8(&in);
+    return hf_read_slice(&in);
+}
+
+/* Only writes of data. Their effects can be undone, and they are useful without their replies. */
+static bool is_allowed(const struct hf_command *row)
+{
+    return !(row->flags & (HF_CMD_SQL | HF_CMD_ADMIN | HF_CMD_RIGHTS)) && row->waits == NULL &&
+           row->doc.group != HF_GROUP_SCRIPTING && row->doc.group != HF_GROUP_SERVER &&
+           (hf_command_has_keys(row) || row->channels != HF_CHANNELS_NONE || row->doc.group == HF_GROUP_TOPIC);
+}
+
+/* Returns the row with its plan, or NULL with the error in plan->refusal. */
+static const struct hf_command *plan_command(struct hf_plan *plan, const struct hf_args *words)
+{
+    const struct hf_command *row;
+
+    plan->refusal.buf.len = 0;
+    row = hf_nested_resolve(words, 0, TABLE, &plan->refusal);
+    if (row != NULL && !is_allowed(row)) {
+        hf_reply_errorf(&plan->refusal, "ERR '%s' can not be used inside '" TABLE "'", row->name);
+        return NULL;
+    }
+    return row != NULL && hf_command_plan(row, plan, words) == 0 ? row : NULL;
+}
+
+bool hf_sql_put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error)
+{
+    struct hf_plan plan = {0};
+    bool is_valid = plan_command(&plan, &(struct hf_args){(struct hf_slice *)(uintptr_t)words, (uint32_t)n}) != NULL;
+    struct hf_slice problem = text_of(&plan.refusal);
+
+    (void)data;
+    if (is_valid) {
+        hf_buf_put_u32(out, (uint32_t)n);
+        for (size_t i = 0; i < n; i++)
+            hf_buf_put_slice(out, words[i]);
+    }
+    hf_buf_put(error, problem.ptr, problem.len);
+    hf_plan_free(&plan);
+    return is_valid;
+}
+
+/* Reads one row into *words, whose array it reallocates. */
+static bool next_command(struct hf_reader *in, struct hf_args *words)
+{
+    if (hf_reader_left(in) == 0 || in->failed)
+        return false;
+    words->n = hf_read_u32(in);
+    if (words->n == 0 || words->n > hf_reader_left(in) / 4) {
+        in->failed = true;
+        return false;
+    }
+    words->at = hf_realloc(words->at, words->n * sizeof *words->at);
+    for (uint32_t i = 0; i < words->n; i++)
+        words->at[i] = hf_read_slice(in);
+    return !in->failed;
+}
+
+bool hf_sql_commands_may_grow(struct hf_slice commands)
+{
+    struct hf_reader in = hf_reader(commands);
+    struct hf_reply none = {.discard = true};
+    struct hf_args words = {0};
+    bool may_grow = false;
+
+    while (!may_grow && next_command(&in, &words)) {
+        const struct hf_command *row = hf_command_resolve(&words, &none);
+
+        may_grow = row != NULL && hf_command_may_grow(row, &words);
+    }
+    hf_free(words.at);
+    return may_grow;
+}
+
+/* ---- applying ------------------------------------------------------------------------------------ */
+
+struct batch {
+    struct hf_apply_ctx *cx;
+    struct hf_slice user_name;
+    struct hf_acl_user *user; /* NULL: everything is allowed */
+    struct hf_plan plan;
+    struct hf_reply reply; /* of the last command */
+};
+
+static void find_user(struct batch *b)
+{
+    struct hf_slice text, initial = hf_slice_str("default");
+
+    b->user_name = b->cx->user.len != 0 ? b->cx->user : initial;
+    if (hf_store_user_get(b->cx->store, b->user_name, &text))
+        b->user = hf_acl_user_parse(text);
+    else if (!hf_slice_eq(b->user_name, initial))
+        b->user = hf_acl_user_new(); /* it was deleted in the meantime */
+}
+
+static void apply_command(struct batch *b, const struct hf_args *words)
+{
+    struct hf_store *store = b->cx->store;
+    const struct hf_command *row = plan_command(&b->plan, words);
+    struct hf_slice payload = hf_buf_slice(&b->plan.payload);
+    struct hf_reader in = hf_reader(payload);
+    struct hf_acl_refusal refusal;
+
+    b->reply.buf.len = 0;
+    if (row == NULL) {
+        hf_buf_move(&b->reply.buf, &b->plan.refusal.buf);
+    } else if (b->plan.level > b->plan.level_max) {
+        hf_reply_errorf(&b->reply, "ERR '%s' needs feature level %u, and this cluster has %u", row->name, b->plan.level,
+                        b->plan.level_max);
+    } else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED) {
+        hf_acl_refuse(b->user_name, &refusal, &b->reply);
+    } else if (hf_store_is_full(store) && hf_row_growth(row) != HF_GROWTH_NONE) {
+        hf_reply_error(&b->reply, HF_ERR_OOM);
+    } else {
+        row->apply(b->cx, &in, &b->reply);
+        hf_apply_payload_end(&in, row->name);
+        hf_feed_changes(b->cx->feed, store, b->plan.op, payload);
+    }
+}
+
+bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out)
+{
+    struct batch b = {.cx = cx, .plan.level_max = hf_store_level(cx->store)};
+    struct hf_apply_ctx before = *cx;
+    struct hf_feed feed = cx->feed ? *cx->feed : (struct hf_feed){0};
+    struct hf_reader rows = hf_reader(commands);
+    unsigned database = hf_store_selected(cx->store);
+    struct hf_args words = {0};
+    bool has_failed = false;
+
+    find_user(&b);
+    hf_store_select(cx->store, 0);
+    hf_store_save(cx->store);
+    while (!has_failed && next_command(&rows, &words)) {
+        apply_command(&b, &words);
+        has_failed = hf_reply_first_tag(hf_buf_slice(&b.reply.buf)) == HF_REPLY_ERROR;
+    }
+    if (has_failed) {
+        struct hf_slice text = text_of(&b.reply);
+
+        hf_store_undo(cx->store);
+        *cx = before;
+        if (cx->feed) {
+            cx->feed->records.len = feed.records.len;
+            cx->feed->begun = feed.begun;
+        }
+        hf_reply_errorf(out, "%.*s (%.*s in " TABLE "; the transaction was rolled back)", (int)text.len,
+                        (const char *)text.ptr, (int)(words.at[0].len < 32 ? words.at[0].len : 32),
+                        (const char *)words.at[0].ptr);
+    } else {
+        hf_store_keep(cx->store);
+    }
+    hf_store_select(cx->store, database);
+    in->failed = in->failed || rows.failed;
+    hf_free(words.at);
+    hf_acl_user_free(b.user);
+    hf_plan_free(&b.plan);
+    hf_reply_free(&b.reply);
+    return !has_failed && !rows.failed;
+}

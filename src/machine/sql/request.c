@@ -1,0 +1,245 @@
+/* request.c: converts the commands of Redis clients to pipelines, and results to their replies. */
+#include "sql/internal.h"
+
+#include "base/util.h"
+#include "command/args.h"
+#include "pipeline/pipeline.h"
+#include "types/collection.h"
+
+#include <ctype.h>
+
+/* ---- the first words of a statement -------------------------------------------------------------- */
+
+static bool begins_with(const uint8_t *p, const uint8_t *end, const char *text)
+{
+    return (size_t)(end - p) >= strlen(text) && memcmp(p, text, strlen(text)) == 0;
+}
+
+static const uint8_t *skip_past(const uint8_t *p, const uint8_t *end, const char *text)
+{
+    p = memmem(p, (size_t)(end - p), text, strlen(text));
+    return p != NULL ? p + strlen(text) : end;
+}
+
+/* Removes white space, comments and empty statements, and then a word, which it returns. */
+static struct hf_slice take_keyword(struct hf_slice *sql)
+{
+    const uint8_t *p = sql->ptr, *end, *word;
+
+    if (sql->len == 0)
+        return *sql;
+    for (end = p + sql->len; p < end;) {
+        if (isspace(*p) || *p == ';')
+            p++;
+        else if (begins_with(p, end, "\xef\xbb\xbf"))
+            p += 3;
+        else if (begins_with(p, end, "--"))
+            p = skip_past(p, end, "\n");
+        else if (begins_with(p, end, "/*"))
+            p = skip_past(p + 2, end, "*/");
+        else
+            break;
+    }
+    for (word = p; p < end && isalpha(*p);)
+        p++;
+    *sql = hf_slice(p, (size_t)(end - p));
+    return hf_slice(word, (size_t)(p - word));
+}
+
+enum kind { KIND_WRITE, KIND_READ, KIND_MAY_READ, KIND_BEGIN, KIND_BEGIN_READ, KIND_END };
+
+static enum kind kind_of(struct hf_slice sql)
+{
+    static const struct {
+        const char *word;
+        enum kind kind;
+    } kinds[] = {
+        {"INSERT", KIND_WRITE},    {"SELECT", KIND_READ},     {"VALUES", KIND_READ}, {"EXPLAIN", KIND_READ},
+        {"WITH", KIND_MAY_READ},   {"PRAGMA", KIND_MAY_READ}, {"COMMIT", KIND_END},  {"END", KIND_END},
+        {"SAVEPOINT", KIND_BEGIN}, {"ROLLBACK", KIND_END},    {"RELEASE", KIND_END},
+    };
+    struct hf_slice word = take_keyword(&sql);
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+        if (hf_slice_is(word, kinds[i].word))
+            return kinds[i].kind;
+    if (!hf_slice_is(word, "BEGIN"))
+        return KIND_WRITE;
+    word = take_keyword(&sql);
+    if (hf_slice_is(word, "DEFERRED"))
+        word = take_keyword(&sql);
+    return hf_slice_is(word, "TRANSACTION") && hf_slice_is(take_keyword(&sql), "READONLY") ? KIND_BEGIN_READ
+                                                                                           : KIND_BEGIN;
+}
+
+static bool has_statement(const struct hf_step *step)
+{
+    return step->kind == HF_STEP_EXECUTE || step->kind == HF_STEP_SEQUENCE;
+}
+
+bool sql_seems_to_read(const struct hf_args *args)
+{
+    struct hf_pipeline pipeline;
+    struct hf_step step;
+
+    if (hf_pipeline_parse(args->at[1], &pipeline) != NULL)
+        return true; /* any node can report that */
+    if (pipeline.stream.transaction == HF_SQL_OPEN_WRITE || pipeline.stream.transaction == HF_SQL_OPEN_READ)
+        return pipeline.stream.transaction == HF_SQL_OPEN_READ;
+    while (!(pipeline.flags & HF_PIPELINE_READ_ONLY) && hf_step_next(&pipeline.steps, &step)) {
+        enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
+
+        if (kind == KIND_WRITE || kind == KIND_BEGIN)
+            return false;
+    }
+    return true;
+}
+
+struct hf_slice hf_sql_summary(struct hf_slice bytes)
+{
+    struct hf_slice found = {0};
+    struct hf_pipeline pipeline;
+    struct hf_step step;
+
+    if (hf_pipeline_parse(bytes, &pipeline) != NULL)
+        return found;
+    while (hf_step_next(&pipeline.steps, &step)) {
+        enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
+
+        if (kind == KIND_WRITE || (found.len == 0 && (kind == KIND_MAY_READ || step.kind == HF_STEP_SEQUENCE)))
+            found = step.sql;
+        if (kind == KIND_WRITE)
+            break;
+    }
+    return hf_slice(found.ptr, found.len < HF_SQL_SUMMARY_BYTES_MAX ? found.len : HF_SQL_SUMMARY_BYTES_MAX);
+}
+
+/* ---- requests ------------------------------------------------------------------------------------ */
+
+/* Returns NULL, or what is wrong with the argument. */
+static const char *parse_value(int type, struct hf_slice word, struct hf_sql_value *value)
+{
+    *value = (struct hf_sql_value){.bytes = word};
+    switch (tolower(type)) {
+    case 't':
+        value->type = HF_SQL_TEXT;
+        return NULL;
+    case 'b':
+        value->type = HF_SQL_BLOB;
+        return NULL;
+    case 'n':
+        value->type = HF_SQL_NULL;
+        return NULL;
+    case 'i':
+        value->type = HF_SQL_INTEGER;
+        return hf_parse_int64(word, &value->integer) ? NULL : "is not an integer or out of range";
+    case 'f':
+        value->type = HF_SQL_FLOAT;
+        return hf_parse_score(word, &value->real) ? NULL : "is not a valid float";
+    default:
+        return "has an unknown type; the types are t (text), i (integer), f (float), b (blob) and n (NULL)";
+    }
+}
+
+bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err)
+{
+    bool has_types = args->n > 3 && hf_arg_is(args, 1, "TYPES");
+    uint32_t first = has_types ? 4 : 2;
+    struct hf_step step = {.kind = HF_STEP_EXECUTE, .sql = args->at[first - 1]};
+    const char *problem = NULL;
+    struct hf_buf values = {0};
+    uint32_t n = 0;
+
+    if (hf_slice_is(args->at[0], HF_COMMAND_SQL_RUN)) {
+        *out = args->at[1];
+        return true;
+    }
+    if (kind_of(step.sql) >= KIND_BEGIN) {
+        hf_reply_error(err, "ERR each statement is a transaction of its own here; use MULTI, or open a transaction "
+                            "over HTTP or in `holdfast sql`");
+        return false;
+    }
+    if (has_types && args->at[2].len != args->n - first) {
+        hf_reply_error(err, HF_SQL_ARGS_INVALID " TYPES must have one letter for each argument");
+        return false;
+    }
+    for (; problem == NULL && first + n < args->n; n++) {
+        struct hf_sql_value value;
+
+        problem = parse_value(has_types ? args->at[2].ptr[n] : 't', args->at[first + n], &value);
+        if (problem == NULL)
+            hf_sql_arg_put(&values, hf_slice(NULL, 0), &value);
+    }
+    if (problem != NULL)
+        hf_reply_errorf(err, HF_SQL_ARGS_INVALID " argument %u %s", n, problem);
+    step.args = hf_buf_slice(&values);
+    scratch->len = 0;
+    hf_pipeline_begin(scratch, HF_PIPELINE_CLOSE | (hf_arg_is(args, 0, "sql.query") ? HF_PIPELINE_READ_ONLY : 0), NULL);
+    hf_step_put(scratch, &step);
+    hf_buf_free(&values);
+    *out = hf_buf_slice(scratch);
+    return problem == NULL;
+}
+
+/* ---- replies ------------------------------------------------------------------------------------- */
+
+static void reply_value(struct hf_sql_value value, struct hf_reply *out)
+{
+    switch (value.type) {
+    case HF_SQL_NULL:
+        hf_reply_null(out);
+        break;
+    case HF_SQL_INTEGER:
+        hf_reply_int(out, value.integer);
+        break;
+    case HF_SQL_FLOAT:
+        hf_reply_double(out, value.real, HF_LEVEL_SQL);
+        break;
+    case HF_SQL_TEXT:
+    case HF_SQL_BLOB:
+        hf_reply_bulk(out, value.bytes);
+        break;
+    }
+}
+
+void hf_sql_reply_statement(struct hf_slice bytes, struct hf_reply *out)
+{
+    struct hf_results results;
+    struct hf_step_result r;
+
+    if (hf_results_parse(bytes, &results) != NULL || !hf_result_next(&results.steps, &r)) {
+        hf_reply_error(out, HF_SQL_UNKNOWN " the result of the statement is malformed");
+        return;
+    }
+    if (r.status != HF_STEP_OK) {
+        hf_reply_errorf(out, "%.*s %.*s", (int)r.code.len, (const char *)r.code.ptr, (int)r.message.len,
+                        (const char *)r.message.ptr);
+        return;
+    }
+    hf_reply_map(out, 4);
+    hf_reply_bulk_str(out, "columns");
+    hf_reply_array(out, r.column_count);
+    for (uint32_t i = 0; i < r.column_count; i++) {
+        hf_reply_bulk(out, hf_read_slice(&r.columns));
+        (void)hf_read_slice(&r.columns);
+    }
+    hf_reply_bulk_str(out, "rows");
+    hf_reply_array(out, (uint32_t)r.row_count);
+    for (uint64_t row = 0; row < r.row_count; row++) {
+        hf_reply_array(out, r.column_count);
+        for (uint32_t i = 0; i < r.column_count; i++)
+            reply_value(hf_sql_value_read(&r.rows), out);
+    }
+    hf_reply_bulk_str(out, "changes");
+    hf_reply_int(out, r.changes);
+    hf_reply_bulk_str(out, "last-rowid");
+    hf_reply_int(out, r.last_rowid);
+}
+
+void hf_sql_reply(const struct hf_command *row, struct hf_slice results, struct hf_reply *out)
+{
+    if (strcmp(row->name, HF_COMMAND_SQL_RUN) == 0)
+        hf_reply_bulk(out, results);
+    else
+        hf_sql_reply_statement(results, out);
+}

@@ -1,0 +1,79 @@
+/* rows.c: the SQL commands of clients. */
+#include "sql/internal.h"
+
+#include "command/args.h"
+#include "command/nest.h"
+#include "command/rows.h"
+#include "sql/ops.h"
+
+/* Only a statement inside another command is proposed in a form that derives from this plan. */
+static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
+{
+    struct hf_buf scratch = {0};
+    struct hf_slice pipeline;
+    bool is_valid = hf_sql_request(args, &scratch, &pipeline, &plan->refusal);
+
+    plan->op = HF_OP_SQL_STATEMENT;
+    if (is_valid)
+        hf_plan_put_bytes(plan, pipeline);
+    hf_buf_free(&scratch);
+    return is_valid ? 0 : -1;
+}
+
+static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    (void)cx, (void)args;
+    hf_reply_error(out, "ERR SQL can not be used here");
+}
+
+static bool is_sql(void *data, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)data, (void)args;
+    return (row->flags & HF_CMD_SQL) != 0;
+}
+
+bool hf_sql_is_inside(const struct hf_command *row, const struct hf_args *args)
+{
+    return (row->flags & HF_CMD_WRAPS) && hf_nested_find(row, args, is_sql, NULL);
+}
+
+#define ARGS "[TYPES letters:string] statement:string [argument:string...]"
+
+const struct hf_command hf_commands_sql[] = {
+    {
+        .name = "sql.exec",
+        .level = HF_LEVEL_SQL,
+        .arity = -2,
+        .flags = HF_CMD_WRITE | HF_CMD_SQL,
+        .plan = plan_statement,
+        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", ARGS,
+               "Runs one SQL statement as a transaction. Returns a map of columns, rows, changes and last-rowid. The "
+               "arguments are bound as text, or by one letter each: t (text), i (integer), f (float), b (blob) or n "
+               "(NULL)."),
+    },
+    {
+        .name = "sql.query",
+        .level = HF_LEVEL_SQL,
+        .arity = -2,
+        .flags = HF_CMD_READ | HF_CMD_SQL,
+        .plan = plan_statement,
+        .read = read_nothing,
+        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", ARGS,
+               "Like SQL.EXEC, for a statement that only reads. It runs on the client's node, at the read level of the "
+               "connection."),
+    },
+    {
+        .name = HF_COMMAND_SQL_RUN,
+        .level = HF_LEVEL_SQL,
+        .arity = 2,
+        .flags = HF_CMD_WRITE | HF_CMD_SQL | HF_CMD_NO_MULTI,
+        .stands_for = "sql.query",
+        .plan = plan_statement,
+        .read = read_nothing,
+        .seems_to_read = sql_seems_to_read,
+        HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statements", "pipeline:string",
+               "Runs several SQL statements in the binary form that `holdfast sql` and the HTTP port use, and returns "
+               "their results in that form."),
+    },
+    {.name = NULL},
+};

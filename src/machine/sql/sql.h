@@ -1,0 +1,81 @@
+/* sql.h: the commands and ops of SQL tables. The leader runs statements on a thread of its own (shard/tables) and
+ * proposes the changes of their pages. Nothing here runs SQL. Any thread. */
+#ifndef HF_SQL_SQL_H
+#define HF_SQL_SQL_H
+
+#include "command/command.h"
+#include "store/pages.h"
+
+extern const struct hf_command hf_commands_sql[];
+extern const struct hf_command hf_commands_sql_internal[];
+
+/* ---- requests ------------------------------------------------------------------------------------ */
+
+/* The rows with HF_CMD_SQL are SQL.EXEC (WRITE), SQL.QUERY (READ) and SQL.RUN (WRITE, with seems_to_read). Dispatch
+ * passes them to shard/tables instead of calling their handlers. */
+#define HF_COMMAND_SQL_RUN "sql.run"
+
+/* Returns the pipeline (pipeline/pipeline.h) of such a command in *out. For SQL.RUN it points into args and is not
+ * validated; otherwise it replaces the content of `scratch`. Returns false with the error in err. */
+bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err);
+/* Appends the command's reply for the results of that pipeline. */
+void hf_sql_reply(const struct hf_command *row, struct hf_slice results, struct hf_reply *out);
+/* The same for SQL.EXEC and SQL.QUERY. */
+void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out);
+/* Reports whether this WRAPS command (MULTI, HF.TXN, HF.ONCE, HF.FENCED) contains SQL.EXEC or SQL.QUERY. It is planned
+ * as usual, but its statements must run before it is proposed (shard/tables/nested.c). */
+bool hf_sql_is_inside(const struct hf_command *row, const struct hf_args *args);
+
+#define HF_SQL_SUMMARY_BYTES_MAX 96u
+/* Returns the beginning of the first statement of a pipeline that seems to write, or an empty slice. */
+struct hf_slice hf_sql_summary(struct hf_slice pipeline);
+
+/* ---- transactions -------------------------------------------------------------------------------- */
+
+/* Determines what the rows of hf_commands may do. They run in database 0. */
+struct hf_sql_sender {
+    struct hf_slice user; /* "" = `default` */
+    bool is_full;         /* above maxmemory: hf_carrier */
+};
+
+/* A transaction as the leader has run it. A change without differences only confirms the sum. */
+struct hf_sql_commit {
+    struct hf_sql_sender sender;
+    struct hf_slice summary;
+    struct hf_pages_change change;
+    struct hf_slice commands; /* from hf_sql_put_command */
+};
+/* Each of these resets the plan. */
+void hf_sql_plan_commit(struct hf_plan *plan, const struct hf_sql_commit *commit);
+/* A part of a large transaction that is built on the pages with this sum. */
+void hf_sql_plan_ahead(struct hf_plan *plan, struct hf_pages_sum before, const struct hf_pages_ahead *part);
+/* `command` is as in nest.h; `expected` is the sum that the leader assumes afterwards. */
+void hf_sql_plan_around(struct hf_plan *plan, const struct hf_sql_sender *sender, struct hf_pages_sum before,
+                        struct hf_pages_sum expected, struct hf_slice command);
+/* Appends one alternative of HF_OP_SQL_RESULTS. */
+void hf_sql_put_result(struct hf_buf *out, const struct hf_pages_change *change, struct hf_slice commands,
+                       struct hf_slice reply);
+/* Reads a `change` of ops.h. */
+struct hf_pages_change hf_sql_read_change(struct hf_reader *in);
+/* Returns the differences of HF_OP_SQL, for reading ahead; for another op, an empty slice. */
+struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload);
+
+enum hf_sql_fate {
+    HF_SQL_MISSED = 0, /* built on other pages; nothing happened, and it may run again */
+    HF_SQL_APPLIED,
+    HF_SQL_DIVERTED, /* it has its result, but the pages may not be as the leader assumed */
+};
+/* Parses the reply of one of the three plans above. *inner receives the flat reply for the client, or an empty slice.
+ * HF_OP_SQL has one if it is DIVERTED: a row of hf_commands failed, and the whole transaction did not happen.
+ * HF_OP_SQL_AROUND has one unless it MISSED. */
+enum hf_sql_fate hf_sql_fate_of(struct hf_slice reply, struct hf_slice *inner);
+
+/* ---- hf_commands --------------------------------------------------------------------------------- */
+
+/* Implements `command` of hf_engine_caller, and ignores `data`. It checks a row as far as possible without the state.
+ * Apply checks it again, and also the user's rights and maxmemory. */
+bool hf_sql_put_command(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error);
+/* Reports whether one of these commands may grow the state, and must be refused when a disk is full. */
+bool hf_sql_commands_may_grow(struct hf_slice commands);
+
+#endif
