@@ -467,6 +467,24 @@ static void apply_txn(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     hf_reply_int(out, (int64_t)cx->revision);
 }
 
+uint32_t hf_txn_skip_conditions(uint16_t op, struct hf_reader *in)
+{
+    uint32_t n = hf_read_u32(in);
+
+    for (uint32_t i = 0; i < n && !in->failed; i++) {
+        uint8_t kind = op == HF_OP_TXN ? hf_read_u8(in) : COMPARE_LOCK; /* a watched key has the same fields */
+
+        if (kind == COMPARE_VERSION || kind == COMPARE_VALUE)
+            (void)hf_read_u8(in);
+        (void)hf_read_slice(in);
+        if (kind == COMPARE_VALUE)
+            (void)hf_read_slice(in);
+        else if (kind == COMPARE_VERSION || kind == COMPARE_LOCK)
+            (void)hf_read_u64(in);
+    }
+    return n;
+}
+
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 const struct hf_command hf_commands_txn[] = {

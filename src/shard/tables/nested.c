@@ -1,0 +1,299 @@
+/* nested.c: SQL statements inside other commands. See nested.h.
+ *
+ * Only apply knows whether a condition (WATCH, a comparison, a fence, a repeated HF.ONCE) is true, and apply runs no
+ * SQL. The leader therefore runs each statement for every path through the conditions that leads to it. The entry has
+ * all these results in place of the statement, and apply takes the one that was built on the current pages.
+ *
+ * The error of a statement is a result like any other, and never a refusal: a repeated HF.ONCE, whose INSERT now fails,
+ * must receive the reply of the first attempt. */
+#include "tables/nested.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "command/carrier.h"
+#include "command/nest.h"
+#include "coord/coord.h"
+#include "sql/ops.h"
+
+#define REPLY_BYTES_MIN 1024u /* that a statement may return after the others have reached the limit */
+
+/* The statements and conditions of a command, in order. */
+struct instruction {
+    enum { STATEMENT, BRANCH, JUMP } kind;
+    uint32_t target;          /* BRANCH: if the condition is false */
+    struct hf_slice pipeline; /* STATEMENT */
+    struct hf_buf results;    /* STATEMENT: the alternatives of HF_OP_SQL_RESULTS */
+};
+
+struct nested {
+    struct hf_engine *engine;
+    struct hf_engine_caller caller;
+    struct instruction *program;
+    uint32_t n, cap;
+    uint32_t next;                    /* the next instruction that `rewrite` looks at */
+    uint64_t reply_room, change_room; /* the bytes that remain of each limit */
+    uint64_t number;                  /* of the engine's last change */
+    bool changes_schema;
+    struct hf_buf results;
+    struct hf_reply reply;
+};
+
+/* ---- the structure of a planned command ---------------------------------------------------------- */
+
+struct shape {
+    struct hf_slice head; /* the bytes before the commands */
+    unsigned n_lists;     /* of commands, each after its count; 0 = a single command */
+    bool is_conditional;  /* the first list or the single command may be skipped; a second list then runs */
+};
+
+/* Reads the head of the payload. Returns false if SQL cannot be inside this op. */
+static bool read_shape(uint16_t op, struct hf_reader *in, struct shape *shape)
+{
+    const uint8_t *start = in->p;
+
+    *shape = (struct shape){.is_conditional = op != HF_OP_IN};
+    switch (op) {
+    case HF_OP_IN:
+        (void)hf_carrier_read(in);
+        break;
+    case HF_OP_ONCE:
+        (void)hf_read_bytes(in, 5 * sizeof(uint64_t));
+        break;
+    case HF_OP_FENCED:
+        (void)hf_read_slice(in);
+        (void)hf_read_u64(in);
+        break;
+    case HF_OP_EXEC:
+    case HF_OP_TXN:
+        shape->n_lists = op == HF_OP_TXN ? 2 : 1;
+        shape->is_conditional = hf_txn_skip_conditions(op, in) != 0 || op == HF_OP_TXN;
+        break;
+    default:
+        return false;
+    }
+    shape->head = hf_slice(start, (size_t)(in->p - start));
+    return true;
+}
+
+static uint32_t add(struct nested *x, struct instruction instruction)
+{
+    if (x->n == x->cap) {
+        x->cap = x->cap ? 2 * x->cap : 8;
+        x->program = hf_realloc(x->program, x->cap * sizeof *x->program);
+    }
+    x->program[x->n] = instruction;
+    return x->n++;
+}
+
+static uint64_t compile(struct nested *x, uint16_t op, struct hf_slice payload);
+
+/* These two return the number of paths, or any number above NESTED_PATHS_MAX. */
+static uint64_t compile_list(struct nested *x, struct hf_reader *in, uint32_t n)
+{
+    uint64_t paths = 1;
+
+    for (; n > 0 && paths <= NESTED_PATHS_MAX; n--) {
+        uint16_t op = hf_read_u16(in);
+
+        paths *= compile(x, op, hf_read_slice(in));
+    }
+    return paths <= NESTED_PATHS_MAX ? paths : NESTED_PATHS_MAX + 1;
+}
+
+static uint64_t compile(struct nested *x, uint16_t op, struct hf_slice payload)
+{
+    struct hf_reader in = hf_reader(payload);
+    struct shape shape;
+    uint32_t branch, jump;
+    uint64_t paths;
+
+    if (op == HF_OP_SQL_STATEMENT)
+        add(x, (struct instruction){.kind = STATEMENT, .pipeline = hf_read_slice(&in)});
+    if (!read_shape(op, &in, &shape))
+        return 1;
+    if (!shape.is_conditional)
+        return compile_list(x, &in, shape.n_lists != 0 ? hf_read_u32(&in) : 1);
+    branch = add(x, (struct instruction){.kind = BRANCH});
+    paths = compile_list(x, &in, shape.n_lists != 0 ? hf_read_u32(&in) : 1);
+    if (paths > NESTED_PATHS_MAX)
+        return paths;
+    jump = add(x, (struct instruction){.kind = JUMP});
+    paths += compile_list(x, &in, shape.n_lists == 2 ? hf_read_u32(&in) : 0);
+    x->program[branch].target = jump + 1;
+    x->program[jump].target = x->n;
+    if (x->n != branch + 2)
+        return paths;
+    x->n = branch; /* no statement depends on this condition */
+    return 1;
+}
+
+/* Appends the `command`, with the results in place of its statements. */
+static void rewrite(struct nested *x, uint16_t op, struct hf_slice payload, struct hf_buf *out)
+{
+    struct hf_reader in = hf_reader(payload);
+    struct shape shape;
+    size_t start;
+
+    hf_buf_put_u16(out, op == HF_OP_SQL_STATEMENT ? HF_OP_SQL_RESULTS : op);
+    hf_buf_put_u32(out, 0);
+    start = out->len;
+    if (op == HF_OP_SQL_STATEMENT) {
+        while (x->program[x->next].kind != STATEMENT)
+            x->next++;
+        hf_buf_put_slice(out, hf_sql_summary(x->program[x->next].pipeline));
+        hf_buf_move(out, &x->program[x->next++].results);
+    } else if (read_shape(op, &in, &shape)) {
+        hf_buf_put(out, shape.head.ptr, shape.head.len);
+        while (hf_reader_left(&in) != 0) {
+            uint32_t n = shape.n_lists != 0 ? hf_read_u32(&in) : 1;
+
+            if (shape.n_lists != 0)
+                hf_buf_put_u32(out, n);
+            for (; n > 0; n--) {
+                uint16_t inner = hf_read_u16(&in);
+
+                rewrite(x, inner, hf_read_slice(&in), out);
+            }
+        }
+    } else {
+        hf_buf_put(out, payload.ptr, payload.len);
+    }
+    hf_store_u32(out->data + start - 4, (uint32_t)(out->len - start));
+}
+
+/* ---- running ------------------------------------------------------------------------------------- */
+
+/* The state on one path. The stream carries last_insert_rowid() from one statement to the next. */
+struct path {
+    struct hf_pages_state pages;
+    uint64_t number;
+    struct hf_sql_stream stream;
+};
+
+static bool has_result(const struct instruction *statement, struct hf_pages_sum sum)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&statement->results));
+
+    while (hf_reader_left(&in) != 0) {
+        if (hf_pages_sum_eq(hf_sql_read_change(&in).before, sum))
+            return true;
+        (void)hf_read_slice(&in);
+        (void)hf_read_slice(&in);
+    }
+    return false;
+}
+
+static void take_back(struct nested *x, const struct path *path)
+{
+    if (x->number != path->number)
+        hf_engine_rewind(x->engine, path->number);
+    x->number = path->number;
+}
+
+static int run_statement(struct nested *x, struct instruction *statement, struct path *path)
+{
+    uint64_t result_bytes = x->caller.limits.result_bytes;
+    struct hf_engine_change change;
+    struct hf_pipeline pipeline;
+    struct hf_results results;
+    const char *problem = hf_pipeline_parse(statement->pipeline, &pipeline);
+    int err;
+
+    HF_ASSERT(problem == NULL);
+    pipeline.stream = path->stream;
+    x->results.len = x->reply.buf.len = 0;
+    if (result_bytes > x->reply_room + REPLY_BYTES_MIN)
+        x->caller.limits.result_bytes = x->reply_room + REPLY_BYTES_MIN;
+    (void)hf_engine_run(x->engine, &pipeline, &x->caller, &x->results);
+    x->caller.limits.result_bytes = result_bytes;
+    err = hf_engine_take(x->engine, &change);
+    if (err != 0)
+        return err;
+    x->number = change.number;
+    if (change.n_ahead != 0 || change.pages.diffs.len + change.commands.len > x->change_room) {
+        take_back(x, path);
+        change = (struct hf_engine_change){.number = path->number, .pages = {path->pages.sum, path->pages}};
+        hf_reply_error(&x->reply, "SQLITE_TOOBIG the statement changes too much to be part of another command; run it "
+                                  "alone, or work in parts");
+    } else {
+        hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
+        if (hf_results_parse(hf_buf_slice(&x->results), &results) == NULL)
+            path->stream = results.stream;
+    }
+    hf_sql_put_result(&statement->results, &change.pages, change.commands, hf_buf_slice(&x->reply.buf));
+    x->change_room -= change.pages.diffs.len + change.commands.len;
+    x->reply_room -= x->reply.buf.len < x->reply_room ? x->reply.buf.len : x->reply_room;
+    x->changes_schema = x->changes_schema || change.changes_schema;
+    path->pages = change.pages.after;
+    path->number = change.number;
+    return 0;
+}
+
+/* Runs all paths from this instruction on. The one with true conditions is the last, and stays in the overlay. */
+static int run_paths(struct nested *x, uint32_t at, struct path *path)
+{
+    int err = 0;
+
+    while (at < x->n && err == 0) {
+        struct instruction *instruction = &x->program[at++];
+        struct path other = *path;
+
+        if (instruction->kind == JUMP) {
+            at = instruction->target;
+        } else if (instruction->kind == BRANCH) {
+            err = run_paths(x, instruction->target, &other);
+            take_back(x, path);
+        } else if (has_result(instruction, path->pages.sum)) { /* another path has continued from here */
+            break;
+        } else {
+            err = run_statement(x, instruction, path);
+        }
+    }
+    return err;
+}
+
+static int run_all(struct nested *x, const struct hf_sql_sender *sender, struct hf_plan *plan)
+{
+    struct hf_engine_change base;
+    struct hf_buf command = {0};
+    struct path path;
+    int err = hf_engine_take(x->engine, &base);
+
+    if (err != 0)
+        return err;
+    path = (struct path){.pages = base.pages.after, .number = base.number};
+    x->number = base.number;
+    err = run_paths(x, 0, &path);
+    if (err != 0)
+        return err;
+    rewrite(x, plan->op, hf_buf_slice(&plan->payload), &command);
+    hf_sql_plan_around(plan, sender, base.pages.after.sum, path.pages.sum, hf_buf_slice(&command));
+    hf_buf_free(&command);
+    return 0;
+}
+
+int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, const struct hf_sql_sender *sender,
+               struct hf_plan *plan, struct nested_result *out)
+{
+    struct nested x = {.engine = engine,
+                       .caller = *caller,
+                       .reply_room = NESTED_REPLY_BYTES_MAX,
+                       .change_room = caller->limits.transaction_bytes};
+    int err = HF_E_LIMIT;
+
+    x.caller.is_nested = true;
+    if (compile(&x, plan->op, hf_buf_slice(&plan->payload)) <= NESTED_PATHS_MAX)
+        err = run_all(&x, sender, plan);
+    else
+        hf_reply_errorf(&plan->refusal,
+                        "ERR nothing was executed: the SQL statements depend on more than %u combinations of "
+                        "conditions; put them in one HF.TXN or HF.FENCED",
+                        NESTED_PATHS_MAX);
+    *out = (struct nested_result){x.number, x.changes_schema};
+    for (uint32_t i = 0; i < x.n; i++)
+        hf_buf_free(&x.program[i].results);
+    hf_free(x.program);
+    hf_buf_free(&x.results);
+    hf_reply_free(&x.reply);
+    return err;
+}
