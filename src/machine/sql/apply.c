@@ -248,14 +248,6 @@ static void apply_results(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
                             "transaction was rolled back by a row of hf_commands");
 }
 
-/* The leader runs only the statements in MULTI, HF.TXN, HF.ONCE and HF.FENCED. */
-static void apply_statement(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
-{
-    (void)cx;
-    (void)hf_read_slice(in);
-    hf_reply_error(out, "ERR SQL can not be used inside this command");
-}
-
 #define ROW(name_, op_, flags_, apply_)                                                                                \
     {                                                                                                                  \
         .name = (name_), .op = (op_), .level = HF_LEVEL_SQL, .arity = 1, .flags = (flags_), .apply = (apply_)          \
@@ -266,7 +258,6 @@ const struct hf_command hf_commands_sql_internal[] = {
     ROW("_sql", HF_OP_SQL, HF_CMD_NO_MULTI, apply_commit),
     ROW("_sql-around", HF_OP_SQL_AROUND, HF_CMD_NO_MULTI, apply_around),
     ROW("_sql-results", HF_OP_SQL_RESULTS, 0, apply_results),
-    ROW("_sql-statement", HF_OP_SQL_STATEMENT, 0, apply_statement),
     ROW("_sql-ahead", HF_OP_SQL_AHEAD, HF_CMD_NO_MULTI, apply_ahead),
     {.name = NULL},
 };

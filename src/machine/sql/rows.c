@@ -6,6 +6,8 @@
 #include "command/rows.h"
 #include "sql/ops.h"
 
+#define ERR_PLACE "ERR SQL can not be used here"
+
 /* Only a statement inside another command is proposed in a form that derives from this plan. */
 static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
 {
@@ -20,10 +22,18 @@ static int plan_statement(struct hf_plan *plan, const struct hf_args *args)
     return is_valid ? 0 : -1;
 }
 
+/* The leader runs the statements in MULTI, HF.TXN, HF.ONCE and HF.FENCED, but not those of a followed source. */
+static void apply_nothing(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    (void)cx;
+    (void)hf_read_slice(in);
+    hf_reply_error(out, ERR_PLACE);
+}
+
 static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     (void)cx, (void)args;
-    hf_reply_error(out, "ERR SQL can not be used here");
+    hf_reply_error(out, ERR_PLACE);
 }
 
 static bool is_sql(void *data, const struct hf_command *row, const struct hf_args *args)
@@ -42,10 +52,12 @@ bool hf_sql_is_inside(const struct hf_command *row, const struct hf_args *args)
 const struct hf_command hf_commands_sql[] = {
     {
         .name = "sql.exec",
+        .op = HF_OP_SQL_STATEMENT,
         .level = HF_LEVEL_SQL,
         .arity = -2,
         .flags = HF_CMD_WRITE | HF_CMD_SQL,
         .plan = plan_statement,
+        .apply = apply_nothing,
         HF_DOC(HF_GROUP_SQL, "0.3.0", "Depends on the statement", ARGS,
                "Runs one SQL statement as a transaction. Returns a map of columns, rows, changes and last-rowid. The "
                "arguments are bound as text, or by one letter each: t (text), i (integer), f (float), b (blob) or n "

@@ -29,7 +29,7 @@ static const char *const scripts[] = {
     "dump",        "expire", "geo",     "getset",   "hash",      "holdfast",    "hyperlog",   "key",         "lcs",
     "blocking",    "pubsub", "stream",  "lease",    "list",      "lock",        "long",       "member",      "number",
     "once",        "range",  "scan",    "server",   "set",       "sets",        "acl",        "setting",     "sort",
-    "transaction", "zset",   "script",  "function", "passwords", "topic",
+    "transaction", "zset",   "script",  "function", "passwords", "topic",       "sql",
 #ifndef HF_ON_MODEL
     "bitmap_long",
 #endif

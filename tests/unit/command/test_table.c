@@ -59,6 +59,10 @@ static void check_handlers(const struct hf_command *row)
         return;
     }
     ck_assert_msg(is_write + is_read + is_local + is_operate == 1, "%s", row->name);
+    if (row->flags & HF_CMD_SQL) { /* shard/tables runs them; each has a plan for its level and for nesting */
+        ck_assert_msg((is_write || is_read) && row->plan != NULL && row->level == HF_LEVEL_SQL, "%s", row->name);
+        return;
+    }
     ck_assert_msg((row->op != 0) == is_write, "%s", row->name);
     ck_assert_msg((row->plan != NULL) == is_write, "%s", row->name);
     ck_assert_msg((row->apply != NULL) == is_write, "%s", row->name);

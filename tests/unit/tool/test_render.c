@@ -6,6 +6,8 @@
 #include "batch/batch.h"
 #include "command/ops.h"
 #include "local/local.h"
+#include "sql/ops.h"
+#include "sql/sql.h"
 #include "topic/ops.h"
 
 #include <check.h>
@@ -270,11 +272,53 @@ static void render_binary_payloads(void)
     hf_buf_free(&batch);
 }
 
+static void render_sql(void)
+{
+    static const uint8_t page[HF_PAGE_BYTES] = {1};
+    const struct hf_slice words[] = {hf_slice_str("set"), hf_slice_str("k"), hf_slice_str("v")};
+    struct hf_sql_commit commit = {.summary = hf_slice_str("DROP TABLE t")};
+    struct hf_buf diffs = {0}, commands = {0}, results = {0}, command = {0};
+    struct hf_plan plan = {0};
+
+    hf_sql_plan_commit(&plan, &commit);
+    expect(plan.op, hf_buf_slice(&plan.payload), "!SQL \"DROP TABLE t\" PAGES 0");
+    hf_pages_diff(&diffs, &commit.change.after.sum, 1, NULL, page);
+    ck_assert(hf_sql_put_command(NULL, words, 3, &commands, &results));
+    commit.change.diffs = hf_buf_slice(&diffs);
+    commit.commands = hf_buf_slice(&commands);
+    hf_sql_plan_commit(&plan, &commit);
+    expect(plan.op, hf_buf_slice(&plan.payload), "SQL \"DROP TABLE t\" PAGES 1; [hf_commands] set k v");
+
+    hf_buf_put_slice(&results, commit.summary);
+    hf_sql_put_result(&results, &commit.change, commit.commands, hf_slice_str("reply"));
+    hf_buf_put_u16(&command, HF_OP_FENCED);
+    hf_buf_put_u32(&command, (uint32_t)results.len + 19);
+    hf_buf_put_slice(&command, hf_slice_str("l"));
+    hf_buf_put_u64(&command, 7);
+    hf_buf_put_u16(&command, HF_OP_SQL_RESULTS);
+    hf_buf_put_slice(&command, hf_buf_slice(&results));
+    hf_sql_plan_around(&plan, &commit.sender, commit.change.before, commit.change.after.sum, hf_buf_slice(&command));
+    expect(plan.op, hf_buf_slice(&plan.payload),
+           "[HF.FENCED l 7] SQL \"DROP TABLE t\" PAGES 1; [HF.FENCED l 7] [hf_commands] set k v");
+    is_used[HF_OP_SQL_AROUND] = true;
+
+    hf_sql_plan_ahead(&plan, commit.change.before, &(struct hf_pages_ahead){1, false, 9, hf_slice(page, sizeof page)});
+    expect(plan.op, hf_buf_slice(&plan.payload), "!_SQL-AHEAD FIRST 9");
+    ck_assert(plan_line("sql.exec x", &plan));
+    expect(plan.op, hf_buf_slice(&plan.payload), "!SQL.EXEC");
+    hf_plan_free(&plan);
+    hf_buf_free(&diffs);
+    hf_buf_free(&commands);
+    hf_buf_free(&results);
+    hf_buf_free(&command);
+}
+
 START_TEST(every_op_is_rendered)
 {
     round_trip_golden();
     render_examples();
     render_binary_payloads();
+    render_sql();
     for (unsigned i = 1; i < HF_OP_LIMIT; i++) {
         uint16_t op = (uint16_t)i;
         const struct hf_command *row = hf_command_by_op(op);
@@ -291,7 +335,7 @@ START_TEST(nothing_of_an_unreadable_payload_is_shown)
 
     /* The words of a nested read are shown as they are, so one with a password must not exist. */
     ck_assert(!plan_line("_exec 0 5 acl dryrun ann auth secret", &plan));
-    expect(HF_OP_LIMIT, hf_slice_str("secret"), "(unknown) OP 230");
+    expect(HF_OP_LIMIT, hf_slice_str("secret"), "(unknown) OP 245");
     ck_assert(plan_line("acl setuser ann >secret", &plan));
     for (size_t n = 0; n < plan.payload.len; n++)
         expect(plan.op, hf_slice(plan.payload.data, n), "(malformed) OP 152");
