@@ -48,6 +48,7 @@ LAYERS = {
         "store": "disk",
         "records": "disk store",
         "inspect": "batch disk records store",
+        "engine": "pipeline store",
     },
     "machine": {
         "rdb": "",

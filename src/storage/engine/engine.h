@@ -42,8 +42,8 @@ struct hf_engine_source {
 /* Borrows the snapshot. */
 struct hf_engine_source hf_engine_source(struct hf_pages_snapshot *snapshot);
 
-/* Sets the source. The engine reads it only in hf_engine_run, hf_engine_take and hf_engine_take_back, so the former one
- * may already have been released.
+/* Sets the source. The engine reads it only in hf_engine_run and hf_engine_take, so the former one may
+ * already have been released.
  *
  * A reader passes 0, and must keep its source while it has a transaction. For the writer, the changes up to the number
  * `applied` leave the overlay. The source must contain these, and may contain later changes of this engine, since the
@@ -63,6 +63,8 @@ struct hf_engine_caller {
     uint64_t wall_ms;            /* `now`; 0 asks the engine's clock */
     bool is_nested;              /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;           /* a transaction that makes the database larger fails with SQLITE_FULL */
+    /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */
+    const struct hf_engine_source *after_transaction;
     bool (*should_stop)(void *data); /* polled between statements, and about every 20 microseconds within one */
     /* Checks one row of hf_commands and appends its encoding to `out`, or returns false and a message in `error`. */
     bool (*command)(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error);
@@ -91,7 +93,7 @@ void hf_engine_rollback(struct hf_engine *e);
 
 /* ---- changes: only the writer ------------------------------------------------------------------------ */
 
-/* A change with more new pages than this sends them ahead. */
+/* A change with more new pages than this sends them ahead, unless its last caller was nested. */
 #define HF_ENGINE_AHEAD_PAGES 256u
 
 struct hf_engine_change {
@@ -108,9 +110,10 @@ struct hf_engine_change {
 /* Returns all transactions that have committed since the last call as one change, which may be empty. A later
  * transaction may be open. After an error, which concerns the source or a temporary file, the engine must be reset. */
 HF_MUST_CHECK int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out);
-/* Like hf_engine_take, but the engine returns to the state before the change, as for a branch of HF.TXN. The change has
- * no number, and its pages cannot be read ahead. */
-HF_MUST_CHECK int hf_engine_take_back(struct hf_engine *e, struct hf_engine_change *out);
+/* Returns the number of the last change, and makes the state after it available to hf_engine_rewind. */
+uint64_t hf_engine_mark(struct hf_engine *e);
+/* Forgets everything after a mark, as after one branch of HF.TXN. hf_engine_use must not have been called since. */
+void hf_engine_rewind(struct hf_engine *e, uint64_t mark);
 /* Appends the stored bytes of `n` new pages from `first`, for a change with n_ahead that is still in the overlay. */
 HF_MUST_CHECK int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n,
                                        struct hf_buf *out);

@@ -1,0 +1,47 @@
+/* connection.h: the inside of an engine, which engine.c maintains and run.c uses. */
+#ifndef HF_ENGINE_CONNECTION_H
+#define HF_ENGINE_CONNECTION_H
+
+#include "engine/statement.h"
+#include "engine/vfs.h"
+
+/* Why the engine has interrupted the current statement. */
+enum interruption { NOT_INTERRUPTED, INTERRUPTED_BY_CALLER, INTERRUPTED_BY_TIME };
+
+struct hf_engine {
+    struct hf_engine_config config;
+    struct hf_engine_source source; /* the overlay reads it through the engine */
+    struct hf_engine_caller caller; /* of the current or last run */
+    struct temp_space space;
+    struct overlay overlay;
+    struct vfs vfs;
+    struct hf_buf diffs, taken_commands;
+    uint64_t last_schema_change;
+
+    /* The connection; db is NULL while there is none. */
+    sqlite3 *db;
+    struct hf_guard *guard;
+    struct commands *commands;
+    struct statement_cache cache;
+    bool has_schema;
+    uint32_t schema_cookie;
+    bool has_foreign_keys;
+    bool is_read_transaction; /* the open transaction began with BEGIN TRANSACTION READONLY */
+    bool has_run_pragma;      /* whose effect the next stream must not inherit */
+
+    /* The current run. */
+    struct hf_sql_stream stream;
+    bool is_timed;      /* a user's statement is being compiled or run */
+    sqlite3_stmt *stmt; /* if it is being run */
+    uint64_t deadline_ms;
+    int64_t total_changes_before; /* of the connection, at the start of the statement */
+    enum interruption interruption;
+};
+
+/* Prepares the connection for e->stream and e->caller: opens it if necessary, and loads a changed schema. Returns
+ * SQLite's result code. */
+int connection_enter(struct hf_engine *e);
+/* Whether the current statement must end; sets e->interruption. */
+bool connection_must_stop(struct hf_engine *e);
+
+#endif

@@ -1,0 +1,318 @@
+/* engine.c: an engine's connection, its source and its changes. See engine.h; run.c runs the steps. */
+#include "engine/engine.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "engine/commands.h"
+#include "engine/connection.h"
+#include "engine/guard.h"
+
+#define PROGRESS_INSTRUCTIONS 1000
+#define KEPT_BUFFER_BYTES_MAX (1u << 20)
+
+/* With secure_delete, which is on in Debian's build, DROP TABLE would put all of the table's pages into the log. */
+#define SETTINGS        "PRAGMA secure_delete=OFF; PRAGMA temp_store=FILE; PRAGMA threads=0;"
+#define READER_SETTINGS SETTINGS "PRAGMA cache_size=-2048"
+#define WRITER_SETTINGS SETTINGS "PRAGMA cache_size=-8192; PRAGMA synchronous=OFF"
+
+/* ---- callbacks of SQLite ----------------------------------------------------------------------------- */
+
+bool connection_must_stop(struct hf_engine *e)
+{
+    if (e->interruption != NOT_INTERRUPTED)
+        return true;
+    if (e->caller.should_stop != NULL && e->caller.should_stop(e->caller.data))
+        e->interruption = INTERRUPTED_BY_CALLER;
+    else if (e->is_timed && e->config.monotonic_ms != NULL && e->config.monotonic_ms(e->config.data) >= e->deadline_ms)
+        e->interruption = INTERRUPTED_BY_TIME;
+    return e->interruption != NOT_INTERRUPTED;
+}
+
+static int on_progress(void *data)
+{
+    struct hf_engine *e = data;
+
+    /* SQLite also calls this after a statement has finished, and would then report a committed one as interrupted. */
+    if (e->stmt != NULL && !sqlite3_stmt_busy(e->stmt))
+        return 0;
+    return e->is_timed && connection_must_stop(e);
+}
+
+static void on_file_access(void *data)
+{
+    struct hf_engine *e = data;
+
+    if (on_progress(e))
+        sqlite3_interrupt(e->db);
+}
+
+static int on_commit(void *data)
+{
+    struct hf_engine *e = data;
+
+    e->vfs.is_committing = true;
+    return 0;
+}
+
+static int64_t changes_of_statement(const struct hf_engine *e)
+{
+    return sqlite3_total_changes64(e->db) - e->total_changes_before;
+}
+
+/* The connection's counters include the statements of other streams, and cannot be set. In a trigger, changes() refers
+ * to the trigger's previous statement, so the connection's value is the right one. */
+static void function_changes(sqlite3_context *context, int n, sqlite3_value **args)
+{
+    const struct hf_engine *e = sqlite3_user_data(context);
+    bool is_in_trigger = e->stmt != NULL && !sqlite3_stmt_readonly(e->stmt) &&
+                         (changes_of_statement(e) != 0 || strcasestr(sqlite3_sql(e->stmt), "changes") == NULL);
+
+    (void)n;
+    (void)args;
+    sqlite3_result_int64(context, is_in_trigger ? sqlite3_changes64(e->db) : e->stream.changes);
+}
+
+static void function_total_changes(sqlite3_context *context, int n, sqlite3_value **args)
+{
+    const struct hf_engine *e = sqlite3_user_data(context);
+
+    (void)n;
+    (void)args;
+    sqlite3_result_int64(context, (int64_t)((uint64_t)e->stream.total_changes + (uint64_t)changes_of_statement(e)));
+}
+
+/* ---- the connection ---------------------------------------------------------------------------------- */
+
+static void close_connection(struct hf_engine *e)
+{
+    int rc;
+
+    if (e->db == NULL)
+        return;
+    statement_clear(&e->cache);
+    hf_guard_close(e->guard);
+    rc = sqlite3_close(e->db);
+    HF_ASSERT(rc == SQLITE_OK);
+    commands_free(e->commands);
+    e->db = NULL;
+    e->guard = NULL;
+    e->commands = NULL;
+    e->has_schema = e->is_read_transaction = e->has_run_pragma = false;
+}
+
+static int open_connection(struct hf_engine *e)
+{
+    int mode = e->config.is_writer ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY;
+    int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS, reserve = HF_PAGE_RESERVE;
+    int rc = sqlite3_open_v2("holdfast", &e->db, mode | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE, e->vfs.name);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(e->db, "PRAGMA page_size=4096; PRAGMA foreign_keys=ON", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_file_control(e->db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserve);
+    if (rc == SQLITE_OK && (e->guard = hf_guard_open(e->db)) == NULL)
+        rc = SQLITE_NOMEM;
+    if (rc == SQLITE_OK && (e->commands = commands_open(e->db)) == NULL)
+        rc = SQLITE_NOMEM;
+    if (rc == SQLITE_OK)
+        rc = sqlite3_create_function(e->db, "changes", 0, flags, e, function_changes, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_create_function(e->db, "total_changes", 0, flags, e, function_total_changes, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        close_connection(e);
+        return rc;
+    }
+    sqlite3_progress_handler(e->db, PROGRESS_INSTRUCTIONS, on_progress, e);
+    sqlite3_commit_hook(e->db, on_commit, e);
+    commands_use(e->commands, &e->caller);
+    e->has_foreign_keys = true;
+    return SQLITE_OK;
+}
+
+/* SQLite notices a changed schema only when a statement runs, which is too late for one that is only described. Some of
+ * the settings need the schema. */
+static int load_schema(struct hf_engine *e)
+{
+    const uint8_t *first;
+    uint32_t cookie = 0;
+    bool has_cookie = overlay_read(&e->overlay, 1, e->overlay.scratch[0], &first) == 0;
+    int rc;
+
+    e->overlay.source_err = 0;
+    if (has_cookie)
+        cookie = hf_load_u32(first + SCHEMA_COOKIE_OFFSET);
+    if (has_cookie && e->has_schema && cookie == e->schema_cookie)
+        return SQLITE_OK;
+    rc = sqlite3_exec(e->db, "SELECT 1 FROM sqlite_master LIMIT 0", NULL, NULL, NULL);
+    if (rc == SQLITE_OK && !e->has_schema)
+        rc = sqlite3_exec(e->db, e->config.is_writer ? WRITER_SETTINGS : READER_SETTINGS, NULL, NULL, NULL);
+    e->has_schema = rc == SQLITE_OK;
+    e->schema_cookie = cookie;
+    return rc;
+}
+
+int connection_enter(struct hf_engine *e)
+{
+    int rc = SQLITE_OK;
+
+    e->overlay.is_readable = true;
+    e->space.limit = e->caller.limits.temporary_bytes;
+    if (e->db == NULL)
+        rc = open_connection(e);
+    if (rc != SQLITE_OK)
+        return rc;
+    sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);
+    if (hf_engine_in_transaction(e))
+        return SQLITE_OK;
+    if (e->has_foreign_keys == e->stream.foreign_keys_off) {
+        e->has_foreign_keys = !e->stream.foreign_keys_off;
+        sqlite3_db_config(e->db, SQLITE_DBCONFIG_ENABLE_FKEY, (int)e->has_foreign_keys, (int *)NULL);
+    }
+    if (e->has_run_pragma)
+        rc = sqlite3_exec(e->db, "PRAGMA defer_foreign_keys=OFF", NULL, NULL, NULL);
+    e->has_run_pragma = rc != SQLITE_OK;
+    return rc == SQLITE_OK ? load_schema(e) : rc;
+}
+
+/* ---- the interface ----------------------------------------------------------------------------------- */
+
+static int read_source(void *data, uint32_t number, uint8_t *out)
+{
+    const struct hf_engine *e = data;
+    struct hf_guard_memory *memory = hf_guard_suspend();
+    int err = e->source.read(e->source.data, number, out);
+
+    hf_guard_resume(memory);
+    return err;
+}
+
+struct hf_engine *hf_engine_new(const struct hf_engine_config *config)
+{
+    struct hf_engine *e = hf_calloc(1, sizeof *e);
+
+    e->config = *config;
+    e->space.fs = config->fs;
+    e->space.dir = config->fs != NULL ? hf_strdup(config->temp_dir) : NULL;
+    e->overlay.space = &e->space;
+    e->vfs = (struct vfs){
+        .overlay = &e->overlay, .config = &e->config, .caller = &e->caller, .poll = on_file_access, .data = e};
+    if (vfs_register(&e->vfs) != SQLITE_OK)
+        hf_fatal("cannot initialize SQLite");
+    return e;
+}
+
+void hf_engine_free(struct hf_engine *e)
+{
+    if (e == NULL)
+        return;
+    hf_engine_reset(e);
+    vfs_unregister(&e->vfs);
+    hf_free(e->space.dir);
+    hf_free(e);
+}
+
+static int read_snapshot(void *data, uint32_t number, uint8_t *out)
+{
+    return hf_pages_read(data, number, out);
+}
+
+struct hf_engine_source hf_engine_source(struct hf_pages_snapshot *snapshot)
+{
+    return (struct hf_engine_source){read_snapshot, snapshot, snapshot->state, snapshot->epoch};
+}
+
+void hf_engine_use(struct hf_engine *e, const struct hf_engine_source *source, uint64_t applied)
+{
+    struct hf_pages_sum before = overlay_taken_state(&e->overlay).sum;
+    bool has_own_state = e->overlay.layers != NULL || hf_engine_in_transaction(e);
+
+    if (source->epoch != e->source.epoch)
+        hf_engine_reset(e);
+    e->source = *source;
+    overlay_use(&e->overlay, &(struct hf_engine_source){read_source, e, source->state, source->epoch}, applied);
+    if (!has_own_state || hf_pages_sum_eq(before, overlay_taken_state(&e->overlay).sum))
+        return;
+    /* Another writer has changed the database. Nothing that was built on the former state may continue. */
+    if (e->config.is_writer)
+        hf_engine_reset(e);
+    else
+        hf_engine_rollback(e);
+}
+
+/* The cache and the schema of a connection are valid while the file's counters are unchanged. A transaction that takes
+ * the place of a dropped one has the same counters, so the connection must not outlive the overlay. */
+void hf_engine_reset(struct hf_engine *e)
+{
+    close_connection(e);
+    overlay_rewind(&e->overlay, 0);
+    hf_buf_free(&e->diffs);
+    hf_buf_free(&e->taken_commands);
+}
+
+bool hf_engine_in_transaction(const struct hf_engine *e)
+{
+    return e->db != NULL && !sqlite3_get_autocommit(e->db);
+}
+
+void hf_engine_rollback(struct hf_engine *e)
+{
+    if (!hf_engine_in_transaction(e))
+        return;
+    /* It can fail only for lack of memory, and the engine's own statements have no limit. */
+    if (sqlite3_exec(e->db, "ROLLBACK", NULL, NULL, NULL) != SQLITE_OK && hf_engine_in_transaction(e))
+        hf_fatal("cannot roll back an SQL transaction: %s", sqlite3_errmsg(e->db));
+    e->is_read_transaction = false;
+}
+
+static void empty(struct hf_buf *b)
+{
+    if (b->cap > KEPT_BUFFER_BYTES_MAX)
+        hf_buf_free(b);
+    b->len = 0;
+}
+
+int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
+{
+    int err;
+
+    empty(&e->diffs);
+    empty(&e->taken_commands);
+    e->overlay.is_readable = true;
+    err = overlay_take(&e->overlay, !e->caller.is_nested, &e->diffs, out);
+    e->overlay.is_readable = false;
+    e->overlay.source_err = 0;
+    if (err != 0)
+        return err;
+    if (e->commands != NULL)
+        commands_take(e->commands, &e->taken_commands);
+    out->commands = hf_buf_slice(&e->taken_commands);
+    if (out->changes_schema)
+        e->last_schema_change = out->number;
+    return 0;
+}
+
+uint64_t hf_engine_mark(struct hf_engine *e)
+{
+    overlay_seal(&e->overlay);
+    return e->overlay.number;
+}
+
+void hf_engine_rewind(struct hf_engine *e, uint64_t mark)
+{
+    hf_engine_rollback(e);
+    if (e->last_schema_change > mark || overlay_has_untaken(&e->overlay) ||
+        (e->commands != NULL && commands_pending(e->commands)))
+        close_connection(e);
+    e->vfs.is_cache_stale = true;
+    overlay_rewind(&e->overlay, mark);
+}
+
+int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n, struct hf_buf *out)
+{
+    return overlay_read_ahead(&e->overlay, number, first, n, out);
+}
+
+uint64_t hf_engine_overlay_bytes(const struct hf_engine *e)
+{
+    return e->overlay.pages * HF_PAGE_SIZE;
+}

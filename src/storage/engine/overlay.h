@@ -1,0 +1,61 @@
+/* overlay.h: the database as an engine sees it: a source of pages, under layers of pages that the engine has written.
+ *
+ * From the top: the layer of SQLite's current transaction, those of committed transactions that were not taken, and
+ * those of changes that were taken and are not yet applied. A large layer keeps its pages in a temporary file. */
+#ifndef HF_ENGINE_OVERLAY_H
+#define HF_ENGINE_OVERLAY_H
+
+#include "engine/engine.h"
+#include "engine/temp.h"
+
+struct layer;
+
+struct overlay {
+    struct hf_engine_source source;
+    bool is_readable; /* the source is valid now */
+    int source_err;   /* of its last failed read */
+    struct temp_space *space;
+    struct layer *open;   /* of the current transaction; NULL until it writes */
+    struct layer *layers; /* committed, the newest first */
+    uint64_t number;      /* of the last change */
+    uint64_t pages;       /* in memory */
+    bool has_first;       /* `first` is page 1 of the source */
+    uint8_t first[HF_PAGE_BYTES];
+    uint8_t scratch[2][HF_PAGE_BYTES];
+};
+
+/* Sets the source, and drops the pages of the changes up to `applied`. */
+void overlay_use(struct overlay *o, const struct hf_engine_source *source, uint64_t applied);
+/* Drops everything after the change `number`; 0 drops all. */
+void overlay_rewind(struct overlay *o, uint64_t number);
+/* Keeps later changes apart from the last one, so that overlay_rewind can return to it. */
+void overlay_seal(struct overlay *o);
+
+/* The state after the last change. */
+struct hf_pages_state overlay_taken_state(const struct overlay *o);
+bool overlay_has_untaken(const struct overlay *o);
+/* The number of pages after the last commit, and with the current transaction. */
+uint32_t overlay_committed_size(const struct overlay *o);
+uint32_t overlay_size(const struct overlay *o);
+
+/* Sets *page to HF_PAGE_BYTES that are valid until the next call. They may be at `buffer`, which has that size. */
+HF_MUST_CHECK int overlay_read(struct overlay *o, uint32_t number, uint8_t *buffer, const uint8_t **page);
+HF_MUST_CHECK int overlay_write(struct overlay *o, uint32_t number, const uint8_t *page);
+/* The size must be at least overlay_committed_size. */
+void overlay_truncate(struct overlay *o, uint32_t n_pages);
+void overlay_commit(struct overlay *o);
+void overlay_rollback(struct overlay *o);
+
+/* Sets *fits to whether the differences of the next change, with the current transaction, have at most `limit` bytes.
+ */
+HF_MUST_CHECK int overlay_fits(struct overlay *o, bool may_send_ahead, uint64_t limit, bool *fits);
+/* Fills all of *change but its commands, and appends its differences to `diffs`, which must be empty. */
+HF_MUST_CHECK int overlay_take(struct overlay *o, bool may_send_ahead, struct hf_buf *diffs,
+                               struct hf_engine_change *change);
+HF_MUST_CHECK int overlay_read_ahead(struct overlay *o, uint64_t change, uint32_t first, uint32_t n,
+                                     struct hf_buf *out);
+
+/* Where page 1 has the number that SQLite increments at each change of the schema. */
+#define SCHEMA_COOKIE_OFFSET 40
+
+#endif

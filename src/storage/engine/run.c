@@ -1,0 +1,498 @@
+/* run.c: runs the steps of a pipeline on an engine's connection, and writes their results. */
+#include "base/mem.h"
+#include "engine/connection.h"
+#include "engine/guard.h"
+
+#include <inttypes.h>
+#include <limits.h>
+
+#define MESSAGE_BYTES_MAX 4096u /* SQLite's messages can quote a whole token */
+#define SMALL_RESULT      256u  /* so many bytes are granted to every step, so that COMMIT can follow a large result */
+#define STEP_BYTES_MAX    (UINT64_C(2) << 30)
+
+struct run {
+    struct hf_engine *e;
+    unsigned flags;
+    struct hf_buf *out;
+    size_t results_start, step_start;
+    bool is_aborted; /* the server has rolled back the stream's transaction */
+    bool needs_writer;
+    /* The error of the current step; code is NULL if there is none. */
+    const char *code;
+    uint32_t extended_code;
+    struct hf_buf message;
+};
+
+/* ---- errors ------------------------------------------------------------------------------------------ */
+
+static const char *name_of(int rc)
+{
+#define NAME(code) [code] = #code
+    static const char *const names[] = {
+        NAME(SQLITE_ERROR),     NAME(SQLITE_INTERNAL),   NAME(SQLITE_PERM),     NAME(SQLITE_ABORT),
+        NAME(SQLITE_BUSY),      NAME(SQLITE_LOCKED),     NAME(SQLITE_NOMEM),    NAME(SQLITE_READONLY),
+        NAME(SQLITE_INTERRUPT), NAME(SQLITE_IOERR),      NAME(SQLITE_CORRUPT),  NAME(SQLITE_NOTFOUND),
+        NAME(SQLITE_FULL),      NAME(SQLITE_CANTOPEN),   NAME(SQLITE_PROTOCOL), NAME(SQLITE_SCHEMA),
+        NAME(SQLITE_TOOBIG),    NAME(SQLITE_CONSTRAINT), NAME(SQLITE_MISMATCH), NAME(SQLITE_MISUSE),
+        NAME(SQLITE_AUTH),      NAME(SQLITE_RANGE),      NAME(SQLITE_NOTADB),
+    };
+#undef NAME
+    size_t primary = (size_t)rc & 0xff;
+
+    return primary < sizeof names / sizeof names[0] && names[primary] != NULL ? names[primary] : names[SQLITE_ERROR];
+}
+
+/* Sets the step's error, and returns a code that makes the callers stop. */
+static int refuse(struct run *r, const char *code, const char *message)
+{
+    r->code = code;
+    r->extended_code = 0;
+    r->message.len = 0;
+    hf_buf_put(&r->message, message, strnlen(message, MESSAGE_BYTES_MAX));
+    return SQLITE_ERROR;
+}
+
+static int fail(struct run *r, int rc, const char *message)
+{
+    refuse(r, name_of(rc), message);
+    r->extended_code = (uint32_t)rc;
+    return rc;
+}
+
+static void fail_interrupted(struct run *r)
+{
+    if (r->e->interruption == INTERRUPTED_BY_CALLER) {
+        fail(r, SQLITE_INTERRUPT, "the statement was canceled");
+        return;
+    }
+    fail(r, SQLITE_INTERRUPT, "the statement exceeded sql-statement-timeout");
+    hf_buf_printf(&r->message, " (%" PRIu64 " ms)", r->e->caller.limits.statement_ms);
+}
+
+/* Sets the step's error from a failed call of SQLite, unless it has one. */
+static void fail_as_sqlite(struct run *r, int rc)
+{
+    const struct hf_engine *e = r->e;
+    int extended = e->db != NULL ? sqlite3_extended_errcode(e->db) : SQLITE_OK;
+
+    if (r->code != NULL)
+        return;
+    if (e->vfs.message != NULL)
+        fail(r, e->vfs.error, e->vfs.message);
+    else if ((rc & 0xff) == SQLITE_INTERRUPT && e->interruption != NOT_INTERRUPTED)
+        fail_interrupted(r);
+    else if ((extended & 0xff) == (rc & 0xff))
+        fail(r, extended, sqlite3_errmsg(e->db));
+    else
+        fail(r, rc, sqlite3_errstr(rc));
+}
+
+/* ---- results ----------------------------------------------------------------------------------------- */
+
+static bool is_autocommit(const struct run *r)
+{
+    return !r->is_aborted && !hf_engine_in_transaction(r->e);
+}
+
+static void end_result(struct run *r, uint64_t n_rows, int64_t changes, unsigned flags)
+{
+    hf_result_end(r->out, r->step_start, n_rows, changes, r->e->stream.last_rowid,
+                  flags | (is_autocommit(r) ? HF_RESULT_AUTOCOMMIT : 0));
+}
+
+static int check_room(struct run *r, size_t more)
+{
+    uint64_t limit = r->e->caller.limits.result_bytes, end = (uint64_t)r->out->len + more;
+
+    if (end - r->step_start <= SMALL_RESULT ||
+        (end - r->results_start <= limit && end - r->step_start < STEP_BYTES_MAX))
+        return SQLITE_OK;
+    return refuse(r, HF_SQL_RESPONSE_TOO_LARGE, "the results exceed sql-result-bytes; select fewer rows at a time");
+}
+
+static struct hf_slice text_or_empty(const char *text)
+{
+    return hf_slice_str(text != NULL ? text : "");
+}
+
+static int put_columns(struct run *r, sqlite3_stmt *stmt)
+{
+    int rc = SQLITE_OK;
+
+    for (int i = 0, n = sqlite3_column_count(stmt); i < n && rc == SQLITE_OK; i++) {
+        hf_result_column(r->out, r->step_start, text_or_empty(sqlite3_column_name(stmt, i)),
+                         text_or_empty(sqlite3_column_decltype(stmt, i)));
+        rc = check_room(r, 0);
+    }
+    return rc;
+}
+
+static int put_row(struct run *r, sqlite3_stmt *stmt)
+{
+    for (int i = 0, n = sqlite3_column_count(stmt); i < n; i++) {
+        sqlite3_value *column = sqlite3_column_value(stmt, i);
+        struct hf_sql_value value = {.type = HF_SQL_NULL};
+        int type = sqlite3_value_type(column), rc;
+
+        if (type == SQLITE_INTEGER) {
+            value.type = HF_SQL_INTEGER;
+            value.integer = sqlite3_value_int64(column);
+        } else if (type == SQLITE_FLOAT) {
+            value.type = HF_SQL_FLOAT;
+            value.real = sqlite3_value_double(column);
+        } else if (type != SQLITE_NULL) {
+            /* Unlike sqlite3_value_text, this does not copy a text to terminate it. The database is in UTF-8. */
+            value.type = type == SQLITE_TEXT ? HF_SQL_TEXT : HF_SQL_BLOB;
+            value.bytes.len = (size_t)sqlite3_value_bytes(column);
+            value.bytes.ptr = sqlite3_value_blob(column);
+            if (value.bytes.ptr == NULL && value.bytes.len > 0)
+                return SQLITE_NOMEM;
+        }
+        rc = check_room(r, value.bytes.len);
+        if (rc != SQLITE_OK)
+            return rc;
+        hf_sql_value_put(r->out, &value);
+    }
+    return SQLITE_OK;
+}
+
+/* ---- one statement ----------------------------------------------------------------------------------- */
+
+struct statement {
+    const struct hf_step *step;
+    struct hf_slice sql; /* in a sequence: the rest of its text, which a zero byte follows */
+    enum statement_kind kind;
+    sqlite3_stmt *stmt;
+    bool is_cached;
+    unsigned flags; /* of the result */
+    uint64_t n_rows;
+    int64_t changes;
+};
+
+/* Compiles the first statement of s->sql, and leaves the text after it there. */
+static int compile(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    bool is_alone = s->step->kind != HF_STEP_SEQUENCE;
+    struct hf_slice whole = s->sql;
+    const char *text = (const char *)whole.ptr, *tail;
+    int rc;
+
+    s->stmt = is_alone ? statement_find(&e->cache, whole) : NULL;
+    s->is_cached = s->stmt != NULL;
+    if (s->is_cached)
+        return SQLITE_OK;
+    if (whole.len > INT_MAX)
+        return fail(r, SQLITE_TOOBIG, "statement too long");
+    /* Given a length, SQLite would copy the rest of a sequence for each of its statements. */
+    rc = sqlite3_prepare_v3(e->db, text, is_alone ? (int)whole.len : -1, 0, &s->stmt, &tail);
+    if (rc != SQLITE_OK)
+        return rc;
+    s->sql = hf_slice(tail, whole.len - (size_t)(tail - text));
+    if (s->stmt == NULL || (s->sql.len > 0 && *tail == '\0'))
+        return fail(r, SQLITE_ERROR, "the SQL text contains a zero byte");
+    if (is_alone && statement_kind(s->sql) != STATEMENT_NONE)
+        return refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
+    s->is_cached = is_alone && statement_keep(&e->cache, whole, s->kind, s->stmt);
+    return SQLITE_OK;
+}
+
+static int describe(struct run *r, const struct statement *s)
+{
+    int rc = put_columns(r, s->stmt);
+
+    for (int i = 1, n = sqlite3_bind_parameter_count(s->stmt); i <= n && rc == SQLITE_OK; i++) {
+        hf_result_parameter(r->out, r->step_start, text_or_empty(sqlite3_bind_parameter_name(s->stmt, i)));
+        rc = check_room(r, 0);
+    }
+    return rc;
+}
+
+static int step_to_end(struct run *r, struct statement *s)
+{
+    bool has_columns = s->step->kind == HF_STEP_EXECUTE, has_rows = has_columns && !s->step->omits_rows;
+    int rc = sqlite3_step(s->stmt), put = SQLITE_OK;
+
+    /* The first step may compile the statement again, with other columns. */
+    if (has_columns && (rc == SQLITE_ROW || rc == SQLITE_DONE))
+        put = put_columns(r, s->stmt);
+    while (rc == SQLITE_ROW && put == SQLITE_OK) {
+        if (has_rows) {
+            put = put_row(r, s->stmt);
+            s->n_rows++;
+        }
+        if (put == SQLITE_OK)
+            rc = sqlite3_step(s->stmt);
+    }
+    if (put != SQLITE_OK && (s->flags & HF_RESULT_READONLY) == 0) {
+        if (rc == SQLITE_DONE) { /* it has taken effect, so it must succeed, without its columns */
+            r->code = NULL;
+            r->out->len = r->step_start;
+            hf_result_begin(r->out);
+            return SQLITE_OK;
+        }
+        /* A statement with RETURNING has made all its changes before the first row, and a reset would keep them. */
+        sqlite3_interrupt(r->e->db);
+        sqlite3_step(s->stmt);
+    }
+    return put != SQLITE_OK ? put : rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int execute(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    bool writes = (s->flags & (HF_RESULT_READONLY | HF_RESULT_EXPLAIN)) == 0;
+    int rc;
+
+    if (writes && ((r->flags & HF_PIPELINE_READ_ONLY) != 0 || e->is_read_transaction))
+        return fail(r, SQLITE_READONLY, "attempt to write in a read-only query or transaction");
+    if (writes && !e->config.is_writer) {
+        r->needs_writer = true;
+        return SQLITE_READONLY;
+    }
+    rc = statement_bind(s->stmt, s->step->args, &r->message);
+    if (rc == SQLITE_RANGE)
+        r->code = HF_SQL_ARGS_INVALID;
+    if (rc != SQLITE_OK)
+        return rc;
+    e->total_changes_before = sqlite3_total_changes64(e->db);
+    e->stmt = s->stmt;
+    rc = step_to_end(r, s);
+    e->stmt = NULL;
+    if (writes && s->kind == STATEMENT_DATA)
+        s->changes = e->stream.changes = sqlite3_changes64(e->db);
+    e->stream.total_changes = (int64_t)((uint64_t)e->stream.total_changes +
+                                        (uint64_t)(sqlite3_total_changes64(e->db) - e->total_changes_before));
+    e->stream.last_rowid = sqlite3_last_insert_rowid(e->db);
+    return rc;
+}
+
+static void run_guarded(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    const char *message;
+    int rc;
+
+    e->vfs.message = NULL;
+    if (e->config.monotonic_ms != NULL)
+        e->deadline_ms = e->config.monotonic_ms(e->config.data) + e->caller.limits.statement_ms;
+    hf_guard_begin(e->guard, &e->caller.rights, &e->caller.limits);
+    e->is_timed = true;
+    rc = compile(r, s);
+    if (rc == SQLITE_OK)
+        rc = hf_guard_check(e->guard, s->stmt);
+    if (rc == SQLITE_OK) {
+        s->flags = (sqlite3_stmt_readonly(s->stmt) ? HF_RESULT_READONLY : 0) |
+                   (sqlite3_stmt_isexplain(s->stmt) ? HF_RESULT_EXPLAIN : 0);
+        rc = s->step->kind == HF_STEP_DESCRIBE ? describe(r, s) : execute(r, s);
+    }
+    e->is_timed = false;
+    if (rc != SQLITE_OK)
+        fail_as_sqlite(r, rc);
+    if (s->is_cached) {
+        sqlite3_reset(s->stmt);
+        sqlite3_clear_bindings(s->stmt);
+    } else {
+        sqlite3_finalize(s->stmt);
+    }
+    rc = hf_guard_end(e->guard, rc, &message);
+    if (message != NULL && r->code != NULL)
+        fail(r, rc, message);
+}
+
+/* PRAGMA foreign_keys acts when it is compiled. It counts only if it was also run. */
+static void after_pragma(struct run *r, const struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    bool counts = r->code == NULL && s->step->kind != HF_STEP_DESCRIBE;
+    int is_on = 0;
+
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_ENABLE_FKEY, counts ? -1 : (int)e->has_foreign_keys, &is_on);
+    e->has_foreign_keys = is_on != 0;
+    e->stream.foreign_keys_off = is_on == 0;
+    e->has_run_pragma = true;
+}
+
+/* A client that does not know of the rollback would otherwise commit the rest of its transaction piecemeal. */
+static void run_aborted(struct run *r, struct statement *s)
+{
+    if (s->kind == STATEMENT_ROLLBACK) {
+        /* It gets an empty transaction to end, so that SQLite checks its syntax and finds its end. */
+        int rc = sqlite3_exec(r->e->db, "BEGIN", NULL, NULL, NULL);
+
+        if (rc == SQLITE_OK)
+            run_guarded(r, s);
+        else
+            fail_as_sqlite(r, rc);
+        hf_engine_rollback(r->e);
+        r->is_aborted = r->code != NULL;
+    } else if (s->kind == STATEMENT_COMMIT) {
+        r->is_aborted = false;
+        refuse(r, HF_SQL_TRANSACTION_ABORTED, "cannot commit: the transaction was rolled back");
+    } else {
+        refuse(r, HF_SQL_TRANSACTION_ABORTED, "the transaction was rolled back; statements fail until ROLLBACK");
+    }
+}
+
+static void run_statement(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    bool was_open = hf_engine_in_transaction(e), runs = s->step->kind != HF_STEP_DESCRIBE;
+
+    if (e->interruption == INTERRUPTED_BY_TIME)
+        e->interruption = NOT_INTERRUPTED;
+    if (connection_must_stop(e))
+        fail_interrupted(r);
+    else if (s->kind == STATEMENT_NONE)
+        refuse(r, HF_SQL_NO_STATEMENT, "the SQL text contains no statement");
+    else if (runs && r->is_aborted)
+        run_aborted(r, s);
+    else if (runs && e->caller.is_nested && statement_controls_transaction(s->kind))
+        fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
+    else if (s->kind == STATEMENT_VACUUM)
+        fail(r, SQLITE_ERROR,
+             "VACUUM is not supported; free pages are reused. To shrink or copy the database, export and import it");
+    else
+        run_guarded(r, s);
+    if (s->kind == STATEMENT_PRAGMA)
+        after_pragma(r, s);
+
+    /* The result code does not show whether a transaction has ended: OR ROLLBACK, a limit or an interruption can roll
+     * it back, and a deferred foreign key makes COMMIT fail without ending it. */
+    if (!hf_engine_in_transaction(e)) {
+        if (was_open && e->caller.after_transaction != NULL) {
+            hf_engine_use(e, e->caller.after_transaction, 0);
+            e->caller.after_transaction = NULL;
+            r->needs_writer = r->needs_writer || connection_enter(e) != SQLITE_OK;
+        }
+        e->is_read_transaction = false;
+        if (was_open && r->code != NULL && s->kind != STATEMENT_COMMIT)
+            r->is_aborted = true;
+    } else if (!was_open) {
+        e->is_read_transaction = s->kind == STATEMENT_BEGIN_READ;
+    }
+}
+
+/* ---- steps ------------------------------------------------------------------------------------------- */
+
+static void run_sequence(struct run *r, const struct hf_step *step)
+{
+    struct hf_buf text = {0};
+    struct hf_slice rest;
+
+    hf_buf_put(&text, step->sql.ptr, step->sql.len);
+    *hf_buf_reserve(&text, 1) = '\0';
+    rest = hf_buf_slice(&text);
+    while (r->code == NULL && !r->needs_writer) {
+        struct statement s = {.step = step, .sql = rest, .kind = statement_kind(rest)};
+
+        if (s.kind == STATEMENT_NONE)
+            break;
+        run_statement(r, &s);
+        rest = s.sql;
+    }
+    hf_buf_free(&text);
+}
+
+static enum hf_step_status put_error(struct run *r)
+{
+    hf_result_fail(r->out, hf_slice_str(r->code), r->extended_code, hf_buf_slice(&r->message));
+    return HF_STEP_FAILED;
+}
+
+static enum hf_step_status run_step(struct run *r, const struct hf_step *step)
+{
+    struct statement s = {.step = step, .sql = step->sql};
+
+    r->code = NULL;
+    r->extended_code = 0;
+    r->message.len = 0;
+    r->step_start = hf_result_begin(r->out);
+    if (step->kind == HF_STEP_SEQUENCE) {
+        run_sequence(r, step);
+    } else if (step->kind != HF_STEP_AUTOCOMMIT) {
+        s.kind = statement_kind(step->sql);
+        run_statement(r, &s);
+    }
+    if (r->code == NULL) {
+        end_result(r, s.n_rows, s.changes, s.flags);
+        return HF_STEP_OK;
+    }
+    r->out->len = r->step_start;
+    if (r->out->len - r->results_start > r->e->caller.limits.result_bytes && r->message.len > SMALL_RESULT)
+        r->message.len = SMALL_RESULT;
+    return put_error(r);
+}
+
+/* If the connection is not usable, every step fails with the error that r has. */
+static void run_steps(struct run *r, const struct hf_pipeline *pipeline, bool is_usable)
+{
+    uint8_t few[16], *statuses = pipeline->count <= sizeof few ? few : hf_malloc(pipeline->count);
+    struct hf_reader steps = pipeline->steps;
+    struct hf_step step;
+
+    for (uint32_t i = 0; !r->needs_writer && hf_step_next(&steps, &step); i++) {
+        if (hf_condition_holds(step.condition, statuses, is_autocommit(r))) {
+            statuses[i] = (uint8_t)(is_usable ? run_step(r, &step) : put_error(r));
+        } else {
+            hf_result_skip(r->out);
+            statuses[i] = HF_STEP_SKIPPED;
+        }
+    }
+    if (statuses != few)
+        hf_free(statuses);
+}
+
+static enum hf_engine_status finish(struct run *r)
+{
+    struct hf_engine *e = r->e;
+    bool is_stopped = e->interruption == INTERRUPTED_BY_CALLER;
+
+    if ((r->flags & HF_PIPELINE_CLOSE) != 0) {
+        hf_engine_rollback(e);
+        r->is_aborted = false;
+    }
+    if (!hf_engine_in_transaction(e))
+        e->stream.transaction = r->is_aborted ? HF_SQL_ABORTED : HF_SQL_AUTOCOMMIT;
+    else if (e->config.is_writer)
+        e->stream.transaction = HF_SQL_OPEN_WRITE;
+    else if (e->is_read_transaction)
+        e->stream.transaction = HF_SQL_OPEN_READ;
+    else
+        r->needs_writer = true;
+    if (r->needs_writer) {
+        hf_engine_rollback(e);
+        r->out->len = r->results_start;
+        return HF_ENGINE_NEEDS_WRITER;
+    }
+    hf_results_set_stream(r->out->data + r->results_start, &e->stream);
+    return is_stopped ? HF_ENGINE_STOPPED : HF_ENGINE_DONE;
+}
+
+enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipeline *pipeline,
+                                    const struct hf_engine_caller *caller, struct hf_buf *results)
+{
+    struct run r = {.e = e, .flags = pipeline->flags, .out = results, .results_start = results->len};
+    enum hf_sql_transaction transaction = pipeline->stream.transaction;
+    enum hf_engine_status status = HF_ENGINE_UNREADABLE;
+    int rc;
+
+    e->caller = *caller;
+    e->stream = pipeline->stream;
+    e->interruption = NOT_INTERRUPTED;
+    if (transaction == HF_SQL_AUTOCOMMIT || transaction == HF_SQL_ABORTED)
+        hf_engine_rollback(e);
+    r.is_aborted = transaction != HF_SQL_AUTOCOMMIT && !hf_engine_in_transaction(e);
+    e->vfs.message = NULL;
+    rc = connection_enter(e);
+    if (rc != SQLITE_OK)
+        fail_as_sqlite(&r, rc);
+    if (rc == SQLITE_OK || e->config.is_writer || e->vfs.message != NULL) {
+        hf_results_begin(results);
+        run_steps(&r, pipeline, rc == SQLITE_OK);
+        status = finish(&r);
+    }
+    e->overlay.is_readable = false;
+    hf_buf_free(&r.message);
+    return status;
+}

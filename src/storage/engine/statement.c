@@ -1,0 +1,269 @@
+/* statement.c: classifies, caches and binds statements. See statement.h. */
+#include "engine/statement.h"
+
+#include "base/mem.h"
+#include "pipeline/pipeline.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define CACHE_COUNT_MAX     256u
+#define CACHE_BYTES_MAX     (4u << 20)
+#define STATEMENT_BYTES_MAX (CACHE_BYTES_MAX / 8)
+#define NAME_SHOWN_MAX      100u
+
+/* ---- first words ------------------------------------------------------------------------------------- */
+
+static bool starts_with(const struct hf_reader *r, const char *two)
+{
+    return hf_reader_left(r) >= 2 && memcmp(r->p, two, 2) == 0;
+}
+
+/* Skips spaces, comments and byte order marks, as SQLite's tokenizer does. */
+static void skip_blanks(struct hf_reader *r)
+{
+    while (r->p != r->end) {
+        const uint8_t *end;
+
+        if (*r->p == ' ' || (*r->p >= '\t' && *r->p <= '\r')) {
+            r->p++;
+        } else if (starts_with(r, "--")) {
+            end = memchr(r->p, '\n', hf_reader_left(r));
+            r->p = end != NULL ? end : r->end;
+        } else if (starts_with(r, "/*")) {
+            end = memmem(r->p + 2, hf_reader_left(r) - 2, "*/", 2);
+            r->p = end != NULL ? end + 2 : r->end;
+        } else if (starts_with(r, "\xef\xbb") && hf_reader_left(r) >= 3 && r->p[2] == 0xbf) {
+            r->p += 3;
+        } else {
+            return;
+        }
+    }
+}
+
+static bool is_word_byte(uint8_t c)
+{
+    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c >= 0x80;
+}
+
+/* Returns the next word or quoted name. It is empty at any other token. */
+static struct hf_slice next_word(struct hf_reader *r)
+{
+    const uint8_t *start;
+
+    skip_blanks(r);
+    start = r->p;
+    while (r->p != r->end && is_word_byte(*r->p))
+        r->p++;
+    if (r->p == start) {
+        while (r->p != r->end && (*r->p == '"' || *r->p == '\'' || *r->p == '`' || *r->p == '[')) {
+            const uint8_t *end = memchr(r->p + 1, *r->p == '[' ? ']' : *r->p, hf_reader_left(r) - 1);
+
+            r->p = end != NULL ? end + 1 : r->end;
+        }
+    }
+    return hf_slice(start, (size_t)(r->p - start));
+}
+
+/* Whether one of the next three words is `word`. */
+static bool is_followed_by(struct hf_reader r, const char *word)
+{
+    for (int i = 0; i < 3; i++)
+        if (hf_slice_is(next_word(&r), word))
+            return true;
+    return false;
+}
+
+enum statement_kind statement_kind(struct hf_slice sql)
+{
+    static const struct {
+        const char *word;
+        enum statement_kind kind;
+    } kinds[] = {
+        {"select", STATEMENT_DATA},       {"insert", STATEMENT_DATA},       {"update", STATEMENT_DATA},
+        {"delete", STATEMENT_DATA},       {"with", STATEMENT_DATA},         {"replace", STATEMENT_DATA},
+        {"values", STATEMENT_DATA},       {"begin", STATEMENT_BEGIN},       {"commit", STATEMENT_COMMIT},
+        {"end", STATEMENT_COMMIT},        {"rollback", STATEMENT_ROLLBACK}, {"savepoint", STATEMENT_SAVEPOINT},
+        {"release", STATEMENT_SAVEPOINT}, {"pragma", STATEMENT_PRAGMA},     {"explain", STATEMENT_PRAGMA},
+        {"vacuum", STATEMENT_VACUUM},
+    };
+    struct hf_reader r = hf_reader(sql);
+    struct hf_slice word;
+
+    for (skip_blanks(&r); r.p != r.end && *r.p == ';'; skip_blanks(&r))
+        r.p++;
+    if (r.p == r.end)
+        return STATEMENT_NONE;
+    word = next_word(&r);
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (!hf_slice_is(word, kinds[i].word))
+            continue;
+        if (kinds[i].kind == STATEMENT_BEGIN && is_followed_by(r, "readonly"))
+            return STATEMENT_BEGIN_READ;
+        if (kinds[i].kind == STATEMENT_ROLLBACK && is_followed_by(r, "to"))
+            return STATEMENT_SAVEPOINT;
+        return kinds[i].kind;
+    }
+    return STATEMENT_OTHER;
+}
+
+/* ---- the cache --------------------------------------------------------------------------------------- */
+
+struct cached_statement {
+    struct hf_table_link link;
+    TAILQ_ENTRY(cached_statement) order;
+    sqlite3_stmt *stmt;
+    size_t bytes, len;
+    uint8_t sql[];
+};
+
+sqlite3_stmt *statement_find(struct statement_cache *cache, struct hf_slice sql)
+{
+    struct cached_statement *s = hf_table_find(&cache->table, XXH3_64bits(sql.ptr, sql.len));
+
+    while (s != NULL && !hf_slice_eq(hf_slice(s->sql, s->len), sql))
+        s = hf_table_find_next(&s->link);
+    if (s == NULL)
+        return NULL;
+    TAILQ_REMOVE(&cache->order, s, order);
+    TAILQ_INSERT_TAIL(&cache->order, s, order);
+    return s->stmt;
+}
+
+static void evict(struct statement_cache *cache, size_t count_max, size_t bytes_max)
+{
+    struct cached_statement *s = TAILQ_FIRST(&cache->order);
+
+    while (s != NULL && (cache->table.n > count_max || cache->bytes > bytes_max)) {
+        struct cached_statement *next = TAILQ_NEXT(s, order);
+
+        TAILQ_REMOVE(&cache->order, s, order);
+        hf_table_remove(&cache->table, &s->link);
+        cache->bytes -= s->bytes;
+        sqlite3_finalize(s->stmt);
+        hf_free(s);
+        s = next;
+    }
+}
+
+bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum statement_kind kind, sqlite3_stmt *stmt)
+{
+    struct cached_statement *s;
+    size_t bytes;
+
+    if (kind != STATEMENT_DATA && !statement_controls_transaction(kind))
+        return false;
+    bytes = sql.len + (size_t)sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_MEMUSED, 0);
+    if (bytes > STATEMENT_BYTES_MAX)
+        return false;
+    evict(cache, CACHE_COUNT_MAX - 1, CACHE_BYTES_MAX - bytes);
+    if (cache->table.n == 0)
+        TAILQ_INIT(&cache->order);
+    s = hf_malloc(sizeof *s + sql.len);
+    s->stmt = stmt;
+    s->bytes = bytes;
+    s->len = sql.len;
+    memcpy(s->sql, sql.ptr, sql.len);
+    hf_table_add(&cache->table, &s->link, XXH3_64bits(sql.ptr, sql.len));
+    TAILQ_INSERT_TAIL(&cache->order, s, order);
+    cache->bytes += bytes;
+    return true;
+}
+
+void statement_clear(struct statement_cache *cache)
+{
+    evict(cache, 0, 0);
+    hf_table_free(&cache->table);
+}
+
+/* ---- arguments --------------------------------------------------------------------------------------- */
+
+static int bind_value(sqlite3_stmt *stmt, int index, const struct hf_sql_value *v)
+{
+    switch (v->type) {
+    case HF_SQL_INTEGER:
+        return sqlite3_bind_int64(stmt, index, v->integer);
+    case HF_SQL_FLOAT:
+        return sqlite3_bind_double(stmt, index, v->real);
+    case HF_SQL_TEXT:
+        return sqlite3_bind_text64(stmt, index, (const char *)v->bytes.ptr, v->bytes.len, SQLITE_STATIC, SQLITE_UTF8);
+    case HF_SQL_BLOB:
+        return sqlite3_bind_blob64(stmt, index, v->bytes.ptr, v->bytes.len, SQLITE_STATIC);
+    case HF_SQL_NULL:
+        break;
+    }
+    return sqlite3_bind_null(stmt, index);
+}
+
+/* Binds every parameter that has this name, with or without a prefix. */
+static int bind_name(sqlite3_stmt *stmt, struct hf_slice name, const struct hf_sql_value *v, bool *is_bound,
+                     struct hf_buf *error)
+{
+    static const char prefixes[] = ":@$?";
+    char *text = hf_malloc(name.len + 2);
+    int rc = SQLITE_RANGE;
+
+    memcpy(text + 1, name.ptr, name.len);
+    text[name.len + 1] = '\0';
+    for (size_t i = 0; i < sizeof prefixes && (rc == SQLITE_OK || rc == SQLITE_RANGE); i++) {
+        int index;
+
+        text[0] = prefixes[i];
+        index = sqlite3_bind_parameter_index(stmt, text[0] != '\0' ? text : text + 1);
+        if (index > 0) {
+            rc = bind_value(stmt, index, v);
+            is_bound[index - 1] = true;
+        }
+    }
+    if (rc == SQLITE_RANGE)
+        hf_buf_printf(error, "the statement has no parameter named %.*s", (int)NAME_SHOWN_MAX, text + 1);
+    hf_free(text);
+    return rc;
+}
+
+static int bind_names(sqlite3_stmt *stmt, struct hf_slice args, int n_positions, struct hf_buf *error)
+{
+    int count = sqlite3_bind_parameter_count(stmt), rc = SQLITE_OK;
+    bool *is_bound = hf_calloc((size_t)count + 1, sizeof *is_bound);
+    struct hf_reader r = hf_reader(args);
+    struct hf_sql_value value;
+    struct hf_slice name;
+
+    while (rc == SQLITE_OK && hf_sql_arg_next(&r, &name, &value))
+        if (name.len > 0)
+            rc = bind_name(stmt, name, &value, is_bound, error);
+    for (int i = n_positions; rc == SQLITE_OK && i < count; i++) {
+        if (!is_bound[i]) {
+            const char *missing = sqlite3_bind_parameter_name(stmt, i + 1);
+
+            hf_buf_printf(error, "parameter %d (%.*s) has no value", i + 1, (int)NAME_SHOWN_MAX,
+                          missing != NULL ? missing : "?");
+            rc = SQLITE_RANGE;
+        }
+    }
+    hf_free(is_bound);
+    return rc;
+}
+
+int statement_bind(sqlite3_stmt *stmt, struct hf_slice args, struct hf_buf *error)
+{
+    int count = sqlite3_bind_parameter_count(stmt), n_positions = 0, rc = SQLITE_OK;
+    struct hf_reader r = hf_reader(args);
+    struct hf_sql_value value;
+    struct hf_slice name;
+    bool has_names = false;
+
+    while (rc == SQLITE_OK && hf_sql_arg_next(&r, &name, &value)) {
+        if (name.len > 0)
+            has_names = true;
+        else if (++n_positions <= count)
+            rc = bind_value(stmt, n_positions, &value);
+    }
+    if (rc != SQLITE_OK)
+        return rc;
+    if (n_positions > count || (n_positions < count && !has_names)) {
+        hf_buf_printf(error, "wrong number of arguments: expected %d, got %d", count, n_positions);
+        return SQLITE_RANGE;
+    }
+    return has_names ? bind_names(stmt, args, n_positions, error) : SQLITE_OK;
+}

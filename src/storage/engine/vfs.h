@@ -1,0 +1,33 @@
+/* vfs.h: presents an overlay to one SQLite connection as its database file. Every other file is temporary.
+ *
+ * The connection uses a rollback journal and normal locking. Locks do nothing, but SQLite then compares the file's
+ * change counter at the start of each transaction, and drops its cache if the source has changed. */
+#ifndef HF_ENGINE_VFS_H
+#define HF_ENGINE_VFS_H
+
+#include "engine/overlay.h"
+
+#include <sqlite3.h>
+
+struct vfs {
+    sqlite3_vfs base;
+    char name[40];
+    struct overlay *overlay;
+    const struct hf_engine_config *config;
+    const struct hf_engine_caller *caller;
+    void (*poll)(void *data); /* called now and then during reads and writes */
+    void *data;
+    unsigned calls;
+    bool is_committing;  /* set by the owner; the next sync checks the size of the transaction */
+    bool is_cache_stale; /* set by the owner; the next transaction drops SQLite's cache */
+    /* The cause of the last failure, which SQLite reports only as SQLITE_IOERR or SQLITE_FULL. */
+    int error;
+    const char *message;
+    struct hf_buf spare; /* the memory of the last journal */
+};
+
+/* Registers the VFS under v->name. The members from `overlay` to `data` must be set. Returns SQLite's result code. */
+int vfs_register(struct vfs *v);
+void vfs_unregister(struct vfs *v);
+
+#endif
