@@ -98,8 +98,9 @@ LAYERS = {
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "script sql store topic transaction types uv",
+        "shell": "tool inspect pipeline",
         "data": "tool archive cipher command datadir export local rdb replay resp inspect object records store topic "
-                "uv",
+                "shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
                   "store topic uv",
@@ -152,6 +153,7 @@ PUBLIC = {
     "tool": "archive_status cli info local options secure stop times tools",
     "follow": "apply compare cut source",
     "replay": "moment",
+    "shell": "print",
     "data": "backup_file offline segments",
 }
 # Each library is known to these folders or layers only.

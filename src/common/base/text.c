@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -217,6 +218,21 @@ int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *wh
     if (line->len == 1 && line->data[0] == 0x1a && hf_text_stream_peek(in) < 0)
         return 0;
     return has_any ? 1 : 0;
+}
+
+bool hf_text_stream_had_lone_cr(struct hf_text_stream *in)
+{
+    size_t size;
+
+    return in->is_after_cr && peek_char(in, &size) != '\n';
+}
+
+bool hf_text_stream_is_idle(const struct hf_text_stream *in)
+{
+    struct pollfd input = {.fd = in->fd, .events = POLLIN};
+    size_t lf_bytes = !in->is_after_cr ? 0 : in->encoding == HF_TEXT_BYTES ? 1 : 2;
+
+    return in->end - in->at <= lf_bytes && poll(&input, 1, 0) == 0;
 }
 
 /* ---- a whole text ------------------------------------------------------------------------------------ */

@@ -48,6 +48,10 @@ struct hf_text_stream {
 };
 /* Reads the next line without its terminator. Returns 1, 0 at the end of the text, or -1 with the cause in `why`. */
 int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *why, size_t why_size);
+/* Whether the line just read ended with a CR that no LF follows. Such a CR may be data. Waits for the next byte. */
+bool hf_text_stream_had_lone_cr(struct hf_text_stream *in);
+/* Whether all input that has arrived is consumed, so that the next call may wait. */
+bool hf_text_stream_is_idle(const struct hf_text_stream *in);
 /* Waits for the next byte and returns it without consuming it, or returns -1 at the end. */
 int hf_text_stream_peek(struct hf_text_stream *in);
 /* Waits for input and consumes all bytes that have arrived, without decoding them. The result is empty at the end, and

@@ -42,7 +42,7 @@ struct options {
     char **words;           /* of a command in place of the tests */
     uint32_t n_words;
     const char *level;
-    bool is_spread, is_all, is_filling, is_listing;
+    bool is_spread, is_all, is_filling, is_listing, is_hrana;
 };
 
 static void print_help(void)
@@ -50,8 +50,8 @@ static void print_help(void)
     printf("usage: holdfast bench [options] [COMMAND ...]\n"
            "       holdfast bench topic [options]          measures topics; it has its own --help\n\n"
            "Sends requests and reports their throughput and latency. Without a command, it runs the tests set and\n"
-           "get. It also works with Redis servers. It writes to the server: to keys that begin with \"bench:\", or\n"
-           "to those of your command.\n\n"
+           "get. It also works with Redis servers. It writes to the server: to keys that begin with \"bench:\", to\n"
+           "tables that begin with \"bench_\", or to those of your command.\n\n"
            "Requests:\n"
            "  -t TEST,...                 run these tests, or all tests of a type, in sequence (listed below)\n"
            "      --mix TEST:WEIGHT,...   run these tests concurrently, in proportion to their weights\n"
@@ -62,7 +62,9 @@ static void print_help(void)
            "                              hot[:KEYS%%[:REQUESTS%%]], sequential\n"
            "  -d BYTES                    size of the values, which are random letters (100)\n"
            "      --seed NUMBER           make the keys and values reproducible\n"
-           "      --no-prepare            do not create missing keys for tests that read\n\n"
+           "      --no-prepare            do not create the keys and tables that tests need\n"
+           "      --hrana                 send SQL.EXEC and SQL.QUERY by HTTP to the servers' sql-listen, as libSQL's\n"
+           "                              clients do; the default tests are then those of the type sql\n\n"
            "Load and duration:\n"
            "  -c CLIENTS                  number of connections (50)\n"
            "  -P REQUESTS                 pipeline depth of each connection (1)\n"
@@ -143,6 +145,7 @@ static int read_options(struct hf_tool *tool, struct options *o, int argc, char 
         {"-d", .number = &o->plan.data_size, .low = 0, .high = DATA_MAX},
         {"--seed", .number = &o->plan.seed, .low = 1, .high = REQUESTS_MAX},
         {"--no-prepare", .flag = &is_unprepared},
+        {"--hrana", .flag = &o->is_hrana},
         {"-c", .number = &o->clients, .low = 1, .high = CLIENTS_MAX},
         {"-P", .number = &o->pipeline, .low = 1, .high = PIPELINE_MAX},
         {"-n", .number = &o->plan.requests, .low = 1, .high = REQUESTS_MAX},
@@ -221,6 +224,7 @@ static int run_load(struct side *side, struct hf_bench_load *load, bool is_first
 static void init_load(struct hf_bench_load *load, const struct hf_bench_plan *plan)
 {
     hf_bench_load_init(load, plan->keys, &plan->distribution, plan->data_size, plan->seed);
+    load->http_head = hf_buf_slice(&plan->http_head);
 }
 
 /* The command of the options. */
@@ -322,6 +326,9 @@ static int open_side(struct options *o, struct side *side, bool *is_whole)
         code = HF_TOOL_FAILED;
     if (code == HF_TOOL_OK && side == o->sides)
         code = hf_bench_choose_level(&side->tool, &side->plan, o->level);
+    if (code == HF_TOOL_OK && o->is_hrana &&
+        !hf_bench_hrana_prepare(&side->tool, &side->servers, &side->plan, side == o->sides ? o->level : NULL))
+        code = HF_TOOL_FAILED;
     if (code == HF_TOOL_OK)
         *is_whole &= leave_out_unknown(o, side);
     hf_tool_disconnect(&side->tool);
@@ -383,8 +390,10 @@ static int run_sides(struct options *o)
         if (code == HF_TOOL_OK && !is_whole)
             code = HF_TOOL_FAILED;
     }
-    for (uint32_t i = 0; i < o->n_sides; i++)
+    for (uint32_t i = 0; i < o->n_sides; i++) {
         hf_buf_free(&o->sides[i].plan.level);
+        hf_buf_free(&o->sides[i].plan.http_head);
+    }
     hf_free(typed);
     return code;
 }
@@ -401,7 +410,18 @@ static bool complete(struct options *o)
     o->plan.is_live = !o->plan.is_showing_seconds && isatty(STDERR_FILENO) == 1;
     if (o->mix)
         return hf_bench_tests_mix(&o->tests, o->mix);
-    return o->n_words > 0 || hf_bench_tests_choose(&o->tests, o->list ? o->list : "set,get");
+    return o->n_words > 0 || hf_bench_tests_choose(&o->tests, o->list ? o->list : o->is_hrana ? "sql" : "set,get");
+}
+
+static bool fits_protocol(const struct options *o)
+{
+    bool is_sql = o->n_words == 0 || hf_bench_hrana_can_send(o->words[0]);
+
+    for (uint32_t i = 0; i < o->tests.n; i++)
+        is_sql &= hf_bench_hrana_can_send(o->tests.at[i].test->commands);
+    if (o->is_hrana && !is_sql)
+        fprintf(stderr, "holdfast: --hrana can send only SQL.EXEC and SQL.QUERY\n");
+    return !o->is_hrana || is_sql;
 }
 
 /* The same options, but for the server. */
@@ -439,7 +459,7 @@ int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
     o.n_words = (uint32_t)(argc - i);
     if (tool->style == HF_TOOL_JSON)
         o.plan.style = HF_TOOL_JSON;
-    if (!is_possible(&o) || !complete(&o) || !hf_tool_default_server(tool))
+    if (!is_possible(&o) || !complete(&o) || !fits_protocol(&o) || !hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     o.sides = hf_calloc(2, sizeof *o.sides);
     o.sides[o.n_sides++] = (struct side){.tool = *tool, .plan = o.plan};

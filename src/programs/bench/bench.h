@@ -70,6 +70,7 @@ struct hf_bench_request {
     struct hf_bench_piece *pieces;
     uint32_t n_pieces;
     size_t data_size;
+    struct hf_slice http_head;
 };
 /* The session state of one connection. */
 struct hf_bench_session {
@@ -85,6 +86,7 @@ struct hf_bench_load {
     uint64_t scattered;
     struct hf_buf letters; /* each value is a substring of data_size bytes */
     size_t data_size;
+    struct hf_slice http_head; /* of the plan; empty = RESP */
 };
 void hf_bench_load_init(struct hf_bench_load *load, uint64_t keys, const struct hf_bench_distribution *d,
                         size_t data_size, uint64_t seed);
@@ -94,7 +96,7 @@ struct hf_bench_request *hf_bench_load_add(struct hf_bench_load *load, const cha
 void hf_bench_request_add(struct hf_bench_request *r, uint32_t n, char *const *words, const size_t *len);
 /* Chooses the kind of the next request. */
 uint32_t hf_bench_load_choose(struct hf_bench_load *load);
-/* Appends a request of this kind in RESP. */
+/* Appends a request of this kind. */
 void hf_bench_load_put(struct hf_bench_load *load, uint32_t which, const struct hf_bench_session *session,
                        struct hf_buf *out);
 
@@ -106,6 +108,9 @@ struct hf_bench_test {
     const char *fill;     /* creates the keys that the test reads, for each {n}; NULL = it reads none */
     uint32_t per_key;     /* the numbers that share one key; `fill` gives the key that many elements */
 };
+/* Values of `fill` for SQL: the names of a table that starts empty, and of one with a row for each {n}. */
+#define HF_BENCH_INSERTS   "bench_inserts"
+#define HF_BENCH_ROWS      "bench_rows"
 #define HF_BENCH_TESTS_MAX 256u
 struct hf_bench_chosen {
     const struct hf_bench_test *test;
@@ -153,9 +158,12 @@ struct hf_bench_answer {
     uint64_t left, skip; /* remaining elements; remaining bytes of the current one */
     char line[256];
     uint32_t line_len;
+    bool is_in_body; /* of an HTTP response */
 };
 /* Advances *at. Returns 1 at the end of a reply, 0 at the end of the input, or -1 for a protocol error. */
 int hf_bench_answer_read(struct hf_bench_answer *a, const uint8_t **at, const uint8_t *end);
+/* The same for a response of Hrana to one statement. */
+int hf_bench_answer_read_http(struct hf_bench_answer *a, const uint8_t **at, const uint8_t *end);
 
 /* ---- result.c: latencies and errors -------------------------------------------------------------------- */
 
@@ -231,8 +239,9 @@ struct hf_bench_plan {
     uint64_t keys, data_size, seed;
     struct hf_bench_distribution distribution;
     bool is_showing_seconds;
-    bool is_live;        /* show a status line on stderr during the test */
-    struct hf_buf level; /* the command that sets the read level; empty = the server's default */
+    bool is_live;            /* show a status line on stderr during the test */
+    struct hf_buf level;     /* the command that sets the read level; empty = the server's default */
+    struct hf_buf http_head; /* with Hrana: the request line and the constant headers; empty = RESP */
     enum hf_tool_style style;
     size_t name_width;                /* of the table's first column */
     char server[HF_TOOL_SERVER_SIZE]; /* "redis 7.0.15" */
@@ -255,6 +264,15 @@ bool hf_bench_ask_version(struct hf_tool *tool, struct hf_bench_plan *plan);
 /* Checks that the server supports this read level, and stores the command for all connections. Does nothing if level is
  * NULL. Returns an exit code. */
 int hf_bench_choose_level(struct hf_tool *tool, struct hf_bench_plan *plan, const char *level);
+
+/* ---- hrana.c: SQL over HTTP ------------------------------------------------------------------------------ */
+
+/* Whether all of these commands, one per line, are SQL.EXEC or SQL.QUERY. */
+bool hf_bench_hrana_can_send(const char *lines);
+/* Changes the servers' addresses, but not their names, to their SQL ports, and fills plan->http_head. `level` may be
+ * NULL. Prints an error and returns false if a server has no such port. */
+bool hf_bench_hrana_prepare(const struct hf_tool *tool, struct hf_bench_servers *servers, struct hf_bench_plan *plan,
+                            const char *level);
 
 /* ---- report.c: output ----------------------------------------------------------------------------------- */
 

@@ -1,5 +1,6 @@
-/* fill.c: writes the keys that a test of `holdfast bench` reads, if the server does not have them yet. See
+/* fill.c: writes the keys and tables that a test of `holdfast bench` uses, if the server does not have them yet. See
  * bench.h. */
+#include "base/mem.h"
 #include "bench/bench.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 #define UNDER_WAY     (16u << 20)  /* bytes */
 #define PIPELINE      32u          /* at most */
 #define CLIENTS       50u          /* at most */
+#define ROWS_BYTES    (4u << 20)   /* inserted by one statement */
 #define FILL_SIZE_MAX (1ull << 30) /* nobody expects more from a test that only reads */
 
 /* The first key of the command, "bench:{n}", with {scattered} in place of {n}. */
@@ -61,6 +63,48 @@ static bool has_keys(const struct hf_tool *tool, const char *server, const char 
     return n_found + SAMPLES_MISS >= SAMPLES;
 }
 
+static bool run_sql(redisContext *link, const char *table, char *sql)
+{
+    redisReply *reply = redisCommand(link, "SQL.EXEC %s", sql);
+    bool is_done = reply && reply->type != REDIS_REPLY_ERROR;
+
+    if (!is_done)
+        fprintf(stderr, "holdfast: cannot prepare the table %s: %s\n", table,
+                reply ? reply->str : hf_tool_trouble(link));
+    freeReplyObject(reply);
+    hf_free(sql);
+    return is_done;
+}
+
+/* Creates the table, and appends rows until it has those from 0 to n - 1. */
+static int fill_table(const struct hf_tool *tool, const char *server, const char *table, uint64_t n, uint64_t size)
+{
+    char why[256];
+    redisContext *link = hf_tool_connect(tool, server, tool->timeout_ms, why, sizeof why);
+    uint64_t step = ROWS_BYTES / (size + 64) + 1;
+    bool is_done;
+
+    if (!link) {
+        fprintf(stderr, "holdfast: %s\n", why);
+        return HF_TOOL_NO_SERVER;
+    }
+    if (n > FILL_SIZE_MAX / (size + 64)) {
+        n = FILL_SIZE_MAX / (size + 64);
+        fprintf(stderr, "holdfast: only %" PRIu64 " rows of %s are written: more would exceed 1 GiB\n", n, table);
+    }
+    is_done =
+        run_sql(link, table, hf_asprintf("CREATE TABLE IF NOT EXISTS %s(id INTEGER PRIMARY KEY, data TEXT)", table));
+    for (uint64_t first = 0; first < n && is_done && !hf_tool_is_stopped(); first += step)
+        is_done = run_sql(link, table,
+                          hf_asprintf("WITH RECURSIVE n(i) AS (SELECT coalesce(max(id) + 1, 0) FROM %s UNION ALL "
+                                      "SELECT i + 1 FROM n WHERE i < %" PRIu64 " LIMIT %" PRIu64 ") INSERT INTO %s "
+                                      "SELECT i, substr(hex(randomblob(%" PRIu64 ")), 1, %" PRIu64 ") FROM n "
+                                      "WHERE i < %" PRIu64,
+                                      table, n, step, table, size / 2 + 1, size, n));
+    redisFree(link);
+    return is_done ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
 int hf_bench_fill(const struct hf_tool *tool, const struct hf_bench_plan *plan, const struct hf_bench_servers *servers,
                   const struct hf_bench_test *test)
 {
@@ -72,6 +116,9 @@ int hf_bench_fill(const struct hf_tool *tool, const struct hf_bench_plan *plan, 
     char name[64];
     int code;
 
+    if (test->fill && strcmp(test->group, "sql") == 0)
+        return fill_table(tool, servers->at[0].name, test->fill, strcmp(test->fill, HF_BENCH_ROWS) == 0 ? n : 0,
+                          plan->data_size);
     if (!test->fill || has_keys(tool, servers->at[0].name, test->fill, n))
         return HF_TOOL_OK;
     if (n > FILL_SIZE_MAX / size) {

@@ -33,6 +33,10 @@ static void greet(struct hf_bench_run *run, struct hf_bench_link *c)
     const struct hf_tool *tool = run->tool;
 
     c->greetings_left = 1;
+    if (run->plan->http_head.len > 0) {
+        hf_buf_printf(&c->out, "GET /v2 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        return;
+    }
     if (tool->password && *tool->password) {
         const char *words[] = {"AUTH", tool->user ? tool->user : tool->password, tool->password};
 

@@ -2,6 +2,7 @@ tool_files += files(
   'answer.c',
   'bench.c',
   'fill.c',
+  'hrana.c',
   'kafka.c',
   'keys.c',
   'link.c',

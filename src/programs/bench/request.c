@@ -1,5 +1,6 @@
 /* request.c: builds the requests of `holdfast bench`. A template is parsed once, so that each request costs only a few
  * copies; the benchmark often shares a machine with the server. See bench.h. */
+#include "base/json.h"
 #include "base/mem.h"
 #include "bench/bench.h"
 
@@ -70,7 +71,8 @@ struct hf_bench_request *hf_bench_load_add(struct hf_bench_load *load, const cha
 {
     struct hf_bench_request *r = &load->requests[load->n++];
 
-    *r = (struct hf_bench_request){.name = name, .weight = weight, .data_size = load->data_size};
+    *r = (struct hf_bench_request){
+        .name = name, .weight = weight, .data_size = load->data_size, .http_head = load->http_head};
     load->weight += weight;
     return r;
 }
@@ -164,20 +166,17 @@ static void add_place(struct hf_bench_request *r, const struct place *place)
     r->has_scattered |= place->kind == SCATTERED;
 }
 
-static void add_word(struct hf_bench_request *r, const char *word, size_t n)
+/* Adds the size of the text in decimal, `separator`, and the text. */
+static void add_sized_text(struct hf_bench_request *r, const char *separator, const char *word, size_t n)
 {
-    struct place place = place_at(word, n, true);
+    struct place place = {0};
     size_t size = 0;
 
-    if (place.len == n && n > 0 && (place.kind == BELOW || place.kind >= SESSION)) {
-        add_number(r, &place);
-        return;
-    }
     for (size_t i = 0; i<n; i += place.len> 0 ? place.len : 1) {
         place = place_at(word + i, n - i, false);
         size += place.len > 0 ? size_of(r, &place) : 1;
     }
-    hf_buf_printf(text_at_end(r), "$%zu\r\n", size);
+    hf_buf_printf(text_at_end(r), "%zu%s", size, separator);
     for (size_t i = 0; i<n; i += place.len> 0 ? place.len : 1) {
         place = place_at(word + i, n - i, false);
         if (place.len > 0)
@@ -185,15 +184,56 @@ static void add_word(struct hf_bench_request *r, const char *word, size_t n)
         else
             hf_buf_put_u8(text_at_end(r), (uint8_t)word[i]);
     }
+}
+
+static void add_word(struct hf_bench_request *r, const char *word, size_t n)
+{
+    struct place place = place_at(word, n, true);
+
+    if (place.len == n && n > 0 && (place.kind == BELOW || place.kind >= SESSION)) {
+        add_number(r, &place);
+        return;
+    }
+    hf_buf_put_u8(text_at_end(r), '$');
+    add_sized_text(r, "\r\n", word, n);
     hf_buf_put(text_at_end(r), "\r\n", 2);
+}
+
+/* The body that execute() of libSQL's client sends, for the words of SQL.EXEC or SQL.QUERY. Placeholders are kept. */
+static void put_hrana_body(struct hf_buf *out, uint32_t n, char *const *words, const size_t *len)
+{
+    hf_buf_printf(out, "{\"requests\":[{\"type\":\"execute\",\"stmt\":{\"sql\":");
+    hf_json_string(out, n > 1 ? hf_slice(words[1], len[1]) : hf_slice_str(""), HF_JSON_TOOL);
+    hf_buf_printf(out, ",\"args\":[");
+    for (uint32_t i = 2; i < n; i++) {
+        hf_buf_printf(out, "%s{\"type\":\"text\",\"value\":", i > 2 ? "," : "");
+        hf_json_string(out, hf_slice(words[i], len[i]), HF_JSON_TOOL);
+        hf_buf_put_u8(out, '}');
+    }
+    hf_buf_printf(out, "],\"named_args\":[],\"want_rows\":true}},{\"type\":\"close\"}]}");
+}
+
+static void add_http(struct hf_bench_request *r, uint32_t n, char *const *words, const size_t *len)
+{
+    struct hf_buf body = {0};
+
+    put_hrana_body(&body, n, words, len);
+    hf_buf_put(text_at_end(r), r->http_head.ptr, r->http_head.len);
+    hf_buf_printf(text_at_end(r), "Content-Length: ");
+    add_sized_text(r, "\r\n\r\n", (const char *)body.data, body.len);
+    hf_buf_free(&body);
 }
 
 void hf_bench_request_add(struct hf_bench_request *r, uint32_t n, char *const *words, const size_t *len)
 {
+    r->n_replies++;
+    if (r->http_head.len > 0) {
+        add_http(r, n, words, len);
+        return;
+    }
     hf_buf_printf(text_at_end(r), "*%u\r\n", n);
     for (uint32_t i = 0; i < n; i++)
         add_word(r, words[i], len[i]);
-    r->n_replies++;
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */

@@ -195,6 +195,7 @@ static void take_answers(struct hf_bench_run *run, struct hf_bench_link *c)
 {
     ssize_t n = c->ssl ? hf_secure_read(c->ssl, run->buf, READ_BYTES) : read(c->fd, run->buf, READ_BYTES);
     const uint8_t *at = run->buf;
+    bool is_http = run->plan->http_head.len > 0;
     int whole;
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -210,14 +211,15 @@ static void take_answers(struct hf_bench_run *run, struct hf_bench_link *c)
         return;
     }
     c->heard_ns = run->now;
-    while ((whole = hf_bench_answer_read(&c->answer, &at, run->buf + n)) > 0) {
+    while ((whole = (is_http ? hf_bench_answer_read_http : hf_bench_answer_read)(&c->answer, &at, run->buf + n)) > 0) {
         if (c->greetings_left == 0)
             take_reply(run, c);
         else if (!take_greeting(run, c))
             return;
     }
     if (whole < 0) {
-        hf_bench_link_drop(run, c, "what the server sends is not the protocol of Redis");
+        hf_bench_link_drop(
+            run, c, is_http ? "the server does not send HTTP" : "what the server sends is not the protocol of Redis");
         return;
     }
     take_room(run, c);

@@ -5,6 +5,8 @@
 
 #include "tool/tools.h"
 
+#include <signal.h>
+
 /* ---- words.c: a line and its words ------------------------------------------------------------------------ */
 
 /* Owned strings, each followed by a zero byte that its length does not count. */
@@ -26,8 +28,11 @@ bool hf_cli_words_have_secret(const struct hf_cli_words *w);
 /* ---- edit.c: the line editor ------------------------------------------------------------------------------ */
 
 struct hf_cli_editor;
-/* `history` is the path of the history file, or NULL for none. Returns NULL if the terminal cannot be used. */
-struct hf_cli_editor *hf_cli_editor_open(const char *history);
+/* The history is in the file that the environment variable names (none if it is empty), or else in this file of the
+ * home directory. Returns NULL if the terminal cannot be used. */
+struct hf_cli_editor *hf_cli_editor_open(const char *variable, const char *file);
+/* For lines that are not commands: Tab inserts itself, and reading fails once a signal handler sets *is_canceled. */
+void hf_cli_editor_use_for_text(struct hf_cli_editor *e, const volatile sig_atomic_t *is_canceled);
 void hf_cli_editor_close(struct hf_cli_editor *e);
 /* Reads a line exactly as the terminal sent it. Returns false at the end of the input. */
 bool hf_cli_editor_read(struct hf_cli_editor *e, const char *prompt, struct hf_buf *line);

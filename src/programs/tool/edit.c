@@ -1,4 +1,4 @@
-/* edit.c: the line editor of `holdfast cli`, built on libedit with wide characters. libedit alone drops input that is
+/* edit.c: the line editor of the shells, built on libedit with wide characters. libedit alone drops input that is
  * invalid in the locale; here a line contains exactly the bytes that the terminal sent, in any locale. See cli.h. */
 #include "base/mem.h"
 #include "command/command.h"
@@ -33,8 +33,9 @@ struct hf_cli_editor {
     wchar_t prompt[HF_TOOL_SERVER_SIZE + 16];
     uint8_t bytes[MB_LEN_MAX]; /* read and not yet part of a character */
     size_t n_bytes;
-    size_t n_lone; /* so many of them are to be given as lone bytes */
-    wchar_t *line; /* the one read last, owned */
+    size_t n_lone;                            /* so many of them are to be given as lone bytes */
+    wchar_t *line;                            /* the one read last, owned */
+    const volatile sig_atomic_t *is_canceled; /* may be NULL */
 };
 
 /* ---- the terminal around signals -------------------------------------------------------------------------- */
@@ -119,9 +120,14 @@ static int read_key(EditLine *el, wchar_t *out)
             e->n_bytes -= n;
             memmove(e->bytes, e->bytes + n, e->n_bytes);
             return 1;
+        } else if (e->is_canceled && *e->is_canceled) {
+            errno = ECANCELED;
+            return -1;
         } else {
             got = read(STDIN_FILENO, e->bytes + e->n_bytes, 1);
             if (got < 0 && errno == EINTR) {
+                if (e->is_canceled && *e->is_canceled)
+                    continue;
                 el_resize(el);
                 el_set(el, EL_REFRESH);
             } else if (got <= 0) {
@@ -273,7 +279,16 @@ static void bind_keys(EditLine *el)
         el_wset(el, EL_BIND, keys[i][0], keys[i][1], NULL);
 }
 
-struct hf_cli_editor *hf_cli_editor_open(const char *history)
+static char *history_path(const char *variable, const char *file)
+{
+    const char *path = getenv(variable), *home = getenv("HOME");
+
+    if (path)
+        return *path ? hf_strdup(path) : NULL;
+    return home ? hf_asprintf("%s/%s", home, file) : NULL;
+}
+
+struct hf_cli_editor *hf_cli_editor_open(const char *variable, const char *file)
 {
     struct hf_cli_editor *e = hf_calloc(1, sizeof *e);
     HistEventW event;
@@ -298,12 +313,17 @@ struct hf_cli_editor *hf_cli_editor_open(const char *history)
     /* While a command runs as well, what is typed or pasted waits as it is: the terminal's own lines are cut at 4095
      * bytes. */
     el_wset(e->el, EL_SETTY, L"-x", L"-icanon", L"-echo", NULL);
-    if (history) {
-        e->path = hf_strdup(history);
-        history_w(e->history, &event, H_LOAD, history);
-    }
+    e->path = history_path(variable, file);
+    if (e->path)
+        history_w(e->history, &event, H_LOAD, e->path);
     el_source(e->el, NULL); /* ~/.editrc */
     return e;
+}
+
+void hf_cli_editor_use_for_text(struct hf_cli_editor *e, const volatile sig_atomic_t *is_canceled)
+{
+    e->is_canceled = is_canceled;
+    el_wset(e->el, EL_BIND, L"^I", L"ed-insert", NULL);
 }
 
 void hf_cli_editor_close(struct hf_cli_editor *e)

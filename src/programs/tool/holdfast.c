@@ -33,7 +33,7 @@ static const struct {
     {"check", "verify all data on the disk of every member", hf_tool_check, false},
     {"restore", "create a new cluster from a backup or an archive", hf_tool_restore, true},
     {"import", "load a running Redis, its files, a backup or an archive moment", hf_tool_import, false},
-    {"sql", "query the keys of a backup, an archive or a stopped node with SQL", hf_tool_sql, false},
+    {"sql", "start an SQL shell on the cluster, or query a backup, an archive or a stopped node", hf_tool_sql, false},
     {"export", "write the keys to an RDB file for Redis, or to a plain SQLite database", hf_tool_export, false},
     {"inspect", "show and verify the data directory of a stopped node", hf_tool_inspect, false},
     {"recover", "make a stopped node serve again after the loss of a majority", hf_tool_recover, true},

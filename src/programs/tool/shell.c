@@ -5,7 +5,6 @@
 
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* The notation of the table without the types: "key:key [count:integer]" reads "key [count]". */
@@ -42,18 +41,6 @@ static void print_command_help(const struct hf_cli_words *w)
         if (!cmd->subcommands)
             break;
     }
-}
-
-static const char *history_path(char *buf, size_t cap)
-{
-    const char *path = getenv("HOLDFAST_HISTORY"), *home = getenv("HOME");
-
-    if (path)
-        return *path ? path : NULL;
-    if (!home)
-        return NULL;
-    snprintf(buf, cap, "%s/.holdfast_history", home);
-    return buf;
 }
 
 static void change_server(struct hf_cli *cli, const struct hf_cli_words *w)
@@ -95,10 +82,9 @@ int hf_cli_shell(struct hf_cli *cli)
     struct hf_tool *tool = cli->tool;
     struct hf_cli_editor *editor;
     struct hf_buf line = {0};
-    char buf[4096];
     bool is_done = false;
 
-    editor = hf_cli_editor_open(history_path(buf, sizeof buf));
+    editor = hf_cli_editor_open("HOLDFAST_HISTORY", ".holdfast_history");
     if (!editor) {
         fprintf(stderr, "holdfast: the terminal cannot be used\n");
         return HF_TOOL_FAILED;

@@ -12,3 +12,5 @@ test('render', test_render, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
 test('psync', executable('test_psync', files('test_psync.c', '../../../src/programs/follow/psync.c',
     '../../../src/programs/follow/spool.c'),
   include_directories: inc, dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
+test('split', executable('test_split', files('test_split.c', '../../../src/programs/shell/split.c'),
+  include_directories: inc, dependencies: [base_dep, sqlite_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])

@@ -1,0 +1,178 @@
+/* commands.c: the commands of the SQL shell that begin with a dot. They follow those of the sqlite3 shell, and may be
+ * abbreviated. See internal.h. */
+#include "shell/internal.h"
+
+#include "tool/cli.h"
+
+#include <strings.h>
+
+#define NOT_INTERNAL " AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
+
+/* Prints the single column of a query, whatever the output format is. */
+static void list(struct shell *sh, const char *sql, const char *pattern, enum hf_print_mode mode)
+{
+    struct hf_printer *chosen = sh->printer, plain = {.mode = mode, .is_terminal = chosen->is_terminal};
+    const struct hf_sql_value value = {.type = HF_SQL_TEXT, .bytes = hf_slice_str(pattern ? pattern : "%")};
+    struct hf_buf args = {0};
+
+    hf_sql_arg_put(&args, hf_slice_str(""), &value);
+    sh->printer = &plain;
+    shell_add(sh, hf_slice_str(sql), hf_buf_slice(&args), HF_STATEMENT_READ);
+    sh->printer = chosen;
+    hf_printer_free(&plain);
+    hf_buf_free(&args);
+}
+
+/* Each of these returns false if its argument, which may be NULL, is invalid. */
+
+static bool list_tables(struct shell *sh, const char *pattern)
+{
+    list(sh,
+         "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND name LIKE ?" NOT_INTERNAL " ORDER BY name",
+         pattern, HF_PRINT_LIST);
+    return true;
+}
+
+static bool list_indexes(struct shell *sh, const char *pattern)
+{
+    list(sh, "SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name LIKE ? ORDER BY name", pattern,
+         HF_PRINT_LIST);
+    return true;
+}
+
+static bool list_schema(struct shell *sh, const char *pattern)
+{
+    list(
+        sh,
+        "SELECT sql || ';' FROM sqlite_schema WHERE sql IS NOT NULL AND (tbl_name LIKE ?1 OR name LIKE ?1)" NOT_INTERNAL
+        " ORDER BY rowid",
+        pattern, HF_PRINT_TEXT);
+    return true;
+}
+
+static bool set_flag(bool *flag, const char *word)
+{
+    bool is_on = word && strcasecmp(word, "on") == 0;
+
+    if (!is_on && (!word || strcasecmp(word, "off") != 0))
+        return false;
+    *flag = is_on;
+    return true;
+}
+
+static bool set_bail(struct shell *sh, const char *word)
+{
+    return set_flag(&sh->bails, word);
+}
+
+static bool set_changes(struct shell *sh, const char *word)
+{
+    return set_flag(&sh->shows_changes, word);
+}
+
+static bool set_headers(struct shell *sh, const char *word)
+{
+    return set_flag(&sh->printer->has_header, word);
+}
+
+static bool set_timer(struct shell *sh, const char *word)
+{
+    return set_flag(&sh->shows_time, word);
+}
+
+static bool set_mode(struct shell *sh, const char *word)
+{
+    static const struct {
+        const char *name;
+        enum hf_print_mode mode;
+    } modes[] = {{"table", HF_PRINT_TABLE}, {"list", HF_PRINT_LIST},    {"csv", HF_PRINT_CSV},
+                 {"json", HF_PRINT_JSON},   {"column", HF_PRINT_TABLE}, {"box", HF_PRINT_TABLE}};
+
+    for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+        if (word ? strcasecmp(word, modes[i].name) == 0 : modes[i].mode == sh->printer->mode) {
+            sh->printer->mode = modes[i].mode;
+            if (!word)
+                printf("current output mode: %s\n", modes[i].name);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool read_file(struct shell *sh, const char *path)
+{
+    if (path)
+        shell_read_file(sh, path);
+    return path != NULL;
+}
+
+static bool quit(struct shell *sh, const char *none)
+{
+    if (!none)
+        sh->is_stopping = sh->is_quitting = true;
+    return !none;
+}
+
+static bool help(struct shell *sh, const char *topic)
+{
+    (void)sh;
+    (void)topic;
+    hf_shell_print_commands();
+    return true;
+}
+
+static const struct command {
+    const char *name, *argument;
+    const char *summary; /* NULL = an alias, which is not listed */
+    bool (*run)(struct shell *sh, const char *argument);
+} commands[] = {
+    {".tables", "[PATTERN]", "list the tables and views; PATTERN is as for LIKE", list_tables},
+    {".schema", "[PATTERN]", "print the CREATE statements", list_schema},
+    {".indexes", "[TABLE]", "list the indexes", list_indexes},
+    {".indices", "[TABLE]", NULL, list_indexes},
+    {".mode", "table|list|csv|json", "set the output format", set_mode},
+    {".help", "", "list these commands", help},
+    {".headers", "on|off", "print the column names in the formats list and csv", set_headers},
+    {".read", "FILE", "run the statements in FILE", read_file},
+    {".bail", "on|off", "stop after a failed statement (on)", set_bail},
+    {".timer", "on|off", "print the time of each statement", set_timer},
+    {".changes", "on|off", "print the number of rows that each statement changed", set_changes},
+    {".quit", "", "exit, as do .exit and Ctrl-D", quit},
+    {".exit", "", NULL, quit},
+};
+#define N_COMMANDS (sizeof commands / sizeof commands[0])
+
+void hf_shell_print_commands(void)
+{
+    for (const struct command *c = commands; c < commands + N_COMMANDS; c++)
+        if (c->summary)
+            printf("  %s %-*s%s\n", c->name, 27 - (int)strlen(c->name), c->argument, c->summary);
+}
+
+static const struct command *find_command(const char *word)
+{
+    for (size_t i = 0; i < N_COMMANDS && word[1]; i++)
+        if (strncasecmp(commands[i].name, word, strlen(word)) == 0)
+            return &commands[i];
+    return NULL;
+}
+
+void shell_run_command(struct shell *sh, struct hf_slice line)
+{
+    struct hf_cli_words w = {0};
+    const struct command *c;
+
+    while (line.len > 1 && strchr("; \t\n", line.ptr[line.len - 1]))
+        line.len--;
+    if (!hf_cli_words_split(&w, line))
+        shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "a quote is not closed, or text follows it without a blank");
+    else if (hf_cli_word_is(&w, 0, ".dump") || hf_cli_word_is(&w, 0, ".backup") || hf_cli_word_is(&w, 0, ".restore"))
+        shell_fail(sh, HF_TOOL_FAILED, sh->input->line,
+                   "%s is not supported: holdfast export and holdfast import copy SQLite files", w.at[0]);
+    else if ((c = find_command(w.at[0])) == NULL)
+        shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "unknown command %s (try .help)", w.at[0]);
+    else if (w.n > 2 || !c->run(sh, w.n > 1 ? w.at[1] : NULL))
+        shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "usage: %s %s", c->name, c->argument);
+    fflush(stdout);
+    hf_cli_words_free(&w);
+}

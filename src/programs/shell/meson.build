@@ -1,0 +1,8 @@
+tool_files += files(
+  'commands.c',
+  'print.c',
+  'run.c',
+  'session.c',
+  'shell.c',
+  'split.c',
+)
