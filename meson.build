@@ -52,7 +52,7 @@ layers = {
     'sql', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'operate', 'broker', 'compactor', 'tier',
     'archiver', 'evictor', 'replica'],
-  'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui'],
+  'front': ['local', 'client', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'programs': ['config', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'topics', 'bench', 'dev', 'setup',
                'docgen'],
 }
@@ -66,7 +66,7 @@ endforeach
 # The programs are built at the top of the build folder.
 holdfastd_exe = executable('holdfastd', server_files, include_directories: inc, install: true,
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
-    local_dep, threads_dep])
+    hrana_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_files, include_directories: inc, install: true,
   dependencies: [base_dep, pipeline_dep, rdb_dep, export_dep, uv_dep, local_dep, inspect_dep, datadir_dep, xxhash_dep, hiredis_tool_dep, edit_dep, zstd_dep, jansson_dep,
     config_dep, tls_dep, records_dep, batch_dep, apply_dep, archive_dep, object_dep, threads_dep])

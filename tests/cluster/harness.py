@@ -234,7 +234,7 @@ class Node(Remote):
         self.log = os.path.join(cluster.dir, f"node{number}.log")
         self.binary, self.extra, self.env = cluster.binary or HOLDFASTD, list(extra), {}
         self.is_alone = self.is_starting = False
-        self.proc = self.kafka_port = None
+        self.proc = self.kafka_port = self.sql_port = None
 
     def add_kafka(self):
         """From the next start on, the node serves Kafka's clients on kafka_port."""
@@ -404,6 +404,13 @@ class Cluster:
         for node in self.nodes:
             if node.number not in without:
                 node.extra += ["--cluster-listen", f"127.0.0.1:{node.cluster_port}"]
+        return self
+
+    def with_sql(self):
+        """Before the start: all nodes serve libSQL clients on their sql_port."""
+        for node in self.nodes:
+            node.sql_port = free_ports(1)
+            node.extra += ["--sql-listen", f"127.0.0.1:{node.sql_port}"]
         return self
 
     def with_kafka(self, without=()):

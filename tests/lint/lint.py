@@ -86,15 +86,16 @@ LAYERS = {
         "local": "script coord dump group sql stream topic transaction types command store resp entry",
         "client": "acl audit command local tls",
         "notify": "acl command local dispatch",
-        "redis": "acl audit client resp command local dispatch notify",
+        "redis": "acl audit client resp command local dispatch notify tls",
         "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",
         "http": "audit command local tls uv",
         "ui": "command http redis uv",
+        "hrana": "acl client command pipeline redis tls",
     },
     "programs": {
         "config": "consensus datadir entry",
-        "server": "audit cipher client command config datadir http kafka local notify object redis replica script "
-                  "store trace ui uv",
+        "server": "audit cipher client command config datadir hrana http kafka local notify object redis replica "
+                  "script store trace ui uv",
         "tool": "command config local resp tls uv",
         "replay": "tool apply archive batch cipher command config datadir entry group inspect local object rdb records "
                   "script sql store topic transaction types uv",

@@ -171,6 +171,11 @@ void hf_pipeline_begin(struct hf_buf *out, unsigned flags, const struct hf_sql_s
     hf_sql_stream_put(out, stream);
 }
 
+void hf_pipeline_set_flags(uint8_t *pipeline, unsigned flags)
+{
+    pipeline[1] = (uint8_t)flags;
+}
+
 void hf_step_put(struct hf_buf *out, const struct hf_step *step)
 {
     hf_buf_put_u8(out, (uint8_t)step->kind);
@@ -239,6 +244,15 @@ void hf_results_begin(struct hf_buf *out)
 void hf_results_set_stream(uint8_t *results, const struct hf_sql_stream *stream)
 {
     store_stream(results + 1, stream);
+}
+
+bool hf_results_stream(struct hf_slice results, struct hf_sql_stream *stream)
+{
+    struct hf_reader r = hf_reader(results);
+    uint8_t version = hf_read_u8(&r);
+
+    *stream = hf_sql_stream_read(&r);
+    return version == HF_PIPELINE_VERSION && !r.failed;
 }
 
 size_t hf_result_begin(struct hf_buf *out)

@@ -102,6 +102,8 @@ struct hf_pipeline {
 
 /* Appends the head of a request. A NULL stream is a new one. */
 void hf_pipeline_begin(struct hf_buf *out, unsigned flags, const struct hf_sql_stream *stream);
+/* Replaces the flags in the head that begins at `pipeline`. */
+void hf_pipeline_set_flags(uint8_t *pipeline, unsigned flags);
 void hf_step_put(struct hf_buf *out, const struct hf_step *step);
 /* Returns NULL, or a constant text that describes the fault. */
 HF_MUST_CHECK const char *hf_pipeline_parse(struct hf_slice bytes, struct hf_pipeline *pipeline);
@@ -152,6 +154,8 @@ struct hf_results {
 void hf_results_begin(struct hf_buf *out);
 /* Replaces the stream in the head that begins at `results`. */
 void hf_results_set_stream(uint8_t *results, const struct hf_sql_stream *stream);
+/* Reads only the stream. Returns false if the head is malformed. */
+bool hf_results_stream(struct hf_slice results, struct hf_sql_stream *stream);
 
 /* A successful step: hf_result_begin, its columns, its parameters, its values with hf_sql_value_put, and hf_result_end.
  * `start` is the result of hf_result_begin; setting out->len to it discards the step. A step has less than 4 GiB. */

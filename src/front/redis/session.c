@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "redis/internal.h"
+#include "tls/tls.h"
 
 #include <stdio.h>
 
@@ -16,6 +17,8 @@ struct hf_net_session {
     void *data;
     struct hf_task task;
     size_t unread;
+    bool is_consumed_at_once;
+    struct hf_buf certificate_name;
 };
 
 static struct hf_net_session *session_of(struct hf_stream *stream)
@@ -35,6 +38,7 @@ static void on_task(struct hf_task *task)
     if (s->events != NULL)
         s->events->on_close(s->data);
     s->stream.events->on_close(&s->stream, 0);
+    hf_buf_free(&s->certificate_name);
     hf_free(s);
 }
 
@@ -101,6 +105,13 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
     s->conn->session = s;
     s->conn->client.lib_name = hf_strdup(config->program);
     s->conn->login.must_have_password = config->must_have_password;
+    s->is_consumed_at_once = config->is_consumed_at_once;
+    if (config->certificate != NULL) {
+        hf_buf_put(&s->certificate_name, config->certificate->common_name.ptr, config->certificate->common_name.len);
+        s->conn->client.certificate_name = hf_buf_slice(&s->certificate_name);
+        s->conn->client.is_certificate_login = net->clients->config.is_certificate_login;
+        hf_login_reset(&s->conn->login);
+    }
     s->config = NULL;
     return s;
 }
@@ -116,7 +127,7 @@ void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat)
     if (s->events == NULL || flat->len == 0 || hf_reply_first_tag(hf_buf_slice(flat)) == HF_REPLY_PUSH)
         return;
     hf_net_conn_count_output(s->conn, flat->len);
-    s->unread += flat->len;
+    s->unread += s->is_consumed_at_once ? 0 : flat->len;
     s->events->on_reply(s->data, *flat);
     *flat = (struct hf_buf){0};
 }
@@ -134,4 +145,27 @@ void hf_net_session_close(struct hf_net_session *s)
     s->events = NULL;
     s->unread = 0;
     s->stream.events->on_end(&s->stream);
+}
+
+void hf_net_session_kill(struct hf_net_session *s)
+{
+    s->events = NULL;
+    s->conn->client.killed = true;
+    hf_net_conn_mark(s->conn);
+}
+
+void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level, uint64_t bound_ms)
+{
+    s->conn->client.read_level = level;
+    s->conn->client.bound_ms = bound_ms;
+}
+
+uint64_t hf_net_session_token(const struct hf_net_session *s)
+{
+    return s->conn->lane != NULL ? hf_lane_token(s->conn->lane) : 0;
+}
+
+bool hf_net_session_needs_login(const struct hf_net_session *s)
+{
+    return hf_login_is_needed(&s->conn->login) && !s->conn->login.is_certificate_open;
 }

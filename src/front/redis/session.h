@@ -5,18 +5,22 @@
 #ifndef HF_REDIS_SESSION_H
 #define HF_REDIS_SESSION_H
 
+#include "command/command.h"
 #include "value/value.h"
 
 #include <stdbool.h>
 
 struct hf_net;
 struct hf_net_session;
+struct hf_tls_certificate;
 
 /* The texts are copied. */
 struct hf_net_session_config {
     const char *address, *own_address; /* host:port of the client, and of the port to which it has connected */
     const char *program;               /* lib-name in CLIENT LIST */
     bool must_have_password;           /* users without a password may not log in */
+    bool is_consumed_at_once;          /* the owner limits its replies itself, without hf_net_session_consumed */
+    const struct hf_tls_certificate *certificate; /* that the client has presented; may be NULL */
 };
 
 struct hf_net_session_events {
@@ -39,5 +43,12 @@ bool hf_net_session_run(struct hf_net_session *s, const struct hf_args *args);
 void hf_net_session_consumed(struct hf_net_session *s, size_t bytes);
 /* No callback comes afterwards. Commands that have been accepted still run. */
 void hf_net_session_close(struct hf_net_session *s);
+/* The same, but as for a broken connection: commands that have not started are dropped. */
+void hf_net_session_kill(struct hf_net_session *s);
+
+/* As HF.CONSISTENCY and HF.TOKEN, but without a command. */
+void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level, uint64_t bound_ms);
+uint64_t hf_net_session_token(const struct hf_net_session *s);
+bool hf_net_session_needs_login(const struct hf_net_session *s);
 
 #endif

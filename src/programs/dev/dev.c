@@ -39,10 +39,10 @@ static void print_help(FILE *to, const char *called)
         called);
     fprintf(to,
             "Node N serves clients on P+N-1, Redis Cluster clients on P+500+N-1, HTTP on P+1000+N-1, Kafka\n"
-            "clients on P+2000+N-1 (if that port is free) and peers on P+10000+N-1, all on 127.0.0.1. With --tls, it\n"
-            "also serves TLS on P+250+N-1 to clients that present the certificate in DIR/tls/client-local. If the\n"
-            "peer ports would fall into the kernel's ephemeral range (usually 32768 to 60999), a new cluster uses\n"
-            "others.\n\n"
+            "clients on P+2000+N-1 and libSQL clients on P+3000+N-1 (if those ports are free), and peers on\n"
+            "P+10000+N-1, all on 127.0.0.1. With --tls, it also serves TLS on P+250+N-1 to clients that present the\n"
+            "certificate in DIR/tls/client-local. If the peer ports would fall into the kernel's ephemeral range\n"
+            "(usually 32768 to 60999), a new cluster uses others.\n\n"
             "By default, P is %u or the next free port, and DIR is " DIR_DEFAULT ". Clusters with different ports and\n"
             "directories can run side by side. The server is $HOLDFASTD, or holdfastd next to this program. To\n"
             "configure all nodes, set environment variables such as HOLDFAST_LOG_LEVEL=debug (see holdfastd\n"

@@ -48,7 +48,7 @@ bool hf_dev_delete_dir(const struct hf_dev *d, const char *path);
 
 /* ---- port.c ------------------------------------------------------------------------------------------ */
 
-enum hf_dev_port { HF_DEV_CLIENT, HF_DEV_TLS, HF_DEV_CLUSTER, HF_DEV_HTTP, HF_DEV_KAFKA, HF_DEV_PEER };
+enum hf_dev_port { HF_DEV_CLIENT, HF_DEV_TLS, HF_DEV_CLUSTER, HF_DEV_HTTP, HF_DEV_KAFKA, HF_DEV_SQL, HF_DEV_PEER };
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind);
 /* Checks that the ports of all nodes are in range, and chooses peer ports if there are none yet. */
 bool hf_dev_check_ports(struct hf_dev *d);
@@ -57,7 +57,7 @@ bool hf_dev_check_ports(struct hf_dev *d);
 void hf_dev_choose_base_port(struct hf_dev *d, uint32_t nodes);
 /* Whether a server could listen on this port. */
 bool hf_dev_is_port_free(uint32_t port);
-/* Whether the ports of node n are free, except the optional one for Kafka's clients. */
+/* Whether the ports of node n are free, except the optional ones for Kafka and SQL clients. */
 bool hf_dev_check_free(const struct hf_dev *d, uint32_t n);
 /* Finds the directory of a running local cluster that uses this port; 0 matches any port. */
 bool hf_dev_find_other(uint32_t port, char *out, size_t size);
@@ -73,8 +73,8 @@ size_t hf_dev_read(const char *path, char *out, size_t size);
 pid_t hf_dev_pid(const struct hf_dev *d, uint32_t n);
 bool hf_dev_is_alive(pid_t pid);
 bool hf_dev_is_paused(pid_t pid);
-/* Whether node n is running and listens on its port for Kafka's clients. */
-bool hf_dev_serves_kafka(const struct hf_dev *d, uint32_t n);
+/* Whether node n is running and listens on an optional port: HF_DEV_KAFKA or HF_DEV_SQL. */
+bool hf_dev_serves(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind);
 /* Whether the server binary has been rebuilt since this process started. */
 bool hf_dev_is_outdated(const struct hf_dev *d, pid_t pid);
 /* Whether node n was removed from the cluster (holdfast member remove). It has then stopped and will not start

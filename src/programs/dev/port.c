@@ -18,8 +18,8 @@
 
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
 {
-    static const uint32_t shifts[] = {
-        [HF_DEV_CLIENT] = 0, [HF_DEV_TLS] = 250, [HF_DEV_CLUSTER] = 500, [HF_DEV_HTTP] = 1000, [HF_DEV_KAFKA] = 2000};
+    static const uint32_t shifts[] = {[HF_DEV_CLIENT] = 0,  [HF_DEV_TLS] = 250,    [HF_DEV_CLUSTER] = 500,
+                                      [HF_DEV_HTTP] = 1000, [HF_DEV_KAFKA] = 2000, [HF_DEV_SQL] = 3000};
 
     if (kind == HF_DEV_PEER)
         return (uint32_t)d->peer_port + n - 1;
@@ -30,7 +30,7 @@ uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
  * lasts, and a minute longer. */
 static int64_t choose_peer_port(int64_t base)
 {
-    static const int64_t shifts[] = {10000, 3000, -1000, -10000, -20000, -30000};
+    static const int64_t shifts[] = {10000, 4000, -1000, -10000, -20000, -30000};
     int64_t low = 32768, high = 60999;
     char line[64] = "", *end;
     FILE *f = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re");

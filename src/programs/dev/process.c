@@ -19,7 +19,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define KAFKA_VARIABLE   "HOLDFAST_KAFKA_LISTEN"
 #define WORDS_MAX        256  /* of a node's command line */
 #define LAST_WORDS       15   /* lines */
 #define LAST_WORDS_BYTES 8192 /* of the log, at most */
@@ -138,15 +137,29 @@ bool hf_dev_is_paused(pid_t pid)
     return state_of(pid) == 'T';
 }
 
-bool hf_dev_serves_kafka(const struct hf_dev *d, uint32_t n)
+/* The ports that a node has only if they are free. Their addresses are the first variables of its environment, because
+ * an option would keep a server of an earlier release from starting. */
+static const struct {
+    enum hf_dev_port kind;
+    const char *variable, *clients;
+} optional_ports[] = {{HF_DEV_KAFKA, "HOLDFAST_KAFKA_LISTEN", "Kafka"}, {HF_DEV_SQL, "HOLDFAST_SQL_LISTEN", "SQL"}};
+#define OPTIONAL_PORTS (sizeof optional_ports / sizeof optional_ports[0])
+#define VARIABLE_BYTES 64
+
+static void format_variable(char out[VARIABLE_BYTES], size_t i, uint32_t port)
 {
-    uint32_t port = hf_dev_port(d, n, HF_DEV_KAFKA);
-    char path[64], wanted[64], first[64];
+    snprintf(out, VARIABLE_BYTES, "%s=127.0.0.1:%u", optional_ports[i].variable, port);
+}
+
+bool hf_dev_serves(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
+{
+    uint32_t port = hf_dev_port(d, n, kind);
+    char path[64], wanted[VARIABLE_BYTES], first[OPTIONAL_PORTS * VARIABLE_BYTES];
 
     snprintf(path, sizeof path, "/proc/%d/environ", (int)hf_dev_pid(d, n));
-    snprintf(wanted, sizeof wanted, KAFKA_VARIABLE "=127.0.0.1:%u", port);
-    hf_dev_read(path, first, sizeof first);
-    return strcmp(first, wanted) == 0 && !hf_dev_is_port_free(port);
+    format_variable(wanted, kind == optional_ports[0].kind ? 0 : 1, port);
+    return memmem(first, hf_dev_read(path, first, sizeof first), wanted, strlen(wanted) + 1) != NULL &&
+           !hf_dev_is_port_free(port);
 }
 
 bool hf_dev_is_outdated(const struct hf_dev *d, pid_t pid)
@@ -273,25 +286,28 @@ static bool add_words(const struct hf_dev *d, uint32_t n, struct words *w)
     return w->n < WORDS_MAX || hf_dev_fail(d, "HOLDFASTD_FLAGS has too many words");
 }
 
-/* The address for Kafka's clients is the first variable of the environment. As an option, it would keep a server of an
- * earlier release from starting. The caller frees the array, and *added. */
-static char **make_environment(const struct hf_dev *d, uint32_t n, char **added)
+/* The caller frees the array. */
+static char **make_environment(const struct hf_dev *d, uint32_t n, char added[OPTIONAL_PORTS][VARIABLE_BYTES])
 {
-    uint32_t port = hf_dev_port(d, n, HF_DEV_KAFKA);
-    bool is_for_peers = port >= d->peer_port && port < d->peer_port + HF_DEV_NODES_MAX;
-    size_t count = 0;
+    size_t count = 0, at = 0;
     char **all;
 
-    *added = NULL;
-    if (!getenv(KAFKA_VARIABLE) && !is_for_peers && hf_dev_is_port_free(port))
-        *added = hf_asprintf(KAFKA_VARIABLE "=127.0.0.1:%u", port);
-    else if (!getenv(KAFKA_VARIABLE))
-        printf("node %u does not serve Kafka clients: port %u is in use\n", n, port);
     while (environ[count])
         count++;
-    all = hf_calloc(count + 2, sizeof *all);
-    all[0] = *added;
-    memcpy(all + (*added != NULL), environ, count * sizeof *all);
+    all = hf_calloc(count + OPTIONAL_PORTS + 1, sizeof *all);
+    for (size_t i = 0; i < OPTIONAL_PORTS; i++) {
+        uint32_t port = hf_dev_port(d, n, optional_ports[i].kind);
+        bool is_for_peers = port >= d->peer_port && port < d->peer_port + HF_DEV_NODES_MAX;
+
+        if (getenv(optional_ports[i].variable))
+            continue;
+        format_variable(added[i], i, port);
+        if (!is_for_peers && hf_dev_is_port_free(port))
+            all[at++] = added[i];
+        else
+            printf("node %u does not serve %s clients: port %u is in use\n", n, optional_ports[i].clients, port);
+    }
+    memcpy(all + at, environ, count * sizeof *all);
     return all;
 }
 
@@ -352,12 +368,11 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
     snprintf(path, sizeof path, "%.4000s/node%u", d->dir, n);
     ok = hf_dev_check_free(d, n) && hf_dev_make_dir(d, path) && add_words(d, n, &w);
     if (ok) {
-        char *added, **environment = make_environment(d, n, &added);
+        char added[OPTIONAL_PORTS][VARIABLE_BYTES], **environment = make_environment(d, n, added);
 
         snprintf(path, sizeof path, "%.4000s/node%u/log", d->dir, n);
         pid = spawn(d->server, w.at, environment, path, true);
         ok = pid != 0 || hf_dev_fail(d, "cannot start %s: %s", d->server, hf_strerror(hf_err_from_errno(errno)));
-        hf_free(added);
         hf_free(environment);
     }
     free_words(&w);

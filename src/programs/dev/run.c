@@ -69,14 +69,14 @@ static bool start_missing(const struct hf_dev *d)
     return true;
 }
 
-static void print_kafka_addresses(const struct hf_dev *d)
+static void print_addresses(const struct hf_dev *d, enum hf_dev_port kind, const char *first, const char *between)
 {
     bool has_any = false;
 
     for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
-        if (!hf_dev_serves_kafka(d, n))
+        if (!hf_dev_serves(d, n, kind))
             continue;
-        printf("%s127.0.0.1:%u", has_any ? "," : "for Kafka clients: ", hf_dev_port(d, n, HF_DEV_KAFKA));
+        printf("%s127.0.0.1:%u", has_any ? between : first, hf_dev_port(d, n, kind));
         has_any = true;
     }
     if (has_any)
@@ -96,7 +96,8 @@ int hf_dev_up(struct hf_dev *d)
         return HF_TOOL_FAILED;
     }
     printf("ready: node %u leads\n", leader);
-    print_kafka_addresses(d);
+    print_addresses(d, HF_DEV_KAFKA, "for Kafka clients: ", ",");
+    print_addresses(d, HF_DEV_SQL, "for libSQL clients: http://", " http://");
     if (d->base_port != HF_DEV_PORT_DEFAULT) { /* where holdfast looks by itself */
         printf("for holdfast: export HOLDFAST_SERVER=");
         for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)

@@ -1,4 +1,4 @@
-/* ports.c: opens the Redis and Kafka fronts with their ports, and the HTTP port with the page. */
+/* ports.c: opens the Redis, Kafka and Hrana fronts with their ports, and the HTTP port with the page. */
 #include "server/server.h"
 
 #include "base/address.h"
@@ -114,6 +114,23 @@ static int listen_for_kafka(struct hf_server *s, char *why, size_t why_size)
     return rc;
 }
 
+static int open_hrana(struct hf_server *s, char *why, size_t why_size)
+{
+    const struct hf_config *c = &s->config;
+    int rc;
+
+    s->hrana = hf_hrana_open(&(struct hf_hrana_config){.env = s->env,
+                                                       .clients = s->clients,
+                                                       .net = s->net,
+                                                       .stats = s->stats,
+                                                       .limits = &c->sql,
+                                                       .random = hf_server_random});
+    rc = hf_hrana_listen(s->hrana, c->sql_listen, c->sql_tls);
+    if (rc < 0)
+        snprintf(why, why_size, "cannot listen for SQL clients on %s: %s", c->sql_listen, hf_strerror(rc));
+    return rc;
+}
+
 static int open_http(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -148,5 +165,7 @@ int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
         rc = listen_on_unixsocket(s, why, why_size);
     if (rc == 0)
         rc = listen_for_kafka(s, why, why_size);
+    if (rc == 0 && *s->config.sql_listen)
+        rc = open_hrana(s, why, why_size);
     return rc == 0 && *s->config.http_listen ? open_http(s, why, why_size) : rc;
 }

@@ -15,6 +15,7 @@
 #include "client/certificates.h"
 #include "command/local_ops.h"
 #include "config/config.h"
+#include "hrana/hrana.h"
 #include "kafka/kafka.h"
 #include "redis/net.h"
 #include "replica/replica.h"
@@ -32,6 +33,7 @@ struct hf_server {
     struct hf_clients *clients;
     struct hf_net *net;     /* NULL before it is opened and after it is closed */
     struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
+    struct hf_hrana *hrana; /* likewise, and without sql-listen; it is closed after `net` */
     struct hf_admin *admin;
     struct hf_https *https;
     struct hf_local_ops ops;

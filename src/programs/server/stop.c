@@ -32,13 +32,24 @@ static void on_drained(void *data)
     hf_uv_env_stop(((struct hf_server *)data)->env);
 }
 
+static void on_hrana_closed(void *data)
+{
+    struct hf_server *s = data;
+
+    s->hrana = NULL;
+    hf_archiver_drain(hf_replica_archiver(s->node), DRAIN_MS, on_drained, s);
+}
+
 static void on_net_closed(void *data)
 {
     struct hf_server *s = data;
 
     s->net = NULL;
     hf_ui_stop(s->ui);
-    hf_archiver_drain(hf_replica_archiver(s->node), DRAIN_MS, on_drained, s);
+    if (s->hrana != NULL)
+        hf_hrana_close(s->hrana, on_hrana_closed, s);
+    else
+        on_hrana_closed(s);
 }
 
 static void on_kafka_closed(void *data)
@@ -183,7 +194,7 @@ void hf_server_close(struct hf_server *s)
     s->ui = NULL;
     hf_pages_close(s->pages);
     /* After a stop that timed out clients may still be attached to the node: leave their memory to the kernel. */
-    if (s->net) {
+    if (s->net || s->hrana) {
         HF_LOG_WARN("main", "leaving with clients attached", "%s", "");
         hf_audit_close();
         if (s->is_restarting)

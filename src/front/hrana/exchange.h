@@ -1,0 +1,77 @@
+/* exchange.h: converts the JSON of a Hrana request to a pipeline (request.c), and its results to the JSON of the
+ * response (response.c). Thread-safe; no hidden state.
+ *
+ * A baton contains the whole state of a stream, stored SQL texts included, so any node accepts it and it does not
+ * expire. That state grants nothing, so it has a checksum and no signature. The exception is an open transaction: it
+ * belongs to a session on one node, and the baton has a random ticket for it that is valid once. */
+#ifndef HF_HRANA_EXCHANGE_H
+#define HF_HRANA_EXCHANGE_H
+
+#include "pipeline/pipeline.h"
+
+#define HF_HRANA_TEXTS_MAX          1024u
+#define HF_HRANA_TEXT_BYTES_MAX     (8u << 20) /* of all stored texts of a stream */
+#define HF_HRANA_PIPELINE_BYTES_MAX (256u << 20)
+#define HF_HRANA_RESPONSE_BYTES_MAX (500u << 20) /* below the longest string of JavaScript */
+
+enum hf_hrana_kind {
+    HF_HRANA_EXECUTE,
+    HF_HRANA_BATCH,
+    HF_HRANA_SEQUENCE,
+    HF_HRANA_DESCRIBE,
+    HF_HRANA_GET_AUTOCOMMIT,
+    HF_HRANA_STORE_SQL,
+    HF_HRANA_CLOSE_SQL,
+    HF_HRANA_CLOSE,
+    HF_HRANA_KINDS
+};
+extern const char *const hf_hrana_kinds[HF_HRANA_KINDS];
+
+struct hf_hrana_baton {
+    struct hf_sql_stream stream;
+    uint64_t ticket[2];  /* while a transaction is open */
+    uint64_t token;      /* the log index that the stream has seen */
+    struct hf_buf texts; /* u32 id and a slice for each */
+    uint32_t text_count;
+};
+
+/* Zero it before the first use. */
+struct hf_hrana_exchange {
+    bool is_cursor;              /* set by the caller: the request is for /v3/cursor */
+    struct hf_hrana_baton baton; /* of the request; the caller updates it for the response */
+    bool is_closed;              /* the response has no baton */
+    uint32_t step_count;
+    struct hf_buf pipeline;
+    struct hf_buf requests; /* u8 kind and u32 number of steps for each */
+    const char *code;       /* with `fault` */
+    char fault[160];
+};
+
+static inline bool hf_hrana_is_open(const struct hf_sql_stream *stream)
+{
+    return stream->transaction == HF_SQL_OPEN_WRITE || stream->transaction == HF_SQL_OPEN_READ;
+}
+
+/* Returns false with x->code and x->fault. */
+bool hf_hrana_read_request(struct hf_hrana_exchange *x, struct hf_slice body);
+/* Appends the response. `results` must be valid and have one result for each step. */
+void hf_hrana_put_results(struct hf_buf *out, const struct hf_hrana_exchange *x, struct hf_results results);
+/* The same for a pipeline that has failed as a whole. The first word of the error becomes its code. */
+void hf_hrana_put_failure(struct hf_buf *out, const struct hf_hrana_exchange *x, struct hf_slice error);
+/* Appends {"message":...,"code":...}. */
+void hf_hrana_put_error(struct hf_buf *out, struct hf_slice code, struct hf_slice message);
+
+/* baton.c */
+void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton);
+bool hf_hrana_baton_read(struct hf_hrana_baton *baton, struct hf_slice text);
+/* Returns false if there is no such text. The result points into the baton. */
+bool hf_hrana_text_find(const struct hf_hrana_baton *baton, uint32_t id, struct hf_slice *sql);
+/* Returns false if a limit would be exceeded. */
+bool hf_hrana_text_store(struct hf_hrana_baton *baton, uint32_t id, struct hf_slice sql);
+void hf_hrana_text_delete(struct hf_hrana_baton *baton, uint32_t id);
+
+/* Prepares for another request. */
+void hf_hrana_exchange_reset(struct hf_hrana_exchange *x);
+void hf_hrana_exchange_free(struct hf_hrana_exchange *x);
+
+#endif

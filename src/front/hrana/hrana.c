@@ -1,0 +1,96 @@
+/* hrana.c: the port and the life of the front. */
+#include "hrana/internal.h"
+
+#include "base/mem.h"
+
+#define TICK_MS 1000u
+
+#define FINAL_RESPONSE(status, code, message)                                                                          \
+    "HTTP/1.1 " status "\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"                               \
+    "{\"message\":\"" message "\",\"code\":\"" code "\"}"
+
+static const char full[] = FINAL_RESPONSE("503 Service Unavailable", "OVERLOADED", "max number of clients reached");
+static const char plain[] = FINAL_RESPONSE("400 Bad Request", "PROTOCOL_ERROR", "this port requires TLS: use https://");
+
+static void on_tick(struct hf_timer *timer)
+{
+    struct hf_hrana *h = timer->data;
+    uint64_t now_ms = h->config.env->boot_ms(h->config.env);
+
+    for (struct hf_hrana_conn *c = h->conns; c != NULL; c = c->next)
+        hf_hrana_conn_tick(c, now_ms);
+    h->config.env->timer_start(h->config.env, timer, TICK_MS);
+}
+
+static void on_end(struct hf_task *task)
+{
+    struct hf_hrana *h = task->data;
+    void (*done)(void *) = h->done;
+    void *data = h->done_data;
+
+    if (h->conn_count != 0)
+        return;
+    if (h->worker != NULL)
+        h->config.env->executor_close(h->config.env, h->worker);
+    h->config.env->timer_stop(h->config.env, &h->tick);
+    hf_table_free(&h->parked);
+    hf_free(h);
+    done(data);
+}
+
+void hf_hrana_conn_gone(struct hf_hrana *h)
+{
+    h->conn_count--;
+    if (h->done != NULL)
+        h->config.env->post(h->config.env, &h->end);
+}
+
+struct hf_hrana *hf_hrana_open(const struct hf_hrana_config *config)
+{
+    struct hf_hrana *h = hf_calloc(1, sizeof *h);
+
+    h->config = *config;
+    h->requests = hf_stats_counter(config->stats, "hrana_requests_total", NULL, "HTTP requests answered on sql-listen");
+    h->refused = hf_stats_counter(config->stats, "hrana_refused_total", NULL,
+                                  "HTTP requests on sql-listen answered with a status of 400 or above");
+    h->tick = (struct hf_timer){.data = h, .cb = on_tick};
+    h->end = (struct hf_task){.data = h, .cb = on_end};
+    config->env->timer_start(config->env, &h->tick, TICK_MS);
+    return h;
+}
+
+/* hf_clients counts the sessions, but a connection whose session is parked has none. */
+static void on_accept(void *data, struct hf_stream *s)
+{
+    struct hf_hrana *h = data;
+
+    if (h->conn_count < h->config.clients->config.clients_max) {
+        hf_hrana_conn_accept(h, s);
+        return;
+    }
+    s->events = &hf_stream_ignored;
+    (void)hf_stream_write(s, (const uint8_t *)full, sizeof full - 1);
+    hf_stream_close(s, true);
+}
+
+int hf_hrana_listen(struct hf_hrana *h, const char *address, bool is_tls)
+{
+    struct hf_port_config port = {.address = address,
+                                  .is_tls = is_tls,
+                                  .plain_reply = plain,
+                                  .full_reply = full,
+                                  .on_accept = on_accept,
+                                  .data = h};
+
+    return hf_clients_listen(h->config.clients, &port);
+}
+
+void hf_hrana_close(struct hf_hrana *h, void (*done)(void *data), void *data)
+{
+    h->config.net = NULL;
+    h->done = done;
+    h->done_data = data;
+    for (struct hf_hrana_conn *c = h->conns; c != NULL; c = c->next)
+        hf_hrana_conn_end(c);
+    h->config.env->post(h->config.env, &h->end);
+}

@@ -1,0 +1,128 @@
+/* internal.h: the state that the files of this folder share.
+ *
+ * hrana.c    the port and the life of the front
+ * conn.c     HTTP connections: input, output, timeouts and background jobs
+ * serve.c    the stages of a request: route, login, token, SQL.RUN, response
+ * session.c  the clients inside the process that run the commands
+ *
+ * Each connection has a session. A session whose request leaves a transaction open is parked under a ticket, and the
+ * request that presents the ticket takes it, on whichever connection it arrives. */
+#ifndef HF_HRANA_INTERNAL_H
+#define HF_HRANA_INTERNAL_H
+
+#include "base/table.h"
+#include "command/client.h"
+#include "hrana/exchange.h"
+#include "hrana/hrana.h"
+#include "hrana/http.h"
+
+/* Up to this size, converting takes less time on the loop than handing the work to a thread and back. */
+#define HF_HRANA_INLINE_BYTES (4u << 10)
+
+#define HF_HRANA_ADDRESS_BYTES 64
+
+struct hf_hrana {
+    struct hf_hrana_config config;
+    struct hf_hrana_conn *conns;
+    uint32_t conn_count;
+    struct hf_table parked;
+    struct hf_executor *worker; /* NULL before its first job */
+    uint64_t token;             /* the greatest log index that a response has reflected */
+    struct hf_counter *requests, *refused;
+    struct hf_timer tick;
+    struct hf_task end;
+    void (*done)(void *data); /* not NULL: closing */
+    void *done_data;
+};
+
+struct hf_hrana_session {
+    struct hf_table_link link; /* while it is parked; the hash is ticket[0] */
+    struct hf_hrana *front;
+    struct hf_net_session *net;
+    struct hf_hrana_conn *conn; /* NULL: parked */
+    struct hf_buf identity;     /* of the request with which it has logged in; empty = none */
+    uint64_t users_era;         /* when it was opened or has logged in */
+    bool has_tried_password, is_browser;
+    char address[HF_HRANA_ADDRESS_BYTES];
+    uint64_t ticket[2];
+    struct hf_timer expiry;
+};
+
+typedef void hf_hrana_stage(struct hf_hrana_conn *c);
+
+struct hf_hrana_conn {
+    struct hf_hrana *front;
+    struct hf_hrana_conn *next, **back;
+    struct hf_stream *stream;             /* NULL: closed while a job runs */
+    struct hf_hrana_session *own, *taken; /* either may be NULL */
+    enum { HF_HRANA_READING, HF_HRANA_SERVING, HF_HRANA_WRITING, HF_HRANA_LINGERING, HF_HRANA_CLOSED } state;
+    bool is_last;    /* the connection ends after the response */
+    bool is_stopped; /* reading is suspended */
+    uint64_t active_ms;
+    struct hf_buf in; /* not parsed yet */
+    struct hf_task task;
+    struct hf_timer next_turn;
+
+    /* the request */
+    struct hf_http_request http;
+    bool is_complete;
+    struct hf_buf identity;
+    enum hf_read_level level;
+    uint64_t bound_ms, token;
+    struct hf_hrana_exchange exchange;
+    bool is_valid, is_in_transaction;
+
+    /* its current command or job */
+    hf_hrana_stage *then;
+    struct hf_hrana_session *runner; /* of the command; NULL when it has its reply */
+    struct hf_slice words[3];
+    uint32_t word_count;
+    bool is_sent, has_job;
+    struct hf_buf scratch, reply;
+    struct hf_job job;
+    hf_hrana_stage *work, *after_job;
+
+    /* its response */
+    struct hf_buf out; /* room for the head, and the body */
+    size_t written;
+};
+
+/* hrana.c */
+void hf_hrana_conn_gone(struct hf_hrana *h);
+
+/* conn.c */
+void hf_hrana_conn_accept(struct hf_hrana *h, struct hf_stream *s);
+void hf_hrana_conn_tick(struct hf_hrana_conn *c, uint64_t now_ms);
+/* Closes the connection now if it is idle, and otherwise after its response. */
+void hf_hrana_conn_end(struct hf_hrana_conn *c);
+/* Continues with the body of a request whose head has been accepted. */
+void hf_hrana_conn_read_body(struct hf_hrana_conn *c);
+/* Runs `work`, on the worker if `bytes` is large, and then `then`, unless the connection has closed meanwhile. */
+void hf_hrana_conn_work(struct hf_hrana_conn *c, size_t bytes, hf_hrana_stage *work, hf_hrana_stage *then);
+/* Returns the buffer to which the body of the response is appended. Allowed in a job. */
+struct hf_buf *hf_hrana_conn_body(struct hf_hrana_conn *c);
+/* Sends that body and ends the request. */
+void hf_hrana_conn_respond(struct hf_hrana_conn *c, unsigned status);
+void hf_hrana_conn_refuse(struct hf_hrana_conn *c, unsigned status, const char *code, const char *message);
+
+/* serve.c */
+void hf_hrana_serve_head(struct hf_hrana_conn *c);
+void hf_hrana_serve(struct hf_hrana_conn *c);
+
+/* session.c */
+/* Increases when a user or a password changes. */
+uint64_t hf_hrana_users_era(const struct hf_hrana *h);
+/* Replaces c->own. Leaves it NULL if the node has too many clients or is stopping. */
+void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser);
+/* Rolls back its transaction and interrupts its query. Accepts NULL. */
+void hf_hrana_session_close(struct hf_hrana_session *s);
+/* Runs c->words. `then` is called later, with a flat reply in c->reply. */
+void hf_hrana_session_run(struct hf_hrana_session *s, uint32_t word_count, hf_hrana_stage *then);
+void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2]);
+/* Sets c->taken, unless the ticket is unknown or was issued to another identity. */
+bool hf_hrana_session_take(struct hf_hrana_conn *c, const uint64_t ticket[2]);
+/* The transaction of c->taken has ended. */
+void hf_hrana_session_release(struct hf_hrana_conn *c);
+bool hf_hrana_session_has_identity(const struct hf_hrana_session *s, struct hf_slice identity);
+
+#endif
