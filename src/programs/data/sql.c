@@ -16,7 +16,9 @@
 
 static const char list_tables[] =
     "SELECT t.name || '(' || group_concat(c.name, ', ') || ')' AS tables FROM sqlite_temp_schema AS t, "
-    "pragma_table_info(t.name) AS c GROUP BY t.rowid";
+    "pragma_table_info(t.name) AS c GROUP BY t.rowid UNION ALL SELECT 'tables.' || name FROM pragma_table_list WHERE "
+    "schema = 'tables' AND "
+    "type != 'shadow' AND name NOT GLOB 'sqlite_*'";
 
 static void print_help(void)
 {
@@ -127,7 +129,7 @@ static enum hf_print_mode mode_of(enum hf_tool_style style, bool prefers_table)
 int hf_tool_sql(struct hf_tool *tool, int argc, char **argv)
 {
     struct hf_printer p = {.is_terminal = isatty(STDOUT_FILENO) == 1};
-    struct hf_state_input in = {0};
+    struct hf_state_input in = {.needs_tables = true};
     const char *words[2] = {0}, *level = NULL;
     uint32_t n = 0;
     int code;

@@ -47,6 +47,8 @@ static struct hf_show *open_database(const struct hf_state_input *in, const char
 
     if ((in->needs_store ? hf_show_open_store : hf_show_open)(path, HF_LEVEL_MAX, &show, why, sizeof why) != 0)
         fprintf(stderr, "holdfast: %s\n", why);
+    else if (in->needs_tables && hf_show_attach_tables(show, why, sizeof why) != 0)
+        fprintf(stderr, "holdfast: only the keys can be queried, because the SQL tables cannot be read: %s\n", why);
     return show;
 }
 

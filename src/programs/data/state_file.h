@@ -11,6 +11,7 @@ struct hf_state_input {
     struct hf_moment_options from;   /* from.archive is the operand, also if it is a file */
     struct hf_replay_options replay; /* replay.tmp is also used for a backup, and for SQLite's temporary files */
     bool needs_store;                /* open it with hf_show_open_store */
+    bool needs_tables;               /* attach the users' SQL database */
 };
 
 /* clang-format off */

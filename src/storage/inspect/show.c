@@ -249,6 +249,7 @@ void hf_show_close(struct hf_show *s)
         return;
     hf_store_abandon(s->store);
     sqlite3_close(s->db);
+    show_pages_free(s->pages);
     if (s->fd >= 0)
         close(s->fd);
     if (s->wal_fd >= 0)
@@ -272,11 +273,12 @@ bool hf_show_is_unclosed(const struct hf_show *s)
 
 static bool is_reading_pragma(const char *name)
 {
-    static const char *const names[] = {
-        "application_id", "collation_list", "compile_options", "database_list", "encoding",        "freelist_count",
-        "function_list",  "index_info",     "index_list",      "index_xinfo",   "integrity_check", "module_list",
-        "page_count",     "page_size",      "pragma_list",     "quick_check",   "schema_version",  "table_info",
-        "table_list",     "table_xinfo",    "user_version"};
+    static const char *const names[] = {"application_id", "collation_list", "compile_options",   "database_list",
+                                        "encoding",       "freelist_count", "function_list",     "index_info",
+                                        "index_list",     "index_xinfo",    "integrity_check",   "module_list",
+                                        "page_count",     "page_size",      "pragma_list",       "quick_check",
+                                        "schema_version", "table_info",     "table_list",        "table_xinfo",
+                                        "user_version",   "data_version",   "foreign_key_check", "foreign_key_list"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (sqlite3_stricmp(name, names[i]) == 0)

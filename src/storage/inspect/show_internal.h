@@ -4,6 +4,7 @@
  *   show_tables.c  the user tables: virtual tables over the rows of table `keys`
  *   show_stream.c  the tables of streams, whose items are of several kinds
  *   show_items.c   reads the items of one collection from the file
+ *   show_pages.c   attaches the users' SQL database
  *   show_export.c  writes the user tables to a new file as ordinary tables */
 #ifndef HF_INSPECT_SHOW_INTERNAL_H
 #define HF_INSPECT_SHOW_INTERNAL_H
@@ -17,7 +18,8 @@
 
 struct hf_show {
     sqlite3 *db;
-    struct hf_store *store; /* has taken over db, or NULL */
+    struct hf_store *store;   /* has taken over db, or NULL */
+    struct show_pages *pages; /* NULL unless hf_show_attach_tables has found any */
     char *path;
     struct hf_store_info info;
     uint64_t key_seed;
@@ -30,6 +32,8 @@ struct hf_show {
     struct stat wal_as_of;
     uint64_t rows, rows_ahead; /* for export: rows returned, and rows that the keys seen have in other tables */
 };
+
+void show_pages_free(struct show_pages *p); /* after db is closed; NULL allowed */
 
 /* ---- items --------------------------------------------------------------------------------------------- */
 
