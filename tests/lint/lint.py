@@ -79,8 +79,9 @@ LAYERS = {
         "tier": "apply broker command consensus dispatch object records topic",
         "archiver": "apply archive cipher command consensus dispatch entry integrity object propose snapshot",
         "evictor": "apply command dispatch store",
+        "tables": "acl apply command consensus coord dispatch engine pipeline propose sql store",
         "replica": "apply command consensus datadir dispatch integrity members operate propose proxy resp snapshot "
-                   "store broker compactor records tier archiver evictor",
+                   "store broker compactor records tier archiver evictor tables",
     },
     "front": {
         "local": "script coord dump group sql stream topic transaction types command store resp entry",

@@ -129,6 +129,7 @@ void hf_server_apply_settings(struct hf_server *s)
                                     &(struct hf_rewrite_policy){.is_automatic = s->config.auto_compact});
         hf_scrub_set_policy(hf_replica_scrub(s->node), hf_server_scrub_policy(&s->config));
         hf_tier_set_grace(hf_replica_tier(s->node), s->config.tier_grace_s * 1000);
+        hf_tables_set_limits(hf_replica_tables(s->node), &s->config.sql);
         hf_snapshots_set_free_min(hf_replica_snapshots(s->node), s->config.free_disk_min);
         hf_space_set_min(hf_replica_space(s->node), s->config.free_disk_min);
         hf_state_set_commit_interval(hf_replica_state(s->node), s->config.commit_interval_ms);

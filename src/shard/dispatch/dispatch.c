@@ -504,8 +504,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */
         lane->d->wakes_awaiting = true;
     hf_dispatch_leave(lane);
-    if (lane->has_run_sql)
-        lane->d->sql.leave(lane->d->sql.data, lane);
+    hf_dispatch_leave_sql(lane);
     remove_lane(lane);
     make_ready(lane);
 }
@@ -679,4 +678,9 @@ void hf_dispatcher_bypass_state(struct hf_dispatcher *d, bool is_bypassing)
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id)
 {
     d->full_node_id = node_id;
+}
+
+bool hf_dispatcher_is_disk_full(const struct hf_dispatcher *d)
+{
+    return d->full_node_id != 0;
 }

@@ -107,6 +107,7 @@ uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
+bool hf_dispatcher_is_disk_full(const struct hf_dispatcher *d);
 
 /* While maxmemory is set, the leader asks whether each write that may add data to keys starts, waits or fails. */
 enum hf_fullness { HF_FULLNESS_ROOM, HF_FULLNESS_EVICTING, HF_FULLNESS_FULL };
@@ -197,8 +198,8 @@ void hf_hook_finish(struct hf_dispatch_req *req);
 /* Runs the commands that have HF_CMD_SQL, or contain one that has (shard/tables). */
 struct hf_dispatch_sql {
     void *data;
-    /* On the leader of `term`: a planned WRITE is in flight until hf_dispatch_end_sql or hf_dispatch_fail_sql, which
-     * must not be called from inside this call. The callee may take the plan's payload. */
+    /* On the leader of `term`: a planned WRITE is in flight until hf_dispatch_end_sql or hf_dispatch_fail_sql. The
+     * callee may take the plan's payload. */
     void (*write)(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
     /* A READ may run on this node's state. */
     void (*read)(void *data, struct hf_dispatch_req *req);

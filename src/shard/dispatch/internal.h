@@ -84,6 +84,7 @@ struct hf_lane {
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
+    bool has_sent_sql;    /* the last command that it has forwarded is SQL */
     bool has_run_sql;     /* on this node: hf_dispatch_sql.leave is due */
     bool is_paused;       /* its first waiting command is held by CLIENT PAUSE */
     uint64_t leader_term; /* see hf_lane_open_as_leader; 0 = an ordinary lane */
@@ -287,6 +288,8 @@ void hf_dispatch_end_write(struct hf_dispatch_req *req, enum hf_fate fate, uint6
 
 /* sql.c */
 bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
+/* The client of this lane has gone, so its statements may be interrupted, here or on the leader. */
+void hf_dispatch_leave_sql(struct hf_lane *lane);
 
 /* wrap.c. The returned arguments are valid until the next call for the same command. */
 void hf_dispatch_wrap_init(struct hf_dispatcher *d);

@@ -151,7 +151,12 @@ static void take_ask(void *state, uint64_t sequence, const struct hf_request *re
 
 static void take_leave(void *state)
 {
-    hf_dispatch_leave(note_arrival(state));
+    struct hf_lane *lane = note_arrival(state);
+
+    if (lane->blocked)
+        hf_dispatch_leave(lane);
+    else if (lane->n > 0) /* not a late CLIENT UNBLOCK */
+        hf_dispatch_leave_sql(lane);
 }
 
 static void take_tell(void *state, uint64_t node, struct hf_slice bytes)

@@ -59,3 +59,18 @@ void hf_dispatch_fail_sql(struct hf_dispatch_req *req, enum hf_cause cause)
         hf_dispatch_set_cause(req, cause);
     hf_dispatch_end_write(req, HF_FATE_APPLIED, 0);
 }
+
+void hf_dispatch_leave_sql(struct hf_lane *lane)
+{
+    struct hf_dispatcher *d = lane->d;
+    struct hf_link *link;
+
+    if (lane->has_run_sql)
+        d->sql.leave(d->sql.data, lane);
+    if (!lane->has_sent_sql || lane->kind != KIND_FORWARDED)
+        return;
+    /* If the message is lost, the statement runs to its end. */
+    link = hf_consensus_proxy_link(d->consensus, lane->node_id);
+    if (link)
+        (void)hf_proxy_leave(d->proxy, link, lane->id, lane->term);
+}

@@ -464,6 +464,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         count_forwarded(d, leader, term);
         req->term = term;
         lane->forwarded_to = leader;
+        lane->has_sent_sql = (req->command->flags & HF_CMD_SQL) != 0;
         if (req->command->flags & HF_CMD_WRITE)
             lane->forwarded_write_seq = req->seq;
         return WAIT_NOTHING;

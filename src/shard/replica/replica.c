@@ -37,6 +37,7 @@ struct hf_replica {
     struct hf_compactor *compactor;
     struct hf_evictor *evictor;
     struct hf_tier *tier;
+    struct hf_tables *tables;
     struct hf_archiver *archiver;
     struct hf_archiver_metrics archive_metrics;
     struct hf_file *records_lock; /* of topics-dir; may be NULL */
@@ -102,6 +103,7 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
     hf_broker_on_role(node->broker, role == HF_ROLE_LEADER ? term : 0);
     hf_archiver_on_role(node->archiver, role == HF_ROLE_LEADER ? term : 0);
     hf_evictor_on_role(node->evictor, role == HF_ROLE_LEADER ? term : 0);
+    hf_tables_on_role(node->tables, role == HF_ROLE_LEADER ? term : 0);
     hf_operator_on_role(node->operator, role);
     tell_leader(node);
 }
@@ -555,6 +557,21 @@ static void probe_archive(void *data, const char *url, void (*cb)(void *arg, con
     hf_archiver_probe(((struct hf_replica *)data)->archiver, url, cb, arg);
 }
 
+static void open_tables(struct hf_replica *node, uint64_t seed)
+{
+    struct hf_tables_parts parts = {.env = node->env,
+                                    .consensus = node->consensus,
+                                    .state = node->state,
+                                    .proposer = node->proposer,
+                                    .dispatcher = node->dispatcher,
+                                    .stats = node->stats,
+                                    .temp_dir = node->dir,
+                                    .node_id = node->config.consensus.node_id,
+                                    .seed = seed};
+
+    node->tables = hf_tables_open(&parts, &node->config.sql);
+}
+
 static void open_archiver(struct hf_replica *node)
 {
     struct hf_archiver_parts parts = {.env = node->env,
@@ -736,6 +753,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     node->compactor = hf_compactor_open(node->broker);
     node->evictor = hf_evictor_open(env, node->state, node->proposer, node->dispatcher, dc.seed);
     node->tier = hf_tier_open(node->broker, &config->tier);
+    open_tables(node, dc.seed);
     open_archiver(node);
     hf_operator_set_dispatcher(node->operator, node->dispatcher);
     hf_operator_on_durable(node->operator, meta.applied_index);
@@ -822,6 +840,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_dispatcher_stop(node->dispatcher);
     hf_broker_stop(node->broker);
     hf_evictor_stop(node->evictor);
+    hf_tables_stop(node->tables);
     hf_tier_stop(node->tier);
     hf_archiver_stop(node->archiver);
     hf_space_close(node->space);
@@ -840,6 +859,7 @@ void hf_replica_close(struct hf_replica *node)
         hf_proxy_close(node->proxy);
     if (node->dispatcher)
         hf_dispatcher_close(node->dispatcher);
+    hf_tables_close(node->tables);
     hf_evictor_close(node->evictor);
     hf_compactor_close(node->compactor);
     hf_broker_close(node->broker);
@@ -871,6 +891,11 @@ struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 struct hf_broker *hf_replica_broker(struct hf_replica *node)
 {
     return node->broker;
+}
+
+struct hf_tables *hf_replica_tables(struct hf_replica *node)
+{
+    return node->tables;
 }
 
 struct hf_tier *hf_replica_tier(struct hf_replica *node)

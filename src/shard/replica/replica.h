@@ -21,6 +21,7 @@
 #include "propose/propose.h"
 #include "proxy/proxy.h"
 #include "resp/resp.h"
+#include "tables/tables.h"
 #include "tier/tier.h"
 
 struct hf_replica;
@@ -39,6 +40,7 @@ struct hf_replica_config {
     struct hf_rewrite_policy rewrite;
     struct hf_scrub_policy scrub;
     struct hf_tier_config tier;
+    struct hf_sql_limits sql; /* zeroed = the defaults */
     struct hf_archiver_config archive;
     const struct hf_settings_ops *settings; /* implements CONFIG SET; borrowed. NULL refuses the command */
     /* Returns a self-contained, hf_malloc'ed status for INFO and similar commands, which free it. May be NULL. */
@@ -71,6 +73,7 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);
+struct hf_tables *hf_replica_tables(struct hf_replica *node);
 struct hf_tier *hf_replica_tier(struct hf_replica *node);
 struct hf_archiver *hf_replica_archiver(struct hf_replica *node);
 struct hf_rights *hf_replica_rights(struct hf_replica *node); /* the users; valid until hf_replica_close */

@@ -1,0 +1,76 @@
+/* open.c: a transaction that stays open between requests holds the writer, so transactions are serial. It belongs to
+ * the lane that began it. Rolling it back only means forgetting it: the next job tidies the engine, which answers a
+ * request for a transaction that it does not have with a definite error. */
+#include "base/log.h"
+#include "tables/writer.h"
+
+#include <inttypes.h>
+
+void hf_open_end(struct hf_sql_writer *s)
+{
+    if (s->open.lane == NULL)
+        return;
+    s->open = (struct hf_open_transaction){0};
+    s->needs_tidying = true;
+    hf_gauge_set(s->open_gauge, 0);
+    hf_sql_writer_wake(s);
+}
+
+void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
+{
+    const struct hf_open_transaction *open = &s->open;
+    bool has_idled = now_ms - open->idle_since_ms >= s->limits->idle_ms;
+
+    if (!open->is_idle || (!has_idled && now_ms - open->began_ms < s->limits->transaction_ms))
+        return;
+    HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
+                has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
+    hf_counter_add(s->timeouts_total, 1);
+    hf_open_end(s);
+}
+
+bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w)
+{
+    const struct hf_rights_user *user = w->req->user;
+    struct hf_open_transaction *open = &s->open;
+
+    if (open->lane != w->req->lane || w->stream.transaction != HF_SQL_OPEN_WRITE || w->stream.id != open->id)
+        return false;
+    hf_open_check_time(s, w->queued_ms);
+    /* A client that has missed a reply does not know what it would commit. One whose permissions have changed must not
+     * commit what it wrote before. */
+    if (!open->is_idle || w->stream.turn != open->turn || (user ? user->changed : 0) != open->user_era) {
+        hf_open_end(s);
+        return false;
+    }
+    open->is_idle = false;
+    return true;
+}
+
+void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
+{
+    const struct hf_write_result *result = &w->request.result;
+    uint64_t began_ms = result->is_private ? s->open.began_ms : hf_sql_writer_now_ms(s);
+    bool was_ended = w->request.continues && s->open.lane == NULL;
+
+    if (!result->stays_open && !w->request.continues)
+        return;
+    s->open = (struct hf_open_transaction){0};
+    if (result->stays_open && (w->is_abandoned || was_ended))
+        s->needs_tidying = true;
+    else if (result->stays_open)
+        s->open = (struct hf_open_transaction){.lane = w->req->lane,
+                                               .id = w->request.id,
+                                               .turn = w->request.turn,
+                                               .user_era = w->user_era,
+                                               .began_ms = began_ms};
+    hf_gauge_set(s->open_gauge, s->open.lane != NULL);
+}
+
+void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w)
+{
+    if (s->open.lane != NULL && s->open.id == w->request.id && s->open.turn == w->request.turn) {
+        s->open.is_idle = true;
+        s->open.idle_since_ms = hf_sql_writer_now_ms(s);
+    }
+}

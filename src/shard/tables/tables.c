@@ -1,0 +1,74 @@
+/* tables.c: connects the writer and the readers to dispatch. */
+#include "base/mem.h"
+#include "tables/readers.h"
+#include "tables/writer.h"
+
+struct hf_tables {
+    struct hf_sql_limits limits;
+    struct hf_sql_writer *writer;
+    struct hf_readers *readers;
+};
+
+static void on_write(void *data, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
+{
+    hf_sql_writer_write(((struct hf_tables *)data)->writer, req, plan, term);
+}
+
+static void on_read(void *data, struct hf_dispatch_req *req)
+{
+    hf_readers_read(((struct hf_tables *)data)->readers, req);
+}
+
+static void on_leave(void *data, const struct hf_lane *lane)
+{
+    struct hf_tables *t = data;
+
+    hf_sql_writer_leave(t->writer, lane);
+    hf_readers_leave(t->readers, lane);
+}
+
+struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits)
+{
+    struct hf_tables *t = hf_calloc(1, sizeof *t);
+
+    t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
+    t->writer = hf_sql_writer_open(parts, &t->limits);
+    t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
+                                                             .state = parts->state,
+                                                             .proposer = parts->proposer,
+                                                             .stats = parts->stats,
+                                                             .limits = &t->limits,
+                                                             .temp_dir = parts->temp_dir,
+                                                             .node_id = parts->node_id,
+                                                             .seed = ~parts->seed});
+    hf_dispatcher_set_sql(parts->dispatcher, &(struct hf_dispatch_sql){t, on_write, on_read, on_leave});
+    return t;
+}
+
+void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits)
+{
+    t->limits = *limits;
+}
+
+void hf_tables_on_role(struct hf_tables *t, uint64_t led_term)
+{
+    if (t)
+        hf_sql_writer_on_role(t->writer, led_term);
+}
+
+void hf_tables_stop(struct hf_tables *t)
+{
+    if (!t)
+        return;
+    hf_sql_writer_stop(t->writer);
+    hf_readers_stop(t->readers);
+}
+
+void hf_tables_close(struct hf_tables *t)
+{
+    if (!t)
+        return;
+    hf_sql_writer_close(t->writer);
+    hf_readers_close(t->readers);
+    hf_free(t);
+}

@@ -1,0 +1,46 @@
+/* tables.h: runs the commands that contain users' SQL, on behalf of dispatch. Loop thread only. Threads and connections
+ * start at their first use.
+ *
+ *   writer.c      the leader's queue of writes, and their way through the log
+ *   open.c        transactions that stay open between requests
+ *   ahead.c       the new pages of large transactions
+ *   write_job.c   the work of the thread hf-sql
+ *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
+ *   readers.c     requests that only read, on any node
+ *   read_job.c    the work of their threads */
+#ifndef HF_TABLES_TABLES_H
+#define HF_TABLES_TABLES_H
+
+#include "base/sql_limits.h"
+#include "dispatch/dispatch.h"
+
+struct hf_tables;
+
+/* The pointers are borrowed until hf_tables_close. */
+struct hf_tables_parts {
+    struct hf_env *env;
+    struct hf_consensus *consensus;
+    struct hf_state *state;
+    struct hf_proposer *proposer;
+    struct hf_dispatcher *dispatcher;
+    struct hf_stats *stats;
+    const char *temp_dir;
+    uint64_t node_id;
+    uint64_t seed; /* different at each start */
+};
+
+/* Zeroed limits mean the defaults. */
+struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits);
+/* Takes effect from the next request on. */
+void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits);
+
+/* The remaining functions accept NULL. */
+
+/* led_term is 0 unless this node is the leader. */
+void hf_tables_on_role(struct hf_tables *t, uint64_t led_term);
+/* Interrupts all statements and joins the threads. Call it after hf_dispatcher_stop and before hf_state_close. */
+void hf_tables_stop(struct hf_tables *t);
+/* Call it after the state, the proposer and the dispatcher are closed. */
+void hf_tables_close(struct hf_tables *t);
+
+#endif

@@ -1,0 +1,180 @@
+/* write_job.c: the thread hf-sql. */
+#include "tables/write_job.h"
+
+#include "base/assert.h"
+#include "tables/nested.h"
+
+static int read_page(void *data, uint32_t number, uint8_t *out)
+{
+    struct hf_write_job *job = data;
+    int rc = hf_pages_read(job->snapshot, number, out);
+
+    /* Other errors concern only the statement. After these, the request is repeated on a usable state. */
+    if (rc == HF_E_CORRUPT || rc == HF_E_CANCELED)
+        job->running->result.error = rc;
+    return rc;
+}
+
+static bool should_stop(void *data)
+{
+    struct hf_write_job *job = data;
+
+    atomic_fetch_add_explicit(&job->pulse, 1, memory_order_relaxed);
+    return atomic_load_explicit(&job->is_canceled, memory_order_relaxed) ||
+           atomic_load_explicit(&job->running->is_canceled, memory_order_relaxed);
+}
+
+static bool has_left_transaction(struct hf_results results)
+{
+    struct hf_step_result step;
+
+    while (hf_result_next(&results.steps, &step))
+        if (step.status == HF_STEP_OK && (step.flags & HF_RESULT_AUTOCOMMIT))
+            return true;
+    return false;
+}
+
+/* Returns the first statement that writes, which may be that of an earlier request of the transaction. */
+static struct hf_slice summarize(struct hf_write_job *job)
+{
+    if (!job->running->continues || job->summary_len == 0) {
+        struct hf_slice summary = hf_sql_summary(job->running->pipeline);
+
+        job->summary_len = summary.len;
+        if (summary.len != 0)
+            memcpy(job->summary, summary.ptr, summary.len);
+    }
+    return hf_slice(job->summary, job->summary_len);
+}
+
+static bool take_change(struct hf_write_job *job, struct hf_engine_change *change)
+{
+    struct hf_write_result *result = &job->running->result;
+    int rc = result->error == 0 ? hf_engine_take(job->engine, change) : result->error;
+
+    if (rc != 0) {
+        result->error = rc;
+        return false;
+    }
+    result->number = change->number;
+    result->before = change->pages.before;
+    result->sum = change->pages.after.sum;
+    return true;
+}
+
+static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *caller)
+{
+    struct hf_write_request *request = job->running;
+    struct hf_write_result *result = &request->result;
+    struct hf_engine_change none;
+    struct nested_result nested;
+    int rc;
+
+    result->plan.op = request->op;
+    hf_buf_put(&result->plan.payload, request->payload.data, request->payload.len);
+    rc = nested_run(job->engine, caller, &request->sender, &result->plan, &nested);
+    result->is_conditional = true;
+    result->is_refused = result->plan.refusal.buf.len != 0;
+    if (result->is_refused)
+        hf_buf_move(&result->reply.buf, &result->plan.refusal.buf);
+    else if (rc != 0)
+        result->error = rc;
+    else
+        (void)take_change(job, &none);
+}
+
+static void plan_change(struct hf_write_job *job, struct hf_slice summary)
+{
+    struct hf_write_request *request = job->running;
+    struct hf_write_result *result = &request->result;
+    struct hf_engine_change change;
+
+    if (!take_change(job, &change))
+        return;
+    result->is_conditional = change.commands.len != 0;
+    result->grows = change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
+    if (change.n_ahead != 0) {
+        result->is_barrier = true;
+        result->first_ahead = change.n_pages_before + 1;
+        result->n_ahead = change.n_ahead;
+        change.pages.ahead_id = request->ahead_id;
+    }
+    hf_sql_plan_commit(&result->plan, &(struct hf_sql_commit){request->sender, summary, change.pages, change.commands});
+}
+
+/* Even a request that changes nothing goes through the log, because it has seen the overlay of a node that may have
+ * been deposed. Only within an open transaction has that been settled, by the request that began it. */
+static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller *caller, struct hf_buf *bytes)
+{
+    struct hf_write_request *request = job->running;
+    struct hf_write_result *result = &request->result;
+    struct hf_pipeline pipeline;
+    struct hf_results results;
+    struct hf_slice summary;
+    const char *fault = hf_pipeline_parse(request->pipeline, &pipeline);
+
+    if (fault) {
+        hf_reply_errorf(&result->reply, "ERR invalid SQL request: %s", fault);
+        result->is_refused = true;
+        return;
+    }
+    bytes->len = 0;
+    (void)hf_engine_run(job->engine, &pipeline, caller, bytes);
+    result->stays_open = hf_engine_in_transaction(job->engine);
+    if (result->stays_open) {
+        fault = hf_results_parse(hf_buf_slice(bytes), &results);
+        HF_ASSERT(fault == NULL);
+        result->is_private = request->continues && !has_left_transaction(results);
+        results.stream.node = job->node_id;
+        results.stream.id = request->id;
+        results.stream.turn = request->turn;
+        hf_results_set_stream(bytes->data, &results.stream);
+    }
+    hf_sql_reply(request->command, hf_buf_slice(bytes), &result->reply);
+    summary = summarize(job);
+    if (!result->is_private)
+        plan_change(job, summary);
+}
+
+void hf_write_job_run(struct hf_write_job *job)
+{
+    struct hf_engine_caller caller = {.limits = job->limits,
+                                      .wall_ms = job->wall_ms,
+                                      .is_disk_full = job->is_disk_full,
+                                      .should_stop = should_stop,
+                                      .command = hf_sql_put_command,
+                                      .data = job};
+    uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
+    struct hf_buf results = {0};
+    bool goes_on = true;
+
+    if (job->resets)
+        hf_engine_reset(job->engine);
+    else if (job->n == 0 || !job->requests[0]->continues)
+        hf_engine_rollback(job->engine);
+    if (job->snapshot)
+        hf_engine_use(job->engine,
+                      &(struct hf_engine_source){read_page, job, job->snapshot->state, job->snapshot->epoch},
+                      job->applied);
+    for (uint32_t i = 0; i < job->n && goes_on && !atomic_load(&job->is_canceled); i++) {
+        struct hf_write_request *request = job->running = job->requests[i];
+        struct hf_write_result *result = &request->result;
+        uint64_t end_ns;
+
+        caller.rights = request->rights;
+        if (request->is_nested)
+            run_nested(job, &caller);
+        else
+            run_pipeline(job, &caller, &results);
+        end_ns = job->env->boot_ns(job->env);
+        result->duration_ns = end_ns - start_ns;
+        start_ns = end_ns;
+        result->is_barrier |= job->is_cautious && result->is_conditional;
+        held_bytes += result->plan.payload.len + result->reply.buf.len;
+        goes_on = result->error == 0 && !result->is_refused && !result->is_barrier && !result->stays_open &&
+                  held_bytes < HF_WRITE_HELD_BYTES && hf_engine_overlay_bytes(job->engine) < HF_WRITE_HELD_BYTES;
+        atomic_store_explicit(&job->n_finished, i + 1, memory_order_release);
+    }
+    job->overlay_bytes = job->n == 0 ? 0 : hf_engine_overlay_bytes(job->engine);
+    hf_buf_free(&results);
+}

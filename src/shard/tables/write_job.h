@@ -1,0 +1,77 @@
+/* write_job.h: the work that writer.c gives to the thread hf-sql: requests that run one after the other on the
+ * writer's engine, each of which becomes one command for the log. */
+#ifndef HF_TABLES_WRITE_JOB_H
+#define HF_TABLES_WRITE_JOB_H
+
+#include "base/env.h"
+#include "engine/engine.h"
+#include "sql/sql.h"
+
+#include <stdatomic.h>
+
+#define HF_WRITE_JOB_MAX 256u
+/* No further request runs while the overlay, or the plans and replies of unanswered requests, have this size. */
+#define HF_WRITE_HELD_BYTES (UINT64_C(32) << 20)
+
+/* What has become of a request on the thread. */
+struct hf_write_result {
+    int error;             /* of the pages or of a temporary file; the engine must be reset */
+    struct hf_plan plan;   /* to propose */
+    struct hf_reply reply; /* for the client, if the plan is applied; that of a nested request comes from the log */
+    bool is_refused;       /* there is no plan, and the reply is an error; the engine must be reset */
+    bool is_private;       /* there is no plan, because the request stayed within its open transaction */
+    bool is_conditional;   /* apply may decline the plan even if it is built on the current pages */
+    bool is_barrier;       /* no later request may run until the plan is applied */
+    bool grows;            /* it needs disk space */
+    bool stays_open;       /* the engine has a transaction */
+    uint64_t number;       /* of the engine's last change; 0 = it has made none */
+    struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
+    uint32_t first_ahead, n_ahead;   /* the pages to send before the plan */
+    uint64_t duration_ns;
+};
+
+/* One request. It borrows nothing from its client, who may be answered while it runs. */
+struct hf_write_request {
+    const struct hf_command *command;
+    uint16_t op; /* the command as dispatch has planned it */
+    struct hf_buf payload;
+    struct hf_sql_sender sender;
+    bool is_nested;           /* the statements are inside another command */
+    struct hf_slice pipeline; /* otherwise: in the payload */
+    struct hf_sql_rights rights;
+    bool continues;          /* the open transaction of the engine */
+    uint64_t id, turn;       /* of the transaction, if one is open afterwards */
+    uint64_t ahead_id;       /* for pages that are sent ahead */
+    atomic_bool is_canceled; /* its remaining statements fail */
+    struct hf_write_result result;
+};
+
+struct hf_write_job {
+    struct hf_env *env;
+    struct hf_engine *engine;
+    uint64_t node_id;
+    struct hf_sql_limits limits;
+    bool resets;                        /* first drop the overlay */
+    bool is_disk_full;                  /* hf_engine_caller.is_disk_full */
+    bool is_cautious;                   /* a conditional plan is a barrier */
+    struct hf_pages_snapshot *snapshot; /* NULL if n is 0 */
+    uint64_t applied;                   /* the snapshot contains the engine's changes up to this number */
+    uint64_t wall_ms;
+    struct hf_write_request *requests[HF_WRITE_JOB_MAX];
+    uint32_t n;
+    /* shared with the loop while the job runs */
+    atomic_bool is_canceled;
+    atomic_uint n_finished; /* these requests belong to the loop again */
+    atomic_uint pulse;      /* advances while the thread makes progress */
+    /* out */
+    uint64_t overlay_bytes;
+    /* private */
+    struct hf_write_request *running;
+    uint8_t summary[HF_SQL_SUMMARY_BYTES_MAX]; /* of the open transaction */
+    size_t summary_len;
+};
+
+/* Runs the requests in order. It ends early after one that fails, is a barrier or leaves a transaction open. */
+void hf_write_job_run(struct hf_write_job *job);
+
+#endif

@@ -1,0 +1,646 @@
+/* writer.c: the queue of SQL writes on the leader, and their way through the log.
+ *
+ * Requests run in the order of their arrival, in jobs on the thread hf-sql. Each runs on the applied pages and the
+ * overlay, which has the changes of earlier requests, and becomes one command. The next request does not wait for its
+ * commit. The client is answered when the command is applied, so a request happens as a whole or not at all.
+ *
+ * A command names the sum of the pages on which it was built, and misses if they are different. After a command that
+ * did not change the pages as planned, all later ones miss. The writer then waits for their fates, drops the overlay
+ * and runs them again: the rewind. None of them was answered.
+ *
+ * As in dispatch, callbacks record what has happened, and one task takes the next steps. */
+#include "tables/writer.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/util.h"
+#include "command/carrier.h"
+#include "command/ops.h"
+
+#include <inttypes.h>
+
+/* While there is work: how often time limits are checked, and the finished requests of a long job are collected. */
+#define POLL_MS 5u
+/* Requests beyond this size fail with OVERLOADED. Lanes and links usually stop reading long before. */
+#define QUEUE_BYTES_MAX (UINT64_C(1) << 30)
+/* After a declined command has made others miss, each conditional command is a barrier for this long. */
+#define CAUTION_MS 1000u
+/* How long the request of a client that has gone may run. */
+#define ABANDONED_MS 100u
+/* The thread counts as hung if it makes no progress for sql-statement-timeout and this time. */
+#define HUNG_MS 5000u
+
+static struct hf_write *write_of(struct hf_write_request *request)
+{
+    return HF_CONTAINER_OF(request, struct hf_write, request);
+}
+
+static uint64_t user_era(const struct hf_write *w)
+{
+    return w->req->user ? w->req->user->changed : 0;
+}
+
+void hf_sql_writer_wake(struct hf_sql_writer *s)
+{
+    if (!s->is_stopped)
+        s->parts.env->post(s->parts.env, &s->step_task);
+}
+
+/* ---- the list ----------------------------------------------------------------------------------------- */
+
+/* Inserts a waiting write before another one, or at the end. */
+static void insert(struct hf_sql_writer *s, struct hf_write *w, struct hf_write *before)
+{
+    w->next = before;
+    w->prev = before ? before->prev : s->last;
+    *(w->prev ? &w->prev->next : &s->first) = w;
+    *(before ? &before->prev : &s->last) = w;
+    if (s->waiting == before)
+        s->waiting = w;
+    if (s->unproposed == before)
+        s->unproposed = w;
+    s->n_writes++;
+    s->queued_bytes += w->request.payload.len;
+}
+
+static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
+{
+    s->held_bytes -= w->held_bytes;
+    w->held_bytes = 0;
+    hf_plan_free(&w->request.result.plan);
+    hf_reply_free(&w->request.result.reply);
+    w->request.result = (struct hf_write_result){0};
+}
+
+static void discard(struct hf_sql_writer *s, struct hf_write *w)
+{
+    if (s->waiting == w)
+        s->waiting = w->next;
+    if (s->unproposed == w)
+        s->unproposed = w->next;
+    *(w->prev ? &w->prev->next : &s->first) = w->next;
+    *(w->next ? &w->next->prev : &s->last) = w->prev;
+    s->n_writes--;
+    s->queued_bytes -= w->request.payload.len;
+    drop_result(s, w);
+    hf_buf_free(&w->request.payload);
+    hf_free(w);
+}
+
+/* ---- the end of a write ------------------------------------------------------------------------------- */
+
+/* The reply is set. */
+static void answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)
+{
+    hf_open_on_answered(s, w);
+    hf_dispatch_end_sql(w->req, HF_FATE_APPLIED, index);
+    discard(s, w);
+}
+
+static void take_reply(struct hf_write *w)
+{
+    w->req->reply = w->request.result.reply;
+    w->request.result.reply = (struct hf_reply){0};
+}
+
+static void reject(struct hf_sql_writer *s, struct hf_write *w, enum hf_cause cause)
+{
+    hf_dispatch_fail_sql(w->req, cause);
+    discard(s, w);
+}
+
+void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error)
+{
+    hf_reply_errorf(&w->req->reply, "SQLITE_IOERR the request was not executed: %s", hf_pages_strerror(error));
+    hf_sql_writer_break(s);
+    reject(s, w, HF_CAUSE_NONE);
+}
+
+/* Returns the writes of other terms to their lanes, except for the proposed ones. It does not wait for the thread. */
+static void return_strays(struct hf_sql_writer *s)
+{
+    for (struct hf_write *w = s->first, *next; w; w = next) {
+        next = w->next;
+        if (w->term == s->term || w->stage == HF_WRITE_PROPOSED || w->req == NULL)
+            continue;
+        hf_dispatch_end_sql(w->req, HF_FATE_REFUSED, 0);
+        w->req = NULL;
+        if (w->stage != HF_WRITE_RUNNING)
+            discard(s, w);
+    }
+}
+
+/* ---- misses ------------------------------------------------------------------------------------------- */
+
+void hf_sql_writer_break(struct hf_sql_writer *s)
+{
+    s->is_broken = true;
+    atomic_store(&s->job.is_canceled, true);
+    hf_open_end(s);
+    hf_sql_writer_wake(s);
+}
+
+/* A request that continued a transaction now finds none, and reports that it was rolled back. */
+static void rewind_writes(struct hf_sql_writer *s)
+{
+    return_strays(s);
+    for (struct hf_write *w = s->first; w; w = w->next) {
+        if (w->stage != HF_WRITE_WAITING)
+            hf_counter_add(s->reruns_total, 1);
+        drop_result(s, w);
+        w->stage = HF_WRITE_WAITING;
+    }
+    s->waiting = s->unproposed = s->first;
+    hf_ahead_reset(s);
+    s->is_broken = s->has_barrier = false;
+    s->needs_reset = true;
+    s->needs_tidying = s->thread != NULL;
+    s->job.overlay_bytes = 0;
+}
+
+static void on_tick(struct hf_propose_req *tick, enum hf_fate fate, struct hf_slice reply)
+{
+    struct hf_sql_writer *s = tick->data;
+
+    (void)reply;
+    s->is_ticking = false;
+    s->is_settled = fate == HF_FATE_APPLIED && s->tick_term == s->term;
+    hf_sql_writer_wake(s);
+}
+
+/* After an election or an unknown fate, the log may have changes that the pages lack. */
+static bool settle(struct hf_sql_writer *s)
+{
+    if (!s->is_settled && !s->is_ticking) {
+        s->tick = (struct hf_propose_req){.data = s, .cb = on_tick};
+        s->tick_term = s->term;
+        s->is_ticking = hf_propose_tick(s->parts.proposer, &s->tick) == 0;
+    }
+    return s->is_settled;
+}
+
+/* ---- proposing ---------------------------------------------------------------------------------------- */
+
+static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_slice reply)
+{
+    const struct hf_write_result *result = &w->request.result;
+    struct hf_slice inner;
+    enum hf_sql_fate fate = hf_sql_fate_of(reply, &inner);
+
+    if (fate == HF_SQL_MISSED) {
+        w->stage = HF_WRITE_MISSED;
+        hf_sql_writer_break(s);
+        return;
+    }
+    if (fate == HF_SQL_DIVERTED) {
+        if (w->next != s->waiting)
+            s->cautious_until_ms = hf_sql_writer_now_ms(s) + CAUTION_MS;
+        hf_sql_writer_break(s);
+    } else if (result->number != 0) {
+        s->applied = result->number;
+        s->sum = result->sum;
+    }
+    if (fate == HF_SQL_DIVERTED || w->request.is_nested)
+        hf_buf_put(&w->req->reply.buf, inner.ptr, inner.len);
+    else
+        take_reply(w);
+    answer(s, w, w->proposal.index);
+}
+
+static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, struct hf_slice reply)
+{
+    struct hf_write *w = proposal->data;
+    struct hf_sql_writer *s = w->writer;
+
+    s->n_proposed--;
+    if (fate == HF_FATE_APPLIED) {
+        on_applied(s, w, reply);
+    } else if (fate == HF_FATE_REFUSED) {
+        w->stage = HF_WRITE_MISSED;
+        hf_sql_writer_break(s);
+    } else {
+        s->is_settled = false;
+        hf_sql_writer_break(s);
+        hf_dispatch_end_sql(w->req, HF_FATE_UNKNOWN, 0);
+        discard(s, w);
+    }
+    if (s->is_stopped)
+        return_strays(s);
+    hf_sql_writer_wake(s);
+}
+
+/* Returns false if the write has ended, has to wait, or has to run again. */
+static bool is_cleared(struct hf_sql_writer *s, struct hf_write *w)
+{
+    const struct hf_write_result *result = &w->request.result;
+    enum hf_clearance clearance;
+
+    if (result->error == HF_E_CORRUPT || result->error == HF_E_CANCELED) {
+        hf_state_check(s->parts.state);
+        s->is_settled = false;
+        hf_sql_writer_break(s);
+        return false;
+    }
+    if (result->error != 0 || result->is_refused) {
+        if (s->n_proposed != 0) /* they may miss, and it must not overtake them */
+            return false;
+        if (result->error != 0) {
+            hf_sql_writer_fail(s, w, result->error);
+            return false;
+        }
+        take_reply(w);
+        clearance = HF_CLEARANCE_NEVER;
+    } else {
+        clearance = hf_dispatch_clear_sql(w->req, result->grows);
+    }
+    if (clearance == HF_CLEARANCE_NEVER) {
+        hf_sql_writer_break(s);
+        reject(s, w, HF_CAUSE_NONE);
+        return false;
+    }
+    if (clearance == HF_CLEARANCE_NOW && w->user_era != user_era(w)) /* it ran with other permissions */
+        hf_sql_writer_break(s);
+    return clearance == HF_CLEARANCE_NOW && !s->is_broken;
+}
+
+/* Returns true if the next write may follow. */
+static bool propose(struct hf_sql_writer *s, struct hf_write *w)
+{
+    struct hf_write_result *result = &w->request.result;
+    int rc;
+
+    if (!is_cleared(s, w) || (result->n_ahead != 0 && !hf_ahead_send(s, w)))
+        return false;
+    if (result->is_private) {
+        take_reply(w);
+        answer(s, w, 0);
+        return true;
+    }
+    w->proposal = (struct hf_propose_req){.data = w, .cb = on_proposed};
+    rc = hf_dispatch_propose_sql(w->req, &w->proposal, &result->plan);
+    if (rc == HF_E_LIMIT) {
+        hf_sql_writer_break(s);
+        reject(s, w, HF_CAUSE_TOO_LARGE_FOR_LOG);
+    }
+    if (rc != 0) /* otherwise there will be room, or news of the role */
+        return false;
+    if (result->n_ahead != 0)
+        hf_ahead_reset(s);
+    hf_plan_free(&result->plan);
+    w->stage = HF_WRITE_PROPOSED;
+    s->unproposed = w->next;
+    s->n_proposed++;
+    hf_counter_add(s->writes_total, 1);
+    return true;
+}
+
+/* ---- jobs --------------------------------------------------------------------------------------------- */
+
+/* Takes back the requests that the job has finished. One that leaves a transaction open waits for the end of the job,
+ * so that the transaction's next request finds no other before it. */
+static void collect(struct hf_sql_writer *s, bool is_done)
+{
+    uint32_t n = atomic_load_explicit(&s->job.n_finished, memory_order_acquire);
+
+    if (!is_done && n > s->n_collected && s->job.requests[n - 1]->result.stays_open)
+        n--;
+    if (s->n_collected != n)
+        s->running_since_ms = s->pulse_ms = hf_sql_writer_now_ms(s);
+    while (s->n_collected < n) {
+        struct hf_write *w = write_of(s->job.requests[s->n_collected++]);
+        const struct hf_write_result *result = &w->request.result;
+
+        hf_rights_release_sql(&w->request.rights);
+        hf_histogram_record(s->run_us, result->duration_ns / 1000);
+        if (w->req == NULL) {
+            discard(s, w);
+            continue;
+        }
+        w->stage = HF_WRITE_RAN;
+        w->held_bytes = result->plan.payload.len + result->reply.buf.len;
+        s->held_bytes += w->held_bytes;
+        s->has_barrier |= result->is_barrier || result->is_refused || result->error != 0;
+        if (!s->is_broken)
+            hf_open_on_ran(s, w);
+    }
+}
+
+static void run_job(struct hf_job *job)
+{
+    hf_write_job_run(&((struct hf_sql_writer *)job->data)->job);
+}
+
+static void on_job_done(struct hf_job *job)
+{
+    struct hf_sql_writer *s = job->data;
+
+    collect(s, true);
+    while (s->job.n > s->n_collected) {
+        struct hf_write *w = write_of(s->job.requests[--s->job.n]);
+
+        hf_rights_release_sql(&w->request.rights);
+        w->stage = HF_WRITE_WAITING;
+        s->waiting = w;
+        if (w->req == NULL)
+            discard(s, w);
+    }
+    hf_pages_release(s->job.snapshot);
+    s->job.snapshot = NULL;
+    s->is_busy = false;
+    hf_sql_writer_wake(s);
+}
+
+static uint64_t monotonic_ms(void *data)
+{
+    struct hf_env *env = data;
+
+    return env->boot_ms(env);
+}
+
+static bool start_thread(struct hf_sql_writer *s)
+{
+    struct hf_env *env = s->parts.env;
+    int rc = env->executor_open(env, "hf-sql", &s->thread);
+
+    if (rc != 0) {
+        s->thread = NULL;
+        hf_reply_errorf(&s->waiting->req->reply, "ERR cannot start the thread for SQL: %s", hf_strerror(rc));
+        reject(s, s->waiting, HF_CAUSE_NONE);
+        return false;
+    }
+    s->job.engine = hf_engine_new(&(struct hf_engine_config){
+        .is_writer = true, .fs = env->fs, .temp_dir = s->parts.temp_dir, .monotonic_ms = monotonic_ms, .data = env});
+    return true;
+}
+
+/* Reports whether the overlay can be used with this snapshot, which an import may have changed. */
+static bool fits(struct hf_sql_writer *s, const struct hf_pages_snapshot *snapshot)
+{
+    if (s->first == s->waiting && s->open.lane == NULL) {
+        s->sum = snapshot->state.sum;
+        s->epoch = snapshot->epoch;
+    }
+    if (snapshot->epoch != s->epoch)
+        return false;
+    if (hf_pages_sum_eq(snapshot->state.sum, s->sum))
+        return true;
+    for (const struct hf_write *w = s->first; w != s->unproposed; w = w->next)
+        if (hf_pages_sum_eq(snapshot->state.sum, w->request.result.sum))
+            return true;
+    return false;
+}
+
+static bool may_run(struct hf_sql_writer *s)
+{
+    if (s->waiting == NULL || (s->open.lane != NULL && !s->waiting->request.continues))
+        return false;
+    if (s->first != s->waiting)
+        return !s->has_barrier && s->held_bytes < HF_WRITE_HELD_BYTES && s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
+    s->has_barrier = false;
+    return settle(s);
+}
+
+static void add_request(struct hf_sql_writer *s, struct hf_write *w)
+{
+    struct hf_write_request *request = &w->request;
+
+    request->continues &= s->open.lane != NULL;
+    request->id = request->continues ? s->open.id : hf_prng_next(&s->prng) | 1;
+    request->turn = request->continues ? s->open.turn + 1 : 1;
+    request->ahead_id = hf_prng_next(&s->prng) | 1;
+    request->rights = hf_rights_hold_sql(w->req->user);
+    w->user_era = user_era(w);
+    w->stage = HF_WRITE_RUNNING;
+    s->job.requests[s->job.n++] = request;
+    s->waiting = w->next;
+}
+
+static void start_job(struct hf_sql_writer *s)
+{
+    struct hf_write_job *job = &s->job;
+    bool runs = may_run(s) && (s->thread || start_thread(s));
+    uint64_t now_ms;
+    int64_t offset_ms;
+
+    if (!runs && (!s->needs_tidying || s->open.lane != NULL || s->first != s->waiting))
+        return;
+    job->snapshot = s->term != 0 ? hf_pages_snapshot(hf_state_pages(s->parts.state)) : NULL;
+    if (job->snapshot && !fits(s, job->snapshot)) {
+        hf_pages_release(job->snapshot);
+        job->snapshot = NULL;
+        hf_sql_writer_break(s);
+        return;
+    }
+    if (job->snapshot == NULL && !s->needs_tidying)
+        return;
+    job->n = s->n_collected = 0;
+    while (runs && job->snapshot && s->waiting && job->n < HF_WRITE_JOB_MAX)
+        add_request(s, s->waiting);
+    now_ms = hf_sql_writer_now_ms(s);
+    (void)hf_state_wall_offset(s->parts.state, &offset_ms);
+    job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->parts.proposer) + offset_ms);
+    job->limits = *s->limits;
+    job->resets = s->needs_reset;
+    job->is_disk_full = hf_dispatcher_is_disk_full(s->parts.dispatcher);
+    job->is_cautious = now_ms < s->cautious_until_ms;
+    job->applied = s->applied;
+    atomic_store(&job->is_canceled, false);
+    atomic_store(&job->n_finished, 0);
+    s->needs_reset = s->needs_tidying = false;
+    s->is_busy = true;
+    s->running_since_ms = s->pulse_ms = now_ms;
+    s->parts.env->executor_submit(s->parts.env, s->thread, &s->thread_job);
+}
+
+/* ---- steps and time limits ---------------------------------------------------------------------------- */
+
+static void on_step(struct hf_task *task)
+{
+    struct hf_sql_writer *s = task->data;
+
+    if (s->is_broken || s->term == 0)
+        return_strays(s);
+    while (!s->is_broken && s->unproposed && s->unproposed->stage == HF_WRITE_RAN && propose(s, s->unproposed))
+        continue;
+    if (s->is_broken && !s->is_busy && s->n_proposed == 0 && s->sender.n_proposed == 0)
+        rewind_writes(s);
+    /* A large overlay is not kept until the next write. */
+    s->needs_tidying |= !s->is_busy && s->first == NULL && s->open.lane == NULL && s->term != 0 &&
+                        s->job.overlay_bytes >= HF_WRITE_HELD_BYTES / 8;
+    if (!s->is_broken && !s->is_busy)
+        start_job(s);
+    hf_gauge_set(s->queue_gauge, s->n_writes);
+    if ((s->first || s->is_busy || s->open.lane) && !hf_timer_is_active(&s->timer))
+        s->parts.env->timer_start(s->parts.env, &s->timer, POLL_MS);
+}
+
+static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
+{
+    unsigned pulse = atomic_load_explicit(&s->job.pulse, memory_order_relaxed);
+
+    collect(s, false);
+    if (s->n_collected < s->job.n) {
+        struct hf_write *w = write_of(s->job.requests[s->n_collected]);
+        uint64_t limit_ms = s->limits->transaction_ms + s->limits->statement_ms;
+
+        if (now_ms >= s->running_since_ms + (w->is_abandoned ? ABANDONED_MS : limit_ms))
+            atomic_store(&w->request.is_canceled, true);
+    }
+    if (pulse != s->pulse) {
+        s->pulse = pulse;
+        s->pulse_ms = now_ms;
+    } else if (s->term != 0 && now_ms >= s->pulse_ms + s->limits->statement_ms + HUNG_MS) {
+        HF_LOG_ERROR("sql", "the thread of the SQL writer does not respond: transferring leadership",
+                     "duration_ms=%" PRIu64, now_ms - s->pulse_ms);
+        s->pulse_ms = now_ms;
+        hf_consensus_step_down(s->parts.consensus);
+    }
+}
+
+static void expire_waiting(struct hf_sql_writer *s, uint64_t now_ms)
+{
+    for (struct hf_write *w = s->waiting, *next; w; w = next) {
+        next = w->next;
+        if (w->request.continues)
+            continue;
+        if (now_ms - w->queued_ms < s->limits->queue_ms)
+            break;
+        hf_reply_error(&w->req->reply,
+                       "SQLITE_BUSY the request was not executed: other writes held the database for longer than "
+                       "sql-queue-timeout");
+        reject(s, w, HF_CAUSE_NONE);
+    }
+}
+
+static void on_timer(struct hf_timer *timer)
+{
+    struct hf_sql_writer *s = timer->data;
+    uint64_t now_ms = hf_sql_writer_now_ms(s);
+
+    if (s->is_busy)
+        watch_thread(s, now_ms);
+    hf_open_check_time(s, now_ms);
+    expire_waiting(s, now_ms);
+    on_step(&s->step_task);
+}
+
+/* ---- events ------------------------------------------------------------------------------------------- */
+
+/* Finds the admission and the pipeline in the planned command. */
+static void read_payload(struct hf_write *w)
+{
+    struct hf_write_request *request = &w->request;
+    struct hf_reader in = hf_reader(hf_buf_slice(&request->payload));
+
+    if (request->op == HF_OP_IN) {
+        request->sender.is_full = hf_carrier_read(&in).is_full;
+        (void)hf_read_u16(&in);
+        in = hf_reader(hf_read_slice(&in));
+    }
+    if (request->is_nested)
+        return;
+    request->pipeline = hf_read_slice(&in);
+    HF_ASSERT(!in.failed);
+    in = hf_reader(request->pipeline);
+    (void)hf_read_u16(&in); /* its version and flags; the thread validates it */
+    w->stream = hf_sql_stream_read(&in);
+}
+
+void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term)
+{
+    struct hf_slice user = req->user && !hf_rights_is_default(req->user) ? hf_rights_name(req->user) : hf_slice_str("");
+    struct hf_write *w = hf_calloc(1, sizeof *w + user.len);
+
+    w->writer = s;
+    w->req = req;
+    w->term = term;
+    w->queued_ms = hf_sql_writer_now_ms(s);
+    w->request.command = req->command;
+    w->request.is_nested = !(req->command->flags & HF_CMD_SQL);
+    w->request.op = plan->op;
+    w->request.payload = plan->payload;
+    plan->payload = (struct hf_buf){0};
+    read_payload(w);
+    w->request.sender.user = hf_slice(memcpy(w->user, user.ptr, user.len), user.len);
+    w->request.continues = term == s->term && hf_open_admit(s, w);
+    insert(s, w, w->request.continues ? s->waiting : NULL);
+    if (s->is_stopped)
+        reject(s, w, HF_CAUSE_STOPPING);
+    else if (s->queued_bytes > QUEUE_BYTES_MAX && s->n_writes > 1 && !w->request.continues)
+        reject(s, w, HF_CAUSE_LEADER_BUSY);
+    hf_sql_writer_wake(s);
+}
+
+void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane)
+{
+    for (struct hf_write *w = s->first; w; w = w->next)
+        w->is_abandoned |= w->req != NULL && w->req->lane == lane;
+    /* A request that has arrived still runs, and it may be the COMMIT. */
+    if (s->open.lane == lane && !(s->waiting && s->waiting->request.continues))
+        hf_open_end(s);
+}
+
+void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term)
+{
+    if (led_term == s->term || s->is_stopped)
+        return;
+    s->term = led_term;
+    s->is_settled = false;
+    if (s->first || s->thread)
+        hf_sql_writer_break(s);
+}
+
+/* ---- life --------------------------------------------------------------------------------------------- */
+
+struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits)
+{
+    struct hf_sql_writer *s = hf_calloc(1, sizeof *s);
+    struct hf_stats *stats = parts->stats;
+
+    s->parts = *parts;
+    s->limits = limits;
+    hf_prng_seed(&s->prng, parts->seed);
+    s->step_task = (struct hf_task){.data = s, .cb = on_step};
+    s->timer = (struct hf_timer){.data = s, .cb = on_timer};
+    s->thread_job = (struct hf_job){.data = s, .run = run_job, .done = on_job_done};
+    s->job.env = parts->env;
+    s->job.node_id = parts->node_id;
+    s->writes_total = hf_stats_counter(stats, "sql_writes_total", NULL, "SQL requests that the leader has proposed");
+    s->reruns_total = hf_stats_counter(stats, "sql_reruns_total", NULL,
+                                       "SQL writes that ran again because an earlier one did not happen");
+    s->timeouts_total = hf_stats_counter(stats, "sql_transaction_timeouts_total", NULL,
+                                         "Open SQL transactions that were rolled back at a time limit");
+    s->ahead_total =
+        hf_stats_counter(stats, "sql_pages_ahead_total", NULL, "Pages of large SQL transactions that were sent ahead");
+    s->queue_gauge = hf_stats_gauge(stats, "sql_write_queue", NULL, "Unanswered SQL writes on the leader");
+    s->open_gauge =
+        hf_stats_gauge(stats, "sql_write_transactions", NULL, "1 while an open transaction holds the writer");
+    s->run_us = hf_stats_histogram(stats, "sql_write_us", NULL, "Time for which one SQL request uses the writer");
+    return s;
+}
+
+void hf_sql_writer_stop(struct hf_sql_writer *s)
+{
+    struct hf_env *env = s->parts.env;
+
+    s->is_stopped = true;
+    s->term = 0;
+    env->unpost(env, &s->step_task);
+    env->timer_stop(env, &s->timer);
+    hf_sql_writer_break(s);
+    return_strays(s);
+    if (s->thread)
+        env->executor_close(env, s->thread);
+    s->thread = NULL;
+    if (s->job.engine)
+        hf_engine_free(s->job.engine);
+    s->job.engine = NULL;
+}
+
+void hf_sql_writer_close(struct hf_sql_writer *s)
+{
+    HF_ASSERT(s->first == NULL);
+    hf_ahead_reset(s);
+    hf_free(s);
+}

@@ -1,0 +1,134 @@
+/* writer.h: the leader's only writer of SQL tables. Loop thread only. */
+#ifndef HF_TABLES_WRITER_H
+#define HF_TABLES_WRITER_H
+
+#include "tables/tables.h"
+#include "tables/write_job.h"
+
+enum hf_write_stage {
+    HF_WRITE_WAITING,
+    HF_WRITE_RUNNING, /* the job has it */
+    HF_WRITE_RAN,
+    HF_WRITE_PROPOSED,
+    HF_WRITE_MISSED, /* it did not happen, and waits for the rewind */
+};
+
+struct hf_write {
+    struct hf_write_request request;
+    struct hf_write *next, *prev;
+    struct hf_sql_writer *writer;
+    struct hf_dispatch_req *req; /* NULL: it has ended while the job has it */
+    enum hf_write_stage stage;
+    uint64_t term, queued_ms;
+    uint64_t user_era;           /* hf_rights_user.changed when it ran */
+    uint64_t held_bytes;         /* its part of the writer's */
+    struct hf_sql_stream stream; /* of the request */
+    bool is_abandoned;           /* its client has gone */
+    struct hf_propose_req proposal;
+    char user[]; /* of the sender */
+};
+
+/* The transaction that holds the writer between the requests of its client. */
+struct hf_open_transaction {
+    const struct hf_lane *lane; /* NULL: there is none */
+    uint64_t id, turn, user_era;
+    uint64_t began_ms, idle_since_ms;
+    bool is_idle; /* none of its requests is unanswered */
+};
+
+/* The pages of the first unproposed write that are being sent ahead. */
+struct hf_pages_sender {
+    struct hf_job job;
+    struct hf_buf pages;
+    uint64_t number, id;
+    struct hf_pages_sum before;
+    uint32_t first, n; /* the part that the job reads */
+    int error;
+    struct hf_plan plan; /* a part that is not proposed yet, if it has a payload */
+    uint32_t n_read;     /* pages */
+    uint32_t n_proposed; /* parts whose fate is open */
+};
+
+struct hf_sql_writer {
+    struct hf_tables_parts parts;
+    const struct hf_sql_limits *limits;
+    struct hf_prng prng;
+    struct hf_executor *thread;
+    struct hf_task step_task;
+    struct hf_timer timer;
+    bool is_stopped;
+
+    uint64_t term;   /* that this node leads; 0 = none */
+    bool is_settled; /* all entries are applied, except for those of the proposed writes */
+    bool is_ticking;
+    uint64_t tick_term;
+    struct hf_propose_req tick;
+
+    /* All writes, in the order of execution: proposed or missed, then ran, running and waiting. */
+    struct hf_write *first, *last;
+    struct hf_write *unproposed, *waiting; /* the first that has not got further */
+    uint32_t n_writes, n_proposed;
+    uint64_t queued_bytes, held_bytes; /* of the requests; of their results */
+
+    /* The overlay */
+    uint64_t applied;        /* the number of the engine's last change that is applied */
+    struct hf_pages_sum sum; /* after that change */
+    uint64_t epoch;
+    bool is_broken;     /* it has a change that did not happen; nothing runs or is proposed until the rewind */
+    bool needs_reset;   /* the next job drops it */
+    bool needs_tidying; /* a job is due even without requests, to release memory and files */
+    bool has_barrier;   /* nothing runs until all proposed writes have ended */
+    uint64_t cautious_until_ms;
+
+    bool is_busy; /* the thread has `job`, or that of the sender */
+    struct hf_job thread_job;
+    struct hf_write_job job;
+    uint32_t n_collected;
+    uint64_t running_since_ms; /* of the job's current request */
+    uint64_t pulse_ms;         /* when the job was last seen to make progress */
+    unsigned pulse;
+
+    struct hf_open_transaction open;
+    struct hf_pages_sender sender;
+
+    struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total;
+    struct hf_gauge *queue_gauge, *open_gauge;
+    struct hf_histogram *run_us;
+};
+
+/* writer.c. The contracts are those of tables.h and of hf_dispatch_sql. */
+struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits);
+void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
+void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane);
+void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term);
+void hf_sql_writer_stop(struct hf_sql_writer *s);
+void hf_sql_writer_close(struct hf_sql_writer *s);
+/* Schedules a look at everything that may be able to proceed. */
+void hf_sql_writer_wake(struct hf_sql_writer *s);
+/* The overlay has a change that did not happen. */
+void hf_sql_writer_break(struct hf_sql_writer *s);
+/* Ends a write that has run but is not proposed with an error of the pages or of a temporary file. */
+void hf_sql_writer_fail(struct hf_sql_writer *s, struct hf_write *w, int error);
+
+static inline uint64_t hf_sql_writer_now_ms(const struct hf_sql_writer *s)
+{
+    return s->parts.env->boot_ms(s->parts.env);
+}
+
+/* open.c */
+/* Reports whether this new write is the next request of the open transaction, and so passes the queue. */
+bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w);
+/* The write has run; it has been answered. */
+void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w);
+void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w);
+/* Rolls the transaction back, if there is one. */
+void hf_open_end(struct hf_sql_writer *s);
+void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
+
+/* ahead.c */
+/* Sends the next pages of the first unproposed write. Returns true once all are applied. */
+bool hf_ahead_send(struct hf_sql_writer *s, struct hf_write *w);
+/* Forgets the write. No part may be outstanding. */
+void hf_ahead_reset(struct hf_sql_writer *s);
+
+#endif
