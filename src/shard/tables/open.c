@@ -26,7 +26,19 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
                 has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
     hf_counter_add(s->timeouts_total, 1);
+    s->expired[s->n_expired % HF_EXPIRED_MAX].id = open->id;
+    s->expired[s->n_expired++ % HF_EXPIRED_MAX].message =
+        has_idled ? "the transaction was rolled back because it was idle for longer than sql-idle-timeout"
+                  : "the transaction was rolled back because it was open for longer than sql-transaction-timeout";
     hf_open_end(s);
+}
+
+const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream)
+{
+    for (unsigned i = 0; i < HF_EXPIRED_MAX && stream->transaction == HF_SQL_OPEN_WRITE; i++)
+        if (s->expired[i].id == stream->id)
+            return s->expired[i].message;
+    return NULL;
 }
 
 bool hf_open_admit(struct hf_sql_writer *s, const struct hf_write *w)

@@ -162,6 +162,7 @@ void hf_write_job_run(struct hf_write_job *job)
         uint64_t end_ns;
 
         caller.rights = request->rights;
+        caller.timeout = request->timeout;
         if (request->is_nested)
             run_nested(job, &caller);
         else

@@ -40,6 +40,7 @@ struct hf_write_request {
     struct hf_slice pipeline; /* otherwise: in the payload */
     struct hf_sql_rights rights;
     bool continues;          /* the open transaction of the engine */
+    const char *timeout;     /* hf_engine_caller.timeout */
     uint64_t id, turn;       /* of the transaction, if one is open afterwards */
     uint64_t ahead_id;       /* for pages that are sent ahead */
     atomic_bool is_canceled; /* its remaining statements fail */

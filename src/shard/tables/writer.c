@@ -408,6 +408,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->continues &= s->open.lane != NULL;
     request->id = request->continues ? s->open.id : hf_prng_next(&s->prng) | 1;
     request->turn = request->continues ? s->open.turn + 1 : 1;
+    request->timeout = hf_open_timeout(s, &w->stream);
     request->ahead_id = hf_prng_next(&s->prng) | 1;
     request->rights = hf_rights_hold_sql(w->req->user);
     w->user_era = user_era(w);

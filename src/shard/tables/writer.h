@@ -5,6 +5,8 @@
 #include "tables/tables.h"
 #include "tables/write_job.h"
 
+#define HF_EXPIRED_MAX 64u
+
 enum hf_write_stage {
     HF_WRITE_WAITING,
     HF_WRITE_RUNNING, /* the job has it */
@@ -89,6 +91,11 @@ struct hf_sql_writer {
     unsigned pulse;
 
     struct hf_open_transaction open;
+    struct {
+        uint64_t id;
+        const char *message;
+    } expired[HF_EXPIRED_MAX]; /* the last transactions that a time limit has ended */
+    unsigned n_expired;
     struct hf_pages_sender sender;
 
     struct hf_counter *writes_total, *reruns_total, *timeouts_total, *ahead_total;
@@ -123,6 +130,8 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w);
 void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w);
 /* Rolls the transaction back, if there is one. */
 void hf_open_end(struct hf_sql_writer *s);
+/* Returns the message for a transaction that a time limit has ended recently, or NULL. */
+const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
 
 /* ahead.c */

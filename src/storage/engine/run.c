@@ -326,6 +326,9 @@ static void run_aborted(struct run *r, struct statement *s)
             fail_as_sqlite(r, rc);
         hf_engine_rollback(r->e);
         r->is_aborted = r->code != NULL;
+    } else if (r->e->caller.timeout != NULL) {
+        r->is_aborted = s->kind != STATEMENT_COMMIT;
+        refuse(r, HF_SQL_TRANSACTION_TIMEOUT, r->e->caller.timeout);
     } else if (s->kind == STATEMENT_COMMIT) {
         r->is_aborted = false;
         refuse(r, HF_SQL_TRANSACTION_ABORTED, "cannot commit: the transaction was rolled back");
