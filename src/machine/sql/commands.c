@@ -8,6 +8,7 @@
 #include "command/feed.h"
 #include "command/limit.h"
 #include "command/nest.h"
+#include "command/ops.h"
 #include "store/settings.h"
 #include "store/size.h"
 
@@ -25,9 +26,12 @@ static struct hf_slice text_of(const struct hf_reply *error)
 /* Only writes of data. Their effects can be undone, and they are useful without their replies. */
 static bool is_allowed(const struct hf_command *row)
 {
-    return !(row->flags & (HF_CMD_SQL | HF_CMD_ADMIN | HF_CMD_RIGHTS)) && row->waits == NULL &&
-           row->doc.group != HF_GROUP_SCRIPTING && row->doc.group != HF_GROUP_SERVER &&
-           (hf_command_has_keys(row) || row->channels != HF_CHANNELS_NONE || row->doc.group == HF_GROUP_TOPIC);
+    if (strcmp(row->name, "hf.produce") == 0 || strcmp(row->name, "hf.group|commit") == 0)
+        return true;
+    if ((row->flags & HF_CMD_ADMIN) || row->waits != NULL || row->op == HF_OP_LOCK ||
+        row->doc.group == HF_GROUP_SCRIPTING || row->doc.group == HF_GROUP_TOPIC)
+        return false;
+    return hf_command_has_keys(row) || row->channels != HF_CHANNELS_NONE;
 }
 
 /* Returns the row with its plan, or NULL with the error in plan->refusal. */

@@ -30,10 +30,11 @@ struct nested {
     struct hf_engine_caller caller;
     struct instruction *program;
     uint32_t n, cap;
-    uint32_t next;                    /* the next instruction that `rewrite` looks at */
-    uint64_t reply_room, change_room; /* the bytes that remain of each limit */
-    uint64_t number;                  /* of the engine's last change */
-    bool changes_schema;
+    uint32_t next;       /* the next instruction that `rewrite` looks at */
+    uint64_t reply_room; /* what remains of NESTED_REPLY_BYTES_MAX */
+    uint64_t change_bytes;
+    bool grows;
+    struct hf_reply *refusal;
     struct hf_buf results;
     struct hf_reply reply;
 };
@@ -165,8 +166,7 @@ static void rewrite(struct nested *x, uint16_t op, struct hf_slice payload, stru
 
 /* The state on one path. The stream carries last_insert_rowid() from one statement to the next. */
 struct path {
-    struct hf_pages_state pages;
-    uint64_t number;
+    struct hf_pages_sum sum;
     struct hf_sql_stream stream;
 };
 
@@ -183,16 +183,15 @@ static bool has_result(const struct instruction *statement, struct hf_pages_sum 
     return false;
 }
 
-static void take_back(struct nested *x, const struct path *path)
+static int refuse(struct nested *x, const char *text)
 {
-    if (x->number != path->number)
-        hf_engine_rewind(x->engine, path->number);
-    x->number = path->number;
+    hf_reply_error(x->refusal, text);
+    return HF_E_LIMIT;
 }
 
 static int run_statement(struct nested *x, struct instruction *statement, struct path *path)
 {
-    uint64_t result_bytes = x->caller.limits.result_bytes;
+    struct hf_engine_caller caller = x->caller;
     struct hf_engine_change change;
     struct hf_pipeline pipeline;
     struct hf_results results;
@@ -202,30 +201,26 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     HF_ASSERT(problem == NULL);
     pipeline.stream = path->stream;
     x->results.len = x->reply.buf.len = 0;
-    if (result_bytes > x->reply_room + REPLY_BYTES_MIN)
-        x->caller.limits.result_bytes = x->reply_room + REPLY_BYTES_MIN;
-    (void)hf_engine_run(x->engine, &pipeline, &x->caller, &x->results);
-    x->caller.limits.result_bytes = result_bytes;
+    if (caller.limits.result_bytes > x->reply_room + REPLY_BYTES_MIN)
+        caller.limits.result_bytes = x->reply_room + REPLY_BYTES_MIN;
+    /* The other commands must not be applied without the statements merely because their client has gone. */
+    if (hf_engine_run(x->engine, &pipeline, &caller, &x->results) != HF_ENGINE_DONE)
+        return refuse(x, "SQLITE_INTERRUPT nothing was executed: the transaction was interrupted");
     err = hf_engine_take(x->engine, &change);
     if (err != 0)
         return err;
-    x->number = change.number;
-    if (change.n_ahead != 0 || change.pages.diffs.len + change.commands.len > x->change_room) {
-        take_back(x, path);
-        change = (struct hf_engine_change){.number = path->number, .pages = {path->pages.sum, path->pages}};
-        hf_reply_error(&x->reply, "SQLITE_TOOBIG the statement changes too much to be part of another command; run it "
-                                  "alone, or work in parts");
-    } else {
-        hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
-        if (hf_results_parse(hf_buf_slice(&x->results), &results) == NULL)
-            path->stream = results.stream;
-    }
+    x->change_bytes += change.pages.diffs.len + change.commands.len;
+    if (x->change_bytes > caller.limits.transaction_bytes)
+        return refuse(x, "SQLITE_TOOBIG nothing was executed: the statements together change more than "
+                         "sql-transaction-bytes; work in parts");
+    x->grows =
+        x->grows || change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
+    hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
     hf_sql_put_result(&statement->results, &change.pages, change.commands, hf_buf_slice(&x->reply.buf));
-    x->change_room -= change.pages.diffs.len + change.commands.len;
     x->reply_room -= x->reply.buf.len < x->reply_room ? x->reply.buf.len : x->reply_room;
-    x->changes_schema = x->changes_schema || change.changes_schema;
-    path->pages = change.pages.after;
-    path->number = change.number;
+    if (hf_results_parse(hf_buf_slice(&x->results), &results) == NULL)
+        path->stream = results.stream;
+    path->sum = change.pages.after.sum;
     return 0;
 }
 
@@ -236,17 +231,20 @@ static int run_paths(struct nested *x, uint32_t at, struct path *path)
 
     while (at < x->n && err == 0) {
         struct instruction *instruction = &x->program[at++];
-        struct path other = *path;
 
         if (instruction->kind == JUMP) {
             at = instruction->target;
-        } else if (instruction->kind == BRANCH) {
-            err = run_paths(x, instruction->target, &other);
-            take_back(x, path);
-        } else if (has_result(instruction, path->pages.sum)) { /* another path has continued from here */
-            break;
-        } else {
+        } else if (instruction->kind == STATEMENT) {
+            if (has_result(instruction, path->sum)) /* another path has continued from here */
+                break;
             err = run_statement(x, instruction, path);
+        } else if (instruction->target < x->n) {
+            uint64_t mark = hf_engine_mark(x->engine);
+            struct path other = *path;
+
+            err = run_paths(x, instruction->target, &other);
+            if (err == 0)
+                hf_engine_rewind(x->engine, mark);
         }
     }
     return err;
@@ -261,13 +259,12 @@ static int run_all(struct nested *x, const struct hf_sql_sender *sender, struct 
 
     if (err != 0)
         return err;
-    path = (struct path){.pages = base.pages.after, .number = base.number};
-    x->number = base.number;
+    path = (struct path){.sum = base.pages.after.sum};
     err = run_paths(x, 0, &path);
     if (err != 0)
         return err;
     rewrite(x, plan->op, hf_buf_slice(&plan->payload), &command);
-    hf_sql_plan_around(plan, sender, base.pages.after.sum, path.pages.sum, hf_buf_slice(&command));
+    hf_sql_plan_around(plan, sender, base.pages.after.sum, path.sum, hf_buf_slice(&command));
     hf_buf_free(&command);
     return 0;
 }
@@ -275,10 +272,8 @@ static int run_all(struct nested *x, const struct hf_sql_sender *sender, struct 
 int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, const struct hf_sql_sender *sender,
                struct hf_plan *plan, struct nested_result *out)
 {
-    struct nested x = {.engine = engine,
-                       .caller = *caller,
-                       .reply_room = NESTED_REPLY_BYTES_MAX,
-                       .change_room = caller->limits.transaction_bytes};
+    struct nested x = {
+        .engine = engine, .caller = *caller, .reply_room = NESTED_REPLY_BYTES_MAX, .refusal = &plan->refusal};
     int err = HF_E_LIMIT;
 
     x.caller.is_nested = true;
@@ -289,7 +284,7 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
                         "ERR nothing was executed: the SQL statements depend on more than %u combinations of "
                         "conditions; put them in one HF.TXN or HF.FENCED",
                         NESTED_PATHS_MAX);
-    *out = (struct nested_result){x.number, x.changes_schema};
+    *out = (struct nested_result){x.grows};
     for (uint32_t i = 0; i < x.n; i++)
         hf_buf_free(&x.program[i].results);
     hf_free(x.program);

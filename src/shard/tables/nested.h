@@ -11,15 +11,14 @@
 #define NESTED_REPLY_BYTES_MAX (16u << 20)
 
 struct nested_result {
-    uint64_t number; /* of the engine's last change */
-    bool changes_schema;
+    bool grows; /* it needs disk space */
 };
 
 /* Replaces `plan`, the usual plan of such a command, with its HF_OP_SQL_AROUND. The engine must have no transaction and
  * nothing to take. Afterwards its overlay has the changes of the case that all conditions are true.
  *
- * Returns 0, HF_E_LIMIT with plan->refusal set if nothing was run, or an error of hf_engine_take. After that error, and
- * if the plan is not proposed, the engine must be reset. */
+ * Returns 0, HF_E_LIMIT with plan->refusal set, or an error of hf_engine_take. Unless the plan is proposed, the engine
+ * must be reset. */
 HF_MUST_CHECK int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller,
                              const struct hf_sql_sender *sender, struct hf_plan *plan, struct nested_result *out);
 
