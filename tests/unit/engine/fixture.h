@@ -1,0 +1,67 @@
+/* fixture.h: a writer and a reader on pages in memory, with the log and apply reduced to a queue. */
+#ifndef HF_TEST_ENGINE_FIXTURE_H
+#define HF_TEST_ENGINE_FIXTURE_H
+
+#include "engine/engine.h"
+
+#include <check.h>
+#include <sqlite3.h>
+
+#define PROPOSALS_MAX 16
+
+struct proposal {
+    struct hf_engine_change change;
+    struct hf_buf diffs, ahead;
+};
+
+struct fixture {
+    struct hf_sim_disk *disk;
+    struct hf_engine *writer, *reader;
+    struct hf_engine_caller caller;
+    struct hf_sql_stream stream;
+    unsigned flags;
+    enum hf_engine_status status; /* of the last run */
+    struct hf_buf text, message;  /* its results, and its last error */
+    uint64_t now_ms, tick_ms;     /* each reading of the clock advances it by tick_ms */
+    /* The applied state. */
+    struct hf_buf pages;
+    struct hf_pages_state state;
+    uint64_t applied, epoch;
+    int read_error;
+    struct proposal proposals[PROPOSALS_MAX];
+    size_t n_proposals;
+};
+
+extern struct fixture fx;
+
+void fixture_set_up(void);
+void fixture_tear_down(void);
+struct hf_engine_source fixture_source(void);
+
+/* Runs a request of fx.stream, and returns its results: '|' separates steps, ';' rows and ',' values. A failed step is
+ * '!' and its code. */
+const char *run_steps(struct hf_engine *e, const struct hf_step *steps, size_t n);
+/* '|' separates the steps. One that begins with '+' is a sequence, and one that begins with '?' is described. */
+const char *run_on(struct hf_engine *e, const char *steps);
+/* On the writer, without taking the change. */
+const char *run(const char *steps);
+/* On the reader, at the applied state and with a new stream. */
+const char *query(const char *steps);
+/* On the writer; the change is applied. */
+const char *commit(const char *steps);
+
+/* Takes the writer's change and queues it. */
+const struct hf_engine_change *propose(void);
+/* Applies the oldest proposals, and verifies their sums. */
+void apply(size_t n);
+/* Loses all proposals, as at a change of the leader. */
+void lose(void);
+
+/* Appends a value as the results show it. */
+void render_value(struct hf_buf *out, const struct hf_sql_value *value);
+/* Opens the applied pages with plain SQLite, and checks their integrity. */
+sqlite3 *open_export(void);
+
+void add_random_tests(Suite *suite);
+
+#endif
