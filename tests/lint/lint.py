@@ -85,7 +85,7 @@ LAYERS = {
     },
     "front": {
         "local": "script coord dump group sql stream topic transaction types command store resp entry",
-        "client": "acl audit command local tls",
+        "client": "acl audit command local pipeline sql tls",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify tls",
         "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",
@@ -128,6 +128,7 @@ PUBLIC = {
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",
     "store": "hold items long pages pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
+    "engine": "schema",
     "inspect": "blocks scrub show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
@@ -148,6 +149,7 @@ PUBLIC = {
 
     "local": "client route",
     "client": "certificates",
+    "pipeline": "ddl",
     "redis": "net session",
     "http": "admin https pages",
 

@@ -57,7 +57,7 @@ static const char *const names[HF_AUDIT_KINDS] = {
     [HF_AUDIT_CONNECT] = "connect",   [HF_AUDIT_DISCONNECT] = "disconnect", [HF_AUDIT_USERS] = "users",
     [HF_AUDIT_SETTINGS] = "settings", [HF_AUDIT_MEMBERS] = "members",       [HF_AUDIT_BACKUP] = "backup",
     [HF_AUDIT_RESTORE] = "restore",   [HF_AUDIT_SCRIPTS] = "scripts",       [HF_AUDIT_FLUSH] = "flush",
-    [HF_AUDIT_SHUTDOWN] = "shutdown", [HF_AUDIT_TOPICS] = "topics",
+    [HF_AUDIT_SHUTDOWN] = "shutdown", [HF_AUDIT_TOPICS] = "topics",         [HF_AUDIT_SCHEMA] = "schema",
 };
 
 /* ---- a line ---------------------------------------------------------------------------------------- */

@@ -37,6 +37,7 @@ enum hf_audit_kind {
     HF_AUDIT_FLUSH,
     HF_AUDIT_SHUTDOWN,
     HF_AUDIT_TOPICS,
+    HF_AUDIT_SCHEMA,
     HF_AUDIT_KINDS,
 };
 
@@ -71,7 +72,8 @@ static inline bool hf_audit_wants(enum hf_audit_kind kind)
  * lower limit for each user and host; suppressed lines are counted. Objects that do not fit into one line continue in
  * further lines. */
 void hf_audit_write(const struct hf_audit_event *event);
-/* Writes a refusal. The reason is "command", "key" or "channel", and `object` is its name. */
+/* Writes a refusal. The reason is "command", "key", "channel" or "table", and `object` is its name; or it is
+ * "statement", for SQL that no user may run. */
 void hf_audit_denied(const struct hf_audit_client *client, const char *command, const char *reason,
                      struct hf_slice object);
 

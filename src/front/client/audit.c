@@ -112,7 +112,10 @@ static bool audit_inside(void *data, const struct hf_args *words)
     if (command == NULL)
         return true;
     name_objects(&e, command, words);
-    hf_audit_write(&e);
+    if (command->flags & HF_CMD_SQL && hf_audit_wants(HF_AUDIT_SCHEMA))
+        client_audit_sql(&e, command, words, hf_slice(NULL, 0));
+    else
+        hf_audit_write(&e);
     if (command->flags & HF_CMD_WRAPS && command->visit != NULL)
         command->visit(words, &inside);
     return true;
@@ -136,6 +139,10 @@ void hf_login_audit(const struct hf_login *l, const struct hf_command *command, 
         if (e.error.len == 0)
             e.error = hf_slice_str("UNKNOWN");
         command->visit(args, &inside);
+        return;
+    }
+    if (command->flags & HF_CMD_SQL) {
+        client_audit_sql(&e, command, args, answer);
         return;
     }
     name_objects(&e, command, args);

@@ -15,7 +15,8 @@ struct hf_engine {
     struct temp_space space;
     struct overlay overlay;
     struct vfs vfs;
-    struct hf_buf diffs, taken_commands;
+    struct hf_buf diffs, taken_commands, taken_schemas;
+    bool is_unreadable;
     uint64_t last_schema_change;
 
     /* The connection; db is NULL while there is none. */

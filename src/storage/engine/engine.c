@@ -6,6 +6,7 @@
 #include "engine/commands.h"
 #include "engine/connection.h"
 #include "engine/guard.h"
+#include "engine/schema.h"
 
 #define PROGRESS_INSTRUCTIONS 1000
 #define KEPT_BUFFER_BYTES_MAX (1u << 20)
@@ -247,6 +248,7 @@ void hf_engine_reset(struct hf_engine *e)
     overlay_rewind(&e->overlay, 0);
     hf_buf_free(&e->diffs);
     hf_buf_free(&e->taken_commands);
+    hf_buf_free(&e->taken_schemas);
 }
 
 bool hf_engine_in_transaction(const struct hf_engine *e)
@@ -279,6 +281,8 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     empty(&e->taken_commands);
     e->overlay.is_readable = true;
     err = overlay_take(&e->overlay, !e->caller.is_nested, &e->diffs, out);
+    if (err == 0 && out->changes_schema && e->db != NULL && hf_schema_append(e->db, &e->taken_schemas) != SQLITE_OK)
+        err = e->overlay.source_err != 0 ? e->overlay.source_err : HF_E_IO;
     e->overlay.is_readable = false;
     e->overlay.source_err = 0;
     if (err != 0)
@@ -289,6 +293,16 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     if (out->changes_schema)
         e->last_schema_change = out->number;
     return 0;
+}
+
+void hf_engine_take_schemas(struct hf_engine *e, struct hf_buf *out)
+{
+    hf_buf_move(out, &e->taken_schemas);
+}
+
+bool hf_engine_is_unreadable(const struct hf_engine *e)
+{
+    return e->is_unreadable;
 }
 
 uint64_t hf_engine_mark(struct hf_engine *e)

@@ -118,6 +118,10 @@ void hf_engine_rewind(struct hf_engine *e, uint64_t mark);
 /* Appends the stored bytes of `n` new pages from `first`, for a change with n_ahead that is still in the overlay. */
 HF_MUST_CHECK int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n,
                                        struct hf_buf *out);
+/* Appends the new schemas of the changes that were taken since the last call, as a list of engine/schema.h. */
+void hf_engine_take_schemas(struct hf_engine *e, struct hf_buf *out);
+/* Reports whether the last run failed because this SQLite cannot parse the schema. */
+bool hf_engine_is_unreadable(const struct hf_engine *e);
 /* The memory of the overlay. */
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
 

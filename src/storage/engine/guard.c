@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "pipeline/ddl.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -104,27 +105,32 @@ static int authorize_schema(struct hf_guard *g, const char *name)
     return is_consequence ? SQLITE_OK : require(g, o != NULL ? o->table : name, HF_SQL_ACCESS_SCHEMA);
 }
 
+/* A table or view named hf_commands would hide the virtual table, and silently absorb its commands. */
+static int authorize_new_table(struct hf_guard *g, const char *name)
+{
+    if (sqlite3_stricmp(name, "hf_commands") == 0)
+        return refuse(g, "the name hf_commands is reserved");
+    return authorize_schema(g, name);
+}
+
 static void find_hidden(struct hf_guard *g)
 {
     const struct hf_table *objects = &g->catalog.objects;
 
     g->hidden.len = 0;
     for (const struct guard_object *o = hf_table_first(objects); o != NULL; o = hf_table_next(objects, &o->link))
-        if (o->root_page != 0 && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ))
+        if ((o->root_page != 0 || o->is_virtual) && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ))
             hf_buf_put(&g->hidden, (const void *)&o, sizeof(void *));
 }
 
-/* Returns an object with this root page that the user may not read, or any such object for page 0. */
-static const struct guard_object *hidden_at(const struct hf_guard *g, int64_t root_page)
+/* Returns the i-th object that the user may not read, or NULL after the last. */
+static const struct guard_object *hidden_at(const struct hf_guard *g, size_t i)
 {
-    const struct guard_object *o;
+    const struct guard_object *o = NULL;
 
-    for (size_t at = 0; g->rights->allows != NULL && at < g->hidden.len; at += sizeof(void *)) {
-        memcpy((void *)&o, g->hidden.data + at, sizeof(void *));
-        if (root_page == 0 || o->root_page == root_page)
-            return o;
-    }
-    return NULL;
+    if (g->rights->allows != NULL && i < g->hidden.len / sizeof(void *))
+        memcpy((void *)&o, g->hidden.data + i * sizeof(void *), sizeof(void *));
+    return o;
 }
 
 /* ---- pragmas ------------------------------------------------------------------------------------- */
@@ -295,11 +301,12 @@ static int authorize(void *data, int action, const char *first, const char *seco
     case SQLITE_CREATE_VTABLE:
         hf_free(g->new_virtual_table);
         g->new_virtual_table = hf_strdup(first);
-        return authorize_schema(g, first);
+        return authorize_new_table(g, first);
     case SQLITE_CREATE_TABLE:
         /* ANALYZE creates its tables before it names any other. Users cannot create a table of such a name. */
-        return is_internal(first) ? SQLITE_OK : authorize_schema(g, first);
+        return is_internal(first) ? SQLITE_OK : authorize_new_table(g, first);
     case SQLITE_CREATE_VIEW:
+        return authorize_new_table(g, first);
     case SQLITE_DROP_TABLE:
     case SQLITE_DROP_VIEW:
     case SQLITE_DROP_VTABLE:
@@ -401,46 +408,104 @@ void hf_guard_begin(struct hf_guard *g, const struct hf_sql_rights *rights, cons
     guard_memory_begin(&g->memory, limits->memory_bytes);
     if (rights->allows != NULL)
         restrict_to(g, rights);
-    else /* after a rollback, this user's statements could give the catalog's version to another schema */
+    else if (g->catalog.is_uncommitted)
         g->catalog.is_current = false;
     g->rights = rights;
     g->rights_id = rights->id;
 }
 
+/* The columns of EXPLAIN. */
+enum { OPCODE = 1, P2 = 3, P4 = 5 };
+
+static int explain(struct hf_guard *g, const char *format, const char *argument, sqlite3_stmt **program)
+{
+    char *text = sqlite3_mprintf(format, argument);
+    int rc = text != NULL ? sqlite3_prepare_v2(g->db, text, -1, program, NULL) : SQLITE_NOMEM;
+
+    sqlite3_free(text);
+    return rc;
+}
+
+static bool has_text(sqlite3_stmt *program, int column, const char *text)
+{
+    return sqlite3_stricmp((const char *)sqlite3_column_text(program, column), text) == 0;
+}
+
+/* A program names a virtual table only by its address, so this compiles another one to compare with. */
+static bool has_address(struct hf_guard *g, const char *table, const char *address)
+{
+    const struct hf_sql_rights *rights = g->rights;
+    sqlite3_stmt *program = NULL;
+    bool is_found = false;
+
+    g->rights = NULL;
+    if (explain(g, "EXPLAIN SELECT 1 FROM \"%w\"", table, &program) == SQLITE_OK)
+        while (!is_found && sqlite3_step(program) == SQLITE_ROW)
+            is_found = has_text(program, OPCODE, "VOpen") && has_text(program, P4, address);
+    sqlite3_finalize(program);
+    g->rights = rights;
+    return is_found;
+}
+
+static int check_instruction(struct hf_guard *g, sqlite3_stmt *program)
+{
+    bool is_virtual = has_text(program, OPCODE, "VOpen");
+    const struct guard_object *o;
+
+    if (!is_virtual && !has_text(program, OPCODE, "OpenRead") && !has_text(program, OPCODE, "ReopenIdx"))
+        return SQLITE_OK;
+    for (size_t i = 0; (o = hidden_at(g, i)) != NULL; i++) {
+        if (is_virtual ? o->is_virtual && has_address(g, o->name, (const char *)sqlite3_column_text(program, P4))
+                       : o->root_page == sqlite3_column_int64(program, P2))
+            return require(g, o->table, HF_SQL_ACCESS_READ) == SQLITE_OK ? SQLITE_OK : SQLITE_AUTH;
+    }
+    return SQLITE_OK;
+}
+
 static int check_program(struct hf_guard *g, const char *sql)
 {
-    char *text = sqlite3_mprintf("EXPLAIN %s", sql + strspn(sql, "; \t\r\n"));
     sqlite3_stmt *program = NULL;
-    int rc = text != NULL ? sqlite3_prepare_v2(g->db, text, -1, &program, NULL) : SQLITE_NOMEM;
+    int rc = explain(g, "EXPLAIN %s", sql + strspn(sql, "; \t\r\n"), &program);
 
-    while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(program)) == SQLITE_ROW) {
-        const char *opcode = (const char *)sqlite3_column_text(program, 1);
-        const struct guard_object *o = NULL;
-
-        if (opcode == NULL)
-            rc = SQLITE_NOMEM;
-        else if (strcmp(opcode, "OpenRead") == 0 || strcmp(opcode, "ReopenIdx") == 0)
-            o = hidden_at(g, sqlite3_column_int64(program, 3));
-        if (o != NULL && require(g, o->table, HF_SQL_ACCESS_READ) != SQLITE_OK)
-            rc = SQLITE_AUTH;
-    }
-    if (rc != SQLITE_DONE && g->refusal[0] == '\0') {
+    while (rc == SQLITE_OK && (rc = sqlite3_step(program)) == SQLITE_ROW)
+        rc = check_instruction(g, program);
+    if (rc == SQLITE_DONE) /* an instruction may have been missed for lack of memory */
+        rc = g->memory.excess == GUARD_WITHIN ? SQLITE_OK : SQLITE_NOMEM;
+    if (rc != SQLITE_OK && g->refusal[0] == '\0') {
         (void)refuse(g, "%s", sqlite3_errmsg(g->db));
         g->failure = rc;
     }
     sqlite3_finalize(program);
-    sqlite3_free(text);
-    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+    return rc;
+}
+
+/* The authorizer does not learn the name that ALTER TABLE gives to a table. */
+static int check_new_name(struct hf_guard *g, const char *sql)
+{
+    struct hf_buf name = {0};
+    struct hf_ddl ddl;
+    int rc = SQLITE_OK;
+
+    if (!hf_ddl_parse(hf_slice_str(sql), &ddl) || ddl.new_name.len == 0)
+        return rc;
+    hf_ddl_unquote(ddl.new_name, &name);
+    hf_buf_put_u8(&name, 0);
+    if (authorize_new_table(g, (const char *)name.data) != SQLITE_OK)
+        rc = SQLITE_AUTH;
+    hf_buf_free(&name);
+    return rc;
 }
 
 int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt)
 {
-    if (g->failure != SQLITE_OK || stmt == NULL || hidden_at(g, 0) == NULL || sqlite3_stmt_isexplain(stmt))
+    if (g->failure != SQLITE_OK || stmt == NULL || sqlite3_stmt_isexplain(stmt))
         return g->failure;
     /* A program that has run since statements last expired was checked for this user and schema. */
     if (sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_RUN, 0) != 0 && !sqlite3_expired(stmt))
         return SQLITE_OK;
-    return check_program(g, sqlite3_sql(stmt));
+    if (check_new_name(g, sqlite3_sql(stmt)) != SQLITE_OK)
+        return SQLITE_AUTH;
+    return hidden_at(g, 0) != NULL ? check_program(g, sqlite3_sql(stmt)) : SQLITE_OK;
 }
 
 unsigned hf_guard_seen(const struct hf_guard *g)

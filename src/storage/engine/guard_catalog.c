@@ -53,12 +53,12 @@ static void add(struct guard_catalog *c, const char *name, const char *table, in
 }
 
 /* The name of a shadow table is that of its virtual table, '_' and a suffix. */
-static void mark_shadow(struct guard_catalog *c, const char *name)
+static void set_type(struct guard_object *o, const char *type)
 {
-    struct guard_object *o = guard_catalog_find(c, name);
-    char *suffix = o != NULL ? strrchr(o->table, '_') : NULL;
+    char *suffix = strrchr(o->table, '_');
 
-    if (suffix != NULL) {
+    o->is_virtual = strcmp(type, "virtual") == 0;
+    if (suffix != NULL && strcmp(type, "shadow") == 0) {
         *suffix = '\0';
         o->is_shadow = true;
     }
@@ -84,8 +84,14 @@ static int load(struct guard_catalog *c, sqlite3 *db)
         return rc;
     rc = sqlite3_prepare_v2(db, "PRAGMA main.table_list", -1, &stmt, NULL);
     while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-        if (sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 2), "shadow") == 0)
-            mark_shadow(c, (const char *)sqlite3_column_text(stmt, 1));
+        const char *name = (const char *)sqlite3_column_text(stmt, 1);
+        const char *type = (const char *)sqlite3_column_text(stmt, 2);
+        struct guard_object *o = name != NULL ? guard_catalog_find(c, name) : NULL;
+
+        if (name == NULL || type == NULL)
+            rc = SQLITE_NOMEM;
+        else if (o != NULL)
+            set_type(o, type);
     }
     sqlite3_finalize(stmt);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
@@ -93,8 +99,11 @@ static int load(struct guard_catalog *c, sqlite3 *db)
 
 int guard_catalog_update(struct guard_catalog *c, sqlite3 *db, bool *is_new)
 {
+    bool is_writing = sqlite3_txn_state(db, "main") == SQLITE_TXN_WRITE;
     int version, rc = SQLITE_OK;
 
+    if (c->is_uncommitted && !is_writing)
+        c->is_current = false;
     if (c->read_version == NULL)
         rc = sqlite3_prepare_v3(db, "PRAGMA schema_version", -1, SQLITE_PREPARE_PERSISTENT, &c->read_version, NULL);
     if (rc != SQLITE_OK)
@@ -108,6 +117,7 @@ int guard_catalog_update(struct guard_catalog *c, sqlite3 *db, bool *is_new)
     *is_new = true;
     rc = load(c, db);
     c->version = version;
+    c->is_uncommitted = is_writing;
     c->is_current = rc == SQLITE_OK;
     return rc;
 }

@@ -29,7 +29,7 @@ struct guard_object {
     struct hf_table_link link;
     char *table; /* whose permissions apply: of an index its table, of a shadow table its virtual table */
     int64_t root_page;
-    bool is_shadow;
+    bool is_virtual, is_shadow;
     char name[];
 };
 
@@ -39,6 +39,7 @@ struct guard_catalog {
     sqlite3_stmt *read_version;
     int version;
     bool is_current;
+    bool is_uncommitted; /* after a rollback, another schema can have the same version */
 };
 
 /* Reloads the catalog if the schema has changed, and then sets *is_new. Returns an SQLite result code. */

@@ -488,6 +488,7 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
     r.is_aborted = transaction != HF_SQL_AUTOCOMMIT && !hf_engine_in_transaction(e);
     e->vfs.message = NULL;
     rc = connection_enter(e);
+    e->is_unreadable = rc == SQLITE_CORRUPT && e->vfs.message == NULL;
     if (rc != SQLITE_OK)
         fail_as_sqlite(&r, rc);
     if (rc == SQLITE_OK || e->config.is_writer || e->vfs.message != NULL) {

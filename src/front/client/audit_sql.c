@@ -1,0 +1,95 @@
+/* audit_sql.c: the audit log's lines about SQL: one for each statement that changes the schema, and one for each
+ * refusal. They contain the kind of statement and the names of objects, but never its text or its values. */
+#include "client/internal.h"
+
+#include "pipeline/ddl.h"
+#include "pipeline/pipeline.h"
+#include "sql/sql.h"
+
+#include <stdio.h>
+
+#define REFUSED "SQLITE_AUTH"
+
+/* A refusal of the guard names a table in quotes, or else concerns a kind of statement that nobody may use. */
+static void audit_refusal(const struct hf_audit_event *e, struct hf_slice message)
+{
+    const uint8_t *quote = memchr(message.ptr, '"', message.len), *last = message.ptr + message.len - 1;
+
+    if (quote != NULL && quote < last)
+        hf_audit_denied(&e->client, e->command, "table", hf_slice(quote + 1, (size_t)(last - quote - 1)));
+    else
+        hf_audit_denied(&e->client, e->command, "statement", message);
+}
+
+static void audit_change(struct hf_audit_event e, const struct hf_ddl *ddl)
+{
+    struct hf_buf names = {0};
+    struct hf_slice objects[2];
+    char reason[32];
+    size_t name_len;
+
+    hf_buf_reserve(&names, 0);
+    hf_ddl_unquote(ddl->name, &names);
+    name_len = names.len;
+    hf_ddl_unquote(ddl->new_name, &names);
+    objects[0] = hf_slice(names.data, name_len);
+    objects[1] = hf_slice(names.data + name_len, names.len - name_len);
+    snprintf(reason, sizeof reason, "%s %s", ddl->verb, ddl->kind);
+    e.kind = HF_AUDIT_SCHEMA;
+    e.reason = reason;
+    e.objects = objects;
+    e.n_objects = ddl->new_name.len != 0 ? 2 : 1;
+    hf_audit_write(&e);
+    hf_buf_free(&names);
+}
+
+static void audit_step(struct hf_audit_event e, const struct hf_step *step, struct hf_slice message)
+{
+    struct hf_slice sql = step->sql;
+    struct hf_ddl ddl;
+
+    if (hf_slice_is(e.error, REFUSED) && message.len != 0) {
+        audit_refusal(&e, message);
+        if (step->kind != HF_STEP_SEQUENCE)
+            return;
+    }
+    if (step->kind == HF_STEP_EXECUTE && hf_ddl_parse(sql, &ddl))
+        audit_change(e, &ddl);
+    if (step->kind != HF_STEP_SEQUENCE)
+        return;
+    if (e.error.len != 0) /* the statements before the one that failed have taken effect */
+        e.error = hf_slice_str(HF_SQL_UNKNOWN);
+    for (; sql.len != 0; sql = hf_ddl_skip(sql))
+        if (hf_ddl_parse(sql, &ddl))
+            audit_change(e, &ddl);
+}
+
+void client_audit_sql(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
+                      struct hf_slice answer)
+{
+    struct hf_reply none = {.discard = true};
+    struct hf_reader in = hf_reader(answer);
+    uint8_t tag = hf_read_u8(&in);
+    struct hf_slice request, text = hf_read_slice(&in);
+    struct hf_audit_event e = *event;
+    struct hf_buf scratch = {0};
+    struct hf_pipeline pipeline;
+    struct hf_results results;
+    struct hf_step_result result;
+    struct hf_step step;
+    bool has_results = tag == HF_REPLY_BULK && hf_results_parse(text, &results) == NULL;
+
+    e.command = command->name;
+    if (tag == HF_REPLY_ERROR && text.len > e.error.len)
+        text = hf_slice(text.ptr + e.error.len + 1, text.len - e.error.len - 1);
+    if (hf_sql_request(args, &scratch, &request, &none) && hf_pipeline_parse(request, &pipeline) == NULL) {
+        while (hf_step_next(&pipeline.steps, &step)) {
+            if (has_results && (!hf_result_next(&results.steps, &result) || result.status == HF_STEP_SKIPPED))
+                continue;
+            if (has_results)
+                e.error = result.status == HF_STEP_FAILED ? result.code : hf_slice(NULL, 0);
+            audit_step(e, &step, has_results ? result.message : text);
+        }
+    }
+    hf_buf_free(&scratch);
+}
