@@ -162,7 +162,7 @@ void shell_run_command(struct shell *sh, struct hf_slice line)
     struct hf_cli_words w = {0};
     const struct command *c;
 
-    while (line.len > 1 && strchr("; \t\n", line.ptr[line.len - 1]))
+    while (line.len > 1 && strchr("; \t\r\n", line.ptr[line.len - 1]))
         line.len--;
     if (!hf_cli_words_split(&w, line))
         shell_fail(sh, HF_TOOL_FAILED, sh->input->line, "a quote is not closed, or text follows it without a blank");

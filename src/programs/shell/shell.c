@@ -124,6 +124,8 @@ static void read_argument(struct shell *sh, const char *text)
 {
     bool has_lines = strchr(text, '\n') != NULL;
 
+    if (strncmp(text, "\xef\xbb\xbf", 3) == 0) /* "$(cat FILE)" keeps a byte order mark */
+        text += 3;
     while (*text && !sh->is_stopping) {
         size_t n = strcspn(text, "\n");
 

@@ -60,6 +60,17 @@ static int look_up(const char *host, struct addrinfo **found)
     return rc;
 }
 
+/* A long SQL statement and a dead machine are both silent. The kernel detects the latter in about half a minute. */
+static void keep_alive(int fd)
+{
+    const int on = 1, interval_s = 5, probes = 6;
+
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof interval_s);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+}
+
 /* Tries every address of the name, each with the whole time limit. (hiredis looks at one kind of address only, and
  * gives up at the first that refuses.) NULL: why it did not connect. */
 static redisContext *connect_to_any(const char *host, int port, struct timeval limit, char *why, size_t why_size)
@@ -83,6 +94,8 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
     }
     if (found != NULL)
         freeaddrinfo(found);
+    if (link != NULL)
+        keep_alive(link->fd);
     return link;
 }
 
