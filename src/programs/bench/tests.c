@@ -74,6 +74,10 @@ static const struct hf_bench_test tests[] = {
     {"publish", "messages", "PUBLISH bench:channel __data__", NULL, 1},
     {"once", "sessions", "HF.ONCE __session__ __seq__ ACK __ack__ SET bench:__rand_int__ __data__", NULL, 1},
     {"lock", "locks", "HF.LOCK bench:lock:__rand_int__ 1000 OWNER bench", NULL, 1},
+    {"sqlinsert", "sql", "SQL.EXEC 'INSERT INTO " HF_BENCH_INSERTS "(data) VALUES(?)' __data__", HF_BENCH_INSERTS, 1},
+    {"sqlselect", "sql", "SQL.QUERY 'SELECT data FROM " HF_BENCH_ROWS " WHERE id = ?' __rand_int__", HF_BENCH_ROWS, 1},
+    {"sqlupdate", "sql", "SQL.EXEC 'UPDATE " HF_BENCH_ROWS " SET data = ? WHERE id = ?' __data__ __rand_int__",
+     HF_BENCH_ROWS, 1},
 };
 #define N_TESTS (sizeof tests / sizeof tests[0])
 
