@@ -313,6 +313,7 @@ def test_it_finds_ports_beside_the_service():
         assert out.startswith("port 7379 is in use") and "HOLDFAST_SERVER=127.0.0.1:7479,127.0.0.1:7480," in out, out
         assert "node 2 does not serve Kafka clients: port 9480 is in use" in out, out
         assert "for Kafka clients: 127.0.0.1:9479,127.0.0.1:9481\n" in out, out
+        assert "for libSQL clients: http://127.0.0.1:10479 http://127.0.0.1:10480 http://127.0.0.1:10481\n" in out, out
         assert "running" in shell.run("deploy/cluster status")
         out = shell.run("mkdir other; cd other; holdfast dev up")
         assert "HOLDFAST_SERVER=127.0.0.1:7579," in out, out

@@ -1,0 +1,267 @@
+#!/usr/bin/env python3
+"""Hrana over HTTP, request by request. The stock clients are in tests/clients/test_sql.py.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_hrana.py [part of a test's name ...]"""
+import base64
+import http.client
+import json
+import math
+import socket
+
+import test_tls
+from harness import PATIENCE, Cluster, run_tests, wait_for, wait_level
+
+cluster = Cluster(3).with_sql()
+ENDLESS = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
+CLOSE = {"type": "close"}
+
+
+class Refused(Exception):
+    """args: the HTTP status (200 for the error of a statement), the code and the message."""
+
+
+def execute(sql, *args):
+    return {"type": "execute", "stmt": {"sql": sql, "args": args}}
+
+
+class Stream:
+    """A Hrana stream on one HTTP connection."""
+
+    def __init__(self, node, token=None, prefix="", baton=None, tls=None):
+        self.http = (http.client.HTTPSConnection("127.0.0.1", node.sql_port, timeout=PATIENCE, context=tls) if tls else
+                     http.client.HTTPConnection("127.0.0.1", node.sql_port, timeout=PATIENCE))
+        self.headers = {"Authorization": f"Bearer {token}"} if token else {}
+        self.prefix, self.baton, self.token = prefix, baton, None
+
+    def send(self, *requests):
+        body = json.dumps({"baton": self.baton, "requests": requests})
+        self.http.request("POST", self.prefix + "/v3/pipeline", body.encode(), self.headers)
+
+    def body(self):
+        response = self.http.getresponse()
+        body = response.read()
+        assert response.getheader("Content-Type") == "application/json"
+        if response.status != 200:
+            raise Refused(response.status, json.loads(body)["code"], json.loads(body)["message"])
+        self.token = response.getheader("Holdfast-Token")
+        return body
+
+    def receive(self):
+        answer = json.loads(self.body())
+        self.baton = answer["baton"]
+        for result in answer["results"]:
+            if result["type"] == "error":
+                raise Refused(200, result["error"]["code"], result["error"]["message"])
+        return [result["response"] for result in answer["results"]]
+
+    def call(self, *requests):
+        self.send(*requests)
+        return self.receive()
+
+    def sql(self, sql, *args):
+        return [[value.get("value") for value in row] for row in self.call(execute(sql, *args))[0]["result"]["rows"]]
+
+
+def refusal(function, *args):
+    try:
+        function(*args)
+    except Refused as e:
+        return e.args[:2]
+    raise AssertionError("it was not refused")
+
+
+def sessions(node):
+    return [line for line in node.call("CLIENT", "LIST").decode().splitlines() if "lib-name=hrana" in line]
+
+
+def test_values_survive_the_round_trip():
+    s = Stream(cluster.followers()[0])
+    blob = base64.b64encode(bytes(range(256)) * 12000).decode()
+    values = [{"type": "null"}, {"type": "integer", "value": str(-2**63)}, {"type": "float", "value": 0.1 + 0.2},
+              {"type": "text", "value": "a\0\n\"é😀"}, {"type": "text", "value": ""}, {"type": "blob", "base64": ""},
+              {"type": "blob", "base64": blob}]
+    s.sql("CREATE TABLE v(x ANY)")
+    s.sql("CREATE TABLE untyped(x)")
+    for number, value in enumerate(values, 1):
+        result = s.call(execute("INSERT INTO untyped VALUES(?)", value))[0]["result"]
+        assert (result["affected_row_count"], result["last_insert_rowid"]) == (1, str(number)), result
+    assert s.call(execute("SELECT x FROM untyped"))[0]["result"]["rows"] == [[value] for value in values]
+    assert s.sql("SELECT 1e999, -1e999, CAST(x'61ff' AS TEXT)") == [[math.inf, -math.inf, "a\ufffd"]]
+    assert s.call({"type": "describe", "sql": "SELECT x, ? AS y FROM v WHERE x = :a"})[0]["result"] == {
+        "params": [{"name": None}, {"name": ":a"}], "is_explain": False, "is_readonly": True,
+        "cols": [{"name": "x", "decltype": "ANY"}, {"name": "y", "decltype": None}]}
+    assert refusal(s.sql, "SELECT 1; SELECT 2") == (200, "SQL_MANY_STATEMENTS")
+    assert refusal(s.sql, "SELECT ?") == (200, "ARGS_INVALID")
+
+
+def test_a_cursor_returns_lines():
+    s = Stream(cluster.followers()[0])
+    steps = [{"stmt": {"sql": "VALUES(1), (2)"}}, {"stmt": {"sql": "wrong"}},
+             {"stmt": {"sql": "SELECT 3"}, "condition": {"type": "ok", "step": 1}}]
+    s.http.request("POST", "/v3/cursor", iter([b'{"batch":', json.dumps({"steps": steps}).encode(), b"}"]))
+    head, *entries = [json.loads(line) for line in s.body().splitlines()]
+    assert head["baton"] and [e["type"] for e in entries] == ["step_begin", "row", "row", "step_end", "step_error"]
+    assert entries[2]["row"] == [{"type": "integer", "value": "2"}] and entries[4]["step"] == 1
+
+
+def test_any_node_continues_a_stream():
+    s = Stream(cluster.nodes[0], prefix="/session")
+    s.call({"type": "sequence", "sql": "CREATE TABLE moved(x); PRAGMA foreign_keys = OFF"},
+           execute("INSERT INTO moved(rowid) VALUES(42)"),
+           {"type": "store_sql", "sql_id": -1,
+            "sql": "SELECT last_insert_rowid(), count(*), foreign_keys FROM moved, pragma_foreign_keys"})
+    for node in cluster.nodes:
+        results = Stream(node, prefix="/session", baton=s.baton).call({"type": "execute", "stmt": {"sql_id": -1}})
+        assert [value["value"] for value in results[0]["result"]["rows"][0]] == ["42", "1", "0"], results
+    assert s.call(CLOSE) == [CLOSE] and s.baton is None
+    assert s.sql("PRAGMA foreign_keys") == [["1"]]
+
+
+def test_a_transaction_continues_only_with_its_latest_baton_on_its_node():
+    node, other = cluster.followers()
+    s = Stream(node)
+    s.call(execute("CREATE TABLE t(x)"), execute("BEGIN"), execute("INSERT INTO t VALUES(1)"))
+    first = s.baton
+    s = Stream(node, baton=first)
+    assert s.call({"type": "get_autocommit"})[0]["is_autocommit"] is False
+    for wrong in (Stream(node, baton=first), Stream(other, baton=s.baton), Stream(node, "x", baton=s.baton)):
+        assert refusal(wrong.sql, "INSERT INTO t VALUES(2)") == (400, "STREAM_EXPIRED")
+    assert Stream(node).sql("SELECT * FROM t") == []
+    s.sql("COMMIT")
+    s.call(execute("BEGIN"), execute("INSERT INTO t VALUES(3)"))
+    s.call(CLOSE)
+    Stream(other).sql("INSERT INTO t VALUES(4)")
+    assert s.sql("SELECT * FROM t") == [["1"], ["4"]]
+
+
+def test_a_client_that_disconnects_frees_the_writer():
+    node = cluster.followers()[0]
+    s = Stream(node)
+    s.call(execute("CREATE TABLE gone(x)"), execute("BEGIN"), execute("INSERT INTO gone VALUES(1)"))
+    s.send(execute(ENDLESS))
+    s.http.close()
+    s = Stream(node)
+    s.http.timeout = 20  # less than sql-statement-timeout
+    assert s.call(execute("INSERT INTO gone VALUES(2)"))[0]["result"]["last_insert_rowid"] == "1"
+
+
+def test_read_levels_and_tokens():
+    writer, reader = Stream(cluster.leader()), Stream(cluster.followers()[0], prefix="/session")
+    writer.sql("CREATE TABLE level(x)")
+    for n in range(1, 11):
+        writer.sql("INSERT INTO level VALUES(1)")
+        reader.headers["Holdfast-Token"] = writer.token
+        assert reader.sql("SELECT count(*) FROM level") == [[str(n)]] and int(reader.token) >= int(writer.token)
+    reader.prefix, reader.headers = f"/session/{writer.token}", {}
+    assert reader.sql("SELECT count(*) FROM level") == [["10"]]
+    others = [cluster.leader(), cluster.followers()[1]]
+    try:
+        for node in others:
+            node.pause()
+        for reader.prefix in ("/eventual", "/session"):
+            assert reader.sql("SELECT count(*) FROM level") == [["10"]]
+    finally:
+        for node in others:
+            node.resume()
+    reader.prefix = "/bounded/500"
+    assert reader.sql("SELECT 1") == [["1"]]
+    for reader.prefix in ("/bounded", "/strong", "/eventual/1"):
+        assert refusal(reader.sql, "SELECT 1") == (404, "NOT_FOUND")
+
+
+def test_many_connections_and_pipelined_requests():
+    node = cluster.leader()
+    streams = [Stream(node) for _ in range(300)]
+    streams[0].sql("CREATE TABLE many(x)")
+    for s in streams:
+        s.send(execute("INSERT INTO many VALUES(1)"), CLOSE)
+    assert {s.receive()[0]["result"]["last_insert_rowid"] for s in streams} == {str(n) for n in range(1, 301)}
+    for s in streams:
+        s.http.close()
+    wait_for("the end of the sessions", lambda: len(sessions(node)) < 20)
+    body = json.dumps({"requests": [execute("DELETE FROM many WHERE rowid = (SELECT min(rowid) FROM many)")]})
+    request = f"POST /v2/pipeline HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+    with socket.create_connection(("127.0.0.1", node.sql_port), PATIENCE) as raw:
+        raw.sendall((request * 5 + "GET /v2 HTTP/1.0\r\n\r\n").encode())
+        output = raw.makefile("rb").read()
+    assert output.count(b"HTTP/1.1 200") == 6 and output.count(b"HTTP/1.1 100") == 5, output
+    assert Stream(node).sql("SELECT count(*) FROM many") == [["295"]]
+
+
+def test_browsers_need_their_own_site_and_a_password():
+    node = cluster.followers()[0]
+    node.call("ACL", "SETUSER", "web", "on", ">secret", "~*", "+@all")
+    own = f"http://127.0.0.1:{node.sql_port}"
+    for origin, token in (("http://other.test", "web:secret"), ("null", "web:secret"), (own, None), (own, "any")):
+        s = Stream(node, token)
+        s.headers["Origin"] = origin
+        assert refusal(s.sql, "SELECT 1") == (403, "NOPERM")
+    s = Stream(node, "web:secret")
+    s.headers["Origin"] = own
+    assert s.sql("SELECT 1") == [["1"]]
+
+
+def test_every_request_has_its_own_user():
+    node = cluster.followers()[0]
+    node.call("ACL", "SETUSER", "ada", "on", ">a:b", "%R~table:own", "+@all")
+    s, anonymous = Stream(node), Stream(node)
+    anonymous.sql("CREATE TABLE own(x)")
+    s.headers["Authorization"] = "Basic " + base64.b64encode(b"ada:a:b").decode()
+    assert s.sql("SELECT * FROM own") == []
+    assert refusal(s.sql, "INSERT INTO own VALUES(1)")[1] in ("NOPERM", "SQLITE_AUTH")
+    s.headers = {}
+    s.sql("INSERT INTO own VALUES(1)")
+    s.headers["Authorization"] = "Bearer ada:a:b"
+    assert s.sql("SELECT * FROM own") == [["1"]]
+    admin = node.conn()
+    admin.call("ACL", "SETUSER", "ada", "resetpass", ">new")
+    assert refusal(s.sql, "SELECT 1") == (401, "WRONGPASS")
+    admin.call("ACL", "SETUSER", "default", "resetpass", ">open")
+    try:
+        assert refusal(anonymous.sql, "SELECT 1") == (401, "NOAUTH")
+        assert refusal(anonymous.sql, "SELECT 1" + " " * 3000000) == (401, "NOAUTH")
+        assert Stream(node, "open").sql("SELECT 1" + " " * 3000000) == [["1"]]
+    finally:
+        admin.call("ACL", "SETUSER", "default", "nopass")
+
+
+def test_tls_certificates_limits_and_a_stop():
+    c = Cluster(1).with_sql()
+    node = c.nodes[0]
+    node.extra += [*test_tls.settings(0, auth="optional")[2:], "--sql-tls", "yes", "--tls-auth-clients-user", "CN"]
+    with c:
+        wait_level(c)
+        node.call("ACL", "SETUSER", "alice", "on", ">unused", "~*", "+@all")
+        s = Stream(node, tls=test_tls.context("alice"))
+        s.sql("CREATE TABLE t(x)")
+        assert "user=alice" in sessions(node)[0]
+        assert refusal(Stream(node).sql, "SELECT 1") == (400, "PROTOCOL_ERROR")
+
+        admin = node.conn()
+        admin.call("CONFIG", "SET", "sql-idle-timeout", "50")
+        s.call(execute("BEGIN"), execute("INSERT INTO t VALUES(1)"))
+        admin.call("SQL.EXEC", "INSERT INTO t VALUES(2)")  # waits for the timeout
+        assert refusal(s.sql, "INSERT INTO t VALUES(3)") == (200, "TRANSACTION_TIMEOUT")
+        assert refusal(s.sql, "COMMIT")[0] == 200
+        s.baton = None
+        assert s.sql("SELECT * FROM t") == [["2"]]
+
+        s.send(execute(f"INSERT INTO t {ENDLESS}"))
+        admin.call("CONFIG", "SET", "maxclients", "2")
+        assert refusal(Stream(node, tls=test_tls.context()).sql, "SELECT 1") == (503, "OVERLOADED")
+        node.stop()
+        assert refusal(s.receive)[1] in ("UNKNOWN", "NOLEADER", "CLOSED")
+        assert node.proc.returncode == 0 and "clients attached" not in node.log_text()
+
+
+def main():
+    with cluster:
+        wait_level(cluster)
+        try:
+            run_tests([v for k, v in globals().items() if k.startswith("test_") and callable(v)])
+        except SystemExit as end:
+            if end.code != 0:
+                raise
+
+
+if __name__ == "__main__":
+    main()
