@@ -1,4 +1,7 @@
 """The whole catalogue of seeded defects, in the order of the table."""
+import importlib
+import pathlib
+
 from defects import DEFECTS
 import defects_log    # noqa: F401  (each adds its own)
 import defects_apply  # noqa: F401
@@ -27,6 +30,9 @@ import defects_compact  # noqa: F401
 import defects_segments  # noqa: F401
 import defects_transactions  # noqa: F401
 import defects_archive  # noqa: F401
+
+for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):
+    importlib.import_module(path.stem)
 
 # R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went
 # unnoticed by the scripted cases and by twenty random clusters. They may do harm all the same; they need a schedule.

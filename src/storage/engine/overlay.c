@@ -374,6 +374,8 @@ int overlay_fits(struct overlay *o, bool may_send_ahead, uint64_t limit, bool *f
     *fits = c.change.pages.after.n_pages - c.change.n_pages_before - c.change.n_ahead <= HF_PAGES_RESIZE_MAX;
     for (const struct layer *l = c.top; l != c.base; l = l->below)
         most += l->pages.n * HF_PAGE_SIZE + l->charged;
+    if (most > (uint64_t)(c.change.pages.after.n_pages - c.change.n_ahead) * HF_PAGE_SIZE)
+        most = (uint64_t)(c.change.pages.after.n_pages - c.change.n_ahead) * HF_PAGE_SIZE;
     if (!*fits || most <= limit)
         return 0;
     c.diffs = &diff;
