@@ -116,9 +116,9 @@ bool hj_check(const struct hj_history *h, struct hj_verdict *v)
 
     if (strcmp(w, "register") == 0 || strcmp(w, "ttl") == 0)
         hj_check_register(h, 0, v);
-    else if (strcmp(w, "append") == 0)
+    else if (strcmp(w, "append") == 0 || strcmp(w, "sql") == 0)
         hj_check_append(h, v);
-    else if (strcmp(w, "bank") == 0)
+    else if (strcmp(w, "bank") == 0 || strcmp(w, "ledger") == 0)
         hj_check_bank(h, v);
     else if (strcmp(w, "session") == 0)
         hj_check_session(h, v);

@@ -161,6 +161,17 @@ enum hj_fate hj_ask_all(struct hj_client *c, const char *commands)
     return fate;
 }
 
+enum hj_fate hj_ask_bytes(struct hj_client *c, const char *command, struct hf_slice argument)
+{
+    if (!hj_connect(c)) {
+        snprintf(c->why, sizeof c->why, "cannot connect");
+        return HJ_FATE_FAILED;
+    }
+    if (redisAppendCommand(c->conn, "%s %b", command, argument.ptr, argument.len) != REDIS_OK)
+        return broken(c);
+    return next_reply(c);
+}
+
 void hj_ask_many(struct hj_client *c, const char *commands, unsigned n, struct hj_answer *answers)
 {
     bool is_sent = false;

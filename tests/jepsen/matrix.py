@@ -28,7 +28,7 @@ JEPSEN = os.environ.get("HOLDFAST_JEPSEN", "build/tests/jepsen/holdfast-jepsen")
 VALID, INVALID, UNDECIDED, WRONG_USE, BROKEN = 0, 1, 2, 64, 70
 TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
-             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker")
+             "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
 
 # Name, expected verdict, what it must say, arguments. Every workload and every fault is in one of them.
@@ -43,11 +43,12 @@ SHORT = [
      "--workload wait,group,topic,news --faults kill,partition,pause,net --time 10 --seed 8"),
     ("broker", VALID, "[1-9][0-9]* transactions committed",
      "--workload broker --faults kill,pause,partition --time 10 --seed 10"),
+    ("tables", VALID, "", "--workload sql,ledger --faults kill,pause,partition --time 10 --seed 11"),
     ("members", VALID, "", "--workload all --faults member,clock --time 12 --seed 4"),
     ("disks", VALID, "[1-9][0-9]* unsynced writes lost",
-     "--workload register,stream,queue,set,append,list,zset --faults disk --quiet 1 --time 14 --seed 4"),
+     "--workload register,stream,queue,set,append,list,zset,sql --faults disk --quiet 1 --time 14 --seed 4"),
     ("damage", VALID, "[1-9][0-9]* of [0-9]+ damaged files|no network namespaces here",
-     "--workload register,bank,once,stream,zset --faults damage --quiet 0 --time 20 --seed 1"),
+     "--workload register,bank,once,stream,zset,ledger --faults damage --quiet 0 --time 20 --seed 1"),
     ("wrong apply", VALID, "1 of 1 wrong applies|no network namespaces here",
      "--workload register,append --faults damage --time 1 --seed 2"),
     ("relays", VALID, "", "--workload all --faults partition,kill,net --relay --time 10 --seed 5"),

@@ -18,14 +18,15 @@ foreach shim : [['holdfast_disk', files('../cluster/disk_shim.c')], ['holdfast_u
 endforeach
 jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.c', 'again.c', 'cluster.c', 'network.c',
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
-  'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'work_broker.c', 'kafka.c',
-  'faults.c', 'fault_disk.c', 'fault_net.c',
+  'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'work_broker.c', 'work_sql.c',
+  'kafka.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
   'fault_member.c', 'fault_damage.c', 'damage.c',
   'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.
   c_args: ['-DHJ_SHIMS_FROM_BIN="' + '..' / get_option('libdir') / 'holdfast' + '"',
     '-DHJ_SHIMS_INSTALLED="' + get_option('prefix') / get_option('libdir') / 'holdfast' + '"'],
-  dependencies: [jepsen_check_dep, batch_dep, hiredis_tool_dep, threads_dep, cc.find_library('m', required: false)])
+  dependencies: [jepsen_check_dep, batch_dep, pipeline_dep, hiredis_tool_dep, threads_dep,
+    cc.find_library('m', required: false)])
 if get_option('tests')
   subdir('unit')
   # The short matrix; `tests/jepsen/matrix.py --long` is the long one.

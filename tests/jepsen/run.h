@@ -53,6 +53,8 @@ enum hj_workload {
     HJ_W_NEWS,
     HJ_W_CACHE,
     HJ_W_BROKER,
+    HJ_W_SQL,
+    HJ_W_LEDGER,
     HJ_W_COUNT,
 };
 extern const char *const hj_workload_names[HJ_W_COUNT];
@@ -238,6 +240,8 @@ enum hj_fate hj_ask(struct hj_client *c, const char *fmt, ...) __attribute__((fo
 /* Pipelines newline-separated commands of space-separated words. Returns the fate of the last one; FAILED if it and an
  * earlier one were both refused. */
 enum hj_fate hj_ask_all(struct hj_client *c, const char *commands);
+/* Sends a command with one binary argument. */
+enum hj_fate hj_ask_bytes(struct hj_client *c, const char *command, struct hf_slice argument);
 /* The result of one command of hj_ask_many, which pipelines n commands, one per line: its fate, its numeric reply
  * (HJ_NIL: none) and the reason for a failure. */
 struct hj_answer {

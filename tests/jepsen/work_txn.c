@@ -63,36 +63,43 @@ static void put_commands(struct hf_buf *text, enum hj_fn fn, enum hj_way way, co
     hf_buf_put_u8(text, 0);
 }
 
-/* What the reads were answered, from here on. */
-static void put_answer(struct hj_client *c, uint32_t op, uint32_t i, const redisReply *r)
+void hj_answer_list(struct hj_client *c, uint32_t op, uint32_t i, const char *text)
 {
     int64_t *list = hf_malloc(HJ_LIST_MAX * sizeof *list);
-    bool is_number = c->recorder->h.ops[op].fn == HJ_BALANCES;
 
     pthread_mutex_lock(&c->recorder->lock);
-    list[0] = is_number ? hj_number_of(r) : 0;
-    hj_answer_mop(&c->recorder->h, op, i, list,
-                  is_number                       ? 1
-                  : r->type == REDIS_REPLY_STRING ? parse_list(r->str, list, HJ_LIST_MAX)
-                                                  : 0);
+    hj_answer_mop(&c->recorder->h, op, i, list, parse_list(text, list, HJ_LIST_MAX));
     pthread_mutex_unlock(&c->recorder->lock);
     hf_free(list);
 }
 
-void hj_run_txn(struct hj_client *c, enum hj_fn fn, enum hj_way way, const char *of, const struct hj_micro *m,
-                uint32_t n)
+/* A balance is recorded as a list of one number. */
+static void put_answer(struct hj_client *c, uint32_t op, uint32_t i, const redisReply *r)
+{
+    hj_answer_list(c, op, i, r->type == REDIS_REPLY_STRING ? r->str : NULL);
+}
+
+uint32_t hj_begin_txn(struct hj_client *c, enum hj_fn fn, const char *of, const struct hj_micro *m, uint32_t n)
 {
     struct hj_history *h = &c->recorder->h;
-    struct hf_buf text = {0};
     int64_t in[3] = {0};
-    enum hj_fate fate = HJ_FATE_REPLY;
-    uint32_t op, from = way == HJ_WAY_WATCHED;
+    uint32_t op;
 
     pthread_mutex_lock(&c->recorder->lock);
     op = hj_invoke(h, hj_now(), c->process, c->node + 1, fn, of ? hj_key(h, of) : HJ_NOKEY, in);
     for (uint32_t i = 0; i < n; i++)
         hj_invoke_mop(h, op, m[i].is_append, hj_key(h, m[i].key), m[i].value);
     pthread_mutex_unlock(&c->recorder->lock);
+    return op;
+}
+
+void hj_run_txn(struct hj_client *c, enum hj_fn fn, enum hj_way way, const char *of, const struct hj_micro *m,
+                uint32_t n)
+{
+    struct hf_buf text = {0};
+    enum hj_fate fate = HJ_FATE_REPLY;
+    uint32_t op = hj_begin_txn(c, fn, of, m, n), from = way == HJ_WAY_WATCHED;
+
     if (way == HJ_WAY_WATCHED) {
         char watch[2 * HJ_KEY_BYTES + 16];
 

@@ -10,8 +10,8 @@
 #include <string.h>
 
 const char *const hj_workload_names[HJ_W_COUNT] = {
-    "register", "append", "bank", "session", "bounded", "once",  "lock",  "stream", "queue", "set",   "counter",
-    "unique",   "ttl",    "list", "zset",    "wait",    "group", "topic", "news",   "cache", "broker"};
+    "register", "append", "bank", "session", "bounded", "once",  "lock", "stream", "queue",  "set", "counter", "unique",
+    "ttl",      "list",   "zset", "wait",    "group",   "topic", "news", "cache",  "broker", "sql", "ledger"};
 
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder)
 {
@@ -28,7 +28,9 @@ struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options
      * when all nodes are down do wall clocks say how long that was, and they may be wrong. */
     if (w == HJ_W_LOCK || w == HJ_W_TTL)
         hj_param(&recorder->h, "ttl-percent", o->faults >> HJ_F_CLOCK & 1 && o->faults & all_down ? 0 : 98);
-    if (w == HJ_W_BANK) {
+    if (w == HJ_W_LEDGER) /* keys have no constraints */
+        hj_param(&recorder->h, "negative", 1);
+    if (w == HJ_W_BANK || w == HJ_W_LEDGER) {
         hj_param(&recorder->h, "accounts", HJ_ACCOUNTS);
         hj_param(&recorder->h, "total", HJ_TOTAL);
     }
@@ -166,6 +168,10 @@ bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_clie
     (void)s;
     if (w == HJ_W_BROKER)
         return hj_prepare_broker(c);
+    if (w == HJ_W_SQL)
+        return hj_prepare_sql(c);
+    if (w == HJ_W_LEDGER)
+        return hj_prepare_ledger(c);
     return w != HJ_W_BANK || hj_prepare_bank(c);
 }
 
@@ -227,6 +233,12 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_BROKER:
         hj_step_broker(s, c, worker);
         break;
+    case HJ_W_SQL:
+        hj_step_sql(s, c);
+        break;
+    case HJ_W_LEDGER:
+        hj_step_ledger(c);
+        break;
     case HJ_W_COUNT:
         HF_UNREACHABLE();
     }
@@ -273,6 +285,12 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_BANK:
         hj_read_bank(c);
         break;
+    case HJ_W_SQL:
+        hj_run_sql(c, &m, 1);
+        break;
+    case HJ_W_LEDGER:
+        hj_read_ledger(c);
+        break;
     case HJ_W_SESSION:
     case HJ_W_BOUNDED:
     case HJ_W_UNIQUE:
@@ -287,7 +305,7 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
 void hj_workload_finish(enum hj_workload w, struct hj_shared *s, struct hj_client *c, int64_t until)
 {
     struct hj_history *h = &c->recorder->h;
-    uint32_t n_keys = w == HJ_W_BANK ? 2 : h->keys.n;
+    uint32_t n_keys = w == HJ_W_BANK || w == HJ_W_LEDGER ? 2 : h->keys.n;
 
     for (uint32_t key = 1; key < n_keys && !hj_interrupted; key++) {
         char name[HJ_KEY_BYTES];

@@ -11,6 +11,7 @@
  *     work_news.c  pub/sub
  *     work_cache.c client-side caching
  *     work_broker.c topics, through Kafka's protocol
+ *     work_sql.c   list-append and transfers with SQL tables
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
  * number of operations, so that the history of each key stays short. */
@@ -74,6 +75,10 @@ enum hj_way {
     HJ_WAY_WATCHED,   /* the first operation, a read, runs before MULTI with its key watched */
     HJ_WAY_MGET,      /* reads only */
 };
+/* Records the invocation of a transaction. */
+uint32_t hj_begin_txn(struct hj_client *c, enum hj_fn fn, const char *of, const struct hj_micro *m, uint32_t n);
+/* Records the result of the i-th micro-operation: numbers that each end with a comma, or NULL. */
+void hj_answer_list(struct hj_client *c, uint32_t op, uint32_t i, const char *text);
 void hj_run_txn(struct hj_client *c, enum hj_fn fn, enum hj_way way, const char *of, const struct hj_micro *m,
                 uint32_t n);
 
@@ -105,6 +110,12 @@ void hj_step_unique(struct hj_shared *s, struct hj_client *c);
 void hj_step_news(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 bool hj_prepare_broker(struct hj_client *c);
 void hj_step_broker(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
+bool hj_prepare_sql(struct hj_client *c);
+void hj_step_sql(struct hj_shared *s, struct hj_client *c);
+void hj_run_sql(struct hj_client *c, const struct hj_micro *m, uint32_t n);
+bool hj_prepare_ledger(struct hj_client *c);
+void hj_step_ledger(struct hj_client *c);
+void hj_read_ledger(struct hj_client *c);
 /* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);

@@ -1,0 +1,453 @@
+/* work_sql.c: SQL workloads. `sql` appends to lists in rows and keys, and `ledger` transfers between rows, keys and a
+ * topic. A transaction is one statement, one pipeline, a sequence of requests, or MULTI. SQL changes keys and topics
+ * through hf_commands. */
+#include "jepsen/workload.h"
+
+#include "base/mem.h"
+#include "pipeline/pipeline.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define LISTS          5u /* the last one is a key, and the others are rows */
+#define LIST_OPS       48u
+#define STATEMENTS_MAX 6u
+#define ROW_ACCOUNTS   8u /* the others are keys, except for the last */
+/* Its balance is the number of records in the topic plus a row, which counts what was withdrawn. */
+#define TOPIC_ACCOUNT (HJ_ACCOUNTS - 1)
+
+/* ---- requests ---- */
+
+struct transaction {
+    char statements[STATEMENTS_MAX][256];
+    uint32_t n;
+    struct hf_sql_stream stream;
+    char *values[STATEMENTS_MAX]; /* the first value of each statement's result as text, or NULL */
+};
+
+__attribute__((format(printf, 2, 3))) static void add(struct transaction *t, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(t->statements[t->n++], sizeof t->statements[0], format, args);
+    va_end(args);
+}
+
+static void free_values(struct transaction *t)
+{
+    for (uint32_t i = 0; i < t->n; i++)
+        hf_free(t->values[i]);
+}
+
+/* hj_ask_all splits words at spaces, so the statement has tabs instead. */
+static void put_statement(struct hf_buf *text, const char *command, const char *sql)
+{
+    hf_buf_printf(text, "%s ", command);
+    for (; *sql != '\0'; sql++)
+        hf_buf_put_u8(text, *sql == ' ' ? '\t' : (uint8_t)*sql);
+    hf_buf_put_u8(text, '\n');
+}
+
+static enum hj_fate ask_text(struct hj_client *c, struct hf_buf *text)
+{
+    enum hj_fate fate;
+
+    hf_buf_put_u8(text, 0);
+    fate = hj_ask_all(c, (char *)text->data);
+    hf_buf_free(text);
+    return fate;
+}
+
+static enum hj_fate read_results(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t n)
+{
+    enum hj_fate fate = HJ_FATE_REPLY;
+    struct hf_step_result step;
+    struct hf_results results;
+
+    if (c->reply->type != REDIS_REPLY_STRING || hf_results_parse(hf_slice(c->reply->str, c->reply->len), &results) ||
+        results.count != n)
+        return hj_wrong_kind(c);
+    t->stream = results.stream;
+    for (uint32_t i = first; hf_result_next(&results.steps, &step); i++) {
+        if (step.status == HF_STEP_FAILED && fate != HJ_FATE_UNKNOWN) {
+            snprintf(c->why, sizeof c->why, "%.*s %.*s", (int)step.code.len, (const char *)step.code.ptr,
+                     (int)step.message.len, (const char *)step.message.ptr);
+            fate = hf_slice_is(step.code, HF_SQL_UNKNOWN) ? HJ_FATE_UNKNOWN : HJ_FATE_FAILED;
+        } else if (step.status == HF_STEP_OK && step.row_count != 0) {
+            struct hf_sql_value value = hf_sql_value_read(&step.rows);
+
+            t->values[i] = value.type == HF_SQL_INTEGER
+                               ? hf_asprintf("%" PRId64, value.integer)
+                               : hf_asprintf("%.*s", (int)value.bytes.len, (const char *)value.bytes.ptr);
+        }
+    }
+    return fate;
+}
+
+/* Runs n statements in one request. Each requires the success of the one before. */
+static enum hj_fate run(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t n, unsigned flags)
+{
+    struct hf_buf request = {0}, condition = {0};
+    enum hj_fate fate;
+
+    hf_pipeline_begin(&request, flags, &t->stream);
+    for (uint32_t i = 0; i < n; i++) {
+        hf_step_put(&request, &(struct hf_step){.kind = HF_STEP_EXECUTE,
+                                                .condition = hf_buf_slice(&condition),
+                                                .sql = hf_slice_str(t->statements[first + i])});
+        condition.len = 0;
+        hf_condition_put(&condition, HF_IF_OK, i);
+    }
+    fate = hj_ask_bytes(c, "SQL.RUN", hf_buf_slice(&request));
+    hf_buf_free(&request);
+    hf_buf_free(&condition);
+    return fate == HJ_FATE_REPLY ? read_results(c, t, first, n) : fate;
+}
+
+/* Runs statements of an open transaction, each in its own request. After a failure the transaction is abandoned. */
+static bool run_open(struct hj_client *c, struct transaction *t, uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++) {
+        if (run(c, t, i, 1, 0) != HJ_FATE_REPLY) {
+            hj_disconnect(c);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Runs the statements from `first` on, of which the last is COMMIT. */
+static enum hj_fate commit(struct hj_client *c, struct transaction *t, uint32_t first, bool is_interactive)
+{
+    if (is_interactive && !run_open(c, t, first, t->n - 1))
+        return HJ_FATE_FAILED;
+    first = is_interactive ? t->n - 1 : first;
+    return run(c, t, first, t->n - first, HF_PIPELINE_CLOSE);
+}
+
+/* Returns the rows in a reply of SQL.EXEC or SQL.QUERY, or NULL if it is something else. */
+static const redisReply *rows_of(const redisReply *r)
+{
+    return r->type == REDIS_REPLY_ARRAY && r->elements == 8 ? r->element[3] : NULL;
+}
+
+/* Checks that the reply is an array of n replies without an error. */
+static enum hj_fate check_exec(struct hj_client *c, enum hj_fate fate, size_t n)
+{
+    if (fate != HJ_FATE_REPLY)
+        return fate;
+    if (c->reply->type == REDIS_REPLY_NIL)
+        return hj_too_late(c);
+    if (c->reply->type != REDIS_REPLY_ARRAY || c->reply->elements != n)
+        return hj_wrong_kind(c);
+    for (size_t i = 0; i < n; i++)
+        if (c->reply->element[i]->type == REDIS_REPLY_ERROR)
+            return hj_wrong_kind(c);
+    return fate;
+}
+
+static bool prepare(struct hj_client *c, bool (*attempt)(struct hj_client *c))
+{
+    int64_t until = hj_now() + (int64_t)(c->cluster->o->recover_s * 1e9);
+
+    while (!attempt(c)) {
+        if (hj_now() > until || !hj_sleep_until(hj_now() + 50000000)) {
+            fprintf(stderr, "holdfast-jepsen: cannot create the tables: %s\n", c->why);
+            return false;
+        }
+        hj_move(c);
+    }
+    return true;
+}
+
+/* ---- lists ---- */
+
+static bool create_lists(struct hj_client *c)
+{
+    struct transaction t = {0};
+
+    add(&t, "CREATE TABLE IF NOT EXISTS jepsen_lists (name TEXT PRIMARY KEY, list TEXT)");
+    return run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
+}
+
+bool hj_prepare_sql(struct hj_client *c)
+{
+    return prepare(c, create_lists);
+}
+
+static bool is_key(const struct hj_micro *m)
+{
+    return m->key[1] == '0' + LISTS - 1;
+}
+
+static void add_micro(struct transaction *t, const struct hj_micro *m)
+{
+    if (is_key(m))
+        add(t, "INSERT INTO hf_commands(words) VALUES (json_array('APPEND', '%s', '%" PRId64 ",'))", m->key, m->value);
+    else if (m->is_append)
+        add(t, "INSERT INTO jepsen_lists VALUES ('%s', '%" PRId64 ",') ON CONFLICT DO UPDATE SET list = list || %s",
+            m->key, m->value, "excluded.list");
+    else
+        add(t, "SELECT list FROM jepsen_lists WHERE name = '%s'", m->key);
+}
+
+static enum hj_fate lists_by_pipelines(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
+{
+    bool is_read_only = true;
+    struct transaction t = {0};
+    enum hj_fate fate;
+
+    for (uint32_t i = 0; i < n; i++)
+        is_read_only &= !m[i].is_append;
+    add(&t, "BEGIN%s", is_read_only && hf_prng_below(&c->rng, 4) ? " TRANSACTION READONLY" : "");
+    for (uint32_t i = 0; i < n; i++)
+        add_micro(&t, &m[i]);
+    add(&t, "COMMIT");
+    fate = commit(c, &t, 0, hf_prng_below(&c->rng, 2));
+    for (uint32_t i = 0; i < n && fate == HJ_FATE_REPLY; i++)
+        if (!m[i].is_append)
+            hj_answer_list(c, op, i, t.values[1 + i]);
+    free_values(&t);
+    return fate;
+}
+
+static enum hj_fate answer_read(struct hj_client *c, uint32_t op, uint32_t i, const struct hj_micro *m,
+                                const redisReply *r)
+{
+    const redisReply *rows = rows_of(r);
+
+    if (is_key(m))
+        hj_answer_list(c, op, i, r->type == REDIS_REPLY_STRING ? r->str : NULL);
+    else if (rows != NULL)
+        hj_answer_list(c, op, i, rows->elements != 0 ? rows->element[0]->element[0]->str : NULL);
+    else
+        return hj_wrong_kind(c);
+    return HJ_FATE_REPLY;
+}
+
+static enum hj_fate lists_by_commands(struct hj_client *c, uint32_t op, const struct hj_micro *m, uint32_t n)
+{
+    struct transaction t = {0};
+    struct hf_buf text = {0};
+    enum hj_fate fate;
+    char level[64];
+
+    if (n > 1)
+        hf_buf_printf(&text, "MULTI\n");
+    else if (!m->is_append)
+        hf_buf_printf(&text, "%s ", hj_level_words(c->cluster->o, NULL, level, sizeof level));
+    for (uint32_t i = 0; i < n; i++) {
+        if (is_key(&m[i]) && m[i].is_append) {
+            hf_buf_printf(&text, "APPEND %s %" PRId64 ",\n", m[i].key, m[i].value);
+        } else if (is_key(&m[i])) {
+            hf_buf_printf(&text, "GET %s\n", m[i].key);
+        } else {
+            add_micro(&t, &m[i]);
+            put_statement(&text, m[i].is_append ? "SQL.EXEC" : "SQL.QUERY", t.statements[t.n - 1]);
+        }
+    }
+    hf_buf_printf(&text, "%s", n > 1 ? "EXEC" : "");
+    fate = ask_text(c, &text);
+    if (n > 1)
+        fate = check_exec(c, fate, n);
+    for (uint32_t i = 0; i < n && fate == HJ_FATE_REPLY; i++)
+        if (!m[i].is_append)
+            fate = answer_read(c, op, i, &m[i], n > 1 ? c->reply->element[i] : c->reply);
+    return fate;
+}
+
+void hj_run_sql(struct hj_client *c, const struct hj_micro *m, uint32_t n)
+{
+    uint32_t op = hj_begin_txn(c, HJ_TXN, NULL, m, n);
+    bool uses_commands = hf_prng_below(&c->rng, n == 1 ? 2 : 4) == 0;
+
+    for (uint32_t i = 0; i < n; i++) /* SQL cannot read a key */
+        uses_commands |= is_key(&m[i]) && !m[i].is_append;
+    hj_end(c, op, uses_commands ? lists_by_commands(c, op, m, n) : lists_by_pipelines(c, op, m, n), HJ_NIL, HJ_NIL);
+}
+
+/* A new schema makes every connection recompile its statements. */
+static void change_schema(struct hj_client *c)
+{
+    struct transaction t = {0};
+
+    add(&t, "%s",
+        hf_prng_below(&c->rng, 2) ? "CREATE INDEX IF NOT EXISTS jepsen_index ON jepsen_lists (name, list)"
+                                  : "DROP INDEX IF EXISTS jepsen_index");
+    (void)run(c, &t, 0, t.n, 0);
+}
+
+void hj_step_sql(struct hj_shared *s, struct hj_client *c)
+{
+    uint32_t n = 1 + (uint32_t)hf_prng_below(&c->rng, STATEMENTS_MAX - 2);
+    struct hj_micro m[STATEMENTS_MAX - 2];
+
+    if (hf_prng_below(&c->rng, 50) == 0)
+        change_schema(c);
+    for (uint32_t i = 0; i < n; i++) {
+        m[i].is_append = hf_prng_below(&c->rng, 2);
+        m[i].value = m[i].is_append ? hj_new_value(s) : 0;
+        hj_choose_key(s, c, "h", LISTS, LIST_OPS, m[i].key, sizeof m[i].key);
+    }
+    hj_run_sql(c, m, n);
+}
+
+/* ---- ledger ---- */
+
+static bool create_ledger(struct hj_client *c)
+{
+    const char *tag = c->cluster->o->tag;
+    struct transaction t = {0};
+
+    if (hj_ask(c, "HF.TOPIC CREATE ledger%s PARTITIONS 1", tag) != HJ_FATE_REPLY && !strstr(c->why, "TOPICEXISTS"))
+        return false;
+    add(&t, "CREATE TABLE IF NOT EXISTS \"ledger%s\" (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0 OR id = %u))",
+        tag, TOPIC_ACCOUNT);
+    add(&t,
+        "WITH RECURSIVE n(id) AS (SELECT 0 UNION SELECT id + 1 FROM n LIMIT %u) "
+        "INSERT OR IGNORE INTO \"ledger%s\" SELECT id, %u FROM n UNION SELECT %u, 0",
+        ROW_ACCOUNTS, tag, HJ_TOTAL / ROW_ACCOUNTS, TOPIC_ACCOUNT);
+    return run(c, &t, 0, t.n, 0) == HJ_FATE_REPLY;
+}
+
+bool hj_prepare_ledger(struct hj_client *c)
+{
+    return prepare(c, create_ledger);
+}
+
+static bool is_key_account(unsigned account)
+{
+    return account >= ROW_ACCOUNTS && account != TOPIC_ACCOUNT;
+}
+
+static enum hj_fate answer_balances(struct hj_client *c, uint32_t op)
+{
+    const redisReply *rows = rows_of(c->reply->element[0]), *keys = c->reply->element[1];
+    const redisReply *partitions = c->reply->element[2];
+
+    if (rows == NULL || rows->elements != ROW_ACCOUNTS + 1 || keys->elements != TOPIC_ACCOUNT - ROW_ACCOUNTS ||
+        partitions->elements != 1 || partitions->element[0]->elements < 8)
+        return hj_wrong_kind(c);
+    pthread_mutex_lock(&c->recorder->lock);
+    for (uint32_t i = 0; i < HJ_ACCOUNTS; i++) {
+        int64_t balance = hj_number_of(is_key_account(i)  ? keys->element[i - ROW_ACCOUNTS]
+                                       : i < ROW_ACCOUNTS ? rows->element[i]->element[0]
+                                                          : rows->element[ROW_ACCOUNTS]->element[0]);
+
+        if (is_key_account(i) && balance == HJ_NIL)
+            balance = 0;
+        if (i == TOPIC_ACCOUNT)
+            balance += hj_number_of(partitions->element[0]->element[7]); /* its end */
+        hj_answer_mop(&c->recorder->h, op, i, &balance, 1);
+    }
+    pthread_mutex_unlock(&c->recorder->lock);
+    return HJ_FATE_REPLY;
+}
+
+void hj_read_ledger(struct hj_client *c)
+{
+    const char *tag = c->cluster->o->tag;
+    struct hj_micro m[HJ_ACCOUNTS] = {0};
+    struct transaction t = {0};
+    struct hf_buf text = {0};
+    enum hj_fate fate;
+    uint32_t op;
+
+    add(&t, "SELECT balance FROM \"ledger%s\" ORDER BY id", tag);
+    put_statement(&text, "MULTI\nSQL.QUERY", t.statements[0]);
+    hf_buf_printf(&text, "MGET");
+    for (unsigned i = 0; i < HJ_ACCOUNTS; i++) {
+        snprintf(m[i].key, sizeof m[i].key, "ledger:%u%s", i, tag);
+        if (is_key_account(i))
+            hf_buf_printf(&text, " %s", m[i].key);
+    }
+    hf_buf_printf(&text, "\nHF.TOPIC OFFSETS ledger%s\nEXEC", tag);
+    op = hj_begin_txn(c, HJ_BALANCES, NULL, m, HJ_ACCOUNTS);
+    fate = check_exec(c, ask_text(c, &text), 3);
+    hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(c, op) : fate, HJ_NIL, HJ_NIL);
+}
+
+static void add_posting(struct transaction *t, const char *tag, unsigned account, int64_t amount)
+{
+    if (is_key_account(account))
+        add(t, "INSERT INTO hf_commands(words) VALUES (json_array('INCRBY', 'ledger:%u%s', %" PRId64 "))", account, tag,
+            amount);
+    else if (account == TOPIC_ACCOUNT && amount > 0)
+        add(t,
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT %" PRId64 ") "
+            "INSERT INTO hf_commands(words) SELECT json_array('HF.PRODUCE', 'ledger%s', 'VALUE', i) FROM n",
+            amount, tag);
+    else
+        add(t, "UPDATE \"ledger%s\" SET balance = balance + %" PRId64 " WHERE id = %u", tag, amount, account);
+}
+
+/* The credit comes first, so that a debit which violates the constraint must take it back. An interactive transaction
+ * writes the balance that it has computed itself. Some transactions end with a command that fails when it is
+ * applied. */
+static enum hj_fate transfer_by_pipelines(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
+{
+    const char *tag = c->cluster->o->tag;
+    bool is_interactive = hf_prng_below(&c->rng, 2);
+    struct transaction t = {0};
+    enum hj_fate fate = HJ_FATE_FAILED;
+    uint32_t n_done = 0;
+
+    add(&t, "BEGIN");
+    add_posting(&t, tag, to, amount);
+    if (is_interactive && from < ROW_ACCOUNTS) {
+        add(&t, "SELECT balance FROM \"ledger%s\" WHERE id = %u", tag, from);
+        n_done = t.n;
+    }
+    if (run_open(c, &t, 0, n_done)) {
+        if (n_done != 0)
+            add(&t, "UPDATE \"ledger%s\" SET balance = %s - %" PRId64 " WHERE id = %u", tag, t.values[2], amount, from);
+        else
+            add_posting(&t, tag, from, -amount);
+        if (hf_prng_below(&c->rng, 16) == 0)
+            add(&t, "INSERT INTO hf_commands(words) VALUES (json_array('LSET', 'ledger:none%s', 0, 0))", tag);
+        add(&t, "COMMIT");
+        fate = commit(c, &t, n_done, is_interactive);
+    }
+    free_values(&t);
+    return fate;
+}
+
+/* `from` is a key. The credit must not happen if the key has changed since it was read. */
+static enum hj_fate transfer_by_commands(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
+{
+    const char *tag = c->cluster->o->tag;
+    struct transaction t = {0};
+    struct hf_buf text = {0};
+    int64_t balance;
+
+    if (hj_ask(c, "WATCH ledger:%u%s", from, tag) != HJ_FATE_REPLY ||
+        hj_ask(c, "GET ledger:%u%s", from, tag) != HJ_FATE_REPLY) {
+        hj_disconnect(c);
+        return HJ_FATE_FAILED;
+    }
+    balance = c->reply->type == REDIS_REPLY_NIL ? 0 : hj_number_of(c->reply);
+    add_posting(&t, tag, to, amount);
+    put_statement(&text, "MULTI\nSQL.EXEC", t.statements[0]);
+    hf_buf_printf(&text, "SET ledger:%u%s %" PRId64 "\nEXEC", from, tag, balance - amount);
+    return check_exec(c, ask_text(c, &text), 2);
+}
+
+void hj_step_ledger(struct hj_client *c)
+{
+    unsigned from = (unsigned)hf_prng_below(&c->rng, HJ_ACCOUNTS);
+    unsigned to = (from + 1 + (unsigned)hf_prng_below(&c->rng, HJ_ACCOUNTS - 1)) % HJ_ACCOUNTS;
+    int64_t amount = 1 + (int64_t)hf_prng_below(&c->rng, 40);
+    enum hj_fate fate;
+    uint32_t op;
+
+    if (hf_prng_below(&c->rng, 3) == 0) {
+        hj_read_ledger(c);
+        return;
+    }
+    op = hj_begin(c, HJ_TRANSFER, "-", from, to, amount);
+    fate = is_key_account(from) && hf_prng_below(&c->rng, 4) ? transfer_by_commands(c, from, to, amount)
+                                                             : transfer_by_pipelines(c, from, to, amount);
+    hj_end(c, op, fate, 1, HJ_NIL);
+}
