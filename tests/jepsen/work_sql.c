@@ -148,11 +148,17 @@ static enum hj_fate check_exec(struct hj_client *c, enum hj_fate fate, size_t n)
     return fate;
 }
 
+/* A transaction whose node is cut off holds the writer until this timeout. The default is longer than most faults. */
+static bool shorten_idle_timeout(struct hj_client *c)
+{
+    return c->cluster->o->cluster != NULL || hj_ask(c, "CONFIG SET sql-idle-timeout 300") == HJ_FATE_REPLY;
+}
+
 static bool prepare(struct hj_client *c, bool (*attempt)(struct hj_client *c))
 {
     int64_t until = hj_now() + (int64_t)(c->cluster->o->recover_s * 1e9);
 
-    while (!attempt(c)) {
+    while (!attempt(c) || !shorten_idle_timeout(c)) {
         if (hj_now() > until || !hj_sleep_until(hj_now() + 50000000)) {
             fprintf(stderr, "holdfast-jepsen: cannot create the tables: %s\n", c->why);
             return false;

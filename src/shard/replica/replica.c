@@ -117,6 +117,7 @@ static void on_link_up(void *data, struct hf_link *link)
         return;
     }
     hf_proxy_on_link_up(node->proxy, link);
+    hf_tables_on_link_up(node->tables, hf_link_node_id(link));
     hf_dispatcher_on_role(node->dispatcher); /* a way to the leader may have opened */
     tell_leader(node);
 }
@@ -148,6 +149,8 @@ static void on_note(void *data, uint64_t member, uint8_t type, struct hf_slice p
 
     if (type == HF_MSG_HEAL || type == HF_MSG_RIGHTS)
         hf_healer_on_message(node->healer, member, type, payload);
+    else if (type == HF_MSG_SCHEMA)
+        hf_tables_on_message(node->tables, member, payload);
     else if (type == HF_MSG_ARCHIVE)
         hf_archiver_on_message(node->archiver, member, payload);
     else

@@ -19,6 +19,7 @@
 #include "base/table.h"
 #include "base/util.h"
 #include "tables/read_job.h"
+#include "tables/versions.h"
 
 #define SHORT_NS  2000000u
 #define MEDIUM_NS 250000000u
@@ -356,6 +357,8 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     q->req->reply = q->reply;
     q->req->index = reader->work.snapshot->index;
     q->reply = (struct hf_reply){0};
+    if (q->end == HF_QUERY_UNREADABLE && hf_engine_is_unreadable(reader->work.engine))
+        (void)hf_versions_hand_over(r->config.versions);
     end_first(r, line, q->end == HF_QUERY_DONE ? HF_SQL_READ_DONE : HF_SQL_READ_UNREADABLE);
     return true;
 }

@@ -16,6 +16,7 @@ struct hf_readers_config {
     struct hf_env *env;
     struct hf_state *state;
     struct hf_proposer *proposer;
+    struct hf_versions *versions;
     struct hf_stats *stats;
     const struct hf_sql_limits *limits; /* may change at any time */
     const char *temp_dir;

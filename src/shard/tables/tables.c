@@ -1,10 +1,12 @@
 /* tables.c: connects the writer and the readers to dispatch. */
 #include "base/mem.h"
 #include "tables/readers.h"
+#include "tables/versions.h"
 #include "tables/writer.h"
 
 struct hf_tables {
     struct hf_sql_limits limits;
+    struct hf_versions *versions;
     struct hf_sql_writer *writer;
     struct hf_readers *readers;
 };
@@ -32,10 +34,12 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
     struct hf_tables *t = hf_calloc(1, sizeof *t);
 
     t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
-    t->writer = hf_sql_writer_open(parts, &t->limits);
+    t->versions = hf_versions_open(parts->env, parts->consensus);
+    t->writer = hf_sql_writer_open(parts, &t->limits, t->versions);
     t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
+                                                             .versions = t->versions,
                                                              .stats = parts->stats,
                                                              .limits = &t->limits,
                                                              .temp_dir = parts->temp_dir,
@@ -56,12 +60,25 @@ void hf_tables_on_role(struct hf_tables *t, uint64_t led_term)
         hf_sql_writer_on_role(t->writer, led_term);
 }
 
+void hf_tables_on_link_up(struct hf_tables *t, uint64_t member)
+{
+    if (t)
+        hf_versions_on_link_up(t->versions, member);
+}
+
+void hf_tables_on_message(struct hf_tables *t, uint64_t member, struct hf_slice payload)
+{
+    if (t)
+        hf_versions_on_message(t->versions, member, payload);
+}
+
 void hf_tables_stop(struct hf_tables *t)
 {
     if (!t)
         return;
     hf_sql_writer_stop(t->writer);
     hf_readers_stop(t->readers);
+    hf_versions_stop(t->versions);
 }
 
 void hf_tables_close(struct hf_tables *t)
@@ -70,5 +87,6 @@ void hf_tables_close(struct hf_tables *t)
         return;
     hf_sql_writer_close(t->writer);
     hf_readers_close(t->readers);
+    hf_versions_close(t->versions);
     hf_free(t);
 }

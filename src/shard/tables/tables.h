@@ -6,6 +6,7 @@
  *   ahead.c       the new pages of large transactions
  *   write_job.c   the work of the thread hf-sql
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
+ *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   readers.c     requests that only read, on any node
  *   read_job.c    the work of their threads */
 #ifndef HF_TABLES_TABLES_H
@@ -13,6 +14,8 @@
 
 #include "base/sql_limits.h"
 #include "dispatch/dispatch.h"
+
+#define HF_MSG_SCHEMA 46u /* on the RAFT channel; see versions.c */
 
 struct hf_tables;
 
@@ -38,6 +41,8 @@ void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limit
 
 /* led_term is 0 unless this node is the leader. */
 void hf_tables_on_role(struct hf_tables *t, uint64_t led_term);
+void hf_tables_on_link_up(struct hf_tables *t, uint64_t member);
+void hf_tables_on_message(struct hf_tables *t, uint64_t member, struct hf_slice payload);
 /* Interrupts all statements and joins the threads. Call it after hf_dispatcher_stop and before hf_state_close. */
 void hf_tables_stop(struct hf_tables *t);
 /* Call it after the state, the proposer and the dispatcher are closed. */

@@ -167,6 +167,8 @@ void hf_write_job_run(struct hf_write_job *job)
             run_nested(job, &caller);
         else
             run_pipeline(job, &caller, &results);
+        hf_engine_take_schemas(job->engine, &result->schemas);
+        result->is_unreadable = hf_engine_is_unreadable(job->engine);
         end_ns = job->env->boot_ns(job->env);
         result->duration_ns = end_ns - start_ns;
         start_ns = end_ns;

@@ -27,6 +27,8 @@ struct hf_write_result {
     uint64_t number;       /* of the engine's last change; 0 = it has made none */
     struct hf_pages_sum before, sum; /* of the engine's pages before and afterwards */
     uint32_t first_ahead, n_ahead;   /* the pages to send before the plan */
+    struct hf_buf schemas;           /* the new ones, which every member must be able to parse */
+    bool is_unreadable;              /* this SQLite cannot parse the current schema */
     uint64_t duration_ns;
 };
 

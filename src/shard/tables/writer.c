@@ -70,6 +70,7 @@ static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
     w->held_bytes = 0;
     hf_plan_free(&w->request.result.plan);
     hf_reply_free(&w->request.result.reply);
+    hf_buf_free(&w->request.result.schemas);
     w->request.result = (struct hf_write_result){0};
 }
 
@@ -230,6 +231,33 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
     hf_sql_writer_wake(s);
 }
 
+/* Returns false while the write waits for the member with the oldest SQLite, or for a leader with a newer one. */
+static bool check_schema(struct hf_sql_writer *s, struct hf_write *w)
+{
+    struct hf_write_result *result = &w->request.result;
+    struct hf_buf error = {0};
+
+    if (result->is_unreadable && hf_versions_hand_over(s->versions))
+        return false;
+    if (result->schemas.len == 0)
+        return true;
+    switch (hf_versions_check(s->versions, w->request.ahead_id, hf_buf_slice(&result->schemas), &error)) {
+    case HF_SCHEMA_PENDING:
+        return false;
+    case HF_SCHEMA_REFUSED:
+        hf_reply_free(&result->reply);
+        hf_reply_errorf(&result->reply, "SQLITE_ERROR the request was not executed: %.*s", (int)error.len,
+                        (const char *)error.data);
+        result->is_refused = true;
+        break;
+    case HF_SCHEMA_ACCEPTED:
+        break;
+    }
+    hf_buf_free(&result->schemas);
+    hf_buf_free(&error);
+    return true;
+}
+
 /* Returns false if the write has ended, has to wait, or has to run again. */
 static bool is_cleared(struct hf_sql_writer *s, struct hf_write *w)
 {
@@ -242,6 +270,8 @@ static bool is_cleared(struct hf_sql_writer *s, struct hf_write *w)
         hf_sql_writer_break(s);
         return false;
     }
+    if (!check_schema(s, w))
+        return false;
     if (result->error != 0 || result->is_refused) {
         if (s->n_proposed != 0) /* they may miss, and it must not overtake them */
             return false;
@@ -594,13 +624,15 @@ void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term)
 
 /* ---- life --------------------------------------------------------------------------------------------- */
 
-struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits)
+struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
+                                         struct hf_versions *versions)
 {
     struct hf_sql_writer *s = hf_calloc(1, sizeof *s);
     struct hf_stats *stats = parts->stats;
 
     s->parts = *parts;
     s->limits = limits;
+    s->versions = versions;
     hf_prng_seed(&s->prng, parts->seed);
     s->step_task = (struct hf_task){.data = s, .cb = on_step};
     s->timer = (struct hf_timer){.data = s, .cb = on_timer};

@@ -3,6 +3,7 @@
 #define HF_TABLES_WRITER_H
 
 #include "tables/tables.h"
+#include "tables/versions.h"
 #include "tables/write_job.h"
 
 #define HF_EXPIRED_MAX 64u
@@ -54,6 +55,7 @@ struct hf_pages_sender {
 struct hf_sql_writer {
     struct hf_tables_parts parts;
     const struct hf_sql_limits *limits;
+    struct hf_versions *versions;
     struct hf_prng prng;
     struct hf_executor *thread;
     struct hf_task step_task;
@@ -104,7 +106,8 @@ struct hf_sql_writer {
 };
 
 /* writer.c. The contracts are those of tables.h and of hf_dispatch_sql. */
-struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits);
+struct hf_sql_writer *hf_sql_writer_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
+                                         struct hf_versions *versions);
 void hf_sql_writer_write(struct hf_sql_writer *s, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
 void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane);
 void hf_sql_writer_on_role(struct hf_sql_writer *s, uint64_t led_term);

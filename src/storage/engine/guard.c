@@ -141,6 +141,7 @@ enum pragma_rule {
     PRAGMA_STORED,    /* setting it changes the database */
     PRAGMA_READ_ONLY, /* setting it is refused */
     PRAGMA_FIXED,     /* setting it is ignored: it tunes a local file, and programs send it by habit */
+    PRAGMA_JOURNAL,   /* likewise */
     PRAGMA_IGNORED,   /* maintains a local file */
 };
 
@@ -168,7 +169,7 @@ static const struct {
     {"index_list", PRAGMA_ALLOWED},
     {"index_xinfo", PRAGMA_ALLOWED},
     {"integrity_check", PRAGMA_CHECK},
-    {"journal_mode", PRAGMA_FIXED},
+    {"journal_mode", PRAGMA_JOURNAL},
     {"journal_size_limit", PRAGMA_FIXED},
     {"legacy_alter_table", PRAGMA_READ_ONLY},
     {"max_page_count", PRAGMA_READ_ONLY},
@@ -233,6 +234,8 @@ static int authorize_pragma(struct hf_guard *g, const char *name, const char *va
             if (value == NULL)
                 return SQLITE_OK;
             return is_unchanged(name, value) ? SQLITE_IGNORE : refuse(g, "PRAGMA %s cannot be set", pragmas[i].name);
+        case PRAGMA_JOURNAL: /* drivers expect a row. The VFS cannot do WAL, so SQLite returns the mode in force */
+            return value == NULL || sqlite3_stricmp(value, "wal") == 0 ? SQLITE_OK : SQLITE_IGNORE;
         case PRAGMA_FIXED:
             return value != NULL ? SQLITE_IGNORE : SQLITE_OK;
         case PRAGMA_IGNORED:

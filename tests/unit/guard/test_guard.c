@@ -161,7 +161,7 @@ START_TEST(tools_can_inspect_the_schema)
     expect("SELECT count(*) FROM pragma_index_list('mine'), pragma_foreign_key_list('mine')", "0");
     expect("WITH c(x) AS (VALUES (1), (2)) SELECT count(*) FROM c, json_each('[1,2]')", "4");
     expect("PRAGMA journal_mode = OFF", "");
-    expect("PRAGMA journal_mode", "memory");
+    expect("PRAGMA journal_mode = WAL", "memory");
     expect("PRAGMA writable_schema = OFF", "");
     expect("PRAGMA encoding = 'UTF-8'", "");
     expect("PRAGMA user_version", "0");

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Permissions on SQL tables, their audit log, and a cluster whose members have different versions of SQLite.
+
+NEWER_SQLITE is the path of a libsqlite3.so.0 that is newer than the system's."""
+import json
+import os
+
+from harness import Cluster, ReplyError, Skip, run_tests, wait_for, wait_level
+
+# RAISE with an expression needs SQLite 3.47.
+NEW_SYNTAX = "CREATE TRIGGER modern AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'row ' || old.x); END"
+
+
+def rows(conn, sql):
+    return conn.call("SQL.QUERY", sql)[3]
+
+
+def error(conn, *words):
+    try:
+        reply = conn.call(*words)
+    except ReplyError as e:
+        return str(e)
+    raise AssertionError(f"{words} returned {reply}")
+
+
+def login(admin, node, name, *rules):
+    admin.call("ACL", "SETUSER", name, "on", ">password", *rules)
+    conn = node.conn()
+    conn.call("AUTH", name, "password")
+    return conn
+
+
+def test_permissions_and_audit_log():
+    c = Cluster(2)
+    for node in c.nodes:
+        node.extra += ["--audit-log", os.path.join(c.dir, f"audit{node.number}")]
+    with c:
+        wait_level(c)
+        follower = c.followers()[0]
+        admin = follower.conn()
+        admin.call("SQL.EXEC", "CREATE TABLE Orders (item TEXT DEFAULT 'private')")
+        admin.call("SQL.EXEC", "CREATE TABLE salaries (amount)")
+        assert admin.call("SQL.EXEC", "PRAGMA journal_mode = WAL")[3] == [[b"delete"]]
+
+        keys_only = login(admin, follower, "keys", "~shop:*", "+@all")
+        assert error(keys_only, "SQL.QUERY", "SELECT * FROM orders") == 'SQLITE_AUTH no permission to read "Orders"'
+        assert "change the schema" in error(keys_only, "SQL.EXEC", "CREATE TABLE shop (a)")
+
+        shop = login(admin, follower, "shop", "~table:orders", "+@read", "+@write", "+@transaction")
+        insert = "INSERT INTO orders VALUES ('private')"
+        shop.call("SQL.EXEC", insert)
+        assert rows(shop, "SELECT count(*) FROM orders") == [[1]]
+        assert "change the schema" in error(shop, "SQL.EXEC", "DROP TABLE orders")
+        assert "salaries" in error(shop, "SQL.EXEC", "INSERT INTO orders SELECT * FROM salaries")
+        assert "NOPERM" in error(shop, "SQL.EXEC", "INSERT INTO hf_commands(words) VALUES (json_array('SET', 'k', 1))")
+        assert "ATTACH" in error(admin, "SQL.EXEC", "ATTACH ':memory:' AS private")
+
+        admin.call("ACL", "SETUSER", "shop", "resetkeys", "%R~table:orders", "~table:shop_*", "~schema:shop_*")
+        assert error(shop, "SQL.EXEC", insert) == 'SQLITE_AUTH no permission to write to "Orders"'
+        shop.call("MULTI")
+        shop.call("SQL.EXEC", "CREATE TABLE shop_a AS SELECT * FROM orders")
+        shop.call("SQL.EXEC", "ALTER TABLE shop_a RENAME TO shop_b")
+        shop.call("EXEC")
+        assert rows(shop, "SELECT * FROM shop_b") == [[b"private"]]
+
+        def events():
+            with open(os.path.join(c.dir, f"audit{follower.number}"), encoding="utf-8") as log:
+                text = log.read()
+            return "shop_b" in text and text.endswith("\n") and text
+        text = wait_for("the audit log", events)
+        assert "private" not in text
+        seen = [(e["event"], e.get("user"), e.get("reason"), e.get("objects"), e["result"])
+                for e in map(json.loads, text.splitlines())]
+        for event in [("schema", "default", "create table", ["Orders"], "ok"),
+                      ("denied", "keys", "table", ["Orders"], "refused"),
+                      ("denied", "shop", "table", ["salaries"], "refused"),
+                      ("schema", "shop", "alter table", ["shop_a", "shop_b"], "ok")]:
+            assert event in seen, (event, seen)
+        assert sum(e[0] == "schema" for e in seen) == 4, seen
+
+
+def lead(c, node):
+    if c.leader() is not node:
+        c.leader().call("HF.TRANSFER", node.number)
+    wait_for("the new leader", lambda: c.leader() is node)
+
+
+def version(node):
+    return tuple(map(int, rows(node, "SELECT sqlite_version()")[0][0].split(b".")))
+
+
+def test_members_with_different_versions_of_sqlite():
+    if not os.environ.get("NEWER_SQLITE"):
+        raise Skip("NEWER_SQLITE is not set")
+    c = Cluster(3)
+    old, new, other = c.nodes
+    for node in new, other:
+        node.env = {"LD_LIBRARY_PATH": os.path.dirname(os.environ["NEWER_SQLITE"])}
+    with c:
+        wait_level(c)
+        if not version(old) < (3, 47) <= version(new):
+            raise Skip("the two versions of SQLite have the same syntax")
+
+        # Either version writes, and all members have the same pages, although the versions compute different values.
+        lead(c, new)
+        new.call("SQL.EXEC", "CREATE TABLE t (x INTEGER PRIMARY KEY, y UNIQUE)")
+        new.call("SQL.EXEC", "CREATE VIRTUAL TABLE f USING fts5(body)")
+        for node in new, old, new:
+            lead(c, node)
+            node.call("SQL.EXEC", "INSERT INTO t (y) VALUES (round(2.675, 2) || ' ' || random())")
+            node.call("SQL.EXEC", "INSERT INTO f VALUES ('SQLite ' || sqlite_version())")
+        for node in c.nodes:
+            assert rows(node, "SELECT * FROM t") == rows(old, "SELECT * FROM t")
+            assert rows(node, "SELECT count(*) FROM f('sqlite')") == [[3]]
+            assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
+        c.same_digest()
+
+        # The oldest member checks a new schema. While it is down, only rows can change.
+        assert "cannot read the new schema" in error(old, "SQL.EXEC", NEW_SYNTAX)
+        assert "cannot read the new schema" in error(new, "HF.TXN", "THEN", 1, 2, "SQL.EXEC", NEW_SYNTAX)
+        assert rows(old, "SELECT count(*) FROM sqlite_master WHERE name = 'modern'") == [[0]]
+        old.kill()
+        assert "member 1 has the oldest SQLite" in error(new, "SQL.EXEC", NEW_SYNTAX)
+        new.call("SQL.EXEC", "INSERT INTO t (y) VALUES (4)")
+
+        # Members that have restarted do not know its version. It then forwards queries, and does not remain the leader.
+        for node in new, other:
+            node.kill()
+            node.start()
+        c.leader().call("SQL.EXEC", NEW_SYNTAX)
+        old.start().wait_ready()
+        assert rows(old, "SELECT count(*) FROM t") == [[4]]
+        lead(c, old)
+        old.call("SQL.EXEC", "INSERT INTO t (y) VALUES (5)")
+        assert c.leader() is not old
+        lead(c, old)
+        wait_for("a leader that can read", lambda: can_count(old))
+        assert c.leader() is not old
+        c.same_digest()
+
+
+def can_count(node):
+    try:
+        return rows(node, "SELECT count(*) FROM t") == [[5]]
+    except ReplyError as e:
+        assert "cannot read the schema" in str(e), e
+        return False
+
+
+if __name__ == "__main__":
+    run_tests([test_permissions_and_audit_log, test_members_with_different_versions_of_sqlite])
