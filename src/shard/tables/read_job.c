@@ -9,20 +9,40 @@
 /* A query that has done less work than this was slow only because its thread was preempted. */
 #define POLLS_MIN 8u
 
-static int read_page(void *data, uint32_t page, uint8_t *out)
+static int note_error(struct hf_read_job *job, int rc)
 {
-    struct hf_read_job *job = data;
-    int rc = hf_pages_read(job->snapshot, page, out);
-
     job->has_page_failed |= rc != 0 && rc != HF_E_LIMIT;
     job->has_found_damage |= rc == HF_E_CORRUPT;
     return rc;
 }
 
+static int read_page(void *data, uint32_t page, uint8_t *out)
+{
+    struct hf_read_job *job = data;
+
+    return note_error(job, hf_pages_read(job->snapshot, page, out));
+}
+
+static int read_continued_page(void *data, uint32_t page, uint8_t *out)
+{
+    struct hf_read_job *job = data;
+
+    return note_error(job, hf_pages_read(job->continued, page, out));
+}
+
+static struct hf_engine_source source_of(struct hf_read_job *job, const struct hf_pages_snapshot *snapshot)
+{
+    return (struct hf_engine_source){snapshot == job->snapshot ? read_page : read_continued_page, job, snapshot->state,
+                                     snapshot->epoch};
+}
+
+/* The engine calls it before each statement too. */
 static bool should_stop(void *data)
 {
     struct hf_read_job *job = data;
 
+    if (job->continued != NULL && !hf_engine_in_transaction(job->engine))
+        job->has_left_continued = true;
     if (job->budget_ns != 0 && ++job->n_polls > POLLS_MIN && job->env->boot_ns(job->env) >= job->deadline_ns)
         return true;
     return atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
@@ -43,11 +63,17 @@ static void name_transaction(const struct hf_read_job *job, struct hf_buf *bytes
 static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, struct hf_buf *scratch,
                                    struct hf_buf *results)
 {
-    const struct hf_engine_caller caller = {
-        .limits = job->limits, .rights = q->rights, .wall_ms = job->wall_ms, .should_stop = should_stop, .data = job};
+    const struct hf_engine_source latest = source_of(job, job->snapshot);
+    const struct hf_engine_caller caller = {.limits = job->limits,
+                                            .rights = q->rights,
+                                            .wall_ms = job->wall_ms,
+                                            .after_transaction = job->continued ? &latest : NULL,
+                                            .should_stop = should_stop,
+                                            .data = job};
     struct hf_pipeline pipeline;
     struct hf_slice request;
     const char *fault;
+    bool is_unreadable;
 
     scratch->len = results->len = 0;
     if (!hf_sql_request(&q->req->args, scratch, &request, &q->reply))
@@ -72,25 +98,26 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
         hf_reply_error(&q->reply, "ERR the SQLite of this node cannot read the schema");
         return HF_QUERY_UNREADABLE;
     }
-    if (job->has_page_failed && !job->continues)
+    is_unreadable = job->has_page_failed && job->continued == NULL;
+    if (is_unreadable)
         hf_engine_rollback(job->engine);
     if (hf_engine_in_transaction(job->engine)) {
         name_transaction(job, results);
         job->opener = q;
     }
     hf_sql_reply(q->req->command, hf_buf_slice(results), &q->reply);
-    return job->has_page_failed && !job->continues ? HF_QUERY_UNREADABLE : HF_QUERY_DONE;
+    return is_unreadable ? HF_QUERY_UNREADABLE : HF_QUERY_DONE;
 }
 
 void hf_read_job_run(struct hf_read_job *job)
 {
-    struct hf_engine_source source = {read_page, job, job->snapshot->state, job->snapshot->epoch};
+    struct hf_engine_source source = source_of(job, job->continued ? job->continued : job->snapshot);
     uint64_t now_ns = job->env->boot_ns(job->env), end_ns = now_ns + JOB_NS;
     struct hf_buf scratch = {0}, results = {0};
     const void *skipped = NULL;
     size_t bytes = 0;
 
-    if (!job->continues)
+    if (job->continued == NULL)
         hf_engine_rollback(job->engine); /* a transaction that has timed out */
     hf_engine_use(job->engine, &source, 0);
     for (uint32_t i = 0; i < job->n && now_ns < end_ns && bytes < JOB_BYTES && job->opener == NULL; i++) {

@@ -41,9 +41,11 @@ struct hf_read_job {
     uint64_t budget_ns; /* of one query; 0 = none */
     /* The identity that a transaction gets in the results if it is open after a query. The job ends with that query. */
     uint64_t node, id, turn;
-    bool continues; /* the only query continues the transaction that is open in the engine */
+    /* The snapshot of the transaction that is open in the engine and that the only query continues, or NULL. */
+    struct hf_pages_snapshot *continued;
     /* out */
     const struct hf_query *opener; /* the query that has left a transaction open, or NULL */
+    bool has_left_continued;       /* statements have run after the end of that transaction */
     bool has_found_damage;         /* in the state database */
     /* private */
     struct hf_query *running;

@@ -213,14 +213,13 @@ static struct hf_engine *take_engine(struct hf_readers *r)
         .fs = r->env->fs, .temp_dir = r->config.temp_dir, .monotonic_ms = engine_monotonic_ms, .data = r->env});
 }
 
-static void put_back(struct hf_readers *r, struct hf_engine *engine, struct hf_pages_snapshot *snapshot)
+static void put_back(struct hf_readers *r, struct hf_engine *engine)
 {
     if (r->n_spare == r->spare_cap) {
         r->spare_cap = 2 * r->spare_cap + 8;
         r->spare = hf_realloc(r->spare, r->spare_cap * sizeof(struct hf_engine *));
     }
     r->spare[r->n_spare++] = engine;
-    hf_pages_release(snapshot);
 }
 
 static struct hf_slice user_of(const struct hf_dispatch_req *req)
@@ -246,14 +245,25 @@ static void begin_transaction(struct hf_readers *r, struct reader *reader)
     struct hf_slice user = user_of(reader->work.opener->req);
 
     t->id = reader->work.id;
-    t->began_ms = now_ms(r);
     t->engine = reader->work.engine;
-    t->snapshot = reader->work.snapshot;
     hf_buf_put(&t->user, user.ptr, user.len);
     t->next = r->transactions;
     r->transactions = reader->transaction = t;
     hf_gauge_set(r->transactions_gauge, ++r->n_transactions);
     keep_timer(r);
+}
+
+/* After a job that has left the transaction open. */
+static void keep_transaction(struct hf_readers *r, struct transaction *t, const struct hf_read_job *work)
+{
+    t->turn = work->turn;
+    t->used_ms = now_ms(r);
+    t->is_running = false;
+    if (work->continued != NULL && !work->has_left_continued)
+        return;
+    hf_pages_release(t->snapshot);
+    t->snapshot = hf_pages_snapshot_ref(work->snapshot);
+    t->began_ms = t->used_ms;
 }
 
 static void end_transaction(struct hf_readers *r, struct transaction *t)
@@ -264,7 +274,8 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
         at = &(*at)->next;
     *at = t->next;
     hf_gauge_set(r->transactions_gauge, --r->n_transactions);
-    put_back(r, t->engine, t->snapshot);
+    put_back(r, t->engine);
+    hf_pages_release(t->snapshot);
     hf_buf_free(&t->user);
     hf_free(t);
 }
@@ -340,7 +351,7 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (q->end == HF_QUERY_NOT_RUN || q->end == HF_QUERY_STOPPED)
         return false;
     /* The snapshot may contain what was written after the user lost a permission (R47). */
-    if (!reader->work.continues && have_rights_changed(q))
+    if (have_rights_changed(q))
         return false;
     if (q->end == HF_QUERY_NEEDS_WRITER) {
         end_first(r, line, HF_SQL_READ_NEEDS_WRITER);
@@ -406,15 +417,13 @@ static void finish_job(struct reader *reader)
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q, &unserved);
     prepend(&r->queues[CLASS_SHORT], &unserved);
-    if (reader->transaction == NULL) {
-        put_back(r, work->engine, work->snapshot);
-    } else if (work->opener == NULL) {
+    if (reader->transaction == NULL)
+        put_back(r, work->engine);
+    else if (work->opener == NULL)
         end_transaction(r, reader->transaction);
-    } else {
-        reader->transaction->turn = work->turn;
-        reader->transaction->used_ms = now_ms(r);
-        reader->transaction->is_running = false;
-    }
+    else
+        keep_transaction(r, reader->transaction, work);
+    hf_pages_release(work->snapshot);
     r->n_unbounded -= work->budget_ns == 0;
     hf_gauge_add(r->long_gauge, -(reader->class != CLASS_SHORT));
     reader->is_busy = false;
@@ -536,13 +545,11 @@ static void continue_transaction(struct reader *reader)
     if (!hf_dispatch_continues_sql_read(req, &pipeline) ||
         (t = find_transaction(reader->r, req, &pipeline.stream)) == NULL)
         return;
-    hf_pages_release(work->snapshot);
     t->is_running = true;
     reader->transaction = t;
-    work->continues = true;
     work->budget_ns = 0;
     work->engine = t->engine;
-    work->snapshot = t->snapshot;
+    work->continued = t->snapshot;
     work->id = t->id;
     work->turn = t->turn + 1;
 }
@@ -693,7 +700,7 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config)
     hf_prng_seed(&r->prng, config->seed);
     r->task = (struct hf_task){.data = r, .cb = start_jobs};
     r->timer = (struct hf_timer){.data = r, .cb = on_timer};
-    r->duration_us = hf_stats_histogram(stats, "sql_read_seconds", NULL, "Run time of SQL requests that only read");
+    r->duration_us = hf_stats_histogram(stats, "sql_read_us", NULL, "Run time of SQL requests that only read");
     r->long_total = hf_stats_counter(stats, "sql_reads_long_total", NULL,
                                      "SQL reads that took over 2 ms and moved to a thread of low priority");
     r->canceled_total = hf_stats_counter(stats, "sql_reads_canceled_total", NULL,
