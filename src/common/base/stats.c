@@ -385,3 +385,20 @@ void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_b
     }
     pthread_mutex_unlock(&st->lock);
 }
+
+void hf_stats_values(struct hf_stats *st, const char *prefix, void (*cb)(void *arg, const char *name, int64_t value),
+                     void *arg)
+{
+    size_t n = strlen(prefix);
+
+    pthread_mutex_lock(&st->lock);
+    for (const struct metric *m = st->first; m != NULL; m = m->next) {
+        if (strncmp(m->name, prefix, n) != 0 || *m->labels)
+            continue;
+        if (m->kind == METRIC_COUNTER)
+            cb(arg, m->name, (int64_t)hf_counter_since_mark(&m->counter));
+        else if (m->kind == METRIC_GAUGE)
+            cb(arg, m->name, hf_gauge_get(&m->gauge));
+    }
+    pthread_mutex_unlock(&st->lock);
+}

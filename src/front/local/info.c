@@ -1,6 +1,7 @@
 /* info.c: INFO. The field names are those that existing tools parse; the additional sections (store, raft) follow
  * the format of Redis. INFO runs on the state thread of the client's node, so the store and raft sections describe
  * the same moment. */
+#include "base/series.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/limit.h"
@@ -481,6 +482,16 @@ static void put_topics(struct info *info)
     put(info, "topic_fetched_bytes", counter(info, HF_METRIC_FETCHED_BYTES, HF_METRIC_FETCHED_BYTES_HELP));
 }
 
+static void put_metric(void *arg, const char *name, int64_t value)
+{
+    hf_buf_printf(&((struct info *)arg)->text, "%s:%" PRId64 "\r\n", name, value);
+}
+
+static void put_sql(struct info *info)
+{
+    hf_stats_values(info->st->stats, "sql_", put_metric, info);
+}
+
 static void put_errorstats(struct info *info)
 {
     struct hf_error_stats errors = hf_error_stats(info->st->stats);
@@ -515,6 +526,7 @@ static const struct info_section {
     {"cluster", "Cluster", true, put_cluster},
     {"keyspace", "Keyspace", true, put_keyspace},
     {"topics", "Topics", true, put_topics},
+    {"sql", "SQL", true, put_sql},
     {"store", "Store", true, put_store},
     {"raft", "Raft", true, put_raft},
     {"members", "Members", true, put_members},

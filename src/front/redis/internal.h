@@ -305,6 +305,10 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
 void hf_net_slowlog_clear(struct hf_net *net);
 
+/* statements.c: for SQL.RUN, returns true and the words with its statements in place of the pipeline. The caller frees
+ * out->at. */
+bool hf_net_show_statements(const struct hf_args *args, struct hf_args *out);
+
 /* sync.c */
 /* Runs SYNC, when all earlier replies are encoded. Sets c->sync, or writes an error. */
 void hf_net_sync_start(struct hf_net_conn *c, struct hf_reply *error);

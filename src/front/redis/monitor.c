@@ -4,6 +4,7 @@
  * category @admin are omitted, and those of a transaction are reported at EXEC. */
 #include "redis/internal.h"
 
+#include "base/mem.h"
 #include "base/util.h"
 
 #include <inttypes.h>
@@ -84,10 +85,12 @@ void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struc
 {
     struct hf_buf line = {0};
     struct hf_reply reply = {0};
+    struct hf_args statements = {0};
 
     if (command->categories & HF_CATEGORY_ADMIN)
         return;
-    put_line(&line, c, database, command, args);
+    put_line(&line, c, database, command, hf_net_show_statements(args, &statements) ? &statements : args);
+    hf_free(statements.at);
     hf_reply_status(&reply, (const char *)line.data);
     for (struct hf_net_conn *m = c->net->monitors; m != NULL; m = m->next_monitor) {
         /* A connection whose user has changed is closed only at the end of the loop turn. */

@@ -82,21 +82,24 @@ static bool is_secret(const struct hf_args *words, uint32_t i)
 
 static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i)
 {
-    struct hf_slice word = words->at[i];
+    struct hf_slice word = words->at[i], name = words->at[0];
+    bool is_sql = name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql.");
+    /* Statements are longer than keys, so the words of an SQL command share the space of a full entry. */
+    size_t bytes_max = is_sql && words->n < WORDS_MAX ? WORD_BYTES_MAX * WORDS_MAX / words->n : WORD_BYTES_MAX;
 
     if (i + 1 == WORDS_MAX && words->n > WORDS_MAX) {
         hf_buf_printf(out, "... (%u more arguments)", words->n - WORDS_MAX + 1);
     } else if (is_secret(words, i)) {
         hf_buf_printf(out, "(redacted)");
-    } else if (word.len > WORD_BYTES_MAX) {
-        hf_buf_put(out, word.ptr, WORD_BYTES_MAX);
-        hf_buf_printf(out, "... (%zu more bytes)", word.len - WORD_BYTES_MAX);
+    } else if (word.len > bytes_max) {
+        hf_buf_put(out, word.ptr, bytes_max);
+        hf_buf_printf(out, "... (%zu more bytes)", word.len - bytes_max);
     } else {
         hf_buf_put(out, word.ptr, word.len);
     }
 }
 
-void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us)
+static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us)
 {
     struct hf_net_slowlog *log = &c->net->slowlog;
     uint32_t n = words->n < WORDS_MAX ? words->n : WORDS_MAX;
@@ -105,8 +108,6 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
     struct hf_net_slow *slow;
     const uint8_t *p;
 
-    if (log->slower_than_us < 0 || duration_us < (uint64_t)log->slower_than_us || log->n_max == 0)
-        return;
     for (uint32_t i = 0; i < n; i++) {
         put_word(&text, words, i);
         end[i] = text.len;
@@ -132,6 +133,17 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
     log->newest = slow;
     log->n++;
     cut(log, log->n_max);
+}
+
+void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us)
+{
+    const struct hf_net_slowlog *log = &c->net->slowlog;
+    struct hf_args statements = {0};
+
+    if (log->slower_than_us < 0 || duration_us < (uint64_t)log->slower_than_us || log->n_max == 0)
+        return;
+    add_entry(c, hf_net_show_statements(words, &statements) ? &statements : words, duration_us);
+    hf_free(statements.at);
 }
 
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg)

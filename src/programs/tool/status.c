@@ -503,6 +503,27 @@ static void print_last_fault(const struct node *node)
            node->last_summary, node->n_repairs);
 }
 
+static uint64_t sql_number(const struct survey *s, const char *name)
+{
+    return s->info ? hf_info_number(s->info, name) : 0;
+}
+
+static void print_sql(const struct survey *s)
+{
+    uint64_t bytes = sql_number(s, "sql_database_bytes"), n_writes = sql_number(s, "sql_write_queue");
+    char size[24];
+
+    if (bytes == 0)
+        return;
+    hf_tool_format_bytes(size, sizeof size, bytes);
+    printf("SQL tables: %s", size);
+    if (sql_number(s, "sql_write_transactions") != 0)
+        printf("; an open transaction holds the writer");
+    if (n_writes != 0)
+        printf("; writes in progress or waiting: %" PRIu64, n_writes);
+    printf("\n");
+}
+
 static void print_table(const struct survey *s)
 {
     uint32_t n_answering = 0, n_nodes = 0;
@@ -535,6 +556,7 @@ static void print_table(const struct survey *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    print_sql(s);
     hf_follow_print_summary(s->info);
     hf_archive_print_summary(s->info);
     for (uint32_t i = 0; i < s->n; i++)
@@ -632,7 +654,11 @@ static void print_json(const struct survey *s)
         print_json_fault(&out, "fault", &node->fault);
         hf_buf_put_u8(&out, '}');
     }
-    hf_buf_printf(&out, "],\"following\":");
+    hf_buf_printf(&out,
+                  "],\"sql\":{\"database_bytes\":%" PRIu64 ",\"write_queue\":%" PRIu64
+                  ",\"write_transactions\":%" PRIu64 "},\"following\":",
+                  sql_number(s, "sql_database_bytes"), sql_number(s, "sql_write_queue"),
+                  sql_number(s, "sql_write_transactions"));
     hf_follow_print_json(&out, s->info);
     hf_buf_printf(&out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
