@@ -12,6 +12,8 @@ const VIEWS = [
     'topics',
     `topics?topic=${WIDE}`,
     `topics?group=${WIDE}`,
+    'sql',
+    `sql?table=${WIDE}`,
     'console',
 ];
 
@@ -23,6 +25,7 @@ async function put_wide_texts() {
         ['SET', 'w'.repeat(900), 'x'],
         ['HF.PRODUCE', WIDE, 'KEY', 'k'.repeat(900), 'VALUE', 'v'.repeat(900)],
         ['HF.GROUP', 'COMMIT', WIDE, WIDE, 0, 0],
+        ['SQL.EXEC', `CREATE TABLE IF NOT EXISTS ${WIDE} (${WIDE} DEFAULT '${WIDE}')`],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 0],
         ['ECHO', 'e'.repeat(900)],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 10000],
@@ -35,7 +38,7 @@ async function ready(page, view) {
     }, view);
     await page
         .locator(`#view-${view.split('?')[0]}`)
-        .locator(view.includes('key=') ? '#key tbody tr' : 'table, .keys li, .log')
+        .locator(view.includes('key=') ? '#key tbody tr' : view.includes('table=') ? 'table' : 'table, .keys li, .log')
         .first()
         .waitFor();
 }

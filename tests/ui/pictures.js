@@ -62,3 +62,23 @@ export async function pictures() {
     await phone.locator('.chart').first().waitFor();
     await take(phone, 'phone');
 }
+
+export async function sql_picture() {
+    await cluster.run(
+        ['SQL.EXEC', 'CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT NOT NULL)'],
+        [
+            'SQL.EXEC',
+            'CREATE TABLE orders (id INTEGER PRIMARY KEY, customer INTEGER NOT NULL REFERENCES customers, item TEXT, ' +
+                'price REAL DEFAULT 0)',
+        ],
+        ['SQL.EXEC', 'CREATE INDEX orders_by_customer ON orders (customer)'],
+        ['SQL.EXEC', 'CREATE VIEW sales AS SELECT item, sum(price) AS total FROM orders GROUP BY item'],
+        ['SQL.EXEC', "INSERT INTO customers VALUES (17, 'Ada')"],
+        ['SQL.EXEC', "INSERT INTO orders VALUES (1, 17, 'lamp', 49.5), (2, 17, 'desk', 320), (3, 17, 'shelf', NULL)"],
+    );
+    const page = await browser.open(url_of(1, 'sql?table=orders'), { viewport: { width: 1120, height: 860 } });
+
+    await page.getByRole('button', { name: 'Show rows' }).click();
+    await page.getByRole('region', { name: 'Result' }).waitFor();
+    await take(page, 'sql');
+}

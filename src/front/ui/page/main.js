@@ -8,10 +8,11 @@ import { keys } from './keys.js';
 import { members_view } from './members.js';
 import { overview } from './overview.js';
 import { is_new, log_in, log_out, who } from './server.js';
+import { sql } from './sql.js';
 import { clock, duration } from './text.js';
 import { topics } from './topics.js';
 
-const VIEWS = [overview, activity, members_view, keys, topics, console_view];
+const VIEWS = [overview, activity, members_view, keys, topics, sql, console_view];
 /* How soon to look again while something is wrong. */
 const SOON_MS = 1000;
 
@@ -112,6 +113,7 @@ async function enter(event) {
 /* Loads the page anew, so that nothing of what this user has seen stays in it. */
 async function leave() {
     is_leaving = true;
+    dispatchEvent(new Event('holdfast-logout'));
     await log_out().catch(() => {}); /* the node forgets it by itself */
     location.reload();
 }
@@ -191,6 +193,7 @@ async function start() {
     });
     addEventListener('hashchange', open_view);
     addEventListener('holdfast-login', show_login);
+    addEventListener('holdfast-refresh', ask_now);
     document.addEventListener('visibilitychange', ask_now);
     if (is_new()) await log_in().catch(() => {}); /* the form is there for everybody else */
     open_view();

@@ -16,12 +16,12 @@ export class Failure extends Error {
     }
 }
 
-/* How long the connection of the console may be unused; the node ends it after 15 minutes. */
+/* How long a connection may be unused; the node ends it after 15 minutes. */
 const IDLE_MS = 300e3;
 
 /* {tokens, user, is_open: it took no password}, or null. Lives as long as the tab, also when that is loaded again. Each
- * token has a connection of its own: "console", with a selected database and a transaction that last, and "page" for
- * all else. */
+ * token has a connection of its own: "console", with a selected database and a transaction that last; "sql", for
+ * statements that may run long; and "page" for all else. */
 let login = JSON.parse(sessionStorage.getItem(STORED));
 
 /* Nobody has logged in or out in this tab yet. */
@@ -80,7 +80,7 @@ export async function log_in(user = 'default', password = '') {
     const tokens = {};
     let name;
 
-    for (const connection of ['page', 'console']) {
+    for (const connection of ['page', 'console', 'sql']) {
         const { status: code, body } = await post('login', is_open ? {} : { user, password });
 
         if (code !== 200) {
@@ -100,19 +100,20 @@ export async function log_out() {
     await Promise.all(Object.values(tokens).map((token) => post('logout', {}, token, LOGOUT_MS)));
 }
 
-let used_ms = Date.now(); /* the connection of the console */
+const used_ms = { console: Date.now(), sql: Date.now() };
 
-/* Who looks at other views all day still finds the console as it was. */
-function keep_console() {
-    if (Date.now() - used_ms > IDLE_MS) {
-        used_ms = Date.now();
-        post('run', { commands: [['PING']] }, login.tokens.console).catch(() => {}); /* then it ends */
+/* Keeps the connections of the console and the query box open while other views are in use. */
+function keep_connections() {
+    for (const [connection, ms] of Object.entries(used_ms)) {
+        if (Date.now() - ms <= IDLE_MS) continue;
+        used_ms[connection] = Date.now();
+        post('run', { commands: [['PING']] }, login.tokens[connection]).catch(() => {}); /* then it ends */
     }
 }
 
-/* Runs commands, each an array of texts and numbers, in order; their replies are as src/front/ui/reply.h says. connection:
- * "page" or "console". patience_ms 0: as long as it takes. */
-export async function run(commands, { connection = 'page', patience_ms } = {}) {
+/* Runs commands, each an array of texts and numbers, in order; src/front/ui/reply.h describes the replies. connection:
+ * "page", "console" or "sql". patience_ms 0: as long as it takes. */
+export async function run(commands, { connection = 'page', patience_ms = PATIENCE_MS } = {}) {
     const told = { commands: commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))) };
     const ask_node = () => post('run', told, login.tokens[connection], patience_ms);
     let { status: code, body } = login ? await ask_node() : { status: 401 };
@@ -130,8 +131,8 @@ export async function run(commands, { connection = 'page', patience_ms } = {}) {
     }
     if (code === 503) throw new Failure('away', body?.error ?? 'The node is stopping.');
     if (code !== 200) throw new Failure('refused', body?.error ?? `The node answered ${code}.`);
-    if (connection === 'console') used_ms = Date.now();
-    else keep_console();
+    if (connection !== 'page') used_ms[connection] = Date.now();
+    keep_connections();
     return body.replies;
 }
 
