@@ -1,0 +1,99 @@
+/* test_sql_reads.c: the snapshot at which an SQL query runs, and its order in a lane. */
+#include "suites.h"
+#include "topics.h"
+
+#include <string.h>
+
+#define ROWS(text) "[columns [n] rows [" text "] changes 0 last-rowid 0]"
+
+static void send_sql(struct sim *s, unsigned client, struct topics_answer *a, const char *command, const char *sql)
+{
+    struct hf_slice words[] = {hf_slice_str(command), hf_slice_str(sql)};
+
+    topics_send_words(s, client, a, &(struct hf_args){words, 2});
+}
+
+static void exec(struct sim *s, const char *sql)
+{
+    static struct topics_answer a;
+
+    send_sql(s, 0, &a, "SQL.EXEC", sql);
+    ck_assert_msg(strncmp(topics_await(s, &a, 3000), "[columns", 8) == 0, "%s: %s", sql, a.text);
+}
+
+/* Connects client 1 to a follower, whose reader has then seen the table `old`. */
+static struct node *warm_follower(struct sim *s)
+{
+    static struct topics_answer a;
+    struct node *follower = story_other(s, story_leader_now(s), NULL);
+
+    exec(s, "CREATE TABLE old AS SELECT 1 AS n");
+    story_connect(s, 1, follower);
+    send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM old");
+    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[1]"));
+    return follower;
+}
+
+START_TEST(test_a_query_sees_a_table_that_its_node_has_not_received)
+{
+    static struct topics_answer a;
+    struct sim *s = topics_of(3, 1);
+    struct node *follower = warm_follower(s);
+
+    story_hang(s, follower, "hf-journal", 60);
+    exec(s, "CREATE TABLE new AS SELECT 2 AS n");
+    send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM new");
+    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[2]"));
+    story_end(s);
+}
+END_TEST
+
+START_TEST(test_a_query_sees_a_table_that_its_node_has_not_applied)
+{
+    static struct topics_answer a;
+    struct sim *s = topics_of(3, 2);
+    struct node *follower = warm_follower(s);
+
+    story_hang(s, follower, "hf-state", 500);
+    exec(s, "CREATE TABLE new AS SELECT 2 AS n");
+    send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM new");
+    story_run(s, 200);
+    ck_assert_msg(!a.is_done, "%s", a.text);
+    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[2]"));
+    story_end(s);
+}
+END_TEST
+
+/* The second query takes its snapshot after the writes, so the GET after it must see them too. */
+START_TEST(test_a_read_of_a_key_does_not_overtake_a_query)
+{
+    static struct topics_answer first, second, get;
+    struct sim *s = topics_of(3, 3);
+    struct node *follower = warm_follower(s);
+
+    ck_assert_str_eq(topics_ask(s, 0, "SET k old"), "OK");
+    story_hang(s, follower, "hf-sql-read", 500);
+    send_sql(s, 1, &first, "SQL.QUERY", "SELECT n FROM old");
+    story_run(s, 50);
+    send_sql(s, 1, &second, "SQL.QUERY", "SELECT n FROM old");
+    topics_send(s, 1, &get, "GET k");
+    story_run(s, 50);
+    ck_assert_str_eq(topics_ask(s, 0, "SET k new"), "OK");
+    exec(s, "UPDATE old SET n = 2");
+    ck_assert_str_eq(topics_await(s, &get, 3000), "new");
+    ck_assert_str_eq(first.text, ROWS("[1]"));
+    ck_assert_str_eq(second.text, ROWS("[2]"));
+    story_end(s);
+}
+END_TEST
+
+TCase *sql_read_cases(void)
+{
+    TCase *tc = tcase_create("sql_reads");
+
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, test_a_query_sees_a_table_that_its_node_has_not_received);
+    tcase_add_test(tc, test_a_query_sees_a_table_that_its_node_has_not_applied);
+    tcase_add_test(tc, test_a_read_of_a_key_does_not_overtake_a_query);
+    return tc;
+}
