@@ -67,6 +67,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
     const struct hf_engine_caller caller = {.limits = job->limits,
                                             .rights = q->rights,
                                             .wall_ms = job->wall_ms,
+                                            .timeout = job->timeout,
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
                                             .data = job};

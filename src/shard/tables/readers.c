@@ -4,7 +4,7 @@
  * prepared only at that snapshot. The queries of a lane form a line and run in order, so none sees an older state than
  * its predecessor.
  *
- * A query has no effects, so it can be stopped and run again. It therefore starts in the first class, and moves on if
+ * A query has no effects, so it can be stopped and run again. It therefore starts in the first tier, and moves on if
  * it exceeds the budget:
  *
  *   SHORT    many in one job, on threads that never run anything for long
@@ -29,9 +29,10 @@
 /* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
 #define SHORT_REQUEST_BYTES_MAX (64u << 10)
 #define SPARE_ENGINES_MAX       32u
+#define EXPIRED_MAX             256u
 #define TIMER_MS                50u
 
-enum query_class { CLASS_SHORT, CLASS_MEDIUM, CLASS_LONG, N_CLASSES };
+enum query_tier { TIER_SHORT, TIER_MEDIUM, TIER_LONG, N_TIERS };
 
 /* It exists while it has requests, and is then either in a queue or in a job. */
 struct line {
@@ -63,7 +64,7 @@ struct reader {
     struct hf_read_job work;
     struct transaction *transaction; /* that the job continues */
     struct hf_engine *surplus;       /* to be freed on the thread */
-    enum query_class class;
+    enum query_tier tier;
     bool is_busy;
     bool is_held; /* its job is done, and waits for the state */
     struct hf_query queries[];
@@ -74,13 +75,18 @@ struct hf_readers {
     struct hf_env *env;
     struct hf_prng prng;
     struct hf_table lines;
-    struct queue queues[N_CLASSES];
+    struct queue queues[N_TIERS];
     struct reader *quick[HF_SQL_READERS_MAX], *slow[HF_SQL_READERS_MAX];
     uint32_t n_unbounded; /* jobs without a budget */
     struct hf_engine **spare;
     size_t n_spare, spare_cap;
     struct transaction *transactions;
     uint32_t n_transactions;
+    struct {
+        uint64_t id;
+        const char *message;
+    } expired[EXPIRED_MAX]; /* the most recent ones, so that their clients learn the reason */
+    uint32_t n_expired;
     struct hf_state_read barrier;
     bool is_in_state, has_state_failed, is_stopped;
     struct hf_task task;
@@ -187,12 +193,12 @@ static bool is_short(const struct hf_dispatch_req *req)
     return bytes <= SHORT_REQUEST_BYTES_MAX && !hf_dispatch_continues_sql_read(req, &pipeline);
 }
 
-static void enqueue(struct hf_readers *r, struct line *line, enum query_class class)
+static void enqueue(struct hf_readers *r, struct line *line, enum query_tier tier)
 {
     if (!trim(r, line))
         return;
     line->queued_ns = r->env->boot_ns(r->env);
-    push(&r->queues[class == CLASS_SHORT && !is_short(line->first) ? CLASS_MEDIUM : class], line);
+    push(&r->queues[tier == TIER_SHORT && !is_short(line->first) ? TIER_MEDIUM : tier], line);
     ask_start(r);
 }
 
@@ -235,6 +241,15 @@ static struct transaction *find_transaction(const struct hf_readers *r, const st
         if (t->id == stream->id && t->turn == stream->turn && !t->is_running &&
             hf_slice_eq(hf_buf_slice(&t->user), user_of(req)))
             return t;
+    }
+    return NULL;
+}
+
+static const char *find_timeout(const struct hf_readers *r, uint64_t id)
+{
+    for (uint32_t i = 0; i < EXPIRED_MAX; i++) {
+        if (r->expired[i].id == id)
+            return r->expired[i].message;
     }
     return NULL;
 }
@@ -390,12 +405,12 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q, s
     }
     if (is_stopped && atomic_load(&line->is_canceled))
         hf_counter_add(r->canceled_total, 1);
-    else if (is_stopped && reader->class == CLASS_SHORT)
+    else if (is_stopped && reader->tier == TIER_SHORT)
         hf_counter_add(r->long_total, 1);
     if (first->end == HF_QUERY_NOT_RUN)
         push(unserved, line);
     else
-        enqueue(r, line, !is_stopped ? CLASS_SHORT : reader->class == CLASS_SHORT ? CLASS_MEDIUM : CLASS_LONG);
+        enqueue(r, line, !is_stopped ? TIER_SHORT : reader->tier == TIER_SHORT ? TIER_MEDIUM : TIER_LONG);
     return q;
 }
 
@@ -416,7 +431,7 @@ static void finish_job(struct reader *reader)
         hf_state_check(r->config.state);
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q, &unserved);
-    prepend(&r->queues[CLASS_SHORT], &unserved);
+    prepend(&r->queues[TIER_SHORT], &unserved);
     if (reader->transaction == NULL)
         put_back(r, work->engine);
     else if (work->opener == NULL)
@@ -425,7 +440,7 @@ static void finish_job(struct reader *reader)
         keep_transaction(r, reader->transaction, work);
     hf_pages_release(work->snapshot);
     r->n_unbounded -= work->budget_ns == 0;
-    hf_gauge_add(r->long_gauge, -(reader->class != CLASS_SHORT));
+    hf_gauge_add(r->long_gauge, -(reader->tier != TIER_SHORT));
     reader->is_busy = false;
     ask_start(r);
 }
@@ -510,7 +525,7 @@ static struct line *next_line(struct hf_readers *r, struct queue *queue, const s
         }
         hf_reply_error(&line->first->reply, "LOADING the SQL tables of this node are not available now");
         end_first(r, line, HF_SQL_READ_UNREADABLE);
-        enqueue(r, line, CLASS_SHORT);
+        enqueue(r, line, TIER_SHORT);
     }
     return NULL;
 }
@@ -518,7 +533,7 @@ static struct line *next_line(struct hf_readers *r, struct queue *queue, const s
 static void fill_job(struct reader *reader, struct queue *queue)
 {
     struct hf_read_job *work = &reader->work;
-    uint32_t n_max = reader->class == CLASS_SHORT ? JOB_QUERIES_MAX : 1;
+    uint32_t n_max = reader->tier == TIER_SHORT ? JOB_QUERIES_MAX : 1;
     struct queue early = {0};
     struct line *line;
 
@@ -542,9 +557,13 @@ static void continue_transaction(struct reader *reader)
     struct hf_pipeline pipeline;
     struct transaction *t;
 
-    if (!hf_dispatch_continues_sql_read(req, &pipeline) ||
-        (t = find_transaction(reader->r, req, &pipeline.stream)) == NULL)
+    if (!hf_dispatch_continues_sql_read(req, &pipeline))
         return;
+    t = find_transaction(reader->r, req, &pipeline.stream);
+    if (t == NULL) {
+        work->timeout = find_timeout(reader->r, pipeline.stream.id);
+        return;
+    }
     t->is_running = true;
     reader->transaction = t;
     work->budget_ns = 0;
@@ -565,9 +584,9 @@ static uint64_t cluster_wall_ms(const struct hf_readers *r)
 }
 
 /* Returns false if no job was started. */
-static bool start_job(struct hf_readers *r, enum query_class class, uint64_t budget_ns)
+static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budget_ns)
 {
-    struct reader *reader = r->queues[class].first ? find_idle(r, class == CLASS_SHORT) : NULL;
+    struct reader *reader = r->queues[tier].first ? find_idle(r, tier == TIER_SHORT) : NULL;
     struct hf_read_job *work;
 
     if (reader == NULL)
@@ -581,21 +600,21 @@ static bool start_job(struct hf_readers *r, enum query_class class, uint64_t bud
                                  .budget_ns = budget_ns,
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
-    reader->class = class;
+    reader->tier = tier;
     reader->transaction = NULL;
-    fill_job(reader, &r->queues[class]);
+    fill_job(reader, &r->queues[tier]);
     if (work->n == 0) {
         hf_pages_release(work->snapshot);
         return false;
     }
-    if (class != CLASS_SHORT)
+    if (tier != TIER_SHORT)
         continue_transaction(reader);
     if (work->engine == NULL)
         work->engine = take_engine(r);
     reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_engine(r) : NULL;
     reader->is_busy = true;
     r->n_unbounded += work->budget_ns == 0;
-    hf_gauge_add(r->long_gauge, class != CLASS_SHORT);
+    hf_gauge_add(r->long_gauge, tier != TIER_SHORT);
     r->env->executor_submit(r->env, reader->executor, &reader->job);
     return true;
 }
@@ -609,11 +628,11 @@ static void start_jobs(struct hf_task *task)
 {
     struct hf_readers *r = task->data;
 
-    while (start_job(r, CLASS_SHORT, SHORT_NS))
+    while (start_job(r, TIER_SHORT, SHORT_NS))
         continue;
-    while (may_start_unbounded(r) && start_job(r, CLASS_LONG, 0))
+    while (may_start_unbounded(r) && start_job(r, TIER_LONG, 0))
         continue;
-    while (start_job(r, CLASS_MEDIUM, may_start_unbounded(r) ? 0 : MEDIUM_NS))
+    while (start_job(r, TIER_MEDIUM, may_start_unbounded(r) ? 0 : MEDIUM_NS))
         continue;
     if (r->lines.n > 0)
         keep_timer(r);
@@ -621,42 +640,52 @@ static void start_jobs(struct hf_task *task)
 
 /* ---- timeouts ----------------------------------------------------------------------------------------- */
 
-static void expire_queue(struct hf_readers *r, enum query_class class)
+static void expire_queue(struct hf_readers *r, enum query_tier tier)
 {
     uint64_t now_ns = r->env->boot_ns(r->env), limit_ns = r->config.limits->queue_ms * 1000000;
-    struct queue queue = r->queues[class];
+    struct queue queue = r->queues[tier];
     struct line *line;
 
-    r->queues[class].first = NULL;
+    r->queues[tier].first = NULL;
     while ((line = pop(&queue)) != NULL) {
         if (!trim(r, line))
             continue;
         if (now_ns - line->queued_ns < limit_ns) {
-            push(&r->queues[class], line);
+            push(&r->queues[tier], line);
             continue;
         }
         hf_counter_add(r->timeouts_total, 1);
         refuse_first(r, line, "OVERLOADED no SQL reader became free within sql-queue-timeout; see sql-readers");
-        enqueue(r, line, CLASS_SHORT);
+        enqueue(r, line, TIER_SHORT);
     }
+}
+
+static void expire_transaction(struct hf_readers *r, struct transaction *t)
+{
+    uint64_t now = now_ms(r);
+    bool has_idled = now - t->used_ms >= r->config.limits->idle_ms;
+
+    if (t->is_running || (!has_idled && now - t->began_ms < r->config.limits->transaction_ms))
+        return;
+    hf_counter_add(r->timeouts_total, 1);
+    r->expired[r->n_expired % EXPIRED_MAX].id = t->id;
+    r->expired[r->n_expired++ % EXPIRED_MAX].message =
+        has_idled ? "the transaction has ended because it was idle for longer than sql-idle-timeout"
+                  : "the transaction has ended because it was open for longer than sql-transaction-timeout";
+    end_transaction(r, t);
 }
 
 static void on_timer(struct hf_timer *timer)
 {
     struct hf_readers *r = timer->data;
-    const struct hf_sql_limits *limits = r->config.limits;
-    uint64_t now = now_ms(r);
     struct transaction *next;
 
     for (struct transaction *t = r->transactions; t != NULL; t = next) {
         next = t->next;
-        if (!t->is_running && (now - t->used_ms >= limits->idle_ms || now - t->began_ms >= limits->transaction_ms)) {
-            hf_counter_add(r->timeouts_total, 1);
-            end_transaction(r, t);
-        }
+        expire_transaction(r, t);
     }
-    for (enum query_class class = CLASS_SHORT; class < N_CLASSES; class ++)
-        expire_queue(r, class);
+    for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
+        expire_queue(r, tier);
     start_jobs(&r->task);
     if (r->transactions != NULL)
         keep_timer(r);
@@ -679,7 +708,7 @@ void hf_readers_read(struct hf_readers *r, struct hf_dispatch_req *req)
     line->lane = req->lane;
     line->first = line->last = req;
     hf_table_add(&r->lines, &line->link, hash_of(req->lane));
-    enqueue(r, line, CLASS_SHORT);
+    enqueue(r, line, TIER_SHORT);
 }
 
 void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
@@ -735,8 +764,8 @@ void hf_readers_stop(struct hf_readers *r)
         close_reader(r, &r->quick[i]);
         close_reader(r, &r->slow[i]);
     }
-    for (enum query_class class = CLASS_SHORT; class < N_CLASSES; class ++)
-        expire_queue(r, class); /* a stopped dispatcher wants no reply */
+    for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
+        expire_queue(r, tier); /* a stopped dispatcher wants no reply */
     while (r->transactions != NULL)
         end_transaction(r, r->transactions);
     while (r->n_spare > 0)
