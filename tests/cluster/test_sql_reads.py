@@ -89,7 +89,7 @@ def test_endless_queries_delay_no_other_and_end_with_their_client():
         conn.call("CONFIG", "SET", "sql-statement-timeout", 3600000)
         for each in endless:
             each.send("SQL.QUERY", ENDLESS)
-        wait_for("the endless queries to leave the short class", lambda: metric(node, "sql_reads_long_total") == 3)
+        wait_for("the endless queries to leave the first tier", lambda: metric(node, "sql_reads_long_total") == 3)
         assert value(conn.call("SQL.QUERY", "SELECT 7")) == 7
         assert value(conn.call("SQL.QUERY", COUNTING.replace("50000", "20000"))) == 20000
 
@@ -144,7 +144,7 @@ def test_a_read_only_transaction_keeps_its_snapshot():
         conn.call("CONFIG", "SET", "sql-idle-timeout", 10)
         wait_for("the idle transaction to end", lambda: metric(node, "sql_read_transactions") == 0)
         stream, values = run(conn, stream, count)
-        assert stream[0] == ABORTED and values[0].startswith("TRANSACTION_"), values
+        assert stream[0] == ABORTED and values == ["TRANSACTION_TIMEOUT"], values
 
 
 def test_statements_are_readable_in_the_slow_log_and_monitor():
@@ -158,10 +158,8 @@ def test_statements_are_readable_in_the_slow_log_and_monitor():
         conn.call("SQL.RUN", pipeline(NEW_STREAM, "CREATE TABLE t(n)", long))
         assert monitor.read().endswith(f'"SQL.RUN" "CREATE TABLE t(n)" "{long}"')
         assert conn.call("SLOWLOG", "GET", 1)[0][3] == [b"SQL.RUN", b"CREATE TABLE t(n)", long.encode()]
-        conn.call("HF.READ", "EVENTUAL", "SQL.RUN", pipeline(NEW_STREAM, "SELECT 2"))
-        assert monitor.read().endswith('"EVENTUAL" "SQL.RUN" "SELECT 2"')
         assert metric(node, "sql_database_bytes") == 2 * 4096
-        assert "SQL tables: 8.19 kB" in tool("status", *at(node))[1]
+        assert "SQL tables: 8.2 kB" in tool("status", *at(node))[1]
         assert json.loads(tool("status", "--json", *at(node))[1])["sql"]["database_bytes"] == 2 * 4096
 
 

@@ -6,6 +6,7 @@
 
 TCase *order_cases(void);
 TCase *read_cases(void);
+TCase *sql_read_cases(void);
 TCase *disk_cases(void);
 TCase *command_cases(void);
 TCase *compaction_cases(void);

@@ -54,12 +54,14 @@ START_TEST(test_a_query_sees_a_table_that_its_node_has_not_applied)
     struct sim *s = topics_of(3, 2);
     struct node *follower = warm_follower(s);
 
-    story_hang(s, follower, "hf-state", 500);
+    story_hang(s, follower, "hf-state", 10000);
     exec(s, "CREATE TABLE new AS SELECT 2 AS n");
+    story_run(s, 500); /* the follower passes the entry to its state */
     send_sql(s, 1, &a, "SQL.QUERY", "SELECT n FROM new");
     story_run(s, 200);
     ck_assert_msg(!a.is_done, "%s", a.text);
-    ck_assert_str_eq(topics_await(s, &a, 3000), ROWS("[2]"));
+    story_hang(s, follower, "hf-state", 0);
+    ck_assert_str_eq(topics_await(s, &a, 12000), ROWS("[2]"));
     story_end(s);
 }
 END_TEST
