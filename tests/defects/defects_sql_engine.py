@@ -3,7 +3,6 @@ from defects import defect
 
 ENGINE = "src/storage/engine/engine.c"
 RUN = "src/storage/engine/run.c"
-VFS = "src/storage/engine/vfs.c"
 
 defect("connection-outlives-overlay", "I1", "an SQL connection keeps its cache and schema when its overlay is dropped",
        (ENGINE, "    close_connection(e);\n    overlay_rewind(&e->overlay, 0);\n",
@@ -14,11 +13,10 @@ defect("branch-stays-in-cache", "I1", "SQLite's cache keeps the pages of a branc
        (ENGINE, "    e->vfs.is_cache_stale = true;\n", "    e->vfs.is_cache_stale = !$branch-stays-in-cache;\n"),
        case="test_engine both_branches_start_from_the_mark")
 
-defect("rollback-takes-neighbours", "I1", "a failed SQL statement also drops the transactions before it",
-       (VFS, "    vfs_of(file)->is_committing = false;\n",
-        "    if ($rollback-takes-neighbours && vfs_of(file)->overlay->open != NULL)\n"
-        "        overlay_rewind(vfs_of(file)->overlay, vfs_of(file)->overlay->number);\n"
-        "    vfs_of(file)->is_committing = false;\n"),
+defect("rollback-takes-neighbours", "I1", "a statement that exceeds its time also drops the transactions before it",
+       (RUN, "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded",
+        "    if ($rollback-takes-neighbours)\n        overlay_rewind(&r->e->overlay, r->e->overlay.number);\n"
+        "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded"),
        case="test_engine a_rollback_spares_earlier_statements")
 
 defect("foreign-keys-are-inherited", "I2", "a stream runs with the setting of foreign_keys that another has left",
