@@ -42,6 +42,8 @@ struct hf_engine {
 /* Prepares the connection for e->stream and e->caller: opens it if necessary, and loads a changed schema. Returns
  * SQLite's result code. */
 int connection_enter(struct hf_engine *e);
+/* Increments the schema cookie, so that every connection loads the schema again. Returns SQLite's result code. */
+int connection_touch_schema(struct hf_engine *e);
 /* Whether the current statement must end; sets e->interruption. */
 bool connection_must_stop(struct hf_engine *e);
 

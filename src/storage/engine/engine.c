@@ -6,7 +6,9 @@
 #include "engine/commands.h"
 #include "engine/connection.h"
 #include "engine/guard.h"
+
 #include "engine/schema.h"
+#include <stdio.h>
 
 #define PROGRESS_INSTRUCTIONS 1000
 #define KEPT_BUFFER_BYTES_MAX (1u << 20)
@@ -173,6 +175,23 @@ int connection_enter(struct hf_engine *e)
         rc = sqlite3_exec(e->db, "PRAGMA defer_foreign_keys=OFF", NULL, NULL, NULL);
     e->has_run_pragma = rc != SQLITE_OK;
     return rc == SQLITE_OK ? load_schema(e) : rc;
+}
+
+int connection_touch_schema(struct hf_engine *e)
+{
+    sqlite3_stmt *stmt;
+    char sql[48];
+    int rc = sqlite3_prepare_v2(e->db, "PRAGMA schema_version", -1, &stmt, NULL);
+
+    if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+        snprintf(sql, sizeof sql, "PRAGMA schema_version=%d", (int)((unsigned)sqlite3_column_int(stmt, 0) + 1));
+    sqlite3_finalize(stmt);
+    if (rc != SQLITE_ROW)
+        return rc;
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 0, (int *)NULL);
+    rc = sqlite3_exec(e->db, sql, NULL, NULL, NULL);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_DEFENSIVE, 1, (int *)NULL);
+    return rc;
 }
 
 /* ---- the interface ----------------------------------------------------------------------------------- */

@@ -130,23 +130,21 @@ static int put_columns(struct run *r, sqlite3_stmt *stmt)
 static int put_row(struct run *r, sqlite3_stmt *stmt)
 {
     for (int i = 0, n = sqlite3_column_count(stmt); i < n; i++) {
-        sqlite3_value *column = sqlite3_column_value(stmt, i);
         struct hf_sql_value value = {.type = HF_SQL_NULL};
-        int type = sqlite3_value_type(column), rc;
+        int type = sqlite3_column_type(stmt, i), rc;
 
         if (type == SQLITE_INTEGER) {
             value.type = HF_SQL_INTEGER;
-            value.integer = sqlite3_value_int64(column);
+            value.integer = sqlite3_column_int64(stmt, i);
         } else if (type == SQLITE_FLOAT) {
             value.type = HF_SQL_FLOAT;
-            value.real = sqlite3_value_double(column);
+            value.real = sqlite3_column_double(stmt, i);
         } else if (type != SQLITE_NULL) {
-            /* Unlike sqlite3_value_text, this does not copy a text to terminate it. The database is in UTF-8. */
             value.type = type == SQLITE_TEXT ? HF_SQL_TEXT : HF_SQL_BLOB;
-            value.bytes.len = (size_t)sqlite3_value_bytes(column);
-            value.bytes.ptr = sqlite3_value_blob(column);
-            if (value.bytes.ptr == NULL && value.bytes.len > 0)
+            value.bytes.ptr = type == SQLITE_TEXT ? sqlite3_column_text(stmt, i) : sqlite3_column_blob(stmt, i);
+            if (value.bytes.ptr == NULL && sqlite3_errcode(r->e->db) == SQLITE_NOMEM)
                 return SQLITE_NOMEM;
+            value.bytes.len = (size_t)sqlite3_column_bytes(stmt, i);
         }
         rc = check_room(r, value.bytes.len);
         if (rc != SQLITE_OK)
@@ -313,6 +311,16 @@ static void after_pragma(struct run *r, const struct statement *s)
     e->has_run_pragma = true;
 }
 
+/* Other connections load new statistics only together with a changed schema, and they stay open indefinitely. */
+static void after_analyze(struct run *r, bool was_open)
+{
+    int rc = connection_touch_schema(r->e);
+
+    /* ANALYZE has succeeded, unless this failure has rolled back its transaction. */
+    if (was_open && !hf_engine_in_transaction(r->e))
+        fail_as_sqlite(r, rc);
+}
+
 /* A client that does not know of the rollback would otherwise commit the rest of its transaction piecemeal. */
 static void run_aborted(struct run *r, struct statement *s)
 {
@@ -359,6 +367,8 @@ static void run_statement(struct run *r, struct statement *s)
         run_guarded(r, s);
     if (s->kind == STATEMENT_PRAGMA)
         after_pragma(r, s);
+    if (s->kind == STATEMENT_ANALYZE && runs && r->code == NULL)
+        after_analyze(r, was_open);
 
     /* The result code does not show whether a transaction has ended: OR ROLLBACK, a limit or an interruption can roll
      * it back, and a deferred foreign key makes COMMIT fail without ending it. */

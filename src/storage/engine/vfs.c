@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#define RESERVE_OFFSET        20
 #define CHANGE_COUNTER_OFFSET 24
 #define POLL_CALLS            32
 #define SPARE_BYTES_MAX       (256u << 10)
@@ -122,7 +123,9 @@ static int database_write(sqlite3_file *file, const void *page, int amount, sqli
     uint32_t number = (uint32_t)(offset / HF_PAGE_SIZE + 1);
     int err;
 
-    if (amount != HF_PAGE_SIZE || offset % HF_PAGE_SIZE != 0)
+    /* With another layout, SQLite would use bytes that are not stored. */
+    if (amount != HF_PAGE_SIZE || offset % HF_PAGE_SIZE != 0 ||
+        (number == 1 && ((const uint8_t *)page)[RESERVE_OFFSET] != HF_PAGE_RESERVE))
         return SQLITE_IOERR_WRITE;
     if (v->caller->is_disk_full && number > overlay_size(v->overlay))
         return fail(v, SQLITE_FULL, SQLITE_FULL, "the disk is nearly full, so the database cannot grow");

@@ -105,6 +105,30 @@ START_TEST(the_modules_work)
 }
 END_TEST
 
+START_TEST(readers_use_new_statistics)
+{
+    static const char plan[] = "EXPLAIN QUERY PLAN SELECT * FROM s WHERE a = 1 AND b = 1";
+
+    commit("+CREATE TABLE s(a, b); CREATE INDEX by_a ON s(a); CREATE INDEX by_b ON s(b);" NUMBERS(
+        100) "INSERT INTO s SELECT i, 1 FROM n; ANALYZE");
+    ck_assert_ptr_nonnull(strstr(query(plan), "by_a"));
+    EXPECT(commit("UPDATE s SET a = b, b = a|BEGIN|ANALYZE s|COMMIT"), "(100)|||");
+    ck_assert_ptr_nonnull(strstr(query(plan), "by_b"));
+}
+END_TEST
+
+START_TEST(the_first_transaction_may_roll_back)
+{
+    fixture_tear_down();
+    fixture_set_up();
+    EXPECT(query("SELECT count(*) FROM sqlite_master"), "0");
+    EXPECT(commit("BEGIN|CREATE TABLE a(v)|ROLLBACK"), "||");
+    ck_assert_uint_eq(fx.state.n_pages, 0);
+    EXPECT(commit("CREATE TABLE a(v)|INSERT INTO a VALUES (printf('%.9000c', 'a'))"), "|(1)");
+    EXPECT(query("SELECT length(v), ltrim(v, 'a') FROM a"), "9000,");
+}
+END_TEST
+
 /* ---- streams and transactions ------------------------------------------------------------------------ */
 
 START_TEST(a_stream_inherits_nothing_from_another)
@@ -389,6 +413,8 @@ int main(void)
     tcase_add_test(c, arguments_must_match_the_parameters);
     tcase_add_test(c, a_step_is_one_statement_or_a_sequence);
     tcase_add_test(c, the_modules_work);
+    tcase_add_test(c, readers_use_new_statistics);
+    tcase_add_test(c, the_first_transaction_may_roll_back);
     tcase_add_test(c, a_stream_inherits_nothing_from_another);
     tcase_add_test(c, a_rollback_spares_earlier_statements);
     tcase_add_test(c, the_result_code_does_not_decide_what_has_committed);
