@@ -26,6 +26,7 @@ TCase *election_cases(void);
 TCase *eviction_cases(void);
 TCase *wait_cases(void);
 TCase *rights_cases(void);
+TCase *sql_nested_cases(void);
 TCase *stream_cases(void);
 TCase *heal_cases(void);
 TCase *transaction_cases(void);

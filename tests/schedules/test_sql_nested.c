@@ -1,0 +1,97 @@
+/* test_sql_nested.c: SQL inside other commands, and hf_commands. Tabs separate the words of a statement. */
+#include "suites.h"
+#include "topics.h"
+
+#include <stdlib.h>
+
+#define WAIT_MS   20000u
+#define INSERT    "SQL.EXEC INSERT\tINTO\tt\tVALUES(?)"
+#define N_PENDING 8
+
+static struct sim *tables_of(uint64_t seed)
+{
+    struct sim *s = topics_of(3, seed);
+
+    for (unsigned i = 1; i < N_PENDING / 2; i++)
+        story_connect(s, i, story_leader(s, NULL, WAIT_MS));
+    ck_assert_ptr_nonnull(strstr(topics_ask(s, 0, "SQL.EXEC CREATE\tTABLE\tt(k\tINTEGER\tPRIMARY\tKEY)"), "columns"));
+    return s;
+}
+
+static void expect_rows(struct sim *s, const char *rows)
+{
+    const char *text = topics_ask(s, 0, "SQL.QUERY SELECT\tcount(*),sum(k)\tFROM\tt");
+
+    ck_assert_msg(strstr(text, rows) != NULL, "%s", text);
+}
+
+/* The second attempt violates the primary key on the new leader. */
+START_TEST(test_a_repeated_insert_gets_its_first_reply)
+{
+    struct sim *s = tables_of(1);
+    struct node *first = story_leader(s, NULL, WAIT_MS);
+    long long session = strtoll(topics_ask(s, 0, "HF.SESSION OPEN"), NULL, 10);
+    const char *reply = "[columns [] rows [] changes 1 last-rowid 7]";
+
+    ck_assert_str_eq(topics_ask(s, 0, "HF.ONCE %lld 1 " INSERT " 7", session), reply);
+    story_crash(s, first);
+    story_connect(s, 0, story_leader(s, first, WAIT_MS));
+    ck_assert_str_eq(topics_ask(s, 0, "HF.ONCE %lld 1 " INSERT " 7", session), reply);
+    expect_rows(s, "[[1 7]]");
+    story_end(s);
+}
+END_TEST
+
+/* Each transaction is built on a fenced insert that does not happen. */
+START_TEST(test_a_transaction_on_other_pages_runs_again_as_a_whole)
+{
+    static struct topics_answer fenced[N_PENDING], both[N_PENDING];
+    struct sim *s = tables_of(2);
+
+    for (int i = 0; i < N_PENDING; i++) {
+        topics_send(s, (unsigned)i / 2, &fenced[i], "HF.FENCED lock 1 " INSERT " %d", 1000 + i);
+        topics_send(s, (unsigned)i / 2, &both[i], "HF.TXN THEN 2 3 INCRBY sum %d 3 " INSERT " %d", i, i);
+    }
+    for (int i = 0; i < N_PENDING; i++) {
+        ck_assert_ptr_nonnull(strstr(topics_await(s, &fenced[i], WAIT_MS), "FENCED"));
+        ck_assert_ptr_nonnull(strstr(topics_await(s, &both[i], WAIT_MS), "changes 1"));
+    }
+    expect_rows(s, "[[8 28]]");
+    ck_assert_str_eq(topics_ask(s, 0, "INCRBY sum 0"), "28");
+    story_end(s);
+}
+END_TEST
+
+/* Rows with an odd key address a key that is not a number, after two commands have succeeded. */
+START_TEST(test_a_failed_command_undoes_the_row_and_the_other_commands)
+{
+    static struct topics_answer answers[N_PENDING];
+    struct sim *s = tables_of(3);
+
+    topics_ask(s, 0, "HF.TOPIC CREATE changes");
+    topics_ask(s, 0, "APPEND 1 text");
+    topics_ask(s, 0,
+               "SQL.EXEC CREATE\tTRIGGER\tcapture\tAFTER\tINSERT\tON\tt\tBEGIN\tINSERT\tINTO\thf_commands\tVALUES"
+               "(json_array('INCRBY','sum',new.k)),(json_array('HF.PRODUCE','changes','VALUE',hex(zeroblob(200)))),"
+               "(json_array('INCR',new.k&1));END");
+    for (int i = 0; i < N_PENDING; i++)
+        topics_send(s, (unsigned)i / 2, &answers[i], INSERT " %d", i);
+    for (int i = 0; i < N_PENDING; i++)
+        ck_assert_ptr_nonnull(strstr(topics_await(s, &answers[i], WAIT_MS), i % 2 ? "not an integer" : "changes 1"));
+    expect_rows(s, "[[4 12]]");
+    ck_assert_str_eq(topics_ask(s, 0, "INCRBY sum 0"), "12");
+    ck_assert_str_eq(topics_ask(s, 0, "HF.PRODUCE changes VALUE last"), "[0 4]");
+    story_end(s);
+}
+END_TEST
+
+TCase *sql_nested_cases(void)
+{
+    TCase *tc = tcase_create("sql_nested");
+
+    tcase_set_timeout(tc, 20);
+    tcase_add_test(tc, test_a_repeated_insert_gets_its_first_reply);
+    tcase_add_test(tc, test_a_transaction_on_other_pages_runs_again_as_a_whole);
+    tcase_add_test(tc, test_a_failed_command_undoes_the_row_and_the_other_commands);
+    return tc;
+}
