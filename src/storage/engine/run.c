@@ -94,6 +94,14 @@ static bool is_autocommit(const struct run *r)
     return !r->is_aborted && !hf_engine_in_transaction(r->e);
 }
 
+static void begin_step(struct run *r)
+{
+    r->code = NULL;
+    r->extended_code = 0;
+    r->message.len = 0;
+    r->step_start = hf_result_begin(r->out);
+}
+
 static void end_result(struct run *r, uint64_t n_rows, int64_t changes, unsigned flags)
 {
     hf_result_end(r->out, r->step_start, n_rows, changes, r->e->stream.last_rowid,
@@ -224,9 +232,8 @@ static int step_to_end(struct run *r, struct statement *s)
     }
     if (put != SQLITE_OK && (s->flags & HF_RESULT_READONLY) == 0) {
         if (rc == SQLITE_DONE) { /* it has taken effect, so it must succeed, without its columns */
-            r->code = NULL;
             r->out->len = r->step_start;
-            hf_result_begin(r->out);
+            begin_step(r);
             return SQLITE_OK;
         }
         /* A statement with RETURNING has made all its changes before the first row, and a reset would keep them. */
@@ -298,6 +305,27 @@ static void run_guarded(struct run *r, struct statement *s)
         fail(r, rc, message);
 }
 
+/* Reused free pages count as changes, whereas pages at the end of the file are sent ahead. Without a second attempt
+ * that avoids them, a large index could not be created again after it was dropped. */
+static void run_alone(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    struct hf_sql_stream stream = e->stream;
+    struct statement again = *s;
+
+    run_guarded(r, s);
+    if (r->code == NULL || e->vfs.message == NULL || e->vfs.error != SQLITE_TOOBIG || e->caller.is_nested ||
+        e->caller.is_disk_full || !vfs_hide_free_pages(&e->vfs, e->caller.limits.transaction_bytes / 4))
+        return;
+    e->stream = stream;
+    sqlite3_set_last_insert_rowid(e->db, stream.last_rowid);
+    *s = again;
+    r->out->len = r->step_start;
+    begin_step(r);
+    run_guarded(r, s);
+    vfs_show_free_pages(&e->vfs);
+}
+
 /* PRAGMA foreign_keys acts when it is compiled. It counts only if it was also run. */
 static void after_pragma(struct run *r, const struct statement *s)
 {
@@ -363,8 +391,10 @@ static void run_statement(struct run *r, struct statement *s)
     else if (s->kind == STATEMENT_VACUUM)
         fail(r, SQLITE_ERROR,
              "VACUUM is not supported; free pages are reused. To shrink or copy the database, export and import it");
-    else
+    else if (was_open)
         run_guarded(r, s);
+    else
+        run_alone(r, s);
     if (s->kind == STATEMENT_PRAGMA)
         after_pragma(r, s);
     if (s->kind == STATEMENT_ANALYZE && runs && r->code == NULL)
@@ -417,10 +447,7 @@ static enum hf_step_status run_step(struct run *r, const struct hf_step *step)
 {
     struct statement s = {.step = step, .sql = step->sql};
 
-    r->code = NULL;
-    r->extended_code = 0;
-    r->message.len = 0;
-    r->step_start = hf_result_begin(r->out);
+    begin_step(r);
     if (step->kind == HF_STEP_SEQUENCE) {
         run_sequence(r, step);
     } else if (step->kind != HF_STEP_AUTOCOMMIT) {

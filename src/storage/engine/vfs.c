@@ -5,6 +5,8 @@
 
 #define RESERVE_OFFSET        20
 #define CHANGE_COUNTER_OFFSET 24
+#define FREE_TRUNK_OFFSET     32
+#define FREE_COUNT_OFFSET     36
 #define POLL_CALLS            32
 #define SPARE_BYTES_MAX       (256u << 10)
 #define UNIX_EPOCH_JULIAN_MS  INT64_C(210866760000000)
@@ -48,6 +50,68 @@ static void poll_sometimes(struct vfs *v)
 {
     if (++v->calls % POLL_CALLS == 0)
         v->poll(v->data);
+}
+
+/* ---- free pages -------------------------------------------------------------------------------------- */
+
+/* Page 1 has the number of free pages and the first trunk page of their list. A trunk page begins with the number of
+ * the next one. */
+static uint32_t load_number(const uint8_t *at)
+{
+    return __builtin_bswap32(hf_load_u32(at));
+}
+
+static void store_number(uint8_t *at, uint32_t number)
+{
+    hf_store_u32(at, __builtin_bswap32(number));
+}
+
+static int copy_page(struct vfs *v, uint32_t number, uint8_t *out)
+{
+    const uint8_t *page;
+    int err = overlay_read(v->overlay, number, out, &page);
+
+    if (err == 0 && page != out)
+        memcpy(out, page, HF_PAGE_BYTES);
+    return err;
+}
+
+bool vfs_hide_free_pages(struct vfs *v, uint64_t bytes_min)
+{
+    uint8_t first[HF_PAGE_BYTES];
+
+    if (copy_page(v, 1, first) != 0 || (uint64_t)load_number(first + FREE_COUNT_OFFSET) * HF_PAGE_BYTES <= bytes_min)
+        return false;
+    v->hidden_trunk = load_number(first + FREE_TRUNK_OFFSET);
+    v->n_hidden = load_number(first + FREE_COUNT_OFFSET);
+    v->is_cache_stale = true;
+    return true;
+}
+
+void vfs_show_free_pages(struct vfs *v)
+{
+    v->n_hidden = 0;
+    v->is_cache_stale = true;
+}
+
+/* Appends the hidden list to that of the pages which the committing transaction has freed. */
+static int restore_free_pages(struct vfs *v)
+{
+    uint8_t page[HF_PAGE_BYTES], *link = page + FREE_TRUNK_OFFSET;
+    uint32_t number = 1, n_freed;
+    int err = copy_page(v, 1, page);
+
+    if (err != 0)
+        return err;
+    n_freed = load_number(page + FREE_COUNT_OFFSET);
+    store_number(page + FREE_COUNT_OFFSET, n_freed + v->n_hidden);
+    err = overlay_write(v->overlay, 1, page);
+    for (; err == 0 && load_number(link) != 0; link = page) {
+        number = load_number(link);
+        err = n_freed-- > 0 ? copy_page(v, number, page) : HF_E_CORRUPT;
+    }
+    store_number(link, v->hidden_trunk);
+    return err != 0 ? err : overlay_write(v->overlay, number, page);
 }
 
 /* ---- all files --------------------------------------------------------------------------------------- */
@@ -114,6 +178,10 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
         memcpy(out, page + start, is_whole ? HF_PAGE_BYTES : n);
     if (is_whole)
         memset((uint8_t *)out + HF_PAGE_BYTES, 0, HF_PAGE_RESERVE);
+    if (is_whole && number == 1 && v->n_hidden > 0) { /* SQLite keeps this page in memory during a transaction */
+        store_number((uint8_t *)out + FREE_TRUNK_OFFSET, 0);
+        store_number((uint8_t *)out + FREE_COUNT_OFFSET, 0);
+    }
     return SQLITE_OK;
 }
 
@@ -160,12 +228,14 @@ static int database_unlock(sqlite3_file *file, int level)
 }
 
 /* This is the last moment at which a commit can fail: all its pages are written. */
-static int check_size(struct vfs *v)
+static int prepare_commit(struct vfs *v)
 {
-    bool fits;
-    int err = overlay_fits(v->overlay, !v->caller->is_nested, v->caller->limits.transaction_bytes, &fits);
+    int err = v->n_hidden > 0 && v->overlay->open != NULL ? restore_free_pages(v) : 0;
+    bool fits = false;
 
     v->is_committing = false;
+    if (err == 0)
+        err = overlay_fits(v->overlay, !v->caller->is_nested, v->caller->limits.transaction_bytes, &fits);
     if (err != 0)
         return fail_with(v, SQLITE_IOERR_FSYNC, err);
     if (!fits)
@@ -180,7 +250,7 @@ static int database_control(sqlite3_file *file, int op, void *argument)
 
     (void)argument;
     if (op == SQLITE_FCNTL_SYNC)
-        return v->is_committing ? check_size(v) : SQLITE_OK;
+        return v->is_committing ? prepare_commit(v) : SQLITE_OK;
     if (op != SQLITE_FCNTL_COMMIT_PHASETWO)
         return SQLITE_NOTFOUND;
     overlay_commit(v->overlay);

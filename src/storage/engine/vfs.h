@@ -18,8 +18,9 @@ struct vfs {
     void (*poll)(void *data); /* called now and then during reads and writes */
     void *data;
     unsigned calls;
-    bool is_committing;  /* set by the owner; the next sync checks the size of the transaction */
-    bool is_cache_stale; /* set by the owner; the next transaction drops SQLite's cache */
+    bool is_committing;              /* set by the owner; the next sync checks the size of the transaction */
+    bool is_cache_stale;             /* set by the owner; the next transaction drops SQLite's cache */
+    uint32_t hidden_trunk, n_hidden; /* the list of free pages, while it is hidden */
     /* The cause of the last failure, which SQLite reports only as SQLITE_IOERR or SQLITE_FULL. */
     int error;
     const char *message;
@@ -29,5 +30,11 @@ struct vfs {
 /* Registers the VFS under v->name. The members from `overlay` to `data` must be set. Returns SQLite's result code. */
 int vfs_register(struct vfs *v);
 void vfs_unregister(struct vfs *v);
+
+/* Between transactions: hides the free pages from the next one, which then takes all its pages from the end of the
+ * file. Returns false, without effect, if they have fewer than `bytes_min`. */
+bool vfs_hide_free_pages(struct vfs *v, uint64_t bytes_min);
+/* Call it after that transaction. */
+void vfs_show_free_pages(struct vfs *v);
 
 #endif
