@@ -79,6 +79,16 @@ def test_permissions_and_audit_log():
         assert sum(e[0] == "schema" for e in seen) == 4, seen
 
 
+def test_a_deep_full_text_query_does_not_overflow_the_stack():
+    with Cluster(1) as c:
+        wait_level(c)
+        node = c.node(1)
+        node.call("SQL.EXEC", "CREATE VIRTUAL TABLE f USING fts5(body)")
+        node.call("SQL.EXEC", "INSERT INTO f VALUES ('a')")
+        assert error(node, "SQL.QUERY", "SELECT * FROM f(?)", "a" + " NOT b" * 100_000).startswith("SQLITE_")
+        assert rows(node, "SELECT * FROM f('a NOT b')") == [[b"a"]]
+
+
 def lead(c, node):
     if c.leader() is not node:
         c.leader().call("HF.TRANSFER", node.number)
@@ -148,4 +158,5 @@ def can_count(node):
 
 
 if __name__ == "__main__":
-    run_tests([test_permissions_and_audit_log, test_members_with_different_versions_of_sqlite])
+    run_tests([test_permissions_and_audit_log, test_a_deep_full_text_query_does_not_overflow_the_stack,
+               test_members_with_different_versions_of_sqlite])

@@ -10,11 +10,16 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 /* A ninth of the weight of other threads (sched(7)): what gives way takes the time that they leave, and still gets on
  * where they leave none. */
 #define GIVE_WAY_NICE 10 /* still before what others on the machine run in the background */
+
+/* The stack of threads that run users' SQL; engine/memory.c gives the reason. Only the part in use takes memory. */
+#define SQL_THREAD_PREFIX "hf-sql"
+#define SQL_STACK_BYTES   (256u << 20)
 
 struct job_list {
     struct hf_job *first, **last;
@@ -128,6 +133,7 @@ static int executor_open(struct hf_env *env, const char *name, struct hf_executo
 {
     struct uv_env *e = hf_uv_env_of(env);
     struct hf_executor *ex = hf_calloc(1, sizeof(*ex));
+    pthread_attr_t attributes;
     sigset_t all, before;
     int rc;
 
@@ -138,10 +144,14 @@ static int executor_open(struct hf_env *env, const char *name, struct hf_executo
     list_init(&ex->queue);
     list_init(&ex->done);
     list_init(&ex->taken);
+    pthread_attr_init(&attributes);
+    if (strncmp(name, SQL_THREAD_PREFIX, strlen(SQL_THREAD_PREFIX)) == 0)
+        pthread_attr_setstacksize(&attributes, SQL_STACK_BYTES);
     /* Signals are for the loop thread. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    rc = pthread_create(&ex->thread, NULL, worker_main, ex);
+    rc = pthread_create(&ex->thread, &attributes, worker_main, ex);
+    pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (rc != 0) {
         pthread_cond_destroy(&ex->cond);

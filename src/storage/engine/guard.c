@@ -526,7 +526,7 @@ int hf_guard_end(struct hf_guard *g, int rc, const char **message)
     if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE)
         return rc;
     if (g->memory.excess == GUARD_STACK) {
-        *message = "the statement, or the views and triggers that it uses, are nested too deeply";
+        *message = "the statement, with the views and triggers that it uses, is too complex or nested too deeply";
         return SQLITE_TOOBIG;
     }
     if (g->memory.excess == GUARD_HEAP) {

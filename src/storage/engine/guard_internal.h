@@ -13,7 +13,7 @@
 enum guard_excess { GUARD_WITHIN, GUARD_HEAP, GUARD_STACK };
 
 struct hf_guard_memory {
-    int64_t used, limit;
+    int64_t used, limit, n_blocks;
     uintptr_t stack_base;
     enum guard_excess excess;
 };

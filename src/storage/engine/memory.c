@@ -2,13 +2,18 @@
  * also fail the store's connections; this allocator charges the thread that runs the statement instead.
  *
  * SQLite compiles nested views and common table expressions by unbounded recursion. Each level allocates, so the
- * allocator also refuses to serve a call from too deep in the stack. */
+ * allocator also refuses to serve a call from too deep in the stack.
+ *
+ * Before version 3.43, FTS5 recurses without allocating over a query such as "a NOT b NOT c ...", with about 100 bytes
+ * of stack for each term. A term has four blocks, so BLOCKS_MAX keeps this within the stack that uv/executor.c gives to
+ * SQL threads. */
 #include "engine/guard_internal.h"
 
 #include "base/assert.h"
 
 /* Passes that do not allocate recurse over the same tree, so this is a small part of a thread's stack. */
 #define STACK_BYTES_MAX (1u << 20)
+#define BLOCKS_MAX      8000000
 /* Available after a refusal, so that SQLite can roll the statement back. */
 #define RESERVE_BYTES (4 << 20)
 
@@ -17,7 +22,8 @@ static _Thread_local struct hf_guard_memory *current;
 
 static bool may_grow(struct hf_guard_memory *m, int bytes)
 {
-    if ((intptr_t)(m->stack_base - (uintptr_t)__builtin_frame_address(0)) > (intptr_t)STACK_BYTES_MAX) {
+    if ((intptr_t)(m->stack_base - (uintptr_t)__builtin_frame_address(0)) > (intptr_t)STACK_BYTES_MAX ||
+        m->n_blocks >= BLOCKS_MAX) {
         m->excess = GUARD_STACK;
         return false;
     }
@@ -35,15 +41,19 @@ static void *allocate(int bytes)
     if (m == NULL)
         return underlying.xMalloc(bytes);
     p = may_grow(m, bytes) ? underlying.xMalloc(bytes) : NULL;
-    if (p != NULL)
+    if (p != NULL) {
         m->used += underlying.xSize(p);
+        m->n_blocks++;
+    }
     return p;
 }
 
 static void release(void *p)
 {
-    if (current != NULL)
+    if (current != NULL) {
         current->used -= underlying.xSize(p);
+        current->n_blocks--;
+    }
     underlying.xFree(p);
 }
 
