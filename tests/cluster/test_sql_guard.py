@@ -4,6 +4,7 @@
 NEWER_SQLITE is the path of a libsqlite3.so.0 that is newer than the system's."""
 import json
 import os
+import resource
 
 from harness import Cluster, ReplyError, Skip, run_tests, wait_for, wait_level
 
@@ -80,12 +81,16 @@ def test_permissions_and_audit_log():
 
 
 def test_a_deep_full_text_query_does_not_overflow_the_stack():
+    """With the usual stack of 8 MiB it takes 100,000 terms, which is slow."""
+    usual = resource.getrlimit(resource.RLIMIT_STACK)
+    resource.setrlimit(resource.RLIMIT_STACK, (1 << 20, usual[1]))
     with Cluster(1) as c:
+        resource.setrlimit(resource.RLIMIT_STACK, usual)
         wait_level(c)
         node = c.node(1)
         node.call("SQL.EXEC", "CREATE VIRTUAL TABLE f USING fts5(body)")
         node.call("SQL.EXEC", "INSERT INTO f VALUES ('a')")
-        assert error(node, "SQL.QUERY", "SELECT * FROM f(?)", "a" + " NOT b" * 100_000).startswith("SQLITE_")
+        assert error(node, "SQL.QUERY", "SELECT * FROM f(?)", "a" + " NOT b" * 20_000).startswith("SQLITE_")
         assert rows(node, "SELECT * FROM f('a NOT b')") == [[b"a"]]
 
 

@@ -318,7 +318,7 @@ START_TEST(deep_nesting_does_not_overflow_the_stack)
     for (int i = 1; i <= 4000; i++)
         hf_buf_printf(&sql, ", c%d AS (SELECT x FROM c%d)", i, i - 1);
     hf_buf_printf(&sql, " SELECT x FROM c4000%c", 0);
-    expect_part((const char *)sql.data, "nested too deeply");
+    expect_part((const char *)sql.data, "nested too deep");
     sql.len = 0;
     hf_buf_printf(&sql, "SELECT 1");
     for (int i = 1; i < 990; i++)
