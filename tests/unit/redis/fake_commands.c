@@ -9,6 +9,7 @@
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
+#include "sql/sql.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -429,4 +430,14 @@ uint32_t hf_client_drop_fieldsets(struct hf_client *client)
 {
     (void)client;
     return 0;
+}
+
+/* This table has no SQL commands. */
+bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err)
+{
+    (void)args;
+    (void)scratch;
+    (void)out;
+    (void)err;
+    return false;
 }
