@@ -184,6 +184,11 @@ def test_examples_for_topics():
     check("use/topics.md", before=up, is_exact=True)
 
 
+def test_examples_for_sql():
+    up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
+    check("use/sql.md", before=up, is_exact=True)
+
+
 def test_examples_with_redis():
     if shutil.which("redis-server") is None:
         raise Skip("no redis-server here")
