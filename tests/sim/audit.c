@@ -12,7 +12,8 @@
  *   connection.
  * - Tokens: a lane's token is the highest index of its replies.
  *
- * The model has no topics. For their commands only the indexes are checked here, and work_topic.c checks the rest. */
+ * The model has no topics and no tables. For their commands only the indexes are checked here, and work_topic.c and
+ * work_sql.c check the rest. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
@@ -116,7 +117,7 @@ static uint64_t delivered_before(const struct hf_audit *a, uint64_t ms)
 
 static bool is_modeled(const struct sim *s, const struct request *r)
 {
-    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC;
+    return !s->has_no_model && r->req.command->doc.group != HF_GROUP_TOPIC && r->req.command->doc.group != HF_GROUP_SQL;
 }
 
 static struct promise *promise_of(struct hf_audit *a, const uint64_t sum[2])

@@ -431,8 +431,8 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {"register", "reads", "once", "bank", "list",   "lock",   "hash", "string",
-                                             "queue",    "set",   "zset", "wait", "stream", "script", "topic"};
+    static const char *const names[WORKS] = {"register", "reads", "once", "bank", "list",   "lock",   "hash",  "string",
+                                             "queue",    "set",   "zset", "wait", "stream", "script", "topic", "sql"};
 
     return names[w];
 }
@@ -445,12 +445,15 @@ static void work(struct sim *s, struct client *c)
         [WORK_HASH] = hf_sim_work_hash,     [WORK_STRING] = hf_sim_work_string, [WORK_QUEUE] = hf_sim_work_queue,
         [WORK_SET] = hf_sim_work_set,       [WORK_ZSET] = hf_sim_work_zset,     [WORK_WAIT] = hf_sim_work_wait,
         [WORK_STREAM] = hf_sim_work_stream, [WORK_SCRIPT] = hf_sim_work_script, [WORK_TOPIC] = hf_sim_work_topic,
+        [WORK_SQL] = hf_sim_work_sql,
     };
     unsigned which;
 
     do {
         which = (unsigned)hf_prng_below(&s->prng, WORKS);
     } while (!(s->works >> which & 1));
+    if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) /* other clients wait for it */
+        which = WORK_SQL;
     turns[which](s, c);
 }
 

@@ -10,7 +10,8 @@ test('world', executable('test_world', files('test_world.c'), dependencies: [sim
 hf_sim_deps = [replica_dep, apply_dep, store_dep, local_dep, dispatch_dep, batch_dep, sim_world_dep, sqlite_dep]
 hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'bench.c', 'nodes.c', 'clients.c', 'work_reads.c',
   'work_once.c', 'work_txn.c', 'work_lock.c', 'work_hash.c', 'work_string.c',
-  'work_items.c', 'work_wait.c', 'work_stream.c', 'work_script.c', 'work_topic.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
+  'work_items.c', 'work_wait.c', 'work_stream.c', 'work_script.c', 'work_topic.c',
+  'work_sql.c', 'audit.c', 'clock.c', 'logs.c', 'model.c', 'model_ops.c', 'model_key.c', 'model_hash.c',
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
   'faults_damage.c', 'integrity.c', 'upkeep.c', 'archive.c', 'faults_net.c', 'members.c', 'history.c', 'feed.c', 'vfs.c'),
   include_directories: [inc, sim_inc], dependencies: hf_sim_deps)

@@ -268,6 +268,9 @@ void hf_sim_settle(struct sim *s)
     for (unsigned i = 0; i < s->n_all && !s->is_broken && s->works >> WORK_TOPIC & 1; i++)
         if (s->nodes[i].node)
             hf_sim_check_topic(s, &s->nodes[i]);
+    for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
+        if (s->nodes[i].node)
+            hf_sim_check_sql(s, &s->nodes[i]);
 }
 
 static void check_histories(struct sim *s)
@@ -345,6 +348,7 @@ void hf_sim_free(struct sim *s)
     hf_buf_free(&s->waits.elements);
     hf_buf_free(&s->streams.entries);
     hf_sim_topic_free(s);
+    hf_buf_free(&s->sql.fates);
     hf_buf_free(&s->feed_sums);
     hf_sim_logs_free(s);
     hf_sim_integrity_free(s);

@@ -8,6 +8,7 @@
 #include "entry/entry.h"
 #include "integrity/integrity.h"
 #include "local/local.h"
+#include "pipeline/pipeline.h"
 #include "replica/replica.h"
 #include "sim/hash.h"
 #include "sim/history.h"
@@ -249,6 +250,7 @@ enum work {
     WORK_STREAM,
     WORK_SCRIPT,
     WORK_TOPIC,
+    WORK_SQL,
     WORKS
 };
 
@@ -306,6 +308,13 @@ struct client_producer {
     unsigned n; /* 0 = no batch */
 };
 
+/* The state of a client's SQL stream, and what its open transaction has read. */
+struct client_sql {
+    struct hf_sql_stream stream;
+    unsigned from;
+    int64_t balances[2];
+};
+
 #define TOPIC_PARTITIONS 2u
 struct sim_partition {
     struct hf_buf values; /* u64 by offset; 0 = not known */
@@ -337,6 +346,7 @@ struct client {
     struct client_bank bank;
     struct client_lock lock;
     struct client_producer producer;
+    struct client_sql sql;
 };
 
 typedef void hf_sim_done_cb(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply);
@@ -420,6 +430,11 @@ struct sim {
         struct hf_buf places; /* u64 by value: its partition and offset; 0 = not known */
         struct sim_partition partitions[TOPIC_PARTITIONS];
     } topic;
+    struct {
+        bool is_created;
+        struct hf_buf fates; /* a byte for each transfer */
+        uint64_t n_done;
+    } sql;
     struct {
         struct hf_sim_disk *disk; /* NULL = none */
         uint64_t down_until_ms;
@@ -640,6 +655,15 @@ void hf_sim_check_segments(struct sim *s, struct node *n);
 /* After settling: checks the segments, and fetches all records from the node. */
 void hf_sim_check_topic(struct sim *s, struct node *n);
 void hf_sim_topic_free(struct sim *s);
+void hf_sim_work_sql(struct sim *s, struct client *c);
+/* Sends statements that are separated by '|' as one SQL.RUN. Each runs if the one before it has succeeded. A NULL
+ * stream is a new one that ends with the request. */
+struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf_sql_stream *stream, const char *text,
+                                enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
+/* Parses its reply. Returns false if that is an error. */
+bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results);
+/* After settling: checks the node's tables against the replies. */
+void hf_sim_check_sql(struct sim *s, struct node *n);
 /* feed.c: registers the listener on a node that has just started. */
 void hf_sim_listen(struct node *n);
 /* Final check: accounts for every queue element. */

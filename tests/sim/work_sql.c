@@ -1,0 +1,243 @@
+/* work_sql.c: the SQL workload: transfers between the rows of a table, each of which also inserts its number into a
+ * journal. A transfer is one request, or an open transaction that reads two balances and then writes new ones.
+ *
+ * Checked here, from the replies and without the model: every read finds the initial sum, and a linearizable one every
+ * acknowledged transfer. In the end each node has each acknowledged transfer once, none that was reported as not
+ * executed, and balances that agree with its journal. */
+#include "sim/sim.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define ACCOUNTS 4u
+
+enum transfer_fate { TRANSFER_OPEN = 0, TRANSFER_DONE, TRANSFER_REFUSED };
+
+struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf_sql_stream *stream, const char *text,
+                                enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done)
+{
+    struct hf_buf pipeline = {0}, condition = {0};
+    struct hf_slice words[2] = {hf_slice_str("SQL.RUN")};
+    struct request *r;
+
+    hf_pipeline_begin(&pipeline, stream ? 0 : HF_PIPELINE_CLOSE, stream);
+    for (uint32_t step = 0; *text != 0; step++) {
+        size_t len = strcspn(text, "|");
+
+        hf_step_put(&pipeline, &(struct hf_step){.condition = hf_buf_slice(&condition), .sql = hf_slice(text, len)});
+        condition.len = 0;
+        hf_condition_put(&condition, HF_IF_OK, step);
+        text += len + (text[len] != 0);
+    }
+    words[1] = hf_buf_slice(&pipeline);
+    r = hf_sim_send_words(s, c, &(struct hf_args){words, 2}, level, bound_ms, done);
+    hf_buf_free(&pipeline);
+    hf_buf_free(&condition);
+    return r;
+}
+
+bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results)
+{
+    struct hf_reader in = hf_reader(reply);
+
+    return hf_read_u8(&in) == HF_REPLY_BULK && hf_results_parse(hf_read_slice(&in), results) == NULL;
+}
+
+static unsigned below(struct sim *s, unsigned n)
+{
+    return (unsigned)hf_prng_below(&s->prng, n);
+}
+
+/* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
+static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
+{
+    bool may_be_damaged = (s->faults & (FAULTS_HEALED | FAULT_ROT | FAULT_EIO | FAULT_FULL)) != 0;
+    struct hf_results results;
+
+    if (!hf_sim_sql_results(reply, &results)) {
+        hf_sim_complain(s, "an SQL request has a reply without results");
+        return false;
+    }
+    while (hf_result_next(&results.steps, step)) {
+        bool is_early = r->req.level != HF_READ_LINEARIZABLE && hf_slice_is(step->code, "SQLITE_ERROR");
+
+        if (step->status == HF_STEP_OK)
+            continue;
+        if (!is_early && !may_be_damaged && !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
+            !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
+            hf_sim_complain(s, "an SQL statement has failed: %.*s", (int)step->message.len,
+                            (const char *)step->message.ptr);
+        return false;
+    }
+    r->client->sql.stream = results.stream;
+    return true;
+}
+
+static int64_t read_integer(struct hf_step_result *step)
+{
+    return hf_sql_value_read(&step->rows).integer;
+}
+
+static void on_created(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct hf_step_result step;
+
+    s->sql.is_created |= answer == ANSWER_GIVEN && has_succeeded(s, r, reply, &step);
+}
+
+/* ---- transfers ----------------------------------------------------------------------------------------- */
+
+static void on_transferred(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct hf_step_result step;
+    bool is_done = answer == ANSWER_GIVEN && has_succeeded(s, r, reply, &step);
+
+    if (answer != ANSWER_UNKNOWN)
+        s->sql.fates.data[r->args[0]] = is_done ? TRANSFER_DONE : TRANSFER_REFUSED;
+    s->sql.n_done += is_done;
+}
+
+/* Appends the journal's row and the COMMIT. Some rows need pages of their own. */
+static void commit(struct sim *s, struct client *c, const struct hf_sql_stream *stream, struct hf_sim_text *t,
+                   unsigned from, unsigned amount)
+{
+    hf_sim_add(t, "|INSERT INTO journal VALUES (%zu, %u, %u, %u, zeroblob(%u))|COMMIT", s->sql.fates.len, from,
+               (from + 1) % ACCOUNTS, amount, below(s, 16) == 0 ? 6000 : 10);
+    hf_sim_send_sql(s, c, stream, t->s, HF_READ_LINEARIZABLE, 0, on_transferred)->args[0] = s->sql.fates.len;
+    hf_buf_put_u8(&s->sql.fates, TRANSFER_OPEN);
+}
+
+static void transfer(struct sim *s, struct client *c)
+{
+    unsigned from = below(s, ACCOUNTS), amount = 1 + below(s, 9);
+    struct hf_sim_text t = {0};
+
+    hf_sim_add(&t, "BEGIN|UPDATE account SET balance = balance - %u WHERE id = %u", amount, from);
+    hf_sim_add(&t, "|UPDATE account SET balance = balance + %u WHERE id = %u", amount, (from + 1) % ACCOUNTS);
+    commit(s, c, NULL, &t, from, amount);
+}
+
+static void on_begun(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct client_sql *sql = &r->client->sql;
+    struct hf_step_result step;
+
+    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step))
+        return;
+    sql->from = (unsigned)r->args[0];
+    sql->balances[0] = read_integer(&step);
+    sql->balances[1] = read_integer(&step);
+}
+
+static void begin(struct sim *s, struct client *c)
+{
+    unsigned from = below(s, ACCOUNTS);
+    struct hf_sim_text t = {0};
+
+    hf_sim_add(&t, "BEGIN|SELECT a.balance, b.balance FROM account a, account b WHERE a.id = %u AND b.id = %u", from,
+               (from + 1) % ACCOUNTS);
+    hf_sim_send_sql(s, c, &(struct hf_sql_stream){0}, t.s, HF_READ_LINEARIZABLE, 0, on_begun)->args[0] = from;
+}
+
+/* The client may have connected to another node meanwhile. Writing what it has read loses any update in between. */
+static void finish(struct sim *s, struct client *c)
+{
+    struct client_sql sql = c->sql;
+    unsigned amount = 1 + below(s, 9);
+    struct hf_sim_text t = {0};
+
+    c->sql = (struct client_sql){0};
+    hf_sim_add(&t, "UPDATE account SET balance = %" PRId64 " WHERE id = %u", sql.balances[0] - amount, sql.from);
+    hf_sim_add(&t, "|UPDATE account SET balance = %" PRId64 " WHERE id = %u", sql.balances[1] + amount,
+               (sql.from + 1) % ACCOUNTS);
+    commit(s, c, &sql.stream, &t, sql.from, amount);
+}
+
+/* ---- reads --------------------------------------------------------------------------------------------- */
+
+static void on_summed(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    struct hf_step_result step;
+
+    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step))
+        return;
+    if (read_integer(&step) != 0)
+        hf_sim_complain(s, "the balances in the table do not have their initial sum");
+    if ((uint64_t)read_integer(&step) < r->args[0] && r->req.level == HF_READ_LINEARIZABLE)
+        hf_sim_complain(s, "a linearizable query lacks acknowledged transfers");
+}
+
+static void sum(struct sim *s, struct client *c)
+{
+    static const char query[] = "SELECT sum(balance), (SELECT count(*) FROM journal) FROM account";
+    uint64_t bound_ms;
+    enum hf_read_level level = hf_sim_choose_level(s, &bound_ms);
+
+    hf_sim_send_sql(s, c, NULL, query, level, bound_ms, on_summed)->args[0] = s->sql.n_done;
+}
+
+void hf_sim_work_sql(struct sim *s, struct client *c)
+{
+    static const char schema[] = "BEGIN|CREATE TABLE IF NOT EXISTS account(id INTEGER PRIMARY KEY, balance)"
+                                 "|CREATE TABLE IF NOT EXISTS journal(number, source, target, amount, filler)"
+                                 "|INSERT OR IGNORE INTO account VALUES (0, 0), (1, 0), (2, 0), (3, 0)|COMMIT";
+    unsigned dice = below(s, 10);
+
+    if (!s->sql.is_created) {
+        hf_sim_send_sql(s, c, NULL, schema, HF_READ_LINEARIZABLE, 0, on_created);
+    } else if (c->sql.stream.transaction != HF_SQL_AUTOCOMMIT) {
+        finish(s, c);
+    } else if (dice < 4) {
+        for (unsigned n = 1 + below(s, 3); n > 0; n--)
+            transfer(s, c);
+    } else if (dice < 6) {
+        begin(s, c);
+    } else {
+        sum(s, c);
+    }
+}
+
+/* ---- the end ------------------------------------------------------------------------------------------- */
+
+static void on_journal(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
+{
+    unsigned node = r->client->at + 1;
+    struct hf_step_result step;
+    uint64_t n_done = 0;
+    int64_t last = -1;
+
+    if (answer != ANSWER_GIVEN || !has_succeeded(s, r, reply, &step)) {
+        hf_sim_complain(s, "node %u does not answer a query of its own tables", node);
+        return;
+    }
+    for (uint64_t i = 0; i < step.row_count; i++) {
+        int64_t number = read_integer(&step);
+
+        if (number <= last || (uint64_t)number >= s->sql.fates.len) {
+            hf_sim_complain(s, "node %u has a transfer twice, or balances that differ from its journal", node);
+            return;
+        }
+        if (s->sql.fates.data[number] == TRANSFER_REFUSED)
+            hf_sim_complain(s, "node %u has transfer %" PRId64 ", which was reported as not executed", node, number);
+        n_done += s->sql.fates.data[number] == TRANSFER_DONE;
+        last = number;
+    }
+    if (n_done != s->sql.n_done)
+        hf_sim_complain(s, "node %u lacks acknowledged transfers", node);
+}
+
+void hf_sim_check_sql(struct sim *s, struct node *n)
+{
+    /* A wrong balance appears as the number -1. */
+    static const char query[] = "SELECT number FROM journal UNION ALL SELECT -1 FROM account WHERE balance <> "
+                                "(SELECT total(amount * ((target = id) - (source = id))) FROM journal) ORDER BY 1";
+    struct client *c = &s->visitor;
+
+    /* A node that the cluster has not admitted has no state. */
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_SQL || !s->sql.is_created || !hf_sim_connect(c, n))
+        return;
+    hf_sim_send_sql(s, c, NULL, query, HF_READ_EVENTUAL, 0, on_journal);
+    while (c->n_busy > 0 && hf_sim_world_step(s->world, hf_sim_now_ms(s) + 1000))
+        ;
+    hf_sim_abandon(c);
+}
