@@ -106,6 +106,8 @@ void hf_dispatch_landed(struct hf_dispatch_req *req)
         lane->blocked = NULL;
     if (hf_dispatch_is_of_topics(req))
         hf_dispatch_end_append(req);
+    if (lane->kind == KIND_SQL || lane->has_sent_sql)
+        lane->query_ms = lane->d->env->boot_ms(lane->d->env);
     lane->n_in_flight--;
     lane->d->n_in_flight--;
     if (lane->n_in_flight == 0) {

@@ -254,7 +254,7 @@ void hf_taken_arrived(struct hf_taken *t);
 void hf_taken_return(struct hf_taken *t);
 /* Reports whether a command of this lane waits for a key, or for the end of CLIENT PAUSE. */
 bool hf_lane_is_blocked(const struct hf_lane *lane);
-/* Returns how long the lane has had SQL queries running on this node without a reply, or 0 if it has none. */
+/* Returns how long the lane has had SQL in flight without a reply, or 0 if it has none. */
 uint64_t hf_lane_query_ms(const struct hf_lane *lane);
 /* Back-pressure: returns true while no input should be read from the client. on_ready is called when that ends. */
 bool hf_lane_is_full(const struct hf_lane *lane);

@@ -340,8 +340,9 @@ static bool has_snapshot(const struct hf_dispatch_req *req)
 uint64_t hf_lane_query_ms(const struct hf_lane *lane)
 {
     bool is_reading = lane->kind == KIND_READ || lane->kind == KIND_INDEXED || lane->kind == KIND_LOCAL;
+    bool is_writing = lane->kind == KIND_SQL || (lane->kind == KIND_FORWARDED && lane->has_sent_sql);
 
-    return is_reading && lane->reads_sql ? now_ms(lane->d) - lane->query_ms : 0;
+    return is_writing || (is_reading && lane->reads_sql) ? now_ms(lane->d) - lane->query_ms : 0;
 }
 
 /* ---- commands that seem to read only ------------------------------------------------------------------ */

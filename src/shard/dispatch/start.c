@@ -56,6 +56,8 @@ void hf_dispatch_take_off(struct hf_lane *lane, struct hf_dispatch_req *req, enu
     lane->term = term;
     lane->n_in_flight++;
     lane->d->n_in_flight++;
+    if (kind == KIND_SQL || (kind == KIND_FORWARDED && (req->command->flags & HF_CMD_SQL)))
+        lane->query_ms = lane->d->env->boot_ms(lane->d->env);
     if (hf_dispatch_is_of_topics(req))
         hf_dispatch_begin_append(req);
 }

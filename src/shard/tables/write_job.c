@@ -79,8 +79,8 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
         hf_buf_move(&result->reply.buf, &result->plan.refusal.buf);
     else if (rc != 0)
         result->error = rc;
-    else
-        (void)take_change(job, &none);
+    else if (take_change(job, &none))
+        result->grows = nested.grows;
 }
 
 static void plan_change(struct hf_write_job *job, struct hf_slice summary)
