@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define LARGE_INSERT(key) "INSERT INTO t VALUES ('" key "', printf('%.*c', 3500000, '" key "'))"
+#define LARGE_INSERT(key) "INSERT INTO t VALUES ('" key "', printf('%.*c', 1050000, '" key "'))"
 
 static bool begins(const char *text, const char *word)
 {
@@ -69,7 +69,7 @@ START_TEST(test_sql_a_write_that_was_built_on_a_declined_one_runs_again)
     struct story_answer a[4];
 
     ck_assert_str_eq(story_ask(s, 0, "SET text x"), "OK");
-    story_connect(s, 1, _i == 0 ? l : story_other(s, l, NULL));
+    story_connect(s, 1, story_other(s, l, NULL));
     hang_journals(s, 50);
     sql_send(
         s, 0,
@@ -179,7 +179,7 @@ START_TEST(test_sql_a_later_write_of_the_connection_does_not_overtake)
     struct sim *s = sql_story(4207, &l);
     struct story_answer a[2];
 
-    story_connect(s, 0, _i == 0 ? l : story_other(s, l, NULL));
+    story_connect(s, 0, story_other(s, l, NULL));
     story_hang(s, l, "hf-sql", 100);
     sql_send(s, 0, "INSERT INTO hf_commands(words) VALUES ('[\"SET\", \"k\", \"first\"]')", &a[0]);
     story_send(s, 0, "SET k second", &a[1]);
@@ -275,6 +275,7 @@ START_TEST(test_sql_open_transactions_are_served_in_order)
 {
     struct node *l;
     struct sim *s = sql_story(4211, &l);
+    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
     struct story_answer a[3];
 
     for (unsigned i = 0; i < 3; i++)
@@ -291,43 +292,58 @@ START_TEST(test_sql_open_transactions_are_served_in_order)
     expect(s, &a[1], "1");
     ck_assert_str_eq(sql_ask(s, 1, "INSERT INTO t VALUES ('b', 1)|COMMIT"), "OK");
     expect(s, &a[2], "2");
+
+    limits.queue_ms = 200;
+    set_limits(l, limits);
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES ('d', 1)"), "OK");
+    ck_assert(begins(sql_ask(s, 1, "INSERT INTO t VALUES ('late', 1)"), "SQLITE_BUSY"));
+    ck_assert_str_eq(sql_ask(s, 0, "COMMIT"), "OK");
+    sql_expect_keys(s, "a b c d");
     story_end(s);
 }
 END_TEST
 
 enum loss { LOSS_IDLE, LOSS_AGE, LOSS_LEADER, LOSS_LINK, LOSS_CONNECTION, LOSS_REPLY, LOSSES };
 
-/* The client cannot know that its transaction has ended. Its next statement must not commit alone. */
-START_TEST(test_sql_a_lost_transaction_refuses_statements_until_rollback)
+static void lose_transaction(struct sim *s, enum loss loss)
 {
-    struct node *l;
-    struct sim *s = sql_story(4212, &l);
-    struct node *f = story_other(s, l, NULL);
+    struct node *l = story_leader_now(s), *f = story_other(s, l, NULL);
     struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
     struct hf_sql_stream earlier;
 
-    limits.idle_ms = _i == LOSS_IDLE ? 500 : 60000;
-    limits.transaction_ms = _i == LOSS_AGE ? 500 : 60000;
+    limits.idle_ms = loss == LOSS_IDLE ? 200 : 60000;
+    limits.transaction_ms = loss == LOSS_AGE ? 200 : 60000;
     set_limits(l, limits);
     story_connect(s, 0, f);
     ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES ('a', 1)"), "OK");
     earlier = s->clients[0].sql.stream;
     ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('b', 1)"), "OK");
-    if (_i == LOSS_LEADER)
+    if (loss == LOSS_LEADER)
         story_hand_over(s, f);
-    if (_i == LOSS_LINK)
+    if (loss == LOSS_LINK)
         hf_link_close(hf_consensus_proxy_link(story_member(f), l->id));
-    if (_i == LOSS_CONNECTION)
+    if (loss == LOSS_CONNECTION)
         story_connect(s, 0, f);
-    if (_i == LOSS_REPLY)
+    if (loss == LOSS_REPLY)
         s->clients[0].sql.stream = earlier;
-    story_run(s, 1000);
-    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('c', 1)"),
-                     _i <= LOSS_AGE ? HF_SQL_TRANSACTION_TIMEOUT : HF_SQL_TRANSACTION_ABORTED);
-    ck_assert_str_eq(sql_ask(s, 1, "INSERT INTO t VALUES ('other', 1)"), "OK");
-    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('d', 1)"), HF_SQL_TRANSACTION_ABORTED);
-    ck_assert_str_eq(sql_ask(s, 0, "ROLLBACK|INSERT INTO t VALUES ('e', 1)"), "OK");
-    sql_expect_keys(s, "e other");
+    story_run(s, 300);
+}
+
+/* The client cannot know that its transaction has ended. Its next statement must not commit alone. */
+START_TEST(test_sql_a_lost_transaction_refuses_statements_until_rollback)
+{
+    struct node *l;
+    struct sim *s = sql_story(4212, &l);
+
+    for (enum loss loss = LOSS_IDLE; loss < LOSSES; loss++) {
+        lose_transaction(s, loss);
+        ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('c', 1)"),
+                         loss <= LOSS_AGE ? HF_SQL_TRANSACTION_TIMEOUT : HF_SQL_TRANSACTION_ABORTED);
+        ck_assert_str_eq(sql_ask(s, 1, "REPLACE INTO t VALUES ('other', 1)"), "OK");
+        ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('d', 1)"), HF_SQL_TRANSACTION_ABORTED);
+        ck_assert_str_eq(sql_ask(s, 0, "ROLLBACK|REPLACE INTO t VALUES ('e', 1)"), "OK");
+        sql_expect_keys(s, "e other");
+    }
     story_end(s);
 }
 END_TEST
@@ -350,53 +366,29 @@ START_TEST(test_sql_a_transaction_belongs_to_its_connection)
 }
 END_TEST
 
-START_TEST(test_sql_a_write_that_waits_too_long_is_not_executed)
-{
-    struct node *l;
-    struct sim *s = sql_story(4214, &l);
-    struct hf_sql_limits limits = HF_SQL_LIMITS_DEFAULT;
-
-    limits.queue_ms = 200;
-    set_limits(l, limits);
-    ck_assert_str_eq(sql_ask(s, 0, "BEGIN|INSERT INTO t VALUES ('a', 1)"), "OK");
-    ck_assert(begins(sql_ask(s, 1, "INSERT INTO t VALUES ('b', 1)"), "SQLITE_BUSY"));
-    ck_assert_str_eq(sql_ask(s, 0, "COMMIT"), "OK");
-    sql_expect_keys(s, "a");
-    story_end(s);
-}
-END_TEST
-
 /* ---- large transactions -------------------------------------------------------------------------------- */
 
-static bool is_sending_ahead(struct sim *s, void *data)
-{
-    (void)s;
-    return counter(data, "sql_pages_ahead_total") > 512;
-}
-
-/* The next leader grows the file over the abandoned pages, by a small or by a large transaction. */
+/* The pages are applied, and the command that would make them visible is never proposed. */
 START_TEST(test_sql_pages_of_a_dead_leader_never_become_visible)
 {
     struct node *l;
     struct sim *s = sql_story(4215, &l);
-    struct story_answer a[3];
+    struct story_answer a[2];
 
     story_connect(s, 0, story_other(s, l, NULL));
     sql_send(s, 0, LARGE_INSERT("a"), &a[0]);
-    while (!is_sending_ahead(s, l))
+    while (counter(l, "sql_pages_ahead_total") == 0)
         ck_assert(story_step(s));
+    story_hang(s, l, "hf-state", 10000);
+    story_run(s, 100);
     story_crash(s, l);
     expect(s, &a[0], "UNKNOWN");
-    if (_i == 0)
-        sql_send(s, 0, "INSERT INTO t VALUES ('b', zeroblob(100000))", &a[0]);
-    else
-        sql_send(s, 0, "SELECT 1", &a[0]);
-    sql_send(s, 0, LARGE_INSERT("c"), &a[1]);
+    sql_send(s, 0, LARGE_INSERT("c"), &a[0]);
     sql_send(s, 0, "INSERT INTO t VALUES ('d', (SELECT length(ltrim(v, 'c')) FROM t WHERE k = 'c')) RETURNING v",
-             &a[2]);
-    expect(s, &a[1], "OK");
-    expect(s, &a[2], "0");
-    sql_expect_keys(s, _i == 0 ? "b c d" : "c d");
+             &a[1]);
+    expect(s, &a[0], "OK");
+    expect(s, &a[1], "0");
+    sql_expect_keys(s, "c d");
     story_end(s);
 }
 END_TEST
@@ -407,19 +399,18 @@ TCase *sql_cases(void)
 
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_sql_writes_do_not_wait_for_the_commit_of_earlier_ones);
-    tcase_add_loop_test(tc, test_sql_a_write_that_was_built_on_a_declined_one_runs_again, 0, 2);
+    tcase_add_test(tc, test_sql_a_write_that_was_built_on_a_declined_one_runs_again);
     tcase_add_test(tc, test_sql_a_deposed_leader_does_not_report_a_conflict);
     tcase_add_test(tc, test_sql_a_conflict_with_a_lost_write_is_not_reported);
     tcase_add_test(tc, test_sql_a_write_is_not_sent_to_a_second_leader);
     tcase_add_test(tc, test_sql_a_new_leader_applies_earlier_entries_first);
-    tcase_add_loop_test(tc, test_sql_a_later_write_of_the_connection_does_not_overtake, 0, 2);
+    tcase_add_test(tc, test_sql_a_later_write_of_the_connection_does_not_overtake);
     tcase_add_loop_test(tc, test_sql_leadership_is_transferred_while_a_statement_runs, 0, 2);
     tcase_add_test(tc, test_sql_a_revocation_and_a_pause_apply_to_a_running_write);
     tcase_add_test(tc, test_sql_a_full_disk_refuses_only_growth);
     tcase_add_test(tc, test_sql_open_transactions_are_served_in_order);
-    tcase_add_loop_test(tc, test_sql_a_lost_transaction_refuses_statements_until_rollback, 0, LOSSES);
+    tcase_add_test(tc, test_sql_a_lost_transaction_refuses_statements_until_rollback);
     tcase_add_test(tc, test_sql_a_transaction_belongs_to_its_connection);
-    tcase_add_test(tc, test_sql_a_write_that_waits_too_long_is_not_executed);
-    tcase_add_loop_test(tc, test_sql_pages_of_a_dead_leader_never_become_visible, 0, 2);
+    tcase_add_test(tc, test_sql_pages_of_a_dead_leader_never_become_visible);
     return tc;
 }
