@@ -35,7 +35,7 @@ struct cached_statement;
 /* A zeroed cache is empty. */
 struct statement_cache {
     struct hf_table table;
-    TAILQ_HEAD(, cached_statement) order; /* the least recently used first */
+    TAILQ_HEAD(statement_list, cached_statement) order; /* the least recently used first */
     size_t bytes;
 };
 

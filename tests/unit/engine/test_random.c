@@ -165,7 +165,7 @@ START_TEST(random_statements_answer_as_in_sqlite)
 {
     static const char schema[] = "+CREATE VIRTUAL TABLE notes USING fts5(text);"
                                  "CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1)";
-    sqlite3 *plain = copy_of(NULL), *states[PROPOSALS_MAX + 1]; /* the applied one, then one for each proposal */
+    sqlite3 *plain = copy_of(NULL), *states[PROPOSALS_MAX + 1] = {0}; /* applied, then after each proposal */
     struct hf_buf sql = {0};
 
     hf_prng_seed(&prng, (uint64_t)_i);
