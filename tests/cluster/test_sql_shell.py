@@ -56,7 +56,7 @@ def check_errors(node, folder):
         return sql(node, "SELECT group_concat(n) FROM u; DELETE FROM u").strip()
     sql(node, "CREATE TABLE u(n INTEGER PRIMARY KEY)")
     twice = "INSERT INTO u VALUES(1);\n-- again\nINSERT INTO u\nVALUES(1); INSERT INTO u VALUES(2);\n"
-    assert fails(twice, "line 3: UNIQUE constraint failed: u.n (SQLITE_CONSTRAINT)") == "1"
+    assert fails(twice, "line 3: UNIQUE constraint failed: u.n (SQLITE_CONSTRAINT) in: INSERT INTO u") == "1"
     assert fails(".bail off\n" + twice, "line 4: UNIQUE") == "1,2"
     assert fails("BEGIN;\n" + twice + "COMMIT;", "line 4: UNIQUE") == ""
     assert fails("BEGIN; INSERT INTO u VALUES(1);", "not committed") == ""

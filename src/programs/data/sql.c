@@ -104,8 +104,13 @@ static int query_file(struct hf_printer *p, const struct hf_state_input *in, con
 /* Whether the only operand is meant for the cluster. A mistyped file name must still be reported as a missing file. */
 static bool is_statement(const char *operand)
 {
+    static const char *const words[] = {"analyze", "reindex", "vacuum", "begin", "commit", "rollback"};
+
     if (access(operand, F_OK) == 0 || hf_source_is_archive(operand))
         return false;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (hf_slice_is(hf_slice_str(operand), words[i]))
+            return true;
     return strpbrk(operand, " \t\n;(") || (operand[0] == '.' && !strpbrk(operand + 1, "./"));
 }
 

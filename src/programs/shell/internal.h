@@ -23,10 +23,11 @@ struct shell_batch {
 
 /* The source of the current lines. */
 struct shell_input {
-    const char *name; /* of the file, or NULL */
-    uint64_t line;    /* 0 = lines are not counted */
-    uint64_t first;   /* the line on which the current statement begins */
-    unsigned depth;   /* of nested .read commands */
+    const char *name;    /* of the file, or NULL */
+    uint64_t line;       /* 0 = lines are not counted */
+    uint64_t first;      /* the line on which the current statement begins */
+    uint64_t statements; /* so far; on a terminal, since the last prompt */
+    unsigned depth;      /* of nested .read commands */
     struct hf_split split;
 };
 

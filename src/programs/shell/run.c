@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#define QUOTE_BYTES 60u
 #define BATCH_BYTES (512u << 10)
 
 void shell_fail(struct shell *sh, int code, uint64_t line, const char *format, ...)
@@ -110,17 +111,27 @@ static bool print_rows(struct hf_printer *printer, struct hf_step_result *r)
 
 /* ---- outcomes -------------------------------------------------------------------------------------------- */
 
+/* A line may have several statements, so their beginning is quoted unless the input has only one. */
+static void report_failure(struct shell *sh, uint64_t line, struct hf_slice sql, const struct hf_step_result *r)
+{
+    bool is_unknown = hf_slice_is(r->code, HF_SQL_UNKNOWN), is_quoted = sh->input->statements > 1;
+    size_t shown = is_quoted ? hf_utf8_valid_len(hf_slice(sql.ptr, sql.len < QUOTE_BYTES ? sql.len : QUOTE_BYTES)) : 0;
+
+    shell_fail(sh, is_unknown ? HF_TOOL_NO_ANSWER : HF_TOOL_FAILED, line, "%.*s (%.*s)%s%s%.*s%s", (int)r->message.len,
+               r->message.ptr, (int)r->code.len, r->code.ptr,
+               is_unknown ? "; the statement may or may not have taken effect" : "", is_quoted ? " in: " : "",
+               (int)shown, sql.ptr, is_quoted && shown < sql.len ? "..." : "");
+}
+
 static void report_results(struct shell *sh, struct hf_results *results)
 {
+    struct hf_reader steps = hf_reader(hf_buf_slice(&sh->batch.steps));
     struct hf_step_result r;
+    struct hf_step step;
 
-    for (uint32_t i = 0; i < sh->batch.n && !sh->is_quitting && hf_result_next(&results->steps, &r); i++) {
+    for (uint32_t i = 0; !sh->is_quitting && hf_step_next(&steps, &step) && hf_result_next(&results->steps, &r); i++) {
         if (r.status == HF_STEP_FAILED) {
-            bool is_unknown = hf_slice_is(r.code, HF_SQL_UNKNOWN);
-
-            shell_fail(sh, is_unknown ? HF_TOOL_NO_ANSWER : HF_TOOL_FAILED, sh->batch.lines[i], "%.*s (%.*s)%s",
-                       (int)r.message.len, r.message.ptr, (int)r.code.len, r.code.ptr,
-                       is_unknown ? "; the statement may or may not have taken effect" : "");
+            report_failure(sh, sh->batch.lines[i], step.sql, &r);
         } else if (r.status == HF_STEP_OK && r.column_count > 0 && !print_rows(sh->printer, &r)) {
             sh->is_stopping = sh->is_quitting = true;
             sh->code = sh->code > HF_TOOL_FAILED ? sh->code : HF_TOOL_FAILED;

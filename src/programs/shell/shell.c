@@ -16,6 +16,7 @@ static void add_statement(struct shell *sh)
 {
     struct hf_split *split = &sh->input->split;
 
+    sh->input->statements++;
     shell_add(sh, hf_buf_slice(&split->sql), hf_slice(NULL, 0), split->kind);
     hf_split_reset(split);
 }
@@ -178,6 +179,7 @@ static void read_terminal(struct shell *sh)
         if (sh->is_stopping || session_is_interrupted)
             hf_split_reset(&sh->input->split);
         sh->is_stopping = false;
+        sh->input->statements = 0;
         session_is_interrupted = 0;
         format_prompt(sh, prompt, sizeof prompt);
         if (!hf_cli_editor_read(editor, prompt, &line)) {
