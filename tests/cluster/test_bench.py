@@ -56,8 +56,7 @@ def test_all_tests_run_and_find_their_keys():
         names, server, err = results(c.node(1))
         assert err == "" and server.startswith("holdfast ") and len(names) > 30, err
         of_redis, server, err = results(redis)
-        assert server.startswith("redis ") and set(names) - set(of_redis) == {
-            "once", "lock", "sqlinsert", "sqlselect", "sqlupdate"}, err
+        assert server.startswith("redis ") and set(names) - set(of_redis) == {"once", "lock"}, err
         assert "without the test once: redis " in err and "no command HF.ONCE" in err, err
         info = str(Conn(redis.port).call("INFO", "stats"))
         assert int(re.search(r"keyspace_misses:(\d+)", info)[1]) < 64 * 15, "only the looks for keys may have missed"

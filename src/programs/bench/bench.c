@@ -89,7 +89,7 @@ static void print_help(void)
            "  {n}                         0, 1, 2, ... up to KEYS - 1, and then from 0 again\n"
            "  {scattered}                 the same numbers in shuffled order, each once\n"
            "  __data__                    a value\n\n"
-           "Tests by type, for -t (\"-t all\" runs all of them):\n");
+           "Tests by type, for -t (\"-t all\" runs all except sql):\n");
     hf_bench_tests_print();
     printf("\n%s\n"
            "Examples:\n"

@@ -141,7 +141,7 @@ static bool add_group(struct hf_bench_tests *all, const char *text, size_t n)
     uint32_t before = all->n;
 
     for (size_t i = 0; i < N_TESTS; i++)
-        if (is_name("all", text, n) || is_name(tests[i].group, text, n))
+        if ((is_name("all", text, n) && strcmp(tests[i].group, "sql") != 0) || is_name(tests[i].group, text, n))
             add(all, &tests[i], 1, false);
     return all->n > before;
 }
