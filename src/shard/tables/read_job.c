@@ -6,8 +6,10 @@
 /* After this much time or output a job returns, so that its replies are delivered and other lanes get their turn. */
 #define JOB_NS    2000000u
 #define JOB_BYTES (1u << 20)
-/* A query that has done less work than this was slow only because its thread was preempted. */
-#define POLLS_MIN 8u
+/* The engine polls about every 20 microseconds of work. A query with far fewer polls was probably preempted, so it gets
+ * a multiple of its budget. */
+#define NS_PER_POLL_MAX  250000u
+#define PREEMPTED_FACTOR 10u
 
 static int note_error(struct hf_read_job *job, int rc)
 {
@@ -36,6 +38,14 @@ static struct hf_engine_source source_of(struct hf_read_job *job, const struct h
                                      snapshot->epoch};
 }
 
+static bool is_over_budget(struct hf_read_job *job)
+{
+    bool has_worked = ++job->n_polls > job->budget_ns / NS_PER_POLL_MAX;
+
+    return job->budget_ns != 0 && job->n_polls > 1 &&
+           job->env->boot_ns(job->env) - job->start_ns >= job->budget_ns * (has_worked ? 1 : PREEMPTED_FACTOR);
+}
+
 /* The engine calls it before each statement too. */
 static bool should_stop(void *data)
 {
@@ -43,9 +53,7 @@ static bool should_stop(void *data)
 
     if (job->continued != NULL && !hf_engine_in_transaction(job->engine))
         job->has_left_continued = true;
-    if (job->budget_ns != 0 && ++job->n_polls > POLLS_MIN && job->env->boot_ns(job->env) >= job->deadline_ns)
-        return true;
-    return atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
+    return is_over_budget(job) || atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
 }
 
 static void name_transaction(const struct hf_read_job *job, struct hf_buf *bytes)
@@ -123,16 +131,15 @@ void hf_read_job_run(struct hf_read_job *job)
     hf_engine_use(job->engine, &source, 0);
     for (uint32_t i = 0; i < job->n && now_ns < end_ns && bytes < JOB_BYTES && job->opener == NULL; i++) {
         struct hf_query *q = &job->queries[i];
-        uint64_t start_ns = now_ns;
 
         if (q->owner == skipped)
             continue;
-        job->deadline_ns = start_ns + job->budget_ns;
+        job->start_ns = now_ns;
         q->end = run_query(job, q, &scratch, &results);
         if (q->end != HF_QUERY_DONE)
             skipped = q->owner;
         now_ns = job->env->boot_ns(job->env);
-        q->duration_ns = now_ns - start_ns;
+        q->duration_ns = now_ns - job->start_ns;
         bytes += q->reply.buf.len;
     }
     hf_buf_free(&scratch);

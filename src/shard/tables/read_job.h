@@ -50,8 +50,7 @@ struct hf_read_job {
     bool has_found_damage;         /* in the state database */
     /* private */
     struct hf_query *running;
-    uint64_t deadline_ns;
-    uint32_t n_polls;
+    uint64_t start_ns, n_polls;
     bool has_page_failed;
 };
 

@@ -65,6 +65,7 @@ struct reader {
     struct transaction *transaction; /* that the job continues */
     struct hf_engine *surplus;       /* to be freed on the thread */
     enum query_tier tier;
+    uint64_t started_ms;
     bool is_busy;
     bool is_held; /* its job is done, and waits for the state */
     struct hf_query queries[];
@@ -613,6 +614,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
         work->engine = take_engine(r);
     reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_engine(r) : NULL;
     reader->is_busy = true;
+    reader->started_ms = now_ms(r);
     r->n_unbounded += work->budget_ns == 0;
     hf_gauge_add(r->long_gauge, tier != TIER_SHORT);
     r->env->executor_submit(r->env, reader->executor, &reader->job);
@@ -639,6 +641,16 @@ static void start_jobs(struct hf_task *task)
 }
 
 /* ---- timeouts ----------------------------------------------------------------------------------------- */
+
+/* A query can be stopped only between SQLite's instructions, and one of them can take long. */
+static bool are_quick_stuck(const struct hf_readers *r)
+{
+    for (uint32_t i = 0; i < quick_max(r); i++) {
+        if (r->quick[i] == NULL || !r->quick[i]->is_busy || now_ms(r) - r->quick[i]->started_ms < TIMER_MS)
+            return false;
+    }
+    return true;
+}
 
 static void expire_queue(struct hf_readers *r, enum query_tier tier)
 {
@@ -683,6 +695,10 @@ static void on_timer(struct hf_timer *timer)
     for (struct transaction *t = r->transactions; t != NULL; t = next) {
         next = t->next;
         expire_transaction(r, t);
+    }
+    if (are_quick_stuck(r)) {
+        prepend(&r->queues[TIER_MEDIUM], &r->queues[TIER_SHORT]);
+        r->queues[TIER_SHORT].first = NULL;
     }
     for (enum query_tier tier = TIER_SHORT; tier < N_TIERS; tier++)
         expire_queue(r, tier);
