@@ -102,6 +102,7 @@ struct page *page_add_clean(struct hf_pages *p, uint64_t id, uint64_t version, c
 {
     struct page *page = page_add(p, id, version, PAGE_CLEAN);
 
+    hf_counter_add(p->misses, 1);
     memcpy(page->bytes, bytes, PAGE_BYTES);
     page_enter_clean(p, page);
     return page;
@@ -170,8 +171,10 @@ void pages_publish(struct hf_pages *p, const struct page_head *head, uint64_t in
     p->file = head->file;
     p->state = (struct hf_pages_state){run->n, {{run->sum[0], run->sum[1]}}};
     p->index = index;
-    while (p->n_kept * sizeof(struct page) > p->memory_max / PAGES_KEPT_SHARE)
+    while (p->n_kept * sizeof(struct page) > p->memory_max / PAGES_KEPT_SHARE) {
         end_snapshot(p, p->oldest, HF_E_LIMIT);
+        hf_counter_add(p->expired, 1);
+    }
     note_oldest_file(p);
 }
 

@@ -7,6 +7,7 @@
 #ifndef HF_STORE_PAGE_CACHE_H
 #define HF_STORE_PAGE_CACHE_H
 
+#include "base/stats.h"
 #include "disk/connection.h"
 #include "disk/page.h"
 #include "store/pages.h"
@@ -54,6 +55,7 @@ struct hf_pages {
     uint32_t file;
     uint64_t epoch, memory_max;
     struct page_reader *idle;
+    struct hf_counter *misses, *expired; /* of the current store */
     char damage[512];
 
     pthread_rwlock_t disk; /* shared while a thread reads the database; protects the following */

@@ -18,6 +18,8 @@ void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
     t->vfs = vfs ? hf_strdup(vfs) : NULL;
     t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of the SQL database");
     t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of the SQL database");
+    t->stats.misses = hf_stats_counter(stats, "sql_cache_misses_total", NULL, "SQL pages that were read from disk");
+    t->stats.expired = hf_stats_counter(stats, "sql_snapshots_expired_total", NULL, "Snapshots that kept too many replaced pages");
 }
 
 void pages_open(struct hf_store *s, bool is_closed_file)
@@ -30,6 +32,8 @@ void pages_open(struct hf_store *s, bool is_closed_file)
     pages_set_database(p, s->path, t->vfs, is_closed_file ? &s->c : NULL);
     pthread_mutex_lock(&p->mutex);
     p->bytes_max = p->memory_max = s->memory_max;
+    p->misses = t->stats.misses;
+    p->expired = t->stats.expired;
     pages_publish(p, &s->settings.page_head, s->meta.applied_index);
     p->is_usable = true;
     pthread_mutex_unlock(&p->mutex);

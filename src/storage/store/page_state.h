@@ -30,6 +30,7 @@ struct page_state {
     struct page_head head_before;
     struct {
         struct hf_gauge *database_bytes, *cache_bytes;
+        struct hf_counter *misses, *expired;
     } stats;
 };
 

@@ -107,7 +107,6 @@ static struct page *fetch(struct hf_store *s, uint64_t id)
     uint8_t bytes[PAGE_BYTES];
     uint64_t version = 0;
 
-    hf_counter_add(page ? s->stats.hits : s->stats.misses, 1);
     if (page)
         return page;
     pthread_mutex_unlock(&p->mutex);

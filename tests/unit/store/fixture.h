@@ -93,6 +93,7 @@ Suite *suite_eviction(void);
 Suite *suite_filter(void);
 Suite *suite_patch(void);
 Suite *suite_pace(void);
+Suite *suite_pages(void);
 Suite *suite_gather(void);
 
 #endif

@@ -32,6 +32,7 @@ int main(void)
     srunner_add_suite(runner, suite_filter());
     srunner_add_suite(runner, suite_patch());
     srunner_add_suite(runner, suite_pace());
+    srunner_add_suite(runner, suite_pages());
     srunner_add_suite(runner, suite_gather());
     srunner_add_suite(runner, suite_vfs());
     srunner_run_all(runner, CK_ENV);
