@@ -64,7 +64,7 @@ LAYERS = {
         "script": "acl types command store resp rdb entry",
         "sql": "acl types command pipeline store",
         "export": "command dump rdb script store stream",
-        "apply": "command records store topic entry trace",
+        "apply": "command records sql store topic entry trace",
     },
     "shard": {
         "snapshot": "peer inspect records store",
@@ -105,7 +105,7 @@ LAYERS = {
                 "shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "store topic uv",
+                  "sql store topic uv",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool data",
@@ -129,7 +129,7 @@ PUBLIC = {
     "store": "hold items long pages pause redo rewrite sample settings size subscribers usage verify",
     "records": "owner remote",
     "engine": "schema",
-    "inspect": "blocks scrub show",
+    "inspect": "blocks scrub sqlite_file show",
 
     "command": "args carrier client doc events feed follow hidden limit local_ops metrics monitor nest operation ops "
                "pause redis resource rows status subscription",

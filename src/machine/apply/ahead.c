@@ -1,6 +1,8 @@
-/* ahead.c: reads the rows of a job's keys together, before its commands run. The state thread does so when many entries
- * are queued, as after a start, or when lookups wait for the disk. It changes only what is cached. */
+/* ahead.c: reads the rows of a job's keys and SQL pages together, before its commands run. The state thread does so
+ * when many entries are queued, as after a start, or when lookups wait for the disk. It changes only what is cached. */
 #include "apply/internal.h"
+
+#include "sql/sql.h"
 
 #define ROW_BYTES     100u /* a row takes about that much more than its key and value */
 #define READ_KEYS_MAX 256u /* a read with more takes long, and has to give way to others meanwhile */
@@ -28,8 +30,10 @@ uint64_t hf_apply_expect(struct hf_store *s, const struct hf_log_entry *e)
 
     if (e->type != HF_ENTRY_COMMAND || hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
         return 0;
-    while (hf_entry_next(&reader, &op, &payload))
+    while (hf_entry_next(&reader, &op, &payload)) {
         hf_planned_keys(op, payload, expect, &w);
+        w.bytes += hf_store_pages_expect(s, hf_sql_planned_diffs(op, payload));
+    }
     return w.bytes;
 }
 

@@ -90,7 +90,8 @@ uint32_t command_categories(const struct hf_command *row)
 
     if (redis != NULL)
         return of_words(redis->categories);
-    if (row->flags & HF_CMD_WRITE)
+    /* SQL.IMPORT stores unchecked pages, so +@write must not grant it. */
+    if ((row->flags & HF_CMD_WRITE) && !(row->doc.group == HF_GROUP_SQL && (row->flags & HF_CMD_ADMIN)))
         categories |= HF_CATEGORY_WRITE;
     if ((row->flags & HF_CMD_READ) && !(row->flags & HF_CMD_NOGATE))
         categories |= HF_CATEGORY_READ;

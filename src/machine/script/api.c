@@ -248,7 +248,7 @@ const struct hf_command *script_resolve(const struct hf_args *words, bool is_leg
     static const char *const added[] = {"hf.archive", "hf.follow", "xidmprecord", "hf.check", "hf.compact",
                                         "hf.fetch",   "hf.group",  "hf.produce",  "hf.tier",  "hf.topic",
                                         "replconf",   "sync",      "monitor",     "waitaof",  "sql.exec",
-                                        "sql.query",  "sql.run"};
+                                        "sql.query",  "sql.run",   "sql.import"};
 
     for (size_t i = 0; is_legacy && i < sizeof added / sizeof added[0]; i++)
         if (hf_slice_is(words->at[0], added[i]))

@@ -8,6 +8,8 @@
 
 extern const struct hf_command hf_commands_sql[];
 extern const struct hf_command hf_commands_sql_internal[];
+extern const struct hf_command hf_commands_sql_import[];
+#define HF_SQL_IMPORT_PAGES_MAX 256u /* in one command */
 
 /* ---- requests ------------------------------------------------------------------------------------ */
 

@@ -1,7 +1,8 @@
 /* export.c: `holdfast export`, which writes the keys of the cluster, a backup, a database file or a moment of an
- * archive to an RDB file or to an ordinary SQLite database. Like a backup, the output is named FILE.part until it is
- * complete. */
+ * archive to an RDB file or to an ordinary SQLite database, or writes their SQL tables. Like a backup, the output is
+ * named FILE.part until it is complete. */
 #include "data/export_rdb.h"
+#include "data/export_sqlite.h"
 #include "data/state_file.h"
 
 #include "base/json.h"
@@ -21,18 +22,20 @@
 static void print_help(void)
 {
     printf("usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- [--target RELEASE] [options]\n"
-           "       holdfast export [FILE|ARCHIVE] --out PLAIN.db [options]\n\n"
-           "Writes the keys of one consistent state to a file for other programs. The input is FILE, a backup or the\n"
-           "database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the running cluster\n"
-           "with every previously acknowledged write. The input is not modified.\n\n"
+           "       holdfast export [FILE|ARCHIVE] --out PLAIN.db [options]\n"
+           "       holdfast export [FILE|ARCHIVE] --sqlite TABLES.db [options]\n\n"
+           "Writes the keys or SQL tables of one consistent state to a file for other programs. The input is FILE, a\n"
+           "backup or the database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the\n"
+           "running cluster with every previously acknowledged write. The input is not modified.\n\n"
            "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
            "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
            "                              file cannot represent, such as locks and topics, is reported\n"
            "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The\n"
            "                              expiry of hash fields needs redis-7.4 or valkey-9, which do not load each\n"
            "                              other's files\n"
-           "      --out PLAIN.db          write an ordinary SQLite database with indexes and the tables that\n"
+           "      --out PLAIN.db          write the keys as a SQLite database with indexes and the tables that\n"
            "                              `holdfast sql --help` lists\n"
+           "      --sqlite TABLES.db      write the SQL tables as an ordinary SQLite database\n"
            "      --force                 replace the output if it exists; it has the suffix .part until complete\n"
            "      --node HOST:PORT        read this node of the cluster; default: a follower, or else the leader\n"
            "      --stale                 do not require a leader; writes that the node has not received are missing\n"
@@ -104,7 +107,8 @@ static bool show_rows(void *data, enum hf_show_stage stage, uint64_t done, uint6
 }
 
 struct plan {
-    struct hf_state_input in; /* needs_store: the output is RDB */
+    struct hf_state_input in;
+    enum { FORMAT_KEY_TABLES, FORMAT_RDB, FORMAT_SQL_TABLES } format;
     const char *out, *node;
     bool replace, is_stale;
     bool is_piped; /* to standard output */
@@ -126,6 +130,15 @@ static bool write_tables(const struct plan *plan, struct hf_show *show, const ch
     return rc == 0;
 }
 
+static bool write_content(struct plan *plan, struct hf_show *show, const char *part, int fd)
+{
+    if (plan->format == FORMAT_RDB)
+        return export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
+    if (plan->format == FORMAT_SQL_TABLES)
+        return export_write_sqlite(show, fd, part, plan->in.from.is_quiet);
+    return write_tables(plan, show, part);
+}
+
 /* `part` stays only when it is complete: then just its name is wrong. */
 static bool write_file(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *bytes)
 {
@@ -134,8 +147,7 @@ static bool write_file(struct plan *plan, struct hf_show *show, const char *part
     int rc;
 
     hf_tool_catch_signals();
-    if (!(plan->in.needs_store ? export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet)
-                               : write_tables(plan, show, part))) {
+    if (!write_content(plan, show, part, fd)) {
         hf_tool_remove_database(part);
         return false;
     }
@@ -166,7 +178,7 @@ static void print_result(const struct hf_tool *tool, const struct plan *plan, ui
         hf_buf_printf(&out, "%s: the state at index %" PRIu64 ", %s", plan->is_piped ? "standard output" : plan->out,
                       index, size);
     }
-    if (plan->in.needs_store)
+    if (plan->format == FORMAT_RDB)
         export_put_rdb_counts(&plan->rdb, is_json, &out);
     hf_buf_printf(&out, "%s\n", is_json ? "}" : "");
     fwrite(out.data, 1, out.len, plan->is_piped ? stderr : stdout);
@@ -233,12 +245,13 @@ static int run(struct hf_tool *tool, struct plan *plan)
 }
 
 /* Returns what is wrong with the options, or NULL. */
-static const char *complete_plan(struct plan *plan, const char *rdb, const char *target)
+static const char *complete_plan(struct plan *plan, const char *rdb, const char *sqlite, const char *target)
 {
     const struct hf_moment_options *from = &plan->in.from;
 
-    if (!rdb == !plan->out)
-        return "usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- or --out PLAIN.db (see --help)";
+    if ((rdb != NULL) + (sqlite != NULL) + (plan->out != NULL) != 1)
+        return "usage: holdfast export [FILE|ARCHIVE] --rdb DUMP.rdb|- or --out PLAIN.db or --sqlite TABLES.db (see "
+               "--help)";
     if (target && !rdb)
         return "holdfast: --target applies only to --rdb";
     if (target && !hf_export_parse_target(target, &plan->rdb.target))
@@ -247,10 +260,13 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
         return "holdfast: --node and --stale apply only to the export of a running cluster";
     if (!from->archive && (hf_moment_is_given(from) || from->history || from->key_file))
         return "holdfast: a moment, --history and --key-file need an archive or a backup as the input";
-    if (rdb) {
-        plan->out = rdb;
+    if (sqlite && strcmp(sqlite, "-") == 0)
+        return "holdfast: --sqlite needs the name of a file";
+    if (rdb || sqlite) {
+        plan->out = rdb ? rdb : sqlite;
+        plan->format = rdb ? FORMAT_RDB : FORMAT_SQL_TABLES;
         plan->in.needs_store = true;
-        plan->is_piped = strcmp(rdb, "-") == 0;
+        plan->is_piped = strcmp(plan->out, "-") == 0;
     }
     return NULL;
 }
@@ -258,10 +274,11 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
 int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
-    const char *rdb = NULL, *target = NULL, *problem;
+    const char *rdb = NULL, *sqlite = NULL, *target = NULL, *problem;
     const struct hf_option options[] = {
         {"--out", .text = &plan.out},
         {"--rdb", .needs = "a file, or - for standard output", .text = &rdb},
+        {"--sqlite", .needs = "a file", .text = &sqlite},
         {"--target", .needs = "a release such as redis-8 or valkey-9", .text = &target},
         {"--node", .text = &plan.node},
         {"--stale", .flag = &plan.is_stale},
@@ -273,7 +290,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &plan.in.from.archive, 1, &code))
         return code;
-    problem = complete_plan(&plan, rdb, target);
+    problem = complete_plan(&plan, rdb, sqlite, target);
     if (problem) {
         fprintf(stderr, "%s\n", problem);
         return HF_TOOL_USAGE;

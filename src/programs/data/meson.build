@@ -5,6 +5,7 @@ tool_files += files(
   'backup_save.c',
   'export.c',
   'export_rdb.c',
+  'export_sqlite.c',
   'offline.c',
   'owner.c',
   'restore.c',

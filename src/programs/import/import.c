@@ -1,10 +1,12 @@
-/* import.c: `holdfast import`, which loads a Redis dump, a backup or a moment of an archive into a running cluster. */
+/* import.c: `holdfast import`, which loads a Redis dump, a SQLite file, a backup or a moment of an archive into a
+ * running cluster. */
 #include "import/internal.h"
 
 #include "base/util.h"
 #include "data/backup_file.h"
 #include "import/files.h"
 #include "import/live.h"
+#include "inspect/sqlite_file.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -17,12 +19,15 @@ static void print_help(void)
 {
     printf(
         "usage: holdfast import dump.rdb | AOF | appendonlydir | - | BACKUP [options]\n"
+        "       holdfast import SQLITE.db [--existing replace] [options]\n"
         "       holdfast import [ARCHIVE] --at TIME | --index N | --before N[.K] [options]\n"
         "       holdfast import --check | --follow | --verify | --cut-over URL [options]\n\n"
         "Loads the files of Redis 2.8 to 8 or Valkey, a backup, or a moment of an archive into the running cluster.\n"
         "The files may be compressed with gzip; - is the standard input. Append-only files are imported as a whole.\n"
         "Without ARCHIVE, it uses the cluster's own. Nothing is written if the source is damaged. An import\n"
         "continues after a failover; if it is interrupted, run it again.\n\n"
+        "A SQLite file becomes the cluster's SQL database, atomically. If the cluster has tables, this requires\n"
+        "--existing replace, which drops all of them.\n\n"
         "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
         "      --keys                  all keys, with their expiry times\n"
         "      --match PATTERN         the keys that match this pattern; may be repeated\n"
@@ -30,7 +35,9 @@ static void print_help(void)
         "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
         "      --users                 users, except `default`\n"
         "      --settings              cluster settings, except archive* and cluster-requirepass\n"
-        "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n\n"
+        "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n"
+        "      --tables                the SQL database, like a SQLite file; not with the other options of this "
+        "group\n\n"
         "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
         "      --existing POLICY       for whatever exists: keep (default), replace (default for files of Redis), or\n"
         "                              fail before anything is written\n"
@@ -38,7 +45,7 @@ static void print_help(void)
         "      --dry-run               list what would change, and write nothing\n"
         "      --restart               start over instead of resuming an interrupted import\n"
         "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
-        "                              copy of a pipe or a gzip file\n"
+        "                              copy of a pipe, a gzip file or a SQLite file\n"
         "      --single-file           import one file of an appendonlydir, although it lacks writes\n"
         "      --quiet                 do not show progress\n"
         "      --json                  print the result as JSON\n\n");
@@ -53,7 +60,7 @@ static void print_help(void)
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
-enum source_kind { SOURCE_RDB, SOURCE_BACKUP, SOURCE_ARCHIVE };
+enum source_kind { SOURCE_RDB, SOURCE_SQLITE, SOURCE_BACKUP, SOURCE_ARCHIVE };
 
 struct request {
     struct import_plan plan;
@@ -78,6 +85,8 @@ static enum source_kind identify(const char *operand)
 {
     if (!operand || hf_source_is_archive(operand))
         return SOURCE_ARCHIVE;
+    if (hf_sqlite_file_is_one(operand))
+        return SOURCE_SQLITE;
     return hf_backup_is_one(operand) ? SOURCE_BACKUP : SOURCE_RDB;
 }
 
@@ -117,7 +126,12 @@ static const char *complete_request(struct request *r)
     if (*p->topic_prefix && !hf_topic_name_is_valid(hf_slice_str(p->topic_prefix)))
         return "--topic-prefix takes letters, digits, '.', '_' and '-'";
     p->has_keys = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX;
-    if (!p->has_keys && !p->has_functions && !needs_state) {
+    p->has_tables = p->has_tables || r->kind == SOURCE_SQLITE;
+    if (p->has_tables && r->kind == SOURCE_RDB)
+        return "--tables needs a SQLite file, a backup or an archive";
+    if (p->has_tables && (p->has_keys || p->has_functions || needs_state))
+        return "SQL tables are imported as a whole and alone, without options that select keys or other objects";
+    if (!p->has_keys && !p->has_functions && !needs_state && !p->has_tables) {
         p->has_keys = true;
         p->has_functions = r->kind == SOURCE_RDB;
     }
@@ -215,6 +229,8 @@ static int open_source(struct hf_tool *tool, struct request *r, struct import_so
     hf_tool_disconnect(tool);
     hf_commands_init();
     hf_tool_catch_signals();
+    if (r->kind == SOURCE_SQLITE)
+        return HF_TOOL_OK;
     if (r->kind == SOURCE_ARCHIVE)
         return open_moment(tool, r, source);
     if (!hf_backup_use_key_file(r->from.key_file) ||
@@ -232,7 +248,10 @@ static int run(struct hf_tool *tool, struct request *r)
     hf_tool_catch_signals();
     if (code == HF_TOOL_OK && !tool->link && !hf_tool_connect_any(tool))
         code = HF_TOOL_NO_SERVER;
-    if (code == HF_TOOL_OK)
+    if (code == HF_TOOL_OK && r->plan.has_tables)
+        code =
+            source.store ? import_tables(&im, source.store) : import_sqlite_file(&im, r->from.archive, r->replay.tmp);
+    else if (code == HF_TOOL_OK)
         code = r->files.n_commands != 0 ? import_aof(&im, &r->files, r->from.archive) : load(&im, &source);
     if (im.exit != HF_TOOL_OK && r->index != 0 && !r->from.index && !r->from.before)
         fprintf(stderr, "holdfast: to resume at the same moment, select it with --index %" PRIu64 "\n", r->index);
@@ -248,9 +267,9 @@ static int run_live(struct hf_tool *tool, struct request *r)
 {
     const struct import_plan *p = &r->plan;
     bool has_file_options = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX || p->has_functions ||
-                            p->has_users || p->has_settings || p->topic_patterns.len != 0 || *p->topic_prefix ||
-                            r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history ||
-                            r->from.key_file || r->files.is_single;
+                            p->has_users || p->has_settings || p->has_tables || p->topic_patterns.len != 0 ||
+                            *p->topic_prefix || r->existing || r->keeps || p->is_dry || hf_moment_is_given(&r->from) ||
+                            r->from.history || r->from.key_file || r->files.is_single;
 
     r->live.follow.folder = r->replay.tmp;
     r->live.follow.restarts = p->restarts;
@@ -278,6 +297,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--functions", .flag = &p->has_functions},
         {"--users", .flag = &p->has_users},
         {"--settings", .flag = &p->has_settings},
+        {"--tables", .flag = &p->has_tables},
         {"--topic", .needs = "a pattern", .take = take_pattern, .data = &p->topic_patterns},
         {"--topic-prefix", .text = &p->topic_prefix},
         {"--existing", .needs = "keep, replace or fail", .text = &r.existing},

@@ -8,6 +8,7 @@
 #include "base/fs.h"
 #include "follow/apply.h"
 #include "rdb/rdb.h"
+#include "store/pages.h"
 #include "store/store.h"
 #include "tool/tools.h"
 
@@ -27,7 +28,7 @@ struct import_plan {
     struct hf_buf key_patterns, topic_patterns; /* each as by hf_buf_put_slice */
     uint64_t database;                          /* UINT64_MAX = all */
     const char *topic_prefix;
-    bool has_keys, has_functions, has_users, has_settings;
+    bool has_keys, has_functions, has_users, has_settings, has_tables;
     bool is_dry, is_quiet, restarts;
 };
 
@@ -189,6 +190,12 @@ bool import_library(struct import *im, struct hf_reader *in);
 redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
 /* Reports what the state has that is never imported, or was not requested. */
 void import_print_omissions(const struct import *im, struct hf_store *store);
+
+/* ---- tables.c -------------------------------------------------------------------------------------------- */
+
+/* Both return the exit code. The temporary copy of a file is next to it, unless `tmp` names a directory. */
+int import_sqlite_file(struct import *im, const char *path, const char *tmp);
+int import_tables(struct import *im, struct hf_store *store);
 
 /* ---- resume.c -------------------------------------------------------------------------------------------- */
 

@@ -15,5 +15,6 @@ tool_files += files(
   'source.c',
   'state.c',
   'stream.c',
+  'tables.c',
   'topic.c',
 )

@@ -39,7 +39,7 @@ static inline uint64_t page_id(uint32_t file, uint32_t number)
 struct page_run {
     uint32_t n;
     uint64_t sum[2];
-    uint64_t id;     /* of a series that was sent ahead; 0 = none */
+    uint64_t id;     /* of the series that was sent ahead, or that the file came from; 0 = none */
     int64_t part_ms; /* log time of its last part */
 };
 enum page_run_kind {

@@ -19,7 +19,8 @@ void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
     t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of the SQL database");
     t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of the SQL database");
     t->stats.misses = hf_stats_counter(stats, "sql_cache_misses_total", NULL, "SQL pages that were read from disk");
-    t->stats.expired = hf_stats_counter(stats, "sql_snapshots_expired_total", NULL, "Snapshots that kept too many replaced pages");
+    t->stats.expired =
+        hf_stats_counter(stats, "sql_snapshots_expired_total", NULL, "Snapshots that kept too many replaced pages");
 }
 
 void pages_open(struct hf_store *s, bool is_closed_file)

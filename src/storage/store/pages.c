@@ -298,7 +298,7 @@ bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *chan
         return false;
     if (n_pages != file->n || change->diffs.len != 0)
         discard_run(s, tail);
-    *file = (struct page_run){.n = n_pages, .sum = {sum.half[0], sum.half[1]}};
+    *file = (struct page_run){.n = n_pages, .sum = {sum.half[0], sum.half[1]}, .id = file->id};
     set_head(s, &head);
     return true;
 }
@@ -342,9 +342,36 @@ bool hf_store_pages_switch(struct hf_store *s, uint64_t id, struct hf_pages_stat
         !hf_pages_sum_eq(sum_of(run), expected.sum))
         return false;
     HF_ASSERT(s->in_entry);
-    head.runs[RUN_FILE] = (struct page_run){.n = run->n, .sum = {run->sum[0], run->sum[1]}};
+    head.runs[RUN_FILE] = (struct page_run){.n = run->n, .sum = {run->sum[0], run->sum[1]}, .id = id};
     set_head(s, &head);
     return true;
+}
+
+uint32_t hf_store_pages_received(const struct hf_store *s, uint64_t id)
+{
+    const struct page_run *run = &s->settings.page_head.runs[RUN_NEW_FILE];
+
+    return run->id == id ? run->n : 0;
+}
+
+bool hf_store_pages_is_switched(const struct hf_store *s, uint64_t id)
+{
+    return id != 0 && id == s->settings.page_head.runs[RUN_FILE].id;
+}
+
+bool hf_store_page_get(struct hf_store *s, uint32_t number, uint8_t *out)
+{
+    const struct page_head *head = &s->settings.page_head;
+    const struct page *page;
+
+    if (s->err != 0 || number == 0 || number > head->runs[RUN_FILE].n)
+        return false;
+    pthread_mutex_lock(&s->pages.shared->mutex);
+    page = fetch(s, page_id(head->file, number));
+    if (page)
+        memcpy(out, page->bytes, PAGE_BYTES);
+    pthread_mutex_unlock(&s->pages.shared->mutex);
+    return page != NULL;
 }
 
 /* ---- prefetching --------------------------------------------------------------------------------- */

@@ -85,6 +85,12 @@ bool hf_store_pages_put_ahead(struct hf_store *s, const struct hf_pages_ahead *p
 /* Replaces the database with the new file of this series. Returns false and does nothing unless the series has exactly
  * this size and sum. */
 bool hf_store_pages_switch(struct hf_store *s, uint64_t id, struct hf_pages_state expected);
+/* The number of pages in the series for a new file, or 0 if it has another id. */
+uint32_t hf_store_pages_received(const struct hf_store *s, uint64_t id);
+/* Whether the current file came from this series. */
+bool hf_store_pages_is_switched(const struct hf_store *s, uint64_t id);
+/* Copies HF_PAGE_BYTES of a current page. Returns false if it is past the end, or the store is poisoned. */
+bool hf_store_page_get(struct hf_store *s, uint32_t number, uint8_t *out);
 
 /* Between entries: like hf_store_expect, for the pages that these differences change. Returns their memory. */
 uint64_t hf_store_pages_expect(struct hf_store *s, struct hf_slice diffs);

@@ -3,13 +3,15 @@
 
 #include "base/mem.h"
 #include "inspect/show.h"
+#include "sim/disk.h"
+#include "sim/vfs.h"
 #include "store/internal.h"
 #include "store/rewrite.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define FILE_PAGES 40u
+#define FILE_PAGES  40u
 #define PAGE_MEMORY sizeof(struct page)
 
 /* ---- pages that a number stands for -------------------------------------------------------------- */
@@ -193,7 +195,8 @@ static void close_view(unsigned i)
         int err = hf_pages_read(views[i].snapshot, n + 1, page);
 
         ck_assert(err == 0 || err == HF_E_LIMIT || err == HF_E_CANCELED);
-        ck_assert(err != 0 || memcmp(page, content(n < views[i].file.n ? views[i].file.marks[n] : 0), sizeof page) == 0);
+        ck_assert(err != 0 ||
+                  memcmp(page, content(n < views[i].file.n ? views[i].file.marks[n] : 0), sizeof page) == 0);
         n_old_reads += err == 0;
     }
     hf_pages_release(views[i].snapshot);
@@ -447,16 +450,27 @@ END_TEST
 
 START_TEST(test_a_rewrite_copies_changing_pages_and_keeps_snapshots)
 {
-    struct hf_store *s = open_filled(60, 0);
-    struct hf_rewrite_config config = {.fs = hf_fs_posix(), .store = {.path = s->path}};
-    struct hf_rewrite *rw = hf_rewrite_new(hf_store_writer(s), &config);
-    struct hf_pages_snapshot *old = snapshot_of(s);
+    struct hf_sim_disk *disk = hf_sim_disk_new();
+    struct hf_fs *fs = hf_sim_disk_ops(disk);
+    struct hf_sim_vfs *vfs = hf_sim_vfs_new("pages", fs);
+    struct hf_rewrite_config config = {.fs = fs, .store = {.path = "/d/a.db", .vfs = "pages", .memory_max = 64u << 10}};
+    struct hf_pages_snapshot *old;
+    struct hf_rewrite *rw;
+    struct hf_store *s;
     enum hf_rewrite_next next = HF_REWRITE_STEP;
     struct hf_rewrite_reader *reader = NULL;
     atomic_bool is_canceled = false;
     uint32_t mark = 1;
     char why[600] = "";
 
+    ck_assert_int_eq(fs->mkdir(fs, "/d"), 0);
+    ck_assert_msg(hf_store_open(&config.store, NULL, &s, why, sizeof why) == 0, "%s", why);
+    for (uint32_t i = 1; i <= 60; i++)
+        set_page(s, i, 0, i);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_store_rest(s);
+    rw = hf_rewrite_new(hf_store_writer(s), &config);
+    old = snapshot_of(s);
     expect_page(old, 2, 2);
     while (next != HF_REWRITE_READY) {
         if (!hf_rewrite_is_behind(rw) || next != HF_REWRITE_STEP) {
@@ -467,21 +481,23 @@ START_TEST(test_a_rewrite_copies_changing_pages_and_keeps_snapshots)
         next = hf_rewrite_step(rw, 100);
         ck_assert_int_lt(next, HF_REWRITE_DONE);
         if (next == HF_REWRITE_VERIFY)
-            ck_assert_msg(hf_rewrite_verify(path_of("a.db-new"), NULL, &is_canceled, why, sizeof why) == 0, "%s", why);
+            ck_assert_msg(hf_rewrite_verify("/d/a.db-new", "pages", &is_canceled, why, sizeof why) == 0, "%s", why);
     }
     ck_assert_uint_gt(mark, 5);
-    ck_assert_int_eq(rename(path_of("a.db-new"), path_of("b.db")), 0);
-    ck_assert_int_eq(hf_rewrite_adopt(rw, path_of("b.db"), &reader), 0);
+    ck_assert_int_eq(fs->rename(fs, "/d/a.db-new", "/d/b.db"), 0);
+    ck_assert_int_eq(hf_rewrite_adopt(rw, "/d/b.db", &reader), 0);
     hf_store_adopt(s, reader);
     while (hf_rewrite_step(rw, 100) == HF_REWRITE_STEP)
         continue;
     hf_rewrite_free(rw);
-    ck_assert(!file_exists("a.db"));
     for (uint32_t i = 1; i <= 60; i++)
         expect_page(old, i, i);
     hf_pages_release(old);
     ck_assert(hf_store_digest_is_right(s));
     hf_store_close(s);
+    ck_assert_int_eq(hf_sim_disk_open_files(disk), 0);
+    hf_sim_vfs_free(vfs);
+    hf_sim_disk_free(disk);
 }
 END_TEST
 

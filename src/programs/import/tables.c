@@ -1,0 +1,236 @@
+/* tables.c: imports the SQL database, from an ordinary SQLite file or from a state. The cluster stores the pages as
+ * they arrive and makes all of them visible with one command (sql/import.c), so a failed import changes nothing. */
+#include "import/internal.h"
+
+#include "base/crashpoint.h"
+#include "base/mem.h"
+#include "inspect/sqlite_file.h"
+#include "sql/sql.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The pages come from a converted file, or else from a snapshot. */
+struct transfer {
+    struct import *im;
+    int fd;
+    struct hf_pages_snapshot *snapshot;
+    struct hf_pages_state state; /* the sum is that of the pages read so far */
+    uint64_t id;
+    bool is_in_doubt;
+};
+
+/* ---- a SQLite file ----------------------------------------------------------------------------------------- */
+
+static bool show_conversion(void *data, bool is_checking, uint64_t done, uint64_t total)
+{
+    struct hf_tool_progress *progress = data;
+
+    if (is_checking && progress->total != 0) {
+        hf_tool_progress_step(progress, progress->total);
+        hf_tool_progress_end(progress);
+        if (!progress->is_quiet)
+            fprintf(stderr, "checking the integrity of the copy\n");
+        hf_tool_progress_begin(progress, "checking", 0, true, true);
+    } else if (!is_checking && total != 0) {
+        progress->total = total;
+        hf_tool_progress_step(progress, done);
+    }
+    return !hf_tool_is_stopped();
+}
+
+/* Names from the file must not control the terminal. */
+static void print_reason(char *why)
+{
+    for (char *c = why; *c; c++)
+        if ((uint8_t)*c < ' ' || *c == 0x7f)
+            *c = ' ';
+    fprintf(stderr, "holdfast: %s; nothing was imported\n", why);
+}
+
+/* Leaves t->fd on the converted copy, which has no name afterwards. */
+static bool convert(struct transfer *t, const char *path, const char *tmp)
+{
+    const char *slash = strrchr(path, '/');
+    char *copy =
+        tmp ? hf_asprintf("%s/%s.import-XXXXXX", tmp, slash ? slash + 1 : path) : hf_asprintf("%s.import-XXXXXX", path);
+    struct hf_tool_progress progress;
+    char why[HF_WHY_BYTES] = "";
+    struct stat st = {0};
+    int err;
+
+    t->fd = mkostemp(copy, O_CLOEXEC);
+    if (t->fd < 0) {
+        fprintf(stderr, "holdfast: cannot create %s: %s%s\n", copy, strerror_r(errno, why, sizeof why),
+                tmp ? "" : "; --tmp DIR puts the temporary copy elsewhere");
+        hf_free(copy);
+        return false;
+    }
+    hf_tool_progress_begin(&progress, "copying", 0, true, t->im->plan->is_quiet);
+    err = hf_sqlite_file_convert(path, copy, &(struct hf_sqlite_file_progress){show_conversion, &progress}, why,
+                                 sizeof why);
+    hf_tool_progress_end(&progress);
+    hf_tool_remove_database(copy);
+    hf_free(copy);
+    if (err == 0 && fstat(t->fd, &st) == 0)
+        t->state.n_pages = (uint32_t)(st.st_size / HF_PAGE_SIZE);
+    if (err != 0)
+        print_reason(why);
+    return err == 0;
+}
+
+/* ---- sending ----------------------------------------------------------------------------------------------- */
+
+static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf_buf *out)
+{
+    out->len = 0;
+    for (uint32_t number = first; number - first < n; number++, out->len += HF_PAGE_BYTES) {
+        uint8_t *page = hf_buf_reserve(out, HF_PAGE_BYTES);
+        int err = t->snapshot ? hf_pages_read(t->snapshot, number, page) : 0;
+
+        if (!t->snapshot && pread(t->fd, page, HF_PAGE_BYTES, (off_t)(number - 1) * HF_PAGE_SIZE) != HF_PAGE_BYTES)
+            err = HF_E_IO;
+        if (err != 0) {
+            fprintf(stderr, "holdfast: cannot read page %" PRIu32 " of the source: %s\n", number, hf_strerror(err));
+            t->im->exit = HF_TOOL_FAILED;
+            return false;
+        }
+        hf_pages_sum_change(&t->state.sum, number, NULL, page);
+    }
+    return true;
+}
+
+static bool call(struct transfer *t, const char *subcommand, uint32_t number, struct hf_slice bytes)
+{
+    struct hf_slice words[] = {W("SQL.IMPORT"), W(subcommand), NUMBER(t->id), NUMBER(number), bytes, W("REPLACE")};
+    redisReply *reply = import_call(t->im, words, t->im->plan->existing == IMPORT_REPLACE ? 6 : 5);
+
+    if (reply && import_is_error(reply, "EXISTS"))
+        fprintf(stderr, "holdfast: the cluster already has SQL tables; --existing replace replaces ALL of them\n");
+    else if (reply && import_is_error(reply, NULL))
+        fprintf(stderr, "holdfast: %s\n", reply->str);
+    if (reply && import_is_error(reply, NULL))
+        t->im->exit = HF_TOOL_FAILED;
+    freeReplyObject(reply);
+    return t->im->exit == HF_TOOL_OK;
+}
+
+static bool send_pages(struct transfer *t)
+{
+    struct hf_tool_progress progress;
+    struct hf_buf pages = {0};
+    bool is_ok = true;
+
+    hf_tool_progress_begin(&progress, "importing", (uint64_t)t->state.n_pages * HF_PAGE_SIZE, true,
+                           t->im->plan->is_quiet);
+    for (uint32_t done = 0, n; is_ok && done < t->state.n_pages; done += n) {
+        n = t->state.n_pages - done < HF_SQL_IMPORT_PAGES_MAX ? t->state.n_pages - done : HF_SQL_IMPORT_PAGES_MAX;
+        is_ok = read_pages(t, done + 1, n, &pages) && call(t, "PAGES", done + 1, hf_buf_slice(&pages));
+        hf_tool_progress_step(&progress, (uint64_t)(done + (is_ok ? n : 0)) * HF_PAGE_SIZE);
+        hf_crash_point("import-pages");
+    }
+    hf_tool_progress_end(&progress);
+    hf_buf_free(&pages);
+    if (is_ok && t->snapshot && !hf_pages_sum_eq(t->state.sum, t->snapshot->state.sum)) {
+        fprintf(stderr, "holdfast: the source is damaged: its SQL pages do not match their sum\n");
+        t->im->exit = HF_TOOL_FAILED;
+    }
+    return t->im->exit == HF_TOOL_OK;
+}
+
+/* Frees the space now. If this fails, the cluster does so after HF_PAGES_AHEAD_MS. */
+static void abandon(const struct transfer *t)
+{
+    redisContext *link = t->im->tool->link;
+
+    if (link && !link->err)
+        freeReplyObject(redisCommand(link, "SQL.IMPORT PAGES %" PRIu64 " 1 %s", t->id, ""));
+}
+
+static bool finish(struct transfer *t)
+{
+    uint8_t sum[16];
+
+    hf_store_u64(sum, t->state.sum.half[0]);
+    hf_store_u64(sum + 8, t->state.sum.half[1]);
+    t->im->is_repeated = false;
+    if (call(t, "FINISH", t->state.n_pages, hf_slice(sum, sizeof sum)))
+        return true;
+    t->is_in_doubt = t->im->lost_ms != 0 || t->im->is_repeated;
+    return false;
+}
+
+/* This program's SQLite may be newer than that of the nodes. */
+static void check_schema(struct import *im)
+{
+    redisReply *reply = import_call(im, WORDS(W("SQL.QUERY"), W("SELECT count(*) FROM sqlite_schema")));
+
+    if (reply && import_is_error(reply, NULL) && strstr(reply->str, "malformed")) {
+        fprintf(stderr, "holdfast: the tables were imported, but the cluster's SQLite cannot read their schema; "
+                        "upgrade it, or import a file without the newer syntax\n");
+        im->exit = HF_TOOL_FAILED;
+    }
+    freeReplyObject(reply);
+}
+
+static void print_result(const struct transfer *t)
+{
+    uint64_t bytes = (uint64_t)t->state.n_pages * HF_PAGE_SIZE;
+    bool is_dry = t->im->plan->is_dry;
+    char size[32];
+
+    hf_tool_format_bytes(size, sizeof size, bytes);
+    if (t->im->tool->style == HF_TOOL_JSON)
+        printf("{\"sql_bytes\":%" PRIu64 ",\"dry_run\":%s}\n", bytes, is_dry ? "true" : "false");
+    else
+        printf("%s a SQL database of %s\n", is_dry ? "would import" : "imported", size);
+}
+
+static int run(struct transfer *t)
+{
+    struct import *im = t->im;
+
+    if (t->state.n_pages == 0) {
+        fprintf(stderr, "holdfast: the source has no SQL tables; nothing was imported\n");
+        return HF_TOOL_FAILED;
+    }
+    if (getrandom(&t->id, sizeof t->id, 0) != (ssize_t)sizeof t->id)
+        return HF_TOOL_FAILED;
+    t->id = t->id >> 1 | 1;
+    if (!im->plan->is_dry && !(send_pages(t) && finish(t))) {
+        abandon(t);
+        fprintf(stderr, "holdfast: %s\n",
+                t->is_in_doubt ? "the import may have completed; query the tables to find out"
+                               : "the cluster's tables are unchanged");
+        return t->is_in_doubt ? HF_TOOL_NO_ANSWER : im->exit;
+    }
+    print_result(t);
+    if (!im->plan->is_dry)
+        check_schema(im);
+    return im->exit == HF_TOOL_FAILED ? HF_TOOL_FAILED : HF_TOOL_OK;
+}
+
+int import_sqlite_file(struct import *im, const char *path, const char *tmp)
+{
+    struct transfer t = {.im = im};
+    int code = convert(&t, path, tmp) ? run(&t) : HF_TOOL_FAILED;
+
+    if (t.fd >= 0)
+        close(t.fd);
+    return code;
+}
+
+int import_tables(struct import *im, struct hf_store *store)
+{
+    struct transfer t = {.im = im, .snapshot = hf_pages_snapshot(hf_store_pages(store))};
+    int code;
+
+    t.state.n_pages = t.snapshot->state.n_pages;
+    code = run(&t);
+    hf_pages_release(t.snapshot);
+    return code;
+}

@@ -1,0 +1,174 @@
+/* sqlite_file.c: see sqlite_file.h. VACUUM INTO takes the page size, the reserved bytes and auto_vacuum of its target
+ * from the pending settings of the source's connection, and never makes it a WAL database. */
+#include "inspect/sqlite_file.h"
+
+#include "base/mem.h"
+#include "disk/file.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define STEPS_A_REPORT 2000
+#define BUSY_MS        10000
+
+/* Each of these queries returns the reason for a refusal, or no row. */
+static const char *const refusals[] = {
+    "SELECT 'it is the state database of a Holdfast node; import a backup with --tables, or use `holdfast export "
+    "--sqlite`' FROM pragma_application_id WHERE application_id = 0x48467374",
+    "SELECT 'its text is in ' || encoding || ', and only UTF-8 is supported; load its .dump with `holdfast sql`' "
+    "FROM pragma_encoding WHERE encoding != 'UTF-8'",
+    "SELECT 'it has a ' || type || ' named hf_commands, which would hide the built-in table; drop it first' "
+    "FROM sqlite_schema WHERE name = 'hf_commands' COLLATE NOCASE AND type IN ('table', 'view')",
+};
+
+struct conversion {
+    struct refusal r;
+    const struct hf_sqlite_file_progress *progress;
+    const char *to;
+    uint64_t total;
+    bool is_checking;
+};
+
+bool hf_sqlite_file_is_one(const char *path)
+{
+    static const char magic[16] = "SQLite format 3";
+    char first[sizeof magic];
+    struct stat st;
+    int fd = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    bool is_one = fd >= 0 && read(fd, first, sizeof first) == sizeof first && memcmp(first, magic, sizeof magic) == 0;
+
+    if (fd >= 0)
+        close(fd);
+    return is_one;
+}
+
+static int report(void *data)
+{
+    const struct conversion *c = data;
+    struct stat st;
+    uint64_t done = !c->is_checking && stat(c->to, &st) == 0 ? (uint64_t)st.st_size : c->total;
+
+    return !c->progress->report(c->progress->data, c->is_checking, done < c->total ? done : c->total, c->total);
+}
+
+static int fail(const struct conversion *c, int sqlite_rc, const char *doing)
+{
+    snprintf(c->r.why, c->r.why_size, "%s %s: %s", doing, c->r.path, sqlite3_errmsg(c->r.db));
+    if ((sqlite_rc & 0xff) == SQLITE_INTERRUPT)
+        return HF_E_CANCELED;
+    return (sqlite_rc & 0xff) == SQLITE_ERROR ? HF_E_INVALID : disk_translate(sqlite_rc);
+}
+
+static int refuse(const struct conversion *c, const char *reason)
+{
+    snprintf(c->r.why, c->r.why_size, "cannot import %s: %s", c->r.path, reason);
+    return HF_E_INVALID;
+}
+
+static int open_file(struct conversion *c, const char *path)
+{
+    char *uri = disk_make_uri(path, "mode=ro");
+    int rc;
+
+    sqlite3_close(c->r.db);
+    rc = sqlite3_open_v2(uri, &c->r.db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, NULL);
+    hf_free(uri);
+    if (rc != SQLITE_OK)
+        return fail(c, rc, "cannot open");
+    sqlite3_busy_timeout(c->r.db, BUSY_MS);
+    sqlite3_db_config(c->r.db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
+    sqlite3_progress_handler(c->r.db, STEPS_A_REPORT, report, c);
+    return 0;
+}
+
+static int check(const struct conversion *c, const char *sql)
+{
+    sqlite3_stmt *st = NULL;
+    int err = 0, rc = sqlite3_prepare_v2(c->r.db, sql, -1, &st, NULL);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_step(st);
+    if (rc != SQLITE_DONE)
+        err = rc == SQLITE_ROW ? refuse(c, (const char *)sqlite3_column_text(st, 0)) : fail(c, rc, "cannot read");
+    sqlite3_finalize(st);
+    return err;
+}
+
+/* A virtual table whose module the cluster lacks could be neither used nor dropped there. The list is that of
+ * engine/guard.c. */
+static int check_modules(const struct conversion *c)
+{
+    static const char *modules[] = {"fts5", "fts5vocab", "rtree", "rtree_i32", NULL};
+    sqlite3_stmt *st = NULL;
+    int err = 0, rc = sqlite3_drop_modules(c->r.db, modules);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(c->r.db, "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0", -1,
+                                &st, NULL);
+    while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
+        char *sql = sqlite3_mprintf("SELECT 1 FROM \"%w\" LIMIT 0", sqlite3_column_text(st, 0));
+
+        if (sql && sqlite3_exec(c->r.db, sql, NULL, NULL, NULL) != SQLITE_OK) {
+            char *reason = hf_asprintf("the cluster could not use the virtual table %s (%s); drop it first",
+                                       sqlite3_column_text(st, 0), sqlite3_errmsg(c->r.db));
+
+            err = refuse(c, reason);
+            hf_free(reason);
+        }
+        sqlite3_free(sql);
+    }
+    if (err == 0 && rc != SQLITE_DONE)
+        err = fail(c, rc, "cannot read");
+    sqlite3_finalize(st);
+    return err;
+}
+
+static int copy(struct conversion *c)
+{
+    char *uri = disk_make_uri(c->to, "mode=rwc");
+    char *sql = sqlite3_mprintf("PRAGMA synchronous = OFF; VACUUM INTO %Q", uri);
+    int64_t pages = 0, free_pages = 0, page_size = 0;
+    int reserve = HF_PAGE_RESERVE, rc = disk_query_int(c->r.db, "PRAGMA page_count", &pages);
+
+    if (rc == SQLITE_OK)
+        rc = disk_query_int(c->r.db, "PRAGMA freelist_count", &free_pages);
+    if (rc == SQLITE_OK)
+        rc = disk_query_int(c->r.db, "PRAGMA page_size", &page_size);
+    c->total = (uint64_t)((pages - free_pages) * page_size);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(c->r.db, "PRAGMA page_size = 4096; PRAGMA auto_vacuum = NONE", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_file_control(c->r.db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserve);
+    if (rc == SQLITE_OK && reserve <= (int)HF_PAGE_RESERVE)
+        rc = sql ? sqlite3_exec(c->r.db, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
+    sqlite3_free(sql);
+    hf_free(uri);
+    if (rc == SQLITE_OK && reserve > (int)HF_PAGE_RESERVE)
+        return refuse(c, "its pages have more than 96 reserved bytes; load its .dump with `holdfast sql`");
+    return rc == SQLITE_OK ? 0 : fail(c, rc, "cannot make a temporary copy of");
+}
+
+int hf_sqlite_file_convert(const char *path, const char *to, const struct hf_sqlite_file_progress *progress, char *why,
+                           size_t why_size)
+{
+    struct conversion c = {.r = {path, NULL, false, why, why_size}, .progress = progress, .to = to};
+    int err = open_file(&c, path);
+
+    for (size_t i = 0; err == 0 && i < sizeof refusals / sizeof refusals[0]; i++)
+        err = check(&c, refusals[i]);
+    if (err == 0)
+        err = check_modules(&c);
+    if (err == 0)
+        err = copy(&c);
+    c.is_checking = true;
+    if (err == 0)
+        err = open_file(&c, to);
+    if (err == 0)
+        err = check(&c, "SELECT 'it is damaged: ' || integrity_check FROM pragma_integrity_check "
+                        "WHERE integrity_check != 'ok'");
+    sqlite3_close(c.r.db);
+    return err;
+}

@@ -1,0 +1,20 @@
+/* sqlite_file.h: converts an ordinary SQLite database to the format of the store's pages (store/pages.h). */
+#ifndef HF_INSPECT_SQLITE_FILE_H
+#define HF_INSPECT_SQLITE_FILE_H
+
+#include "store/pages.h"
+
+/* Whether this is a regular file that begins like a SQLite database. */
+bool hf_sqlite_file_is_one(const char *path);
+
+struct hf_sqlite_file_progress {
+    /* Receives the bytes copied and an estimate of their total. Returning false cancels (HF_E_CANCELED). */
+    bool (*report)(void *data, bool is_checking, uint64_t done, uint64_t total);
+    void *data;
+};
+/* Copies one consistent state of the database, which other programs may be using, to the empty file `to`, and runs
+ * integrity_check on the copy. Returns HF_E_INVALID for a database that the cluster could not use. */
+HF_MUST_CHECK int hf_sqlite_file_convert(const char *path, const char *to,
+                                         const struct hf_sqlite_file_progress *progress, char *why, size_t why_size);
+
+#endif
