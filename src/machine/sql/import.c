@@ -127,7 +127,8 @@ static void apply_finish(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 static void visit_tables(const struct hf_args *args, const struct hf_inside *inside)
 {
     (void)args;
-    (void)inside->on_key(inside->data, hf_slice_str("table:"), true, HF_ACCESS_READ | HF_ACCESS_WRITE);
+    if (inside->on_key)
+        (void)inside->on_key(inside->data, hf_slice_str("table:"), true, HF_ACCESS_READ | HF_ACCESS_WRITE);
 }
 
 #define WRITE(name_, op_, plan_, apply_)                                                                               \

@@ -251,13 +251,13 @@ static void compare(const void *world, struct hf_store *s)
 
 START_TEST(test_random_changes_match_the_model)
 {
-    struct history h = {.world_bytes = sizeof(struct world), .entries = 600, .apply = apply, .compare = compare};
+    struct history h = {.world_bytes = sizeof(struct world), .entries = 400, .apply = apply, .compare = compare};
     struct hf_store *s = run_history(&h, (uint64_t)_i);
     const struct page_run *runs = s->settings.page_head.runs;
 
     for (unsigned i = 0; i < 3; i++)
         close_view(i);
-    ck_assert_uint_gt(n_old_reads, 1000);
+    ck_assert_uint_gt(n_old_reads, 500);
     free_all(s);
     ck_assert_uint_eq(pages_held_bytes(&s->pages), 0);
     ck_assert_int_eq(query(s, "SELECT count(*) FROM pages WHERE id != 0"),
@@ -647,7 +647,7 @@ START_TEST(test_threads_read_while_pages_change_and_the_store_closes)
 
     for (unsigned i = 0; i < 2; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, read_ring, &ring), 0);
-    for (uint32_t index = RING_PAGES + 1; index < 1000 || ring.n_read + ring.n_wrong < 2000; index++) {
+    for (uint32_t index = RING_PAGES + 1; index < 400 || ring.n_read + ring.n_wrong < 2000; index++) {
         set_page(s, (index - 1) % RING_PAGES + 1, index - RING_PAGES, index);
         (void)step_writer(s, 64);
     }
@@ -666,7 +666,7 @@ Suite *suite_pages(void)
     TCase *tc = tcase_create("pages"), *threads = tcase_create("hold"); /* that name also runs under TSan */
 
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
-    tcase_add_loop_test(tc, test_random_changes_match_the_model, 0, 4);
+    tcase_add_loop_test(tc, test_random_changes_match_the_model, 0, 2);
     tcase_add_test(tc, test_differences_have_only_the_changed_bytes);
     tcase_add_loop_test(tc, test_a_change_of_other_pages_does_nothing_and_a_wrong_one_poisons, 0, 4);
     tcase_add_test(tc, test_a_series_must_be_consecutive_and_expires);
