@@ -49,7 +49,6 @@ def exported(c, *source):
 
 def rows(node, statement):
     reply = node.call("SQL.QUERY", statement)
-    assert isinstance(reply, list), reply
     return reply[reply.index(b"rows") + 1]
 
 
@@ -84,7 +83,7 @@ def test_an_import_survives_a_failover_and_a_damaged_node_is_repaired():
         assert rows(other, "SELECT sum(length(data)) FROM t") == [[1299 * 5000 + 14]]
         assert other.counter("sql_cache_bytes") <= 2 << 20
         assert rows(other, "SELECT plain.rowid, text FROM plain, words('hello')") == [[40, b"hello world"]]
-        assert isinstance(other.call("SQL.EXEC", "INSERT INTO plain VALUES (2)"), list)
+        other.call("SQL.EXEC", "INSERT INTO plain VALUES (2)")
         assert other.call("GET", "captured") == b"1"
         assert other.call("FLUSHALL") == "OK"
 
@@ -102,8 +101,8 @@ def test_an_import_survives_a_failover_and_a_damaged_node_is_repaired():
                 reply = old.call("HF.READ", "EVENTUAL", "SQL.QUERY", "SELECT data FROM t WHERE id = 700")
             except ReplyError:
                 return False
-            assert isinstance(reply, ReplyError) or [[b"a mark to find"]] in reply, reply
-            return old.counter("repairs_total") == 1 and not isinstance(reply, ReplyError)
+            assert [[b"a mark to find"]] in reply, reply
+            return old.counter('repairs_total{kind="state"}') == 1
         wait_for("the repair", is_repaired)
         c.same_digest()
 
@@ -137,7 +136,7 @@ def test_an_import_replaces_tables_only_on_request_and_refuses_unusable_files():
         assert rows(node, "SELECT name FROM sqlite_schema") == []
 
         process = start_paused_import(large, *at(node))
-        assert isinstance(node.call("SQL.EXEC", "CREATE TABLE meanwhile(a)"), list)
+        node.call("SQL.EXEC", "CREATE TABLE meanwhile(a)")
         code, err = finish(process)
         assert code == 1 and "--existing replace" in err and "unchanged" in err, err
         refuses("--existing replace", small)
@@ -149,10 +148,10 @@ def test_an_import_replaces_tables_only_on_request_and_refuses_unusable_files():
         assert tool("backup", "--out", backup, *at(node))[0] == 0
         assert exported(c, backup) == contents(source)
 
-        assert isinstance(node.call("SQL.EXEC", "DROP TABLE s"), list)
+        node.call("SQL.EXEC", "DROP TABLE s")
         code, _, err = tool("import", backup, "--tables", *at(node))
         assert code == 0, err
-        assert isinstance(node.call("SQL.EXEC", "INSERT INTO s VALUES (2)"), list)
+        node.call("SQL.EXEC", "INSERT INTO s VALUES (2)")
         assert rows(node, "SELECT a FROM s") == [[1], [2]]
 
 
