@@ -279,7 +279,8 @@ static enum hf_rewrite_next begin_copy(struct hf_rewrite *rw)
     bool has_garbage = false;
 
     rw->err = has_old_garbage(rw, &has_garbage);
-    if (has_garbage || rw->w->has_page_garbage)
+    has_garbage = has_garbage || (rw->err == 0 && rw->w->has_page_garbage);
+    if (has_garbage)
         return HF_REWRITE_COMMIT;
     if (rw->err == 0 && usage.file_bytes == 0)
         rw->err = disk_refuse(&r, HF_E_IO, "cannot determine its size");
