@@ -6,7 +6,6 @@
 #include "data/backup_file.h"
 #include "import/files.h"
 #include "import/live.h"
-#include "inspect/sqlite_file.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -85,7 +84,7 @@ static enum source_kind identify(const char *operand)
 {
     if (!operand || hf_source_is_archive(operand))
         return SOURCE_ARCHIVE;
-    if (hf_sqlite_file_is_one(operand))
+    if (import_is_sqlite_file(operand))
         return SOURCE_SQLITE;
     return hf_backup_is_one(operand) ? SOURCE_BACKUP : SOURCE_RDB;
 }

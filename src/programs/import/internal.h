@@ -193,6 +193,8 @@ void import_print_omissions(const struct import *im, struct hf_store *store);
 
 /* ---- tables.c -------------------------------------------------------------------------------------------- */
 
+/* Whether this is a regular file that begins like a SQLite database. */
+bool import_is_sqlite_file(const char *path);
 /* Both return the exit code. The temporary copy of a file is next to it, unless `tmp` names a directory. */
 int import_sqlite_file(struct import *im, const char *path, const char *tmp);
 int import_tables(struct import *im, struct hf_store *store);

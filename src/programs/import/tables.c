@@ -26,6 +26,19 @@ struct transfer {
 
 /* ---- a SQLite file ----------------------------------------------------------------------------------------- */
 
+bool import_is_sqlite_file(const char *path)
+{
+    static const char magic[16] = "SQLite format 3";
+    char first[sizeof magic];
+    struct stat st;
+    int fd = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    bool is_one = fd >= 0 && read(fd, first, sizeof first) == sizeof first && memcmp(first, magic, sizeof magic) == 0;
+
+    if (fd >= 0)
+        close(fd);
+    return is_one;
+}
+
 static bool show_conversion(void *data, bool is_checking, uint64_t done, uint64_t total)
 {
     struct hf_tool_progress *progress = data;

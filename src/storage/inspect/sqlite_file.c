@@ -5,11 +5,8 @@
 #include "base/mem.h"
 #include "disk/file.h"
 
-#include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define STEPS_A_REPORT 2000
 #define BUSY_MS        10000
@@ -31,19 +28,6 @@ struct conversion {
     uint64_t total;
     bool is_checking;
 };
-
-bool hf_sqlite_file_is_one(const char *path)
-{
-    static const char magic[16] = "SQLite format 3";
-    char first[sizeof magic];
-    struct stat st;
-    int fd = stat(path, &st) == 0 && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    bool is_one = fd >= 0 && read(fd, first, sizeof first) == sizeof first && memcmp(first, magic, sizeof magic) == 0;
-
-    if (fd >= 0)
-        close(fd);
-    return is_one;
-}
 
 static int report(void *data)
 {

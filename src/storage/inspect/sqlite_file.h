@@ -4,9 +4,6 @@
 
 #include "store/pages.h"
 
-/* Whether this is a regular file that begins like a SQLite database. */
-bool hf_sqlite_file_is_one(const char *path);
-
 struct hf_sqlite_file_progress {
     /* Receives the bytes copied and an estimate of their total. Returning false cancels (HF_E_CANCELED). */
     bool (*report)(void *data, bool is_checking, uint64_t done, uint64_t total);
