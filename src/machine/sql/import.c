@@ -44,9 +44,10 @@ static int plan_common(struct hf_plan *plan, const struct hf_args *args, uint64_
         return hf_plan_refuse(plan, "ERR syntax error");
     if (!hf_arg_id(args, 2, &id) || !hf_arg_id(args, 3, number) || *number >= UINT32_MAX)
         return hf_plan_refuse(plan, "ERR value is not an integer or out of range");
+    hf_buf_put_u8(&plan->payload, args->n == 6);
     hf_buf_put_u64(&plan->payload, id);
     hf_buf_put_u32(&plan->payload, (uint32_t)*number);
-    hf_buf_put_u8(&plan->payload, args->n == 6);
+    hf_plan_put_bytes(plan, args->at[4]);
     return 0;
 }
 
@@ -61,17 +62,15 @@ static int plan_pages(struct hf_plan *plan, const struct hf_args *args)
         return hf_plan_refuse(plan, "ERR a part of an import has at most 256 pages of 4000 bytes");
     if (first == 1 && pages.len != 0 && !is_first_page(pages.ptr))
         return hf_plan_refuse(plan, "ERR this is not a SQLite database in the format that `holdfast import` sends");
-    hf_plan_put_bytes(plan, pages);
     return 0;
 }
 
 static void apply_pages(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
+    bool replaces = hf_read_u8(in) != 0, is_repeated;
     struct hf_pages_ahead part = {.id = hf_read_u64(in), .is_new_file = true};
-    bool replaces, is_repeated;
 
     part.first = hf_read_u32(in);
-    replaces = hf_read_u8(in) != 0;
     part.pages = hf_read_slice(in);
     if (!hf_reader_done(in))
         return;
@@ -99,16 +98,17 @@ static int plan_finish(struct hf_plan *plan, const struct hf_args *args)
         return -1;
     if (args->at[4].len != 16)
         return hf_plan_refuse(plan, "ERR the sum must have 16 bytes");
-    hf_buf_put(&plan->payload, args->at[4].ptr, 16);
     return 0;
 }
 
 static void apply_finish(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
+    bool replaces = hf_read_u8(in) != 0, is_repeated;
     uint64_t id = hf_read_u64(in);
     struct hf_pages_state expected = {.n_pages = hf_read_u32(in)};
-    bool replaces = hf_read_u8(in) != 0, is_repeated;
 
+    if (hf_read_u32(in) != sizeof expected.sum)
+        in->failed = true;
     expected.sum.half[0] = hf_read_u64(in);
     expected.sum.half[1] = hf_read_u64(in);
     if (!hf_reader_done(in))
@@ -141,7 +141,7 @@ static const struct hf_command subcommands[] = {
      DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE]",
          "Stores consecutive pages of a new SQL database, without making them visible. An empty string abandons the "
          "import.")},
-    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, plan_finish, apply_finish), .audit = {HF_AUDIT_RESTORE, 2, 1},
+    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, plan_finish, apply_finish), .audit = {HF_AUDIT_SCHEMA, 2, 1},
      DOC("O(1)", "id:integer numpages:integer sum:string [REPLACE]",
          "Makes the stored pages the SQL database. Without REPLACE, it fails if any table exists.")},
     HF_ROW_HELP("sql.import", HF_GROUP_SQL),

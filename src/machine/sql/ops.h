@@ -16,8 +16,8 @@ enum hf_sql_op {
     HF_OP_SQL_RESULTS,           /* summary, then to the end (change, commands, bytes reply): one for each sum before */
     HF_OP_SQL_STATEMENT,         /* bytes pipeline. The leader replaces it with HF_OP_SQL_RESULTS */
     HF_OP_SQL_AHEAD,             /* sum of the current pages, u64 id, u32 first page, bytes pages */
-    HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u64 id, u32 first page, u8 replaces, bytes pages */
-    HF_OP_SQL_IMPORT_FINISH,                       /* u64 id, u32 pages, u8 replaces, sum */
+    HF_OP_SQL_IMPORT_PAGES = HF_OP_FIRST_SQL + 10, /* u8 replaces, u64 id, u32 first page, bytes pages */
+    HF_OP_SQL_IMPORT_FINISH,                       /* u8 replaces, u64 id, u32 pages, bytes sum */
 };
 
 #endif

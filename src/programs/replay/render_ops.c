@@ -954,6 +954,6 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SQL_RESULTS] = ROW("%", 0, sql_results),
     [HF_OP_SQL_STATEMENT] = ROW("$ _b", .flags = INTERNAL),
     [HF_OP_SQL_AHEAD] = ROW("$ _uuu FIRST w _b", .flags = INTERNAL),
-    [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _cb", .flags = INTERNAL),
-    [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uw _cuu", 0),
+    [HF_OP_SQL_IMPORT_PAGES] = ROW("$ uw _b", 1, .flags = INTERNAL),
+    [HF_OP_SQL_IMPORT_FINISH] = ROW("$ uwb @0&REPLACE", 1),
 };

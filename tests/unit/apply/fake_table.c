@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "command/feed.h"
+#include "sql/sql.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -178,6 +179,12 @@ uint32_t hf_command_raised_level(uint16_t op, struct hf_slice payload)
     struct hf_reader in = hf_reader(payload);
 
     return op == OP_LEVEL ? hf_read_u32(&in) : 0;
+}
+
+struct hf_slice hf_sql_planned_diffs(uint16_t op, struct hf_slice payload)
+{
+    (void)op, (void)payload;
+    return hf_slice(NULL, 0);
 }
 
 void hf_planned_keys(uint16_t op, struct hf_slice payload,

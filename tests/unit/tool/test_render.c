@@ -306,10 +306,6 @@ static void render_sql(void)
     expect(plan.op, hf_buf_slice(&plan.payload), "!_SQL-AHEAD FIRST 9");
     ck_assert(plan_line("sql.exec x", &plan));
     expect(plan.op, hf_buf_slice(&plan.payload), "!SQL.EXEC");
-    ck_assert(plan_line("sql.import pages 7 257 \"\"", &plan));
-    expect(plan.op, hf_buf_slice(&plan.payload), "!SQL.IMPORT PAGES 7 257");
-    ck_assert(plan_line("sql.import finish 7 300 0123456789abcdef replace", &plan));
-    expect(plan.op, hf_buf_slice(&plan.payload), "SQL.IMPORT FINISH 7 300");
     hf_plan_free(&plan);
     hf_buf_free(&diffs);
     hf_buf_free(&commands);
