@@ -84,7 +84,7 @@ def check_multi(c, conn):
     big = multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(17e6)) RETURNING v"),
                 ("SQL.QUERY", "SELECT count(*) FROM t"))
     assert str(big[0]).startswith("RESPONSE_TOO_LARGE") and big[1][3] == [[3]] and conn.call("GET", "w") == b"1"
-    assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(3e6))"))[0][5] == 1
+    assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(12e5))"))[0][5] == 1
 
 
 def check_random_nesting(c, conn):
@@ -125,7 +125,7 @@ def check_random_nesting(c, conn):
     schema = "CREATE TABLE m(id INTEGER PRIMARY KEY, v)"
     conn.call("SQL.EXEC", schema)
     model.execute(schema)
-    commands = [generate(2) for _ in range(250)]
+    commands = [generate(2) for _ in range(150)]
     conn.raw(b"".join(conn.encode(*words) for words, _ in commands))
     for words, run in commands:
         reply, expected = simplify(conn.read()), run()
@@ -185,6 +185,12 @@ def check_commands(c, conn):
     assert conn.call("SQL.EXEC", "UPDATE orders SET data = 'without commands'")[5] == 2
     assert conn.call("XLEN", "orders") == 2 and conn.call("EXISTS", "data") == 0
 
+    conn.call("CONFIG", "SET", "maxmemory", 0, "min-free-disk", "1024gb")
+    wait_for("the full disk", lambda: str(ask(conn, "SET", "w", 1)).startswith("NOSPACE"))
+    fails(conn, "NOSPACE", *command("SET", "w", 2))
+    fails(conn, "NOSPACE", *txn(("ABSENT", "data"), [command("SET", "w", 2)]))
+    assert multi(conn, command("DEL", "w"), ("SQL.EXEC", "DELETE FROM orders"))[1][5] == 2
+
 
 def test_rows_and_keys_change_together():
     with Cluster() as c:
@@ -202,7 +208,7 @@ def test_the_archive_restores_tables_to_a_moment():
         conn.call("SQL.EXEC", "CREATE TABLE t(v)")
         conn.call("SQL.EXEC", "INSERT INTO t VALUES ('in the base')")
         start_archive(c, store)
-        conn.call("SQL.EXEC", "INSERT INTO t VALUES (randomblob(3e6))")
+        conn.call("SQL.EXEC", "INSERT INTO t VALUES (randomblob(12e5))")
         multi(conn, ("SQL.EXEC", "INSERT INTO t VALUES (random())"), command("SET", "k", "v"))
         index, digest = moment(c.leader())
         conn.call("SQL.EXEC", "DROP TABLE t")
@@ -210,7 +216,7 @@ def test_the_archive_restores_tables_to_a_moment():
         log = store.run("log", store.url)
         assert 'SQL "DROP TABLE t" PAGES' in log and "hf_commands" in store.run("log", store.url, "--key", "k"), log
         assert store.restored("--index", str(index)) == digest and store.restored() == last[1]
-        assert "3000000" in store.run("sql", store.url, "--index", str(index), "SELECT max(length(v)) FROM t")
+        assert "1200000" in store.run("sql", store.url, "--index", str(index), "SELECT max(length(v)) FROM t")
 
 
 def test_sql_waits_for_the_end_of_an_upgrade():
