@@ -21,8 +21,8 @@
 struct hf_guard {
     sqlite3 *db;
     struct guard_catalog catalog;
-    struct hf_buf hidden; /* pointers to the objects that the user of rights_id may not read */
-    uint64_t rights_id;   /* of the latest statement */
+    const struct guard_object *hidden; /* the objects that the user of rights_id may not read */
+    uint64_t rights_id;                /* of the latest statement */
     /* The current statement. */
     const struct hf_sql_rights *rights; /* NULL: the engine's own */
     struct hf_guard_memory memory;
@@ -117,20 +117,18 @@ static void find_hidden(struct hf_guard *g)
 {
     const struct hf_table *objects = &g->catalog.objects;
 
-    g->hidden.len = 0;
-    for (const struct guard_object *o = hf_table_first(objects); o != NULL; o = hf_table_next(objects, &o->link))
-        if ((o->root_page != 0 || o->is_virtual) && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ))
-            hf_buf_put(&g->hidden, (const void *)&o, sizeof(void *));
+    g->hidden = NULL;
+    for (struct guard_object *o = hf_table_first(objects); o != NULL; o = hf_table_next(objects, &o->link)) {
+        if ((o->root_page != 0 || o->is_virtual) && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ)) {
+            o->next_hidden = g->hidden;
+            g->hidden = o;
+        }
+    }
 }
 
-/* Returns the i-th object that the user may not read, or NULL after the last. */
-static const struct guard_object *hidden_at(const struct hf_guard *g, size_t i)
+static const struct guard_object *first_hidden(const struct hf_guard *g)
 {
-    const struct guard_object *o = NULL;
-
-    if (g->rights->allows != NULL && i < g->hidden.len / sizeof(void *))
-        memcpy((void *)&o, g->hidden.data + i * sizeof(void *), sizeof(void *));
-    return o;
+    return g->rights->allows != NULL ? g->hidden : NULL;
 }
 
 /* ---- pragmas ------------------------------------------------------------------------------------- */
@@ -198,7 +196,7 @@ static int authorize_check(struct hf_guard *g, const char *argument)
     const struct guard_object *o = argument != NULL ? guard_catalog_find(&g->catalog, argument) : NULL;
 
     if (o == NULL || (argument[0] >= '0' && argument[0] <= '9')) /* a number limits the errors, and checks all tables */
-        o = hidden_at(g, 0);
+        o = first_hidden(g);
     return o != NULL ? require(g, o->table, HF_SQL_ACCESS_READ) : SQLITE_OK;
 }
 
@@ -381,7 +379,6 @@ void hf_guard_close(struct hf_guard *g)
         return;
     sqlite3_set_authorizer(g->db, NULL, NULL);
     guard_catalog_free(&g->catalog);
-    hf_buf_free(&g->hidden);
     hf_free(g->new_virtual_table);
     hf_free(g);
 }
@@ -396,7 +393,7 @@ static void restrict_to(struct hf_guard *g, const struct hf_sql_rights *rights)
     g->rights = rights;
     if (g->failure != SQLITE_OK) {
         g->catalog.is_current = false;
-        g->hidden.len = 0;
+        g->hidden = NULL;
     } else if (is_new) {
         find_hidden(g);
         sqlite3_set_authorizer(g->db, authorize, g); /* expires all statements */
@@ -453,11 +450,10 @@ static bool has_address(struct hf_guard *g, const char *table, const char *addre
 static int check_instruction(struct hf_guard *g, sqlite3_stmt *program)
 {
     bool is_virtual = has_text(program, OPCODE, "VOpen");
-    const struct guard_object *o;
 
     if (!is_virtual && !has_text(program, OPCODE, "OpenRead") && !has_text(program, OPCODE, "ReopenIdx"))
         return SQLITE_OK;
-    for (size_t i = 0; (o = hidden_at(g, i)) != NULL; i++) {
+    for (const struct guard_object *o = first_hidden(g); o != NULL; o = o->next_hidden) {
         if (is_virtual ? o->is_virtual && has_address(g, o->name, (const char *)sqlite3_column_text(program, P4))
                        : o->root_page == sqlite3_column_int64(program, P2))
             return require(g, o->table, HF_SQL_ACCESS_READ) == SQLITE_OK ? SQLITE_OK : SQLITE_AUTH;
@@ -508,7 +504,7 @@ int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt)
         return SQLITE_OK;
     if (check_new_name(g, sqlite3_sql(stmt)) != SQLITE_OK)
         return SQLITE_AUTH;
-    return hidden_at(g, 0) != NULL ? check_program(g, sqlite3_sql(stmt)) : SQLITE_OK;
+    return first_hidden(g) != NULL ? check_program(g, sqlite3_sql(stmt)) : SQLITE_OK;
 }
 
 unsigned hf_guard_seen(const struct hf_guard *g)

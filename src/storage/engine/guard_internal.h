@@ -27,6 +27,7 @@ int guard_add_functions(sqlite3 *db);
 /* A table, view or index. */
 struct guard_object {
     struct hf_table_link link;
+    const struct guard_object *next_hidden; /* see hf_guard.hidden */
     char *table; /* whose permissions apply: of an index its table, of a shadow table its virtual table */
     int64_t root_page;
     bool is_virtual, is_shadow;
