@@ -67,7 +67,8 @@ struct reader {
     enum query_tier tier;
     uint64_t started_ms;
     bool is_busy;
-    bool is_held; /* its job is done, and waits for the state */
+    bool is_ahead; /* its snapshot was newer than the permissions that its queries got */
+    bool is_held;  /* its job is done, and waits for the state */
     struct hf_query queries[];
 };
 
@@ -367,7 +368,7 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (q->end == HF_QUERY_NOT_RUN || q->end == HF_QUERY_STOPPED)
         return false;
     /* The snapshot may contain what was written after the user lost a permission (R47). */
-    if (have_rights_changed(q))
+    if (reader->is_ahead && have_rights_changed(q))
         return false;
     if (q->end == HF_QUERY_NEEDS_WRITER) {
         end_first(r, line, HF_SQL_READ_NEEDS_WRITER);
@@ -614,6 +615,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
         work->engine = take_engine(r);
     reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_engine(r) : NULL;
     reader->is_busy = true;
+    reader->is_ahead = work->snapshot->index > hf_state_applied_index(r->config.state);
     reader->started_ms = now_ms(r);
     r->n_unbounded += work->budget_ns == 0;
     hf_gauge_add(r->long_gauge, tier != TIER_SHORT);
