@@ -11,10 +11,8 @@ defect("sql-base-is-not-checked", "I1", "a change of pages is applied although t
        case="schedules test_sql_a_write_that_was_built_on_a_declined_one_runs_again")
 
 defect("sql-failure-bypasses-log", "I5", "an SQL write that changes nothing is answered from the leader's overlay",
-       (JOB, "    result->is_conditional = change.commands.len != 0;\n",
-        "    result->is_conditional = change.commands.len != 0;\n"
-        "    result->is_private = $sql-failure-bypasses-log && hf_pages_sum_eq(result->before, result->sum) &&\n"
-        "                         !result->is_conditional;\n"),
+       (JOB, "    result->is_private &= ",
+        "    result->is_private |= $sql-failure-bypasses-log;\n    result->is_private &= "),
        case="schedules test_sql_a_conflict_with_a_lost_write_is_not_reported, "
             "schedules test_sql_a_deposed_leader_does_not_report_a_conflict")
 

@@ -257,10 +257,14 @@ START_TEST(test_sql_a_full_disk_refuses_only_growth)
 {
     struct node *l;
     struct sim *s = sql_story(4210, &l);
+    struct story_answer a;
 
     ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('a', 1), ('b', 1)"), "OK");
+    story_hang(s, l, "hf-sql", 300);
+    sql_send(s, 0, "INSERT INTO t VALUES ('c', zeroblob(100000))", &a);
+    story_run(s, 10);
     hf_dispatcher_set_full_node(hf_replica_dispatcher(l->node), 2);
-    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('c', zeroblob(100000))"), "SQLITE_FULL");
+    expect(s, &a, "SQLITE_FULL");
     ck_assert(begins(sql_ask(s, 0, "INSERT INTO hf_commands(words) VALUES ('[\"SET\", \"k\", \"v\"]')"), "NOSPACE"));
     ck_assert_str_eq(sql_ask(s, 0, "DELETE FROM t WHERE k = 'a'"), "OK");
     hf_dispatcher_set_full_node(hf_replica_dispatcher(l->node), 0);
@@ -359,9 +363,11 @@ START_TEST(test_sql_a_transaction_belongs_to_its_connection)
     sql_send(s, 1, "INSERT INTO t VALUES ('b', 1)|COMMIT", &a);
     story_run(s, 50);
     ck_assert_str_eq(sql_ask(s, 0, "COMMIT|BEGIN|INSERT INTO t VALUES ('c', 1)"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "COMMIT; BEGIN; INSERT INTO t VALUES ('d', 1)"), "OK");
+    ck_assert_str_eq(sql_ask(s, 2, "SELECT k FROM t ORDER BY k"), "a c");
     ck_assert_str_eq(sql_ask(s, 0, "ROLLBACK"), "OK");
     expect(s, &a, HF_SQL_TRANSACTION_ABORTED);
-    sql_expect_keys(s, "a");
+    sql_expect_keys(s, "a c");
     story_end(s);
 }
 END_TEST

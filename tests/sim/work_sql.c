@@ -23,8 +23,10 @@ struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf
     hf_pipeline_begin(&pipeline, stream ? 0 : HF_PIPELINE_CLOSE, stream);
     for (uint32_t step = 0; *text != 0; step++) {
         size_t len = strcspn(text, "|");
+        enum hf_step_kind kind = memchr(text, ';', len) ? HF_STEP_SEQUENCE : HF_STEP_EXECUTE;
 
-        hf_step_put(&pipeline, &(struct hf_step){.condition = hf_buf_slice(&condition), .sql = hf_slice(text, len)});
+        hf_step_put(&pipeline,
+                    &(struct hf_step){.kind = kind, .condition = hf_buf_slice(&condition), .sql = hf_slice(text, len)});
         condition.len = 0;
         hf_condition_put(&condition, HF_IF_OK, step);
         text += len + (text[len] != 0);

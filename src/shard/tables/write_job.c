@@ -83,13 +83,18 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
         result->grows = nested.grows;
 }
 
-static void plan_change(struct hf_write_job *job, struct hf_slice summary)
+static void plan_change(struct hf_write_job *job)
 {
     struct hf_write_request *request = job->running;
     struct hf_write_result *result = &request->result;
+    struct hf_slice summary = summarize(job);
     struct hf_engine_change change;
 
     if (!take_change(job, &change))
+        return;
+    /* One step may commit and begin again, which its result does not show. */
+    result->is_private &= hf_pages_sum_eq(result->before, result->sum) && change.commands.len == 0;
+    if (result->is_private)
         return;
     result->is_conditional = change.commands.len != 0;
     result->grows = change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
@@ -110,7 +115,6 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     struct hf_write_result *result = &request->result;
     struct hf_pipeline pipeline;
     struct hf_results results;
-    struct hf_slice summary;
     const char *fault = hf_pipeline_parse(request->pipeline, &pipeline);
 
     if (fault) {
@@ -131,9 +135,7 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
         hf_results_set_stream(bytes->data, &results.stream);
     }
     hf_sql_reply(request->command, hf_buf_slice(bytes), &result->reply);
-    summary = summarize(job);
-    if (!result->is_private)
-        plan_change(job, summary);
+    plan_change(job);
 }
 
 void hf_write_job_run(struct hf_write_job *job)

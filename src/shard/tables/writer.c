@@ -26,8 +26,8 @@
 #define QUEUE_BYTES_MAX (UINT64_C(1) << 30)
 /* After a declined command has made others miss, each conditional command is a barrier for this long. */
 #define CAUTION_MS 1000u
-/* How long the request of a client that has gone may run. */
-#define ABANDONED_MS 100u
+/* After this time, a request is interrupted if its client has gone, or if a disk has become full. */
+#define LONG_MS 100u
 /* The thread counts as hung if it makes no progress for sql-statement-timeout and this time. */
 #define HUNG_MS 5000u
 
@@ -142,6 +142,14 @@ void hf_sql_writer_break(struct hf_sql_writer *s)
     hf_sql_writer_wake(s);
 }
 
+/* The write has run, and does not happen as planned. If that recurs, later writes must not run many times each. */
+static void decline(struct hf_sql_writer *s, const struct hf_write *w)
+{
+    if (w->next != s->waiting)
+        s->cautious_until_ms = hf_sql_writer_now_ms(s) + CAUTION_MS;
+    hf_sql_writer_break(s);
+}
+
 /* A request that continued a transaction now finds none, and reports that it was rolled back. */
 static void rewind_writes(struct hf_sql_writer *s)
 {
@@ -195,9 +203,7 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
         return;
     }
     if (fate == HF_SQL_DIVERTED) {
-        if (w->next != s->waiting)
-            s->cautious_until_ms = hf_sql_writer_now_ms(s) + CAUTION_MS;
-        hf_sql_writer_break(s);
+        decline(s, w);
     } else if (result->number != 0) {
         s->applied = result->number;
         s->sum = result->sum;
@@ -285,7 +291,7 @@ static bool is_cleared(struct hf_sql_writer *s, struct hf_write *w)
         clearance = hf_dispatch_clear_sql(w->req, result->grows);
     }
     if (clearance == HF_CLEARANCE_NEVER) {
-        hf_sql_writer_break(s);
+        decline(s, w);
         reject(s, w, HF_CAUSE_NONE);
         return false;
     }
@@ -515,8 +521,12 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
         struct hf_write *w = write_of(s->job.requests[s->n_collected]);
         uint64_t limit_ms = s->limits->transaction_ms + s->limits->statement_ms;
 
-        if (now_ms >= s->running_since_ms + (w->is_abandoned ? ABANDONED_MS : limit_ms))
+        if (now_ms >= s->running_since_ms + (w->is_abandoned ? LONG_MS : limit_ms))
             atomic_store(&w->request.is_canceled, true);
+        /* Its temporary file may be what fills the disk. When it runs again, it fails unless it needs no space. */
+        if (now_ms >= s->running_since_ms + LONG_MS && !s->job.is_disk_full &&
+            hf_dispatcher_is_disk_full(s->parts.dispatcher))
+            hf_sql_writer_break(s);
     }
     if (pulse != s->pulse) {
         s->pulse = pulse;
