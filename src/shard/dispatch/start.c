@@ -376,6 +376,8 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
         }
         break;
     case HF_PROXY_REFUSED:
+        if (hf_dispatch_has_sql(req)) /* its time in the leader's queue does not count towards NOLEADER */
+            req->queued_ns = d->env->boot_ns(d->env);
         lane->refused_term = req->term;
         hf_dispatch_note_refusal(d, req->term);
         hf_dispatch_landed(req);
