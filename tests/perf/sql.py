@@ -204,7 +204,7 @@ def beside():
 @row
 def memory():
     """A database of three times state-memory: its load, random reads and updates, and a scan on every node. The bound
-    is state-memory above what a node needs for the same requests on a small database."""
+    is state-memory above what a node needs for the same requests on a database of 20 MB."""
     megabytes, size = measure.OPTIONS.megabytes, 900
     peaks = []
     for n in 20000, 3 * (megabytes << 20) // 1000:

@@ -43,14 +43,19 @@ void session_catch_interrupts(struct sigaction *before)
 
 /* ---- connecting ------------------------------------------------------------------------------------------ */
 
-static void ask_cluster(redisContext *link, char *out, size_t cap)
+/* Gets the cluster's ID, or "" if the user may not see it. Returns NULL, or why the connection is unusable. */
+static const char *ask_cluster(redisContext *link, char *out, size_t cap)
 {
     redisReply *info = redisCommand(link, "INFO raft");
+    const char *trouble = info ? NULL : hf_tool_trouble(link);
 
     *out = 0;
+    if (info && info->type == REDIS_REPLY_ERROR && strstr(info->str, HF_TOOL_NEEDS_TLS))
+        trouble = "this port requires TLS: connect with --tls";
     if (info && info->type == REDIS_REPLY_STRING)
         hf_info_text(info, "raft_cluster_id", out, cap);
     freeReplyObject(info);
+    return trouble;
 }
 
 /* Adds the members to the tool's servers. Their addresses may mean other servers on this machine, for example through
@@ -90,24 +95,26 @@ static bool set_level(struct session *s, char *why, size_t why_size)
     return is_set;
 }
 
-/* Prepares a new connection, or closes it. */
-static bool set_up(struct session *s, char *why, size_t why_size)
+/* Prepares a new connection, or closes it. Returns an exit code. */
+static int set_up(struct session *s, char *why, size_t why_size)
 {
     struct hf_tool *tool = s->tool;
     char cluster[sizeof s->cluster];
+    const char *trouble = ask_cluster(tool->link, cluster, sizeof cluster);
 
-    ask_cluster(tool->link, cluster, sizeof cluster);
-    if (*s->cluster && strcmp(cluster, s->cluster) != 0) {
+    if (trouble) {
+        snprintf(why, why_size, "no answer from %s: %s", tool->link_server, trouble);
+    } else if (*s->cluster && strcmp(cluster, s->cluster) != 0) {
         snprintf(why, why_size, "%s is not a node of the same cluster", tool->link_server);
     } else if (!s->level || set_level(s, why, why_size)) {
         memcpy(s->cluster, cluster, sizeof cluster);
         learn_members(s);
         if (!tool->is_timeout_given)
             redisSetTimeout(tool->link, (struct timeval){.tv_sec = REPLY_S});
-        return true;
+        return HF_TOOL_OK;
     }
     hf_tool_disconnect(tool);
-    return false;
+    return trouble ? HF_TOOL_NO_SERVER : HF_TOOL_USAGE;
 }
 
 /* Tries each server once, and the one that failed last. */
@@ -126,7 +133,7 @@ static bool reconnect(struct session *s, char *why, size_t why_size)
             snprintf(why, why_size, "no answer from %s: %s", tool->link_server, hf_tool_trouble(tool->link));
             hf_tool_disconnect(tool);
         }
-        if (tool->link && set_up(s, why, why_size)) {
+        if (tool->link && set_up(s, why, why_size) == HF_TOOL_OK) {
             if (tool->link_server != failed)
                 fprintf(stderr, "holdfast: now connected to %s\n", tool->link_server);
             return true;
@@ -138,13 +145,14 @@ static bool reconnect(struct session *s, char *why, size_t why_size)
 int session_open(struct session *s)
 {
     char why[512];
+    int code;
 
     if (!hf_tool_connect_any(s->tool))
         return HF_TOOL_NO_SERVER;
-    if (set_up(s, why, sizeof why))
-        return HF_TOOL_OK;
-    fprintf(stderr, "holdfast: %s\n", why);
-    return HF_TOOL_USAGE;
+    code = set_up(s, why, sizeof why);
+    if (code != HF_TOOL_OK)
+        fprintf(stderr, "holdfast: %s\n", why);
+    return code;
 }
 
 /* The statements that follow in a lost transaction must fail, and not commit one by one. */
