@@ -379,7 +379,9 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     if (r->req.command->waits &&
         (hf_reply_first_tag(flat) == HF_REPLY_NULL || hf_reply_first_tag(flat) == HF_REPLY_NULL_ARRAY))
         return ANSWER_GIVEN; /* its time was up */
-    if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL) /* an open transaction has none */
+
+    /* A request within an open SQL transaction has no index. */
+    if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL)
         complain_of(s, r, "without an index; newest entry", hf_model_index(s->model));
     /* The workloads learn nothing from an answer that is wrong and excused. */
     if (is_write && !check_write(s, r, flat))
