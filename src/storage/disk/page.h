@@ -25,8 +25,9 @@ struct page {
     struct page *next, *previous;
     uint64_t version; /* index of the entry that wrote it */
     uint64_t until;   /* index of the entry that replaced it, or PAGE_CURRENT */
+    uint64_t term[2]; /* of the sum, if has_term; only for the state thread */
     enum page_status status;
-    bool is_in_table;
+    bool is_in_table, has_term;
     uint8_t bytes[PAGE_BYTES];
 };
 

@@ -94,6 +94,7 @@ struct page *page_add(struct hf_pages *p, uint64_t id, uint64_t version, enum pa
     page->until = PAGE_CURRENT;
     page->status = status;
     page->is_in_table = true;
+    page->has_term = false;
     hf_table_add(&p->table, &page->link, id);
     return page;
 }

@@ -140,23 +140,44 @@ static struct page *replace(struct hf_store *s, uint64_t id, struct page *old)
     return made;
 }
 
-/* Returns the bytes of a version that no snapshot sees, or NULL if the store is poisoned. They have the current content
- * if keeps_bytes is set, which requires a page of the state. */
-static uint8_t *own(struct hf_store *s, uint64_t id, bool keeps_bytes)
+static void compute_term(struct page *page)
+{
+    struct hf_pages_sum term = {0};
+
+    hf_pages_sum_change(&term, (uint32_t)page->link.hash, NULL, page->bytes);
+    memcpy(page->term, term.half, sizeof page->term);
+    page->has_term = true;
+}
+
+/* sign: 1 or -1. The term is kept, so that a page is hashed once for each change. */
+static void add_term(struct hf_pages_sum *sum, struct page *page, uint64_t sign)
+{
+    if (!page->has_term)
+        compute_term(page);
+    for (unsigned i = 0; i < 2; i++)
+        sum->half[i] += sign * page->term[i];
+}
+
+/* Returns a version to be changed, which no snapshot sees, or NULL if the store is poisoned. With `sum`, the page must
+ * be part of the state: it keeps its content, and is subtracted from the sum. */
+static struct page *own(struct hf_store *s, uint64_t id, struct hf_pages_sum *sum)
 {
     struct hf_pages *p = s->pages.shared;
     struct page *old, *page;
 
     pthread_mutex_lock(&p->mutex);
-    page = old = keeps_bytes ? fetch(s, id) : page_find(p, id, PAGE_CURRENT - 1);
+    page = old = sum ? fetch(s, id) : page_find(p, id, PAGE_CURRENT - 1);
     if (s->err == 0 && (!old || old->version <= s->meta.applied_index || s->cache.undo.is_open))
         page = replace(s, id, old);
     pthread_mutex_unlock(&p->mutex);
-    if (s->err != 0)
+    if (s->err != 0 || !page)
         return NULL;
-    if (old && keeps_bytes && page != old)
+    if (old && sum)
+        add_term(sum, old, UINT64_MAX);
+    if (old && sum && page != old)
         memcpy(page->bytes, old->bytes, PAGE_BYTES);
-    return page->bytes;
+    page->has_term = false;
+    return page;
 }
 
 void pages_save(struct hf_store *s)
@@ -235,32 +256,29 @@ static void resize(struct hf_store *s, uint32_t from, uint32_t to, struct hf_pag
     bool is_cut = to < from;
 
     for (uint32_t n = is_cut ? to : from; n < (is_cut ? from : to) && s->err == 0; n++) {
-        uint8_t *bytes = own(s, page_id(s->settings.page_head.file, n + 1), is_cut);
+        struct page *page = own(s, page_id(s->settings.page_head.file, n + 1), is_cut ? sum : NULL);
 
-        if (bytes && is_cut)
-            hf_pages_sum_change(sum, n + 1, bytes, NULL);
-        if (bytes)
-            memset(bytes, 0, PAGE_BYTES);
+        if (page)
+            memset(page->bytes, 0, PAGE_BYTES);
     }
     s->pages.has_garbage = s->pages.has_garbage || is_cut;
 }
 
 static void patch_page(struct hf_store *s, uint32_t number, struct hf_slice runs, struct hf_pages_sum *sum)
 {
-    uint8_t *bytes = own(s, page_id(s->settings.page_head.file, number), true);
+    struct page *page = own(s, page_id(s->settings.page_head.file, number), sum);
     struct hf_reader in = hf_reader(runs);
 
-    if (!bytes)
+    if (!page)
         return;
-    hf_pages_sum_change(sum, number, bytes, NULL);
     while (hf_reader_left(&in) != 0) {
         size_t offset = hf_read_u16(&in);
         struct hf_slice run = hf_read_bytes(&in, hf_read_u16(&in));
 
         if (run.len != 0)
-            memcpy(bytes + offset, run.ptr, run.len);
+            memcpy(page->bytes + offset, run.ptr, run.len);
     }
-    hf_pages_sum_change(sum, number, NULL, bytes);
+    add_term(sum, page, 1);
 }
 
 bool hf_store_pages_patch(struct hf_store *s, const struct hf_pages_change *change)
@@ -322,10 +340,12 @@ bool hf_store_pages_put_ahead(struct hf_store *s, const struct hf_pages_ahead *p
         discard_run(s, run);
     sum = sum_of(run);
     for (uint32_t i = 0; i < n; i++) {
-        uint8_t *bytes = own(s, start + run->n + i, false);
+        struct page *page = own(s, start + run->n + i, NULL);
 
-        memcpy(bytes, part->pages.ptr + (size_t)i * PAGE_BYTES, PAGE_BYTES);
-        hf_pages_sum_change(&sum, part->first + i, NULL, bytes);
+        if (!page)
+            return false;
+        memcpy(page->bytes, part->pages.ptr + (size_t)i * PAGE_BYTES, PAGE_BYTES);
+        add_term(&sum, page, 1);
     }
     if (n != 0)
         *run = (struct page_run){run->n + (uint32_t)n, {sum.half[0], sum.half[1]}, part->id, s->meta.log_time_ms};
