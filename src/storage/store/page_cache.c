@@ -348,7 +348,7 @@ int hf_pages_read(struct hf_pages_snapshot *snapshot, uint32_t number, uint8_t *
 const char *hf_pages_strerror(int err)
 {
     if (err == HF_E_LIMIT)
-        return "the snapshot is too old: the pages that have changed since it began exceed a quarter of state-memory";
+        return "the snapshot is too old: the pages that have changed since it began exceed their share of state-memory";
     if (err == HF_E_CANCELED)
         return "the state of this node was closed or replaced during the read; try again";
     if (err == HF_E_CORRUPT)
