@@ -5,8 +5,9 @@ NEWER_SQLITE is the path of a libsqlite3.so.0 that is newer than the system's.""
 import json
 import os
 import resource
+import urllib.request
 
-from harness import Cluster, ReplyError, Skip, run_tests, wait_for, wait_level
+from harness import PATIENCE, Cluster, ReplyError, Skip, run_tests, wait_for, wait_level
 
 # RAISE with an expression needs SQLite 3.47.
 NEW_SYNTAX = "CREATE TRIGGER modern AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'row ' || old.x); END"
@@ -31,8 +32,21 @@ def login(admin, node, name, *rules):
     return conn
 
 
+def over_http(node, user, *requests):
+    """Returns the error code of each request, or None."""
+    request = urllib.request.Request(f"http://127.0.0.1:{node.sql_port}/v2/pipeline",
+                                     json.dumps({"requests": requests}).encode(),
+                                     {"Authorization": f"Bearer {user}:password", "Content-Type": "application/json"})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as response:
+        return [result.get("error", {}).get("code") for result in json.load(response)["results"]]
+
+
+def execute(sql):
+    return {"type": "execute", "stmt": {"sql": sql}}
+
+
 def test_permissions_and_audit_log():
-    c = Cluster(2)
+    c = Cluster(2).with_sql()
     for node in c.nodes:
         node.extra += ["--audit-log", os.path.join(c.dir, f"audit{node.number}")]
     with c:
@@ -58,6 +72,11 @@ def test_permissions_and_audit_log():
 
         admin.call("ACL", "SETUSER", "shop", "resetkeys", "%R~table:orders", "~table:shop_*", "~schema:shop_*")
         assert error(shop, "SQL.EXEC", insert) == 'SQLITE_AUTH no permission to write to "Orders"'
+        login(admin, follower, "reports", "%R~table:*", "+@read")
+        assert over_http(follower, "reports", execute("SELECT * FROM salaries"), execute("DELETE FROM orders")) == [
+            None, "SQLITE_AUTH"]
+        script = "CREATE VIEW shop_view AS SELECT 'private; DROP TABLE x'; DROP VIEW shop_view"
+        assert over_http(follower, "shop", {"type": "sequence", "sql": script}) == [None]
         shop.call("MULTI")
         shop.call("SQL.EXEC", "CREATE TABLE shop_a AS SELECT * FROM orders")
         shop.call("SQL.EXEC", "ALTER TABLE shop_a RENAME TO shop_b")
@@ -75,9 +94,11 @@ def test_permissions_and_audit_log():
         for event in [("schema", "default", "create table", ["Orders"], "ok"),
                       ("denied", "keys", "table", ["Orders"], "refused"),
                       ("denied", "shop", "table", ["salaries"], "refused"),
+                      ("denied", "reports", "table", ["Orders"], "refused"),
+                      ("schema", "shop", "drop view", ["shop_view"], "ok"),
                       ("schema", "shop", "alter table", ["shop_a", "shop_b"], "ok")]:
             assert event in seen, (event, seen)
-        assert sum(e[0] == "schema" for e in seen) == 4, seen
+        assert sum(e[0] == "schema" for e in seen) == 6, seen
 
 
 def test_a_deep_full_text_query_does_not_overflow_the_stack():
