@@ -131,17 +131,18 @@ static void visit_tables(const struct hf_args *args, const struct hf_inside *ins
         (void)inside->on_key(inside->data, hf_slice_str("table:"), true, HF_ACCESS_READ | HF_ACCESS_WRITE);
 }
 
-#define WRITE(name_, op_, plan_, apply_)                                                                               \
+#define WRITE(name_, op_, flags_, plan_, apply_)                                                                       \
     .name = "sql.import|" name_, .op = (op_), .level = HF_LEVEL_SQL, .arity = -5,                                      \
-    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI, .plan = (plan_), .apply = (apply_), .visit = visit_tables
+    .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
+    .visit = visit_tables
 #define DOC(...) HF_DOC(HF_GROUP_SQL, "0.3.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {
-    {WRITE("pages", HF_OP_SQL_IMPORT_PAGES, plan_pages, apply_pages), .may_grow = has_pages,
+    {WRITE("pages", HF_OP_SQL_IMPORT_PAGES, HF_CMD_DENYOOM, plan_pages, apply_pages), .may_grow = has_pages,
      DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE]",
          "Stores consecutive pages of a new SQL database, without making them visible. An empty string abandons the "
          "import.")},
-    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, plan_finish, apply_finish), .audit = {HF_AUDIT_SCHEMA, 2, 1},
+    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, 0, plan_finish, apply_finish), .audit = {HF_AUDIT_SCHEMA, 2, 1},
      DOC("O(1)", "id:integer numpages:integer sum:string [REPLACE]",
          "Makes the stored pages the SQL database. Without REPLACE, it fails if any table exists.")},
     HF_ROW_HELP("sql.import", HF_GROUP_SQL),
