@@ -172,10 +172,15 @@ static enum session_outcome exchange(struct session *s, unsigned flags, struct h
     struct hf_tool *tool = s->tool;
     struct hf_buf request = {0};
 
+    waiting_fd = tool->link->fd;
+    if (session_is_interrupted) { /* before the handler could close the connection */
+        waiting_fd = -1;
+        snprintf(why, why_size, "interrupted");
+        return SESSION_UNREACHABLE;
+    }
     hf_pipeline_begin(&request, flags, &s->stream);
     hf_buf_put(&request, steps.ptr, steps.len);
     freeReplyObject(s->reply);
-    waiting_fd = tool->link->fd;
     s->reply = redisCommand(tool->link, "SQL.RUN %b", request.data, request.len);
     waiting_fd = -1;
     hf_buf_free(&request);

@@ -10,6 +10,7 @@
 #include <langinfo.h>
 #include <limits.h>
 #include <locale.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,6 +90,25 @@ static void choose_locale(void)
             return;
 }
 
+/* Reads one byte. SIGINT is blocked until the wait begins, so that it cannot be missed after the test of the flag. */
+static ssize_t read_byte(const struct hf_cli_editor *e, uint8_t *out)
+{
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    sigset_t interrupt, before;
+    int n_ready = -1, error = EINTR;
+
+    sigemptyset(&interrupt);
+    sigaddset(&interrupt, SIGINT);
+    sigprocmask(SIG_BLOCK, &interrupt, &before);
+    if (!e->is_canceled || !*e->is_canceled) {
+        n_ready = ppoll(&input, 1, NULL, &before);
+        error = errno;
+    }
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    errno = e->is_canceled && *e->is_canceled ? ECANCELED : error;
+    return n_ready < 0 ? -1 : read(STDIN_FILENO, out, 1);
+}
+
 /* The next character, as libedit asks for it: 1, 0 at the end, -1 on an error. */
 static int read_key(EditLine *el, wchar_t *out)
 {
@@ -120,14 +140,9 @@ static int read_key(EditLine *el, wchar_t *out)
             e->n_bytes -= n;
             memmove(e->bytes, e->bytes + n, e->n_bytes);
             return 1;
-        } else if (e->is_canceled && *e->is_canceled) {
-            errno = ECANCELED;
-            return -1;
         } else {
-            got = read(STDIN_FILENO, e->bytes + e->n_bytes, 1);
+            got = read_byte(e, e->bytes + e->n_bytes);
             if (got < 0 && errno == EINTR) {
-                if (e->is_canceled && *e->is_canceled)
-                    continue;
                 el_resize(el);
                 el_set(el, EL_REFRESH);
             } else if (got <= 0) {
