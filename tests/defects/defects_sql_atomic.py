@@ -1,19 +1,19 @@
 """SQL inside other commands, and hf_commands."""
 from defects import defect
 
-defect("leader-answers-repeated-insert", "R24 I6", "the leader answers the error of a statement inside HF.ONCE itself",
+defect("leader-answers-repeated-insert", "R125", "the leader answers the error of a statement inside HF.ONCE itself",
        ("src/shard/tables/nested.c", "    hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);\n",
         "    hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);\n"
         "    if ($leader-answers-repeated-insert && x->reply.buf.data[0] == HF_REPLY_ERROR)\n"
         "        return refuse(x, \"SQLITE_ERROR\");\n"),
        case="schedules test_a_repeated_insert_gets_its_first_reply")
 
-defect("keys-without-rows", "I1", "a transaction whose SQL was built on other pages still changes its keys",
+defect("keys-without-rows", "R124", "a transaction whose SQL was built on other pages still changes its keys",
        ("src/machine/sql/apply.c", "    if (!is_current(cx, before)) {\n",
         "    if (!is_current(cx, before) && !$keys-without-rows) {\n"),
        case="schedules test_a_transaction_on_other_pages_runs_again_as_a_whole")
 
-defect("half-of-the-commands", "I1", "the rows of hf_commands before a failed one keep their effects",
+defect("half-of-the-commands", "R137", "the rows of hf_commands before a failed one keep their effects",
        ("src/machine/sql/commands.c", "        hf_store_undo(cx->store);\n",
         "        ($half-of-the-commands ? hf_store_keep : hf_store_undo)(cx->store);\n"),
        case="schedules test_a_failed_command_undoes_the_row_and_the_other_commands")

@@ -4,43 +4,43 @@ from defects import defect
 ENGINE = "src/storage/engine/engine.c"
 RUN = "src/storage/engine/run.c"
 
-defect("connection-outlives-overlay", "I1", "an SQL connection keeps its cache and schema when its overlay is dropped",
+defect("connection-outlives-overlay", "R123", "an SQL connection keeps its cache and schema when its overlay is dropped",
        (ENGINE, "    close_connection(e);\n    overlay_rewind(&e->overlay, 0);\n",
         "    if (!$connection-outlives-overlay)\n        close_connection(e);\n    overlay_rewind(&e->overlay, 0);\n"),
        case="test_engine a_dropped_overlay_leaves_no_trace, test_engine a_new_epoch_replaces_the_connection")
 
-defect("branch-stays-in-cache", "I1", "SQLite's cache keeps the pages of a branch of HF.TXN that was taken back",
+defect("branch-stays-in-cache", "R123", "SQLite's cache keeps the pages of a branch of HF.TXN that was taken back",
        (ENGINE, "    e->vfs.is_cache_stale = true;\n", "    e->vfs.is_cache_stale = !$branch-stays-in-cache;\n"),
        case="test_engine both_branches_start_from_the_mark")
 
-defect("rollback-takes-neighbours", "I1", "a statement that exceeds its time also drops the transactions before it",
+defect("rollback-takes-neighbours", "R126", "a statement that exceeds its time also drops the transactions before it",
        (RUN, "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded",
         "    if ($rollback-takes-neighbours)\n        overlay_rewind(&r->e->overlay, r->e->overlay.number);\n"
         "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded"),
        case="test_engine a_rollback_spares_earlier_statements")
 
-defect("foreign-keys-are-inherited", "I2", "a stream runs with the setting of foreign_keys that another has left",
+defect("foreign-keys-are-inherited", "R131", "a stream runs with the setting of foreign_keys that another has left",
        (ENGINE, "    if (e->has_foreign_keys == e->stream.foreign_keys_off) {\n",
         "    if (e->has_foreign_keys == e->stream.foreign_keys_off && !$foreign-keys-are-inherited) {\n"),
        case="test_engine a_stream_inherits_nothing_from_another")
 
-defect("rowid-is-inherited", "I2", "last_insert_rowid() returns the row of another stream",
+defect("rowid-is-inherited", "R131", "last_insert_rowid() returns the row of another stream",
        (ENGINE, "    sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);\n",
         "    if (!$rowid-is-inherited)\n        sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);\n"),
        case="test_engine a_stream_inherits_nothing_from_another")
 
-defect("failure-means-no-change", "I6", "the rows that a failed statement has committed, as with OR FAIL, are dropped",
+defect("failure-means-no-change", "R132", "the rows that a failed statement has committed, as with OR FAIL, are dropped",
        (RUN, "    if (s->kind == STATEMENT_PRAGMA)\n",
         "    if ($failure-means-no-change && r->code != NULL && !was_open)\n"
         "        overlay_rewind(&e->overlay, e->overlay.number);\n    if (s->kind == STATEMENT_PRAGMA)\n"),
        case="test_engine the_result_code_does_not_decide_what_has_committed")
 
-defect("committed-yet-interrupted", "I6", "a statement that has committed is reported as interrupted",
+defect("committed-yet-interrupted", "R132", "a statement that has committed is reported as interrupted",
        (ENGINE, "    if (e->stmt != NULL && !sqlite3_stmt_busy(e->stmt))\n",
         "    if (e->stmt != NULL && !sqlite3_stmt_busy(e->stmt) && !$committed-yet-interrupted)\n"),
        case="test_engine an_interrupted_statement_has_not_happened")
 
-defect("dropped-pages-are-zeroed", "I8", "DROP TABLE puts all pages of the table into the log",
+defect("dropped-pages-are-zeroed", "R134", "DROP TABLE puts all pages of the table into the log",
        (ENGINE, "    e->has_schema = rc == SQLITE_OK;\n",
         "    if ($dropped-pages-are-zeroed)\n"
         "        sqlite3_exec(e->db, \"PRAGMA secure_delete=ON\", NULL, NULL, NULL);\n"

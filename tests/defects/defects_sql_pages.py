@@ -3,7 +3,7 @@ from defects import defect
 
 CACHE = "src/storage/store/page_cache.c"
 
-defect("page-from-disk-is-trusted", "R33", "a snapshot uses a page that was replaced between its miss and its read",
+defect("page-from-disk-is-trusted", "R127", "a snapshot uses a page that was replaced between its miss and its read",
        (CACHE, "page_load(c, id, snap->shown.index, &version, out);\n",
         "page_load(c, id, $page-from-disk-is-trusted ? UINT64_MAX : snap->shown.index, &version, out);\n"),
        (CACHE, "    err = read_memory(p, snap, id, out);\n    if (err == HF_E_NOENT && is_loaded) {\n",
@@ -11,7 +11,7 @@ defect("page-from-disk-is-trusted", "R33", "a snapshot uses a page that was repl
         "    if (err == HF_E_NOENT && is_loaded) {\n"),
        case="test_store test_a_page_that_is_replaced_between_a_miss_and_its_read_is_not_seen")
 
-defect("snapshots-never-end", "R38", "a forgotten snapshot keeps all replaced pages in memory",
+defect("snapshots-never-end", "R135", "a forgotten snapshot keeps all replaced pages in memory",
        (CACHE, "> p->memory_max / PAGES_KEPT_SHARE) {",
         "> p->memory_max / PAGES_KEPT_SHARE && !$snapshots-never-end) {"),
        case="test_store test_a_forgotten_snapshot_ends_at_the_budget")

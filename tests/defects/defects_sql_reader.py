@@ -4,12 +4,12 @@ from defects import defect
 READ = "src/shard/dispatch/read.c"
 READERS = "src/shard/tables/readers.c"
 
-defect("query-before-the-gate", "R5", "an SQL query is prepared without the read gate",
+defect("query-before-the-gate", "R130", "an SQL query is prepared without the read gate",
        (READ, "    if (is_sql(d, req) && has_snapshot(req))\n",
         "    if (is_sql(d, req) && (has_snapshot(req) || $query-before-the-gate))\n"),
        case="schedules test_a_query_sees_a_table_that_its_node_has_not_received")
 
-defect("snapshot-before-apply", "R5", "an SQL query takes its snapshot before the entries of its gate are applied",
+defect("snapshot-before-apply", "R130", "an SQL query takes its snapshot before the entries of its gate are applied",
        (READERS, "snapshot != NULL && snapshot->index >= line->first->needed_index)",
         "snapshot != NULL && (snapshot->index >= line->first->needed_index || $snapshot-before-apply))"),
        case="schedules test_a_query_sees_a_table_that_its_node_has_not_applied")
