@@ -85,6 +85,12 @@ def test_an_import_survives_a_failover_and_a_damaged_node_is_repaired():
         assert rows(other, "SELECT plain.rowid, text FROM plain, words('hello')") == [[40, b"hello world"]]
         other.call("SQL.EXEC", "INSERT INTO plain VALUES (2)")
         assert other.call("GET", "captured") == b"1"
+        writers = [other.conn() for _ in range(4)]  # each replaces more pages than the writer's snapshot may keep
+        for i, conn in enumerate(writers):
+            conn.send("SQL.EXEC", "UPDATE t SET data = randomblob(5000) WHERE (id - 1) / 100 = CAST(? AS INT)", i)
+        for conn in writers:
+            reply = conn.read()
+            assert isinstance(reply, list) and reply[reply.index(b"changes") + 1] == 100, reply
         assert other.call("FLUSHALL") == "OK"
 
         old.start().wait_ready()

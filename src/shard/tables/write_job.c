@@ -9,9 +9,10 @@ static int read_page(void *data, uint32_t number, uint8_t *out)
     struct hf_write_job *job = data;
     int rc = hf_pages_read(job->snapshot, number, out);
 
-    /* Other errors concern only the statement. After these, the request is repeated on a usable state. */
-    if (rc == HF_E_CORRUPT || rc == HF_E_CANCELED)
-        job->running->result.error = rc;
+    /* Other errors concern only the statement. After these, the request is repeated on a usable state. The snapshot
+     * becomes too old when large changes of earlier requests are applied during the job. */
+    if (rc == HF_E_CORRUPT || rc == HF_E_CANCELED || rc == HF_E_LIMIT)
+        job->running->result.error = rc == HF_E_LIMIT ? HF_E_CANCELED : rc;
     return rc;
 }
 
