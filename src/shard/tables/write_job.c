@@ -54,7 +54,7 @@ static bool take_change(struct hf_write_job *job, struct hf_engine_change *chang
     int rc = result->error == 0 ? hf_engine_take(job->engine, change) : result->error;
 
     if (rc != 0) {
-        result->error = rc;
+        result->error = result->error != 0 ? result->error : rc; /* read_page has decided */
         return false;
     }
     result->number = change->number;
@@ -79,7 +79,7 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
     if (result->is_refused)
         hf_buf_move(&result->reply.buf, &result->plan.refusal.buf);
     else if (rc != 0)
-        result->error = rc;
+        result->error = result->error != 0 ? result->error : rc;
     else if (take_change(job, &none))
         result->grows = nested.grows;
 }
