@@ -92,6 +92,7 @@ enum hf_level {
     HF_LEVEL_MOVING = 5,       /* following a Redis server; the dump formats and ACL rules of Valkey */
     HF_LEVEL_EVICTION = 5,     /* maxmemory and its policies */
     HF_LEVEL_SQL = 5,          /* the pages of SQL tables */
+    HF_LEVEL_ZONES = 5,        /* zones of members, leader-zones and spares */
     HF_LEVEL_MAX = 5           /* what this release supports */
 };
 
