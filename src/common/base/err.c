@@ -49,6 +49,7 @@ int hf_err_from_errno(int sys_errno)
     case EPIPE:
         return HF_E_CLOSED;
     case ECONNREFUSED:
+        return HF_E_REFUSED;
     case ECONNRESET:
     case ECONNABORTED:
     case ENOTCONN:

@@ -26,7 +26,8 @@
     X(PERM, -19, "permission denied")                                                                                  \
     X(LOCKED, -20, "locked by another process")                                                                        \
     X(SYS, -21, "operating system error")                                                                              \
-    X(NOADDRESS, -22, "this machine has no such address now")
+    X(NOADDRESS, -22, "this machine has no such address now")                                                          \
+    X(REFUSED, -23, "connection refused")
 
 enum hf_err {
     HF_OK = 0,

@@ -164,7 +164,8 @@ START_TEST(test_error_texts)
     ck_assert_int_eq(hf_err_from_errno(0), 0);
     ck_assert_int_eq(hf_err_from_errno(ENOSPC), HF_E_NOSPC);
     ck_assert_int_eq(hf_err_from_errno(EIO), HF_E_IO);
-    ck_assert_int_eq(hf_err_from_errno(ECONNREFUSED), HF_E_CONN);
+    ck_assert_int_eq(hf_err_from_errno(ECONNREFUSED), HF_E_REFUSED);
+    ck_assert_int_eq(hf_err_from_errno(EHOSTUNREACH), HF_E_CONN);
     ck_assert_int_eq(hf_err_from_errno(EADDRINUSE), HF_E_ADDRINUSE);
     ck_assert_int_eq(hf_err_from_errno(123456), HF_E_SYS);
 }

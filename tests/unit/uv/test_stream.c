@@ -323,7 +323,7 @@ START_TEST(test_connection_refused)
     connect_to(address, 5000);
     ck_assert_uint_eq(client.n_close, 0);
     hf_uv_env_run(env);
-    ck_assert_int_eq(client.close_rc, HF_E_CONN);
+    ck_assert_int_eq(client.close_rc, HF_E_REFUSED);
     ck_assert_uint_eq(client.n_open, 0);
 }
 END_TEST
@@ -454,7 +454,7 @@ START_TEST(test_name_without_listener)
     client.on_close = stop_loop;
     connect_to(address, 5000);
     hf_uv_env_run(env);
-    ck_assert_int_eq(client.close_rc, HF_E_CONN);
+    ck_assert_int_eq(client.close_rc, HF_E_REFUSED);
 }
 END_TEST
 
