@@ -119,7 +119,7 @@ INDEPENDENT = [{"raft", "storage"}]
 PUBLIC = {
     "value": "reply",
     "entry": "senders",
-    "uv": "uv_env",
+    "uv": "io uv_env",
     "tls": "pem",
 
     "consensus": "core",

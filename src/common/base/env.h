@@ -69,6 +69,10 @@ struct hf_job {
 /* ---- byte streams -------------------------------------------------------------------------------- */
 
 struct hf_stream;
+struct hf_buf;
+struct hf_stream_codec; /* base/codec.h */
+struct hf_message;      /* base/codec.h */
+struct hf_tls_facts;
 
 /* The callbacks of a stream. on_close is called exactly once for every stream, as the last callback, and the stream is
  * freed when it returns. Its rc is 0 if either side closed the stream; otherwise it is the error that broke the stream
@@ -81,10 +85,12 @@ struct hf_stream_events {
     /* The other side has finished sending but may still read. The stream stays open until hf_stream_close or an error.
      * If this is NULL, the stream closes automatically and queued output is lost. */
     void (*on_end)(struct hf_stream *s);
+    /* Replaces on_data for a stream with a codec. The callee owns the message. */
+    void (*on_message)(struct hf_stream *s, struct hf_message *m);
 };
 
-/* The methods of a kind of stream: the env provides TCP, and src/common/tls wraps another stream. Call them through the
- * functions below. */
+/* The methods of a kind of stream: the env provides TCP, src/common/tls and base/codec.h wrap another stream, and a
+ * proxy (uv/io.h) represents a stream of an I/O thread. Call them through the functions below. */
 struct hf_stream_ops {
     int (*write)(struct hf_stream *s, const uint8_t *bytes, size_t n);
     size_t (*queued)(struct hf_stream *s);
@@ -94,6 +100,12 @@ struct hf_stream_ops {
     void (*close)(struct hf_stream *s, bool flush);
     void (*reset)(struct hf_stream *s);
     void (*name)(struct hf_stream *s, bool peer, char *out, size_t cap);
+    /* optional */
+    int (*give)(struct hf_stream *s, struct hf_buf *bytes);
+    size_t (*peek_queued)(struct hf_stream *s);
+    /* proxies only; called by codec.c */
+    void (*attach)(struct hf_stream *s, struct hf_stream_codec *codec);
+    void (*send)(struct hf_stream *s, struct hf_message *first);
 };
 
 struct hf_stream {
@@ -101,6 +113,9 @@ struct hf_stream {
     const struct hf_stream_events *events;
     void *data;
     struct hf_env *env;
+    struct hf_stream *under; /* the stream that this one wraps, or NULL */
+    /* The result of the TLS handshake, or NULL. It is one allocation, which a proxy takes over. */
+    struct hf_tls_facts *tls;
 };
 
 /* Sends or copies the bytes before returning. Whatever the kernel does not accept at once is queued without a limit, so
@@ -110,10 +125,21 @@ static inline int hf_stream_write(struct hf_stream *s, const uint8_t *bytes, siz
     return s->ops->write(s, bytes, n);
 }
 
-/* The number of bytes that the kernel has not accepted yet. */
+/* Like hf_stream_write, but may take over the memory of a large buffer instead of copying it. The buffer is empty
+ * afterwards, and must still be freed. */
+int hf_stream_give(struct hf_stream *s, struct hf_buf *bytes);
+
+/* The number of bytes that the kernel has not accepted yet. If it is not 0, on_drain follows. The queue of a proxy
+ * includes what is on its way to the I/O thread, and may contain later output when on_drain is called. */
 static inline size_t hf_stream_queued(struct hf_stream *s)
 {
     return s->ops->queued(s);
+}
+
+/* The same number without the promise of on_drain, which costs a proxy two events between threads. */
+static inline size_t hf_stream_peek_queued(struct hf_stream *s)
+{
+    return s->ops->peek_queued != NULL ? s->ops->peek_queued(s) : s->ops->queued(s);
 }
 
 /* The number of output bytes that the other machine has not acknowledged yet. In on_close, the number that it is not

@@ -1,6 +1,17 @@
 /* stream.c: definitions shared by all kinds of streams. See env.h. */
 #include "base/env.h"
 
+#include "base/buf.h"
+
+int hf_stream_give(struct hf_stream *s, struct hf_buf *bytes)
+{
+    bool is_taken = s->ops->give != NULL && bytes->len >= HF_BUF_LARGE_BYTES / 4;
+    int rc = is_taken ? s->ops->give(s, bytes) : hf_stream_write(s, bytes->data, bytes->len);
+
+    bytes->len = 0;
+    return rc;
+}
+
 static void ignore(struct hf_stream *s)
 {
     (void)s;
