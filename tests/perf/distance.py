@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Measure the latency of three nodes with a round trip between them and disks that take time to sync.
+
+The floor of a write is one round trip plus one sync; that of a linearizable read at the leader is one round trip. A
+request to a follower needs one more round trip. The load comes from `holdfast bench` and has no distance to its node.
+With --baseline, two builds take turns. Prints a Markdown table."""
+import argparse
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import sys
+from typing import NamedTuple
+
+from wan import Wan
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+
+KEYS = 100000
+COMMANDS = {"SET": ("SET", "key:__rand_int__", "__data__"), "GET": ("GET", "key:__rand_int__")}
+
+
+class Row(NamedTuple):
+    command: str
+    clients: int
+    pipeline: int = 1
+    at_follower: bool = False
+
+    def name(self) -> str:
+        return (f"`{self.command}`, {self.clients} client{'s' if self.clients > 1 else ''}"
+                + (f", pipeline {self.pipeline}" if self.pipeline > 1 else "")
+                + (", at a follower" if self.at_follower else ""))
+
+    def floor_ms(self, rtt_ms: float, sync_ms: float) -> float:
+        return rtt_ms * (2 if self.at_follower else 1) + (sync_ms if self.command == "SET" else 0)
+
+
+ROWS = [Row("SET", 1), Row("SET", 16), Row("SET", 256), Row("SET", 256, pipeline=64), Row("GET", 1), Row("GET", 16),
+        Row("GET", 256), Row("GET", 256, at_follower=True)]
+
+
+def load(options: argparse.Namespace, port: int, row: Row) -> dict[str, float]:
+    words = [os.path.join(options.build, "holdfast"), "bench", "--json", "--server", f"127.0.0.1:{port}", "-c",
+             row.clients, "-P", row.pipeline, "-r", KEYS, "--time", options.seconds, *COMMANDS[row.command]]
+    output = subprocess.run([str(word) for word in words], check=True, stdout=subprocess.PIPE, text=True).stdout
+    figures: dict[str, float] = json.loads(output.splitlines()[-1])
+    return figures
+
+
+def cells(runs: list[dict[str, float]], floor_ms: float) -> list[str]:
+    rate, *latencies = (statistics.median(run[name] for run in runs) for name in ("per_s", "p50_ms", "p99_ms"))
+    return [f"{rate:,.0f}", *(f"{ms:.1f} ms" + (f" ({ms / floor_ms:.2f} ×)" if floor_ms else "") for ms in latencies)]
+
+
+def measure(options: argparse.Namespace, builds: list[str], rtt_ms: float, sync_ms: float) -> None:
+    from harness import Cluster
+    with contextlib.ExitStack() as stack:
+        wan = stack.enter_context(Wan())
+        clusters = [Cluster(3, binary=os.path.join(build, "holdfastd")) for build in builds]
+        for cluster in clusters:
+            if rtt_ms or sync_ms:
+                wan.place(cluster.nodes, rtt_ms, sync_ms)
+            stack.enter_context(cluster)
+        for row in ROWS:
+            runs: list[list[dict[str, float]]] = [[] for _ in clusters]
+            for _ in range(options.runs):
+                for cluster, seen in zip(clusters, runs):
+                    node = cluster.followers()[0] if row.at_follower else cluster.leader()
+                    seen.append(load(options, node.port, row))
+            figures = [cell for seen in runs for cell in cells(seen, row.floor_ms(rtt_ms, sync_ms))]
+            print("|", " | ".join([f"{rtt_ms:g} ms", f"{sync_ms:g} ms", row.name(), *figures]), "|", flush=True)
+
+
+def layout(text: str) -> tuple[float, float]:
+    rtt_ms, sync_ms = text.split(",")
+    return float(rtt_ms), float(sync_ms)
+
+
+def main() -> None:
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("layouts", nargs="*", type=layout, default=[(2, 2), (30, 2)], metavar="RTT_MS,SYNC_MS",
+                   help="default: 2,2 30,2; 0,0 is plain loopback")
+    p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--baseline", help="folder of another holdfastd to compare with")
+    p.add_argument("--runs", type=int, default=3, help="of each row; the table shows the median")
+    p.add_argument("--seconds", type=float, default=1.5, help="of each run")
+    options = p.parse_args()
+    os.environ["HOLDFASTD"] = os.path.join(options.build, "holdfastd")
+    header = ["Round trip", "Sync", "Load", "Requests/s", "Median (× floor)", "p99 (× floor)"]
+    if options.baseline:
+        header += ["Baseline: requests/s", "Median", "p99"]
+    print("|", " | ".join(header), "|\n|" + " --- |" * len(header))
+    for rtt_ms, sync_ms in options.layouts:
+        measure(options, [options.build, *filter(None, [options.baseline])], rtt_ms, sync_ms)
+
+
+if __name__ == "__main__":
+    main()
