@@ -58,6 +58,7 @@ static void unlink_door(struct hf_tls_stream *st)
         sh->next->shake->prev = sh->prev;
     sh->door = NULL;
     st->tls->n_unfinished--;
+    atomic_fetch_sub(&st->tls->family->n_unfinished, 1);
 }
 
 void hf_tls_shake_leave(struct hf_tls_stream *st)
@@ -82,30 +83,44 @@ void hf_tls_shake_free(struct hf_tls_shake *sh)
 
 /* ---- the end of a handshake ------------------------------------------------------------------------ */
 
+/* Counts a failure. Returns the number of failures to log now, which is 0 if the last line is recent. */
+static uint64_t count_failure(struct hf_tls *tls, bool is_incoming)
+{
+    struct hf_tls_failures *f = is_incoming ? &tls->family->incoming_failures : &tls->family->outgoing_failures;
+    uint64_t now_ms, n = 0;
+
+    pthread_mutex_lock(&tls->family->lock);
+    now_ms = tls->env->boot_ms(tls->env);
+    f->n++;
+    if (f->logged == 0 || now_ms - f->logged_ms >= FAILURE_LOG_MS) {
+        n = f->n - f->logged;
+        f->logged = f->n;
+        f->logged_ms = now_ms;
+    }
+    pthread_mutex_unlock(&tls->family->lock);
+    return n;
+}
+
 static void log_failure(struct hf_tls_stream *st, const char *why)
 {
     bool is_incoming = st->shake->is_incoming;
-    struct hf_tls_failures *f = is_incoming ? &st->tls->incoming_failures : &st->tls->outgoing_failures;
-    uint64_t now_ms = st->tls->env->boot_ms(st->tls->env);
+    uint64_t n = count_failure(st->tls, is_incoming);
     char name[64];
 
-    f->n++;
-    if (f->logged != 0 && now_ms - f->logged_ms < FAILURE_LOG_MS)
+    if (n == 0)
         return;
     hf_stream_name(st->under, true, name, sizeof name);
     HF_LOG_WARN("tls",
                 is_incoming ? "a connection failed to become an encrypted one"
                             : "no encrypted connection to another server",
-                "addr=%s reason=\"%s\" connections=%" PRIu64, name, why, f->n - f->logged);
-    f->logged = f->n;
-    f->logged_ms = now_ms;
+                "addr=%s reason=\"%s\" connections=%" PRIu64, name, why, n);
 }
 
 void hf_tls_shake_failed(struct hf_tls_stream *st, int rc, const char *why)
 {
     if (st->state == HF_TLS_ENDING)
         return;
-    hf_counter_add(st->tls->failed, 1);
+    hf_counter_add(st->tls->family->failed, 1);
     log_failure(st, why);
     st->why = hf_strdup(why);
     hf_tls_stream_break(st, rc);
@@ -146,8 +161,8 @@ static void finish(struct hf_tls_stream *st)
     st->state = HF_TLS_OPEN;
     st->shake = NULL;
     st->is_counted = true;
-    hf_counter_add(tls->finished[version], 1);
-    hf_gauge_add(tls->open[version], 1);
+    hf_counter_add(tls->family->finished[version], 1);
+    hf_gauge_add(tls->family->open[version], 1);
     if (door != NULL) {
         door->events->on_accept(door->data, &st->pub);
         HF_ASSERT(st->pub.events != NULL);
@@ -168,7 +183,7 @@ static bool make_ssl(struct hf_tls_stream *st)
     const char *host = st->shake->host;
     SSL *ssl = st->ssl = SSL_new(st->cx->ssl);
 
-    if (ssl == NULL || !hf_tls_bio_attach(ssl, st->tls->bio, &st->io))
+    if (ssl == NULL || !hf_tls_bio_attach(ssl, st->tls->family->bio, &st->io))
         return false;
     if (st->shake->is_incoming) {
         static const int modes[] = {[HF_TLS_ASKS_NOT] = SSL_VERIFY_NONE,
@@ -335,7 +350,8 @@ static bool has_room(struct hf_tls *tls)
 {
     struct hf_tls_stream *st = tls->silent_first;
 
-    if (tls->n_unfinished < HF_TLS_UNFINISHED_MAX)
+    if (atomic_load(&tls->family->n_unfinished) < HF_TLS_UNFINISHED_MAX ||
+        tls->n_unfinished < HF_TLS_UNFINISHED_MAX / atomic_load(&tls->family->n_loops))
         return true;
     if (st == NULL || tls->env->boot_ms(tls->env) + 1 - st->shake->silent_ms < HF_TLS_UNFINISHED_QUIET_MS)
         return false;
@@ -350,7 +366,7 @@ void hf_tls_door_take(struct hf_tls_door *door, struct hf_stream *under, struct 
     struct hf_tls_shake *sh;
 
     if (tls->is_closed || !has_room(tls)) {
-        hf_counter_add(tls->crowded, 1);
+        hf_counter_add(tls->family->crowded, 1);
         under->events = &hf_stream_ignored;
         hf_stream_close(under, false);
         return;
@@ -368,6 +384,7 @@ void hf_tls_door_take(struct hf_tls_door *door, struct hf_stream *under, struct 
         sh->next->shake->prev = st;
     door->unfinished = st;
     tls->n_unfinished++;
+    atomic_fetch_add(&tls->family->n_unfinished, 1);
     tls->env->timer_start(tls->env, &sh->deadline, HF_TLS_HANDSHAKE_MS);
     if (first.len != 0)
         hf_tls_shake_input(st, first.ptr, first.len);
@@ -401,34 +418,55 @@ int hf_tls_connect(struct hf_tls *tls, struct hf_tls_context *cx, const char *ad
 
 /* ---- life ------------------------------------------------------------------------------------------ */
 
-int hf_tls_open(struct hf_env *env, struct hf_stats *stats, struct hf_tls **out)
+void hf_tls_family_leave(struct hf_tls_family *family)
+{
+    if (atomic_fetch_sub(&family->n_loops, 1) != 1)
+        return;
+    BIO_meth_free(family->bio);
+    pthread_mutex_destroy(&family->lock);
+    hf_free(family);
+}
+
+static int open_in(struct hf_tls_family *family, struct hf_env *env, struct hf_tls **out)
 {
     struct hf_tls *tls = hf_calloc(1, sizeof *tls);
-    int rc = HF_E_NOMEM;
+    int rc = family->bio != NULL ? env->executor_open(env, "hf-tls", &tls->executor) : HF_E_NOMEM;
 
+    atomic_fetch_add(&family->n_loops, 1);
     tls->env = env;
+    tls->family = family;
     tls->n_streams = 1;
     tls->reader = (struct hf_task){.data = tls, .cb = hf_tls_read_ready};
     tls->writer = (struct hf_task){.data = tls, .cb = hf_tls_write_out};
-    tls->bio = hf_tls_bio_method();
-    if (tls->bio != NULL)
-        rc = env->executor_open(env, "hf-tls", &tls->executor);
-    if (rc != 0) {
+    if (rc == 0)
+        *out = tls;
+    else
         hf_tls_unshare(tls);
-        return rc;
-    }
+    return rc;
+}
+
+int hf_tls_open(struct hf_env *env, struct hf_stats *stats, struct hf_tls **out)
+{
+    struct hf_tls_family *family = hf_calloc(1, sizeof *family);
+
+    family->bio = hf_tls_bio_method();
+    pthread_mutex_init(&family->lock, NULL);
     for (int i = 0; i < 2; i++) {
         const char *version = i == 0 ? "version=\"1.2\"" : "version=\"1.3\"";
 
-        tls->finished[i] = hf_stats_counter(stats, "tls_handshakes_total", version, "Encrypted connections made");
-        tls->open[i] = hf_stats_gauge(stats, "tls_connections", version, "Encrypted connections open now");
+        family->finished[i] = hf_stats_counter(stats, "tls_handshakes_total", version, "Encrypted connections made");
+        family->open[i] = hf_stats_gauge(stats, "tls_connections", version, "Encrypted connections open now");
     }
-    tls->failed =
+    family->failed =
         hf_stats_counter(stats, "tls_handshakes_failed_total", NULL, "Connections that did not become encrypted ones");
-    tls->crowded = hf_stats_counter(stats, "tls_handshakes_refused_total", NULL,
-                                    "Connections closed because too many others were at their handshake");
-    *out = tls;
-    return 0;
+    family->crowded = hf_stats_counter(stats, "tls_handshakes_refused_total", NULL,
+                                       "Connections closed because too many others were at their handshake");
+    return open_in(family, env, out);
+}
+
+int hf_tls_open_sibling(struct hf_env *env, const struct hf_tls *of, struct hf_tls **out)
+{
+    return open_in(of->family, env, out);
 }
 
 void hf_tls_close(struct hf_tls *tls)

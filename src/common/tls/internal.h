@@ -14,6 +14,7 @@
 #include "tls/tls.h"
 
 #include <openssl/ssl.h>
+#include <pthread.h>
 
 /* The most plaintext that is delivered to the owner, or written, at a time. */
 #define HF_TLS_PART_BYTES 65536u
@@ -42,6 +43,16 @@ struct hf_tls_failures {
     uint64_t logged_ms, logged, n;
 };
 
+/* The state that siblings share. The last one frees it. */
+struct hf_tls_family {
+    _Atomic uint32_t n_loops, n_unfinished;
+    BIO_METHOD *bio;
+    struct hf_counter *failed, *crowded, *finished[2]; /* of TLS 1.2 and 1.3 */
+    struct hf_gauge *open[2];
+    pthread_mutex_t lock; /* guards the failures */
+    struct hf_tls_failures incoming_failures, outgoing_failures;
+};
+
 /* The bytes of several streams, stored consecutively. */
 struct hf_tls_part {
     struct hf_tls_stream *st;
@@ -56,8 +67,8 @@ struct hf_tls_batch {
 struct hf_tls {
     struct hf_env *env;
     struct hf_executor *executor;
+    struct hf_tls_family *family;
     bool is_closed;
-    BIO_METHOD *bio;
     uint32_t n_streams; /* plus one for the owner until hf_tls_close */
     /* An OpenSSL call takes half as long after similar calls as after other work, which evicts it from the CPU caches.
      * So each loop turn decrypts all input before delivering it, and encrypts all output before writing it. */
@@ -68,9 +79,6 @@ struct hf_tls {
      * first. */
     uint32_t n_unfinished;
     struct hf_tls_stream *silent_first, *silent_last;
-    struct hf_tls_failures incoming_failures, outgoing_failures;
-    struct hf_counter *failed, *crowded, *finished[2]; /* of TLS 1.2 and 1.3 */
-    struct hf_gauge *open[2];
     uint8_t plain[HF_TLS_PART_BYTES]; /* lent to an owner for the duration of on_data */
 };
 
@@ -170,5 +178,6 @@ void hf_tls_shake_failed(struct hf_tls_stream *st, int rc, const char *why);
 /* Removes the stream from all lists when its handshake ends, successfully or not. */
 void hf_tls_shake_leave(struct hf_tls_stream *st);
 void hf_tls_shake_free(struct hf_tls_shake *sh); /* NULL allowed */
+void hf_tls_family_leave(struct hf_tls_family *family);
 
 #endif

@@ -52,7 +52,7 @@ void hf_tls_unshare(struct hf_tls *tls)
         return;
     tls->env->unpost(tls->env, &tls->reader);
     tls->env->unpost(tls->env, &tls->writer);
-    BIO_meth_free(tls->bio);
+    hf_tls_family_leave(tls->family);
     free_batch(&tls->got);
     free_batch(&tls->said);
     free_batch(&tls->out);
@@ -86,7 +86,7 @@ static void write_out(struct hf_tls *tls);
 void hf_tls_stream_gone(struct hf_tls_stream *st)
 {
     struct hf_tls *tls = st->tls;
-    struct hf_gauge *open = st->is_counted ? tls->open[SSL_version(st->ssl) >= TLS1_3_VERSION] : NULL;
+    struct hf_gauge *open = st->is_counted ? tls->family->open[SSL_version(st->ssl) >= TLS1_3_VERSION] : NULL;
 
     if (open != NULL)
         hf_gauge_add(open, -1);

@@ -1,8 +1,8 @@
 /* tls.h: TLS 1.2 and 1.3 on top of any hf_stream, for clients, HTTP and other nodes. The result is again an hf_stream,
  * which its owner uses like a TCP stream.
  *
- * Handshakes run on a separate thread, and everything after them on the loop thread. This header hides OpenSSL. Unless
- * noted otherwise, call the functions on the loop thread. */
+ * A struct hf_tls belongs to one event loop. Handshakes run on a separate thread, and everything after them on that
+ * loop. This header hides OpenSSL. Unless noted otherwise, call the functions on the thread of that loop. */
 #ifndef HF_TLS_TLS_H
 #define HF_TLS_TLS_H
 
@@ -10,11 +10,12 @@
 #include "base/env.h"
 #include "base/stats.h"
 
-struct hf_tls;         /* the handshake thread and the state shared by all streams */
+struct hf_tls;         /* the handshake thread and the state shared by the streams of one loop */
 struct hf_tls_context; /* certificate, key, certificate authorities (CAs) and settings; immutable */
 
 /* The limits on the duration and number of unfinished handshakes. Above that number, the connection that has been
- * silent longest is closed. If none is silent, this node is the bottleneck, and the new connection is closed. */
+ * silent longest is closed. If none is silent, this node is the bottleneck, and the new connection is closed. A loop
+ * cannot close the connections of its siblings, so each may always use its equal share of the number. */
 #define HF_TLS_HANDSHAKE_MS        10000u
 #define HF_TLS_UNFINISHED_MAX      1000u
 #define HF_TLS_UNFINISHED_QUIET_MS 1000u
@@ -97,6 +98,9 @@ const char *hf_tls_stream_cipher(const struct hf_stream *s);
 /* ---- streams ------------------------------------------------------------------------------------- */
 
 HF_MUST_CHECK int hf_tls_open(struct hf_env *env, struct hf_stats *stats, struct hf_tls **out);
+/* Opens one for another loop, on that loop's thread. It shares with `of` the statistics, the limit on unfinished
+ * handshakes and the rate limit of the log. `of` must be open during the call. */
+HF_MUST_CHECK int hf_tls_open_sibling(struct hf_env *env, const struct hf_tls *of, struct hf_tls **out);
 /* Aborts unfinished handshakes. Open streams stay usable, and the last one frees the shared state. Accepts NULL. */
 void hf_tls_close(struct hf_tls *tls);
 

@@ -26,7 +26,7 @@ static struct hf_env *envs[3];
 static struct hf_stats *stats[2];
 static struct hf_tls *tls[2];
 static struct hf_listener *listener, *relay_listener;
-static struct hf_tls_door door;
+static struct hf_tls_door door, *chosen_door = &door;
 static struct hf_tls_context *server_cx, *client_cx;
 static struct end server, client;
 static char judged[64], refusal[64];
@@ -86,7 +86,7 @@ static void on_accept(void *data, struct hf_stream *s)
 static void on_plain_accept(void *data, struct hf_stream *s)
 {
     (void)data;
-    hf_tls_door_take(&door, s, hf_slice(NULL, 0));
+    hf_tls_door_take(chosen_door, s, hf_slice(NULL, 0));
 }
 
 static const struct hf_listener_events door_events = {on_accept}, plain_events = {on_plain_accept};
@@ -604,6 +604,32 @@ START_TEST(many_silent_ones_keep_nobody_out)
 }
 END_TEST
 
+START_TEST(siblings_share_the_limit)
+{
+    struct hf_tls_door other = {.context = server_cx, .events = &door_events};
+    unsigned closed = 0;
+    struct hf_stream *s;
+
+    ck_assert_int_eq(hf_tls_open_sibling(envs[0], tls[0], &other.tls), 0);
+    chosen_door = &other;
+    for (unsigned i = 0; i < HF_TLS_UNFINISHED_MAX; i++)
+        ck_assert_int_eq(envs[1]->connect(envs[1], SERVER, 1000, &stranger_events, &closed, &s), 0);
+    run(100);
+    ck_assert_uint_eq(closed, 0);
+    chosen_door = &door;
+    connect_both(); /* although this loop has no silent connection to close */
+    for (unsigned i = 0; i < HF_TLS_UNFINISHED_MAX / 2 + 10; i++)
+        ck_assert_int_eq(envs[1]->connect(envs[1], SERVER, 1000, &stranger_events, &closed, &s), 0);
+    run(100);
+    ck_assert_uint_eq(closed, 10);
+    hf_tls_door_close(&other);
+    hf_tls_close(other.tls);
+    hf_tls_door_close(&door);
+    run(100);
+    ck_assert_uint_eq(closed, HF_TLS_UNFINISHED_MAX * 3 / 2 + 10);
+}
+END_TEST
+
 void add_stream_tests(Suite *suite)
 {
     TCase *tc = tcase_create("stream");
@@ -626,5 +652,6 @@ void add_stream_tests(Suite *suite)
     tcase_add_test(tc, other_protocols_are_closed);
     tcase_add_test(tc, silent_ones_have_ten_seconds);
     tcase_add_test(tc, many_silent_ones_keep_nobody_out);
+    tcase_add_test(tc, siblings_share_the_limit);
     suite_add_tcase(suite, tc);
 }
