@@ -85,7 +85,7 @@ LAYERS = {
     },
     "front": {
         "local": "script coord dump group sql stream topic transaction types command store resp entry",
-        "client": "acl audit command local pipeline sql tls",
+        "client": "acl audit command local pipeline sql tls uv",
         "notify": "acl command local dispatch",
         "redis": "acl audit client resp command local dispatch notify pipeline tls",
         "kafka": "acl audit batch broker client command coord dispatch group local topic transaction",

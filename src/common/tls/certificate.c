@@ -56,12 +56,13 @@ static bool put_name(const GENERAL_NAME *name, struct hf_buf *out)
     return true;
 }
 
-struct hf_tls_certificate *hf_tls_certificate_new(X509 *x)
+static struct hf_tls_facts *facts_with_certificate(X509 *x)
 {
     GENERAL_NAMES *all = X509_get_ext_d2i(x, NID_subject_alt_name, NULL, NULL);
     int n_all = all != NULL ? sk_GENERAL_NAME_num(all) : 0;
     size_t ends[NAMES_MAX + 1], n = 0, at;
     struct hf_tls_certificate *c;
+    struct hf_tls_facts *facts;
     struct hf_buf text = {0};
     struct hf_slice *names;
     uint8_t *bytes;
@@ -72,8 +73,10 @@ struct hf_tls_certificate *hf_tls_certificate_new(X509 *x)
         if (put_name(sk_GENERAL_NAME_value(all, i), &text))
             ends[++n] = text.len;
     GENERAL_NAMES_free(all);
-    c = hf_calloc(1, sizeof *c + n * sizeof *names + text.len);
-    names = (struct hf_slice *)(void *)(c + 1);
+    facts = hf_calloc(1, sizeof *facts + n * sizeof *names + text.len);
+    facts->has_certificate = true;
+    c = &facts->certificate;
+    names = (struct hf_slice *)(void *)(facts + 1);
     bytes = (uint8_t *)(names + n);
     if (text.len != 0)
         memcpy(bytes, text.data, text.len);
@@ -85,7 +88,21 @@ struct hf_tls_certificate *hf_tls_certificate_new(X509 *x)
     }
     c->names = names;
     c->n_names = (uint32_t)n;
-    return c;
+    return facts;
+}
+
+struct hf_tls_facts *hf_tls_facts_new(const SSL *ssl)
+{
+    X509 *x = SSL_get0_peer_certificate(ssl);
+    struct hf_tls_facts *facts = x != NULL ? facts_with_certificate(x) : hf_calloc(1, sizeof *facts);
+
+    facts->version = SSL_get_version(ssl);
+    return facts;
+}
+
+const struct hf_tls_certificate *hf_tls_facts_certificate(const struct hf_tls_facts *facts)
+{
+    return facts != NULL && facts->has_certificate ? &facts->certificate : NULL;
 }
 
 void hf_tls_last_error(char *out, size_t cap)

@@ -75,6 +75,7 @@ void hf_tls_shake_free(struct hf_tls_shake *sh)
     if (sh == NULL)
         return;
     hf_free(sh->host);
+    hf_free(sh->facts);
     hf_buf_free(&sh->early);
     hf_buf_free(&sh->in);
     hf_buf_free(&sh->out);
@@ -109,7 +110,7 @@ static void log_failure(struct hf_tls_stream *st, const char *why)
 
     if (n == 0)
         return;
-    hf_stream_name(st->under, true, name, sizeof name);
+    hf_stream_name(st->pub.under, true, name, sizeof name);
     HF_LOG_WARN("tls",
                 is_incoming ? "a connection failed to become an encrypted one"
                             : "no encrypted connection to another server",
@@ -136,7 +137,7 @@ static bool is_welcome(struct hf_tls_stream *st, char *why, size_t why_size)
     const struct hf_tls_judge *judge = &st->shake->judge;
 
     snprintf(why, why_size, "its certificate is not the right one");
-    return judge->cb == NULL || judge->cb(judge->data, st->certificate, why, why_size);
+    return judge->cb == NULL || judge->cb(judge->data, hf_tls_facts_certificate(st->shake->facts), why, why_size);
 }
 
 /* The owner may close the stream in each of the calls. */
@@ -158,6 +159,8 @@ static void finish(struct hf_tls_stream *st)
     st->in = sh->in;
     sh->in = (struct hf_buf){0};
     st->io.out = &tls->out.bytes;
+    st->pub.tls = sh->facts;
+    sh->facts = NULL;
     st->state = HF_TLS_OPEN;
     st->shake = NULL;
     st->is_counted = true;
@@ -216,7 +219,6 @@ static void tell_failure(const SSL *ssl, char *out, size_t cap)
 static enum hf_tls_result shake(struct hf_tls_stream *st)
 {
     struct hf_tls_shake *sh = st->shake;
-    X509 *x;
     int rc;
 
     ERR_clear_error();
@@ -231,9 +233,7 @@ static enum hf_tls_result shake(struct hf_tls_stream *st)
         tell_failure(st->ssl, sh->why, sizeof sh->why);
         return HF_TLS_FAILED;
     }
-    x = SSL_get0_peer_certificate(st->ssl);
-    if (x != NULL)
-        st->certificate = hf_tls_certificate_new(x);
+    sh->facts = hf_tls_facts_new(st->ssl);
     return HF_TLS_DONE;
 }
 
@@ -265,14 +265,14 @@ static void on_step(struct hf_job *job)
     struct hf_tls_shake *sh = st->shake;
 
     sh->is_working = false;
-    if (st->under == NULL) { /* it ended meanwhile */
+    if (st->pub.under == NULL) { /* it ended meanwhile */
         hf_tls_stream_gone(st);
         return;
     }
     if (st->state == HF_TLS_ENDING)
         return;
     if (sh->out.len != 0) /* HF_E_CLOSED: on_close is on its way */
-        (void)hf_stream_write(st->under, sh->out.data, sh->out.len);
+        (void)hf_stream_write(st->pub.under, sh->out.data, sh->out.len);
     sh->out.len = 0;
     if (st->tls->is_closed) {
         hf_tls_stream_break(st, HF_E_CANCELED);
@@ -285,7 +285,7 @@ static void on_step(struct hf_job *job)
             begin_step(st);
         else
             link_silent(st);
-        hf_stream_read_start(st->under);
+        hf_stream_read_start(st->pub.under);
     }
 }
 
@@ -294,7 +294,7 @@ static void refuse_plain(struct hf_tls_stream *st)
     const char *reply = st->shake->door->plain_reply;
 
     if (reply != NULL) /* HF_E_CLOSED: on_close is on its way */
-        (void)hf_stream_write(st->under, (const uint8_t *)reply, strlen(reply));
+        (void)hf_stream_write(st->pub.under, (const uint8_t *)reply, strlen(reply));
     hf_tls_shake_failed(st, HF_E_PERM, "this port requires TLS, and the client does not use it");
 }
 
@@ -312,7 +312,7 @@ void hf_tls_shake_input(struct hf_tls_stream *st, const uint8_t *bytes, size_t n
     else if (!st->shake->is_working)
         begin_step(st);
     else if (st->in.len > HF_TLS_WAITING_BYTES)
-        hf_stream_read_stop(st->under);
+        hf_stream_read_stop(st->pub.under);
 }
 
 void hf_tls_shake_opened(struct hf_tls_stream *st)
@@ -372,7 +372,7 @@ void hf_tls_door_take(struct hf_tls_door *door, struct hf_stream *under, struct 
         return;
     }
     st = hf_tls_stream_new(tls, door->context);
-    st->under = under;
+    st->pub.under = under;
     st->state = HF_TLS_SHAKING;
     under->events = &hf_tls_under_events;
     under->data = st;
@@ -403,7 +403,7 @@ int hf_tls_connect(struct hf_tls *tls, struct hf_tls_context *cx, const char *ad
                    void *data, struct hf_stream **out)
 {
     struct hf_tls_stream *st = hf_tls_stream_new(tls, cx->outgoing != NULL ? cx->outgoing : cx);
-    int rc = tls->env->connect(tls->env, address, timeout_ms, &hf_tls_under_events, st, &st->under);
+    int rc = tls->env->connect(tls->env, address, timeout_ms, &hf_tls_under_events, st, &st->pub.under);
 
     if (rc != 0) {
         hf_tls_stream_gone(st);

@@ -97,9 +97,8 @@ enum hf_tls_state {
 };
 
 struct hf_tls_stream {
-    struct hf_stream pub; /* must be first; events is NULL until the owner knows the stream */
+    struct hf_stream pub; /* must be first; events is NULL until the owner knows the stream, under once it has closed */
     struct hf_tls *tls;
-    struct hf_stream *under; /* NULL once it has closed */
     struct hf_tls_context *cx;
     SSL *ssl; /* NULL before the first step; belongs to the thread while shake->is_working */
     struct hf_tls_io io;
@@ -116,8 +115,14 @@ struct hf_tls_stream {
     bool is_ready;   /* on the list of streams with input */
     struct hf_tls_stream *ready_prev, *ready_next;
     struct hf_task task;
-    struct hf_tls_certificate *certificate;
     struct hf_tls_shake *shake; /* NULL after the handshake */
+};
+
+/* One allocation, which includes the names. It refers to nothing else, so it may move to another thread. */
+struct hf_tls_facts {
+    const char *version; /* static */
+    bool has_certificate;
+    struct hf_tls_certificate certificate;
 };
 
 enum hf_tls_result { HF_TLS_MORE, HF_TLS_DONE, HF_TLS_FAILED };
@@ -138,6 +143,7 @@ struct hf_tls_shake {
     bool is_working; /* if set, the following members belong to the thread */
     struct hf_buf in, out;
     enum hf_tls_result result;
+    struct hf_tls_facts *facts; /* with HF_TLS_DONE */
     char why[256];
 };
 
@@ -152,7 +158,9 @@ BIO_METHOD *hf_tls_bio_method(void); /* NULL: out of memory */
 bool hf_tls_bio_attach(SSL *ssl, BIO_METHOD *method, struct hf_tls_io *io);
 
 /* certificate.c (thread-safe) */
-struct hf_tls_certificate *hf_tls_certificate_new(X509 *x); /* one allocation; use hf_free */
+struct hf_tls_facts *hf_tls_facts_new(const SSL *ssl); /* use hf_free */
+/* Returns NULL if there is none, or if facts is NULL. */
+const struct hf_tls_certificate *hf_tls_facts_certificate(const struct hf_tls_facts *facts);
 /* Writes the message of the first error in this thread's OpenSSL error queue. */
 void hf_tls_last_error(char *out, size_t cap);
 

@@ -97,7 +97,7 @@ void hf_tls_stream_gone(struct hf_tls_stream *st)
     SSL_free(st->ssl);
     hf_tls_context_drop(st->cx);
     hf_buf_free(&st->in);
-    hf_free(st->certificate);
+    hf_free(st->pub.tls);
     hf_free(st->why);
     hf_free(st);
     hf_tls_unshare(tls);
@@ -118,7 +118,7 @@ void hf_tls_stream_break(struct hf_tls_stream *st, int rc)
         return;
     end(st, rc);
     write_out(st->tls);
-    hf_stream_close(st->under, true);
+    hf_stream_close(st->pub.under, true);
 }
 
 /* The queue of errors belongs to the thread: what another connection has left there would count as this one's. */
@@ -179,7 +179,7 @@ static void write_encrypted(struct hf_tls *tls)
     size_t at = 0;
 
     for (uint32_t i = 0; i < out->n; at = out->parts[i++].end) /* HF_E_CLOSED: on_close is on its way */
-        (void)hf_stream_write(out->parts[i].st->under, out->bytes.data + at, out->parts[i].end - at);
+        (void)hf_stream_write(out->parts[i].st->pub.under, out->bytes.data + at, out->parts[i].end - at);
     out->n = 0;
     out->bytes.len = 0;
 }
@@ -240,7 +240,8 @@ static size_t stream_queued(struct hf_stream *s)
 {
     struct hf_tls_stream *st = hf_tls_of(s);
 
-    return (st->under != NULL ? hf_stream_queued(st->under) : 0) + (st->shake != NULL ? st->shake->early.len : 0);
+    return (st->pub.under != NULL ? hf_stream_queued(st->pub.under) : 0) +
+           (st->shake != NULL ? st->shake->early.len : 0);
 }
 
 static size_t stream_unconfirmed(struct hf_stream *s)
@@ -248,7 +249,8 @@ static size_t stream_unconfirmed(struct hf_stream *s)
     struct hf_tls_stream *st = hf_tls_of(s);
 
     write_out(st->tls);
-    return (st->under != NULL ? hf_stream_unconfirmed(st->under) : 0) + (st->shake != NULL ? st->shake->early.len : 0);
+    return (st->pub.under != NULL ? hf_stream_unconfirmed(st->pub.under) : 0) +
+           (st->shake != NULL ? st->shake->early.len : 0);
 }
 
 /* ---- input --------------------------------------------------------------------------------------- */
@@ -280,7 +282,7 @@ static void take_end(struct hf_tls_stream *st)
         st->pub.events->on_end(&st->pub);
     } else {
         end(st, 0);
-        hf_stream_close(st->under, false);
+        hf_stream_close(st->pub.under, false);
     }
 }
 
@@ -344,7 +346,7 @@ void hf_tls_stream_go_on(struct hf_tls_stream *st)
     else
         hf_buf_free(&in);
     if (st->state == HF_TLS_OPEN && !st->is_stopped && !st->has_more)
-        hf_stream_read_start(st->under);
+        hf_stream_read_start(st->pub.under);
 }
 
 /* Its whole input, which is short. */
@@ -419,7 +421,7 @@ static void stream_read_stop(struct hf_stream *s)
 
     st->is_stopped = true;
     if (st->state == HF_TLS_OPEN)
-        hf_stream_read_stop(st->under);
+        hf_stream_read_stop(st->pub.under);
 }
 
 static void stream_read_start(struct hf_stream *s)
@@ -432,7 +434,7 @@ static void stream_read_start(struct hf_stream *s)
     if (st->has_more)
         s->env->post(s->env, &st->task);
     else
-        hf_stream_read_start(st->under);
+        hf_stream_read_start(st->pub.under);
 }
 
 /* ---- the stream below ---------------------------------------------------------------------------- */
@@ -492,7 +494,7 @@ static void under_close(struct hf_stream *under, int rc)
     else if (st->state != HF_TLS_ENDING)
         end(st, rc != 0 || st->has_ended ? rc : HF_E_CONN);
     if (st->shake != NULL && st->shake->is_working)
-        st->under = NULL; /* the thread's last step ends it */
+        st->pub.under = NULL; /* the thread's last step ends it */
     else
         hf_tls_stream_gone(st);
 }
@@ -519,8 +521,8 @@ static void stream_close(struct hf_stream *s, bool flush)
     }
     if (st->state != HF_TLS_ENDING)
         end(st, 0);
-    if (st->under != NULL)
-        hf_stream_close(st->under, flush && was_open);
+    if (st->pub.under != NULL)
+        hf_stream_close(st->pub.under, flush && was_open);
 }
 
 static void stream_reset(struct hf_stream *s)
@@ -530,16 +532,16 @@ static void stream_reset(struct hf_stream *s)
     if (st->state != HF_TLS_ENDING)
         end(st, 0);
     write_out(st->tls);
-    if (st->under != NULL)
-        hf_stream_reset(st->under);
+    if (st->pub.under != NULL)
+        hf_stream_reset(st->pub.under);
 }
 
 static void stream_name(struct hf_stream *s, bool peer, char *out, size_t cap)
 {
     struct hf_tls_stream *st = hf_tls_of(s);
 
-    if (st->under != NULL)
-        hf_stream_name(st->under, peer, out, cap);
+    if (st->pub.under != NULL)
+        hf_stream_name(st->pub.under, peer, out, cap);
     else
         snprintf(out, cap, "%s", "");
 }
@@ -557,30 +559,22 @@ static const struct hf_stream_ops stream_ops = {.write = stream_write,
 
 bool hf_tls_is_stream(const struct hf_stream *s)
 {
-    return s->ops == &stream_ops;
-}
-
-static const struct hf_tls_stream *known(const struct hf_stream *s)
-{
-    return (const struct hf_tls_stream *)(const void *)s;
+    return s->tls != NULL || s->ops == &stream_ops;
 }
 
 const struct hf_tls_certificate *hf_tls_stream_certificate(const struct hf_stream *s)
 {
-    return known(s)->certificate;
+    return hf_tls_facts_certificate(s->tls);
 }
 
 const char *hf_tls_stream_why(const struct hf_stream *s)
 {
-    return known(s)->why != NULL ? known(s)->why : "";
+    const char *why = s->ops == &stream_ops ? ((const struct hf_tls_stream *)(const void *)s)->why : NULL;
+
+    return why != NULL ? why : "";
 }
 
 const char *hf_tls_stream_version(const struct hf_stream *s)
 {
-    return SSL_get_version(known(s)->ssl);
-}
-
-const char *hf_tls_stream_cipher(const struct hf_stream *s)
-{
-    return SSL_get_cipher_name(known(s)->ssl);
+    return s->tls->version;
 }

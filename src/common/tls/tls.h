@@ -86,14 +86,14 @@ struct hf_tls_judge {
     void *data;
 };
 
-/* Returns the other side's certificate, or NULL if it presented none. It is valid as long as the TLS stream. */
+/* These also accept a stream that wraps a TLS stream, and its proxy on another thread.
+ * Returns the other side's certificate, or NULL if it presented none. It is valid as long as `s`. */
 const struct hf_tls_certificate *hf_tls_stream_certificate(const struct hf_stream *s);
 bool hf_tls_is_stream(const struct hf_stream *s);
 /* In on_close: why the handshake failed on either side, or "" if the stream ended for another reason. */
 const char *hf_tls_stream_why(const struct hf_stream *s);
-/* "TLSv1.3", and the cipher as OpenSSL names it. */
+/* After the handshake: "TLSv1.2" or "TLSv1.3". */
 const char *hf_tls_stream_version(const struct hf_stream *s);
-const char *hf_tls_stream_cipher(const struct hf_stream *s);
 
 /* ---- streams ------------------------------------------------------------------------------------- */
 

@@ -55,6 +55,7 @@ struct hf_clients {
     struct hf_env *env;
     const struct hf_local_ops *node;
     struct hf_port *ports;
+    struct hf_secure_thread *secure_threads;
     uint32_t n_open; /* includes connections that are being closed, because they still hold a descriptor */
     uint64_t next_id;
     bool has_node_id;                 /* next_id includes it */

@@ -4,9 +4,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "client/certificates.h"
 #include "command/metrics.h"
 #include "command/status.h"
+#include "tls/tls.h"
 
 #include <inttypes.h>
 
@@ -18,7 +18,8 @@ struct hf_port {
     struct hf_clients *clients;
     struct hf_port_config config; /* without the address */
     struct hf_listener *listener;
-    struct hf_tls_door door;
+    struct hf_secure_port secure;
+    void *door; /* the state of hf_secure_layer on the loop thread, or NULL */
 };
 
 /* ---- ports ---------------------------------------------------------------------------------------- */
@@ -50,8 +51,7 @@ static void on_needs_handshake(void *data, struct hf_stream *s)
 {
     struct hf_port *p = data;
 
-    p->door.context = hf_certificates_context(p->clients->config.certificates, HF_CERTIFICATES_CLIENTS);
-    hf_tls_door_take(&p->door, s, hf_slice(NULL, 0));
+    hf_secure_layer.take(p->door, hf_secure_layer.prepare(&p->secure), s);
 }
 
 static const struct hf_listener_events ready_events = {on_ready}, handshake_events = {on_needs_handshake};
@@ -69,11 +69,9 @@ int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *c
     p->clients = clients;
     p->config = *config;
     p->config.address = NULL;
+    p->secure = (struct hf_secure_port){.clients = clients, .plain_reply = config->plain_reply};
     if (config->is_tls)
-        p->door = (struct hf_tls_door){.tls = hf_certificates_tls(clients->config.certificates),
-                                       .events = &ready_events,
-                                       .data = p,
-                                       .plain_reply = config->plain_reply};
+        p->door = hf_secure_layer.open(&p->secure, clients->env, &ready_events, p);
     p->next = clients->ports;
     clients->ports = p;
     return 0;
@@ -86,7 +84,8 @@ void hf_clients_stop_accepting(struct hf_clients *clients)
 
         clients->ports = p->next;
         clients->env->listener_close(clients->env, p->listener);
-        hf_tls_door_close(&p->door);
+        if (p->door != NULL)
+            hf_secure_layer.close(p->door);
         hf_free(p);
     }
 }

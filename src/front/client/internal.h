@@ -1,6 +1,7 @@
 /* internal.h: functions shared by the files of this folder.
  *
  * clients.c       ports, the limit on connections, and the life of a connection
+ * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
  * refused.c       ACL LOG
  * audit.c         the audit log's lines about clients
@@ -9,6 +10,15 @@
 #define HF_CLIENT_INTERNAL_H
 
 #include "client/client.h"
+#include "uv/io.h"
+
+/* secure.c. The data of the layer is a struct hf_secure_port. */
+struct hf_secure_port {
+    struct hf_clients *clients;
+    const char *plain_reply;
+    int rc; /* set if TLS could not be started on an I/O thread; the port must then be closed before it accepts */
+};
+extern const struct hf_io_layer hf_secure_layer;
 
 /* refused.c */
 void hf_refused_login(const struct hf_login *l, struct hf_slice user);
