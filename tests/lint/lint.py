@@ -122,7 +122,7 @@ PUBLIC = {
     "uv": "io uv_env",
     "tls": "pem",
 
-    "consensus": "core",
+    "consensus": "core zones",
     "datadir": "configuration damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row tree_node vfs wal warm writer",

@@ -118,6 +118,35 @@ static void count_members(struct hf_stats *stats, const struct hf_node_status *s
         (int64_t)st->n_peers + (*st->self_role != 0));
 }
 
+/* These are not in the registry, because a series must end when its member or the leadership does. */
+static void put_lags(const struct hf_node_status *st, struct hf_buf *out)
+{
+    const struct hf_node_peer_status *end = st->peers + st->n_peers, *m;
+
+    if (strcmp(st->role, "leader") != 0 || st->n_peers == 0)
+        return;
+    hf_buf_printf(out, "# HELP holdfast_member_lag_entries Entries of the leader that a member has not acknowledged\n"
+                       "# TYPE holdfast_member_lag_entries gauge\n");
+    for (m = st->peers; m < end; m++)
+        if (strcmp(m->role, "spare") != 0)
+            hf_buf_printf(out, "holdfast_member_lag_entries{member=\"%s\"} %" PRIu64 "\n", m->name,
+                          st->last_index > m->match_index ? st->last_index - m->match_index : 0);
+    hf_buf_printf(out, "# HELP holdfast_member_lag_seconds Age of the oldest entry that a member has not acknowledged\n"
+                       "# TYPE holdfast_member_lag_seconds gauge\n");
+    for (m = st->peers; m < end; m++)
+        if (strcmp(m->role, "spare") != 0)
+            hf_buf_printf(out, "holdfast_member_lag_seconds{member=\"%s\"} %.3f\n", m->name, (double)m->lag_ms / 1000);
+}
+
+static void set_zone_gauges(struct hf_stats *stats, const struct hf_node_status *st)
+{
+    hf_gauge_set(hf_stats_gauge(stats, "zone_critical", NULL, "1 if the loss of one zone would cost the majority"),
+                 *st->critical_zone != 0);
+    hf_gauge_set(
+        hf_stats_gauge(stats, "leader_misplaced", NULL, "1 if this node leads outside the first of leader-zones"),
+        *st->preference != 0);
+}
+
 static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
 {
     struct hf_counter *lost =
@@ -129,8 +158,10 @@ static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
     hf_gauge_set(hf_stats_gauge(p->stats, "resident_memory_bytes", NULL, "Resident memory of the process"),
                  (int64_t)st->rss_bytes);
     count_members(p->stats, st);
-    hf_free(st);
+    set_zone_gauges(p->stats, st);
     hf_stats_prometheus(p->stats, out);
+    put_lags(st, out);
+    hf_free(st);
     return true;
 }
 

@@ -420,6 +420,16 @@ static void put_raft(struct info *info)
     put_raft_fields(info, false);
 }
 
+static void put_zones(struct info *info)
+{
+    const struct hf_node_status *st = info->st;
+
+    put_text(info, "member_zone", st->zone);
+    put_text(info, "critical_zone", st->critical_zone);
+    put_text(info, "leader_zones", st->leader_zones);
+    put_text(info, "leader_zones_note", st->preference);
+}
+
 /* A member in a line of its own: of this node what it knows itself, of the others what it heard; match_index and lag
  * are known to the leader. */
 static void put_members(struct info *info)
@@ -432,6 +442,7 @@ static void put_members(struct info *info)
     put_text(info, "member_name", st->name);
     put_text(info, "member_role", is_member ? hf_role_word(st->self_role) : "none");
     put_text(info, "member_address", st->peer_address);
+    put_zones(info);
     put(info, "feature_level", st->level);
     put(info, "feature_level_max", st->level_max);
     hf_buf_printf(&info->text, "clock_ahead_ms:%" PRId64 "\r\n", hf_gauge_get(clock));
@@ -443,8 +454,10 @@ static void put_members(struct info *info)
                       peer->id, peer->name, hf_role_word(peer->role), peer->id == st->leader_id, peer->address,
                       peer->client_address, peer->is_connected, peer->level);
         if (is_leader)
-            hf_buf_printf(&info->text, ",match_index=%" PRIu64 ",lag=%" PRIu64, peer->match_index,
-                          st->last_index > peer->match_index ? st->last_index - peer->match_index : 0);
+            hf_buf_printf(&info->text, ",match_index=%" PRIu64 ",lag=%" PRIu64 ",lag_ms=%" PRIu64, peer->match_index,
+                          st->last_index > peer->match_index ? st->last_index - peer->match_index : 0, peer->lag_ms);
+        if (*peer->zone)
+            hf_buf_printf(&info->text, ",zone=%s", peer->zone);
         hf_buf_printf(&info->text, "\r\n");
     }
 }

@@ -55,7 +55,7 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     bool is_leader = hf_node_is_leader(status);
     uint64_t match = is_self ? status->last_index : member->match_index;
 
-    hf_reply_map(out, 11);
+    hf_reply_map(out, 14);
     put_number(out, "id", true, member->id);
     put_word(out, "name", member->name);
     put_word(out, "role", hf_role_word(member->role));
@@ -67,6 +67,9 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     put_number(out, "match-index", is_self || is_leader, match);
     put_number(out, "lag", is_leader, status->last_index > match ? status->last_index - match : 0);
     put_number(out, "level", member->level != 0, member->level);
+    put_word(out, "zone", member->zone);
+    put_flag(out, "zone-critical", *member->zone && strcmp(member->zone, status->critical_zone) == 0);
+    put_number(out, "lag-ms", is_leader, member->lag_ms);
 }
 
 static void local_member_list(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -81,6 +84,8 @@ static void local_member_list(struct hf_local_ctx *cx, const struct hf_args *arg
         .is_connected = true,
         .name = status->name,
         .level = status->level_max,
+        .is_spare = status->is_spare,
+        .zone = status->zone,
     };
 
     (void)args;
@@ -259,7 +264,8 @@ static const struct hf_command member_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map for each member of the cluster, as this node knows it: id, name, role "
                            "(voter, learner), leader, self, address (peers), client-address, connected, match-index "
-                           "and lag in log entries (nil where only the leader knows), level (nil until heard).",
+                           "and lag in log entries (nil where only the leader knows), level (nil until heard), "
+                           "zone, zone-critical (the loss of that zone would cost the majority), lag-ms.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of members",
                 .args = ""},

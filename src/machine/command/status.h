@@ -22,6 +22,9 @@ struct hf_node_peer_status {
     uint64_t last_contact_ms; /* age; UINT64_MAX = never */
     const char *name;         /* the name for operators; by default the id in decimal */
     uint32_t level;           /* the feature level that it announced; 0 = unknown */
+    bool is_spare;            /* a learner that may replace a dead voter */
+    const char *zone;         /* "" = none, or unknown */
+    uint64_t lag_ms;          /* on the leader: the age of the oldest entry that it has not acknowledged */
 };
 /* A state copy that this node is sending or receiving. */
 struct hf_node_copy_status {
@@ -61,6 +64,11 @@ struct hf_node_status {
     const char *sentinel_name; /* the leader's name for Sentinel clients */
     const char *self_role;     /* "voter", "standby", "spare", or "" if it is not a member */
     const char *peer_address;
+    bool is_spare;             /* this node */
+    const char *zone;          /* of this node; "" = none */
+    const char *critical_zone; /* a zone whose loss would cost the majority; "" = none */
+    const char *leader_zones;  /* the setting */
+    const char *preference;    /* on the leader: why it is not in the first of those zones; or "" */
     uint32_t level, level_max; /* the cluster's feature level; the highest that this release supports */
     uint32_t n_copies;
     const struct hf_node_copy_status *copies;

@@ -21,6 +21,7 @@
  *   TEXT     any text; not empty if `low` is 1
  *   SECRET   text that never appears in a log or a report
  *   WORD     at most `high` letters, digits, '.', '_' and '-'
+ *   WORDS    at most `high` comma-separated names of zones
  *   ADDRESS  at most `high` comma-separated host:port
  *   LISTEN   host:port whose host may be * or missing; not empty if `low` is 1
  *   MEMBERS  comma-separated id=host:port
@@ -30,6 +31,7 @@ enum hf_setting_type {
     TEXT,
     SECRET,
     WORD,
+    WORDS,
     ADDRESS,
     LISTEN,
     MEMBERS,

@@ -12,6 +12,8 @@ static const char *placeholder(const struct hf_setting *s)
         return "TEXT";
     case WORD:
         return "NAME";
+    case WORDS:
+        return "NAME,...";
     case ADDRESS:
         return s->high > 1 ? "HOST:PORT,..." : "HOST:PORT";
     case LISTEN:

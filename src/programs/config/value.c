@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "config/table.h"
+#include "consensus/consensus.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,15 +42,43 @@ void hf_setting_format_limit(char *out, size_t cap, enum hf_setting_type type, u
         snprintf(out, cap, "%" PRIu64, v);
 }
 
+static size_t word_length(const char *text)
+{
+    return strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+}
+
 static bool check_word(const struct hf_setting *s, const char *value, char *err, size_t err_size)
 {
-    size_t n = strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+    size_t n = word_length(value);
 
     if (n <= s->high && value[n] == 0)
         return true;
     snprintf(err, err_size, "%s must be at most %" PRIu64 " letters, digits, '.', '_' and '-', not '%.80s'", s->name,
              s->high, value);
     return false;
+}
+
+static bool check_words(const struct hf_setting *s, const char *value, char *err, size_t err_size)
+{
+    const char *at = value;
+    uint64_t n = 0;
+    bool ok = true;
+
+    while (ok && *at) {
+        size_t len = word_length(at);
+
+        ok = len > 0 && len < HF_ZONE_BYTES && ++n <= s->high;
+        at += len;
+        if (ok && *at)
+            ok = *at == ',' && *++at != 0;
+    }
+    if (!ok)
+        snprintf(
+            err, err_size,
+            "%s must be at most %" PRIu64
+            " names of up to %d letters, digits, '.', '_' and '-', separated by commas without blanks, not '%.80s'",
+            s->name, s->high, HF_ZONE_BYTES - 1, value);
+    return ok;
 }
 
 /* host:port; where to listen, the host may be missing and the port 0 (the kernel chooses). */
@@ -152,6 +181,8 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
         return false;
     case WORD:
         return check_word(s, value, err, err_size);
+    case WORDS:
+        return check_words(s, value, err, err_size);
     case ADDRESS:
         return check_addresses(s, value, err, err_size);
     case LISTEN:

@@ -10,4 +10,7 @@ struct hf_slice hf_info_field(const redisReply *info, const char *name);
 uint64_t hf_info_number(const redisReply *info, const char *name);
 void hf_info_text(const redisReply *info, const char *name, char *out, size_t cap);
 
+/* A format that takes the zone. */
+#define HF_CRITICAL_ZONE_WARNING "warning: the loss of zone %s would leave the voters without a majority\n"
+
 #endif

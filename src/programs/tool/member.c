@@ -1,6 +1,7 @@
 /* member.c: `holdfast member` and `holdfast transfer`, which list the members of the cluster and change them one at a
  * time. The server makes all decisions; this file sends the request and prints the reply. */
 #include "base/json.h"
+#include "tool/info.h"
 #include "tool/options.h"
 #include "tool/tools.h"
 
@@ -99,9 +100,20 @@ static redisReply *list_of_leader(struct hf_tool *tool, const redisReply *list)
     return NULL;
 }
 
+static void warn_of_zones(const redisReply *list)
+{
+    for (size_t i = 0; i < list->elements; i++) {
+        if (hf_tool_uint(list->element[i], "zone-critical")) {
+            printf("\n" HF_CRITICAL_ZONE_WARNING, hf_tool_text(list->element[i], "zone"));
+            return;
+        }
+    }
+}
+
 static void print_list(const redisReply *list)
 {
     int name_width = 4, address_width = 7, client_width = 7;
+    bool has_zones = false;
     bool has_leader = false;
 
     for (size_t i = 0; i < list->elements; i++) {
@@ -109,26 +121,31 @@ static void print_list(const redisReply *list)
         int a = (int)strlen(hf_tool_text(list->element[i], "address"));
         int c = (int)strlen(hf_tool_text(list->element[i], "client-address"));
 
+        has_zones = has_zones || *hf_tool_text(list->element[i], "zone");
         name_width = n > name_width ? n : name_width;
         address_width = a > address_width ? a : address_width;
         client_width = c > client_width ? c : client_width;
     }
-    printf("%4s  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s\n", "ID", name_width, "NAME", "ROLE", "LEADER",
-           address_width, "ADDRESS", client_width, "CLIENTS", "CONNECTED", "MATCH", "LAG", "LEVEL");
+    printf("%4s  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s%s\n", "ID", name_width, "NAME", "ROLE", "LEADER",
+           address_width, "ADDRESS", client_width, "CLIENTS", "CONNECTED", "MATCH", "LAG", "LEVEL",
+           has_zones ? "  ZONE" : "");
     for (size_t i = 0; i < list->elements; i++) {
         const redisReply *m = list->element[i];
-        const char *clients = hf_tool_text(m, "client-address");
+        const char *clients = hf_tool_text(m, "client-address"), *zone = hf_tool_text(m, "zone");
         char match[24], lag[24], level[24];
 
         has_leader = has_leader || hf_tool_uint(m, "leader");
-        printf("%4" PRIu64 "  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s\n", hf_tool_uint(m, "id"), name_width,
+        printf("%4" PRIu64 "  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s%s%s\n", hf_tool_uint(m, "id"), name_width,
                hf_tool_text(m, "name"), hf_tool_text(m, "role"), hf_tool_uint(m, "leader") ? "yes" : "no",
                address_width, hf_tool_text(m, "address"), client_width, *clients ? clients : "-",
                hf_tool_uint(m, "connected") ? "yes" : "no", number_text(m, "match-index", match, sizeof match),
-               number_text(m, "lag", lag, sizeof lag), number_text(m, "level", level, sizeof level));
+               number_text(m, "lag", lag, sizeof lag), number_text(m, "level", level, sizeof level),
+               has_zones ? "  " : "", has_zones && !*zone ? "-" : zone);
     }
     if (!has_leader)
         printf("\nThis node knows of no leader.\n");
+    if (has_zones)
+        warn_of_zones(list);
 }
 
 static void json_number(struct hf_buf *out, const redisReply *m, const char *name, const char *shown)
@@ -159,6 +176,8 @@ static void print_list_json(const redisReply *list)
         json_number(&out, m, "match-index", "match_index");
         json_number(&out, m, "lag", "lag");
         json_number(&out, m, "level", "level");
+        json_number(&out, m, "lag-ms", "lag_ms");
+        hf_json_member(&out, "zone", hf_tool_text(m, "zone"), HF_JSON_TOOL);
         hf_buf_put_u8(&out, '}');
     }
     hf_buf_printf(&out, "]\n");

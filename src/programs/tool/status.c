@@ -38,7 +38,7 @@ struct node {
     char address[280];      /* for clients; "" of a member that nobody has heard it from */
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
-    char cluster_id[128], version[32], name[80], member_role[16], problem[2400], warning[80];
+    char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[80];
     char digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     uint64_t n_repairs;
@@ -150,6 +150,7 @@ static bool read_peer(const redisReply *info, unsigned i, struct node *out, bool
     snprintf(name, sizeof name, "member%" PRIu64, out->id);
     line = hf_info_field(info, name); /* not told by the first release */
     part(line, "name", out->name, sizeof out->name);
+    part(line, "zone", out->zone, sizeof out->zone);
     part(line, "client_address", out->address, sizeof out->address);
     /* A place that is kept for a node to come is nothing that could answer. */
     *is_member = out->id != 0 && strcmp(out->member_role, "spare") != 0;
@@ -176,6 +177,7 @@ static void add_members(struct survey *s, const redisReply *info, bool has_addre
             *known = peer;
         } else if (known && !known->is_answering) {
             known->id = peer.id;
+            memcpy(known->zone, peer.zone, sizeof known->zone);
             memcpy(known->name, peer.name, sizeof known->name);
             memcpy(known->peer_address, peer.peer_address, sizeof known->peer_address);
         }
@@ -312,6 +314,7 @@ static void read_info(struct node *node, const redisReply *info)
     node->uptime_s = hf_info_number(info, "uptime_in_seconds");
     hf_info_text(info, "member_address", node->peer_address, sizeof node->peer_address);
     hf_info_text(info, "member_name", node->name, sizeof node->name);
+    hf_info_text(info, "member_zone", node->zone, sizeof node->zone);
     hf_info_text(info, "member_role", node->member_role, sizeof node->member_role);
     hf_info_text(info, "raft_problem", node->problem, sizeof node->problem);
     hf_info_text(info, "raft_warning", node->warning, sizeof node->warning);
@@ -434,7 +437,7 @@ static void print_node(const struct node *node, int name_width, int width)
     if (node->id)
         snprintf(id, sizeof id, "%" PRIu64, node->id);
     if (!node->is_answering) {
-        printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s\n", id, name_width, name, width,
+        printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s", id, name_width, name, width,
                address_of(node, address, sizeof address), node->state, "-", "-", "-", "-", "-", "-", "-", "-");
         return;
     }
@@ -443,7 +446,7 @@ static void print_node(const struct node *node, int name_width, int width)
     hf_tool_format_bytes(limit, sizeof limit, node->journal_bytes_max);
     snprintf(both, sizeof both, "%s of %s", journal, node->journal_bytes_max ? limit : "?");
     format_duration(up, sizeof up, node->uptime_s);
-    printf("%4s  %-*s  %-*s  %-11s %6" PRIu64 " %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8s  %-19s %8s\n",
+    printf("%4s  %-*s  %-*s  %-11s %6" PRIu64 " %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8s  %-19s %8s",
            id, name_width, name, width, node->address, role_of(node), node->term, node->commit_index,
            node->applied_index, node->lag, node->clients, memory, both, up);
 }
@@ -524,10 +527,37 @@ static void print_sql(const struct survey *s)
     printf("\n");
 }
 
+struct zones {
+    char critical[80], preferred[1100], note[256];
+};
+
+static struct zones read_zones(const struct survey *s)
+{
+    struct zones z = {0};
+
+    if (s->info) {
+        hf_info_text(s->info, "critical_zone", z.critical, sizeof z.critical);
+        hf_info_text(s->info, "leader_zones", z.preferred, sizeof z.preferred);
+        hf_info_text(s->info, "leader_zones_note", z.note, sizeof z.note);
+    }
+    return z;
+}
+
+static void print_zones(const struct survey *s)
+{
+    struct zones z = read_zones(s);
+
+    if (*z.critical)
+        printf(HF_CRITICAL_ZONE_WARNING, z.critical);
+    if (*z.note)
+        printf("note: the leader is not in the first of leader-zones (%s): %s\n", z.preferred, z.note);
+}
+
 static void print_table(const struct survey *s)
 {
     uint32_t n_answering = 0, n_nodes = 0;
     int width = 7, name_width = 4, n;
+    bool has_zones = false;
     char address[300];
 
     for (uint32_t i = 0; i < s->n; i++) {
@@ -536,17 +566,22 @@ static void print_table(const struct survey *s)
         if (node->is_duplicate)
             continue;
         n = (int)strlen(address_of(node, address, sizeof address));
+        has_zones = has_zones || *node->zone;
         width = n > width ? n : width;
         name_width = (int)strlen(node->name) > name_width ? (int)strlen(node->name) : name_width;
     }
-    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s\n", "NODE", name_width, "NAME", width,
-           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP");
+    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s%s\n", "NODE", name_width, "NAME", width,
+           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP",
+           has_zones ? "  ZONE" : "");
     for (uint32_t i = 0; i < s->n; i++) {
         if (s->nodes[i].is_duplicate)
             continue;
         n_nodes++;
         n_answering += s->nodes[i].is_answering;
         print_node(&s->nodes[i], name_width, width);
+        if (has_zones)
+            printf("  %s", *s->nodes[i].zone ? s->nodes[i].zone : "-");
+        printf("\n");
     }
     printf("\n");
     print_copies(s);
@@ -556,6 +591,7 @@ static void print_table(const struct survey *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].warning)
             printf("warning: node %" PRIu64 ": %s\n", s->nodes[i].id, s->nodes[i].warning);
+    print_zones(s);
     print_sql(s);
     hf_follow_print_summary(s->info);
     hf_archive_print_summary(s->info);
@@ -614,9 +650,14 @@ static void print_json_fault(struct hf_buf *out, const char *name, const struct 
 static void print_json(const struct survey *s)
 {
     struct hf_buf out = {0};
+    struct zones zones = read_zones(s);
     bool is_first = true;
 
-    hf_buf_printf(&out, "{\"leader_id\":%" PRIu64 ",\"nodes\":[", s->leader ? s->leader->id : 0);
+    hf_buf_printf(&out, "{\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
+    hf_json_member(&out, "critical_zone", zones.critical, HF_JSON_TOOL);
+    hf_json_member(&out, "leader_zones", zones.preferred, HF_JSON_TOOL);
+    hf_json_member(&out, "leader_zones_note", zones.note, HF_JSON_TOOL);
+    hf_buf_printf(&out, ",\"nodes\":[");
     for (uint32_t i = 0; i < s->n; i++) {
         const struct node *node = &s->nodes[i];
 
@@ -627,6 +668,7 @@ static void print_json(const struct survey *s)
         hf_json_member(&out, "address", node->address, HF_JSON_TOOL);
         hf_json_member(&out, "peer_address", node->peer_address, HF_JSON_TOOL);
         hf_json_member(&out, "name", node->name, HF_JSON_TOOL);
+        hf_json_member(&out, "zone", node->zone, HF_JSON_TOOL);
         hf_buf_printf(&out, ",\"answers\":%s", node->is_answering ? "true" : "false");
         hf_json_member(&out, "role", node->state, HF_JSON_TOOL);
         if (node->is_answering) {

@@ -19,8 +19,10 @@ struct hf_consensus;
 
 /* The longest possible lease. After a start a voter neither grants votes nor campaigns for this long, because it has
  * forgotten any promises that it made to a leaseholder (R10). */
-#define HF_LEASE_MAX_MS    500u
-#define HF_NODE_NAME_BYTES 65
+#define HF_LEASE_MAX_MS     500u
+#define HF_NODE_NAME_BYTES  65
+#define HF_ZONE_BYTES       65
+#define HF_LEADER_ZONES_MAX 16u
 
 enum hf_role { HF_ROLE_UNAVAILABLE = 0, HF_ROLE_FOLLOWER, HF_ROLE_CANDIDATE, HF_ROLE_LEADER };
 
@@ -32,6 +34,7 @@ struct hf_consensus_config {
     const char *members;            /* "1=host:port,..."; "" = this node alone, at listen_address */
     const char *cluster_id;         /* a word, or "" */
     const char *name;               /* of this node; "" = the id in digits */
+    char zone[HF_ZONE_BYTES];       /* of this node; "" = none */
     const char *join;               /* "host:port,...": peer addresses of members to join through; "" = do not join */
     const char *peer_address;       /* how other nodes reach this one; "" = as in the member list, or listen_address */
     bool join_as_learner;           /* remain a learner after joining */
@@ -95,6 +98,8 @@ struct hf_consensus_events {
     bool (*has_next_entry)(void *data);
     /* On the leader: returns whether a submitted entry is not yet applied. A transfer waits for it. May be NULL. */
     bool (*is_applying)(void *data);
+    /* Returns the last index that the state has applied. May be NULL. */
+    uint64_t (*applied_index)(void *data);
     /* The journal is damaged; `action` describes what this node is doing about it. Repeated. May be NULL. */
     void (*on_damage)(void *data, const char *why, const char *action);
     /* The owner must close this node and reopen it. With has_failed the node can no longer reply, so a clean stop is
@@ -157,9 +162,9 @@ void hf_consensus_set_lease(struct hf_consensus *c, uint32_t lease_ms);
 /* Whether this node is the leader and holds a valid lease. For status only. */
 bool hf_consensus_has_lease(const struct hf_consensus *c);
 
-/* Transfers leadership to `target` (0 = the most up-to-date voter). cb receives 0 once this node is not the leader,
- * HF_E_TIMEOUT, or HF_E_NOENT if there is no other voter. Submits return HF_E_AGAIN during a transfer. A second call
- * ends the first with HF_E_AGAIN. */
+/* Transfers leadership to `target` (0 = the most up-to-date voter, by leader-zones first). cb receives 0 once this node
+ * is not the leader, HF_E_TIMEOUT, or HF_E_NOENT if there is no other voter. Submits return HF_E_AGAIN during a
+ * transfer. A second call ends the first with HF_E_AGAIN. */
 void hf_consensus_transfer(struct hf_consensus *c, uint64_t target, uint64_t timeout_ms, void (*cb)(void *data, int rc),
                            void *data);
 
@@ -250,10 +255,13 @@ struct hf_consensus_member {
     char address[256];             /* for peers */
     struct hf_endpoints endpoints; /* for clients; empty until the member has sent a hello */
     const char *role;              /* voter, standby, spare */
+    bool is_spare;                 /* a learner that may replace a dead voter */
     bool is_connected;
     uint64_t match_index; /* known on the leader only, otherwise 0 */
+    uint64_t lag_ms;      /* likewise: the age of the oldest entry that it has not acknowledged */
     uint64_t silence_ms;  /* UINT64_MAX = never heard from */
     char name[HF_NODE_NAME_BYTES];
+    char zone[HF_ZONE_BYTES];
     uint32_t level; /* announced feature level; 0 = unknown */
 };
 struct hf_consensus_status {

@@ -39,12 +39,51 @@ struct hf_deferred { /* a message that arrived while an update was held */
     uint8_t bytes[];
 };
 
+/* See prefer.c. */
+struct hf_placement {
+    char zone[HF_ZONE_BYTES]; /* as last reported, like the next two */
+    bool is_fit;              /* it is willing and able to lead */
+    uint8_t n_heard;          /* the other voters that it hears */
+    uint64_t reported_ms;
+    uint64_t fit_since_ms; /* on the leader; 0 = it is not fit */
+    uint32_t n_transfers;  /* to it for its zone, since it last led for long */
+};
+
+/* See zones.c and prefer.c. */
+struct hf_zones {
+    struct {
+        uint64_t id;
+        char zone[HF_ZONE_BYTES];
+    } recorded[HF_MEMBERS_MAX];
+    uint32_t n_recorded;
+    char preferred[HF_LEADER_ZONES_MAX * HF_ZONE_BYTES]; /* leader-zones */
+    uint64_t term, term_since_ms;
+    uint64_t checked_index, checked_ms; /* the commit index at the last check of the state */
+    bool has_applied;                   /* the result of that check */
+    uint64_t chosen_until_ms;           /* an operator has chosen this node as the leader */
+    uint64_t declined_until_ms;         /* this node has given leadership away */
+    uint32_t n_declines;
+};
+
+/* See lag.c. */
+#define HF_LAG_SAMPLES 64u
+struct hf_lag_samples {
+    struct {
+        uint64_t index, ms;
+    } items[HF_LAG_SAMPLES];
+    uint32_t n;
+    uint64_t term;
+};
+
+enum hf_transfer_cause { HF_TRANSFER_NEED, HF_TRANSFER_OPERATOR, HF_TRANSFER_PREFERENCE };
+
 /* The state kept for each other member. */
 struct hf_other {
     uint64_t id;
     struct hf_consensus *owner;
     struct hf_member member;
     struct hf_endpoints endpoints;
+    struct hf_placement placement;
     bool has_hello; /* it has sent a hello since this node started */
     bool hello_is_formed;
     uint8_t hello_incarnation[16];
@@ -271,7 +310,11 @@ struct hf_consensus {
     uint64_t throttled_until_ms, throttle_owed_us;
     bool is_throttling;
 
+    struct hf_zones zones;
+    struct hf_lag_samples appended;
+
     /* leadership transfer */
+    enum hf_transfer_cause transfer_cause;
     bool is_transferring, has_sent_transfer;
     uint64_t transfer_target, transfer_start_ms, transfer_deadline_ms;
     uint64_t transfer_waited_ms; /* time spent waiting for the state, which extends the deadline */
@@ -337,6 +380,16 @@ bool hf_consensus_may_be_newer(const struct hf_consensus *c, uint64_t id);
 /* Whether the server only reserves the id of a removed member (members/change.c). */
 bool hf_consensus_is_tombstone(const struct raft_server *s);
 const char *hf_consensus_member_name(const struct raft_server *s, char buf[HF_MEMBER_NAME_BYTES + 1]);
+
+/* ---- handover.c, prefer.c ---- */
+
+/* hf_consensus_transfer is the same with HF_TRANSFER_NEED. */
+void hf_consensus_transfer_for(struct hf_consensus *c, enum hf_transfer_cause cause, uint64_t target,
+                               uint64_t timeout_ms, void (*cb)(void *data, int rc), void *data);
+/* An operator has chosen this node as the leader, which suspends leader-zones for a while. */
+void hf_consensus_keep_leadership(struct hf_consensus *c);
+/* Returns a suffix for the reply to that operator if leader-zones will undo the choice, or "". */
+const char *hf_consensus_choice_note(const struct hf_consensus *c, uint64_t leader);
 
 /* ---- receive.c: events of all channels except JOIN ---- */
 

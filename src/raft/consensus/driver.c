@@ -229,6 +229,7 @@ static int step_submit(struct hf_consensus *c, struct hf_log_entry *e)
     event.submit.entries = hf_consensus_stage(c, entries, 1);
     event.submit.n = 1;
     batch = event.submit.entries[0].batch;
+    hf_consensus_note_append(c, hf_journal_next_index(c->journal));
     rv = hf_consensus_step(c, &event);
     if (rv != 0)
         raft_free(batch);
@@ -311,6 +312,7 @@ static void tell_role(struct hf_consensus *c)
         bool has_barrier = (c->update.flags & (RAFT_UPDATE_ENTRIES)) && c->update.entries.n > 0;
 
         c->own_term_index = has_barrier ? hf_journal_next_index(c->journal) - 1 : 0;
+        hf_consensus_note_append(c, hf_journal_next_index(c->journal) - 1);
         c->ping_sequence += 1; /* answers to pings of an earlier reign must not count */
         c->confirmed_sequence = c->ping_sequence;
         for (uint32_t i = 0; i < c->n_others; i++) {
@@ -675,6 +677,7 @@ static void on_status_timer(struct hf_timer *timer)
     hf_consensus_compact(c);
     c->env->timer_start(c->env, &c->status_timer, HF_STATUS_INTERVAL_MS); /* a transfer may shorten it */
     hf_consensus_transfer_progress(c);
+    hf_consensus_prefer(c);
     c->hooks->on_tick(c);
 }
 

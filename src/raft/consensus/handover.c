@@ -19,15 +19,20 @@ static void finish_transfer(struct hf_consensus *c, int rc)
 static uint64_t best_target(struct hf_consensus *c)
 {
     uint64_t best = 0, best_match = 0;
+    uint32_t best_rank = 0;
 
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
+        const struct hf_other *o = hf_consensus_other(c, s->id);
         raft_index match = 0;
+        uint32_t rank;
 
-        if (s->role != RAFT_VOTER || s->id == c->config.node_id || !hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT) ||
+        if (s->role != RAFT_VOTER || !o || !hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT) ||
             raft_match_index(&c->raft, s->id, &match) != 0 || hf_consensus_is_member_suspended(c, s->id))
             continue;
-        if (best == 0 || match > best_match) {
+        rank = hf_consensus_successor_rank(c, o);
+        if (best == 0 || rank < best_rank || (rank == best_rank && match > best_match)) {
+            best_rank = rank;
             best = s->id;
             best_match = match;
         }
@@ -85,6 +90,12 @@ void hf_consensus_transfer_progress(struct hf_consensus *c)
 void hf_consensus_transfer(struct hf_consensus *c, uint64_t target, uint64_t timeout_ms, void (*cb)(void *data, int rc),
                            void *data)
 {
+    hf_consensus_transfer_for(c, HF_TRANSFER_NEED, target, timeout_ms, cb, data);
+}
+
+void hf_consensus_transfer_for(struct hf_consensus *c, enum hf_transfer_cause cause, uint64_t target,
+                               uint64_t timeout_ms, void (*cb)(void *data, int rc), void *data)
+{
     if (c->is_transferring) /* the later one counts: a node that stops has to hand over */
         finish_transfer(c, HF_E_AGAIN);
     c->transfer_cb = cb;
@@ -100,6 +111,8 @@ void hf_consensus_transfer(struct hf_consensus *c, uint64_t target, uint64_t tim
         return;
     }
     c->is_transferring = true;
+    c->transfer_cause = cause;
+    hf_consensus_note_transfer(c);
     hf_consensus_lease_give_up(c);
     c->has_sent_transfer = false;
     c->transfer_start_ms = hf_consensus_now(c);

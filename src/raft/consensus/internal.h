@@ -160,6 +160,27 @@ bool hf_consensus_takes_command(struct hf_consensus *c, const struct hf_log_entr
 bool hf_consensus_is_throttled(const struct hf_consensus *c);
 void hf_consensus_throttle(struct hf_consensus *c, uint64_t bytes);
 
+/* zones.c */
+/* Copies the name of a zone. If it is invalid, writes "" and returns false. */
+bool hf_zone_copy(char out[HF_ZONE_BYTES], struct hf_slice name);
+/* Removes the first item and its separator from the list, and returns the item. */
+struct hf_slice hf_zone_take_item(struct hf_slice *list, char separator);
+
+/* prefer.c */
+/* The part of HF_MSG_LEVEL after the level. */
+void hf_consensus_put_placement(const struct hf_consensus *c, uint64_t to, struct hf_buf *out);
+void hf_consensus_read_placement(struct hf_consensus *c, struct hf_other *o, struct hf_reader *in);
+/* Called when a transfer has begun. */
+void hf_consensus_note_transfer(struct hf_consensus *c);
+/* Orders the possible targets of a transfer by leader-zones. Lower is better. */
+uint32_t hf_consensus_successor_rank(const struct hf_consensus *c, const struct hf_other *o);
+/* Called at least every HF_STATUS_INTERVAL_MS. */
+void hf_consensus_prefer(struct hf_consensus *c);
+
+/* lag.c */
+void hf_consensus_note_append(struct hf_consensus *c, uint64_t index);
+uint64_t hf_consensus_lag_ms(const struct hf_consensus *c, uint64_t id);
+
 /* trace.c */
 void hf_consensus_trace(struct hf_consensus *c, struct hf_log_entry *const *entries, uint32_t n);
 void hf_consensus_trace_durable(struct hf_consensus *c, uint64_t index);

@@ -1,5 +1,6 @@
-/* report.c: what the members report to each other once a second and on every new link: feature level, disk space, the
- * oldest entry that is still needed, and the index that the receiver has acknowledged. The layouts are in codec.h. */
+/* report.c: what the members report to each other once a second and on every new link: feature level, zone, disk space,
+ * the oldest entry that is still needed, and the index that the receiver has acknowledged. The layouts are in codec.h.
+ */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
@@ -10,6 +11,7 @@ static void send_level(struct hf_consensus *c, uint64_t to)
     struct hf_buf buf = {0};
 
     hf_buf_put_u32(&buf, HF_LEVEL_MAX);
+    hf_consensus_put_placement(c, to, &buf);
     if (hf_peers_link(c->peers, to, HF_CHANNEL_RAFT))
         hf_consensus_send_simple(c, to, HF_MSG_LEVEL, hf_buf_slice(&buf));
     hf_buf_free(&buf);
@@ -21,8 +23,10 @@ void hf_consensus_on_level(struct hf_consensus *c, uint64_t from, struct hf_slic
     uint32_t level = hf_read_u32(&r);
     struct hf_other *o = hf_consensus_other(c, from);
 
-    if (!r.failed && o)
-        o->level = level;
+    if (r.failed || !o)
+        return;
+    o->level = level;
+    hf_consensus_read_placement(c, o, &r);
 }
 
 static void send_match(struct hf_consensus *c, uint64_t to)

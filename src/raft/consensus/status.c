@@ -1,6 +1,7 @@
 /* status.c: how this node describes itself: to other nodes in its hello, and to its owner in the status. */
 #include "base/address.h"
 #include "consensus/internal.h"
+#include "consensus/zones.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -121,6 +122,7 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
         m->id = s->id;
         m->role = role_name(s->role);
         hf_consensus_member_name(s, m->name);
+        snprintf(m->zone, sizeof m->zone, "%s", hf_consensus_zone(c, s->id));
         m->silence_ms = UINT64_MAX;
         if (hf_member_parse(s->id, s->address, &parsed) == 0)
             snprintf(m->address, sizeof m->address, "%s", parsed.address);
@@ -144,6 +146,7 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
         m->silence_ms = hf_peers_silence_ms(c->peers, s->id);
         if (hf_consensus_is_leader(c) && raft_match_index(&c->raft, s->id, &match) == 0)
             m->match_index = match;
+        m->lag_ms = hf_consensus_lag_ms(c, s->id);
     }
 }
 

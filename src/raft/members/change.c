@@ -369,8 +369,11 @@ static void on_stepped_aside(void *data, int rc)
     if (c->is_closing || !c->membership->operation.is_active)
         return;
     if (c->membership->operation.op == HF_MEMBER_TRANSFER) {
+        char text[TEXT_MAX];
+
+        snprintf(text, sizeof text, "OK leadership was handed over%s", hf_consensus_choice_note(c, c->transfer_target));
         if (rc == 0)
-            finish(c, CODE_DONE, "OK leadership was handed over", 0);
+            finish(c, CODE_DONE, text, 0);
         else if (rc == HF_E_NOENT)
             finish(c, CODE_REFUSED, "ERR there is no connected voter that could lead", 0);
         else if (c->has_sent_transfer) /* the target may still receive TimeoutNow */
@@ -819,7 +822,8 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         break;
     case HF_MEMBER_TRANSFER:
         if (s && s->id == c->config.node_id) {
-            snprintf(why, sizeof why, "OK %s leads already", name);
+            hf_consensus_keep_leadership(c);
+            snprintf(why, sizeof why, "OK %s leads already%s", name, hf_consensus_choice_note(c, s->id));
             finish(c, CODE_DONE, why, 0);
             return;
         }
@@ -828,7 +832,7 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
             finish(c, CODE_REFUSED, why, 0);
             return;
         }
-        hf_consensus_transfer(c, op->target, TRANSFER_TIMEOUT_MS, on_stepped_aside, c);
+        hf_consensus_transfer_for(c, HF_TRANSFER_OPERATOR, op->target, TRANSFER_TIMEOUT_MS, on_stepped_aside, c);
         return;
     default:
         finish(c, CODE_REFUSED, "ERR unknown request", 0);

@@ -9,6 +9,7 @@
  *   awaited.c    the setting that is read from the leader before clients are served
  *   password.c   this node's requirepass in the replicated state
  *   users.c      ACL files, and the first users of a cluster
+ *   zones.c      the record of the members' zones
  *   rescue.c     restoring access when nobody can log in */
 #ifndef HF_OPERATE_INTERNAL_H
 #define HF_OPERATE_INTERNAL_H
@@ -84,6 +85,8 @@ struct hf_operator {
     bool leads, is_raising;
     struct hf_timer level_timer;
     struct hf_propose_req raise;
+    bool is_recording_zones;
+    struct hf_propose_req zones_write;
     struct hf_plan plan;
 };
 
@@ -132,6 +135,10 @@ void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name,
 void hf_operate_password_was_set(struct hf_operator *o);
 /* Reports whether this node's requirepass is about to be registered in the state. */
 bool hf_operate_password_is_pending(const struct hf_operator *o);
+
+/* zones.c */
+void hf_operate_zones_on_setting(struct hf_operator *o, struct hf_slice name, struct hf_slice value);
+void hf_operate_zones_record(struct hf_operator *o); /* on the leader, periodically */
 
 /* rescue.c */
 /* Sets the rescue password, if one is configured. Called once there is a leader. */

@@ -151,6 +151,7 @@ static void on_level_timer(struct hf_timer *timer)
         return;
     look_at_level(o);
     hf_operate_password_look(o);
+    hf_operate_zones_record(o);
     o->env->timer_start(o->env, timer, LEVEL_LOOK_MS);
 }
 

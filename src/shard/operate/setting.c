@@ -323,6 +323,7 @@ void hf_operator_on_setting(struct hf_operator *o, struct hf_slice name, struct 
     char *own;
 
     hf_operate_password_on_setting(o, name, value);
+    hf_operate_zones_on_setting(o, name, value);
     if (name.len <= PREFIX_BYTES || memcmp(name.ptr, HF_SETTING_CONFIG, PREFIX_BYTES) != 0)
         return;
     name = hf_slice(name.ptr + PREFIX_BYTES, name.len - PREFIX_BYTES);

@@ -10,6 +10,7 @@
 #include "command/operation.h"
 #include "command/status.h"
 #include "compactor/compactor.h"
+#include "consensus/zones.h"
 #include "evictor/evictor.h"
 #include "integrity/compare.h"
 #include "integrity/heal.h"
@@ -630,6 +631,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
                                      .state_pressure = state_pressure,
                                      .has_next_entry = has_next_entry,
                                      .is_applying = is_applying,
+                                     .applied_index = applied_index,
                                      .on_damage = on_damage,
                                      .on_restart = on_restart,
                                      .on_removed = on_removed,
@@ -967,6 +969,8 @@ struct status_block {
     char data_dir[512];
     char space[HF_SPACE_PROBLEM_BYTES];
     char fault[HF_FAULT_SUMMARY_BYTES];
+    char zone[HF_ZONE_BYTES], critical_zone[HF_ZONE_BYTES], leader_zones[HF_LEADER_ZONES_MAX * HF_ZONE_BYTES];
+    char preference[200];
     char lines[]; /* of INFO */
 };
 
@@ -988,6 +992,18 @@ static void fill_copies(struct hf_replica *node, struct status_block *b)
                                                     .total_bytes = p->total_bytes,
                                                     .bytes_per_second = p->bytes_per_second};
     }
+}
+
+static void fill_zones(const struct hf_consensus *c, struct status_block *b)
+{
+    snprintf(b->zone, sizeof b->zone, "%s", hf_consensus_zone(c, b->consensus.node_id));
+    snprintf(b->critical_zone, sizeof b->critical_zone, "%s", hf_consensus_critical_zone(c));
+    snprintf(b->leader_zones, sizeof b->leader_zones, "%s", hf_consensus_leader_zones(c));
+    hf_consensus_describe_preference(c, b->preference, sizeof b->preference);
+    b->status.zone = b->zone;
+    b->status.critical_zone = b->critical_zone;
+    b->status.leader_zones = b->leader_zones;
+    b->status.preference = b->preference;
 }
 
 static struct status_block *new_status_block(struct hf_replica *node)
@@ -1034,6 +1050,7 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
     s->level_max = HF_LEVEL_MAX;
     s->journal_bytes_max = b->consensus.journal_bytes_max;
     fill_copies(node, b);
+    fill_zones(node->consensus, b);
     s->first_index = b->consensus.first_index;
     s->last_index = b->consensus.last_index;
     s->commit_index = b->consensus.commit_index;
@@ -1056,6 +1073,7 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
             s->client_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS);
             s->cluster_address = hf_endpoints_find(&m->endpoints, HF_PROTOCOL_REDIS_CLUSTER);
             s->self_role = m->role;
+            s->is_spare = m->is_spare;
             s->peer_address = m->address;
             continue;
         }
@@ -1068,6 +1086,9 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
                                          .role = m->role,
                                          .name = m->name,
                                          .level = m->level,
+                                         .is_spare = m->is_spare,
+                                         .zone = m->zone,
+                                         .lag_ms = m->lag_ms,
                                          .is_connected = m->is_connected,
                                          .match_index = m->match_index,
                                          .last_contact_ms = m->silence_ms};

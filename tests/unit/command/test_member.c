@@ -42,6 +42,9 @@ static void open_node(struct harness *h)
     h->peers[0].address = "10.0.0.1:17379";
     h->peers[0].client_address = "10.0.0.1:7379";
     h->peers[0].level = 2;
+    h->peers[0].zone = h->status.critical_zone = "east";
+    h->peers[0].lag_ms = 7;
+    h->status.zone = "west";
     h->peers[1].name = "3";
     h->peers[1].role = "standby";
 }
@@ -78,6 +81,9 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "    9# \"match-index\" => (integer) 41\n"
            "   10# \"lag\" => (integer) 1\n"
            "   11# \"level\" => (integer) 2\n"
+           "   12# \"zone\" => \"east\"\n"
+           "   13# \"zone-critical\" => (true)\n"
+           "   14# \"lag-ms\" => (integer) 7\n"
            "2)  1# \"id\" => (integer) 2\n"
            "    2# \"name\" => \"b\"\n"
            "    3# \"role\" => \"voter\"\n"
@@ -89,6 +95,9 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "    9# \"match-index\" => (integer) 42\n"
            "   10# \"lag\" => (integer) 0\n"
            "   11# \"level\" => (integer) 2\n"
+           "   12# \"zone\" => \"west\"\n"
+           "   13# \"zone-critical\" => (false)\n"
+           "   14# \"lag-ms\" => (integer) 0\n"
            "3)  1# \"id\" => (integer) 3\n"
            "    2# \"name\" => \"3\"\n"
            "    3# \"role\" => \"learner\"\n"
@@ -99,7 +108,10 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "    8# \"connected\" => (false)\n"
            "    9# \"match-index\" => (integer) 0\n"
            "   10# \"lag\" => (integer) 42\n"
-           "   11# \"level\" => (nil)");
+           "   11# \"level\" => (nil)\n"
+           "   12# \"zone\" => \"\"\n"
+           "   13# \"zone-critical\" => (false)\n"
+           "   14# \"lag-ms\" => (integer) 0");
     harness_close(&h);
 }
 END_TEST
@@ -132,11 +144,12 @@ START_TEST(test_info_tells_of_members_and_copies)
 {
     static const char *const fields[] = {
         "# Members\r\nmembers:3\r\nmember_name:b\r\nmember_role:voter\r\nmember_address:10.0.0.2:17379\r\n"
+        "member_zone:west\r\ncritical_zone:east\r\nleader_zones:\r\nleader_zones_note:\r\n"
         "feature_level:1\r\nfeature_level_max:2\r\n",
         "member1:name=a,role=voter,leader=0,address=10.0.0.1:17379,client_address=10.0.0.1:7379,connected=1,level=2,"
-        "match_index=41,lag=1\r\n",
+        "match_index=41,lag=1,lag_ms=7,zone=east\r\n",
         "member3:name=3,role=learner,leader=0,address=[::1]:17379,client_address=,connected=0,level=0,match_index=0,"
-        "lag=42\r\n",
+        "lag=42,lag_ms=0\r\n",
         "# Copies\r\ncopies:2\r\n",
         "copy0:member=2,direction=out,phase=sending,index=40,done_bytes=25,total_bytes=100,bytes_per_second=7\r\n",
         "copy1:member=3,direction=in,phase=receiving,index=41,done_bytes=1,total_bytes=2,bytes_per_second=3\r\n",

@@ -16,6 +16,7 @@ const MEMBERS = [
     { title: 'Member', cell: (m) => m.name },
     { title: 'Id', class: 'number', cell: (m) => m.id },
     { title: 'Role', cell: (m) => [m.role, yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
+    { title: 'Zone', cell: (m) => m.zone || '–' },
     { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
     { title: 'Log behind', class: 'number', cell: (m) => or_unknown(m.lag) },
     { title: 'For clients', cell: (m) => m['client-address'] || '–' },

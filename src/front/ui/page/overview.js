@@ -78,6 +78,12 @@ function problems() {
         if (lag_of(told) > LAG_MAX)
             found.push(['warn', `${name} is ${plural(lag_of(told), 'entry', 'entries')} behind.`]);
     }
+    const leading = infos.get(cluster.here?.leader_id) ?? infos.get(cluster.here?.id);
+
+    if (leading?.critical_zone)
+        found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
+    if (leading?.leader_zones_note)
+        found.push(['warn', `The leader is not in the first of leader-zones: ${leading.leader_zones_note}.`]);
     if (archive_info()?.archive_warning) found.push(['warn', `Archive: ${archive_info().archive_warning}`]);
     return found;
 }
@@ -111,6 +117,9 @@ function role_of(id) {
     return h('span', { class: `role ${role}` }, role);
 }
 
+const zone_of = (id) =>
+    infos.get(id)?.member_zone ?? parts_of(infos.get(cluster.here?.id)?.[`member${id}`] ?? '').zone;
+
 const of_info = (format) => (id) => (infos.has(id) ? format(infos.get(id)) : '–');
 
 function data_text(info) {
@@ -122,7 +131,11 @@ function data_text(info) {
 const COLUMNS = [
     {
         title: 'Node',
-        cell: (id) => [name_of(id), id === cluster.here?.id && h('span', { class: 'note' }, ' this page')],
+        cell: (id) => [
+            name_of(id),
+            zone_of(id) ? h('span', { class: 'note' }, ` in ${zone_of(id)}`) : null,
+            id === cluster.here?.id && h('span', { class: 'note' }, ' this page'),
+        ],
     },
     { title: 'Role', cell: role_of },
     { title: 'Data', cell: of_info(data_text) },
