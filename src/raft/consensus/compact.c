@@ -293,6 +293,21 @@ bool hf_consensus_is_throttled(const struct hf_consensus *c)
     return c->throttled_until_ms != 0 && hf_consensus_now(c) < c->throttled_until_ms;
 }
 
+/* The cluster does not depend on a member that will never vote, so its copy is no reason to delay writes. */
+static bool is_copy_for_learners_only(const struct hf_consensus *c)
+{
+    bool is_any = false;
+
+    for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++) {
+        const struct raft_server *s = o->needs_copy ? hf_consensus_server(c, o->id) : NULL;
+
+        if (s && (s->role == RAFT_VOTER || !o->placement.stays_learner))
+            return false;
+        is_any |= s != NULL;
+    }
+    return is_any;
+}
+
 /* An entry of this many bytes was taken. From three quarters of what may be kept behind a copy of the state on its way
  * to a member, each entry is followed by a pause in proportion to its size: at the limit, a second for a MiB. Slower
  * writes for a while are better than a copy that is too old when it arrives, again and again. */
@@ -301,7 +316,7 @@ void hf_consensus_throttle(struct hf_consensus *c, uint64_t bytes)
     uint64_t limit = c->config.journal_max_bytes + c->config.journal_pin_bytes, kept, over, quarter = limit / 4;
 
     c->throttled_until_ms = 0;
-    if (c->pin_index == 0 || quarter == 0) {
+    if (c->pin_index == 0 || quarter == 0 || is_copy_for_learners_only(c)) {
         c->is_throttling = false;
         return;
     }

@@ -44,6 +44,7 @@ struct hf_placement {
     char zone[HF_ZONE_BYTES]; /* as last reported, like the next two */
     bool is_fit;              /* it is willing and able to lead */
     uint8_t n_heard;          /* the other voters that it hears */
+    bool stays_learner;       /* as last reported: it does not ask for a vote */
     uint64_t reported_ms;
     uint64_t fit_since_ms; /* on the leader; 0 = it is not fit */
     uint32_t n_transfers;  /* to it for its zone, since it last led for long */

@@ -7,7 +7,9 @@
 
 /* The approximate size limit of an AppendEntries message. A larger entry is sent alone. */
 #define HF_APPEND_BYTES_MAX (1u << 20)
-/* Unacknowledged entries per follower (libraft's window). */
+/* Unacknowledged entries per follower (libraft's window). A member that is 300 ms away can follow 13,000 a second. */
+#define HF_WINDOW_ENTRIES 4096u
+/* Entries that are fetched for a follower at a time. */
 #define HF_INFLIGHT_ENTRIES_MAX 512u
 /* A node stops after its disk has hung for this long. A leader falls silent earlier (R23, hf_consensus_hung_ms). */
 #define HF_DISK_HUNG_EXIT_MS 30000u

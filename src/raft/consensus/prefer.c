@@ -21,8 +21,9 @@
 /* Reports are sent every HF_STATUS_INTERVAL_MS. */
 #define REPORT_VALID_MS (2u * HF_STATUS_INTERVAL_MS)
 
-#define FLAG_FIT    1u
-#define FLAG_CHOSEN 2u
+#define FLAG_FIT     1u
+#define FLAG_CHOSEN  2u
+#define FLAG_LEARNER 4u
 
 /* The position of the member's zone in the list, or the length of the list. Lower is better. */
 static uint32_t rank_of(const struct hf_consensus *c, uint64_t id)
@@ -82,13 +83,15 @@ static bool is_self_fit(const struct hf_consensus *c)
 void hf_consensus_put_placement(const struct hf_consensus *c, uint64_t to, struct hf_buf *out)
 {
     bool is_chosen = c->is_transferring && c->transfer_cause == HF_TRANSFER_OPERATOR && c->transfer_target == to;
+    bool stays_learner = !c->identity.wants_vote && !is_voter(c, c->config.node_id);
     size_t len = strlen(c->config.zone);
 
-    if (len == 0 && !*c->zones.preferred)
+    if (len == 0 && !*c->zones.preferred && !stays_learner)
         return;
     hf_buf_put_u8(out, (uint8_t)len);
     hf_buf_put(out, c->config.zone, len);
-    hf_buf_put_u8(out, (uint8_t)((is_self_fit(c) ? FLAG_FIT : 0) | (is_chosen ? FLAG_CHOSEN : 0)));
+    hf_buf_put_u8(out, (uint8_t)((is_self_fit(c) ? FLAG_FIT : 0) | (is_chosen ? FLAG_CHOSEN : 0) |
+                                 (stays_learner ? FLAG_LEARNER : 0)));
     hf_buf_put_u8(out, count_heard_voters(c));
 }
 
@@ -101,6 +104,7 @@ void hf_consensus_read_placement(struct hf_consensus *c, struct hf_other *o, str
     flags = hf_read_u8(in);
     p->n_heard = hf_read_u8(in);
     p->is_fit = !in->failed && (flags & FLAG_FIT);
+    p->stays_learner = !in->failed && (flags & FLAG_LEARNER);
     p->reported_ms = hf_consensus_now(c);
     if (!p->is_fit)
         p->fit_since_ms = 0;

@@ -150,6 +150,8 @@ struct hf_dispatcher {
     struct req_list index_reads; /* likewise for the next read index */
     struct index_batch *spare_indexes;
     uint64_t fresh_index, fresh_ms; /* the last read index and when it was requested (boot clock); 0 = none */
+    uint64_t fresh_trip_ms;         /* how long that request took */
+    bool is_renewing;               /* a read index was requested ahead of need */
     struct req_list awaiting;       /* reads that wait until this node's state has an index */
     uint64_t awaited_index;         /* the least index that they need; UINT64_MAX = none */
     bool wakes_awaiting;

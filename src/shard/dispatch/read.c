@@ -538,7 +538,9 @@ static void on_index(struct hf_read_index *index, int rc)
     batch->reads.first = batch->reads.last = NULL;
     batch->next = d->spare_indexes;
     d->spare_indexes = batch;
+    d->is_renewing = false;
     if (rc == 0 && index->asked_ms >= d->fresh_ms) {
+        d->fresh_trip_ms = now_ms(d) - index->asked_ms;
         d->fresh_ms = index->asked_ms;
         d->fresh_index = needed > d->fresh_index ? needed : d->fresh_index;
     }
@@ -647,12 +649,27 @@ static enum hf_wait start_here(struct hf_dispatcher *d, struct hf_lane *lane, st
     return WAIT_NOTHING;
 }
 
+/* Requests the next read index two round trips before the last one is age_max_ms old, so that no read has to wait for a
+ * distant leader. That is impossible if the age is shorter than two round trips. */
+static void renew_ahead(struct hf_dispatcher *d, uint64_t age_max_ms)
+{
+    uint64_t lead_ms = 2 * d->fresh_trip_ms;
+
+    if (d->is_renewing || lead_ms >= age_max_ms || now_ms(d) - d->fresh_ms + lead_ms < age_max_ms ||
+        hf_consensus_leader(d->consensus) == 0)
+        return;
+    d->is_renewing = true;
+    ask_index(d);
+}
+
 static enum hf_wait start_bounded(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                   uint64_t term)
 {
     /* Both times lack what was left of their millisecond: at equality the age may be beyond the bound. */
-    if (d->fresh_ms != 0 && now_ms(d) - d->fresh_ms < req->bound_ms)
+    if (d->fresh_ms != 0 && now_ms(d) - d->fresh_ms < req->bound_ms) {
+        renew_ahead(d, req->bound_ms);
         return start_here(d, lane, req, HF_READ_BOUNDED, d->fresh_index);
+    }
     if (hf_consensus_leader(d->consensus) == 0)
         return WAIT_LEADER;
     if (!hf_dispatch_may_start(lane, KIND_LOCAL, HF_READ_BOUNDED, 0))
@@ -665,11 +682,15 @@ static enum hf_wait start_bounded(struct hf_dispatcher *d, struct hf_lane *lane,
     return WAIT_NOTHING;
 }
 
+static bool depends_on_users(const struct hf_dispatcher *d, const struct hf_dispatch_req *req, bool leads)
+{
+    return !leads && req->user && d->config.users_age_ms != 0 && hf_rights_has_users(d->config.rights);
+}
+
 /* This node may have missed that the user lost a right. Then the leader is asked, by this one for all that follow. */
 static bool may_users_be_old(const struct hf_dispatcher *d, const struct hf_dispatch_req *req, bool leads)
 {
-    return !leads && req->user && d->config.users_age_ms != 0 && hf_rights_has_users(d->config.rights) &&
-           (d->fresh_ms == 0 || now_ms(d) - d->fresh_ms >= d->config.users_age_ms);
+    return depends_on_users(d, req, leads) && (d->fresh_ms == 0 || now_ms(d) - d->fresh_ms >= d->config.users_age_ms);
 }
 
 enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
@@ -695,6 +716,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
         (level == HF_READ_SESSION && lane->is_token_behind) || may_users_be_old(d, req, leads))
         level = HF_READ_LINEARIZABLE;
+    if (level != HF_READ_LINEARIZABLE && depends_on_users(d, req, leads))
+        renew_ahead(d, d->config.users_age_ms);
     switch (level) {
     case HF_READ_LINEARIZABLE:
         return start_linearizable(d, lane, req, leads, term);

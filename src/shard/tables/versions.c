@@ -172,7 +172,8 @@ void hf_versions_on_message(struct hf_versions *v, uint64_t member, struct hf_sl
 
 /* ---- the leader's check -------------------------------------------------------------------------- */
 
-/* The other members with the oldest known version, if it is older than ours. */
+/* The other voters with the oldest known version, if it is older than ours. A learner may be far away, so no write
+ * waits for it; it forwards its queries if it cannot parse a schema. */
 struct oldest {
     uint32_t version;
     uint64_t member;
@@ -187,7 +188,7 @@ static struct oldest find_oldest(struct hf_versions *v, const struct hf_consensu
     for (const struct hf_consensus_member *s = status->members; s < status->members + status->n_members; s++) {
         const struct member *m = find(v, s->id);
 
-        if (s->id == status->node_id)
+        if (s->id == status->node_id || strcmp(s->role, "voter") != 0)
             continue;
         oldest.is_uncertain |= s->is_connected && !m->is_current;
         if (m->version != 0 && m->version < oldest.version) {
