@@ -243,6 +243,27 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old
           description: Look at what runs `holdfast backup`.
+      - alert: HoldfastZoneCritical
+        expr: max by (cluster) (holdfast_zone_critical) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The loss of one zone would leave the voters without a majority
+          description: Spread the voters over three zones or more, see docs/operate/zones.md.
+      - alert: HoldfastLeaderMisplaced
+        expr: max by (cluster) (holdfast_leader_misplaced) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader is not in the first of leader-zones
+          description: Clients in that zone have a higher latency. `holdfast status` gives the reason.
+      - alert: HoldfastMemberLags
+        expr: max by (cluster, member) (holdfast_member_lag_seconds) > 30
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The log of member {{ $labels.member }} is {{ $value | humanizeDuration }} behind
+          description: The member is down, or its link or disk is too slow for the rate of writes.
       - alert: HoldfastCopiesFail
         expr: |
           increase(holdfast_snapshot_copies_failed_total[1h]) > 2

@@ -203,6 +203,7 @@ def test_examples_for_operators():
     for name in ("../README.md", "operate/monitoring.md", "operate/backups.md", "operate/upgrading.md",
                  "operate/archive.md"):
         check(name, before=up, rewrite="--rewrite" in sys.argv)
+    check("operate/zones.md")
     check("operate/security.md", before=up, is_exact=True)
     check("internals/store.md", before=f"{up}; holdfast cli SET user:1 ada", rewrite="--rewrite" in sys.argv)
 

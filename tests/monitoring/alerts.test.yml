@@ -193,6 +193,10 @@ tests:
       - {series: 'holdfast_log_lines_lost_total{instance="a"}', values: 0+1x60}
       - {series: 'holdfast_audit_lines_lost_total{instance="b"}', values: 0+1x60}
       - {series: 'holdfast_peer_port_open{instance="a"}', values: 1x60}
+      - {series: 'holdfast_zone_critical{instance="a"}', values: 1x60}
+      - {series: 'holdfast_leader_misplaced{instance="a"}', values: 1x60}
+      - {series: 'holdfast_member_lag_seconds{instance="a", member="far"}', values: 0+60x60}
+      - {series: 'holdfast_member_lag_seconds{instance="a", member="near"}', values: 0.2x60}
       - {series: 'holdfast_snapshot_copies_failed_total{instance="a"}', values: 0+1x60}
       - {series: 'holdfast_start_time_seconds{instance="c"}', values: 0+60x60}
       - {series: 'holdfast_tls_certificate_left_seconds{instance="a", certificate="node"}', values: 1000000-60x60}
@@ -213,6 +217,9 @@ tests:
           - {labels: '{alertname="HoldfastClockWrong"}', value: 1}
           - {labels: '{alertname="HoldfastLogLinesLost"}', value: 2}
           - {labels: '{alertname="HoldfastPeerPortOpen"}', value: 1}
+          - {labels: '{alertname="HoldfastZoneCritical"}', value: 1}
+          - {labels: '{alertname="HoldfastLeaderMisplaced"}', value: 1}
+          - {labels: '{alertname="HoldfastMemberLags"}', value: 1}
           - {labels: '{alertname="HoldfastCopiesFail"}', value: 2}
           - {labels: '{alertname="HoldfastRestarts"}', value: 1}
           - {labels: '{alertname="HoldfastCertificateExpires"}', value: 1}

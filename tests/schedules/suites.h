@@ -30,6 +30,7 @@ TCase *wait_cases(void);
 TCase *rights_cases(void);
 TCase *sql_nested_cases(void);
 TCase *stream_cases(void);
+TCase *zone_cases(void);
 TCase *heal_cases(void);
 TCase *transaction_cases(void);
 

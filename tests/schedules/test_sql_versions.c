@@ -3,6 +3,7 @@
 #include "sql.h"
 #include "suites.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define OLD_VERSION 3008000u
@@ -87,6 +88,24 @@ START_TEST(test_sql_the_schema_does_not_change_while_the_oldest_member_is_down)
 }
 END_TEST
 
+START_TEST(test_sql_a_new_schema_does_not_wait_for_a_learner)
+{
+    struct node *l;
+    struct sim *s = sql_story(4283, &l);
+    struct node *old = story_other(s, l, NULL);
+    char id[8];
+
+    snprintf(id, sizeof id, "%u", old->number + 1);
+    old->was_demoted = true;
+    ck_assert_int_eq(story_operate(s, l, HF_MEMBER_DEMOTE, id, "", NULL), 0);
+    story_crash(s, old);
+    story_run(s, 1000);
+    answer(&(struct old_member){l, old, ""}, 0);
+    ck_assert_str_eq(sql_ask(s, 0, VIEW), "OK");
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_version_cases(void)
 {
     TCase *tc = tcase_create("sql-versions");
@@ -94,5 +113,6 @@ TCase *sql_version_cases(void)
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_sql_a_schema_that_the_oldest_member_cannot_parse_is_not_committed);
     tcase_add_test(tc, test_sql_the_schema_does_not_change_while_the_oldest_member_is_down);
+    tcase_add_test(tc, test_sql_a_new_schema_does_not_wait_for_a_learner);
     return tc;
 }

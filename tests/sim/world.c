@@ -624,7 +624,8 @@ static int env_stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
         /* Any cut of the bytes must do. */
         size_t piece = hf_prng_below(&w->prng, 4) == 0 ? 1 + (size_t)hf_prng_below(&w->prng, n) : n;
         struct delivery *d;
-        uint64_t at = w->now_us + latency(w);
+        bool is_far = e->node->number == w->rules.far_node || e->peer_node == w->rules.far_node;
+        uint64_t at = w->now_us + latency(w) + (is_far ? w->rules.far_us : 0);
 
         if (piece > (64u << 10))
             piece = 64u << 10;

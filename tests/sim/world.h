@@ -18,7 +18,9 @@ struct hf_sim_node;
 struct hf_sim_rules {
     uint64_t latency_min_us, latency_max_us; /* one way, per chunk of a stream */
     uint64_t job_min_us, job_max_us;         /* duration of a worker's job */
-    uint32_t slow_job_per_mille;             /* share of the jobs that take slow_job_us */
+    unsigned far_node;                       /* data from and to this node takes far_us longer */
+    uint64_t far_us;
+    uint32_t slow_job_per_mille; /* share of the jobs that take slow_job_us */
     uint64_t slow_job_us;
     uint32_t reset_per_million; /* chunks that break their stream instead of arriving */
     uint64_t cut_timeout_ms;    /* a stream across a partition breaks after this long */

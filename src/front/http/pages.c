@@ -121,10 +121,8 @@ static void count_members(struct hf_stats *stats, const struct hf_node_status *s
 /* These are not in the registry, because a series must end when its member or the leadership does. */
 static void put_lags(const struct hf_node_status *st, struct hf_buf *out)
 {
-    const struct hf_node_peer_status *end = st->peers + st->n_peers, *m;
+    const struct hf_node_peer_status *end = st->peers + (strcmp(st->role, "leader") == 0 ? st->n_peers : 0), *m;
 
-    if (strcmp(st->role, "leader") != 0 || st->n_peers == 0)
-        return;
     hf_buf_printf(out, "# HELP holdfast_member_lag_entries Entries of the leader that a member has not acknowledged\n"
                        "# TYPE holdfast_member_lag_entries gauge\n");
     for (m = st->peers; m < end; m++)
