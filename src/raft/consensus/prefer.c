@@ -1,5 +1,5 @@
 /* prefer.c: the setting leader-zones. The leader transfers leadership to a voter in a more preferred zone once that
- * voter has been fit for some time without interruption. Elections are not affected.
+ * voter has been fit for some time without interruption. Elections are not affected (R141).
  *
  * Each such transfer doubles the time that its target must be fit before the next one, until the target has led for
  * SETTLED_MS. A node that gives leadership away for any other reason reports itself as unfit for a while, so that the
@@ -62,9 +62,9 @@ static bool is_heard(const struct hf_consensus *c, const struct hf_other *o)
            hf_peers_link(c->peers, o->id, HF_CHANNEL_RAFT);
 }
 
-static uint8_t count_heard_voters(const struct hf_consensus *c)
+static uint32_t count_heard_voters(const struct hf_consensus *c)
 {
-    uint8_t n = 0;
+    uint32_t n = 0;
 
     for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++)
         n += is_voter(c, o->id) && is_heard(c, o);
@@ -92,7 +92,7 @@ void hf_consensus_put_placement(const struct hf_consensus *c, uint64_t to, struc
     hf_buf_put(out, c->config.zone, len);
     hf_buf_put_u8(out, (uint8_t)((is_self_fit(c) ? FLAG_FIT : 0) | (is_chosen ? FLAG_CHOSEN : 0) |
                                  (stays_learner ? FLAG_LEARNER : 0)));
-    hf_buf_put_u8(out, count_heard_voters(c));
+    hf_buf_put_u8(out, (uint8_t)count_heard_voters(c));
 }
 
 void hf_consensus_read_placement(struct hf_consensus *c, struct hf_other *o, struct hf_reader *in)
