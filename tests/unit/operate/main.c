@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/operation.h"
+#include "consensus/zones.h"
 #include "members/members.h"
 #include "operate/operate.h"
 #include "proxy/wire.h"
@@ -35,6 +36,26 @@ void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req)
 
 static uint64_t applied_index;
 static unsigned n_commits;
+
+/* No member has a zone. */
+bool hf_consensus_put_zones(const struct hf_consensus *c, struct hf_buf *out)
+{
+    (void)c;
+    (void)out;
+    return false;
+}
+
+void hf_consensus_set_recorded_zones(struct hf_consensus *c, struct hf_slice text)
+{
+    (void)c;
+    (void)text;
+}
+
+void hf_consensus_set_leader_zones(struct hf_consensus *c, struct hf_slice list)
+{
+    (void)c;
+    (void)list;
+}
 
 uint64_t hf_state_applied_index(const struct hf_state *st)
 {
