@@ -242,6 +242,8 @@ static void run_step(struct hf_job *job)
     struct hf_tls_stream *st = job->data;
     struct hf_tls_shake *sh = st->shake;
 
+    if (st->tls->is_closed) /* hf_tls_close is waiting, possibly for a thousand steps */
+        return;
     st->io = (struct hf_tls_io){sh->in.data, sh->in.len, &sh->out};
     sh->result = shake(st);
     hf_buf_consume(&sh->in, sh->in.len - st->io.in_len);
