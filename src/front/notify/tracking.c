@@ -429,8 +429,6 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
 
     if (!t || !hf_notify_tracker_is_on(t))
         return;
-    if (index == 0 && hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR)
-        return; /* it was not read */
     t->knows_broken = false;
     if (reading->n > HF_NOTIFY_TRACKED_TOGETHER) {
         receiver_of(t)->has_missed = true; /* which makes the next message one about everything */

@@ -1,11 +1,10 @@
-/* conn.c: one client connection: parses its input, runs or submits its commands, writes its output and closes it.
+/* conn.c: one client connection: runs or submits its commands, passes its output to the codec, and closes it.
  *
- * Input is parsed in place: directly from the stream's buffer if nothing is left over, otherwise from c->in. Parsing
- * continues until the input ends or the client reaches a limit (can_take). In that case reading stops too, and the
- * remaining input waits in c->in. The limits are checked again after every reply and whenever the stream drains
- * (hf_net_conn_attend).
+ * Commands arrive parsed, in blocks (wire.h). They run until the block ends or the client reaches a limit (can_take).
+ * In that case reading stops too, and the rest of the block waits in c->in. The limits are checked again after every
+ * reply and whenever the stream drains (hf_net_conn_attend).
  *
- * A LOCAL command runs as soon as it is parsed, but its reply waits for the earlier replies. A command that changes
+ * A LOCAL command runs as soon as it is reached, but its reply waits for the earlier replies. A command that changes
  * how replies are written (FRAMING) remains in c->in until all earlier replies have been sent. */
 #include "redis/internal.h"
 
@@ -40,7 +39,13 @@ uint64_t hf_net_conn_output_max(const struct hf_net_conn *c)
 
 size_t hf_net_conn_unread(const struct hf_net_conn *c)
 {
-    return c->out.len + c->held_bytes + hf_stream_queued(c->stream);
+    return hf_net_conn_unsent(c) + c->held_bytes + hf_stream_peek_queued(c->stream);
+}
+
+void hf_net_conn_update_totals(struct hf_net_conn *c)
+{
+    if (c->session == NULL)
+        c->client.output_total = hf_codec_sent(c->stream);
 }
 
 static void add_dirty(struct hf_net_conn *c)
@@ -176,6 +181,7 @@ void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *comma
         c->client.token = c->lane != NULL ? hf_lane_token(c->lane) : 0;
         c->client.is_token_unknown = c->lane != NULL && !hf_lane_is_token_known(c->lane);
     }
+    hf_net_conn_update_totals(c);
     command->local(&cx, args, reply);
     if (command->flags & HF_CMD_NO_AUTH)
         refuse_open_user(c, reply);
@@ -386,20 +392,20 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
     return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.link != NULL;
 }
 
-/* False: the command must wait until all earlier ones are answered. */
-static bool run_command(struct hf_net_conn *c, const struct hf_args *args)
+/* `command` is NULL if it has not been resolved. Returns false if it must wait for all earlier replies. */
+static bool run_command(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
     struct hf_reply reply = {{NULL, 0, 0}, false};
-    const struct hf_command *command;
     const char *refusal;
     bool is_sent_away;
 
-    if (is_foreign(args->at[0])) {
+    if (command == NULL && is_foreign(args->at[0])) {
         refuse_foreign(c);
         return true;
     }
-    command = hf_command_resolve(args, &reply);
+    if (command == NULL)
+        command = hf_command_resolve(args, &reply);
     is_sent_away = command != NULL && hf_net_is_sent_away(c, command, args);
     if (command != NULL && c->head != NULL &&
         (must_wait_for_answers(c, command) || is_sent_away || hf_net_multi_must_wait(c, command, args)))
@@ -478,38 +484,43 @@ static bool run_command(struct hf_net_conn *c, const struct hf_args *args)
 
 /* ---- input --------------------------------------------------------------------------------------- */
 
-static void protocol_error(struct hf_net_conn *c)
+static void refuse_input(struct hf_net_conn *c, enum hf_net_input_kind kind, const char *error)
 {
+    struct hf_net *net = c->net;
     struct hf_reply reply = {{NULL, 0, 0}, false};
 
-    HF_LOG_DEBUG("net", "protocol error", "client=%" PRIu64 " addr=%s error=\"%s\"", c->client.id, c->client.addr,
-                 c->parser.error);
-    hf_reply_error(&reply, c->parser.error);
-    if (c->parser.is_skipping) {
-        c->refused_ms = c->net->env->boot_ms(c->net->env);
+    if (kind != HF_NET_INPUT_TLS) {
+        HF_LOG_DEBUG("net", "protocol error", "client=%" PRIu64 " addr=%s error=\"%s\"", c->client.id, c->client.addr,
+                     error);
+    } else if (net->tls_logged_ms == 0 || c->active_ms - net->tls_logged_ms >= HF_NET_FOREIGN_LOG_MS) {
+        HF_LOG_WARN("net", "connection closed: the client uses TLS, and this port does not", "addr=%s port=%s",
+                    c->client.addr, c->client.laddr);
+        net->tls_logged_ms = c->active_ms;
+    }
+    hf_reply_error(&reply, error);
+    if (kind == HF_NET_INPUT_REFUSED) {
+        c->refused_ms = net->env->boot_ms(net->env);
         hf_net_multi_refused(c, NULL, &reply);
     } else {
-        hf_counter_add(c->net->protocol_errors, 1);
+        hf_counter_add(net->protocol_errors, 1);
         c->client.close_after_reply = true;
     }
     answer(c, &reply);
 }
 
-/* The first bytes of a connection are a TLS handshake record. */
-static void refuse_tls(struct hf_net_conn *c)
+/* Applies the current limits to a command, and refuses it if it exceeds them. *bytes is its length in RESP. */
+static bool check_size(struct hf_net_conn *c, const struct hf_args *args, bool is_inline, uint64_t *bytes)
 {
-    struct hf_net *net = c->net;
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_resp_limits limits = *limits_of(c);
+    struct hf_resp_parser parser;
 
-    if (net->tls_logged_ms == 0 || c->active_ms - net->tls_logged_ms >= HF_NET_FOREIGN_LOG_MS) {
-        HF_LOG_WARN("net", "connection closed: the client uses TLS, and this port does not", "addr=%s port=%s",
-                    c->client.addr, c->client.laddr);
-        net->tls_logged_ms = c->active_ms;
-    }
-    hf_counter_add(net->protocol_errors, 1);
-    hf_reply_error(&reply, "ERR this port does not use TLS: connect without --tls");
-    c->client.close_after_reply = true;
-    answer(c, &reply);
+    if (is_inline) /* the limit for a line applies instead, and never changes */
+        limits.bulk_bytes_max = limits.query_bytes_max = UINT64_MAX;
+    hf_resp_parser_init(&parser, &limits);
+    if (hf_resp_fits(&parser, args, bytes))
+        return true;
+    refuse_input(c, HF_NET_INPUT_REFUSED, parser.error);
+    return false;
 }
 
 static bool is_ending(const struct hf_net_conn *c)
@@ -522,117 +533,94 @@ static void set_stopped(struct hf_net_conn *c, bool is_stopped)
     if (c->is_stopped == is_stopped || c->is_closing)
         return;
     c->is_stopped = is_stopped;
-    if (is_stopped)
+    if (is_stopped) {
         hf_stream_read_stop(c->stream);
-    else
+        hf_net_conn_mark(c); /* to request on_drain */
+    } else {
         hf_stream_read_start(c->stream);
+    }
 }
 
-/* A large command has the memory of c->in now: what follows it there is the input from here on. */
-static void renew_input(struct hf_net_conn *c, size_t from)
+static bool are_equal(const struct hf_resp_limits *a, const struct hf_resp_limits *b)
 {
-    struct hf_buf given = c->in;
-
-    c->is_input_given = false;
-    c->in = hf_net_take_buf(c->net);
-    hf_buf_put(&c->in, given.data + from, given.len - from);
+    return a->bulk_bytes_max == b->bulk_bytes_max && a->query_bytes_max == b->query_bytes_max &&
+           a->args_max == b->args_max && a->inline_bytes_max == b->inline_bytes_max &&
+           a->is_unauthenticated == b->is_unauthenticated;
 }
 
-/* Run what is complete in these bytes, as far as the limits allow; returns how many bytes are done with. If they are
- * those of c->in, that may be another buffer afterwards, and the number is of that one. */
-static size_t take_commands(struct hf_net_conn *c, const uint8_t *bytes, size_t n)
+static void send_control(struct hf_net_conn *c, enum hf_net_output_kind kind)
 {
-    size_t at = 0, used;
-    uint64_t commands = 0;
-    bool must_wait = false;
+    c->codec_limits = *limits_of(c);
+    hf_net_block_put(&c->out, &(struct hf_net_output){.kind = kind, .limits = c->codec_limits}, 0);
+    hf_net_conn_mark(c);
+}
+
+/* Runs or refuses the next record of c->in. Returns false if it must wait for all earlier replies. */
+static bool take_record(struct hf_net_conn *c, uint64_t *n_commands)
+{
+    struct hf_net_input *record = (void *)(c->in->records + c->in->at);
+    struct hf_args args = {record->words, record->n_words};
+    bool is_inline = record->kind == HF_NET_INPUT_INLINE;
+    uint64_t bytes;
+
+    if (record->kind != HF_NET_INPUT_COMMAND && !is_inline) {
+        refuse_input(c, record->kind, (const char *)args.at[0].ptr);
+    } else if (are_equal(&c->in->limits, limits_of(c)) || check_size(c, &args, is_inline, &bytes)) {
+        if (!run_command(c, record->command, &args))
+            return false;
+        ++*n_commands;
+        if (c->notify.tracker != NULL)
+            hf_notify_tracking_next(&c->notify);
+    }
+    c->in->at += record->size;
+    return true;
+}
+
+static void finish_block(struct hf_net_conn *c)
+{
+    struct hf_net_block *b = c->in;
+    bool is_paused = b->is_paused;
+
+    c->in = NULL;
+    c->is_skipping = b->is_skipping;
+    c->skips_line = b->skips_line;
+    if (c->out == NULL && (c->is_dirty || c->in_flight != 0)) {
+        hf_net_block_reuse(b);
+        c->out = b;
+    } else {
+        hf_net_block_free(b);
+    }
+    if (is_ending(c))
+        return;
+    if (is_paused)
+        send_control(c, HF_NET_OUTPUT_CONTINUE);
+    else if (!are_equal(&c->codec_limits, limits_of(c)))
+        send_control(c, HF_NET_OUTPUT_LIMITS);
+}
+
+/* Runs the commands of c->in, if any, as far as the limits allow. */
+static void take_commands(struct hf_net_conn *c)
+{
+    uint64_t n_commands = 0;
 
     c->waits_for_empty = false;
-    while (at < n && !must_wait) {
-        if (is_ending(c)) {
-            at = n;
+    while (c->in != NULL) {
+        if (is_ending(c) || (c->in->at == c->in->len && (!c->in->is_paused || can_take(c)))) {
+            finish_block(c);
+        } else if (!can_take(c)) {
             break;
-        }
-        if (!can_take(c)) {
-            must_wait = true;
+        } else if (!take_record(c, &n_commands)) {
+            c->waits_for_empty = true;
             break;
-        }
-        c->parser.limits = limits_of(c);
-        switch (hf_resp_parse(&c->parser, hf_slice(bytes + at, n - at), &used)) {
-        case HF_RESP_COMMAND:
-            if (c->parser.args.n != 0) {
-                if (!run_command(c, &c->parser.args)) {
-                    c->waits_for_empty = must_wait = true;
-                    used = 0;
-                } else {
-                    commands++;
-                    if (c->notify.tracker != NULL)
-                        hf_notify_tracking_next(&c->notify);
-                }
-            }
-            at += used;
-            if (c->is_input_given) {
-                renew_input(c, at);
-                bytes = c->in.data;
-                n = c->in.len;
-                at = 0;
-            }
-            continue;
-        case HF_RESP_MORE:
-            goto out;
-        case HF_RESP_ERROR:
-            protocol_error(c);
-            continue;
         }
     }
-out:
-    if (commands != 0)
-        hf_counter_add(c->net->commands, commands);
-    /* Also when the input ended just here: what comes next has to wait in the socket. A client about to be closed is
-     * read on, to nowhere, so that its own late bytes don't reset the connection before it sees the last answer. */
+    if (n_commands != 0)
+        hf_counter_add(c->net->commands, n_commands);
+    /* Reading also stops if the input has ended just here. A client that is about to be closed is still read, so that
+     * its late bytes do not reset the connection before it receives the last reply. */
     if (is_ending(c))
         hf_net_conn_mark(c);
-    set_stopped(c, !is_ending(c) && (must_wait || !can_take(c)));
-    return at;
-}
-
-/* Append to c->in. While a large bulk is coming the memory doubles with what has arrived but ends at what the command
- * needs: neither a length line alone nor the last doubling costs memory for nothing. */
-static void keep_input(struct hf_net_conn *c, const uint8_t *bytes, size_t n)
-{
-    struct hf_buf *in = &c->in;
-
-    if (n == 0 || c->is_closing)
-        return;
-    if (in->data == NULL)
-        *in = hf_net_take_buf(c->net);
-    if (in->cap - in->len < n && c->parser.needed > in->len + n) {
-        size_t cap = in->cap * 2 > in->len + n ? in->cap * 2 : in->len + n;
-
-        in->cap = cap > c->parser.needed ? c->parser.needed : cap;
-        in->data = hf_realloc(in->data, in->cap);
-    }
-    hf_buf_put(in, bytes, n);
-}
-
-static void drop_input(struct hf_net_conn *c, size_t n)
-{
-    struct hf_buf *in = &c->in;
-
-    if (c->is_closing) /* a command of its own closed net (SHUTDOWN): all is given back already */
-        return;
-    if (n != 0)
-        hf_buf_consume(in, n);
-    if (in->len != 0) {
-        if (in->cap > 4 * HF_NET_SPARE_BUF_BYTES && in->len < in->cap / 4 && c->parser.needed < in->cap / 4) {
-            in->cap = in->len > HF_NET_SPARE_BUF_BYTES ? in->len : HF_NET_SPARE_BUF_BYTES;
-            in->data = hf_realloc(in->data, in->cap);
-        }
-        return;
-    }
-    hf_net_give_buf(c->net, &c->in);
-    /* Large commands leave large arrays behind. */
-    if (!c->parser.is_skipping && (c->parser.cap > 16 || c->parser.scratch.cap > 256))
-        hf_resp_parser_free(&c->parser);
+    set_stopped(c, !is_ending(c) && (c->in != NULL || !can_take(c)));
 }
 
 static void count_input(struct hf_net_conn *c, size_t bytes)
@@ -644,7 +632,6 @@ static void count_input(struct hf_net_conn *c, size_t bytes)
 bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
-    struct hf_reply reply = {{NULL, 0, 0}, false};
     uint64_t bytes;
 
     if (is_ending(c) || c->is_stopped)
@@ -656,19 +643,15 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
         set_stopped(c, true);
         return false;
     }
-    c->parser.limits = limits_of(c);
-    if (!hf_resp_fits(&c->parser, args, &bytes)) {
-        hf_reply_error(&reply, c->parser.error);
-        hf_net_multi_refused(c, NULL, &reply);
-        answer(c, &reply);
-    } else if (run_command(c, args)) {
+    if (check_size(c, args, false, &bytes)) {
+        if (!run_command(c, NULL, args)) {
+            c->waits_for_empty = true;
+            set_stopped(c, true);
+            return false;
+        }
         hf_counter_add(net->commands, 1);
         if (c->notify.tracker != NULL)
             hf_notify_tracking_next(&c->notify);
-    } else {
-        c->waits_for_empty = true;
-        set_stopped(c, true);
-        return false;
     }
     count_input(c, bytes);
     if (is_ending(c))
@@ -676,31 +659,19 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
     return true;
 }
 
-static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+static void on_message(struct hf_stream *s, struct hf_message *m)
 {
     struct hf_net_conn *c = s->data;
-    struct hf_net *net = c->net;
 
-    c->active_ms = net->env->boot_ms(net->env);
-    count_input(c, n);
+    HF_ASSERT(c->in == NULL);
+    c->in = HF_CONTAINER_OF(m, struct hf_net_block, message);
+    if (c->in->received_ms > c->active_ms)
+        c->active_ms = c->in->received_ms;
+    count_input(c, c->in->received);
     hf_net_taken_look(c);
-    if (c->client.input_total == n && n >= 2 && bytes[0] == 0x16 && bytes[1] == 3)
-        refuse_tls(c);
-    if (is_ending(c))
-        return;
-    if (c->notify.tracker != NULL)
-        hf_notify_tracking_wake(net->notify, c->active_ms);
-    if (c->is_stopped) {
-        keep_input(c, bytes, n);
-    } else if (c->in.len == 0) {
-        size_t at = take_commands(c, bytes, n);
-
-        keep_input(c, bytes + at, n - at);
-        drop_input(c, 0);
-    } else {
-        keep_input(c, bytes, n);
-        drop_input(c, take_commands(c, c->in.data, c->in.len));
-    }
+    if (c->notify.tracker != NULL && !is_ending(c))
+        hf_notify_tracking_wake(c->net->notify, c->active_ms);
+    take_commands(c);
 }
 
 /* ---- output and the end -------------------------------------------------------------------------- */
@@ -714,13 +685,23 @@ void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes)
 
 static void write_output(struct hf_net_conn *c)
 {
-    if (c->out.len == 0)
+    struct hf_net_block *b = c->out;
+
+    if (b == NULL || b->len == 0)
         return;
-    hf_net_conn_count_output(c, c->out.len);
-    /* HF_E_CLOSED: on_close is on its way and ends this connection. */
-    (void)hf_stream_write(c->stream, c->out.data, c->out.len);
-    c->out.len = 0;
-    hf_net_give_buf(c->net, &c->out);
+    if (b->message.bytes != 0 && c->net->task_ms > c->active_ms)
+        c->active_ms = c->net->task_ms;
+    c->out = NULL;
+    hf_codec_send(c->stream, &b->message);
+}
+
+void hf_net_conn_put_raw(struct hf_net_conn *c, struct hf_slice bytes)
+{
+    struct hf_net_output record = {.kind = HF_NET_OUTPUT_RAW};
+
+    hf_buf_put(&record.bytes, bytes.ptr, bytes.len);
+    hf_net_block_put(&c->out, &record, bytes.len);
+    hf_net_conn_mark(c);
 }
 
 /* Nothing more will be run for this client: it is closed when it has its last answer, however slowly it reads. */
@@ -733,6 +714,11 @@ void hf_net_conn_attend(struct hf_net_conn *c)
 {
     struct hf_net *net = c->net;
 
+    if (c->client.close_after_reply && !c->is_input_ignored && c->session == NULL) {
+        c->is_input_ignored = true;
+        take_commands(c); /* discards them */
+        send_control(c, HF_NET_OUTPUT_IGNORE);
+    }
     unmark(c);
     /* One that sends nothing more may still read, but has most likely gone: what it waits for is not to be lost. */
     if (c->client.killed || (c->has_ended && c->lane != NULL && hf_lane_is_blocked(c->lane))) {
@@ -759,6 +745,9 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         hf_net_conn_close(c, false);
         return;
     }
+    /* Requests on_drain, before the conditions that depend on the queue are evaluated. */
+    if (c->is_stopped || c->sync != NULL)
+        (void)hf_stream_queued(c->stream);
     if (c->sync != NULL)
         hf_net_sync_attend(c);
     /* The kernel has taken it all, and there is more: now and then in the next turn, when others were heard. */
@@ -771,11 +760,11 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         }
     }
     if (c->is_stopped && !c->client.close_after_reply && can_take(c))
-        drop_input(c, take_commands(c, c->in.data, c->in.len));
+        take_commands(c);
     if (!c->is_closing && has_said_all(c)) {
         set_stopped(c, false);
         hf_net_taken_look(c);
-        if (c->head == NULL && c->taken == NULL && hf_net_conn_unread(c) == 0)
+        if (c->head == NULL && c->taken == NULL && hf_net_conn_unsent(c) == 0 && hf_stream_queued(c->stream) == 0)
             hf_net_conn_close(c, true);
     }
 }
@@ -813,9 +802,15 @@ static void look_at_unread(struct hf_net_conn *c, uint64_t now_ms)
 void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
 {
     struct hf_net *net = c->net;
-    /* Grows with each command that begins, and with each byte that the kernel takes. */
-    uint64_t progress = c->client.commands + c->client.output_total - hf_stream_queued(c->stream);
+    uint64_t progress;
 
+    hf_net_conn_update_totals(c);
+    /* Grows with each command that begins, and with each byte that the kernel takes. */
+    progress = c->client.commands + c->client.output_total - hf_stream_peek_queued(c->stream);
+    if (c->out != NULL && c->out->len == 0) { /* kept for a reply that is late or muted */
+        hf_net_block_free(c->out);
+        c->out = NULL;
+    }
     hf_net_taken_look(c);
     look_at_unread(c, now_ms);
     if (c->sync != NULL)
@@ -834,8 +829,8 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
         HF_LOG_DEBUG("net", "client closed: it does not take its last answers", "client=%" PRIu64 " addr=%s",
                      c->client.id, c->client.addr);
         hf_net_conn_close(c, false);
-    } else if (c->parser.is_skipping && !c->is_stopped &&
-               now_ms - (c->parser.skips_line ? c->refused_ms : c->active_ms) >= HF_NET_SKIP_MS) {
+    } else if (c->is_skipping && !c->is_stopped &&
+               now_ms - (c->skips_line ? c->refused_ms : c->active_ms) >= HF_NET_SKIP_MS) {
         c->client.close_after_reply = true;
         hf_net_conn_mark(c);
     } else if (net->config.idle_timeout_ms != 0 && c->head == NULL && !is_streaming(c) &&
@@ -869,9 +864,6 @@ static void leave(struct hf_net_conn *c)
         c->next->prev = c->prev;
     else
         net->last = c->prev;
-    hf_net_give_buf(net, &c->in);
-    hf_net_give_buf(net, &c->out);
-    hf_resp_parser_free(&c->parser);
 }
 
 void hf_net_conn_close(struct hf_net_conn *c, bool flush)
@@ -895,6 +887,8 @@ static void on_close(struct hf_stream *s, int rc)
         hf_net_taken_end(c, false);
     if (!c->is_closing)
         leave(c);
+    hf_net_block_free(c->in);
+    hf_net_block_free(c->out);
     hf_client_drop_fieldsets(&c->client);
     hf_login_free(&c->login);
     hf_free(c);
@@ -902,21 +896,26 @@ static void on_close(struct hf_stream *s, int rc)
 }
 
 static const struct hf_stream_events conn_events = {
-    .on_data = on_data, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
+    .on_message = on_message, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
 
-struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s)
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session)
 {
     struct hf_net_conn *c = hf_calloc(1, sizeof *c);
 
     c->net = net;
     c->stream = s;
-    s->events = &conn_events;
-    s->data = c;
+    c->session = session;
     c->answer_bytes = net->config.output_soft_bytes / HF_NET_FIRST_COMMANDS;
-    hf_resp_parser_init(&c->parser, &net->config.limits);
     c->client.protocol = 2;
     c->watch_era = 1;
     hf_login_open(&c->login, net->clients, &c->client, s);
+    if (session != NULL) {
+        s->events = &conn_events;
+        s->data = c;
+    } else {
+        c->codec_limits = *limits_of(c);
+        c->stream = hf_net_wire_attach(s, &c->codec_limits, net->output_bytes, &conn_events, c);
+    }
     c->active_ms = c->progress_ms = c->client.connected_ms;
     hf_notify_attach(net->notify, &c->notify, &c->client);
     c->prev = net->last;

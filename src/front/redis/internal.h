@@ -1,7 +1,8 @@
 /* internal.h: the structures shared by the files of this folder.
  *
  * net.c         ports, the tick, and hf_local_ops for LOCAL commands
- * conn.c        one connection: parsing, back-pressure, output, closing
+ * conn.c        one connection: admission of commands, back-pressure, output, closing
+ * wire.c        its codec, which parses and encodes on an I/O thread or inline (wire.h)
  * request.c     commands in flight: their memory, and the order of replies
  * multi.c       MULTI, EXEC, DISCARD, WATCH and UNWATCH
  * session.c     connections inside the process, without RESP (session.h)
@@ -15,8 +16,8 @@
  * hot.c         the keys that clients use most
  * oversize.c    logs commands refused for their size
  *
- * In each loop turn, on_data parses and submits commands, and replies from the lanes are encoded into the output buffer
- * of their connection as far as their order allows. One task then visits the marked connections to write, resume
+ * In each loop turn, on_message submits commands, and replies from the lanes are moved to the output block of their
+ * connection as far as their order allows. One task then visits the marked connections to write, resume
  * reading or close. Connections are closed only by that task, by the stream itself and by hf_net_close; a command can
  * cause the latter, which sets is_closing. A connection is freed only in its stream's on_close, so no other code has to
  * expect it to disappear. */
@@ -27,7 +28,7 @@
 #include "command/metrics.h"
 #include "notify/notify.h"
 #include "redis/net.h"
-#include "resp/resp.h"
+#include "redis/wire.h"
 
 /* Limit on the copies of arguments that one connection has in flight. A single command may be larger. */
 #define HF_NET_IN_FLIGHT_BYTES (16u << 20)
@@ -72,9 +73,6 @@
 #define HF_NET_FREE_REQUESTS_MAX 4096u
 #endif
 
-/* Input and output buffers kept for reuse. */
-#define HF_NET_SPARE_BUFS      256u
-#define HF_NET_SPARE_BUF_BYTES (16u << 10)
 /* Replies are encoded in parts of this size, each after the kernel has accepted the previous one, so that a long
  * reply neither blocks the loop nor is in memory twice. */
 #define HF_NET_PART_BYTES   (256u << 10)
@@ -98,7 +96,7 @@ struct hf_net_request {
     int protocol;                        /* in effect when the command was read */
     uint32_t watch_era;                  /* WATCH: the connection's era when it was read; otherwise 0 */
     struct hf_notify_reading *reading;   /* the keys on which the reply depends; NULL if they are not tracked */
-    struct hf_resp_place place;          /* how much of the reply is encoded */
+    size_t reply_at, reply_left;         /* bytes of the reply that the codec may encode, and may not encode yet */
     uint64_t awaited_change;             /* see hf_notify_is_confirmed */
     struct hf_verifiers_wait *verifiers; /* the reply waits for them; usually NULL */
     bool is_done;                        /* req.reply is complete and waits for the earlier replies */
@@ -112,12 +110,11 @@ struct hf_net_conn {
     struct hf_login login;
     struct hf_net *net;
     struct hf_stream *stream;
-    struct hf_net_session *session; /* NULL: the client speaks RESP */
-    struct hf_lane *lane;           /* NULL until the first command that needs it */
-    struct hf_resp_parser parser;
-    struct hf_buf in;    /* received but not consumed; usually empty and unallocated */
-    struct hf_buf out;   /* to be written in this turn */
-    bool is_input_given; /* the command that has just run has taken over the memory of `in` */
+    struct hf_net_session *session;     /* NULL: the client speaks RESP */
+    struct hf_lane *lane;               /* NULL until the first command that needs it */
+    struct hf_net_block *in;            /* commands that have not run yet; usually NULL */
+    struct hf_net_block *out;           /* to be sent to the codec in this turn; may be NULL or empty */
+    struct hf_resp_limits codec_limits; /* as last sent to the codec */
     struct hf_net_request *head, *tail;
     uint32_t in_flight;         /* requests submitted to the lane and not yet answered */
     size_t in_flight_bytes;     /* their blocks */
@@ -127,14 +124,16 @@ struct hf_net_conn {
     struct hf_net_taken *taken; /* newest first */
     struct hf_net_sync *sync;   /* the reply to SYNC is under way; no further command runs */
     struct hf_notify_conn notify;
-    uint32_t watch_era;   /* incremented when the watched keys are discarded; never 0 */
-    uint64_t active_ms;   /* last time bytes were received or sent */
-    bool needs_leader;    /* its latest data command needed a leader */
-    bool is_stopped;      /* reading is paused by back-pressure */
-    bool waits_for_empty; /* the first command in `in` waits for all earlier replies */
-    bool waits_for_exec;  /* an EXEC in flight has LOCAL commands, which must run before any later one */
-    bool is_over_limit;   /* has too much unread output and will be closed */
-    bool has_ended;       /* the client has shut down its sending side, but may still read */
+    uint32_t watch_era;           /* incremented when the watched keys are discarded; never 0 */
+    uint64_t active_ms;           /* last time bytes were received or sent */
+    bool needs_leader;            /* its latest data command needed a leader */
+    bool is_stopped;              /* reading is paused by back-pressure */
+    bool waits_for_empty;         /* the first command in `in` waits for all earlier replies */
+    bool waits_for_exec;          /* an EXEC in flight has LOCAL commands, which must run before any later one */
+    bool is_over_limit;           /* has too much unread output and will be closed */
+    bool has_ended;               /* the client has shut down its sending side, but may still read */
+    bool is_skipping, skips_line; /* the parser's state after the last block */
+    bool is_input_ignored;        /* HF_NET_OUTPUT_IGNORE has been sent */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
@@ -154,7 +153,7 @@ struct hf_net_slowlog {
     int64_t slower_than_us; /* negative: the slow log is off */
     uint32_t n_max, n;
     uint64_t next_id;
-    struct hf_net_slow *newest;
+    struct hf_net_slow *newest, *oldest;
 };
 
 struct hf_net {
@@ -167,6 +166,7 @@ struct hf_net {
     struct hf_stats *stats;
     struct hf_clients *clients;
     struct hf_task task;
+    uint64_t task_ms; /* when it last ran */
     struct hf_timer tick, next_turn;
     struct hf_net_conn *first, *last; /* all that are not closing */
     struct hf_net_conn *monitors;     /* those that have sent MONITOR */
@@ -177,8 +177,6 @@ struct hf_net {
     uint64_t commands_at_tick;
     struct hf_net_request *free_requests;
     uint32_t n_free_requests;
-    struct hf_buf spare[HF_NET_SPARE_BUFS];
-    uint32_t n_spare;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
     const struct hf_command *exec, *versions; /* the rows that EXEC and WATCH become */
     const struct hf_command *sync;
@@ -215,15 +213,17 @@ struct hf_net {
 /* net.c */
 struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct hf_command *command);
 void hf_net_stream_gone(struct hf_net *net);
-/* Takes an empty buffer, with spare memory if there is any, and gives it back. */
-struct hf_buf hf_net_take_buf(struct hf_net *net);
-void hf_net_give_buf(struct hf_net *net, struct hf_buf *b);
 
 /* conn.c */
-struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s);
+/* `session` is NULL for a client that speaks RESP. */
+struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, struct hf_net_session *session);
 /* Runs a command of a session. Returns false if it must be presented again when reading is resumed. */
 bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args);
+/* For sessions. The codec counts the output of other connections, and hf_net_conn_update_totals fetches that count. */
 void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes);
+void hf_net_conn_update_totals(struct hf_net_conn *c);
+/* Queues a copy of these bytes, to be sent unchanged. */
+void hf_net_conn_put_raw(struct hf_net_conn *c, struct hf_slice bytes);
 void hf_net_conn_close(struct hf_net_conn *c, bool flush);
 /* Schedules hf_net_conn_attend for the end of this loop turn. */
 void hf_net_conn_mark(struct hf_net_conn *c);
@@ -235,6 +235,11 @@ void hf_net_conn_attend(struct hf_net_conn *c);
 uint64_t hf_net_conn_output_max(const struct hf_net_conn *c);
 /* Bytes of output that the client has not read yet, in all buffers of this process. */
 size_t hf_net_conn_unread(const struct hf_net_conn *c);
+/* The part of them that is in c->out. */
+static inline size_t hf_net_conn_unsent(const struct hf_net_conn *c)
+{
+    return c->out != NULL ? c->out->message.bytes : 0;
+}
 
 /* Runs a LOCAL command immediately; `reply` may remain empty. */
 void hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
@@ -328,7 +333,7 @@ void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat);
 struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
                                           size_t n_bytes);
 /* Allocates a request with a copy of these words and the client's context. Large words in c->in are not copied; the
- * request takes over that buffer instead (is_input_given). */
+ * request takes over their buffer instead. */
 struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct hf_command *command,
                                            const struct hf_args *args);
 /* A database number as text, in static storage. */
@@ -348,7 +353,7 @@ static inline bool hf_net_has_answer(const struct hf_net_conn *c)
     return c->head != NULL && c->head->is_done && c->head->verifiers == NULL &&
            (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->net->notify, c->head->awaited_change));
 }
-/* Encodes the replies that can be sent, up to the limit of one part; with is_all, without that limit. */
+/* Moves the replies that can be sent to c->out, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
 /* Discards all requests and closes the lane, which frees those in flight. */
 void hf_net_requests_drop(struct hf_net_conn *c);

@@ -30,7 +30,10 @@ static void local_clients(void *data, bool (*cb)(void *arg, struct hf_client *cl
     for (struct hf_net_conn *c = net->first; c != NULL; c = c->next) {
         bool more;
 
-        c->client.query_bytes = c->in.len;
+        hf_net_conn_update_totals(c);
+        c->client.query_bytes = c->session == NULL ? hf_codec_buffered(c->stream) : 0;
+        if (c->in != NULL)
+            c->client.query_bytes += c->in->len - c->in->at + c->in->large.len;
         c->client.output_bytes = hf_net_conn_unread(c);
         c->client.is_blocked = c->lane != NULL && hf_lane_is_blocked(c->lane);
         more = cb(arg, &c->client);
@@ -284,26 +287,6 @@ struct hf_command_stats *hf_net_command_stats(struct hf_net *net, const struct h
     return stats;
 }
 
-struct hf_buf hf_net_take_buf(struct hf_net *net)
-{
-    struct hf_buf none = {NULL, 0, 0};
-
-    return net->n_spare != 0 ? net->spare[--net->n_spare] : none;
-}
-
-void hf_net_give_buf(struct hf_net *net, struct hf_buf *b)
-{
-    if (b->data == NULL)
-        return;
-    if (net->n_spare < HF_NET_SPARE_BUFS && b->cap <= HF_NET_SPARE_BUF_BYTES && !net->is_closing) {
-        b->len = 0;
-        net->spare[net->n_spare++] = *b;
-        memset(b, 0, sizeof *b);
-    } else {
-        hf_buf_free(b);
-    }
-}
-
 /* ---- life ---------------------------------------------------------------------------------------- */
 
 static void finish_close(struct hf_net *net)
@@ -323,8 +306,6 @@ static void finish_close(struct hf_net *net)
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
     hf_free(net->hot);
-    while (net->n_spare != 0)
-        hf_buf_free(&net->spare[--net->n_spare]);
     hf_free(net->command_stats);
     hf_free(net);
     if (done != NULL)
@@ -343,6 +324,7 @@ static void on_task(struct hf_task *task)
 {
     struct hf_net *net = task->data;
 
+    net->task_ms = net->env->boot_ms(net->env);
     /* Who has more to do afterwards is on the list again, for the next turn. */
     for (uint32_t n = net->n_dirty; n != 0 && net->dirty_first != NULL; n--)
         hf_net_conn_attend(net->dirty_first);
@@ -382,17 +364,17 @@ static void on_tick(struct hf_timer *timer)
 
 static void on_accept(void *data, struct hf_stream *s)
 {
-    (void)hf_net_conn_accept(data, s);
+    (void)hf_net_conn_accept(data, s, NULL);
 }
 
 static void on_accept_cluster(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s)->client.is_cluster = true;
+    hf_net_conn_accept(data, s, NULL)->client.is_cluster = true;
 }
 
 static void on_accept_sentinel(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s)->client.is_sentinel = true;
+    hf_net_conn_accept(data, s, NULL)->client.is_sentinel = true;
 }
 
 int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls)

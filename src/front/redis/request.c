@@ -2,8 +2,8 @@
  * for dispatch, the words, and a copy of their bytes, because the lane needs them longer than the input buffer
  * exists. A large command takes over that buffer instead.
  *
- * The requests of a connection form a list in the order of arrival. A reply is encoded after all earlier replies; a
- * long reply is encoded in parts, as fast as the client reads them. */
+ * The requests of a connection form a list in the order of arrival. A reply passes to the codec after all earlier
+ * replies; a long reply is released in parts, as fast as the client reads them. */
 #include "redis/internal.h"
 
 #include "base/assert.h"
@@ -12,8 +12,6 @@
 #include "command/carrier.h"
 #include "command/metrics.h"
 #include "command/ops.h"
-
-#include <inttypes.h>
 
 static struct hf_net_request *new_request(struct hf_net *net, size_t extra)
 {
@@ -69,7 +67,7 @@ static void release_orphan(struct hf_dispatch_req *req)
 /* What an answer costs until it is encoded: a small one costs little more than its block. */
 static size_t held_bytes_of(const struct hf_net_request *request)
 {
-    return request->bytes + request->input_bytes + request->req.reply.buf.len - request->place.at;
+    return request->bytes + request->input_bytes + request->req.reply.buf.len + request->reply_left;
 }
 
 /* So many bytes more, or fewer (modulo 2^64). */
@@ -102,35 +100,44 @@ static void note_error(struct hf_net_conn *c, struct hf_slice flat)
     hf_net_oversize_note(c, text);
 }
 
-/* False: there is more of it. */
-static bool encode_part(struct hf_net_conn *c, struct hf_net_request *request, size_t bytes_max)
+/* Appends the next part of a reply to c->out, which takes over its memory. Returns false if more parts follow. */
+static bool put_part(struct hf_net_conn *c, struct hf_net_request *request, size_t bytes_max)
 {
-    struct hf_slice flat = hf_buf_slice(&request->req.reply.buf);
+    struct hf_net_output record = {.kind = HF_NET_OUTPUT_PART, .protocol = request->protocol};
+    size_t n;
 
-    if (flat.len == 0 || c->is_over_limit || c->session != NULL)
-        return true;
-    if (c->out.data == NULL)
-        c->out = hf_net_take_buf(c->net);
-    /* What the answer reflects stands before it as an attribute. */
-    if (request->place.at == 0 && request->wants_index && request->req.index != 0 && request->protocol >= 3)
-        hf_buf_printf(&c->out, "|1\r\n$5\r\nindex\r\n:%" PRIu64 "\r\n", request->req.index);
-    return hf_resp_encode_part(&c->out, flat, request->protocol, &request->place, bytes_max);
+    if (request->reply_at == 0) {
+        record.kind = HF_NET_OUTPUT_REPLY;
+        record.bytes = request->req.reply.buf;
+        record.index = request->wants_index && request->protocol >= 3 ? request->req.index : 0;
+        request->reply_left = record.bytes.len;
+        request->req.reply.buf = (struct hf_buf){0};
+    }
+    n = request->reply_left < bytes_max ? request->reply_left : bytes_max;
+    request->reply_left -= n;
+    record.until = request->reply_at += n;
+    hf_net_block_put(&c->out, &record, n);
+    return request->reply_left == 0;
 }
 
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
 {
     struct hf_net_request *request;
-    bool is_whole = true;
 
-    while ((request = c->head) != NULL && is_whole && hf_net_has_answer(c)) {
-        size_t waiting = is_all ? 0 : c->out.len + hf_stream_queued(c->stream);
+    while ((request = c->head) != NULL && hf_net_has_answer(c)) {
+        size_t waiting = is_all ? 0 : hf_net_conn_unsent(c) + hf_stream_peek_queued(c->stream);
 
-        /* on_drain comes here again. */
+        /* hf_net_conn_attend continues, if necessary after on_drain. */
         if (waiting >= HF_NET_PART_BYTES)
             return;
         hold(c, -held_bytes_of(request));
-        is_whole = encode_part(c, request, is_all ? SIZE_MAX : HF_NET_PART_BYTES - waiting);
-        if (!is_whole) {
+        if (request->reading != NULL && request->req.index == 0 &&
+            hf_reply_first_tag(hf_buf_slice(&request->req.reply.buf)) == HF_REPLY_ERROR) { /* nothing was read */
+            hf_notify_reading_free(request->reading);
+            request->reading = NULL;
+        }
+        if (request->req.reply.buf.len + request->reply_left != 0 && !c->is_over_limit && c->session == NULL &&
+            !put_part(c, request, is_all ? SIZE_MAX : HF_NET_PART_BYTES - waiting)) {
             hold(c, held_bytes_of(request));
             continue;
         }
@@ -324,7 +331,7 @@ static struct hf_carrier carrier_of(struct hf_net_conn *c, const struct hf_comma
 static bool are_in_input(const struct hf_net_conn *c, const struct hf_args *args)
 {
     for (uint32_t i = 0; i < args->n; i++)
-        if ((uintptr_t)args->at[i].ptr - (uintptr_t)c->in.data >= c->in.len)
+        if ((uintptr_t)args->at[i].ptr - (uintptr_t)c->in->large.data >= c->in->large.len)
             return false;
     return true;
 }
@@ -340,7 +347,7 @@ struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct h
 
     for (uint32_t i = 0; i < args->n; i++)
         n_bytes += args->at[i].len;
-    stays = n_bytes > HF_BUF_LARGE_BYTES && !c->is_input_given && are_in_input(c, args);
+    stays = n_bytes > HF_BUF_LARGE_BYTES && c->in != NULL && are_in_input(c, args);
     if (stays)
         n_bytes = 0;
     request = hf_net_request_new(c, command, args->n, n_bytes);
@@ -348,10 +355,10 @@ struct hf_net_request *hf_net_request_copy(struct hf_net_conn *c, const struct h
     words = request->req.args.at;
     if (stays) {
         memcpy(words, args->at, args->n * sizeof *words);
-        request->input = c->in.data;
-        request->input_bytes = c->in.len;
-        request->in_flight_bytes += c->in.len;
-        c->is_input_given = true;
+        request->input = c->in->large.data;
+        request->input_bytes = c->in->large.len;
+        request->in_flight_bytes += request->input_bytes;
+        c->in->large = (struct hf_buf){0};
         return request;
     }
     bytes = (uint8_t *)(words + args->n);

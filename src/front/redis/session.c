@@ -101,8 +101,7 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
                                  .events = events,
                                  .data = data,
                                  .task = {.data = s, .cb = on_task}};
-    s->conn = hf_net_conn_accept(net, &s->stream);
-    s->conn->session = s;
+    s->conn = hf_net_conn_accept(net, &s->stream, s);
     s->conn->client.lib_name = hf_strdup(config->program);
     s->conn->login.must_have_password = config->must_have_password;
     s->is_consumed_at_once = config->is_consumed_at_once;

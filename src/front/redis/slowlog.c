@@ -12,11 +12,12 @@
 #define WORDS_MAX      32u
 #define WORD_BYTES_MAX 128u
 /* The setting may say more: each takes up to 4 KiB. */
-#define COMMANDS_MAX 100000u
+#define COMMANDS_MAX     100000u
+#define TEXT_BYTES_USUAL 512u
 
 struct hf_net_slow {
     struct hf_slow_command shown; /* its words and texts follow in this block */
-    struct hf_net_slow *older;
+    struct hf_net_slow *older, *newer;
 };
 
 static void take_setting(void *data, const char *name, const char *value)
@@ -34,14 +35,11 @@ static void take_setting(void *data, const char *name, const char *value)
 
 static void cut(struct hf_net_slowlog *log, uint32_t n_max)
 {
-    struct hf_net_slow **at = &log->newest;
+    while (log->n > n_max) {
+        struct hf_net_slow *gone = log->oldest;
 
-    for (uint32_t i = 0; i < n_max && *at; i++)
-        at = &(*at)->older;
-    while (*at) {
-        struct hf_net_slow *gone = *at;
-
-        *at = gone->older;
+        log->oldest = gone->newer;
+        *(log->oldest != NULL ? &log->oldest->older : &log->newest) = NULL;
         hf_free(gone);
         log->n--;
     }
@@ -69,9 +67,8 @@ static bool has_word(struct hf_slice text, const char *word)
 }
 
 /* CONFIG SET of any password: the value stays out of it. And what ACL commands say of users, as in Redis. */
-static bool is_secret(const struct hf_args *words, uint32_t i)
+static bool is_secret(const struct hf_command *command, const struct hf_args *words, uint32_t i)
 {
-    const struct hf_command *command = hf_command_find(words->at[0]);
     struct hf_args before = {words->at, i + 1};
 
     if ((i >= 2 && hf_slice_is(words->at[0], "acl")) || (command != NULL && i >= hf_net_first_secret(command, &before)))
@@ -80,7 +77,7 @@ static bool is_secret(const struct hf_args *words, uint32_t i)
            (has_word(words->at[i - 1], "pass") || has_word(words->at[i - 1], "auth"));
 }
 
-static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i)
+static void put_word(struct hf_buf *out, const struct hf_command *command, const struct hf_args *words, uint32_t i)
 {
     struct hf_slice word = words->at[i], name = words->at[0];
     bool is_sql = name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql.");
@@ -89,7 +86,7 @@ static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i
 
     if (i + 1 == WORDS_MAX && words->n > WORDS_MAX) {
         hf_buf_printf(out, "... (%u more arguments)", words->n - WORDS_MAX + 1);
-    } else if (is_secret(words, i)) {
+    } else if (is_secret(command, words, i)) {
         hf_buf_printf(out, "(redacted)");
     } else if (word.len > bytes_max) {
         hf_buf_put(out, word.ptr, bytes_max);
@@ -104,17 +101,20 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
     struct hf_net_slowlog *log = &c->net->slowlog;
     uint32_t n = words->n < WORDS_MAX ? words->n : WORDS_MAX;
     size_t end[WORDS_MAX + 2];
+    const struct hf_command *command = hf_command_find(words->at[0]);
     struct hf_buf text = {0};
     struct hf_net_slow *slow;
     const uint8_t *p;
 
+    (void)hf_buf_reserve(&text, TEXT_BYTES_USUAL);
     for (uint32_t i = 0; i < n; i++) {
-        put_word(&text, words, i);
+        put_word(&text, command, words, i);
         end[i] = text.len;
     }
-    hf_buf_printf(&text, "%s", c->client.addr);
+    hf_buf_put(&text, c->client.addr, strlen(c->client.addr));
     end[n] = text.len;
-    hf_buf_printf(&text, "%s", c->client.name ? c->client.name : "");
+    if (c->client.name != NULL)
+        hf_buf_put(&text, c->client.name, strlen(c->client.name));
     end[n + 1] = text.len;
     slow = hf_malloc(sizeof *slow + n * sizeof(struct hf_slice) + text.len);
     slow->shown = (struct hf_slow_command){.id = log->next_id++,
@@ -130,6 +130,8 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
     slow->shown.client_name = hf_slice(p + end[n], end[n + 1] - end[n]);
     hf_buf_free(&text);
     slow->older = log->newest;
+    slow->newer = NULL;
+    *(log->newest != NULL ? &log->newest->newer : &log->oldest) = slow;
     log->newest = slow;
     log->n++;
     cut(log, log->n_max);

@@ -106,10 +106,9 @@ static void on_chunk(struct hf_dispatch_req *req)
     is_chunk = hf_read_u8(&in) == HF_REPLY_BULK;
     bytes = hf_read_slice(&in);
     if (c != NULL && is_chunk) {
-        hf_buf_put(&c->out, bytes.ptr, bytes.len);
+        hf_net_conn_put_raw(c, bytes);
         s->offset += bytes.len;
         c->client.close_after_reply = s->offset == s->bytes;
-        hf_net_conn_mark(c);
     } else if (c != NULL) { /* an error reply would be taken for a part of the file */
         HF_LOG_WARN("net", "client closed: its RDB file cannot be sent", "client=%" PRIu64 " addr=%s error=\"%.*s\"",
                     c->client.id, c->client.addr, (int)bytes.len, (const char *)bytes.ptr);
@@ -142,8 +141,10 @@ static void on_ready(struct hf_dispatch_req *req)
     if (c != NULL && hf_login_is_audited(req->command))
         hf_login_audit(&c->login, req->command, &req->args, hf_buf_slice(&req->reply.buf), req->entry, req->term);
     if (c != NULL && s->id != 0) {
-        hf_buf_printf(&c->out, "$%" PRIu64 "\r\n", s->bytes);
-        hf_net_conn_mark(c);
+        char line[NUMBER_SIZE];
+
+        snprintf(line, sizeof line, "$%" PRIu64 "\r\n", s->bytes);
+        hf_net_conn_put_raw(c, hf_slice_str(line));
         return;
     }
     if (c != NULL)
@@ -185,10 +186,8 @@ void hf_net_sync_attend(struct hf_net_conn *c)
 
 void hf_net_sync_tick(struct hf_net_conn *c)
 {
-    if (c->sync->id != 0)
-        return;
-    hf_buf_put_u8(&c->out, '\n');
-    hf_net_conn_mark(c);
+    if (c->sync->id == 0)
+        hf_net_conn_put_raw(c, hf_slice_str("\n"));
 }
 
 void hf_net_sync_leave(struct hf_net_conn *c)

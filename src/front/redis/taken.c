@@ -45,7 +45,7 @@ void hf_net_taken_look(struct hf_net_conn *c)
 
     if (c->taken == NULL)
         return;
-    if (c->out.len == 0 && hf_stream_unconfirmed(c->stream) == 0) {
+    if (hf_net_conn_unsent(c) == 0 && hf_stream_unconfirmed(c->stream) == 0) {
         hf_net_taken_end(c, true);
         hf_net_conn_mark(c); /* one that has ended may have waited for it */
     } else if (net->env->boot_ms(net->env) - c->taken->since_ms >= HF_NET_CONFIRMED_MS) {
