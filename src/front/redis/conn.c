@@ -590,12 +590,8 @@ static void finish_block(struct hf_net_conn *c)
     } else {
         hf_net_block_free(b);
     }
-    if (is_ending(c))
-        return;
-    if (is_paused)
+    if (is_paused && !is_ending(c))
         send_control(c, HF_NET_OUTPUT_CONTINUE);
-    else if (!are_equal(&c->codec_limits, limits_of(c)))
-        send_control(c, HF_NET_OUTPUT_LIMITS);
 }
 
 /* Runs the commands of c->in, if any, as far as the limits allow. */
@@ -620,6 +616,8 @@ static void take_commands(struct hf_net_conn *c)
      * its late bytes do not reset the connection before it receives the last reply. */
     if (is_ending(c))
         hf_net_conn_mark(c);
+    else if (c->session == NULL && !are_equal(&c->codec_limits, limits_of(c)))
+        send_control(c, HF_NET_OUTPUT_LIMITS);
     set_stopped(c, !is_ending(c) && (c->in != NULL || !can_take(c)));
 }
 

@@ -155,6 +155,49 @@ START_TEST(test_a_stranger_sends_small_commands_only)
 }
 END_TEST
 
+/* The codec parses ahead, but the limits that apply to a command are those after all earlier commands. */
+START_TEST(test_limits_change_within_a_pipeline)
+{
+#define WORDS      "*11\r\n$1\r\na\r\n" FIVE_WORDS FIVE_WORDS
+#define FIVE_WORDS "$1\r\na\r\n$1\r\na\r\n$1\r\na\r\n$1\r\na\r\n$1\r\na\r\n"
+#define TOO_MANY   "-ERR Protocol error: unauthenticated multibulk length (the limit before AUTH is 10)\r\n"
+#define PARSED     "-ERR unknown command\r\n"
+    ck_assert_str_eq(said_to_stranger("AUTH x\r\n" WORDS "PING\r\n", false), "+OK\r\n" PARSED "+PONG\r\n");
+    ck_assert_str_eq(said_to_stranger(WORDS "AUTH x\r\n" WORDS, false), TOO_MANY "+OK\r\n" PARSED);
+    ck_assert_str_eq(said_to_stranger("AUTH x\r\n" WORDS "RESET\r\n" WORDS "AUTH x\r\n", false),
+                     "+OK\r\n" PARSED "+RESET\r\n" TOO_MANY "+OK\r\n");
+    ck_assert_str_eq(said_to_stranger("RESET\r\na a a a a a a a a a a\r\n", true), "+OK\r\n+RESET\r\n" TOO_MANY);
+    ck_assert_str_eq(said_to_stranger("RESET\r\n*11\r\n$1\r\n", true), "+OK\r\n+RESET\r\n" TOO_MANY);
+}
+END_TEST
+
+/* The records of short commands are many times larger than their input. */
+START_TEST(test_parsing_ahead_is_bounded)
+{
+    const unsigned n = 20000;
+    struct fake *f = fake_new();
+    struct hf_buf text = {0};
+    struct fake_client *c;
+
+    for (unsigned i = 0; i < n; i++)
+        hf_buf_printf(&text, "PING\n");
+    f->all->config.is_held = true;
+    fake_open(f);
+    c = fake_connect(f);
+    fake_send_bytes(c, text.data, text.len);
+    fake_end(c);
+    fake_turn(f);
+    ck_assert_uint_lt(hf_codec_buffered(f->net->first->stream), 4 * text.len);
+    f->all->config.is_held = false;
+    hf_net_admit(f->net);
+    fake_turn(f);
+    ck_assert_uint_eq(c->received.len, n * strlen("+PONG\r\n"));
+    ck_assert(c->is_closed);
+    hf_buf_free(&text);
+    fake_free(f);
+}
+END_TEST
+
 /* Until the node knows whether there is a password nobody is heard, and then everybody in the same way. */
 START_TEST(test_clients_wait_until_the_password_is_known)
 {
@@ -267,6 +310,8 @@ void test_endings_add(TCase *t)
     tcase_add_test(t, test_clients_wait_until_the_password_is_known);
     tcase_add_test(t, test_a_stranger_sends_small_commands_only);
     tcase_add_test(t, test_a_stranger_that_does_not_read_is_not_read_from);
+    tcase_add_test(t, test_limits_change_within_a_pipeline);
+    tcase_add_test(t, test_parsing_ahead_is_bounded);
     tcase_add_test(t, test_a_stranger_has_limited_time);
     tcase_add_test(t, test_http_ends_the_connection_before_its_body_runs);
 }
