@@ -34,6 +34,21 @@ def test_five_nodes_survive_two_kills():
         c.same_digest()
 
 
+def test_a_killed_leader_is_replaced_before_the_election_timeout():
+    with Cluster(3) as c:
+        assert c.leader().call("CONFIG", "SET", "election-timeout", 60000) == "OK"
+        c.same_digest()
+        for is_restarted in True, False:
+            old = c.leader()
+            old.call("SET", "k", "v")
+            c.same_digest()
+            old.kill()
+            if is_restarted:
+                old.start()
+            assert c.leader() is not old
+        assert c.leader().counter("raft_fast_elections_total") == 1
+
+
 def test_kill_leader_under_load():
     with Cluster(3) as c:
         load = Load(c).start()

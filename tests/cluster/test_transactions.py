@@ -511,8 +511,8 @@ def test_a_watch_that_found_no_leader_guards_nothing():
         followers = c.followers()
         leader = c.leader()
         conn = followers[0].conn()
-        leader.kill()
         followers[1].kill()
+        leader.kill()
         replies = pipeline(conn, ("WATCH", "k"), ("MULTI",), ("SET", "k", 1), ("EXEC",))
         assert str(replies[0]).startswith("NOLEADER"), replies
         assert replies[1:3] == ["OK", "QUEUED"] and str(replies[3]).startswith("EXECABORT"), replies

@@ -16,6 +16,7 @@ import defects_writer  # noqa: F401
 import defects_caches  # noqa: F401
 import defects_scripts  # noqa: F401
 import defects_streams  # noqa: F401
+import defects_failover  # noqa: F401
 import defects_groups  # noqa: F401
 import defects_rights  # noqa: F401
 import defects_lua  # noqa: F401

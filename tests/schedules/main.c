@@ -12,7 +12,7 @@ int main(void)
         sql_read_cases, disk_cases,       copy_cases,       core_cases,        member_cases,      command_cases,
         time_cases,     election_cases,   wait_cases,       stream_cases,      rights_cases,      generation_cases,
         tree_cases,     topic_file_cases, sql_nested_cases, tier_cases,        transaction_cases, group_cases,
-        archive_cases,  eviction_cases,   sql_cases,        sql_version_cases, zone_cases};
+        archive_cases,  eviction_cases,   sql_cases,        sql_version_cases, zone_cases,        failover_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

@@ -51,6 +51,7 @@ void hf_sim_choose_faults(struct sim *s)
     s->chunk_bytes = (4u << 10) << hf_prng_below(p, 5);
     s->snapshot_rate = hf_prng_below(p, 2) ? 0 : (32u << 10) + hf_prng_below(p, 512u << 10);
     s->has_leases = s->seed % 2 == 0;
+    r->refuses = s->seed % 3 != 0;
     for (unsigned bit = FAULT_KILL; bit <= FAULT_CORRUPT; bit <<= 1)
         if (hf_prng_below(p, 3) == 0)
             s->faults |= bit;

@@ -3,7 +3,7 @@
  * Shapes are temporary partitions known from practice: a minority and a majority, an isolated leader, a one-way cut, a
  * bridge (one node reaches both halves), a ring of majorities (each node reaches a different majority), and all nodes
  * isolated. A shape is constant, flaps (toggles every few ms), or is swizzled (links fail one by one and return in
- * another order).
+ * another order). Its links are silent, or have a barrier such as a reject rule or a relay without a backend.
  *
  * Messages on the Raft streams are lost, duplicated, delayed or reordered for a while. Frames are numbered and streams
  * are ordered, so a real network does this only by breaking a stream, which loses the same messages and makes libraft
@@ -72,12 +72,20 @@ static bool is_apart(enum shape shape, unsigned a, unsigned b, unsigned n, unsig
     return true;
 }
 
+static void set_block(struct sim *s, unsigned a, unsigned b, bool is_blocked)
+{
+    if (s->shape.barrier == HF_SIM_NO_BARRIER)
+        hf_sim_world_block(s->world, a, b, is_blocked);
+    else
+        hf_sim_world_bar(s->world, a, b, is_blocked ? s->shape.barrier : HF_SIM_NO_BARRIER);
+}
+
 static void set_blocks(struct sim *s, bool is_blocked)
 {
     for (unsigned a = 0; a < s->n_all; a++)
         for (unsigned b = 0; b < s->n_all; b++)
             if (s->shape.blocks[a][b])
-                hf_sim_world_block(s->world, a, b, is_blocked);
+                set_block(s, a, b, is_blocked);
     s->shape.is_open = !is_blocked;
 }
 
@@ -85,16 +93,22 @@ static void begin_shape(struct sim *s)
 {
     static const char *const names[] = {"halves",   "the leader alone", "halves, one way",
                                         "a bridge", "a ring",           "each alone"};
+    static const char *const barrier_names[HF_SIM_BARRIERS] = {"", ", refused", ", unreachable", ", closed by a relay"};
+    static const enum hf_sim_barrier barriers[] = {
+        HF_SIM_NO_BARRIER, HF_SIM_NO_BARRIER, HF_SIM_NO_BARRIER,  HF_SIM_NO_BARRIER,
+        HF_SIM_REFUSED,    HF_SIM_REFUSED,    HF_SIM_UNREACHABLE, HF_SIM_ACCEPTED_AND_CLOSED};
     enum shape shape = (enum shape)hf_prng_below(&s->prng, SHAPES);
     unsigned place[NODES_MAX], leader = leader_of(s), half = 1 + (unsigned)hf_prng_below(&s->prng, s->n_all);
     uint64_t ms = 200 + hf_prng_below(&s->prng, 4000), seed = hf_prng_next(&s->prng);
     unsigned manner = (unsigned)hf_prng_below(&s->prng, 4), reached = 0;
+    enum hf_sim_barrier barrier = barriers[seed % (sizeof barriers / sizeof barriers[0])];
 
     shuffle(&s->prng, place, s->n_all);
     if (half >= s->n_all)
         half = (s->n_all + 1) / 2;
     if (s->n_all < 2 || s->shape.until_ms != 0 ||
-        !hf_sim_fault(s, FAULT_SHAPES, "a partition for %" PRIu64 " ms: %s%s", ms, names[shape],
+        !hf_sim_fault(s, FAULT_SHAPES, "a partition for %" PRIu64 " ms: %s%s%s", ms, names[shape],
+                      barrier_names[barrier],
                       manner == 0   ? ", flapping"
                       : manner == 1 ? ", swizzled"
                                     : ""))
@@ -102,6 +116,7 @@ static void begin_shape(struct sim *s)
     memset(&s->shape, 0, sizeof s->shape);
     hf_prng_seed(&s->shape.prng, seed);
     s->shape.until_ms = hf_sim_now_ms(s) + ms;
+    s->shape.barrier = barrier;
     s->shape.is_flapping = manner == 0;
     s->shape.is_swizzled = manner == 1;
     for (unsigned a = 0; a < s->n_all; a++)
@@ -122,7 +137,7 @@ static void end_shape(struct sim *s)
     for (unsigned a = 0; a < s->n_all; a++)
         for (unsigned b = 0; b < s->n_all; b++)
             if (s->shape.blocks[a][b])
-                hf_sim_world_block(s->world, a, b, false);
+                set_block(s, a, b, false);
     s->shape.until_ms = 0;
 }
 
@@ -146,7 +161,7 @@ static void swizzle(struct sim *s)
     for (unsigned a = 0; a < s->n_all; a++)
         for (unsigned b = 0; b < s->n_all; b++)
             if (s->shape.blocks[a][b] && left-- == 0) {
-                hf_sim_world_block(s->world, a, b, !s->shape.is_restoring);
+                set_block(s, a, b, !s->shape.is_restoring);
                 s->shape.stopped++;
             }
     s->shape.next_ms = now + 5 + hf_prng_below(&s->shape.prng, 100);

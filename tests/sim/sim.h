@@ -380,6 +380,7 @@ struct hf_sim_shape {
     uint64_t until_ms; /* 0 = none */
     struct hf_prng prng;
     bool is_flapping, is_swizzled, is_open;
+    enum hf_sim_barrier barrier; /* none: the links are silent */
     bool blocks[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX];
     uint64_t next_ms;
     unsigned stopped; /* number of links that swizzling has stopped */

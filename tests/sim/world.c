@@ -89,6 +89,7 @@ struct hf_sim_world {
     bool is_timer_known;
     unsigned busy; /* nodes that have tasks */
     bool blocked[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX];
+    enum hf_sim_barrier barriers[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX];
     struct hf_prng corrupt[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX];
     bool corrupts[HF_SIM_NODES_MAX][HF_SIM_NODES_MAX]; /* the next chunk */
     uint64_t corrupted, noticed;
@@ -771,13 +772,21 @@ static void on_dial(void *arg)
     struct end *from = d->from, *to;
     struct hf_sim_world *w = from->node->world;
     struct hf_listener *l = find_listener(w, d->address);
+    enum hf_sim_barrier barrier = l ? w->barriers[from->node->number][l->node->number] : HF_SIM_NO_BARRIER;
 
     from->pending--;
     if (from->is_closed || from->is_closing) {
         if (from->is_closed && from->pending == 0)
             end_free(from);
     } else if (!l || from->node->is_dead) {
-        close_end(from, HF_E_CONN, latency(w));
+        close_end(from, w->rules.refuses ? HF_E_REFUSED : HF_E_CONN, latency(w));
+    } else if (barrier == HF_SIM_ACCEPTED_AND_CLOSED) {
+        from->pending++;
+        schedule(from->node, w->now_us, on_opened, from);
+        from->pending++;
+        schedule(from->node, w->now_us + 1 + latency(w), on_peer_gone, from);
+    } else if (barrier != HF_SIM_NO_BARRIER) {
+        close_end(from, barrier == HF_SIM_REFUSED ? HF_E_REFUSED : HF_E_CONN, latency(w));
     } else if (l->node->is_paused || w->blocked[from->node->number][l->node->number] ||
                w->blocked[l->node->number][from->node->number]) {
         close_end(from, HF_E_TIMEOUT, 500000);
@@ -1173,8 +1182,20 @@ void hf_sim_world_block(struct hf_sim_world *w, unsigned a, unsigned b, bool is_
     release_held(w); /* what is still blocked is held again when it comes up */
 }
 
+void hf_sim_world_bar(struct hf_sim_world *w, unsigned a, unsigned b, enum hf_sim_barrier barrier)
+{
+    w->barriers[a][b] = barrier;
+    for (struct hf_sim_node *n = w->nodes; n && barrier != HF_SIM_NO_BARRIER; n = n->next)
+        for (struct end *e = n->ends; e && n->number == a; e = e->next)
+            if (e->is_outgoing && e->peer && e->peer_node == b) {
+                tell_peer(e, HF_E_CONN, w->now_us + latency(w));
+                close_end(e, HF_E_CONN, latency(w));
+            }
+}
+
 void hf_sim_world_heal(struct hf_sim_world *w)
 {
+    memset(w->barriers, 0, sizeof w->barriers);
     memset(w->blocked, 0, sizeof w->blocked);
     release_held(w);
 }

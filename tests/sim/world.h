@@ -24,6 +24,7 @@ struct hf_sim_rules {
     uint64_t slow_job_us;
     uint32_t reset_per_million; /* chunks that break their stream instead of arriving */
     uint64_t cut_timeout_ms;    /* a stream across a partition breaks after this long */
+    bool refuses; /* a dial to an address without a listener is refused; otherwise its host is unreachable */
 };
 
 struct hf_sim_world *hf_sim_world_new(uint64_t seed);
@@ -74,6 +75,17 @@ const char *hf_sim_world_left(const struct hf_sim_world *w);
 /* Blocks or unblocks the direction from `a` to `b`. Unblocking delivers the data held back on streams that are still
  * open. */
 void hf_sim_world_block(struct hf_sim_world *w, unsigned a, unsigned b, bool is_blocked);
+/* What happens to the streams that `a` dials to `b`, as with a firewall rule or a relay between them. */
+enum hf_sim_barrier {
+    HF_SIM_NO_BARRIER,
+    HF_SIM_REFUSED,
+    HF_SIM_UNREACHABLE,
+    HF_SIM_ACCEPTED_AND_CLOSED,
+    HF_SIM_BARRIERS
+};
+/* Sets the barrier. Any barrier also breaks those of the streams that are open. */
+void hf_sim_world_bar(struct hf_sim_world *w, unsigned a, unsigned b, enum hf_sim_barrier barrier);
+/* Removes all blocks and barriers. */
 void hf_sim_world_heal(struct hf_sim_world *w);
 /* Flips a bit in the next chunk that arrives at `b` from `a`. */
 void hf_sim_world_corrupt(struct hf_sim_world *w, unsigned a, unsigned b, uint64_t seed);

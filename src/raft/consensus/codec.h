@@ -32,12 +32,16 @@ enum hf_raft_message_type {
     HF_MSG_CLOCK = 26,        /* clock readings; see clock.c */
     HF_MSG_PACE = 27,         /* u32 ms that the sender needs to store a vote (elect.c), u16 pressure (pressure.c) */
     HF_MSG_MATCH = 44,        /* u64 term, u64 last index that the receiver acknowledged to that term's leader */
+    HF_MSG_RESIGNED = 60,     /* u64 term that the sender does not lead, although it campaigned; see failover.c */
     HF_MSG_REMOVED = 23,      /* u64 index of the committed configuration without the receiver */
 };
 
 /* The values that libraft's core puts into its own AppendEntries results. */
 #define HF_APPEND_RESULT_VERSION  2
 #define HF_APPEND_RESULT_FEATURES 1 /* capacity is reported */
+
+/* The same for its requests for votes. */
+#define HF_REQUEST_VOTE_VERSION 2
 
 /* Messages on the JOIN channel. The layouts are in members/join.c. */
 enum hf_join_message_type {

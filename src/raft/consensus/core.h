@@ -106,6 +106,8 @@ struct hf_other {
     uint32_t told_pressure;      /* our pressure, as last sent to it */
     uint64_t suspended_until_ms; /* see hf_consensus_note_suspended */
     uint64_t voted_term;         /* the last term in which it answered our request for a vote */
+    uint64_t resigned_term;      /* it has reported that it does not lead this term (failover.c) */
+    uint64_t grant_until_ms;     /* its pre-vote counts until then (failover.c) */
     bool is_added;               /* to `peers` */
     bool is_leaving;             /* no longer a member; the struct is free once its journal read completes */
     char refused[200];           /* its last reason for refusing us */
@@ -183,6 +185,15 @@ struct hf_pace {
     uint64_t told_ms, probed_ms;         /* the vote time last logged (0 = none); when the disk was last probed */
 };
 
+/* See failover.c. */
+struct hf_failover {
+    struct hf_timer timer;
+    uint64_t term, until_ms;             /* the leader of this term is suspected until then */
+    uint64_t gone_ms;                    /* since when there is evidence that it is gone; 0 = there is none */
+    uint64_t backed_id, backed_until_ms; /* the last candidate that was granted a pre-vote */
+    struct hf_counter *elections;
+};
+
 /* Calls from consensus to members. None is NULL. */
 struct hf_membership_hooks {
     /* HF_MSG_OPERATE, HF_MSG_OPERATED or HF_MSG_REMOVED arrived. */
@@ -226,6 +237,7 @@ struct hf_consensus {
     uint64_t quiet_until_ms;   /* R10 */
     struct hf_timer timer;
     struct hf_pace pace;
+    struct hf_failover failover;
     bool has_skipped_turn; /* a late timer was postponed once, so that waiting messages are read first */
     uint64_t stepped_ms;   /* the time of the core's last event */
     uint64_t excused_ms;   /* on the leader: the end of the last stall that restarted its timer */

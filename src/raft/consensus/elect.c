@@ -22,7 +22,7 @@
 /* While the disk is slow it is looked at this often whether it still is: nothing may be written that would tell. */
 #define PROBE_MS 30000u
 
-static bool is_other_voter(const struct hf_consensus *c, const struct hf_other *o)
+bool hf_consensus_is_other_voter(const struct hf_consensus *c, const struct hf_other *o)
 {
     const struct raft_server *s = o->id != 0 ? hf_consensus_server(c, o->id) : NULL;
 
@@ -40,7 +40,7 @@ static uint64_t others_vote_ms(const struct hf_consensus *c)
         uint64_t ms = c->others[i].vote_ms;
         uint32_t at = n;
 
-        if (!is_other_voter(c, &c->others[i]))
+        if (!hf_consensus_is_other_voter(c, &c->others[i]))
             continue;
         for (n++; at > 0 && times[at - 1] > ms; at--)
             times[at] = times[at - 1];
@@ -58,14 +58,14 @@ static uint64_t few_timeouts_ms(const struct hf_consensus *c)
 }
 
 /* By how much this node leaves the others a start, because the disk of one of them is much better. */
-static uint64_t modesty_ms(const struct hf_consensus *c)
+uint64_t hf_consensus_modesty_ms(const struct hf_consensus *c)
 {
     uint64_t own = hf_journal_vote_usual_ms(c->journal), best = own, most = 2ull * c->config.election_timeout_ms;
 
     if (own < HF_VOTE_SLOW_MS)
         return 0;
     for (uint32_t i = 0; i < c->n_others; i++)
-        if (c->others[i].has_pace && c->others[i].vote_ms < best && is_other_voter(c, &c->others[i]))
+        if (c->others[i].has_pace && c->others[i].vote_ms < best && hf_consensus_is_other_voter(c, &c->others[i]))
             best = c->others[i].vote_ms;
     if (best * 2 > own)
         return 0;
@@ -126,7 +126,8 @@ bool hf_consensus_yields(struct hf_consensus *c)
         p->yields_timer_ms == c->raft.election_timer_start)
         return false;
     /* Without a state it campaigns only if the others have failed: it may have entries that they lack (R70). */
-    ms = c->suspension.is_active ? 3ull * c->config.election_timeout_ms + 4 * others_vote_ms(c) : modesty_ms(c);
+    ms = c->suspension.is_active ? 3ull * c->config.election_timeout_ms + 4 * others_vote_ms(c)
+                                 : hf_consensus_modesty_ms(c);
     if (ms == 0)
         return false;
     p->yields_timer_ms = c->raft.election_timer_start;
@@ -182,7 +183,7 @@ void hf_consensus_campaign_again(struct hf_consensus *c)
     for (uint32_t i = 0; i < c->n_others; i++) {
         struct hf_other *o = &c->others[i];
 
-        if (o->voted_term == c->pace.asked_term || !is_other_voter(c, o) || 2 * waited <= o->vote_ms)
+        if (o->voted_term == c->pace.asked_term || !hf_consensus_is_other_voter(c, o) || 2 * waited <= o->vote_ms)
             continue;
         o->vote_ms = 2 * waited < HF_DISK_HUNG_EXIT_MS ? (uint32_t)(2 * waited) : HF_DISK_HUNG_EXIT_MS;
     }
@@ -194,7 +195,7 @@ void hf_consensus_campaign_again(struct hf_consensus *c)
 static bool have_all_answered(const struct hf_consensus *c)
 {
     for (uint32_t i = 0; i < c->n_others; i++)
-        if (c->others[i].voted_term != c->pace.asked_term && is_other_voter(c, &c->others[i]))
+        if (c->others[i].voted_term != c->pace.asked_term && hf_consensus_is_other_voter(c, &c->others[i]))
             return false;
     return true;
 }

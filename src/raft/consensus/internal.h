@@ -64,7 +64,18 @@ void hf_consensus_install_free(struct hf_consensus *c);
 /* suspend.c */
 bool hf_consensus_is_member_suspended(struct hf_consensus *c, uint64_t member);
 
+/* failover.c */
+void hf_consensus_suspect(struct hf_consensus *c, uint64_t id);
+void hf_consensus_count_grant(struct hf_consensus *c, uint64_t from, const struct raft_request_vote_result *m);
+bool hf_consensus_disowns_leader(struct hf_consensus *c, const struct raft_request_vote *m);
+void hf_consensus_back(struct hf_consensus *c, const struct hf_other *candidate);
+void hf_consensus_send_resigned(struct hf_consensus *c, uint64_t to);
+void hf_consensus_on_resigned(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+
 /* elect.c */
+/* Whether this member is a voter, and connected. */
+bool hf_consensus_is_other_voter(const struct hf_consensus *c, const struct hf_other *o);
+uint64_t hf_consensus_modesty_ms(const struct hf_consensus *c);
 uint64_t hf_consensus_election_due_ms(const struct hf_consensus *c);
 void hf_consensus_count_opening(struct hf_consensus *c);
 bool hf_consensus_yields(struct hf_consensus *c);

@@ -242,6 +242,8 @@ struct hf_consensus *hf_consensus_new(struct hf_env *env, const struct hf_consen
     hf_prng_seed(&c->prng, config->seed);
     hf_consensus_init_callbacks(c);
     c->elections = hf_stats_counter(stats, "raft_elections_total", NULL, "Elections this node started");
+    c->failover.elections = hf_stats_counter(stats, "raft_fast_elections_total", NULL,
+                                             "Elections this node started before the election timeout");
     c->leader_changes = hf_stats_counter(stats, "raft_leader_terms_total", NULL, "Terms in which this node led");
     c->appends_dropped =
         hf_stats_counter(stats, "raft_messages_dropped_total", NULL, "Messages not sent because a queue was full");
@@ -389,6 +391,7 @@ void hf_consensus_free(struct hf_consensus *c)
     hf_consensus_gate_reset(c, HF_E_NOT_LEADER);
     hf_consensus_reads_close(c);
     c->env->timer_stop(c->env, &c->timer);
+    c->env->timer_stop(c->env, &c->failover.timer);
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
     c->env->timer_stop(c->env, &c->gate_timer);

@@ -19,8 +19,10 @@ void hf_consensus_link_down(struct hf_consensus *c, struct hf_link *link)
     if (hf_link_channel(link) != HF_CHANNEL_RAFT) {
         if (c->events.on_link_down)
             c->events.on_link_down(c->events.data, link);
-    } else if (o && !hf_link_is_dialed(link)) {
-        o->level = 0; /* it may come back as another release, and then announces its level again */
+    } else if (o) {
+        if (!hf_link_is_dialed(link))
+            o->level = 0; /* it may come back as another release, and then announces its level again */
+        hf_consensus_suspect(c, o->id);
     }
 }
 
@@ -234,6 +236,7 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
     struct raft_server *learner;
     const struct raft_server *server = hf_consensus_server(c, from);
     char address[HF_MEMBER_TEXT_BYTES];
+    uint64_t disowned = 0;
     bool is_asked;
     size_t len;
     int rc;
@@ -262,6 +265,10 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
         if (m.request_vote.pre_vote) {
             c->pace.wooer = m.request_vote;
             c->pace.wooed_ms = hf_consensus_now(c);
+        }
+        if (hf_consensus_disowns_leader(c, &m.request_vote)) {
+            disowned = c->raft.follower_state.current_leader.id;
+            c->raft.follower_state.current_leader.id = 0;
         }
         break;
     case RAFT_APPEND_ENTRIES:
@@ -307,8 +314,10 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
         hf_consensus_note_vote(c, from, &m.request_vote_result);
         /* An answer to a pre-vote names a term that nobody is in yet. The core takes a late one at its word (it looks
          * into the part of its state that only a candidate has), and leaves its leader or its reign. */
-        if (c->raft.state != RAFT_CANDIDATE)
+        if (c->raft.state != RAFT_CANDIDATE) {
+            hf_consensus_count_grant(c, from, &m.request_vote_result);
             return;
+        }
         break;
     case RAFT_INSTALL_SNAPSHOT:
         is_asked = is_asked_by_leader(c, &m.install_snapshot);
@@ -330,7 +339,9 @@ static void receive_raft(struct hf_consensus *c, uint64_t from, uint8_t type, st
     learner = let_learner_vote(c, &m);
     hf_consensus_step(c, &event);
     if (learner)
-        learner->role = RAFT_STANDBY; /* a vote does not change the configuration */
+        learner->role = RAFT_STANDBY;             /* a vote does not change the configuration */
+    if (disowned != 0 && m.request_vote.pre_vote) /* a pre-vote changes nothing */
+        c->raft.follower_state.current_leader.id = disowned;
     settle_configuration(c, &kept);
     c->is_leader_stale = false;
     if (m.type == RAFT_TIMEOUT_NOW && c->raft.state == RAFT_CANDIDATE)
@@ -367,6 +378,9 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
         return;
     case HF_MSG_PACE:
         hf_consensus_on_pace(c, from, payload);
+        return;
+    case HF_MSG_RESIGNED:
+        hf_consensus_on_resigned(c, from, payload);
         return;
     case HF_MSG_MATCH:
         hf_consensus_on_match(c, payload);

@@ -66,6 +66,7 @@ void hf_consensus_send_reports(struct hf_consensus *c, uint64_t to)
     send_level(c, to);
     hf_consensus_send_pace(c, to);
     send_match(c, to);
+    hf_consensus_send_resigned(c, to);
 }
 
 void hf_consensus_on_status(struct hf_consensus *c, uint64_t from, struct hf_slice payload)

@@ -408,6 +408,8 @@ void hf_consensus_send(struct hf_consensus *c, const struct raft_message *m)
         break;
     case RAFT_REQUEST_VOTE_RESULT:
         hf_consensus_send_clock(c, o->id); /* who is elected goes on counting where its voters are */
+        if (m->request_vote_result.pre_vote && m->request_vote_result.vote_granted)
+            hf_consensus_back(c, o);
         /* A denied pre-vote carries our term, else a node with a longer log and a lower term can never win. */
         if (copy.request_vote_result.pre_vote && !copy.request_vote_result.vote_granted &&
             copy.request_vote_result.term < c->raft.current_term)

@@ -37,7 +37,11 @@
 #define HF_LINK_UNANSWERED_MAX_MS 15000u
 /* After this time, a dial by name is abandoned in favor of the address from which the member connects to us. */
 #define HF_LINK_NAME_MS_MAX 1500u
-#define HF_PEER_LOG_MODULE  "peer"
+/* See hf_peers_probe. The first attempts follow each other at doubling intervals, because the kernel may close the
+ * listener of a dying process after its connections. A closed port is then tried at the longest interval. */
+#define HF_PEER_PROBES_HURRIED 6u
+#define HF_PEER_PROBE_MS       20u
+#define HF_PEER_LOG_MODULE     "peer"
 
 enum link_state { LINK_CONNECTING = 1, LINK_HELLO, LINK_PROVING, LINK_ANSWERED, LINK_UP, LINK_DEAD };
 
@@ -57,12 +61,13 @@ struct hf_link {
     struct hf_stream *stream;        /* NULL when DEAD */
     enum link_state state;
     bool is_dialed;
-    bool was_up;        /* on_link_down must still be called */
-    bool was_plain;     /* it was up without encryption */
-    bool was_refused;   /* dialed: redial slowly */
-    bool is_moving;     /* it ends in order to be redialed with TLS */
-    bool has_input;     /* bytes have arrived */
-    bool is_unanswered; /* dialed: it ended while we waited for the hello */
+    bool was_up;         /* on_link_down must still be called */
+    bool was_plain;      /* it was up without encryption */
+    bool was_refused;    /* dialed: redial slowly */
+    bool is_moving;      /* it ends in order to be redialed with TLS */
+    bool has_input;      /* bytes have arrived */
+    bool is_unanswered;  /* dialed: it ended while we waited for the hello */
+    bool is_port_closed; /* dialed: the host refused the connection */
     struct dial *dial;
     uint64_t node_id; /* dialed: the target; accepted: the id in its hello. 0 before that, and possibly on JOIN */
     enum hf_channel channel;
@@ -94,6 +99,10 @@ struct dial { /* one per member and channel, and one for JOIN */
     bool goes_to_origin;                         /* for the next attempt; see member.origin */
     bool is_encrypted;                           /* likewise, if TLS is optional; see choose_encryption */
     bool was_asked, is_unfit;
+    bool is_unwelcome;                   /* the last attempt was refused in the handshake */
+    bool is_port_closed;                 /* the last attempt was refused by the host, and none has connected since */
+    uint64_t probe_until_ms, hurried_ms; /* see hf_peers_probe; when n_hurried was last reset */
+    uint32_t n_hurried;
     char why[160]; /* why the last attempt failed, or its link ended */
 };
 

@@ -336,6 +336,7 @@ static void on_open(struct hf_stream *s)
 
     HF_ASSERT(link->state == LINK_CONNECTING);
     link->state = LINK_HELLO;
+    link->dial->is_port_closed = false;
     env->timer_start(env, &link->timer, link->p->config.handshake_timeout_ms);
     hf_link_send_hello(link);
 }
@@ -352,7 +353,8 @@ static void on_close(struct hf_stream *s, int rc)
 
     link->stream = NULL; /* freed when we return */
     link->is_unanswered = link->is_dialed && link->state == LINK_HELLO;
-    if (*why == '\0')
+    link->is_port_closed = link->state == LINK_CONNECTING && rc == HF_E_REFUSED;
+    if (*why == '\0' || link->is_port_closed)
         why = rc == 0 ? "the other side closed it" : hf_strerror(rc);
     hf_peers_end_link(link, false, why);
 }

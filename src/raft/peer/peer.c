@@ -192,12 +192,30 @@ static void choose_encryption(struct dial *dial, const struct hf_link *link)
     dial->was_asked = link->is_moving;
 }
 
+/* Schedules the next attempt of a probe. Returns false if the usual back-off applies. */
+static bool hurry(struct dial *dial, uint64_t now)
+{
+    uint64_t delay_ms = HF_PEER_PROBE_MS;
+
+    if (now >= dial->probe_until_ms)
+        return false;
+    if (!dial->is_port_closed) {
+        if (dial->n_hurried == HF_PEER_PROBES_HURRIED)
+            return false;
+        delay_ms = (1u << dial->n_hurried++) - 1;
+    }
+    dial->p->env->timer_start(dial->p->env, &dial->timer, delay_ms);
+    return true;
+}
+
 /* The dialed link is gone: when to try again. */
 static void dial_lost(struct dial *dial, const struct hf_link *link, uint64_t now)
 {
     bool is_optional = dial->channel == HF_CHANNEL_STATE || dial->channel == HF_CHANNEL_JOIN;
 
     dial->link = NULL;
+    dial->is_port_closed = link->is_port_closed;
+    dial->is_unwelcome = link->was_refused;
     choose_encryption(dial, link);
     if (link->is_moving) {
         dial->p->env->timer_start(dial->p->env, &dial->timer, 0);
@@ -219,7 +237,8 @@ static void dial_lost(struct dial *dial, const struct hf_link *link, uint64_t no
     }
     if (link->was_up && now - link->up_ms >= HF_LINK_DIAL_PROVEN_MS)
         dial->backoff_ms = dial->p->config.redial_min_ms;
-    back_off(dial);
+    if (!hurry(dial, now))
+        back_off(dial);
 }
 
 /* ---- the end of a link --------------------------------------------------------------------------- */
@@ -459,7 +478,7 @@ static void init_dial(struct dial *dial, struct hf_peers *p, struct member *m, e
     dial->backoff_ms = p->config.redial_min_ms;
     dial->unanswered_ms = p->config.refused_redial_ms;
     dial->n_told = 0;
-    dial->goes_to_origin = false;
+    dial->goes_to_origin = dial->is_port_closed = false;
 }
 
 int hf_peers_open(struct hf_env *env, const struct hf_peers_config *config, const struct hf_peers_events *events,
@@ -647,6 +666,36 @@ void hf_peers_remove(struct hf_peers *p, uint64_t node_id)
         if (link->node_id == node_id && link->channel != HF_CHANNEL_JOIN)
             hf_peers_end_link(link, true, "the member was removed");
     }
+}
+
+void hf_peers_probe(struct hf_peers *p, uint64_t node_id, uint64_t ms)
+{
+    struct member *m = find_member(p, node_id);
+    uint64_t now = p->env->boot_ms(p->env);
+    struct dial *dial;
+
+    if (m == NULL)
+        return;
+    dial = &m->dials[HF_CHANNEL_RAFT];
+    dial->probe_until_ms = now + ms;
+    if (now - dial->hurried_ms >= HF_LINK_DIAL_PROVEN_MS) {
+        dial->hurried_ms = now;
+        dial->n_hurried = 0;
+    }
+    if (dial->link == NULL && !dial->is_unwelcome && !hf_timer_is_due_by(&dial->timer, now + 1))
+        (void)hurry(dial, now);
+}
+
+bool hf_peers_is_port_closed(const struct hf_peers *p, uint64_t node_id)
+{
+    const struct member *m = find_member(p, node_id);
+
+    if (m == NULL || !m->dials[HF_CHANNEL_RAFT].is_port_closed)
+        return false;
+    for (const struct hf_link *link = p->links; link != NULL; link = link->next)
+        if (link->state == LINK_UP && link->node_id == node_id && link->channel != HF_CHANNEL_JOIN)
+            return false;
+    return true;
 }
 
 struct hf_link *hf_peers_link(struct hf_peers *p, uint64_t node_id, enum hf_channel channel)

@@ -179,6 +179,13 @@ const char *hf_peers_join_why(const struct hf_peers *p);
 /* The same for the RAFT link to a member. */
 const char *hf_peers_why(const struct hf_peers *p, uint64_t node_id);
 
+/* For the next `ms`, redials the RAFT link to this member immediately and then without back-off, so that
+ * hf_peers_is_port_closed is current. Only a few attempts per second are hurried that end other than by a refusal. */
+void hf_peers_probe(struct hf_peers *p, uint64_t node_id, uint64_t ms);
+/* Whether the last attempt to connect to this member was refused by its host, and no link with it is up. A timeout, an
+ * unreachable host, and a connection that is accepted and then closed do not count. */
+bool hf_peers_is_port_closed(const struct hf_peers *p, uint64_t node_id);
+
 /* The dialed link to a member; NULL unless it is up. */
 struct hf_link *hf_peers_link(struct hf_peers *p, uint64_t node_id, enum hf_channel channel);
 

@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+"""Measure the failover of a three-node cluster with default timeouts.
+
+  HOLDFASTD=build/holdfastd tests/perf/failover.py [--kills N] [kills]
+  HOLDFASTD=build/holdfastd tests/perf/failover.py [--minutes N] steady
+
+kills   the time from kill -9 of the leader until a follower's client has its next write acknowledged: in an idle
+        cluster, under load, and with read leases that are in use
+steady  the number of elections while 256 clients write and read on all nodes at full speed
+
+Exit status 1: without leases, the median is above 0.15 s or the longest time above 0.5 s; or `steady` had an
+election."""
+import argparse
+import contextlib
+import os
+import random
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+
+from harness import HOLDFAST, Cluster, Node, ReplyError, at, wait_for  # noqa: E402
+
+MEDIAN_S, LONGEST_S = 0.15, 0.5
+QUIET_S = 0.5  # a node does not vote for this long after its start
+# The name of the row, lease-ms, and the load that runs on the leader.
+ROWS = [("Idle", 0, ""), ("50 clients writing", 0, "set"), ("`lease-ms 100`, 50 clients reading", 100, "get"),
+        ("`lease-ms 500`, 50 clients reading", 500, "get")]
+
+
+@contextlib.contextmanager
+def load(node: Node, test: str) -> Iterator[None]:
+    if not test:
+        yield
+        return
+    command = [HOLDFAST, "bench", *at(node), "-t", test, "-c", "50", "--time", "60", "--no-prepare"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as bench:
+        try:
+            yield
+        finally:
+            bench.kill()
+
+
+def fail_over(c: Cluster, test: str) -> float:
+    leader = c.leader()
+    wait_for("all nodes to follow", lambda: all(n.info()["raft_leader_id"] == str(leader.number) for n in c.nodes))
+    conn = random.choice([n for n in c.nodes if n is not leader]).conn()
+    with load(leader, test):
+        conn.call("SET", "failover", 1)
+        time.sleep(QUIET_S + random.random() * 0.1)  # anywhere between two heartbeats
+        began = time.monotonic()
+        leader.proc.kill()
+        leader.proc.wait()
+        while True:
+            with contextlib.suppress(ReplyError):
+                conn.call("SET", "failover", 2)
+                break
+        seconds = time.monotonic() - began
+    conn.close()
+    leader.start()
+    return seconds
+
+
+def kills(n: int) -> bool:
+    is_met = True
+    print(f"| | Median of {n} | Longest |\n| --- | --- | --- |")
+    for name, lease_ms, test in ROWS:
+        with Cluster(3, extra=["--lease-ms", str(lease_ms)]) as c:
+            times = [fail_over(c, test) for _ in range(n)]
+            c.leader()
+            c.same_digest()
+        print(f"| {name} | {statistics.median(times):.3f} s | {max(times):.3f} s |", flush=True)
+        is_met &= lease_ms != 0 or (statistics.median(times) <= MEDIAN_S and max(times) <= LONGEST_S)
+    return is_met
+
+
+def steady(minutes: float) -> bool:
+    def counts() -> tuple[int, int]:
+        return (max(int(n.info()["raft_term"]) for n in c.nodes),
+                sum(int(n.counter("raft_elections_total")) for n in c.nodes))
+
+    with Cluster(3) as c:
+        before = counts()
+        bench = subprocess.run([HOLDFAST, "bench", *at(c.leader()), "--all", "--mix", "set:50,get:50", "-c", "256",
+                                "-r", "100000", "--time", str(round(minutes * 60))])
+        terms, campaigns = (now - then for now, then in zip(counts(), before))
+        c.same_digest()
+    print(f"{minutes:g} minutes of full load: {terms} elections, {campaigns} campaigns (including failed pre-votes)")
+    return terms == 0 and bench.returncode == 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", nargs="?", choices=["kills", "steady"], default="kills")
+    parser.add_argument("--kills", type=int, default=20, help="for each row")
+    parser.add_argument("--minutes", type=float, default=1, help="of `steady`")
+    options = parser.parse_args()
+    return 0 if (kills(options.kills) if options.what == "kills" else steady(options.minutes)) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
