@@ -192,6 +192,8 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
 
     if (c->mode == HJ_MODE_FOREIGN)
         return hook(c, "start", node->number, 0, false);
+    const char *io_threads = getenv("HF_TEST_IO_THREADS");
+
     if (node->pid)
         return true;
     snprintf(id, sizeof id, "%u", node->number);
@@ -255,6 +257,8 @@ bool hj_node_start(struct hj_cluster *c, struct hj_node *node)
         dup2(log, 1);
         dup2(log, 2);
         set_environment(c, node);
+        if (io_threads != NULL && *io_threads)
+            setenv("HOLDFAST_IO_THREADS", io_threads, 1);
         execvp(argv[0], argv);
         dprintf(2, "cannot run %s: %m\n", argv[0]);
         _exit(127);

@@ -40,7 +40,8 @@ SHORT = [
     ("retries", VALID, "",
      "--workload once,lock,queue,unique,list,zset --faults kill,partition,pause --time 10 --seed 3"),
     ("waiting", VALID, "",
-     "--workload wait,group,topic,news --faults kill,partition,pause,net --time 10 --seed 8"),
+     "--workload wait,group,topic,news --faults kill,partition,pause,net --time 10 --seed 8 "
+     "--server-args '--io-threads 2'"),
     ("broker", VALID, "[1-9][0-9]* transactions committed",
      "--workload broker --faults kill,pause,partition --time 10 --seed 10"),
     ("tables", VALID, "", "--workload sql,ledger --faults kill,pause,partition --time 10 --seed 11"),

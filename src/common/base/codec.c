@@ -55,19 +55,21 @@ void hf_codec_input(struct hf_stream_codec *codec, const uint8_t *bytes, size_t 
     codec->ops->decode(codec, bytes, n);
 }
 
-void hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first)
+int hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first)
 {
     struct hf_buf *out = &thread_out;
+    int rc = 0;
 
     codec->ops->encode(codec, first, out);
     if (out->len != 0) {
         add_to(&codec->sent, out->len);
-        (void)hf_stream_give(codec->wire, out); /* on_close follows an error */
+        rc = hf_stream_give(codec->wire, out);
     }
     if (out->cap > OUT_KEPT_BYTES)
         hf_buf_free(out);
     if (codec->has_ended)
         hf_codec_end(codec);
+    return rc;
 }
 
 void hf_codec_discard(const struct hf_stream_codec *codec, struct hf_message *first)
@@ -303,7 +305,7 @@ void hf_codec_send(struct hf_stream *s, struct hf_message *first)
     if (codec->is_closed) {
         hf_codec_discard(codec, first);
     } else if (is_inline(codec)) {
-        hf_codec_output(codec, first);
+        (void)hf_codec_output(codec, first); /* on_close follows an error */
         deliver_later(codec);
     } else {
         s->under->ops->send(s->under, first);

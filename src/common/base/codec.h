@@ -92,7 +92,8 @@ static inline void hf_codec_note_kept(struct hf_stream_codec *codec, size_t byte
 /* ---- for proxies, on the codec's thread ---------------------------------------------------------- */
 
 void hf_codec_input(struct hf_stream_codec *codec, const uint8_t *bytes, size_t n);
-void hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first);
+/* Returns the result of the write. */
+int hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first);
 void hf_codec_discard(const struct hf_stream_codec *codec, struct hf_message *first);
 /* The input has ended. */
 void hf_codec_end(struct hf_stream_codec *codec);

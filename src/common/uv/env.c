@@ -5,7 +5,7 @@
  *
  *     timers -> pending -> idle -> prepare -> poll (blocks) -> check -> closing
  *       |                            |                          |
- *       due timers of the heap       deferred work,             deferred work
+ *       due timers of the heap       deferred work,             events of other envs, deferred work
  *                                    arm the timer, go to sleep
  *
  * Deferred work consists of the `done` callbacks of executors, calls from other threads, and tasks. It is repeated
@@ -240,7 +240,7 @@ static bool take_brought(struct uv_env *e, struct uv_call **calls, bool may_slee
     e->call_first = NULL;
     e->call_last = &e->call_first;
     hf_uv_executor_take_done(e);
-    e->asleep = may_sleep && !has_any;
+    e->asleep = may_sleep && !has_any && e->inbox.len == 0;
     pthread_mutex_unlock(&e->lock);
     return has_any;
 }
@@ -295,6 +295,7 @@ static void on_prepare(uv_prepare_t *handle)
 
 static void on_check(uv_check_t *handle)
 {
+    hf_uv_run_events(handle->data);
     run_deferred(handle->data, false);
 }
 
@@ -416,6 +417,8 @@ static void drop_deferred(struct uv_env *e)
     while (e->task_first != NULL)
         env_unpost(&e->env, e->task_first);
     hf_timer_heap_free(&e->timers);
+    hf_buf_free(&e->inbox);
+    hf_buf_free(&e->events);
 }
 
 void hf_uv_env_close(struct hf_env *env)

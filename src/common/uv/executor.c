@@ -129,12 +129,45 @@ static void *worker_main(void *arg)
 
 /* ---- the loop's side ----------------------------------------------------------------------------- */
 
+int hf_uv_thread_start(pthread_t *thread, size_t stack_bytes, void *(*run)(void *arg), void *arg)
+{
+    pthread_attr_t attributes;
+    sigset_t all, before;
+    int rc;
+
+    pthread_attr_init(&attributes);
+    if (stack_bytes != 0)
+        pthread_attr_setstacksize(&attributes, stack_bytes);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    rc = pthread_create(thread, &attributes, run, arg);
+    pthread_attr_destroy(&attributes);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return rc == 0 ? 0 : rc == EAGAIN ? HF_E_LIMIT : hf_err_from_errno(rc);
+}
+
+uint64_t hf_uv_thread_ns(pthread_t thread)
+{
+    struct timespec ts;
+    clockid_t clock;
+
+    if (pthread_getcpuclockid(thread, &clock) != 0 || clock_gettime(clock, &ts) != 0)
+        return 0;
+    return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
+}
+
+void hf_uv_visit_threads(struct hf_env *env, hf_uv_thread_cb *cb, void *arg)
+{
+    cb(arg, "hf-loop", hf_uv_thread_ns(pthread_self()));
+    for (const struct hf_executor *ex = hf_uv_env_of(env)->executors; ex != NULL; ex = ex->next)
+        cb(arg, ex->name, hf_uv_thread_ns(ex->thread));
+}
+
 static int executor_open(struct hf_env *env, const char *name, struct hf_executor **out)
 {
     struct uv_env *e = hf_uv_env_of(env);
     struct hf_executor *ex = hf_calloc(1, sizeof(*ex));
-    pthread_attr_t attributes;
-    sigset_t all, before;
+    bool runs_sql = strncmp(name, SQL_THREAD_PREFIX, strlen(SQL_THREAD_PREFIX)) == 0;
     int rc;
 
     ex->e = e;
@@ -144,20 +177,12 @@ static int executor_open(struct hf_env *env, const char *name, struct hf_executo
     list_init(&ex->queue);
     list_init(&ex->done);
     list_init(&ex->taken);
-    pthread_attr_init(&attributes);
-    if (strncmp(name, SQL_THREAD_PREFIX, strlen(SQL_THREAD_PREFIX)) == 0)
-        pthread_attr_setstacksize(&attributes, SQL_STACK_BYTES);
-    /* Signals are for the loop thread. */
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    rc = pthread_create(&ex->thread, &attributes, worker_main, ex);
-    pthread_attr_destroy(&attributes);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    rc = hf_uv_thread_start(&ex->thread, runs_sql ? SQL_STACK_BYTES : 0, worker_main, ex);
     if (rc != 0) {
         pthread_cond_destroy(&ex->cond);
         pthread_mutex_destroy(&ex->lock);
         hf_free(ex);
-        return rc == EAGAIN ? HF_E_LIMIT : hf_err_from_errno(rc);
+        return rc;
     }
     ex->next = e->executors;
     e->executors = ex;

@@ -43,13 +43,16 @@ struct uv_env {
     struct hf_uv_name *names;
     unsigned n_lookups; /* name lookups in progress */
 
-    /* `lock` protects what other threads pass to the loop: the done lists of all executors, the calls, and `asleep`.
-     * The loop sets `asleep` when it is about to block with no work pending. The first thread that adds work clears it
-     * and wakes the loop, so a busy loop needs no wake-ups. */
+    /* `lock` protects what other threads pass to the loop: the done lists of all executors, the calls, the inbox, and
+     * `asleep`. The loop sets `asleep` when it is about to block with no work pending. The first thread that adds work
+     * clears it and wakes the loop, so a busy loop needs no wake-ups. */
     pthread_mutex_t lock;
     struct uv_call *call_first, **call_last;
     size_t n_done; /* jobs in done lists */
+    struct hf_buf inbox;
     bool asleep;
+
+    struct hf_buf events; /* the former inbox, while its events run */
 
     uint8_t read_buf[HF_UV_READ_BYTES]; /* shared by all streams; lent for the duration of on_data */
 };
@@ -61,6 +64,27 @@ static inline struct uv_env *hf_uv_env_of(struct hf_env *env)
 
 /* Wakes the loop. Any thread may call it after clearing `asleep`. */
 void hf_uv_wake(struct uv_env *e);
+
+/* Starts a thread that receives no signals. stack_bytes may be 0 for the default. */
+HF_MUST_CHECK int hf_uv_thread_start(pthread_t *thread, size_t stack_bytes, void *(*run)(void *arg), void *arg);
+/* The processor time of a running thread. */
+uint64_t hf_uv_thread_ns(pthread_t thread);
+
+/* events.c: calls from one env to another, in batches. They run in order, once in each turn of the receiver, together
+ * with the input of its streams. */
+typedef void hf_uv_event_fn(void *target, void *ptr, size_t n);
+struct hf_uv_outbox {
+    struct uv_env *from, *to;
+    struct hf_buf events;
+    struct hf_task task;
+};
+void hf_uv_outbox_init(struct hf_uv_outbox *box, struct uv_env *from, struct uv_env *to);
+void hf_uv_send(struct hf_uv_outbox *box, hf_uv_event_fn *run, void *target, void *ptr, size_t n);
+/* `ptr` of the event points to a copy of the bytes, which is valid during the call. */
+void hf_uv_send_bytes(struct hf_uv_outbox *box, hf_uv_event_fn *run, void *target, const uint8_t *bytes, size_t n);
+/* Moves the events to the receiver's inbox now, instead of in a task. */
+void hf_uv_flush(struct hf_uv_outbox *box);
+void hf_uv_run_events(struct uv_env *e);
 
 /* libuv's codes are negated errno values or resolver errors; all of the latter map to "no connection". */
 int hf_uv_err_to_hf(int uv_rc);
@@ -78,6 +102,16 @@ struct stream *hf_uv_stream_adopt(struct uv_env *e, int fd);
 struct hf_stream *hf_uv_stream_public(struct stream *st);
 void hf_uv_stream_start(struct stream *st);
 void hf_uv_stream_cancel(struct stream *st);
+/* Is called once, immediately before the socket of a stream is closed, with its hf_stream_unconfirmed. */
+struct hf_uv_watch {
+    void (*cb)(struct hf_uv_watch *watch, size_t unconfirmed);
+};
+void hf_uv_stream_watch(struct stream *st, struct hf_uv_watch *watch);
+/* Returns the watch of the socket at the bottom of `s`, or NULL if it has been called. */
+struct hf_uv_watch *hf_uv_stream_watch_of(struct hf_stream *s);
+/* Like hf_env.listen, but on_socket takes over each connected socket. */
+HF_MUST_CHECK int hf_uv_listen(struct uv_env *e, const char *address, void (*on_socket)(void *data, int fd), void *data,
+                               struct hf_listener **out);
 
 /* address.c. Accepts numeric hosts only, and returns false for a name. */
 bool hf_uv_address_numeric(const char *host, uint16_t port, struct sockaddr_storage *out);

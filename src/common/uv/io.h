@@ -6,7 +6,7 @@
 #ifndef HF_UV_IO_H
 #define HF_UV_IO_H
 
-#include "base/env.h"
+#include "uv/uv_env.h"
 
 #define HF_IO_THREADS_MAX 128
 
@@ -18,6 +18,9 @@ HF_MUST_CHECK int hf_io_open(struct hf_env *env, unsigned n_threads, struct hf_i
 /* Joins the threads. All ports must be closed. Remaining streams receive on_close with HF_E_CANCELED during the call.
  * Accepts NULL. */
 void hf_io_close(struct hf_io *io);
+
+/* Like hf_uv_visit_threads, for the I/O threads. Accepts NULL. */
+void hf_io_visit(const struct hf_io *io, hf_uv_thread_cb *cb, void *arg);
 
 /* A protocol between the socket and the codec, such as TLS. Each thread has its own state for each port. */
 struct hf_io_layer {

@@ -20,6 +20,13 @@
 #define KEPT           32u    /* descriptors; an eighth of the limit where that is less */
 #define LOG_EVERY_MS   60000u /* one line for all that were refused meanwhile */
 
+/* Has either `events` or on_socket. */
+struct acceptor {
+    const struct hf_listener_events *events;
+    void (*on_socket)(void *data, int fd);
+    void *data;
+};
+
 struct hf_listener {
     struct hf_listener *prev, *next; /* in the env's list, which has the first of each address */
     struct hf_listener *other;       /* the next socket of an address that means several */
@@ -28,8 +35,7 @@ struct hf_listener {
     int fd;
     int reserve_fd; /* given up to accept, and at once close, a connection when no descriptor is left */
     struct hf_timer pause;
-    const struct hf_listener_events *events;
-    void *data;
+    struct acceptor to;
     bool is_closing;
     uint64_t n_refused; /* since the last line about it */
     uint64_t logged_ms; /* 0 = never */
@@ -121,9 +127,13 @@ static bool accept_one(struct hf_listener *l)
         tell_refused(l);
         return true;
     }
+    if (fd >= 0 && l->to.on_socket != NULL) {
+        l->to.on_socket(l->to.data, fd);
+        return true;
+    }
     if (fd >= 0) {
         st = hf_uv_stream_adopt(l->e, fd);
-        l->events->on_accept(l->data, hf_uv_stream_public(st));
+        l->to.events->on_accept(l->to.data, hf_uv_stream_public(st));
         hf_uv_stream_start(st);
         return true;
     }
@@ -158,8 +168,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 }
 
 /* Takes over the socket, and puts it before *list. */
-static int add_socket(struct uv_env *e, int fd, const struct hf_listener_events *events, void *data,
-                      struct hf_listener **list)
+static int add_socket(struct uv_env *e, int fd, struct acceptor to, struct hf_listener **list)
 {
     struct hf_listener *l = hf_calloc(1, sizeof(*l));
     int rc = uv_poll_init_socket(&e->loop, &l->poll, fd);
@@ -171,8 +180,7 @@ static int add_socket(struct uv_env *e, int fd, const struct hf_listener_events 
     }
     l->e = e;
     l->fd = fd;
-    l->events = events;
-    l->data = data;
+    l->to = to;
     l->reserve_fd = open_reserve();
     l->poll.data = l;
     l->pause.data = l;
@@ -201,16 +209,14 @@ static void close_sockets(struct hf_listener *l)
     }
 }
 
-static int env_listen(struct hf_env *env, const char *address, const struct hf_listener_events *events, void *data,
-                      struct hf_listener **out)
+static int open_listener(struct uv_env *e, const char *address, struct acceptor to, struct hf_listener **out)
 {
-    struct uv_env *e = hf_uv_env_of(env);
     struct hf_listen_sockets sockets;
     struct hf_listener *l = NULL;
     int rc = hf_listen_open(address, BACKLOG, &sockets);
 
     while (rc == 0 && sockets.n > 0)
-        rc = add_socket(e, sockets.fd[--sockets.n], events, data, &l);
+        rc = add_socket(e, sockets.fd[--sockets.n], to, &l);
     if (rc != 0) {
         while (sockets.n > 0)
             close(sockets.fd[--sockets.n]);
@@ -224,6 +230,18 @@ static int env_listen(struct hf_env *env, const char *address, const struct hf_l
     e->listeners = l;
     *out = l;
     return 0;
+}
+
+static int env_listen(struct hf_env *env, const char *address, const struct hf_listener_events *events, void *data,
+                      struct hf_listener **out)
+{
+    return open_listener(hf_uv_env_of(env), address, (struct acceptor){.events = events, .data = data}, out);
+}
+
+int hf_uv_listen(struct uv_env *e, const char *address, void (*on_socket)(void *data, int fd), void *data,
+                 struct hf_listener **out)
+{
+    return open_listener(e, address, (struct acceptor){.on_socket = on_socket, .data = data}, out);
 }
 
 static void listener_close(struct hf_env *env, struct hf_listener *l)

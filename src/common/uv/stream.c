@@ -65,6 +65,7 @@ struct stream {
     struct hf_timer deadline;   /* of looking up, then of each address, later of flushing */
     struct dialing *dialing;    /* outgoing only */
     struct hf_buf out, sending; /* sending.len > 0 = a uv_write is on its way */
+    struct hf_uv_watch *watch;
     bool wants_input;
     bool is_reading;
     bool is_unix;       /* of a Unix socket with a path */
@@ -166,7 +167,10 @@ static void begin_close(struct stream *st, int rc)
 
     if (st->state == STREAM_CLOSING)
         return;
-    st->unconfirmed = count_unconfirmed(st);
+    st->unconfirmed += count_unconfirmed(st);
+    if (st->watch != NULL)
+        st->watch->cb(st->watch, st->unconfirmed);
+    st->watch = NULL;
     st->state = STREAM_CLOSING;
     st->rc = rc;
     st->is_reading = false;
@@ -283,6 +287,7 @@ static void send_out(struct stream *st)
     buf.len = st->sending.len; /* uv_buf_init would count in 32 bits */
     rc = uv_write(&st->write, (uv_stream_t *)&st->tcp, &buf, 1, on_written);
     if (rc != 0) {
+        st->unconfirmed += st->sending.len;
         st->sending.len = 0;
         begin_close(st, hf_uv_err_to_hf(rc));
     }
@@ -298,6 +303,8 @@ static void on_written(uv_write_t *req, int status)
 {
     struct stream *st = HF_CONTAINER_OF(req, struct stream, write);
 
+    if (status != 0 && st->state != STREAM_CLOSING)
+        st->unconfirmed += st->sending.len;
     st->sending.len = 0;
     shrink(&st->sending);
     if (st->state == STREAM_CLOSING)
@@ -331,8 +338,8 @@ static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
         int rc = uv_try_write((uv_stream_t *)&st->tcp, &buf, 1);
 
         if (rc < 0 && rc != UV_EAGAIN) {
-            begin_close(st, hf_uv_err_to_hf(rc)); /* told by on_close */
             st->unconfirmed += n;
+            begin_close(st, hf_uv_err_to_hf(rc)); /* reported by on_close */
             return 0;
         }
         if (rc > 0) {
@@ -342,6 +349,20 @@ static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
     }
     hf_buf_put(&st->out, bytes, n);
     if (is_idle)
+        send_out(st);
+    return 0;
+}
+
+static int stream_give(struct hf_stream *s, struct hf_buf *bytes)
+{
+    struct stream *st = stream_of(s);
+    struct hf_buf empty = st->out;
+
+    if (st->state != STREAM_OPEN || st->out.len != 0)
+        return stream_write(s, bytes->data, bytes->len);
+    st->out = *bytes;
+    *bytes = empty;
+    if (st->sending.len == 0)
         send_out(st);
     return 0;
 }
@@ -481,6 +502,19 @@ void hf_uv_stream_start(struct stream *st)
     update_reading(st);
 }
 
+void hf_uv_stream_watch(struct stream *st, struct hf_uv_watch *watch)
+{
+    st->watch = watch;
+}
+
+struct hf_uv_watch *hf_uv_stream_watch_of(struct hf_stream *s)
+{
+    while (s->under != NULL)
+        s = s->under;
+    HF_ASSERT(s->ops == &stream_ops);
+    return stream_of(s)->watch;
+}
+
 struct hf_stream *hf_uv_adopt(struct hf_env *env, int fd, const struct hf_stream_events *events, void *data)
 {
     struct stream *st = hf_uv_stream_adopt(hf_uv_env_of(env), fd);
@@ -578,6 +612,7 @@ static void stream_name(struct hf_stream *s, bool peer, char *out, size_t cap)
 }
 
 static const struct hf_stream_ops stream_ops = {.write = stream_write,
+                                                .give = stream_give,
                                                 .queued = stream_queued,
                                                 .unconfirmed = stream_unconfirmed,
                                                 .read_stop = stream_read_stop,

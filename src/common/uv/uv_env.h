@@ -36,6 +36,10 @@ HF_MUST_CHECK struct hf_stream *hf_uv_adopt(struct hf_env *env, int fd, const st
 /* The port that a listener is bound to, for addresses with port 0. */
 uint16_t hf_uv_listener_port(const struct hf_listener *l);
 
+/* Reports the name and the processor time of the loop thread ("hf-loop") and of each executor. Names may repeat. */
+typedef void hf_uv_thread_cb(void *arg, const char *name, uint64_t cpu_ns);
+void hf_uv_visit_threads(struct hf_env *env, hf_uv_thread_cb *cb, void *arg);
+
 /* Fills in the file operations alone, for tools without a loop. They have no state and need no cleanup. */
 void hf_uv_fs_init(struct hf_fs *fs);
 

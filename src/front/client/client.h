@@ -42,6 +42,7 @@ struct hf_clients_config {
     const char *refusal;       /* static error text for all commands except INFO and similar ones; NULL = none */
     struct hf_rights *rights;  /* borrowed. NULL: the only user is `default`, which may do everything */
     struct hf_certificates *certificates; /* borrowed; needed for ports with TLS */
+    struct hf_io *io;                     /* borrowed; the I/O threads, or NULL */
     /* Set by a front with a login by challenge. Other fronts call it with the words of an ACL SETUSER that has
      * succeeded. Unless it returns NULL, they hold the reply until the new passwords work for such a login. */
     struct hf_verifiers_wait *(*make_verifiers)(void *data, const struct hf_args *args);

@@ -17,6 +17,7 @@ struct hf_port {
     struct hf_port *next;
     struct hf_clients *clients;
     struct hf_port_config config; /* without the address */
+    struct hf_io_port *threaded;  /* NULL without I/O threads */
     struct hf_listener *listener;
     struct hf_secure_port secure;
     void *door; /* the state of hf_secure_layer on the loop thread, or NULL */
@@ -58,21 +59,26 @@ static const struct hf_listener_events ready_events = {on_ready}, handshake_even
 
 int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *config)
 {
-    struct hf_port *p = hf_calloc(1, sizeof *p);
-    int rc = clients->env->listen(clients->env, config->address, config->is_tls ? &handshake_events : &ready_events, p,
-                                  &p->listener);
+    struct hf_port *p = hf_malloc(sizeof *p);
+    int rc;
 
+    *p = (struct hf_port){.next = clients->ports,
+                          .clients = clients,
+                          .config = *config,
+                          .secure = {.clients = clients, .plain_reply = config->plain_reply}};
+    p->config.address = NULL;
+    if (clients->config.io != NULL)
+        rc = hf_io_listen(clients->config.io, config->address, config->is_tls ? &hf_secure_layer : NULL, &p->secure,
+                          &ready_events, p, &p->threaded);
+    else
+        rc = clients->env->listen(clients->env, config->address, config->is_tls ? &handshake_events : &ready_events, p,
+                                  &p->listener);
     if (rc < 0) {
         hf_free(p);
         return rc;
     }
-    p->clients = clients;
-    p->config = *config;
-    p->config.address = NULL;
-    p->secure = (struct hf_secure_port){.clients = clients, .plain_reply = config->plain_reply};
-    if (config->is_tls)
+    if (config->is_tls && p->threaded == NULL)
         p->door = hf_secure_layer.open(&p->secure, clients->env, &ready_events, p);
-    p->next = clients->ports;
     clients->ports = p;
     return 0;
 }
@@ -83,7 +89,10 @@ void hf_clients_stop_accepting(struct hf_clients *clients)
         struct hf_port *p = clients->ports;
 
         clients->ports = p->next;
-        clients->env->listener_close(clients->env, p->listener);
+        if (p->threaded != NULL)
+            hf_io_port_close(p->threaded);
+        else
+            clients->env->listener_close(clients->env, p->listener);
         if (p->door != NULL)
             hf_secure_layer.close(p->door);
         hf_free(p);

@@ -1,4 +1,4 @@
-client_deps = [base_dep, audit_dep, pipeline_dep, tls_dep]
+client_deps = [base_dep, uv_dep, audit_dep, pipeline_dep, tls_dep]
 client_lib = static_library('hf_client', files(
     'audit.c', 'audit_sql.c', 'certificates.c', 'clients.c', 'login.c', 'refused.c', 'secure.c'),
   include_directories: inc, dependencies: client_deps)

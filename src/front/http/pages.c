@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -145,6 +146,19 @@ static void set_zone_gauges(struct hf_stats *stats, const struct hf_node_status 
         *st->preference != 0);
 }
 
+static void count_threads(struct hf_stats *stats, const struct hf_node_status *st)
+{
+    hf_gauge_set(hf_stats_gauge(stats, "io_threads", NULL, "I/O threads that serve clients"), st->io_threads);
+    for (uint32_t i = 0; i < st->n_threads; i++) {
+        struct hf_counter *used;
+        char labels[32];
+
+        snprintf(labels, sizeof labels, "thread=\"%s\"", st->threads[i].name);
+        used = hf_stats_counter(stats, "thread_cpu_microseconds_total", labels, "Processor time of a thread");
+        hf_counter_add(used, st->threads[i].cpu_us - hf_counter_get(used));
+    }
+}
+
 static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
 {
     struct hf_counter *lost =
@@ -157,6 +171,7 @@ static bool fill_metrics(struct hf_pages *p, struct hf_buf *out)
                  (int64_t)st->rss_bytes);
     count_members(p->stats, st);
     set_zone_gauges(p->stats, st);
+    count_threads(p->stats, st);
     hf_stats_prometheus(p->stats, out);
     put_lags(st, out);
     hf_free(st);

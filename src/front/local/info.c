@@ -277,6 +277,10 @@ static void put_cpu(struct info *info)
     hf_buf_printf(&info->text, "used_cpu_user:%ld.%06ld\r\n", (long)self.ru_utime.tv_sec, (long)self.ru_utime.tv_usec);
     put_text(info, "used_cpu_sys_children", "0.000000");
     put_text(info, "used_cpu_user_children", "0.000000");
+    put(info, "io_threads", info->st->io_threads);
+    for (uint32_t i = 0; i < info->st->n_threads; i++)
+        hf_buf_printf(&info->text, "thread%u:name=%s,used_cpu_us=%" PRIu64 "\r\n", i, info->st->threads[i].name,
+                      info->st->threads[i].cpu_us);
 }
 
 static void put_modules(struct info *info)

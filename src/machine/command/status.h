@@ -33,6 +33,11 @@ struct hf_node_copy_status {
     const char *phase;
     uint64_t index, done_bytes, total_bytes, bytes_per_second;
 };
+struct hf_node_thread {
+    char name[16];
+    uint64_t cpu_us;
+};
+
 struct hf_node_status {
     uint64_t node_id;
     const char *cluster_id;
@@ -53,6 +58,8 @@ struct hf_node_status {
     uint64_t uptime_ms, pid;
     uint64_t connected_clients, blocked_clients, maxclients;
     uint64_t rss_bytes, rss_peak_bytes, disk_free_bytes, journal_bytes, journal_tail_bytes, database_bytes;
+    const struct hf_node_thread *threads; /* valid until the next status is made */
+    uint32_t n_threads, io_threads;
     int64_t last_commit_ms; /* wall clock of the last durable SQLite commit (LASTSAVE) */
     const char *config_file, *data_dir;
     struct hf_stats *stats;    /* the registry: command and latency statistics, totals */

@@ -24,6 +24,8 @@ struct hf_output_limit {
     uint64_t hard_bytes, soft_bytes, soft_s;
 };
 
+#define HF_CONFIG_AUTO UINT64_MAX
+
 struct hf_config {
     /* identity and addresses */
     uint64_t id;      /* 0 = assigned by the cluster (with --join) or read from the data directory */
@@ -50,6 +52,7 @@ struct hf_config {
     uint64_t maxclients, timeout_s, no_leader_disconnect_s, bulk_bytes_max, args_max, query_bytes_max, pipeline_max;
     char *output_limits; /* for all client classes, in Redis' syntax */
     uint64_t clients_bytes_max;
+    uint64_t io_threads;                                  /* HF_CONFIG_AUTO until the server has chosen a number */
     struct hf_output_limit output_limit[HF_CLIENT_KINDS]; /* parsed from output_limits */
     uint64_t watch_history_bytes;
     char *events; /* letters of notify-keyspace-events */

@@ -66,7 +66,6 @@ const struct hf_redis_parameter hf_redis_parameters[] = {
     {"dbfilename", "", HF_REDIS_TEXT, 0, 0, NULL, HF_REDIS_PROTECTED},
     {"daemonize", "no", YES_NO, HF_REDIS_IMMUTABLE},
     {"supervised", "no", HF_REDIS_CHOICE, 0, 0, "upstart|systemd|auto|no", HF_REDIS_IMMUTABLE},
-    {"io-threads", "1", HF_REDIS_NUMBER, 1, 128, NULL, HF_REDIS_IMMUTABLE},
 };
 const size_t hf_n_redis_parameters = sizeof hf_redis_parameters / sizeof hf_redis_parameters[0];
 

@@ -136,6 +136,9 @@ const struct hf_setting hf_settings_table[] = {
      "disables HF.WATCH and makes writes slightly cheaper"},
     {"max-pipeline", NUMBER, AT(pipeline_max), "1024", 1, 1048576, FIXED, NULL, NULL, NULL,
      "maximum number of commands of one connection that are processed at a time; the others wait"},
+    {"io-threads", THREADS, AT(io_threads), "auto", 0, 128, FIXED, "io-threads", NULL, NULL,
+     "number of threads for the sockets, TLS and parsing of clients; 0 or 1 = none, the main thread does that work; "
+     "auto = none with fewer than 4 usable cores, otherwise half of the cores and at most 8"},
     {"tls-port", NUMBER, AT(tls_port), "0", 0, 65535, FIXED, "tls-port", NULL, "TLS",
      "port for TLS clients, on the host of listen; 0 = none. If it is set, port 0 in listen disables unencrypted "
      "connections"},

@@ -26,7 +26,8 @@
  *   LISTEN   host:port whose host may be * or missing; not empty if `low` is 1
  *   MEMBERS  comma-separated id=host:port
  *   LIMITS   the syntax of client-output-buffer-limit
- *   EVENTS   the letters of notify-keyspace-events */
+ *   EVENTS   the letters of notify-keyspace-events
+ *   THREADS  a number, or "auto" for HF_CONFIG_AUTO */
 enum hf_setting_type {
     TEXT,
     SECRET,
@@ -39,6 +40,7 @@ enum hf_setting_type {
     EVENTS,
     CHOICE,
     NUMBER,
+    THREADS,
     BYTES,
     MILLIS,
     SECONDS,

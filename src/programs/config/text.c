@@ -24,6 +24,8 @@ static const char *placeholder(const struct hf_setting *s)
         return "SIZE|LIMITS";
     case EVENTS:
         return "LETTERS";
+    case THREADS:
+        return "N|auto";
     case NUMBER:
         return "N";
     case BYTES:

@@ -223,13 +223,18 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
             return false;
         }
         break;
+    case THREADS:
     case NUMBER:
     case MILLIS:
     case SECONDS:
+        *number = HF_CONFIG_AUTO;
+        if (s->type == THREADS && strcasecmp(value, "auto") == 0)
+            return true;
         if (!hf_parse_int64(hf_slice_str(value), &v) || v < 0) {
             snprintf(err, err_size, "%s must be a whole number%s, not '%.60s'", s->name,
                      s->type == MILLIS    ? " of milliseconds"
                      : s->type == SECONDS ? " of seconds"
+                     : s->type == THREADS ? " or auto"
                                           : "",
                      value);
             return false;
@@ -306,6 +311,8 @@ void hf_setting_print(const struct hf_config *c, const struct hf_setting *s, cha
         snprintf(out, cap, "%s", *(bool *)field(c, s) ? "yes" : "no");
     else if (hf_setting_is_text(s))
         snprintf(out, cap, "%s", *(char **)field(c, s));
+    else if (s->type == THREADS && *(uint64_t *)field(c, s) == HF_CONFIG_AUTO)
+        snprintf(out, cap, "auto");
     else
         snprintf(out, cap, "%" PRIu64, *(uint64_t *)field(c, s));
 }

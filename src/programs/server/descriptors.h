@@ -9,7 +9,10 @@
  * HF_ADMIN_CONNECTIONS_MAX. If the limit is less than twice this number, half of the limit is reserved. */
 #define HF_DESCRIPTORS_RESERVED 192u
 
+/* The event loop of an I/O thread has an epoll instance, an io_uring, eventfds, a pipe and a spare descriptor. */
+#define HF_DESCRIPTORS_OF_THREAD 7u
+
 /* Raises the limit until `clients` fit, or as far as permitted. Returns the number that fit, from 1 to `clients`. */
-uint64_t hf_descriptors_make_room(uint64_t clients);
+uint64_t hf_descriptors_make_room(uint64_t clients, uint64_t io_threads);
 
 #endif

@@ -1,5 +1,6 @@
 server_files = files(
   'admission.c',
+  'cores.c',
   'descriptors.c',
   'history.c',
   'main.c',

@@ -5,6 +5,7 @@
 #include "http/https.h"
 #include "http/pages.h"
 #include "server/history.h"
+#include "uv/io.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,8 +35,11 @@ static void list_members(void *data, enum hf_kafka_listener listener, struct hf_
 static void open_fronts(struct hf_server *s)
 {
     const struct hf_config *c = &s->config;
-    struct hf_clients_config clients = {
-        .is_held = true, .is_unconfirmed = true, .rights = hf_replica_rights(s->node), .certificates = s->certificates};
+    struct hf_clients_config clients = {.is_held = true,
+                                        .is_unconfirmed = true,
+                                        .rights = hf_replica_rights(s->node),
+                                        .certificates = s->certificates,
+                                        .io = s->io};
     struct hf_net_config net = {.output_soft_bytes = 1u << 20,
                                 .pipeline_max = (uint32_t)c->pipeline_max,
                                 .backlog_bytes = c->watch_history_bytes,
@@ -157,8 +161,12 @@ static int open_http(struct hf_server *s, char *why, size_t why_size)
 
 int hf_server_open_ports(struct hf_server *s, char *why, size_t why_size)
 {
-    int rc;
+    int rc = s->config.io_threads > 1 ? hf_io_open(s->env, (unsigned)s->config.io_threads, &s->io) : 0;
 
+    if (rc < 0) {
+        snprintf(why, why_size, "cannot start %u I/O threads: %s", (unsigned)s->config.io_threads, hf_strerror(rc));
+        return rc;
+    }
     open_fronts(s);
     rc = listen_for_clients(s, why, why_size);
     if (rc == 0 && *s->config.unixsocket)

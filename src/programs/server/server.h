@@ -30,6 +30,7 @@ struct hf_server {
     struct hf_config config;
     struct hf_stats *stats;
     struct hf_replica *node;
+    struct hf_io *io; /* NULL without I/O threads */
     struct hf_clients *clients;
     struct hf_net *net;     /* NULL before it is opened and after it is closed */
     struct hf_kafka *kafka; /* likewise, and without a port for Kafka; it is closed before `net` */
@@ -46,6 +47,7 @@ struct hf_server {
     struct hf_ui *ui;
     struct hf_history *history;
     struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
+    struct hf_buf threads;              /* hf_node_status.threads */
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer;
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* advertised to the other nodes */
     uint64_t started_ms;

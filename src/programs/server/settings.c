@@ -147,7 +147,7 @@ void hf_server_apply_settings(struct hf_server *s)
 
 void hf_server_fit_clients(struct hf_config *c)
 {
-    uint64_t room = hf_descriptors_make_room(c->maxclients);
+    uint64_t room = hf_descriptors_make_room(c->maxclients, c->io_threads);
 
     if (room < c->maxclients)
         HF_LOG_WARN("main", "fewer clients than maxclients fit the limit of open files",
@@ -158,9 +158,9 @@ void hf_server_fit_clients(struct hf_config *c)
 /* ---- hf_settings_ops ------------------------------------------------------------------------------ */
 
 /* Raises the limit on open files, or reports in Redis' words how many clients fit. */
-static bool clients_fit(int64_t clients, char *err, size_t err_size)
+static bool clients_fit(const struct hf_config *c, int64_t clients, char *err, size_t err_size)
 {
-    uint64_t room = hf_descriptors_make_room((uint64_t)clients);
+    uint64_t room = hf_descriptors_make_room((uint64_t)clients, c->io_threads);
 
     if (room >= (uint64_t)clients)
         return true;
@@ -181,7 +181,7 @@ static bool settings_check(void *data, const struct hf_slice *names, const struc
         int64_t clients;
 
         if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &clients) &&
-            !clients_fit(clients, err, err_size))
+            !clients_fit(&((struct hf_server *)data)->config, clients, err, err_size))
             return false;
     }
     return true;

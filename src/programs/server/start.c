@@ -1,4 +1,5 @@
 /* start.c: checks the settings against the machine, and opens the parts of the server in order. */
+#include "server/cores.h"
 #include "server/server.h"
 
 #include "audit/audit.h"
@@ -457,6 +458,7 @@ int hf_server_start(struct hf_server *s)
     char why[1024];
     int rc;
 
+    s->config.io_threads = hf_cores_for_io(s->config.io_threads, hf_cores_usable());
     hf_server_fit_clients(&s->config);
     hf_server_apply_settings(s);
     hf_commands_init();

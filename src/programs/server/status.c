@@ -7,7 +7,9 @@
 #include "server/history.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
+#include "uv/io.h"
 
+#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,6 +19,32 @@ static int port_of(const char *address)
     int port = hf_address_port(address);
 
     return port > 0 ? port : 0;
+}
+
+/* Threads of the same name are added up. */
+static void add_thread(void *arg, const char *name, uint64_t cpu_ns)
+{
+    struct hf_buf *threads = arg;
+    struct hf_node_thread *all = (struct hf_node_thread *)(void *)threads->data, added = {.cpu_us = cpu_ns / 1000};
+
+    for (size_t i = 0; i < threads->len / sizeof added; i++) {
+        if (strcmp(all[i].name, name) == 0) {
+            all[i].cpu_us += added.cpu_us;
+            return;
+        }
+    }
+    snprintf(added.name, sizeof added.name, "%s", name);
+    hf_buf_put(threads, &added, sizeof added);
+}
+
+static void list_threads(struct hf_server *s, struct hf_node_status *st)
+{
+    s->threads.len = 0;
+    hf_uv_visit_threads(s->env, add_thread, &s->threads);
+    hf_io_visit(s->io, add_thread, &s->threads);
+    st->threads = (const struct hf_node_thread *)(void *)s->threads.data;
+    st->n_threads = (uint32_t)(s->threads.len / sizeof *st->threads);
+    st->io_threads = s->io != NULL ? (uint32_t)s->config.io_threads : 0;
 }
 
 struct hf_node_status *hf_server_status(void *data)
@@ -39,6 +67,7 @@ struct hf_node_status *hf_server_status(void *data)
     st->connected_clients = s->clients ? s->clients->n_connected : 0;
     st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
     st->maxclients = s->config.maxclients;
+    list_threads(s, st);
     hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
     st->database_bytes =
         (uint64_t)hf_gauge_get(hf_stats_gauge(s->stats, "store_database_bytes", NULL, "Size of the database file"));

@@ -13,7 +13,7 @@
 #include "http/pages.h"
 #include "server/history.h"
 #include "trace/trace.h"
-#include "uv/uv_env.h"
+#include "uv/io.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -206,6 +206,7 @@ void hf_server_close(struct hf_server *s)
     hf_replica_close(s->node);
     s->node = NULL;
     hf_clients_close(s->clients);
+    hf_io_close(s->io);
     hf_certificates_close(s->certificates);
     if (s->tier)
         s->tier->close(s->tier);
@@ -214,5 +215,6 @@ void hf_server_close(struct hf_server *s)
     hf_audit_close();
     hf_uv_env_close(s->env);
     hf_free(s->last_status);
+    hf_buf_free(&s->threads);
     hf_stats_free(s->stats);
 }

@@ -24,7 +24,7 @@ static int clients_of(rlim_t soft, rlim_t hard, uint64_t clients)
 
         if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || syscall(SYS_capset, &header, none) != 0)
             _exit(0);
-        room = hf_descriptors_make_room(clients);
+        room = hf_descriptors_make_room(clients, 0);
         /* What was promised is there. */
         if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur <= room)
             _exit(0);
