@@ -20,7 +20,8 @@
  *     }
  *
  * If the connection closes, no further step runs. Everything that a call points to lives as long as the call: the
- * request, its words, the replies of its commands, and memory from hf_kafka_alloc. A response may point into them.
+ * request, its words, the replies of its commands, and memory from hf_kafka_alloc. A response may point into them,
+ * and to static data, but to nothing else: it may be encoded on an I/O thread, after the connection has closed.
  *
  * A call starts when all earlier calls of its connection have been answered, as in Kafka; see HF_KAFKA_PIPELINED. */
 #ifndef HF_KAFKA_API_H
@@ -111,7 +112,6 @@ struct hf_kafka_call {
     void *request;
     void *response;            /* has its preset values */
     void *data;                /* for the handler */
-    hf_kafka_step *cleanup;    /* optional; runs when the call is freed, possibly after the session */
     hf_kafka_step *on_abandon; /* optional; runs if the connection closes while a command is in flight */
     bool is_silent;            /* no response is sent (Produce with acks 0) */
     bool closes;               /* the connection is closed after this call and its response */

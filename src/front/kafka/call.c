@@ -1,5 +1,5 @@
-/* call.c: one request from its frame to its response: the header, the ends of a handler's steps, and the errors for
- * commands without a result. */
+/* call.c: one call from its decoded request to its response: the ends of a handler's steps, and the errors for commands
+ * without a result. */
 #include "kafka/internal.h"
 
 #include "base/assert.h"
@@ -256,7 +256,7 @@ static void submit_admitted(struct hf_kafka_call *call)
         req->rights_era = hf_rights_era(session->clients->config.rights);
     f->state = HF_KAFKA_SUBMITTED;
     hf_lane_submit(f->conn->lane, req);
-    if (f->conn->first_frame != NULL)
+    if (f->conn->first_waiting != NULL)
         hf_kafka_conn_wake(f->conn);
 }
 
@@ -357,61 +357,34 @@ static void start_after_news(struct hf_kafka_call *call)
     hf_kafka_admit(call, hf_command_find(*word), (struct hf_args){word, 1}, start_if_logged_in);
 }
 
-static void start_request(struct hf_kafka_flight *f, const struct hf_kafka_header *header, struct hf_reader *in)
-{
-    struct hf_kafka_call *call = &f->call;
-    const struct hf_kafka_api *api = call->api;
-    struct hf_kafka_format format = hf_kafka_format_of(api, header->version);
-
-    call->version = header->version;
-    if (format.is_flexible)
-        hf_kafka_skip_tags(in);
-    call->body = hf_slice(in->p, hf_reader_left(in));
-    call->request = hf_kafka_decode(api->request, format, in, &call->arena);
-    if (call->request == NULL)
-        refuse(f, "its request is malformed or has too many elements", header->key, header->version);
-    else if (call->session->client.is_certificate_login && (api->flags & HF_KAFKA_BEFORE_LOGIN) == 0 &&
-             !f->conn->has_checked_certificate) {
-        f->conn->has_checked_certificate = true;
-        start_after_news(call);
-    } else
-        start_if_logged_in(call);
-}
-
 void hf_kafka_call_start(struct hf_kafka_flight *f)
 {
     struct hf_kafka_call *call = &f->call;
     struct hf_kafka_session *session = call->session;
-    struct hf_reader in = hf_reader(hf_slice(f->frame->bytes, f->frame->len));
-    struct hf_kafka_header header;
 
     f->started_ns = session->env->boot_ns(session->env);
-    if (session->on_token != NULL) {
-        call->body = hf_slice(f->frame->bytes, f->frame->len);
+    if (session->on_token != NULL) { /* the codec cannot know that, and has tried to decode a request */
+        *call = (struct hf_kafka_call){
+            .session = session, .number = call->number, .body = hf_slice(f->frame, f->size), .arena = call->arena};
         session->on_token(call);
         return;
     }
-    if (!hf_kafka_decode_header(&in, &header)) {
-        refuse(f, "its request has no valid header", -1, -1);
-        return;
+    if (call->api != NULL) {
+        session->client.last_command = call->api->name;
+        if (session->client.name == NULL)
+            hf_kafka_label(&session->client.name, call->client_id);
     }
-    call->api = hf_kafka_api_find(header.key);
-    if (call->api == NULL) {
-        refuse(f, "its request is of an unsupported API", header.key, header.version);
-        return;
-    }
-    f->correlation_id = header.correlation_id;
-    call->client_id = header.client_id;
-    call->response = hf_kafka_arena_structs(&call->arena, 1, call->api->response);
-    session->client.last_command = call->api->name;
-    if (session->client.name == NULL)
-        hf_kafka_label(&session->client.name, header.client_id);
-    if (header.version >= call->api->version_min && header.version <= call->api->version_max)
-        start_request(f, &header, &in);
-    else if (header.key == HF_KAFKA_KEY_API_VERSIONS) /* the response has version 0, which every client can read */
+    if (call->api == NULL || f->problem != NULL) {
+        refuse(f, f->problem, f->header.key, f->header.version);
+    } else if (call->request == NULL) { /* ApiVersions; the response has version 0, which every client can read */
         hf_kafka_fail(call, HF_KAFKA_UNSUPPORTED_VERSION, "");
-    else
-        refuse(f, "its request has an unsupported version", header.key, header.version);
+    } else if (session->client.is_certificate_login && (call->api->flags & HF_KAFKA_BEFORE_LOGIN) == 0 &&
+               !f->conn->has_checked_certificate) {
+        f->conn->has_checked_certificate = true;
+        start_after_news(call);
+    } else {
+        start_if_logged_in(call);
+    }
 }
 
 static void count(struct hf_kafka_flight *f)
@@ -432,38 +405,21 @@ static void count(struct hf_kafka_flight *f)
     hf_histogram_record(stats->duration_us, (session->env->boot_ns(session->env) - f->started_ns) / 1000);
 }
 
-void hf_kafka_call_encode(struct hf_kafka_flight *f, struct hf_buf *out)
+void hf_kafka_call_conclude(struct hf_kafka_flight *f)
 {
-    const struct hf_kafka_call *call = &f->call;
-    size_t start = out->len;
-
-    if (call->api != NULL)
+    if (f->call.api != NULL)
         count(f);
-    if (call->is_silent || (call->api == NULL && !f->has_token))
-        return;
-    hf_buf_put_u32(out, 0);
-    if (f->has_token) {
-        hf_buf_put(out, f->token.ptr, f->token.len);
-    } else {
-        struct hf_kafka_format format = hf_kafka_format_of(call->api, call->version);
-
-        hf_kafka_encode_number(out, f->correlation_id, 4);
-        if (format.is_flexible && call->api->key != HF_KAFKA_KEY_API_VERSIONS)
-            hf_buf_put_u8(out, 0); /* no tagged fields */
-        hf_kafka_encode(call->api->response, format, call->response, out);
-    }
-    hf_store_u32(out->data + start, __builtin_bswap32((uint32_t)(out->len - start - 4)));
+    f->message.bytes = sizeof *f + f->size + f->call.arena.bytes;
+    for (const struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
+        f->message.bytes += kept->reply.buf.len;
 }
 
 void hf_kafka_call_free(struct hf_kafka_flight *f)
 {
-    if (f->call.cleanup != NULL)
-        f->call.cleanup(&f->call);
     for (struct hf_kafka_kept *kept = f->replies; kept != NULL; kept = kept->next)
         hf_reply_free(&kept->reply);
     hf_table_free(&f->named);
     hf_kafka_arena_free(&f->call.arena);
-    hf_free(f->frame);
     hf_free(f);
 }
 

@@ -1,4 +1,4 @@
-/* conn.c: one Kafka connection. Its input is cut into frames, which wait in a queue until they may start as calls.
+/* conn.c: one Kafka connection. Its decoded requests wait in a queue until they may start as calls.
  * Responses leave in the order of the calls. Reading pauses while the queue is full, and no call starts while the
  * client has much to read, so the memory of a connection is bounded. */
 #include "kafka/internal.h"
@@ -8,14 +8,10 @@
 
 #include <inttypes.h>
 
-#define QUEUED_BYTES_MAX (256u << 10) /* complete frames that wait */
-#define CALLS_MAX        256u         /* pipelined calls */
-#define CALL_BYTES_MAX   (8u << 20)   /* their frames */
+#define QUEUED_BYTES_MAX (256u << 10) /* the memory of requests that wait */
+#define CALL_BYTES_MAX   (8u << 20)   /* the frames of pipelined calls */
 #define UNREAD_BYTES_MAX (256u << 10)
 #define CALLS_A_WAKE     64u
-/* A frame's memory doubles from this size as its bytes arrive, so that a length alone costs little. */
-#define FRAME_FIRST_BYTES (1100u << 10)
-#define SCRATCH_BYTES_MAX (4u << 20)
 /* How long a client may be silent in the middle of a frame, or leave its responses unread. */
 #define STALLED_MS 120000u
 /* How long a client that has closed its side may wait for a response. */
@@ -34,7 +30,7 @@ void hf_kafka_conn_wake(struct hf_kafka_conn *c)
 
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
 {
-    size_t bytes = c->frame_bytes + c->call_bytes + (c->partial != NULL ? c->partial->len : 0);
+    size_t bytes = c->waiting_bytes + c->call_bytes + hf_codec_buffered(c->stream);
 
     for (const struct hf_kafka_flight *f = c->first_call; f != NULL; f = f->next)
         if (f->state != HF_KAFKA_WORKING) /* the worker may be allocating */
@@ -52,14 +48,9 @@ void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int ke
 
 /* ---- input ---------------------------------------------------------------------------------------- */
 
-static size_t weight_of(const struct hf_kafka_frame *frame)
-{
-    return sizeof *frame + frame->size;
-}
-
 static void pause_if_full(struct hf_kafka_conn *c)
 {
-    bool is_full = c->frame_bytes >= QUEUED_BYTES_MAX || c->session.clients->config.is_held;
+    bool is_full = c->waiting_bytes >= QUEUED_BYTES_MAX || c->session.clients->config.is_held;
 
     if (is_full && !c->is_paused) {
         hf_stream_read_stop(c->stream);
@@ -70,75 +61,40 @@ static void pause_if_full(struct hf_kafka_conn *c)
     c->is_paused = is_full;
 }
 
-static const char *explain_length(const struct hf_kafka_conn *c, bool is_stranger)
+static const char *explain_length(uint32_t size, bool is_stranger)
 {
-    if (c->length[0] == 0x16 && c->length[1] == 3)
+    uint32_t first_byte = size >> 24;
+
+    if (size >> 16 == 0x1603)
         return "it uses TLS on a port without TLS";
-    if (c->length[0] == '*' || (c->length[0] >= 'A' && c->length[0] <= 'Z'))
+    if (first_byte == '*' || (first_byte >= 'A' && first_byte <= 'Z'))
         return "it does not speak Kafka's protocol";
     return is_stranger ? "its request is too large for a client that has not authenticated"
                        : "its request is too large";
 }
 
-static bool begin_frame(struct hf_kafka_conn *c)
-{
-    struct hf_reader in = hf_reader(hf_slice(c->length, sizeof c->length));
-    uint32_t size = (uint32_t)hf_kafka_decode_number(&in, 4), cap = size < FRAME_FIRST_BYTES ? size : FRAME_FIRST_BYTES;
-    bool is_stranger = hf_login_is_needed(&c->session.login);
-
-    c->n_length = 0;
-    if (size > (is_stranger ? HF_KAFKA_STRANGER_REQUEST_BYTES_MAX : HF_KAFKA_REQUEST_BYTES_MAX)) {
-        hf_kafka_conn_complain(c, explain_length(c, is_stranger), -1, -1);
-        return false;
-    }
-    c->partial = hf_malloc(sizeof *c->partial + cap);
-    *c->partial = (struct hf_kafka_frame){.size = size, .cap = cap};
-    return true;
-}
-
-static void fill_frame(struct hf_kafka_conn *c, struct hf_reader *in)
-{
-    struct hf_kafka_frame *frame = c->partial;
-    size_t missing = frame->size - frame->len;
-    struct hf_slice part = hf_read_bytes(in, hf_reader_left(in) < missing ? hf_reader_left(in) : missing);
-
-    if (frame->len + part.len > frame->cap) {
-        size_t cap = 2 * (frame->len + part.len);
-
-        frame->cap = cap < frame->size ? (uint32_t)cap : frame->size;
-        frame = c->partial = hf_realloc(frame, sizeof *frame + frame->cap);
-    }
-    memcpy(frame->bytes + frame->len, part.ptr, part.len);
-    frame->len += (uint32_t)part.len;
-    if (frame->len < frame->size)
-        return;
-    *(c->first_frame != NULL ? &c->last_frame->next : &c->first_frame) = frame;
-    c->last_frame = frame;
-    c->partial = NULL;
-    c->frame_bytes += weight_of(frame);
-    hf_kafka_conn_wake(c);
-}
-
-static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+static void on_message(struct hf_stream *s, struct hf_message *m)
 {
     struct hf_kafka_conn *c = s->data;
-    struct hf_reader in = hf_reader(hf_slice(bytes, n));
+    struct hf_kafka_flight *f = hf_kafka_flight_in(m);
+    bool is_stranger = f->size > HF_KAFKA_STRANGER_REQUEST_BYTES_MAX && hf_login_is_needed(&c->session.login);
 
-    note_activity(c);
-    c->session.client.input_total += n;
-    hf_counter_add(c->kafka->input_bytes, n);
-    while (hf_reader_left(&in) != 0) {
-        if (c->partial == NULL) {
-            c->length[c->n_length++] = hf_read_u8(&in);
-            if (c->n_length < sizeof c->length)
-                continue;
-            if (!begin_frame(c)) {
-                hf_kafka_conn_close(c, true);
-                return;
-            }
-        }
-        fill_frame(c, &in);
+    if (is_stranger || f->size > HF_KAFKA_REQUEST_BYTES_MAX) {
+        hf_kafka_conn_complain(c, explain_length(f->size, is_stranger), -1, -1);
+        hf_kafka_call_free(f);
+        hf_kafka_conn_close(c, true);
+        return;
     }
+    if (f->is_notice) {
+        hf_codec_send(s, m);
+        return;
+    }
+    note_activity(c);
+    *(c->first_waiting != NULL ? &c->last_waiting->next : &c->first_waiting) = f;
+    c->last_waiting = f;
+    c->waiting_bytes += m->bytes;
+    c->n_flights++;
+    hf_kafka_conn_wake(c);
     pause_if_full(c);
 }
 
@@ -154,37 +110,38 @@ static bool is_stopping(const struct hf_kafka_conn *c)
     return c->kafka->done != NULL;
 }
 
+/* on_drain follows if it returns true. */
+static bool has_much_unread(const struct hf_kafka_conn *c)
+{
+    return hf_stream_peek_queued(c->stream) > UNREAD_BYTES_MAX && hf_stream_queued(c->stream) > UNREAD_BYTES_MAX;
+}
+
 static bool may_start(const struct hf_kafka_conn *c)
 {
     const struct hf_kafka_flight *last = c->last_call;
-    struct hf_reader in;
 
-    if (c->first_frame == NULL || is_stopping(c) || c->session.clients->config.is_held ||
-        hf_stream_queued(c->stream) > UNREAD_BYTES_MAX)
+    if (c->first_waiting == NULL || is_stopping(c) || c->session.clients->config.is_held || has_much_unread(c))
         return false;
     if (c->first_call == NULL)
         return true;
     if (!is_pipelined(last->call.api) || last->call.closes ||
         (last->state != HF_KAFKA_SUBMITTED && last->state != HF_KAFKA_ANSWERED))
         return false;
-    in = hf_reader(hf_slice(c->first_frame->bytes, c->first_frame->len));
-    return c->n_calls < CALLS_MAX && c->call_bytes < CALL_BYTES_MAX &&
-           is_pipelined(hf_kafka_api_find((int16_t)hf_kafka_decode_number(&in, 2)));
+    return c->call_bytes < CALL_BYTES_MAX && is_pipelined(c->first_waiting->call.api);
 }
 
 static void start_call(struct hf_kafka_conn *c)
 {
-    struct hf_kafka_flight *f = hf_calloc(1, sizeof *f);
+    struct hf_kafka_flight *f = c->first_waiting;
 
+    c->first_waiting = f->next;
+    c->waiting_bytes -= f->message.bytes;
+    c->call_bytes += f->size;
+    f->next = NULL;
     f->conn = c;
-    f->frame = c->first_frame;
     f->call.session = &c->session;
     f->call.number = ++c->session.client.commands;
     c->session.client.last_command_ms = c->active_ms;
-    c->first_frame = f->frame->next;
-    c->frame_bytes -= weight_of(f->frame);
-    c->call_bytes += weight_of(f->frame);
-    c->n_calls++;
     *(c->first_call != NULL ? &c->last_call->next : &c->first_call) = f;
     c->last_call = f;
     hf_kafka_call_start(f);
@@ -193,27 +150,23 @@ static void start_call(struct hf_kafka_conn *c)
 /* Returns false if a call has asked to close the connection. */
 static bool send_responses(struct hf_kafka_conn *c)
 {
-    struct hf_buf *out = &c->kafka->out;
+    struct hf_message *first = NULL, **last = &first;
     struct hf_kafka_flight *f;
     bool closes = false;
 
     while (!closes && (f = c->first_call) != NULL && f->state == HF_KAFKA_ANSWERED) {
-        hf_kafka_call_encode(f, out);
+        hf_kafka_call_conclude(f);
         closes = f->call.closes;
         c->first_call = f->next;
-        c->call_bytes -= weight_of(f->frame);
-        c->n_calls--;
-        hf_kafka_call_free(f);
+        c->call_bytes -= f->size;
+        c->n_flights--;
+        *last = &f->message;
+        last = &f->message.next;
+    }
+    if (first != NULL) {
+        hf_codec_send(c->stream, first);
         note_activity(c);
     }
-    if (out->len != 0) {
-        c->session.client.output_total += out->len;
-        hf_counter_add(c->kafka->output_bytes, out->len);
-        (void)hf_stream_write(c->stream, out->data, out->len); /* after an error, on_close follows */
-        out->len = 0;
-    }
-    if (out->cap > SCRATCH_BYTES_MAX)
-        hf_buf_free(out);
     return !closes;
 }
 
@@ -236,7 +189,7 @@ static void attend(struct hf_task *task)
     }
     if (!is_open)
         hf_kafka_conn_close(c, false);
-    else if (c->has_ended && c->first_frame == NULL && c->first_call == NULL)
+    else if (c->has_ended && c->first_waiting == NULL && c->first_call == NULL)
         hf_kafka_conn_close(c, true);
     else
         pause_if_full(c);
@@ -245,11 +198,14 @@ static void attend(struct hf_task *task)
 void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms)
 {
     uint64_t quiet_ms = now_ms > c->active_ms ? now_ms - c->active_ms : 0, idle_ms = c->kafka->config.idle_timeout_ms;
-    size_t unread = hf_stream_queued(c->stream);
-    bool is_stalled = (c->partial != NULL && !c->is_paused) || unread != 0;
+    size_t unread = hf_stream_peek_queued(c->stream);
+    uint64_t received = hf_codec_received(c->stream);
+    bool is_reading = !c->is_paused && c->n_flights < HF_KAFKA_FLIGHTS_MAX;
+    bool is_stalled = (is_reading && hf_codec_buffered(c->stream) != 0) || unread != 0;
 
-    if (unread != c->unread_at_tick) {
+    if (unread != c->unread_at_tick || received != c->received_at_tick) {
         c->unread_at_tick = unread;
+        c->received_at_tick = received;
         c->active_ms = now_ms;
         quiet_ms = 0;
     }
@@ -280,11 +236,10 @@ static void leave(struct hf_kafka_conn *c)
         hf_kafka_call_abandon(f);
     }
     hf_lane_close(c->lane, hf_kafka_call_release);
-    for (struct hf_kafka_frame *frame = c->first_frame, *next; frame != NULL; frame = next) {
-        next = frame->next;
-        hf_free(frame);
+    for (struct hf_kafka_flight *f = c->first_waiting, *next; f != NULL; f = next) {
+        next = f->next;
+        hf_kafka_call_free(f);
     }
-    hf_free(c->partial);
     hf_login_leave(&c->session.login);
     hf_gauge_add(c->kafka->connected, -1);
     *(c->prev != NULL ? &c->prev->next : &c->kafka->first) = c->next;
@@ -332,7 +287,7 @@ static void on_close(struct hf_stream *s, int rc)
 }
 
 static const struct hf_stream_events events = {
-    .on_data = on_data, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
+    .on_message = on_message, .on_drain = on_drain, .on_close = on_close, .on_end = on_end};
 
 void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listener, struct hf_stream *s)
 {
@@ -341,13 +296,11 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
     *c = (struct hf_kafka_conn){.session = kafka->common,
                                 .kafka = kafka,
                                 .next = kafka->first,
-                                .stream = s,
                                 .lane = hf_lane_open(hf_broker_parts(kafka->common.broker)->dispatcher),
                                 .task = {.data = c, .cb = attend},
                                 .listener = listener};
-    s->events = &events;
-    s->data = c;
-    hf_login_open(&c->session.login, c->session.clients, &c->session.client, s);
+    c->stream = hf_kafka_wire_attach(c, s, &events);
+    hf_login_open(&c->session.login, c->session.clients, &c->session.client, c->stream);
     note_activity(c);
     if (c->next != NULL)
         c->next->prev = c;

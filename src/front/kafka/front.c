@@ -51,7 +51,7 @@ static void close_leaderless(struct hf_kafka *kafka, uint64_t now_ms)
 
 static size_t held_by(const struct hf_kafka_conn *c)
 {
-    return hf_kafka_conn_input_bytes(c) + hf_stream_queued(c->stream);
+    return hf_kafka_conn_input_bytes(c) + hf_stream_peek_queued(c->stream);
 }
 
 static void close_largest(struct hf_kafka *kafka)
@@ -129,7 +129,9 @@ void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct
         struct hf_client *client = &c->session.client;
 
         client->query_bytes = hf_kafka_conn_input_bytes(c);
-        client->output_bytes = hf_stream_queued(c->stream);
+        client->output_bytes = hf_stream_peek_queued(c->stream);
+        client->input_total = hf_codec_received(c->stream);
+        client->output_total = hf_codec_sent(c->stream);
         client->is_blocked = hf_lane_is_blocked(c->lane);
         wants_more = cb(arg, client);
         if (client->killed)
@@ -146,7 +148,6 @@ static void on_last_task(struct hf_task *task)
     void *data = kafka->done_data;
 
     kafka->common.env->timer_stop(kafka->common.env, &kafka->tick);
-    hf_buf_free(&kafka->out);
     hf_free(kafka);
     done(data);
 }

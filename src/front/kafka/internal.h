@@ -1,19 +1,24 @@
 /* internal.h: the state of the front and of its connections. Handlers see only api.h.
  *
  * front.c   ports, the tick and shutdown
- * conn.c    one connection: frames, the order of calls, output
- * call.c    one call: decoding, the ends of steps, encoding
+ * wire.c    the codec of a connection: frames, decoding and encoding. Only this file runs on I/O threads
+ * conn.c    one connection: the order of calls, back-pressure, timeouts
+ * call.c    one call: the ends of its steps
  * words.c   the words of a command and the values of its reply
  * table.c   the list of APIs, and ApiVersions */
 #ifndef HF_KAFKA_INTERNAL_H
 #define HF_KAFKA_INTERNAL_H
 
+#include "base/assert.h"
+#include "base/codec.h"
 #include "base/table.h"
 #include "kafka/api.h"
 #include "kafka/codec.h"
 #include "kafka/kafka.h"
 
 #define HF_KAFKA_KEY_API_VERSIONS 18
+/* The requests of a connection that are decoded and not yet answered. */
+#define HF_KAFKA_FLIGHTS_MAX 256u
 
 struct hf_kafka {
     struct hf_kafka_config config;
@@ -25,7 +30,6 @@ struct hf_kafka {
     } ports[HF_KAFKA_LISTENERS];
     struct hf_kafka_conn *first;
     uint32_t n_streams; /* includes connections that are being closed */
-    struct hf_buf out;  /* scratch space for responses */
     struct hf_timer tick;
     uint64_t leaderless_since_ms; /* 0 = there was a leader at the last tick */
     uint64_t next_warning_ms;
@@ -41,13 +45,6 @@ struct hf_kafka {
     } api_stats[HF_KAFKA_KEY_MAX + 1];
 };
 
-/* A request as it arrived, without its length. */
-struct hf_kafka_frame {
-    struct hf_kafka_frame *next;
-    uint32_t len, size, cap; /* received, announced and allocated bytes */
-    uint8_t bytes[];
-};
-
 struct hf_kafka_conn {
     struct hf_kafka_session session;
     struct hf_kafka *kafka;
@@ -56,24 +53,22 @@ struct hf_kafka_conn {
     struct hf_lane *lane;
     struct hf_task task;
     enum hf_kafka_listener listener;
-    uint8_t length[4]; /* of the next frame */
-    uint8_t n_length;
-    struct hf_kafka_frame *partial, *first_frame, *last_frame;
-    struct hf_kafka_flight *first_call, *last_call;
-    size_t frame_bytes, call_bytes; /* of the complete frames that wait, and of those that have become calls */
-    uint32_t n_calls;
+    struct hf_kafka_flight *first_waiting, *last_waiting, *first_call, *last_call;
+    size_t waiting_bytes, call_bytes; /* of the requests that wait, and of those that have started */
+    uint32_t n_flights;               /* in both lists */
     size_t unread_at_tick;
+    uint64_t received_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, has_ended, is_closing, has_checked_certificate;
     bool is_settled; /* the node is stopping, and all appends have been answered */
 };
 
-/* A call with what only the front needs. */
+/* A call with what only the front needs. It is the message of the codec in both directions. */
 struct hf_kafka_flight {
     struct hf_kafka_call call;
+    struct hf_message message;
     struct hf_kafka_flight *next;
     struct hf_kafka_conn *conn; /* NULL after it has closed */
-    struct hf_kafka_frame *frame;
     enum hf_kafka_flight_state {
         HF_KAFKA_IN_STEP,
         HF_KAFKA_ASKING,    /* the lane has the news query */
@@ -81,7 +76,8 @@ struct hf_kafka_flight {
         HF_KAFKA_WORKING,
         HF_KAFKA_ANSWERED,
     } state;
-    int32_t correlation_id;
+    struct hf_kafka_header header;
+    const char *problem; /* static; why the frame is not a valid request */
     uint64_t started_ns;
     uint32_t words_cap, n_repeats;
     hf_kafka_step *next_step, *work, *admitted;
@@ -93,7 +89,16 @@ struct hf_kafka_flight {
     struct hf_table named; /* for hf_kafka_is_repeated */
     struct hf_slice token;
     bool has_token, has_failed, is_of_node;
+    /* Not a call: a large frame of this size has begun. The connection returns the notice to allow such frames. */
+    bool is_notice;
+    uint32_t size;
+    uint8_t frame[]; /* the request as it arrived, without its length */
 };
+
+static inline struct hf_kafka_flight *hf_kafka_flight_in(struct hf_message *m)
+{
+    return HF_CONTAINER_OF(m, struct hf_kafka_flight, message);
+}
 
 static inline struct hf_kafka_flight *hf_kafka_flight_of(struct hf_kafka_call *call)
 {
@@ -110,6 +115,11 @@ void hf_kafka_stream_gone(struct hf_kafka *kafka);
 /* Reports whether a warning about a client may be logged now; their rate is limited. */
 bool hf_kafka_may_warn(struct hf_kafka *kafka);
 
+/* wire.c */
+/* Like hf_codec_attach. */
+struct hf_stream *hf_kafka_wire_attach(struct hf_kafka_conn *c, struct hf_stream *s,
+                                       const struct hf_stream_events *events);
+
 /* conn.c */
 void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listener, struct hf_stream *s);
 /* Sends responses and starts calls later in this turn of the loop. */
@@ -124,10 +134,11 @@ void hf_kafka_conn_complain(struct hf_kafka_conn *c, const char *problem, int ke
 void hf_kafka_conn_close(struct hf_kafka_conn *c, bool sends_answered);
 
 /* call.c */
-/* Decodes the frame and runs the first step. */
+/* Runs the first step. */
 void hf_kafka_call_start(struct hf_kafka_flight *f);
-/* Appends the frame of the response, if there is one. */
-void hf_kafka_call_encode(struct hf_kafka_flight *f, struct hf_buf *out);
+/* Counts an answered call, and sets message.bytes to all of its memory. */
+void hf_kafka_call_conclude(struct hf_kafka_flight *f);
+/* Any thread. */
 void hf_kafka_call_free(struct hf_kafka_flight *f);
 /* The connection is closing. Frees the call, unless the lane or the worker has it. */
 void hf_kafka_call_abandon(struct hf_kafka_flight *f);

@@ -23,6 +23,7 @@ kafka_files = files(
   'scram_maker.c',
   'table.c',
   'transaction.c',
+  'wire.c',
   'words.c',
 )
 kafka_deps = [base_dep, broker_dep, client_dep, local_dep, xxhash_dep]
