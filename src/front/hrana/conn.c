@@ -1,4 +1,4 @@
-/* conn.c: one HTTP connection. It serves one request at a time, and keeps reading meanwhile to notice a disconnect. */
+/* conn.c: one HTTP connection. It serves one request at a time, and only after the previous response is sent. */
 #include "hrana/internal.h"
 
 #include "base/mem.h"
@@ -10,10 +10,8 @@
 /* The time for a whole head, and between two parts of a body or of a response. */
 #define PROGRESS_MS 60000u
 /* After an early error the rest of the request is read and dropped, so that the client receives the response. */
-#define LINGER_MS        10000u
-#define READ_AHEAD_BYTES (64u << 10)
-#define PART_BYTES       (1u << 20) /* of a response, for each loop turn */
-#define HEAD_BYTES       256u
+#define LINGER_MS  10000u
+#define PART_BYTES (1u << 20) /* of a response, for each loop turn */
 
 static struct hf_env *env_of(const struct hf_hrana_conn *c)
 {
@@ -23,13 +21,6 @@ static struct hf_env *env_of(const struct hf_hrana_conn *c)
 static void note_activity(struct hf_hrana_conn *c)
 {
     c->active_ms = env_of(c)->boot_ms(env_of(c));
-}
-
-static void set_stopped(struct hf_hrana_conn *c, bool is_stopped)
-{
-    if (c->is_stopped != is_stopped)
-        (is_stopped ? hf_stream_read_stop : hf_stream_read_start)(c->stream);
-    c->is_stopped = is_stopped;
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------- */
@@ -57,13 +48,9 @@ static void free_conn(struct hf_hrana_conn *c)
     if (c->next != NULL)
         c->next->back = c->back;
     hf_hrana_conn_gone(c->front);
-    hf_http_free(&c->http);
-    hf_hrana_exchange_free(&c->exchange);
-    hf_buf_free(&c->in);
+    hf_hrana_call_free(c->call);
     hf_buf_free(&c->identity);
     hf_buf_free(&c->scratch);
-    hf_buf_free(&c->reply);
-    hf_buf_free(&c->out);
     hf_free(c);
 }
 
@@ -78,90 +65,92 @@ static void on_close(struct hf_stream *s, int rc)
         free_conn(c);
 }
 
+/* Closing would wait only briefly for a slow reader. */
+static void end_if_flushed(struct hf_hrana_conn *c)
+{
+    c->state = HF_HRANA_FLUSHING;
+    if (hf_stream_queued(c->stream) != 0)
+        return;
+    if (c->is_complete || c->front->done != NULL)
+        close_conn(c, true);
+    else
+        c->state = HF_HRANA_LINGERING;
+}
+
 void hf_hrana_conn_end(struct hf_hrana_conn *c)
 {
     c->is_last = true;
-    if (c->state == HF_HRANA_READING || c->state == HF_HRANA_LINGERING)
-        close_conn(c, true);
+    if (c->state == HF_HRANA_READING || c->state == HF_HRANA_WAITING || c->state == HF_HRANA_LINGERING) {
+        c->is_complete = true;
+        end_if_flushed(c);
+    }
 }
 
 void hf_hrana_conn_tick(struct hf_hrana_conn *c, uint64_t now_ms)
 {
-    bool is_idle = c->state == HF_HRANA_READING && c->http.target.len == 0 && !hf_http_is_in_head(&c->http);
-    uint64_t limit_ms = is_idle ? IDLE_MS : c->state == HF_HRANA_LINGERING ? LINGER_MS : PROGRESS_MS;
+    size_t pending;
+    uint64_t limit_ms;
 
-    if (c->state != HF_HRANA_SERVING && now_ms - c->active_ms >= limit_ms)
+    if (c->state == HF_HRANA_SERVING || c->state == HF_HRANA_CLOSED)
+        return;
+    pending = hf_codec_buffered(c->stream) + hf_stream_peek_queued(c->stream);
+    if (pending != c->pending_at_tick)
+        c->active_ms = now_ms;
+    c->pending_at_tick = pending;
+    limit_ms = c->state == HF_HRANA_LINGERING ? LINGER_MS : pending != 0 ? PROGRESS_MS : IDLE_MS;
+    if (now_ms - c->active_ms >= limit_ms)
         close_conn(c, false);
 }
 
 /* ---- input ------------------------------------------------------------------------------------------- */
 
-static void parse(struct hf_hrana_conn *c, struct hf_slice *input)
+static void serve_if_flushed(struct hf_hrana_conn *c)
 {
-    while (c->state == HF_HRANA_READING) {
-        enum hf_http_progress progress = hf_http_parse(&c->http, input);
-
-        if (progress == HF_HTTP_MORE)
-            return;
-        c->state = HF_HRANA_SERVING;
-        c->is_complete = progress == HF_HTTP_COMPLETE;
-        if (progress == HF_HTTP_HEAD)
-            hf_hrana_serve_head(c);
-        else if (progress == HF_HTTP_COMPLETE)
-            hf_hrana_serve(c);
-        else
-            hf_hrana_conn_refuse(c, c->http.status, c->http.status == 413 ? "REQUEST_TOO_LARGE" : "PROTOCOL_ERROR",
-                                 c->http.fault);
-    }
+    if (hf_stream_peek_queued(c->stream) != 0 && hf_stream_queued(c->stream) != 0)
+        return;
+    c->state = HF_HRANA_SERVING;
+    c->is_complete = false;
+    hf_hrana_serve(c);
 }
 
-static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+static void on_message(struct hf_stream *s, struct hf_message *m)
 {
     struct hf_hrana_conn *c = s->data;
-    struct hf_slice input = hf_slice(bytes, n);
 
-    if (c->state == HF_HRANA_READING && !hf_http_is_in_head(&c->http))
-        note_activity(c);
-    if (c->in.len == 0)
-        parse(c, &input);
-    if (c->state >= HF_HRANA_LINGERING)
+    c->call = HF_CONTAINER_OF(m, struct hf_hrana_call, message);
+    if (c->state != HF_HRANA_READING)
         return;
-    hf_buf_put(&c->in, input.ptr, input.len);
-    set_stopped(c, c->in.len > READ_AHEAD_BYTES);
+    c->state = HF_HRANA_WAITING;
+    serve_if_flushed(c);
 }
 
-/* Continues after a reply, or with input that has arrived early. */
-static void on_task(struct hf_task *task)
+static void return_call(struct hf_hrana_conn *c)
 {
-    struct hf_hrana_conn *c = task->data;
-    struct hf_slice input = hf_buf_slice(&c->in);
-    hf_hrana_stage *then = c->then;
+    struct hf_hrana_call *call = c->call;
 
-    if (then != NULL && c->runner == NULL) {
-        c->then = NULL;
-        then(c);
-    }
-    parse(c, &input);
-    if (c->state == HF_HRANA_CLOSED)
-        return;
-    if (input.len == 0 || c->state == HF_HRANA_LINGERING)
-        hf_http_recycle(&c->in);
-    else
-        hf_buf_consume(&c->in, c->in.len - input.len);
-    set_stopped(c, c->in.len > READ_AHEAD_BYTES);
+    c->call = NULL;
+    c->state = HF_HRANA_READING;
+    note_activity(c);
+    call->message = (struct hf_message){.bytes = sizeof *call + call->out.len - (call->has_head ? call->written : 0)};
+    hf_codec_send(c->stream, &call->message);
 }
 
 void hf_hrana_conn_read_body(struct hf_hrana_conn *c)
 {
-    static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
-
     if (c->is_last) {
         hf_hrana_conn_refuse(c, 503, "CLOSED", "the node is closing this connection; the request was not executed");
         return;
     }
-    if (c->http.expects_continue)
-        (void)hf_stream_write(c->stream, (const uint8_t *)go_on, sizeof go_on - 1);
-    c->state = HF_HRANA_READING;
+    c->call->progress = HF_HTTP_MORE;
+    return_call(c);
+}
+
+/* Continues after a reply or a job. */
+static void on_task(struct hf_task *task)
+{
+    struct hf_hrana_conn *c = task->data;
+
+    c->then(c);
 }
 
 /* ---- jobs -------------------------------------------------------------------------------------------- */
@@ -170,7 +159,7 @@ static void run_job(struct hf_job *job)
 {
     struct hf_hrana_conn *c = job->data;
 
-    c->work(c);
+    c->work(c->call);
 }
 
 static void on_job_done(struct hf_job *job)
@@ -178,27 +167,26 @@ static void on_job_done(struct hf_job *job)
     struct hf_hrana_conn *c = job->data;
 
     c->has_job = false;
-    c->then = c->after_job;
     if (c->stream == NULL)
         free_conn(c);
     else if (c->state != HF_HRANA_CLOSED)
         env_of(c)->post(env_of(c), &c->task);
 }
 
-void hf_hrana_conn_work(struct hf_hrana_conn *c, size_t bytes, hf_hrana_stage *work, hf_hrana_stage *then)
+void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_call *call), hf_hrana_stage *then)
 {
     struct hf_hrana *h = c->front;
     struct hf_env *env = env_of(c);
 
     /* If no thread can be started, a slow answer is better than none. */
-    if (bytes <= HF_HRANA_INLINE_BYTES || (h->worker == NULL && env->executor_open(env, "hf-hrana", &h->worker) < 0)) {
-        work(c);
+    if (h->worker == NULL && env->executor_open(env, "hf-hrana", &h->worker) < 0) {
+        work(c->call);
         then(c);
         return;
     }
     c->has_job = true;
     c->work = work;
-    c->after_job = then;
+    c->then = then;
     c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done};
     env->executor_submit(env, h->worker, &c->job);
 }
@@ -207,92 +195,62 @@ void hf_hrana_conn_work(struct hf_hrana_conn *c, size_t bytes, hf_hrana_stage *w
 
 static void end_request(struct hf_hrana_conn *c)
 {
-    bool is_complete = c->is_complete;
-
-    hf_http_reset(&c->http);
-    hf_hrana_exchange_reset(&c->exchange);
-    hf_http_recycle(&c->out);
-    hf_buf_free(&c->reply);
-    c->is_complete = false;
-    c->token = 0;
-    if (c->is_last && (is_complete || c->front->done != NULL)) {
-        close_conn(c, true);
-        return;
-    }
-    c->state = c->is_last ? HF_HRANA_LINGERING : HF_HRANA_READING;
-    if (c->in.len != 0)
-        env_of(c)->post(env_of(c), &c->task);
+    return_call(c);
+    if (c->is_last)
+        end_if_flushed(c);
 }
 
+/* Copying or encrypting a large response at once would block the thread. The codec sends the last part. */
 static void write_part(struct hf_hrana_conn *c)
 {
-    size_t n = c->out.len - c->written < PART_BYTES ? c->out.len - c->written : PART_BYTES;
+    struct hf_slice unsent = hf_hrana_call_unsent(c->call);
 
-    if (c->state != HF_HRANA_WRITING || hf_stream_queued(c->stream) != 0)
-        return;
-    note_activity(c);
-    if (n != 0)
-        (void)hf_stream_write(c->stream, c->out.data + c->written, n); /* on_close follows an error */
-    c->written += n;
     if (hf_stream_queued(c->stream) != 0)
         return;
-    if (c->written == c->out.len)
+    if (unsent.len <= PART_BYTES) {
         end_request(c);
-    else
+        return;
+    }
+    note_activity(c);
+    (void)hf_stream_write(c->stream, unsent.ptr, PART_BYTES); /* on_close follows an error */
+    c->call->written += PART_BYTES;
+    if (hf_stream_queued(c->stream) == 0)
         env_of(c)->timer_start(env_of(c), &c->next_turn, 0);
-}
-
-static void on_drain(struct hf_stream *s)
-{
-    write_part(s->data);
 }
 
 static void on_next_turn(struct hf_timer *timer)
 {
-    write_part(timer->data);
+    struct hf_hrana_conn *c = timer->data;
+
+    if (c->state == HF_HRANA_WRITING)
+        write_part(c);
 }
 
-struct hf_buf *hf_hrana_conn_body(struct hf_hrana_conn *c)
+static void on_drain(struct hf_stream *s)
 {
-    c->out.len = 0;
-    (void)hf_buf_reserve(&c->out, HEAD_BYTES);
-    c->out.len = HEAD_BYTES;
-    return &c->out;
+    struct hf_hrana_conn *c = s->data;
+
+    if (c->state == HF_HRANA_WAITING)
+        serve_if_flushed(c);
+    else if (c->state == HF_HRANA_WRITING)
+        write_part(c);
+    else if (c->state == HF_HRANA_FLUSHING)
+        end_if_flushed(c);
 }
 
-/* The head is built from its end, immediately before the body. */
-static void prepend(struct hf_hrana_conn *c, struct hf_slice text)
+void hf_hrana_conn_respond(struct hf_hrana_conn *c)
 {
-    c->written -= text.len;
-    memcpy(c->out.data + c->written, text.ptr, text.len);
-}
+    struct hf_hrana_call *call = c->call;
 
-static void prepend_number(struct hf_hrana_conn *c, const char *before, uint64_t number)
-{
-    char digits[21];
-
-    prepend(c, hf_slice(digits, hf_format_int64(digits, (int64_t)number)));
-    prepend(c, hf_slice_str(before));
-}
-
-void hf_hrana_conn_respond(struct hf_hrana_conn *c, unsigned status)
-{
-    c->is_last |= !c->is_complete || !c->http.keeps_alive;
-    c->written = HEAD_BYTES;
-    prepend(c, hf_slice_str(c->is_last ? "\r\nConnection: close\r\n\r\n" : "\r\n\r\n"));
-    if (status == 401)
-        prepend(c, hf_slice_str("\r\nWWW-Authenticate: Bearer"));
-    if (status == 200 && c->token != 0)
-        prepend_number(c, "\r\nHoldfast-Token: ", c->token);
-    /* @libsql/client reads an error only if its type is exactly this. */
-    prepend_number(c, "\r\nContent-Type: application/json\r\nContent-Length: ", c->out.len - HEAD_BYTES);
-    prepend(c, hf_slice_str(status == 200 ? " OK" : " Error"));
-    prepend_number(c, "HTTP/1.1 ", status);
-    if (c->http.method == HF_HTTP_ONLY_HEAD)
-        c->out.len = HEAD_BYTES;
+    c->is_last |= !c->is_complete || !call->http.keeps_alive;
+    call->is_last = c->is_last;
     hf_counter_add(c->front->requests, 1);
-    if (status != 200)
+    if (call->status >= 400)
         hf_counter_add(c->front->refused, 1);
+    if (call->out.len <= PART_BYTES) {
+        end_request(c);
+        return;
+    }
     c->state = HF_HRANA_WRITING;
     note_activity(c);
     write_part(c);
@@ -300,12 +258,12 @@ void hf_hrana_conn_respond(struct hf_hrana_conn *c, unsigned status)
 
 void hf_hrana_conn_refuse(struct hf_hrana_conn *c, unsigned status, const char *code, const char *message)
 {
-    hf_hrana_put_error(hf_hrana_conn_body(c), hf_slice_str(code), hf_slice_str(message));
-    hf_hrana_conn_respond(c, status);
+    hf_hrana_call_refuse(c->call, status, hf_slice_str(code), hf_slice_str(message));
+    hf_hrana_conn_respond(c);
 }
 
 /* Without on_end, a client that closes its side counts as gone. */
-static const struct hf_stream_events events = {.on_data = on_data, .on_drain = on_drain, .on_close = on_close};
+static const struct hf_stream_events events = {.on_message = on_message, .on_drain = on_drain, .on_close = on_close};
 
 void hf_hrana_conn_accept(struct hf_hrana *h, struct hf_stream *s)
 {
@@ -314,15 +272,13 @@ void hf_hrana_conn_accept(struct hf_hrana *h, struct hf_stream *s)
     *c = (struct hf_hrana_conn){.front = h,
                                 .next = h->conns,
                                 .back = &h->conns,
-                                .stream = s,
                                 .task = {.data = c, .cb = on_task},
                                 .next_turn = {.data = c, .cb = on_next_turn}};
     if (c->next != NULL)
         c->next->back = &c->next;
     h->conns = c;
     h->conn_count++;
-    s->events = &events;
-    s->data = c;
+    c->stream = hf_hrana_wire_attach(s, &events, c);
     note_activity(c);
     hf_hrana_session_open(c, false);
 }

@@ -1,8 +1,8 @@
-/* internal.h: the state that the files of this folder share.
+/* internal.h: the state of this folder on the loop thread. HTTP and JSON are in call.h.
  *
  * hrana.c    the port and the life of the front
- * conn.c     HTTP connections: input, output, timeouts and background jobs
- * serve.c    the stages of a request: route, login, token, SQL.RUN, response
+ * conn.c     connections: back-pressure, timeouts and background jobs
+ * serve.c    the stages of a request: login, token, SQL.RUN
  * session.c  the clients inside the process that run the commands
  *
  * Each connection has a session. A session whose request leaves a transaction open is parked under a ticket, and the
@@ -12,12 +12,8 @@
 
 #include "base/table.h"
 #include "command/client.h"
-#include "hrana/exchange.h"
+#include "hrana/call.h"
 #include "hrana/hrana.h"
-#include "hrana/http.h"
-
-/* Up to this size, converting takes less time on the loop than handing the work to a thread and back. */
-#define HF_HRANA_INLINE_BYTES (4u << 10)
 
 #define HF_HRANA_ADDRESS_BYTES 64
 
@@ -55,22 +51,25 @@ struct hf_hrana_conn {
     struct hf_hrana_conn *next, **back;
     struct hf_stream *stream;             /* NULL: closed while a job runs */
     struct hf_hrana_session *own, *taken; /* either may be NULL */
-    enum { HF_HRANA_READING, HF_HRANA_SERVING, HF_HRANA_WRITING, HF_HRANA_LINGERING, HF_HRANA_CLOSED } state;
-    bool is_last;    /* the connection ends after the response */
-    bool is_stopped; /* reading is suspended */
+    enum {
+        HF_HRANA_READING, /* the codec has the call */
+        HF_HRANA_WAITING, /* with a request, for the client to read the previous response */
+        HF_HRANA_SERVING,
+        HF_HRANA_WRITING,  /* a large response, in parts */
+        HF_HRANA_FLUSHING, /* the last response */
+        HF_HRANA_LINGERING,
+        HF_HRANA_CLOSED
+    } state;
+    bool is_last; /* the connection ends after the response */
     uint64_t active_ms;
-    struct hf_buf in; /* not parsed yet */
+    size_t pending_at_tick; /* bytes of incomplete input and unsent output */
     struct hf_task task;
     struct hf_timer next_turn;
 
     /* the request */
-    struct hf_http_request http;
-    bool is_complete;
+    struct hf_hrana_call *call; /* NULL while the codec has it */
+    bool is_complete, is_in_transaction;
     struct hf_buf identity;
-    enum hf_read_level level;
-    uint64_t bound_ms, token;
-    struct hf_hrana_exchange exchange;
-    bool is_valid, is_in_transaction;
 
     /* its current command or job */
     hf_hrana_stage *then;
@@ -78,13 +77,9 @@ struct hf_hrana_conn {
     struct hf_slice words[3];
     uint32_t word_count;
     bool is_sent, has_job;
-    struct hf_buf scratch, reply;
+    struct hf_buf scratch;
     struct hf_job job;
-    hf_hrana_stage *work, *after_job;
-
-    /* its response */
-    struct hf_buf out; /* room for the head, and the body */
-    size_t written;
+    void (*work)(struct hf_hrana_call *call);
 };
 
 /* hrana.c */
@@ -97,16 +92,14 @@ void hf_hrana_conn_tick(struct hf_hrana_conn *c, uint64_t now_ms);
 void hf_hrana_conn_end(struct hf_hrana_conn *c);
 /* Continues with the body of a request whose head has been accepted. */
 void hf_hrana_conn_read_body(struct hf_hrana_conn *c);
-/* Runs `work`, on the worker if `bytes` is large, and then `then`, unless the connection has closed meanwhile. */
-void hf_hrana_conn_work(struct hf_hrana_conn *c, size_t bytes, hf_hrana_stage *work, hf_hrana_stage *then);
-/* Returns the buffer to which the body of the response is appended. Allowed in a job. */
-struct hf_buf *hf_hrana_conn_body(struct hf_hrana_conn *c);
-/* Sends that body and ends the request. */
-void hf_hrana_conn_respond(struct hf_hrana_conn *c, unsigned status);
+/* Runs `work` on the worker, and then `then`, unless the connection has closed meanwhile. */
+void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_call *call), hf_hrana_stage *then);
+/* Sends the response and ends the request. If the call has no body yet, the codec prints its reply. */
+void hf_hrana_conn_respond(struct hf_hrana_conn *c);
 void hf_hrana_conn_refuse(struct hf_hrana_conn *c, unsigned status, const char *code, const char *message);
 
 /* serve.c */
-void hf_hrana_serve_head(struct hf_hrana_conn *c);
+/* Continues with a call that has arrived from the codec. */
 void hf_hrana_serve(struct hf_hrana_conn *c);
 
 /* session.c */
@@ -116,7 +109,7 @@ uint64_t hf_hrana_users_era(const struct hf_hrana *h);
 void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser);
 /* Rolls back its transaction and interrupts its query. Accepts NULL. */
 void hf_hrana_session_close(struct hf_hrana_session *s);
-/* Runs c->words. `then` is called later, with a flat reply in c->reply. */
+/* Runs c->words. `then` is called later, with a flat reply in c->call->reply. */
 void hf_hrana_session_run(struct hf_hrana_session *s, uint32_t word_count, hf_hrana_stage *then);
 void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2]);
 /* Sets c->taken, unless the ticket is unknown or was issued to another identity. */

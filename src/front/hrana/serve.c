@@ -1,31 +1,19 @@
-/* serve.c: the stages of a request. Each function below ends the request or starts the next stage:
+/* serve.c: the stages of a request that need the node. Each function below ends the request or starts the next stage:
  *
- *   head -> (login, if the body is large) -> body -> route -> parse -> login or ticket -> token -> SQL.RUN -> print */
+ *   head -> (login, if the body is large) -> body -> login or ticket -> token -> SQL.RUN -> response */
 #include "hrana/internal.h"
 
 #include "base/util.h"
-#include "command/args.h"
 #include "hrana/scan.h"
 #include "redis/session.h"
 #include "tls/tls.h"
 
-/* A larger body is read only after the login. */
-#define STRANGER_BODY_BYTES (64u << 10)
-#define SEGMENTS_MAX        5
 /* How long a session read waits for its token before it runs as a linearizable one. */
 #define TOKEN_WAIT_MS "100"
 
 static struct hf_slice field(const struct hf_hrana_conn *c, enum hf_http_field name)
 {
-    return hf_buf_slice(&c->http.fields[name]);
-}
-
-/* Returns the text of the reply if it is an error, and otherwise an empty slice. */
-static struct hf_slice error_of(const struct hf_hrana_conn *c)
-{
-    struct hf_reader r = hf_reader(hf_buf_slice(&c->reply));
-
-    return hf_read_u8(&r) == HF_REPLY_ERROR ? hf_read_slice(&r) : hf_slice(NULL, 0);
+    return hf_buf_slice(&c->call->http.fields[name]);
 }
 
 static bool has_code(struct hf_slice error, const char *code)
@@ -51,50 +39,26 @@ static struct hf_hrana_session *session_of(const struct hf_hrana_conn *c)
     return c->is_in_transaction ? c->taken : c->own;
 }
 
-static struct hf_slice results_of(const struct hf_hrana_conn *c)
-{
-    struct hf_reader r = hf_reader(hf_buf_slice(&c->reply));
-
-    return hf_read_u8(&r) == HF_REPLY_BULK ? hf_read_slice(&r) : hf_slice(NULL, 0);
-}
-
-static void print(struct hf_hrana_conn *c)
-{
-    struct hf_buf *out = hf_hrana_conn_body(c);
-    struct hf_slice error = error_of(c);
-    struct hf_results results = {0};
-
-    if (error.len == 0 && c->reply.len != 0 &&
-        (hf_results_parse(results_of(c), &results) != NULL || results.count != c->exchange.step_count))
-        error = hf_slice_str("UNKNOWN outcome: the results are malformed; the statements may have been executed");
-    if (error.len != 0)
-        hf_hrana_put_failure(out, &c->exchange, error);
-    else
-        hf_hrana_put_results(out, &c->exchange, results);
-}
-
-static void on_printed(struct hf_hrana_conn *c)
-{
-    hf_hrana_conn_respond(c, 200);
-}
-
 static void respond(struct hf_hrana_conn *c)
 {
-    const struct hf_hrana_exchange *x = &c->exchange;
+    const struct hf_hrana_exchange *x = &c->call->exchange;
     /* The error of a whole pipeline is repeated for each request. */
-    size_t errors = error_of(c).len * x->requests.len / 5;
+    size_t errors = hf_hrana_call_error(c->call).len * x->requests.len / 5;
 
-    hf_hrana_conn_work(c, c->reply.len + errors + x->requests.len + x->baton.texts.len, print, on_printed);
+    if (c->call->reply.len + errors + x->requests.len + x->baton.texts.len > HF_HRANA_SMALL_BYTES)
+        hf_hrana_conn_work(c, hf_hrana_call_print, hf_hrana_conn_respond);
+    else
+        hf_hrana_conn_respond(c);
 }
 
 static void on_results(struct hf_hrana_conn *c)
 {
-    struct hf_hrana_baton *baton = &c->exchange.baton;
+    struct hf_hrana_baton *baton = &c->call->exchange.baton;
     struct hf_hrana_session *s = session_of(c);
-    struct hf_slice error = error_of(c);
+    struct hf_slice error = hf_hrana_call_error(c->call);
     /* After a definite error the stream is as before. After UNKNOWN its state is not known, so it ends. */
-    bool is_known =
-        error.len != 0 ? !has_code(error, HF_SQL_UNKNOWN) : hf_results_stream(results_of(c), &baton->stream);
+    bool is_known = error.len != 0 ? !has_code(error, HF_SQL_UNKNOWN)
+                                   : hf_results_stream(hf_hrana_call_results(c->call), &baton->stream);
 
     if (has_code(error, "NOAUTH")) {
         hf_hrana_session_close(c->taken);
@@ -103,11 +67,11 @@ static void on_results(struct hf_hrana_conn *c)
     }
     if (s != NULL && hf_net_session_token(s->net) > c->front->token)
         c->front->token = hf_net_session_token(s->net);
-    baton->token = c->token = c->token > c->front->token ? c->token : c->front->token;
-    c->exchange.is_closed |= !is_known || (s == NULL && hf_hrana_is_open(&baton->stream));
+    baton->token = c->call->token = c->call->token > c->front->token ? c->call->token : c->front->token;
+    c->call->exchange.is_closed |= !is_known || (s == NULL && hf_hrana_is_open(&baton->stream));
     if (is_known && !hf_hrana_is_open(&baton->stream))
         hf_hrana_session_release(c);
-    else if (c->exchange.is_closed)
+    else if (c->call->exchange.is_closed)
         hf_hrana_session_close(s);
     else
         hf_hrana_session_park(s, baton->ticket);
@@ -122,16 +86,16 @@ static void run(struct hf_hrana_conn *c)
         refuse_closed(c);
         return;
     }
-    hf_net_session_set_level(s->net, c->level, c->bound_ms);
+    hf_net_session_set_level(s->net, c->call->level, c->call->bound_ms);
     c->words[0] = hf_slice_str("SQL.RUN");
-    c->words[1] = hf_buf_slice(&c->exchange.pipeline);
+    c->words[1] = hf_buf_slice(&c->call->exchange.pipeline);
     hf_hrana_session_run(s, 2, on_results);
 }
 
 static void on_token(struct hf_hrana_conn *c)
 {
-    if (error_of(c).len != 0)
-        c->level = HF_READ_LINEARIZABLE;
+    if (hf_hrana_call_error(c->call).len != 0)
+        c->call->level = HF_READ_LINEARIZABLE;
     run(c);
 }
 
@@ -139,12 +103,12 @@ static void on_token(struct hf_hrana_conn *c)
  * besides the token of its request and of its baton. */
 static void await_token(struct hf_hrana_conn *c)
 {
-    uint64_t token = c->token > c->front->token ? c->token : c->front->token;
+    uint64_t token = c->call->token > c->front->token ? c->call->token : c->front->token;
 
-    if (c->exchange.step_count == 0) {
-        hf_buf_free(&c->reply);
+    if (c->call->exchange.step_count == 0) {
+        hf_buf_free(&c->call->reply);
         respond(c);
-    } else if (c->level != HF_READ_SESSION || token <= hf_net_session_token(c->own->net)) {
+    } else if (c->call->level != HF_READ_SESSION || token <= hf_net_session_token(c->own->net)) {
         run(c);
     } else {
         c->scratch.len = 0;
@@ -180,14 +144,18 @@ static void after_login(struct hf_hrana_conn *c)
 
 static void on_login(struct hf_hrana_conn *c)
 {
-    struct hf_slice message = error_of(c), code = hf_http_cut(&message, ' ');
+    struct hf_slice message = hf_hrana_call_error(c->call), code = hf_http_cut(&message, ' ');
 
     if (code.len == 0) {
         after_login(c);
         return;
     }
-    hf_hrana_put_error(hf_hrana_conn_body(c), code, message);
-    hf_hrana_conn_respond(c, hf_slice_is(code, "WRONGPASS") ? 401 : hf_slice_is(code, "NOPERM") ? 403 : 503);
+    hf_hrana_call_refuse(c->call,
+                         hf_slice_is(code, "WRONGPASS") ? 401
+                         : hf_slice_is(code, "NOPERM")  ? 403
+                                                        : 503,
+                         code, message);
+    hf_hrana_conn_respond(c);
 }
 
 /* The credentials are USER:PASSWORD, or the password of `default` if it has no colon. */
@@ -270,21 +238,14 @@ static void find_identity(struct hf_hrana_conn *c)
 
 /* ---- the request ------------------------------------------------------------------------------------- */
 
-static void parse(struct hf_hrana_conn *c)
-{
-    c->is_valid = hf_hrana_read_request(&c->exchange, hf_buf_slice(&c->http.body));
-    hf_http_recycle(&c->http.body);
-}
-
 /* A stream whose transaction is not here must not continue without it. */
 static void on_parsed(struct hf_hrana_conn *c)
 {
-    struct hf_hrana_baton *baton = &c->exchange.baton;
+    const struct hf_hrana_baton *baton = &c->call->exchange.baton;
 
     c->is_in_transaction = hf_hrana_is_open(&baton->stream);
-    baton->token = c->token = baton->token > c->token ? baton->token : c->token;
-    if (!c->is_valid)
-        hf_hrana_conn_refuse(c, 400, c->exchange.code, c->exchange.fault);
+    if (c->call->status != 0)
+        hf_hrana_conn_respond(c);
     else if (!c->is_in_transaction)
         log_in(c);
     else if (hf_hrana_session_take(c, baton->ticket))
@@ -295,84 +256,24 @@ static void on_parsed(struct hf_hrana_conn *c)
                              "the baton has expired or was used before, or belongs to another node or user");
 }
 
-static bool take_token(struct hf_hrana_conn *c, struct hf_slice digits)
-{
-    int64_t token;
-
-    if (!hf_parse_int64(digits, &token) || token < 0)
-        return false;
-    c->token = (uint64_t)token > c->token ? (uint64_t)token : c->token;
-    return true;
-}
-
-/* Parses what precedes the version in the path. */
-static bool take_level(struct hf_hrana_conn *c, struct hf_args words)
-{
-    uint32_t next = 0;
-
-    c->level = HF_READ_LINEARIZABLE;
-    c->bound_ms = 0;
-    if (words.n != 0 && hf_arg_read_level(&words, 0, &c->level, &c->bound_ms, &next) != NULL)
-        return false;
-    if (c->level == HF_READ_SESSION && next < words.n && take_token(c, words.at[next]))
-        next++;
-    return next == words.n;
-}
-
-enum route { UNKNOWN, PROBE, PIPELINE, CURSOR };
-
-static enum route find_route(struct hf_hrana_conn *c)
-{
-    struct hf_slice target = hf_buf_slice(&c->http.target), path = hf_http_cut(&target, '?');
-    struct hf_slice segments[SEGMENTS_MAX], last;
-    enum route route = PROBE;
-    uint32_t n = 0;
-
-    while (path.len != 0 && n < SEGMENTS_MAX) {
-        segments[n] = hf_http_cut(&path, '/');
-        n += segments[n].len != 0;
-    }
-    if (n == 0 || path.len != 0)
-        return UNKNOWN;
-    last = segments[--n];
-    if (n != 0 && (hf_slice_is(last, "pipeline") || hf_slice_is(last, "cursor"))) {
-        route = hf_slice_is(last, "cursor") ? CURSOR : PIPELINE;
-        last = segments[--n];
-    }
-    if (!hf_slice_is(last, "v3") && !(route != CURSOR && hf_slice_is(last, "v2")) &&
-        !(route == PROBE && hf_slice_is(last, "health")))
-        return UNKNOWN;
-    return take_level(c, (struct hf_args){segments, n}) ? route : UNKNOWN;
-}
-
 void hf_hrana_serve(struct hf_hrana_conn *c)
 {
-    enum route route = find_route(c);
-    bool is_get = c->http.method == HF_HTTP_GET || c->http.method == HF_HTTP_ONLY_HEAD;
+    const struct hf_hrana_call *call = c->call;
 
-    if (route == UNKNOWN) {
-        hf_hrana_conn_refuse(c, 404, "NOT_FOUND",
-                             "this port serves /v2/pipeline, /v3/pipeline and /v3/cursor in JSON, optionally after "
-                             "/session, /session/TOKEN, /bounded/MS or /eventual; WebSocket is not supported");
-    } else if (route == PROBE ? !is_get : c->http.method != HF_HTTP_POST) {
-        hf_hrana_conn_refuse(c, 405, "PROTOCOL_ERROR", route == PROBE ? "use GET" : "use POST");
-    } else if (route == PROBE) {
-        hf_buf_put(hf_hrana_conn_body(c), "{}", 2);
-        hf_hrana_conn_respond(c, 200);
-    } else if (field(c, HF_HTTP_TOKEN).len != 0 && !take_token(c, field(c, HF_HTTP_TOKEN))) {
-        hf_hrana_conn_refuse(c, 400, "PROTOCOL_ERROR", "Holdfast-Token must be a non-negative integer");
-    } else {
-        c->exchange.is_cursor = route == CURSOR;
-        hf_hrana_conn_work(c, c->http.body.len, parse, on_parsed);
+    if (call->progress == HF_HTTP_INVALID) {
+        hf_hrana_conn_refuse(c, call->http.status, call->http.status == 413 ? "REQUEST_TOO_LARGE" : "PROTOCOL_ERROR",
+                             call->http.fault);
+        return;
     }
-}
-
-void hf_hrana_serve_head(struct hf_hrana_conn *c)
-{
     if (!check_origin(c))
         return;
     find_identity(c);
-    if (c->http.is_chunked || c->http.left > STRANGER_BODY_BYTES)
+    c->is_complete = call->progress == HF_HTTP_COMPLETE;
+    if (call->is_unparsed)
+        hf_hrana_conn_work(c, hf_hrana_call_parse, on_parsed);
+    else if (c->is_complete)
+        on_parsed(c);
+    else if (hf_hrana_call_is_large(call))
         log_in(c);
     else
         hf_hrana_conn_read_body(c);

@@ -37,8 +37,8 @@ void hf_hrana_session_close(struct hf_hrana_session *s)
 
 static void deliver(struct hf_hrana_conn *c, struct hf_buf flat)
 {
-    hf_buf_free(&c->reply);
-    c->reply = flat;
+    hf_buf_free(&c->call->reply);
+    c->call->reply = flat;
     c->runner = NULL;
     c->front->config.env->post(c->front->config.env, &c->task);
 }
@@ -64,7 +64,7 @@ static void on_close(void *data)
     struct hf_reply error = {0};
 
     if (c != NULL && c->runner == s) {
-        hf_reply_error(&error, c->is_sent && c->words[1].ptr == c->exchange.pipeline.data
+        hf_reply_error(&error, c->is_sent && c->words[1].ptr == c->call->exchange.pipeline.data
                                    ? "UNKNOWN outcome: the node closed the connection before the result arrived; the "
                                      "statements may have been executed; check before retrying"
                                    : "CLOSED the node closed the connection; the request was not executed");

@@ -1,0 +1,68 @@
+/* call.h: one HTTP request and its response, as far as they need no state of the node. Any thread.
+ *
+ * A connection has one call, which is the message of its codec (wire.c) in both directions. The codec passes it to the
+ * loop with a request and gets it back with the response, so only one request is served at a time. A request whose body
+ * is large, or that expects `100 Continue`, makes an additional round trip after its head. */
+#ifndef HF_HRANA_CALL_H
+#define HF_HRANA_CALL_H
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "command/args.h"
+#include "hrana/exchange.h"
+#include "hrana/http.h"
+
+/* The codec converts JSON up to this size. More would delay the other clients of its thread, and is left to a worker.
+ */
+#define HF_HRANA_SMALL_BYTES (4u << 10)
+
+struct hf_hrana_call {
+    struct hf_message message;
+
+    /* the request */
+    struct hf_http_request http;
+    enum hf_http_progress progress; /* HF_HTTP_MORE asks the codec for the body */
+    bool is_unparsed;
+    enum hf_read_level level;
+    uint64_t bound_ms, token;
+    struct hf_hrana_exchange exchange;
+
+    /* the response */
+    unsigned status;     /* 0 = it has no body yet */
+    struct hf_buf reply; /* flat, of the last command */
+    struct hf_buf out;   /* room for the head, and the body */
+    size_t written;      /* the offset of the next byte to send */
+    bool has_head, is_last;
+};
+
+/* Reports whether the client must log in before it may send the body. */
+static inline bool hf_hrana_call_is_large(const struct hf_hrana_call *call)
+{
+    return call->http.is_chunked || call->http.left > (64u << 10);
+}
+
+/* Examines a complete request: gives it a response, sets is_unparsed, or parses it. */
+void hf_hrana_call_route(struct hf_hrana_call *call);
+/* Converts the body to call->exchange, or gives the request a response. */
+void hf_hrana_call_parse(struct hf_hrana_call *call);
+
+/* The text of the reply if it is an error, and otherwise an empty slice. */
+struct hf_slice hf_hrana_call_error(const struct hf_hrana_call *call);
+/* The reply if it is a string, and otherwise an empty slice. */
+struct hf_slice hf_hrana_call_results(const struct hf_hrana_call *call);
+
+/* These set the status and the body of the response: from the reply of SQL.RUN, or to an error. */
+void hf_hrana_call_print(struct hf_hrana_call *call);
+void hf_hrana_call_refuse(struct hf_hrana_call *call, unsigned status, struct hf_slice code, struct hf_slice message);
+/* Completes the response, if that has not been done, and returns its unsent part. */
+struct hf_slice hf_hrana_call_unsent(struct hf_hrana_call *call);
+
+/* Prepares for another request. */
+void hf_hrana_call_reset(struct hf_hrana_call *call);
+/* Accepts NULL. */
+void hf_hrana_call_free(struct hf_hrana_call *call);
+
+/* Like hf_codec_attach. hf_codec_buffered is 0 between requests, and grows with a body but not with a head. */
+struct hf_stream *hf_hrana_wire_attach(struct hf_stream *s, const struct hf_stream_events *events, void *data);
+
+#endif
