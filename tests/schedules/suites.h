@@ -8,6 +8,7 @@ TCase *order_cases(void);
 TCase *read_cases(void);
 TCase *sql_read_cases(void);
 TCase *disk_cases(void);
+TCase *distance_cases(void);
 TCase *failover_cases(void);
 TCase *command_cases(void);
 TCase *compaction_cases(void);

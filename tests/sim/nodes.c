@@ -100,7 +100,7 @@ static void set_sizes(const struct sim *s, struct hf_replica_config *c)
     if (s->archive.disk)
         c->archive = (struct hf_archiver_config){.fs = hf_sim_disk_ops(s->archive.disk), .object_bytes = 4u << 10};
     c->proposer.entry_bytes_max = 64u << 10;
-    c->proposer.entries_in_flight = 4;
+    c->proposer.entries_in_flight = s->seed % 5 == 4 ? 4 : 0;
     c->proposer.queue_bytes_max = 1u << 20;
     c->proposer.unknown_timeout_ms = 3000;
     c->state.queue_bytes_max = 1u << 20;

@@ -201,8 +201,9 @@ const struct hf_setting hf_settings_table[] = {
      "writes"},
     {"entry-bytes", BYTES, AT(entry_bytes_max), "256kb", KB, 64 * MB, FIXED, NULL, NULL, NULL,
      "size of a log entry at which a new one is started"},
-    {"entries-in-flight", NUMBER, AT(entries_in_flight), "4", 1, 256, FIXED, NULL, NULL, NULL,
-     "maximum number of uncommitted log entries; further commands are batched for the next entry"},
+    {"entries-in-flight", NUMBER, AT(entries_in_flight), "0", 0, 256, FIXED, NULL, NULL, NULL,
+     "maximum number of uncommitted log entries; further commands are batched for the next entry. 0 = from 4 to 60, "
+     "according to the time that a commit takes"},
     {"propose-queue-bytes", BYTES, AT(propose_queue_bytes), "128mb", MB, 4 * GB, FIXED, NULL, NULL, NULL,
      "memory for commands that wait to be written; clients wait when it is full"},
     {"election-timeout", MILLIS, AT(election_timeout_ms), "600", 100, 60000, CLUSTER, NULL, NULL, "Consensus",

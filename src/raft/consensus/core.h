@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/cadence.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -168,6 +169,7 @@ struct hf_read_indexes {
     uint64_t sequence, settled;              /* of the last question; none up to `settled` is in flight */
     uint64_t sent_ms, due_ms;                /* when the last question was sent; when the timer fires */
     struct hf_question *questions_open;      /* on the leader: from other nodes */
+    struct hf_cadence cadence;
     struct hf_task task;
     struct hf_timer timer;
     struct hf_counter *questions, *answers;
@@ -269,8 +271,9 @@ struct hf_consensus {
     bool is_delivery_paused, is_delivering, is_delivery_reading;
     struct hf_journal_read delivery_read;
     struct hf_task delivery_task;
-    struct hf_task tell_task; /* sends the commit index to the other members */
-    unsigned tell_rounds;     /* how often that task still reposts itself first */
+    struct hf_task tell_task;   /* sends the commit index to the other members */
+    unsigned tell_rounds;       /* how often that task still reposts itself first */
+    struct hf_timer tell_timer; /* sends it if no entry has carried it */
 
     enum hf_role role; /* as last reported to the owner, like the next two */
     uint64_t told_term, told_leader;
@@ -290,6 +293,7 @@ struct hf_consensus {
     struct hf_gate *gates_confirmed, **gates_confirmed_tail; /* waiting for delivery, by sequence */
     struct hf_task gate_task;
     struct hf_timer gate_timer;
+    struct hf_cadence ping_cadence;
     struct hf_read_indexes reads;
     struct hf_read_lease lease;
 

@@ -8,18 +8,19 @@
  *   (c) everything that was committed at t has been delivered.
  *
  * One ping serves all gates opened before it. A reply echoes term and sequence, and the reply to sequence s confirms
- * every gate that waits for a sequence <= s. A process never reuses a sequence, even in a later term.
+ * every gate that waits for a sequence <= s. A process never reuses a sequence, even in a later term. The
+ * number and spacing of pings in flight follow the round trip (base/cadence.h).
  *
  * With a lease (lease.c), (b) needs no ping: the lease proves that no later leader exists now, which is after t. */
 #include "consensus/internal.h"
 
-/* Rounds in flight; further gates wait for the next, so that a slow network makes batches, not traffic. */
-#define HF_ROUNDS_MAX 4u
 /* A round that was not answered is asked again after this long (a message was lost). */
 #define HF_ROUND_RETRY_MS 50u
 /* Of a pong. */
 #define FLAG_TERM_STANDS 1u
 #define FLAG_PROMISE     2u
+
+_Static_assert(HF_CADENCE_WINDOW_MAX < HF_PINGS_REMEMBERED, "the promises in replies to a full window count");
 
 static void push(struct hf_gate ***tail, struct hf_gate *g)
 {
@@ -60,6 +61,7 @@ void hf_consensus_gate_reset(struct hf_consensus *c, int rc)
 {
     if (!c->gates_new_tail)
         return;
+    c->ping_cadence = (struct hf_cadence){0};
     fail_list(&c->gates_confirmed, &c->gates_confirmed_tail, rc);
     fail_list(&c->gates_pinged, &c->gates_pinged_tail, rc);
     fail_list(&c->gates_new, &c->gates_new_tail, rc);
@@ -103,6 +105,7 @@ static void send_pings(struct hf_consensus *c)
 
     c->ping_sequence++;
     hf_counter_add(c->pings, 1);
+    hf_cadence_sent(&c->ping_cadence, c->ping_sequence, c->env->boot_ns(c->env));
     hf_buf_put_u64(buf, raft_current_term(&c->raft));
     hf_buf_put_u64(buf, c->ping_sequence);
     hf_buf_put_u32(buf, hf_consensus_lease_ping(c, c->ping_sequence)); /* the clock is read before it leaves */
@@ -131,8 +134,10 @@ static void confirm(struct hf_consensus *c)
 {
     uint64_t quorum = quorum_sequence(c);
 
-    if (quorum > c->confirmed_sequence)
+    if (quorum > c->confirmed_sequence) {
         c->confirmed_sequence = quorum;
+        hf_cadence_answered(&c->ping_cadence, quorum, c->env->boot_ns(c->env));
+    }
     while (c->gates_pinged && c->gates_pinged->sequence <= c->confirmed_sequence) {
         struct hf_gate *g = c->gates_pinged;
 
@@ -171,8 +176,19 @@ static bool pass_by_lease(struct hf_consensus *c)
     return true;
 }
 
+/* Returns 0 if the new gates may have their ping now, or else the milliseconds after which to try again. */
+static uint32_t ping_wait_ms(const struct hf_consensus *c)
+{
+    /* If no gate waits for a reply, the last pings may never get one, so they do not count as in flight. */
+    if (!c->gates_pinged)
+        return 0;
+    return hf_cadence_wait_ms(&c->ping_cadence, c->ping_sequence - c->confirmed_sequence, c->env->boot_ns(c->env));
+}
+
 static void open_round(struct hf_consensus *c)
 {
+    uint32_t wait_ms;
+
     if (c->gates_new == NULL && c->gates_pinged == NULL)
         return;
     if (!hf_consensus_is_leader(c) || c->suspension.is_active) {
@@ -185,8 +201,8 @@ static void open_round(struct hf_consensus *c)
     }
     if (pass_by_lease(c))
         return;
-    /* With no gate waiting for an answer none may ever come for the last pings: they are not in flight. */
-    if (c->gates_new && (!c->gates_pinged || c->ping_sequence - c->confirmed_sequence < HF_ROUNDS_MAX)) {
+    wait_ms = c->gates_new ? ping_wait_ms(c) : HF_ROUND_RETRY_MS;
+    if (wait_ms == 0) {
         send_pings(c);
         for (struct hf_gate *g = c->gates_new, *next; g; g = next) {
             next = g->next;
@@ -199,9 +215,10 @@ static void open_round(struct hf_consensus *c)
         c->gates_new_tail = &c->gates_new;
         confirm(c);
     }
-    if (c->gates_new || c->gates_pinged)
-        if (!hf_timer_is_active(&c->gate_timer))
-            c->env->timer_start(c->env, &c->gate_timer, HF_ROUND_RETRY_MS);
+    if (wait_ms == 0 || wait_ms > HF_ROUND_RETRY_MS)
+        wait_ms = HF_ROUND_RETRY_MS;
+    if ((c->gates_new || c->gates_pinged) && !hf_timer_is_due_by(&c->gate_timer, hf_consensus_now(c) + wait_ms + 1))
+        c->env->timer_start(c->env, &c->gate_timer, wait_ms);
 }
 
 static void on_gate_task(struct hf_task *task)
@@ -212,17 +229,19 @@ static void on_gate_task(struct hf_task *task)
 static void on_gate_timer(struct hf_timer *timer)
 {
     struct hf_consensus *c = timer->data;
+    uint32_t retry_ms =
+        hf_cadence_left_ms(&c->ping_cadence, HF_ROUND_RETRY_MS * UINT64_C(1000000), c->env->boot_ns(c->env));
 
     if (c->is_closing)
         return;
     /* Ask again: an answer to the newer ping confirms the older gates as well. Nobody answers when the others have been
      * removed meanwhile and this node is the only voter. */
-    if (c->gates_pinged && hf_consensus_is_leader(c) && !c->is_held && !hf_consensus_is_mute(c)) {
+    if (c->gates_pinged && retry_ms == 0 && hf_consensus_is_leader(c) && !c->is_held && !hf_consensus_is_mute(c)) {
         send_pings(c);
         confirm(c);
     }
     if (c->gates_new || c->gates_pinged) {
-        c->env->timer_start(c->env, &c->gate_timer, HF_ROUND_RETRY_MS);
+        c->env->timer_start(c->env, &c->gate_timer, retry_ms != 0 ? retry_ms : HF_ROUND_RETRY_MS);
         if (c->gates_new)
             open_round(c);
     }

@@ -395,6 +395,7 @@ void hf_consensus_free(struct hf_consensus *c)
     c->env->timer_stop(c->env, &c->status_timer);
     c->env->timer_stop(c->env, &c->clock_timer);
     c->env->timer_stop(c->env, &c->gate_timer);
+    c->env->timer_stop(c->env, &c->tell_timer);
     c->env->unpost(c->env, &c->delivery_task);
     c->env->unpost(c->env, &c->gate_task);
     c->env->unpost(c->env, &c->tell_task);

@@ -8,8 +8,8 @@
  *   HF_MSG_READ_INDEX    u64 sequence
  *   HF_MSG_READ_INDEXED  u64 sequence, u8 flags (bit 0: leadership was confirmed), u64 index, i64 log time in ms
  *
- * All requests of one loop turn share a question. At most HF_QUESTIONS_MAX are in flight; later requests wait for the
- * next. The reply to sequence s serves every request with a sequence <= s, since it is newer than they need. An
+ * All requests of one loop turn share a question. Questions in flight are limited and spaced out (base/cadence.h).
+ * The reply to sequence s serves every request with a sequence <= s, since it is newer than they need. An
  * unanswered question is repeated with the next sequence. Sequences begin at a random number, so that a late reply to
  * the previous process is not mistaken for one to this process.
  *
@@ -17,13 +17,11 @@
  * the leader's release does not support it. */
 #include "consensus/internal.h"
 
-/* Questions of this node in flight. */
-#define HF_QUESTIONS_MAX 4u
 /* A question that was not answered (a message was lost, there is no link) is asked again after this long. */
 #define HF_QUESTION_RETRY_MS 50u
 /* Gates that the leader holds open for the questions of one member. What comes beyond is dropped: an answer to one
- * before it will come, and the member asks again. */
-#define HF_QUESTIONS_PER_MEMBER_MAX 8u
+ * before it will come, and the member asks again. Below HF_LEVEL_ZONES, a leader holds only eight. */
+#define HF_QUESTIONS_PER_MEMBER_MAX (HF_CADENCE_WINDOW_MAX + 4)
 
 struct hf_question { /* of another node, at the leader */
     struct hf_question *next;
@@ -136,6 +134,7 @@ static void send_question(struct hf_consensus *c, uint64_t leader)
 
     c->reads.sequence++;
     c->reads.sent_ms = hf_consensus_now(c);
+    hf_cadence_sent(&c->reads.cadence, c->reads.sequence, c->env->boot_ns(c->env));
     hf_counter_add(c->reads.questions, 1);
     while ((req = pop(&c->reads.fresh)) != NULL) {
         req->asked_ms = c->reads.sent_ms; /* read before the message leaves (R25) */
@@ -145,6 +144,24 @@ static void send_question(struct hf_consensus *c, uint64_t leader)
     hf_buf_put_u64(buf, c->reads.sequence);
     hf_consensus_send_simple(c, leader, HF_MSG_READ_INDEX, hf_buf_slice(buf));
     wake_at(c, c->reads.sent_ms + HF_QUESTION_RETRY_MS);
+}
+
+static void ask_leader(struct hf_consensus *c, const struct hf_other *leader)
+{
+    uint64_t n_in_flight;
+    uint32_t wait_ms;
+
+    /* If no request waits for a reply, the last questions may never get one, so they do not count as in flight. */
+    if (!c->reads.asked.first)
+        c->reads.settled = c->reads.sequence;
+    n_in_flight = c->reads.sequence - c->reads.settled;
+    if (leader->level < HF_LEVEL_ZONES && n_in_flight >= HF_CADENCE_WINDOW_MIN)
+        return;
+    wait_ms = hf_cadence_wait_ms(&c->reads.cadence, n_in_flight, c->env->boot_ns(c->env));
+    if (wait_ms == 0)
+        send_question(c, leader->id);
+    else if (wait_ms != UINT32_MAX)
+        wake_at(c, hf_consensus_now(c) + wait_ms);
 }
 
 static void ask(struct hf_consensus *c)
@@ -165,11 +182,8 @@ static void ask(struct hf_consensus *c)
         wake_at(c, hf_consensus_now(c) + HF_QUESTION_RETRY_MS);
     } else if (o->level < HF_LEVEL_READS) {
         end_all(&c->reads.fresh, HF_E_VERSION);
-    } else if (!c->reads.asked.first || c->reads.sequence - c->reads.settled < HF_QUESTIONS_MAX) {
-        /* With no request waiting for an answer none may ever come for the last questions: they are not in flight. */
-        if (!c->reads.asked.first)
-            c->reads.settled = c->reads.sequence;
-        send_question(c, leader);
+    } else {
+        ask_leader(c, o);
     }
 }
 
@@ -238,6 +252,7 @@ void hf_consensus_on_read_indexed(struct hf_consensus *c, uint64_t from, struct 
         push(&answered, pop(&c->reads.asked));
     if (sequence > c->reads.settled)
         c->reads.settled = sequence;
+    hf_cadence_answered(&c->reads.cadence, sequence, c->env->boot_ns(c->env));
     if (c->reads.fresh.first)
         c->env->post(c->env, &c->reads.task);
     while ((req = pop(&answered)) != NULL) {
@@ -253,6 +268,7 @@ void hf_consensus_reads_reset(struct hf_consensus *c)
     move_all(&c->reads.ended, &c->reads.asked);
     move_all(&c->reads.ended, &c->reads.fresh);
     c->reads.settled = c->reads.sequence;
+    c->reads.cadence = (struct hf_cadence){0};
     if (c->reads.ended.first)
         c->env->post(c->env, &c->reads.task);
 }

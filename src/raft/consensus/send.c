@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #define MESSAGE_KEEP_BYTES (64u << 10)
+/* How long a new commit index waits for an entry to carry it. */
+#define TELL_COMMIT_MS 4u
 
 /* R23: a leader whose disk hangs must not keep its followers loyal. */
 bool hf_consensus_is_mute(const struct hf_consensus *c)
@@ -113,6 +115,8 @@ static bool send_in_pieces(struct hf_consensus *c, struct hf_other *o, struct hf
     struct raft_append_entries *waiting = &o->waiting;
     uint32_t from = 0;
 
+    if (waiting->leader_commit < c->commit_index) /* a learner's entries have waited for their commit */
+        waiting->leader_commit = c->commit_index;
     while (from < n) {
         uint32_t to = from;
         size_t bytes = 0;
@@ -323,23 +327,39 @@ static void send_entries(struct hf_consensus *c, struct hf_other *o, const struc
     (void)!send_append(c, link, w, NULL, 0);
 }
 
-/* The others learn of a commit by the next entries, or by the core's next sign of life. On a quiet cluster that is a
- * heartbeat later, and reads and messages at other nodes would wait for it. On a busy one a message of its own would
- * wake every member twice for each entry. */
-void hf_consensus_tell_commit(struct hf_consensus *c)
+static void send_commit(struct hf_consensus *c)
 {
-    if (!hf_consensus_is_leader(c) || c->commit_index != hf_journal_next_index(c->journal) - 1 ||
-        (c->events.has_next_entry && c->events.has_next_entry(c->events.data)))
-        return;
     for (uint32_t i = 0; i < c->n_others; i++) {
         struct raft_append_entries *w = &c->others[i].waiting;
         struct hf_link *link = link_to(c, &c->others[i]);
 
         /* An empty message at the place up to which it was sent everything. */
-        if (!link || w->term != raft_current_term(&c->raft) || w->n_entries != 0 || w->prev_log_index < c->commit_index)
+        if (!link || w->n_entries != 0 || w->prev_log_index < c->commit_index || w->leader_commit >= c->commit_index)
             continue;
         w->leader_commit = c->commit_index;
         (void)!send_append(c, link, w, NULL, 0);
+    }
+}
+
+static void on_tell_timer(struct hf_timer *timer)
+{
+    if (hf_consensus_is_leader(timer->data))
+        send_commit(timer->data);
+}
+
+/* Reads and messages at other nodes wait for the commit index, and the next heartbeat would be late for them. On a busy
+ * cluster, however, a separate message would wake every member twice for each entry. The next entry usually carries it
+ * then, but over a distance that entry and the next commit may be a round trip away. */
+void hf_consensus_tell_commit(struct hf_consensus *c)
+{
+    if (!hf_consensus_is_leader(c))
+        return;
+    if (c->commit_index == hf_journal_next_index(c->journal) - 1 &&
+        !(c->events.has_next_entry && c->events.has_next_entry(c->events.data))) {
+        send_commit(c);
+    } else if (!hf_timer_is_active(&c->tell_timer)) {
+        c->tell_timer = (struct hf_timer){.data = c, .cb = on_tell_timer};
+        c->env->timer_start(c->env, &c->tell_timer, TELL_COMMIT_MS);
     }
 }
 

@@ -349,7 +349,7 @@ static void submit_batches(struct hf_proposer *p)
 {
     struct batch *b;
 
-    while (may_submit(p) && p->n_window < p->config.entries_in_flight && !should_gather(p) &&
+    while (may_submit(p) && p->n_window < hf_gather_window(&p->gather) && !should_gather(p) &&
            (b = next_batch(p)) != NULL) {
         int rc;
 
@@ -571,7 +571,7 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
     now_ns = p->env->boot_ns(p->env);
     if (b->is_in_window) {
         leave_window(p, b);
-        hf_gather_committed(&p->gather, p->open ? p->open->n_commands : 0, now_ns - b->submitted_ns, now_ns);
+        hf_gather_committed(&p->gather, b->bytes, p->open ? p->open->n_commands : 0, now_ns - b->submitted_ns, now_ns);
     }
     hf_histogram_record(p->commit_us, (now_ns - b->submitted_ns) / 1000);
     hf_trace_tell(&(struct hf_trace_span){
@@ -605,7 +605,7 @@ void hf_propose_on_role(struct hf_proposer *p, enum hf_role role, uint64_t term)
     for (struct batch *b = p->pending.first; b; b = b->next)
         b->is_in_window = false;
     p->n_window = 0;
-    p->gather = (struct hf_gather){0};
+    p->gather = (struct hf_gather){.window = p->config.entries_in_flight};
     hf_propose_time_on_role(p);
     if (ends_reign)
         refuse_waiting(p);
@@ -619,7 +619,7 @@ int hf_proposer_open(struct hf_env *env, const struct hf_proposer_config *config
 {
     struct hf_proposer *p;
 
-    if (config->entries_in_flight == 0 || config->entry_bytes_max == 0 || config->unknown_timeout_ms == 0)
+    if (config->entry_bytes_max == 0 || config->unknown_timeout_ms == 0)
         return HF_E_INVALID;
     p = hf_calloc(1, sizeof *p);
     p->env = env;

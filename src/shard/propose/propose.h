@@ -34,7 +34,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
 
 struct hf_proposer_config {
     uint64_t entry_bytes_max;    /* a batch is closed at this size; a larger command goes alone */
-    uint32_t entries_in_flight;  /* submitted and not yet committed */
+    uint32_t entries_in_flight;  /* submitted and not yet committed; 0 = according to the commit time */
     uint64_t queue_bytes_max;    /* commands waiting for an entry, and entries not yet applied */
     uint64_t unknown_timeout_ms; /* a submitted entry that is not committed by then is UNKNOWN */
     uint64_t seed;

@@ -18,6 +18,7 @@ int main(void)
     suite_add_tcase(suite, table_case());
     suite_add_tcase(suite, heap_case());
     suite_add_tcase(suite, timer_case());
+    suite_add_tcase(suite, cadence_case());
     suite_add_tcase(suite, stats_case());
     suite_add_tcase(suite, fs_case());
     suite_add_tcase(suite, log_case());

@@ -6,6 +6,7 @@
 
 TCase *address_case(void);
 TCase *buf_case(void);
+TCase *cadence_case(void);
 TCase *crashpoint_case(void);
 TCase *fs_case(void);
 TCase *heap_case(void);

@@ -127,13 +127,14 @@ START_TEST(test_requests_of_one_turn_travel_together_and_few_questions_are_in_fl
     struct member *l = group_open(&g, 3, 0, 600, 3), *f = other(&g, l, 1);
     struct watched w[40];
 
+    hf_sim_world_rules(g.w)->latency_min_us = hf_sim_world_rules(g.w)->latency_max_us = 50;
     for (int i = 0; i < 40; i++)
         ask_index(f, &w[i], 1000);
     run(&g, 100);
     for (int i = 0; i < 40; i++)
         ck_assert(w[i].is_done && w[i].rc == 0);
     ck_assert_uint_eq(count_of(f, QUESTIONS), 1);
-    /* Answers are slow: four questions leave, then the others wait for the next. */
+    /* Replies are slower than the measured round trip: four questions leave, and the other requests wait. */
     hf_sim_world_rules(g.w)->latency_min_us = hf_sim_world_rules(g.w)->latency_max_us = 20000;
     for (int i = 0; i < 30; i++) {
         ask_index(f, &w[i], 1000);
