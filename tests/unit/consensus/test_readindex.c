@@ -302,13 +302,13 @@ START_TEST(test_only_members_may_ask_and_only_so_much)
     cut(&g, l->number, v->number);
     hand_in_question(l, 9, 1); /* nobody */
     ck_assert_uint_eq(open_questions(l), 0);
-    for (uint64_t i = 1; i <= 20; i++)
+    for (uint64_t i = 1; i <= 80; i++)
         hand_in_question(l, id_of(f), i);
-    ck_assert_uint_eq(open_questions(l), 8);
+    ck_assert_uint_eq(open_questions(l), 64);
     hand_in_question(l, id_of(v), 1); /* the other has room of its own */
-    ck_assert_uint_eq(open_questions(l), 9);
+    ck_assert_uint_eq(open_questions(l), 65);
     hf_consensus_dispatch(l->c, id_of(v), HF_MSG_READ_INDEX, hf_slice("short", 5));
-    ck_assert_uint_eq(open_questions(l), 9);
+    ck_assert_uint_eq(open_questions(l), 65);
     group_close(&g);
 }
 END_TEST
