@@ -1,0 +1,72 @@
+/* test_cores.c: the quota of control groups, and the number of I/O threads. */
+#include "config/config.h"
+#include "server/cores.h"
+
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static void put(const char *path, const char *text)
+{
+    FILE *f = fopen(path, "w");
+
+    ck_assert_ptr_nonnull(f);
+    fputs(text, f);
+    fclose(f);
+}
+
+START_TEST(the_lowest_quota_of_a_group_and_its_ancestors_counts)
+{
+    static const char *const made[] = {
+        "groups", "cpu.max", "a/cpu.max", "a", "cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us", "cpu"};
+    char dir[] = "/tmp/holdfast-cores-XXXXXX";
+
+    ck_assert(mkdtemp(dir) != NULL && chdir(dir) == 0 && mkdir("a", 0700) == 0 && mkdir("cpu", 0700) == 0);
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), UINT64_MAX);
+    put("groups", "0::/a/missing\n");
+    put("cpu.max", "max 100000\n");
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), UINT64_MAX);
+    put("a/cpu.max", "450000 100000\n");
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), 5);
+    put("cpu.max", "200000 100000\n");
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), 2);
+    put("groups", "nonsense\n5:cpuset:/\n4:cpu,cpuacct:/docker/1\n");
+    put("cpu/cpu.cfs_period_us", "100000\n");
+    put("cpu/cpu.cfs_quota_us", "-1\n");
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), UINT64_MAX);
+    put("cpu/cpu.cfs_quota_us", "600000\n");
+    ck_assert_uint_eq(hf_cores_quota("groups", "."), 6);
+    for (size_t i = 0; i < sizeof made / sizeof made[0]; i++)
+        ck_assert_int_eq(remove(made[i]), 0);
+    ck_assert(chdir("/") == 0 && rmdir(dir) == 0);
+}
+END_TEST
+
+START_TEST(auto_follows_the_cores)
+{
+    ck_assert_uint_eq(hf_cores_for_io(HF_CONFIG_AUTO, 1), 1);
+    ck_assert_uint_eq(hf_cores_for_io(HF_CONFIG_AUTO, 3), 1);
+    ck_assert_uint_eq(hf_cores_for_io(HF_CONFIG_AUTO, 4), 2);
+    ck_assert_uint_eq(hf_cores_for_io(HF_CONFIG_AUTO, 64), 8);
+    ck_assert_uint_eq(hf_cores_for_io(0, 64), 1);
+    ck_assert_uint_eq(hf_cores_for_io(12, 2), 12);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cores");
+    TCase *tc = tcase_create("cores");
+    SRunner *runner = srunner_create(suite);
+    int n_failed;
+
+    tcase_add_test(tc, the_lowest_quota_of_a_group_and_its_ancestors_counts);
+    tcase_add_test(tc, auto_follows_the_cores);
+    suite_add_tcase(suite, tc);
+    srunner_run_all(runner, CK_ENV);
+    n_failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return n_failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
