@@ -155,7 +155,8 @@ static void count_threads(struct hf_stats *stats, const struct hf_node_status *s
 
         snprintf(labels, sizeof labels, "thread=\"%s\"", st->threads[i].name);
         used = hf_stats_counter(stats, "thread_cpu_microseconds_total", labels, "Processor time of a thread");
-        hf_counter_add(used, st->threads[i].cpu_us - hf_counter_get(used));
+        if (st->threads[i].cpu_us > hf_counter_get(used)) /* not so after a thread of this name has ended */
+            hf_counter_add(used, st->threads[i].cpu_us - hf_counter_get(used));
     }
 }
 

@@ -33,6 +33,8 @@ struct hf_node_copy_status {
     const char *phase;
     uint64_t index, done_bytes, total_bytes, bytes_per_second;
 };
+/* Above the number of I/O threads and distinct names of executors. */
+#define HF_NODE_THREADS_MAX 192
 struct hf_node_thread {
     char name[16];
     uint64_t cpu_us;
@@ -58,7 +60,7 @@ struct hf_node_status {
     uint64_t uptime_ms, pid;
     uint64_t connected_clients, blocked_clients, maxclients;
     uint64_t rss_bytes, rss_peak_bytes, disk_free_bytes, journal_bytes, journal_tail_bytes, database_bytes;
-    const struct hf_node_thread *threads; /* valid until the next status is made */
+    struct hf_node_thread threads[HF_NODE_THREADS_MAX];
     uint32_t n_threads, io_threads;
     int64_t last_commit_ms; /* wall clock of the last durable SQLite commit (LASTSAVE) */
     const char *config_file, *data_dir;

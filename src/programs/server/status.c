@@ -24,26 +24,25 @@ static int port_of(const char *address)
 /* Threads of the same name are added up. */
 static void add_thread(void *arg, const char *name, uint64_t cpu_ns)
 {
-    struct hf_buf *threads = arg;
-    struct hf_node_thread *all = (struct hf_node_thread *)(void *)threads->data, added = {.cpu_us = cpu_ns / 1000};
+    struct hf_node_status *st = arg;
+    uint32_t i = 0;
 
-    for (size_t i = 0; i < threads->len / sizeof added; i++) {
-        if (strcmp(all[i].name, name) == 0) {
-            all[i].cpu_us += added.cpu_us;
-            return;
-        }
+    while (i < st->n_threads && strcmp(st->threads[i].name, name) != 0)
+        i++;
+    if (i == HF_NODE_THREADS_MAX)
+        return;
+    if (i == st->n_threads) {
+        st->threads[st->n_threads++].cpu_us = 0;
+        snprintf(st->threads[i].name, sizeof st->threads[i].name, "%s", name);
     }
-    snprintf(added.name, sizeof added.name, "%s", name);
-    hf_buf_put(threads, &added, sizeof added);
+    st->threads[i].cpu_us += cpu_ns / 1000;
 }
 
 static void list_threads(struct hf_server *s, struct hf_node_status *st)
 {
-    s->threads.len = 0;
-    hf_uv_visit_threads(s->env, add_thread, &s->threads);
-    hf_io_visit(s->io, add_thread, &s->threads);
-    st->threads = (const struct hf_node_thread *)(void *)s->threads.data;
-    st->n_threads = (uint32_t)(s->threads.len / sizeof *st->threads);
+    st->n_threads = 0;
+    hf_uv_visit_threads(s->env, add_thread, st);
+    hf_io_visit(s->io, add_thread, st);
     st->io_threads = s->io != NULL ? (uint32_t)s->config.io_threads : 0;
 }
 

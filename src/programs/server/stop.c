@@ -215,6 +215,5 @@ void hf_server_close(struct hf_server *s)
     hf_audit_close();
     hf_uv_env_close(s->env);
     hf_free(s->last_status);
-    hf_buf_free(&s->threads);
     hf_stats_free(s->stats);
 }
