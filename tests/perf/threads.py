@@ -1,0 +1,224 @@
+#!/usr/bin/env python3
+"""Measure the processor time that each thread of a leader spends on a request, with and without I/O threads.
+
+  tests/perf/threads.py [--build DIR] [--baseline DIR]     takes less than two minutes
+
+256 clients send SET or GET without a pipeline, with and without TLS. Redis ($REDIS_8) takes the same load, as one node
+with `appendfsync always`. The bounds for more cores are calculated, not measured: the rate at which either the busiest
+serial thread or all cores together would be fully used.
+
+With --baseline, the rates without I/O threads are also compared with those of that build, in paired turns. Run it with
+release builds."""
+import argparse
+import collections
+import contextlib
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+
+KEYS = 100000
+COMMANDS = {"SET": ("SET", "key:__rand_int__", "__data__"), "GET": ("GET", "key:__rand_int__")}
+CORES = (4, 8, 16)
+IO_THREADS = 2
+SETTLE_S = 0.08  # after a load is resumed
+OPTIONS = argparse.Namespace()
+
+
+class Server(NamedTuple):
+    name: str
+    pid: int
+    port: int
+    tls_port: int
+
+
+class Turn(NamedTuple):
+    per_s: float
+    us: dict[str, float]  # for a request, by kind of thread
+
+
+def kind_of(task: pathlib.Path, pid: int) -> str:
+    name = (task / "comm").read_text().strip()
+    if task.name == str(pid):
+        return "loop"
+    return "I/O" if name.startswith(("hf-io", "io_thd")) else {"hf-state": "state"}.get(name, name)
+
+
+def thread_times(pid: int) -> collections.Counter[str]:
+    """Nanoseconds of processor time so far, by kind of thread."""
+    times: collections.Counter[str] = collections.Counter()
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            times[kind_of(task, pid)] += int((task / "schedstat").read_text().split()[0])
+    return times
+
+
+def statistic(server: Server, section: str, name: str) -> int:
+    from harness import Remote
+    return int(Remote(server.port).info(section)[name])
+
+
+def bench(port: int, *words: Any) -> list[str]:
+    return [os.path.join(OPTIONS.build, "holdfast"), "bench", "--server", f"127.0.0.1:{port}", "-r", str(KEYS),
+            *map(str, words)]
+
+
+def fill(server: Server) -> Server:
+    subprocess.run(bench(server.port, "-P", 16, "-n", KEYS, "--time", 600, "SET", "key:{scattered}", "__data__"),
+                   check=True, stdout=subprocess.DEVNULL)
+    return server
+
+
+@contextlib.contextmanager
+def holdfast(name: str, build: str, *extra: str) -> Iterator[Server]:
+    """The leader of three nodes."""
+    from harness import Cluster, free_ports
+    from test_tls import settings
+    cluster = Cluster(3, extra, binary=os.path.join(build, "holdfastd"))
+    ports = {node: free_ports(1) for node in cluster.nodes}
+    for node, port in ports.items():
+        node.extra += settings(port, auth="no")
+    with cluster:
+        leader = cluster.leader()
+        term = leader.info()["raft_term"]
+        yield fill(Server(name, leader.proc.pid, leader.port, ports[leader]))
+        assert leader.info()["raft_term"] == term, "the leader changed during the measurement"
+
+
+@contextlib.contextmanager
+def redis(program: str, io_threads: int) -> Iterator[Server]:
+    """Redis includes its main thread in the setting io-threads."""
+    from harness import Remote, free_ports, wait_for
+    from test_tls import settings
+    port, tls_port = free_ports(1), free_ports(1)
+    with tempfile.TemporaryDirectory(prefix="holdfast-perf-redis-") as folder, subprocess.Popen(
+            [program, "--port", str(port), "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--appendonly", "yes",
+             "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--io-threads", str(io_threads + 1),
+             *settings(tls_port, auth="no")], stdout=subprocess.DEVNULL) as process:
+        try:
+            wait_for("Redis", lambda: Remote(port).call("PING"))
+            yield fill(Server(f"Redis, {io_threads} I/O threads", process.pid, port, tls_port))
+        finally:
+            process.kill()
+
+
+def take_turn(server: Server, load: subprocess.Popen[bytes]) -> Turn:
+    def look() -> tuple[float, int, collections.Counter[str]]:
+        n = statistic(server, "stats", "total_commands_processed")
+        return time.monotonic(), n, thread_times(server.pid)
+
+    load.send_signal(signal.SIGCONT)
+    time.sleep(SETTLE_S)
+    began, n_before, before = look()
+    time.sleep(OPTIONS.seconds)
+    ended, n_after, after = look()
+    assert load.poll() is None, "the load generator has ended"
+    load.send_signal(signal.SIGSTOP)
+    n = n_after - n_before
+    return Turn(n / (ended - began), {kind: ns / 1000 / n for kind, ns in (after - before).items()})
+
+
+def in_turns(servers: Sequence[Server], turns: int, command: str, is_tls: bool = False, clients: int = 256,
+             pipeline: int = 1) -> list[list[Turn]]:
+    """The turns of each server. Its clients stay connected, so no turn includes a handshake."""
+    from harness import wait_for
+    seen: list[list[Turn]] = [[] for _ in servers]
+    with contextlib.ExitStack() as stack:
+        loads = []
+        for server in servers:
+            words = ["-c", clients, "-P", pipeline, "--time", 3600, *(("--tls", "--insecure") if is_tls else ())]
+            n = statistic(server, "stats", "total_commands_processed") + 10 * clients
+            load = stack.enter_context(subprocess.Popen(
+                bench(server.tls_port if is_tls else server.port, *words, *COMMANDS[command]),
+                stdout=subprocess.DEVNULL))
+            stack.callback(load.kill)
+            wait_for("the load", lambda: statistic(server, "clients", "connected_clients") >= clients and
+                     statistic(server, "stats", "total_commands_processed") > n)
+            load.send_signal(signal.SIGSTOP)
+            loads.append(load)
+        for turn in range(turns):
+            for i in range(len(servers))[::-1 if turn % 2 else 1]:
+                seen[i].append(take_turn(servers[i], loads[i]))
+    return seen
+
+
+def print_row(*cells: str) -> None:
+    print("| " + " | ".join(cells) + " |", flush=True)
+
+
+def print_head(*cells: str) -> None:
+    print_row(*cells)
+    print_row(*["---"] * len(cells))
+
+
+def bound(us: dict[str, float], cores: int) -> float:
+    serial = max(value for kind, value in us.items() if kind != "I/O")
+    return 1e6 / max(serial, sum(us.values()) / cores)
+
+
+def report_threads(servers: Sequence[Server]) -> None:
+    print("Processor time for a request in µs, and the calculated bound in requests a second:\n")
+    print_head("", "Server", "Loop", "State", "I/O", "Other", "Measured rate", *(f"{n} cores" for n in CORES))
+    for is_tls in (False, True):
+        for command in COMMANDS:
+            for server, turns in zip(servers, in_turns(servers, OPTIONS.turns, command, is_tls)):
+                # Means, because some threads work in bursts.
+                us = {kind: statistics.fmean([t.us.get(kind, 0) for t in turns], [t.per_s for t in turns])
+                      for kind in {kind for t in turns for kind in t.us}}
+                named = [us.get(kind, 0) for kind in ("loop", "state", "I/O")]
+                rates = [statistics.median(t.per_s for t in turns), *(bound(us, n) for n in CORES)]
+                print_row(f"`{command}`" + (", TLS" if is_tls else ""), server.name,
+                          *(f"{x:.1f}" if x else "" for x in (*named, sum(us.values()) - sum(named))),
+                          *(f"{round(x, -2):,.0f}" for x in rates))
+
+
+def report_rates(old: Server, new: Server) -> None:
+    print("\nWithout I/O threads, beside the baseline. A ratio is the median of those of paired turns:\n")
+    print_head("", "Baseline", "This build", "Ratio of rates", "Its quartiles", "Ratio of the loop's time")
+    for command in COMMANDS:
+        for clients, pipeline in ((1, 1), (256, 1), (50, 16)):
+            before, after = in_turns((old, new), 2 * OPTIONS.turns, command, clients=clients, pipeline=pipeline)
+            low, middle, high = statistics.quantiles([b.per_s / a.per_s for a, b in zip(before, after)], n=4)
+            cost = statistics.median(b.us["loop"] / a.us["loop"] for a, b in zip(before, after))
+            print_row(f"`{command}`, " + ("1 client" if clients == 1 else f"{clients} clients") +
+                      (f", pipeline {pipeline}" if pipeline > 1 else ""),
+                      *(f"{statistics.median(t.per_s for t in turns):,.0f}" for turns in (before, after)),
+                      f"{middle:.2f}", f"{low:.2f} to {high:.2f}", f"{cost:.2f}")
+
+
+def main() -> None:
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--baseline", metavar="DIR", help="folder with the holdfastd of an older release build")
+    p.add_argument("--turns", type=int, default=5, help="turns for each figure; twice as many for the baseline")
+    p.add_argument("--seconds", type=float, default=0.35, help="length of a turn")
+    p.parse_args(namespace=OPTIONS)
+    if OPTIONS.turns < 1 or OPTIONS.seconds <= 0:
+        p.error("--turns and --seconds must be positive")
+    for folder in filter(None, (OPTIONS.build, OPTIONS.baseline)):
+        if not os.access(os.path.join(folder, "holdfastd"), os.X_OK):
+            p.error(f"there is no holdfastd in {folder}")
+    os.environ["HOLDFASTD"] = os.path.join(OPTIONS.build, "holdfastd")  # the harness reads it when it is imported
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(holdfast(f"Holdfast, {n} I/O threads", OPTIONS.build, "--io-threads", str(n)))
+                   for n in (0, IO_THREADS)]
+        if "REDIS_8" in os.environ:
+            servers.append(stack.enter_context(redis(os.environ["REDIS_8"], IO_THREADS)))
+        else:
+            print("REDIS_8 does not name a redis-server, so Redis is not measured.", file=sys.stderr)
+        report_threads(servers)
+    if OPTIONS.baseline:
+        with holdfast("baseline", OPTIONS.baseline) as old, holdfast("new", OPTIONS.build, "--io-threads", "0") as new:
+            report_rates(old, new)
+
+
+if __name__ == "__main__":
+    main()
