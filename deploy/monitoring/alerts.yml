@@ -48,6 +48,13 @@ groups:
         annotations:
           summary: Only {{ $value }} voters are up, and one more failure stops the cluster
           description: Start or replace the missing nodes now.
+      - alert: HoldfastVoterNotReplaced
+        expr: holdfast_raft_replacement_blocked == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A silent voter has not been replaced with a spare
+          description: "`holdfast status` shows the reason."
       - alert: HoldfastNodeDown
         expr: up{job="holdfast"} == 0
         for: 2m

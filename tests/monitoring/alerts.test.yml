@@ -150,6 +150,20 @@ tests:
           - {labels: '{alertname="HoldfastTargetsGone", cluster="main"}', value: 1}
           - {labels: '{alertname="HoldfastTargetsGone", cluster="other"}', value: 1}
 
+  - name: a replacement is delayed briefly, and then blocked
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_raft_replacement_blocked{cluster="main", instance="a"}', values: 0 1 1 0 0 1x10}
+    alert_rule_test:
+      - {alertname: HoldfastVoterNotReplaced, eval_time: 8m, exp_alerts: []}
+      - alertname: HoldfastVoterNotReplaced
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, instance: a}
+            exp_annotations:
+              summary: A silent voter has not been replaced with a spare
+              description: "`holdfast status` shows the reason."
+
   - name: no target was ever discovered
     input_series: []
     promql_expr_test:

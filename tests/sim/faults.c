@@ -11,10 +11,10 @@
 #define AIM_MEMORY_MS 300u
 
 /* In the order of their bits. */
-static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",   "clock",    "handover", "hang",
-                                         "aim",   "long",  "members", "wipe",   "short",    "kill",     "eio",
-                                         "full",  "rot",   "damage",  "shapes", "messages", "corrupt",  "slow",
-                                         "lost",  "apply", "upkeep",  "archive"};
+static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",    "clock",    "handover", "hang",
+                                         "aim",   "long",  "members", "wipe",    "short",    "kill",     "eio",
+                                         "full",  "rot",   "damage",  "shapes",  "messages", "corrupt",  "slow",
+                                         "lost",  "apply", "upkeep",  "archive", "spares"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {
@@ -64,6 +64,8 @@ void hf_sim_choose_faults(struct sim *s)
             s->faults |= bit;
     if (s->seed % 7 == 3)
         s->faults |= FAULT_ARCHIVE;
+    if (s->seed % 5 < 2 && s->faults & FAULT_MEMBERS)
+        s->faults |= FAULT_SPARES;
 }
 
 void hf_sim_choose_calm(struct sim *s)

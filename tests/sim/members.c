@@ -14,6 +14,12 @@
 #define ASK_APART_MS     3000u /* a lost disk and a request */
 #define GHOST_MS         2500u
 
+/* The cluster takes a node with hidden damage for healthy, so seeds with such damage have no replacements. */
+uint64_t hf_sim_spare_after_ms(const struct sim *s)
+{
+    return s->faults & FAULT_SPARES && !s->heals ? 100 + s->seed * 37 % 900 : s->spare_after_ms;
+}
+
 bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
 {
     if (s->is_asking || hf_sim_now_ms(s) < s->answered_ms + ASK_APART_MS)
@@ -29,6 +35,10 @@ bool hf_sim_may_wipe(struct sim *s, const struct node *victim)
             /* A learner that is lost may become a voter by a request of its own that is still on its way. */
             voters += x->view.members[k].is_voter || is_lost;
             live += x->view.members[k].is_voter && !is_lost;
+        }
+        if (x->view.n_spares > 0 && live > 0) { /* the leader may be about to demote a voter that has its disk */
+            voters--;
+            live--;
         }
         if (x->view.n > 0 && live <= voters / 2)
             return false;
@@ -185,6 +195,10 @@ static void choose_request(struct sim *s, const struct node *by, struct hf_membe
 
     req->op = ops[hf_prng_below(&s->prng, sizeof ops / sizeof ops[0])];
     snprintf(req->node, sizeof req->node, "%" PRIu64, by->view.members[at].id);
+    if (s->faults & FAULT_SPARES && (by->view.n_spares == 0 || req->op == HF_MEMBER_DEMOTE) && by->view.n > 3) {
+        req->op = HF_MEMBER_DEMOTE;
+        snprintf(req->other, sizeof req->other, "spare");
+    }
     switch (req->op) {
     case HF_MEMBER_TRANSFER:
         if (hf_prng_below(&s->prng, 2) == 0)

@@ -225,6 +225,7 @@ void hf_sim_start(struct sim *s, struct node *n)
     }
     n->restart_at_ms = 0;
     note_rejoin(s, n);
+    hf_replica_set_spare_after(n->node, hf_sim_spare_after_ms(s));
     hf_sim_listen(n);
     n->probe_lane = hf_lane_open(hf_replica_dispatcher(n->node));
     n->is_probing = n->is_transferring = false;
@@ -242,6 +243,7 @@ static void take_down(struct sim *s, struct node *n, enum way way)
     struct hf_sim_disk *disk = NULL;
 
     s->by_lease += gates_by_lease(n);
+    s->tally[TALLY_REPLACEMENT] += hf_counter_get(hf_stats_counter(n->stats, "raft_replacements_total", NULL, ""));
     hf_sim_check_reports(s, n, true);
     n->is_ending = true;
     if (way == WAY_CRASH)
@@ -454,7 +456,7 @@ static void look_at(struct sim *s, struct node *n)
     if (st.journal_bytes_max != 0 && st.journal_bytes > st.journal_bytes_max + JOURNAL_SLACK)
         hf_sim_complain(s, "the journal of node %u has %" PRIu64 " bytes and should have %" PRIu64 " at most",
                         n->number + 1, st.journal_bytes, st.journal_bytes_max);
-    n->view.n = 0;
+    n->view.n = n->view.n_spares = 0;
     for (uint32_t i = 0; i < st.n_members && i < 16; i++) {
         bool is_voter = strcmp(st.members[i].role, "voter") == 0;
 
@@ -462,8 +464,13 @@ static void look_at(struct sim *s, struct node *n)
             continue;
         n->view.members[n->view.n].id = st.members[i].id;
         n->view.members[n->view.n++].is_voter = is_voter;
-        for (unsigned k = 0; k < s->n_all && is_voter; k++)
-            s->nodes[k].was_voter |= s->nodes[k].id == st.members[i].id;
+        n->view.n_spares += st.members[i].is_spare;
+        for (unsigned k = 0; k < s->n_all; k++) {
+            if (s->nodes[k].id != st.members[i].id)
+                continue;
+            s->nodes[k].was_voter |= is_voter || st.members[i].is_spare;
+            s->nodes[k].was_demoted |= st.members[i].is_spare;
+        }
     }
 }
 

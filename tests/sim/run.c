@@ -423,7 +423,8 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "nodes rejoined",
                                         "differences without a majority",
                                         "scrubs",
-                                        "compactions"};
+                                        "compactions",
+                                        "voters replaced by spares"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

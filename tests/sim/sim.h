@@ -60,6 +60,7 @@ enum {
     FAULT_APPLY = 1 << 22,    /* a node stores a wrong value once */
     FAULT_UPKEEP = 1 << 23,   /* scrubs and compactions are requested */
     FAULT_ARCHIVE = 1 << 24,  /* the cluster has an archive, whose store fails */
+    FAULT_SPARES = 1 << 25,   /* with MEMBERS: operators name spares, which replace silent voters */
 };
 #define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
@@ -94,6 +95,7 @@ enum hf_sim_tally {
     TALLY_UNDECIDED,    /* an operator had to choose the right state */
     TALLY_SCRUB,
     TALLY_COMPACTION,
+    TALLY_REPLACEMENT, /* of a voter by a spare */
     TALLIES
 };
 
@@ -153,7 +155,7 @@ struct hf_sim_outcome {
 
 /* The membership as last known to a node. */
 struct view {
-    unsigned n;
+    unsigned n, n_spares;
     struct {
         uint64_t id;
         bool is_voter;
@@ -474,6 +476,7 @@ struct sim {
     void (*sizes)(const struct sim *s, struct hf_replica_config *c); /* overrides the seed's sizes; may be NULL */
     /* sizes of this seed's nodes */
     uint64_t journal_max, journal_pin, snapshot_rate, chunk_bytes;
+    uint64_t spare_after_ms; /* the setting */
     /* operators: one request at a time */
     struct hf_member_request ask;
     bool is_asking;
@@ -747,6 +750,7 @@ void hf_sim_net_free(struct sim *s);
 
 /* ---- members.c */
 void hf_sim_member_turn(struct sim *s);
+uint64_t hf_sim_spare_after_ms(const struct sim *s);
 /* An operator asks this node to demote a member. */
 void hf_sim_demote(struct sim *s, struct node *by, uint64_t id);
 /* Returns true if the other nodes can form a quorum without this node's disk, in every possible configuration. */

@@ -445,6 +445,7 @@ static void put_members(struct info *info)
     put(info, "members", st->n_peers + is_member);
     put_text(info, "member_name", st->name);
     put_text(info, "member_role", is_member ? hf_role_word(st->self_role) : "none");
+    put(info, "member_spare", st->is_spare);
     put_text(info, "member_address", st->peer_address);
     put_zones(info);
     put(info, "feature_level", st->level);
@@ -460,6 +461,8 @@ static void put_members(struct info *info)
         if (is_leader)
             hf_buf_printf(&info->text, ",match_index=%" PRIu64 ",lag=%" PRIu64 ",lag_ms=%" PRIu64, peer->match_index,
                           st->last_index > peer->match_index ? st->last_index - peer->match_index : 0, peer->lag_ms);
+        if (peer->is_spare)
+            hf_buf_printf(&info->text, ",spare=1");
         if (*peer->zone)
             hf_buf_printf(&info->text, ",zone=%s", peer->zone);
         hf_buf_printf(&info->text, "\r\n");

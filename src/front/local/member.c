@@ -55,7 +55,7 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     bool is_leader = hf_node_is_leader(status);
     uint64_t match = is_self ? status->last_index : member->match_index;
 
-    hf_reply_map(out, 14);
+    hf_reply_map(out, 15);
     put_number(out, "id", true, member->id);
     put_word(out, "name", member->name);
     put_word(out, "role", hf_role_word(member->role));
@@ -70,6 +70,7 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     put_word(out, "zone", member->zone);
     put_flag(out, "zone-critical", *member->zone && strcmp(member->zone, status->critical_zone) == 0);
     put_number(out, "lag-ms", is_leader, member->lag_ms);
+    put_flag(out, "spare", member->is_spare);
 }
 
 static void local_member_list(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -178,6 +179,14 @@ static void operate_member_demote(struct hf_operation *op, const struct hf_opera
     operate_one(op, ops, args, HF_MEMBER_DEMOTE);
 }
 
+static void operate_member_spare(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
+{
+    if (!is_node(args->at[2]))
+        refuse(op, ERR_NODE);
+    else
+        ops->member(ops->data, op, HF_MEMBER_DEMOTE, args->at[2], hf_slice_str("spare"));
+}
+
 static void operate_member_replace(struct hf_operation *op, const struct hf_operator_ops *ops,
                                    const struct hf_args *args)
 {
@@ -265,7 +274,7 @@ static const struct hf_command member_subcommands[] = {
                 .summary = "Returns a map for each member of the cluster, as this node knows it: id, name, role "
                            "(voter, learner), leader, self, address (peers), client-address, connected, match-index "
                            "and lag in log entries (nil where only the leader knows), level (nil until heard), "
-                           "zone, zone-critical (the loss of that zone would cost the majority), lag-ms.",
+                           "zone, zone-critical (the loss of that zone would cost the majority), lag-ms, spare.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of members",
                 .args = ""},
@@ -314,7 +323,7 @@ static const struct hf_command member_subcommands[] = {
         .operate = operate_member_demote,
         .audit = {.kind = HF_AUDIT_MEMBERS, .first = 2},
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Makes a voter a learner, which keeps its data but has no vote.",
+                .summary = "Makes a voter or a spare a plain learner, which keeps its data but has no vote.",
                 .since = "0.1.0",
                 .complexity = "One membership change through the log",
                 .args = "node:string"},
@@ -331,6 +340,19 @@ static const struct hf_command member_subcommands[] = {
                 .since = "0.1.0",
                 .complexity = "Two membership changes through the log",
                 .args = "old:string new:string"},
+    },
+    {
+        .name = "hf.member|spare",
+        .arity = 3,
+        .flags = OPERATE,
+        .operate = operate_member_spare,
+        .audit = {.kind = HF_AUDIT_MEMBERS, .first = 2},
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary =
+                    "Makes a member a spare: a learner that replaces a voter that has been silent for spare-after.",
+                .since = "0.3.0",
+                .complexity = "One membership change through the log",
+                .args = "node:string"},
     },
     HF_ROW_HELP("hf.member", HF_GROUP_HOLDFAST),
     {.name = NULL},

@@ -258,6 +258,8 @@ const struct hf_command *script_resolve(const struct hf_args *words, bool is_leg
     if (is_legacy && words->n > 1 && hf_slice_is(words->at[0], "client") &&
         (hf_slice_is(words->at[1], "pause") || hf_slice_is(words->at[1], "unpause")))
         return NULL;
+    if (is_legacy && words->n > 1 && hf_slice_is(words->at[0], "hf.member") && hf_slice_is(words->at[1], "spare"))
+        return NULL;
     return hf_command_resolve(words, problem);
 }
 

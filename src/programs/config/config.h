@@ -68,6 +68,7 @@ struct hf_config {
         propose_queue_bytes;
     /* consensus */
     uint64_t election_timeout_ms, heartbeat_ms, lease_ms;
+    uint64_t spare_after_s;
     uint64_t journal_segment_bytes, journal_tail_bytes, journal_retain_bytes, journal_max_bytes, snapshot_journal_bytes;
     uint64_t journal_pin_bytes, transfer_rate;
     /* state */

@@ -77,7 +77,7 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
             return HF_LEVEL_ARCHIVE;
         if (hf_setting_is_of_eviction(hf_setting_find((const char *)name.ptr, name.len)))
             return HF_LEVEL_EVICTION;
-        if (hf_slice_is(name, "leader-zones"))
+        if (hf_slice_is(name, "leader-zones") || hf_slice_is(name, "spare-after"))
             return HF_LEVEL_ZONES;
         if (hf_slice_is(name, "script-memory"))
             return HF_LEVEL_LONG_SCRIPTS;

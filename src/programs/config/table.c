@@ -213,6 +213,8 @@ const struct hf_setting hf_settings_table[] = {
      "interval between messages of an idle leader; at most a quarter of election-timeout"},
     {"leader-zones", WORDS, AT(leader_zones), "", 0, HF_LEADER_ZONES_MAX, REPLICATED, NULL, NULL, NULL,
      "zones that should have the leader, in order of preference and separated by commas; empty = any zone"},
+    {"spare-after", SECONDS, AT(spare_after_s), "0", 0, 31536000, REPLICATED, NULL, NULL, NULL,
+     "how long a voter must be silent before a spare replaces it; see docs/operate/operations.md. 0 = never"},
     {"lease-ms", MILLIS, AT(lease_ms), "0", 0, HF_LEASE_MAX_MS, LIVE, NULL, NULL, NULL,
      "length of read leases, which save a round trip for each read; see docs/use/consistency.md. 0 = no leases"},
     {"journal-segment-bytes", BYTES, AT(journal_segment_bytes), "16mb", 64 * KB, GB, FIXED, NULL, NULL, NULL,

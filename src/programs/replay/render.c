@@ -442,7 +442,9 @@ static void add_member(struct hf_renderer *r, const struct hf_configuration_serv
     if (server->role == HF_CONFIGURATION_SPARE || hf_member_parse(server->id, server->address, &member) != 0)
         return;
     hf_buf_printf(&r->text, "%" PRIu64 "=%s%s", server->id, member.address,
-                  server->role == HF_CONFIGURATION_VOTER ? "" : "(learner)");
+                  server->role == HF_CONFIGURATION_VOTER ? ""
+                  : member.mark != HF_MARK_NONE          ? "(spare)"
+                                                         : "(learner)");
     render_text(r, start, HF_RENDER_PLAIN);
 }
 

@@ -138,6 +138,7 @@ void hf_server_apply_settings(struct hf_server *s)
         hf_consensus_set_timeouts(hf_replica_consensus(s->node), (uint32_t)s->config.election_timeout_ms,
                                   (uint32_t)hf_config_heartbeat_ms(&s->config));
         hf_consensus_set_lease(hf_replica_consensus(s->node), (uint32_t)s->config.lease_ms);
+        hf_replica_set_spare_after(s->node, s->config.spare_after_s * 1000);
         hf_consensus_set_journal(hf_replica_consensus(s->node), s->config.journal_retain_bytes,
                                  s->config.journal_max_bytes, s->config.snapshot_journal_bytes);
     }

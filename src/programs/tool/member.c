@@ -20,7 +20,9 @@ static void print_help(void)
            "  add NAME HOST:PORT      reserve a member for a node that will join with this name and peer address.\n"
            "                          `holdfastd --join` does this automatically\n"
            "  promote NODE            make a learner a voter once it has caught up\n"
-           "  demote NODE             make a voter a learner\n"
+           "  demote NODE             make a voter or a spare a plain learner\n"
+           "  spare NODE              make a member a spare: a learner that replaces a voter that has been silent\n"
+           "                          for the time in the setting spare-after\n"
            "  remove NODE             remove a member; the node then stops\n"
            "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up\n\n"
            "NODE is a name or an id. Any member accepts the request. The leader performs one change at a time, and\n"
@@ -110,6 +112,14 @@ static void warn_of_zones(const redisReply *list)
     }
 }
 
+/* The server's role "spare" is older than spares, and denotes a reservation (member add). */
+static const char *role_of(const redisReply *member)
+{
+    const char *role = hf_tool_text(member, "role");
+
+    return hf_tool_uint(member, "spare") ? "spare" : strcmp(role, "spare") == 0 ? "pending" : role;
+}
+
 static void print_list(const redisReply *list)
 {
     int name_width = 4, address_width = 7, client_width = 7;
@@ -136,8 +146,8 @@ static void print_list(const redisReply *list)
 
         has_leader = has_leader || hf_tool_uint(m, "leader");
         printf("%4" PRIu64 "  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s%s%s\n", hf_tool_uint(m, "id"), name_width,
-               hf_tool_text(m, "name"), hf_tool_text(m, "role"), hf_tool_uint(m, "leader") ? "yes" : "no",
-               address_width, hf_tool_text(m, "address"), client_width, *clients ? clients : "-",
+               hf_tool_text(m, "name"), role_of(m), hf_tool_uint(m, "leader") ? "yes" : "no", address_width,
+               hf_tool_text(m, "address"), client_width, *clients ? clients : "-",
                hf_tool_uint(m, "connected") ? "yes" : "no", number_text(m, "match-index", match, sizeof match),
                number_text(m, "lag", lag, sizeof lag), number_text(m, "level", level, sizeof level),
                has_zones ? "  " : "", has_zones && !*zone ? "-" : zone);
@@ -178,7 +188,7 @@ static void print_list_json(const redisReply *list)
         json_number(&out, m, "level", "level");
         json_number(&out, m, "lag-ms", "lag_ms");
         hf_json_member(&out, "zone", hf_tool_text(m, "zone"), HF_JSON_TOOL);
-        hf_buf_put_u8(&out, '}');
+        hf_buf_printf(&out, ",\"spare\":%s}", hf_tool_uint(m, "spare") ? "true" : "false");
     }
     hf_buf_printf(&out, "]\n");
     fwrite(out.data, 1, out.len, stdout);
@@ -228,7 +238,7 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         int n_words;
     } commands[] = {
         {"add", "NAME HOST:PORT", 3}, {"remove", "NODE", 2},     {"promote", "NODE", 2},
-        {"demote", "NODE", 2},        {"replace", "OLD NEW", 3},
+        {"demote", "NODE", 2},        {"replace", "OLD NEW", 3}, {"spare", "NODE", 2},
     };
     const char *words[4] = {0}, *command[5] = {"HF.MEMBER"};
     int code, n = take_words(tool, argc, argv, print_help, words, &code);
@@ -247,7 +257,7 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         memcpy(&command[1], words, (size_t)n * sizeof words[0]);
         return hf_tool_run(tool, n + 1, command);
     }
-    fprintf(stderr, "holdfast: member takes list, add, remove, promote, demote or replace%s%s%s\n",
+    fprintf(stderr, "holdfast: member takes list, add, remove, promote, demote, spare or replace%s%s%s\n",
             n > 0 ? ", not '" : "", n > 0 ? words[0] : "", n > 0 ? "'" : "");
     return HF_TOOL_USAGE;
 }

@@ -38,7 +38,7 @@ struct node {
     char address[280];      /* for clients; "" of a member that nobody has heard it from */
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
-    char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[80];
+    char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[256];
     char digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     uint64_t n_repairs;
@@ -316,6 +316,8 @@ static void read_info(struct node *node, const redisReply *info)
     hf_info_text(info, "member_name", node->name, sizeof node->name);
     hf_info_text(info, "member_zone", node->zone, sizeof node->zone);
     hf_info_text(info, "member_role", node->member_role, sizeof node->member_role);
+    if (hf_info_number(info, "member_spare"))
+        snprintf(node->member_role, sizeof node->member_role, "spare");
     hf_info_text(info, "raft_problem", node->problem, sizeof node->problem);
     hf_info_text(info, "raft_warning", node->warning, sizeof node->warning);
     hf_info_text(info, "raft_digest", node->digest, sizeof node->digest);

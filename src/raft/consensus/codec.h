@@ -33,6 +33,8 @@ enum hf_raft_message_type {
     HF_MSG_PACE = 27,         /* u32 ms that the sender needs to store a vote (elect.c), u16 pressure (pressure.c) */
     HF_MSG_MATCH = 44,        /* u64 term, u64 last index that the receiver acknowledged to that term's leader */
     HF_MSG_RESIGNED = 60,     /* u64 term that the sender does not lead, although it campaigned; see failover.c */
+    HF_MSG_ASK_SILENCE = 50,  /* asks how long a voter has been silent; see members/spare.c */
+    HF_MSG_SILENCE = 51,      /* the reply */
     HF_MSG_REMOVED = 23,      /* u64 index of the committed configuration without the receiver */
 };
 

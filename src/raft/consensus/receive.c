@@ -388,6 +388,8 @@ void hf_consensus_dispatch(struct hf_consensus *c, uint64_t from, uint8_t type, 
     case HF_MSG_OPERATE:
     case HF_MSG_OPERATED:
     case HF_MSG_REMOVED:
+    case HF_MSG_ASK_SILENCE:
+    case HF_MSG_SILENCE:
         c->hooks->on_message(c, from, type, payload);
         return;
     case HF_MSG_CLOCK:

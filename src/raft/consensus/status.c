@@ -124,8 +124,10 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
         hf_consensus_member_name(s, m->name);
         snprintf(m->zone, sizeof m->zone, "%s", hf_consensus_zone(c, s->id));
         m->silence_ms = UINT64_MAX;
-        if (hf_member_parse(s->id, s->address, &parsed) == 0)
+        if (hf_member_parse(s->id, s->address, &parsed) == 0) {
             snprintf(m->address, sizeof m->address, "%s", parsed.address);
+            m->is_spare = parsed.mark != HF_MARK_NONE;
+        }
         if (s->role == RAFT_VOTER && used < sizeof out->voters)
             used += (size_t)snprintf(out->voters + used, sizeof out->voters - used, "%s%" PRIu64, used ? "," : "",
                                      (uint64_t)s->id);

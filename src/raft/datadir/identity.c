@@ -280,6 +280,8 @@ const char *hf_member_name(const struct hf_member *m, char buf[HF_MEMBER_NAME_BY
     return buf;
 }
 
+static const char *const mark_suffixes[] = {"", "+spare", "+vacated"};
+
 void hf_member_format(const struct hf_member *m, char *out, size_t out_size)
 {
     char digits[HF_MEMBER_NAME_BYTES + 1];
@@ -289,8 +291,8 @@ void hf_member_format(const struct hf_member *m, char *out, size_t out_size)
     id_digits(m->id, digits);
     has_name = m->name[0] != '\0' && strcmp(m->name, digits) != 0;
     HF_ASSERT(!has_name || hf_member_name_is_good(hf_slice_str(m->name)));
-    len = snprintf(out, out_size, "%s#%016" PRIx64 "%s%s", m->address, m->store_id, has_name ? "#" : "",
-                   has_name ? m->name : "");
+    len = snprintf(out, out_size, "%s#%016" PRIx64 "%s%s%s", m->address, m->store_id, has_name ? "#" : "",
+                   has_name ? m->name : "", mark_suffixes[m->mark]);
     HF_ASSERT(len > 0);
     HF_ASSERT((size_t)len < out_size);
 }
@@ -326,18 +328,23 @@ int hf_member_parse(uint64_t id, const char *text, struct hf_member *out)
         return HF_E_INVALID;
     memcpy(m.address, text, address_len);
     digits = text + address_len + 1;
-    digits_len = strcspn(digits, "#");
+    digits_len = strcspn(digits, "#+");
     if (!parse_store_id(hf_slice(digits, digits_len), &m.store_id))
         return HF_E_INVALID;
     rest = digits + digits_len;
     if (*rest == '#') {
+        struct hf_slice name = hf_slice(rest + 1, strcspn(rest + 1, "+"));
         char own[HF_MEMBER_NAME_BYTES + 1];
 
         id_digits(id, own);
-        if (!hf_member_name_is_good(hf_slice_str(rest + 1)) || strcmp(rest + 1, own) == 0)
+        if (!hf_member_name_is_good(name) || hf_slice_eq(name, hf_slice_str(own)))
             return HF_E_INVALID;
-        memcpy(m.name, rest + 1, strlen(rest + 1));
+        memcpy(m.name, name.ptr, name.len);
+        rest += 1 + name.len;
     }
+    for (; strcmp(rest, mark_suffixes[m.mark]) != 0; m.mark++)
+        if (m.mark == HF_MARK_VACATED)
+            return HF_E_INVALID;
     *out = m;
     return 0;
 }

@@ -19,11 +19,19 @@
 #define HF_MEMBERS_MAX       16
 #define HF_MEMBER_NAME_BYTES 64u
 
+/* What the configuration records about a learner (members/spare.c). */
+enum hf_member_mark {
+    HF_MARK_NONE = 0,
+    HF_MARK_SPARE,
+    HF_MARK_VACATED /* a spare that was a voter, and whose vote has not been given to another member yet */
+};
+
 struct hf_member {
     uint64_t id;
     char address[256];                   /* peer address host:port */
     uint64_t store_id;                   /* 0 = not known yet (forming, or reserved for a future member) */
     char name[HF_MEMBER_NAME_BYTES + 1]; /* letters, digits, . _ -; "" = none, shown as the id in digits */
+    enum hf_member_mark mark;            /* not stored in the identity */
 };
 
 /* The offline command (offline.h) that is changing this directory. It is recorded before the first change and cleared
@@ -88,8 +96,9 @@ const char *hf_member_name(const struct hf_member *m, char buf[HF_MEMBER_NAME_BY
 /* A member's address in the Raft configuration includes its store id and any name: "host:port#0123456789abcdef" or
  * "host:port#0123456789abcdef#name". So the identity of every voter is replicated state (R19). Names require feature
  * level 2. The form is canonical: a name that equals the id is omitted by format and refused by parse. A store id of
- * zeroes marks a reservation for a future member. HF_MEMBER_TEXT_BYTES is always enough for out_size. */
-#define HF_MEMBER_TEXT_BYTES (256u + 17u + 1u + HF_MEMBER_NAME_BYTES)
+ * zeroes marks a reservation for a future member. From HF_LEVEL_ZONES on, "+spare" or "+vacated" may follow.
+ * HF_MEMBER_TEXT_BYTES is always enough for out_size. */
+#define HF_MEMBER_TEXT_BYTES (256u + 17u + 1u + HF_MEMBER_NAME_BYTES + 8u)
 void hf_member_format(const struct hf_member *m, char *out, size_t out_size);
 HF_MUST_CHECK int hf_member_parse(uint64_t id, const char *text, struct hf_member *out);
 

@@ -13,11 +13,12 @@
  * connected.
  *
  * Ids are never reused (R19): a new id is above the highest in the configuration. When the member with the highest id
- * is removed, it therefore remains as a tombstone until there is a higher id. A tombstone is a spare, that is, a server
- * without log or vote. The core tracks followers by position unless their number changes, so a change never removes one
- * server and adds another at the same time.
+ * is removed, it therefore remains as a tombstone until there is a higher id. A tombstone has the role RAFT_SPARE: it
+ * has neither log nor vote. The core tracks followers by position unless their number changes, so a change never
+ * removes one server and adds another at the same time.
  *
- * A spare with a name and store id 0 is reserved for a node that will join under that name (member add). */
+ * A RAFT_SPARE with a name and store id 0 is reserved for a node that will join under that name (member add). What
+ * operators call a spare is a learner with a mark (spare.c). */
 #include "audit/audit.h"
 #include "base/crashpoint.h"
 #include "members/internal.h"
@@ -99,9 +100,25 @@ enum edit_kind { EDIT_ADD, EDIT_SET, EDIT_DROP };
 struct edit {
     enum edit_kind kind;
     uint64_t id;
-    int role;            /* ADD, SET */
-    const char *address; /* ADD, SET (NULL = as it is): the text of the configuration */
+    int role;                 /* ADD, SET */
+    const char *address;      /* ADD, SET (NULL = as it is): the text of the configuration */
+    enum hf_member_mark mark; /* SET without an address */
 };
+
+/* The text of a server after an edit that does not supply one. A promotion fills the vacancy, if there is one. */
+static const char *edited_address(const struct raft_server *s, const struct edit *edit, char out[HF_MEMBER_TEXT_BYTES])
+{
+    struct hf_member m;
+
+    if (edit->kind != EDIT_SET || edit->address || hf_member_parse(s->id, s->address, &m) != 0)
+        return s->address;
+    if (s->id == edit->id)
+        m.mark = edit->mark;
+    else if (m.mark == HF_MARK_VACATED && edit->role == RAFT_VOTER)
+        m.mark = HF_MARK_SPARE;
+    hf_member_format(&m, out, HF_MEMBER_TEXT_BYTES);
+    return out;
+}
 
 /* The newest configuration with one change. DROP of the highest id leaves a tombstone, and any DROP takes the older
  * ones along, so that there are never more than two: members that come and go must not fill the configuration. 0, or
@@ -109,7 +126,7 @@ struct edit {
 static int compose(const struct hf_consensus *c, const struct edit *edit, struct raft_configuration *out)
 {
     uint64_t max = hf_consensus_id_max(c);
-    char text[64];
+    char text[HF_MEMBER_TEXT_BYTES];
     int rv = 0;
 
     raft_configuration_init(out);
@@ -122,9 +139,10 @@ static int compose(const struct hf_consensus *c, const struct edit *edit, struct
             snprintf(text, sizeof text, "removed-%" PRIu64 ":0#0000000000000000", (uint64_t)s->id);
             rv = raft_configuration_add(out, s->id, text, RAFT_SPARE);
         } else if (s->id == edit->id && edit->kind == EDIT_SET) {
-            rv = raft_configuration_add(out, s->id, edit->address ? edit->address : s->address, edit->role);
+            rv = raft_configuration_add(out, s->id, edit->address ? edit->address : edited_address(s, edit, text),
+                                        edit->role);
         } else {
-            rv = raft_configuration_add(out, s->id, s->address, s->role);
+            rv = raft_configuration_add(out, s->id, edited_address(s, edit, text), s->role);
         }
     }
     if (rv == 0 && edit->kind == EDIT_ADD)
@@ -136,6 +154,11 @@ static bool is_reachable(const struct hf_consensus *c, uint64_t id)
 {
     return id == c->config.node_id || (hf_peers_link(c->peers, id, HF_CHANNEL_RAFT) &&
                                        hf_peers_silence_ms(c->peers, id) < 2ull * c->config.election_timeout_ms);
+}
+
+bool hf_members_is_reachable(const struct hf_consensus *c, uint64_t id)
+{
+    return is_reachable(c, id);
 }
 
 /* Could the voters that will be elect and commit now? */
@@ -275,7 +298,11 @@ static void finish(struct hf_consensus *c, int code, const char *text, uint64_t 
         node_id = op.target;
     if (code != CODE_NOT_LEADER)
         HF_LOG_INFO("consensus", "membership", "result=\"%s\"", text);
-    if (code == CODE_DONE)
+    if (op.op < HF_MEMBER_MOVE && (op.done_index != 0 || op.op == HF_MEMBER_PROMOTE || op.op == HF_MEMBER_REPLACE))
+        c->membership->spares.operated_ms = hf_consensus_now(c);
+    if (code == CODE_DONE && (op.op == HF_MEMBER_VACATE || op.op == HF_MEMBER_FILL))
+        hf_members_replacement_committed(c, &op);
+    else if (code == CODE_DONE)
         audit_own(c, &op);
     if (op.is_forwarded)
         answer_forwarded(c, op.from, op.request, code, text, node_id, place);
@@ -362,6 +389,13 @@ static enum vote may_vote(struct hf_consensus *c, const struct raft_server *s, c
     return match < c->raft.configuration_committed_index ? VOTE_SOON : VOTE_NOW;
 }
 
+bool hf_members_is_caught_up(struct hf_consensus *c, const struct raft_server *s)
+{
+    char why[TEXT_MAX];
+
+    return may_vote(c, s, why, sizeof why) == VOTE_NOW;
+}
+
 static void on_stepped_aside(void *data, int rc)
 {
     struct hf_consensus *c = data;
@@ -405,6 +439,7 @@ static void advance(struct hf_consensus *c)
         break;
     case HF_MEMBER_DEMOTE:
         edit.role = RAFT_STANDBY;
+        edit.mark = op->mark;
         break;
     case HF_MEMBER_PROMOTE:
         if (s)
@@ -495,6 +530,11 @@ static enum readiness is_ready(const struct hf_consensus *c)
     return READY;
 }
 
+bool hf_members_may_change(const struct hf_consensus *c)
+{
+    return is_ready(c) == READY;
+}
+
 struct ask { /* a request as the leader sees it */
     int op;
     const char *node, *other, *address;
@@ -578,6 +618,9 @@ static void begin_join(struct hf_consensus *c, const struct ask *ask)
         finish(c, CODE_REFUSED, why, 0);
         return;
     }
+    /* A spare that returns without its data remains a spare: its vote may have gone to another member. */
+    if (old && hf_members_mark(old) != HF_MARK_NONE && strcmp(hf_consensus_member_name(old, name), ask->node) == 0)
+        m.mark = HF_MARK_SPARE;
     /* A learner of that name that is away never came further: its directory was wiped once more. It goes by itself when
      * the new one is there (drop_shadowed). */
     if (same && same->role == RAFT_STANDBY && !is_reachable(c, same->id))
@@ -718,6 +761,34 @@ static bool asks_for_itself(const struct hf_operation_state *op, const char *oth
     return op->is_forwarded && op->from == op->other && strcmp(other, id) == 0;
 }
 
+/* Returns false if the operation has ended. */
+static bool prepare_demote(struct hf_consensus *c, const struct ask *ask, const struct raft_server *s, const char *name)
+{
+    struct hf_operation_state *op = &c->membership->operation;
+    bool is_damaged = *ask->other == HF_CLAIM_MARK, is_spare = strcmp(ask->other, "spare") == 0;
+    const char *role = is_spare ? "spare" : "learner";
+
+    op->mark = is_spare ? HF_MARK_SPARE : HF_MARK_NONE;
+    if (s->role == RAFT_SPARE) {
+        snprintf(op->text, sizeof op->text, "ERR %s has not joined yet", name);
+        finish(c, CODE_REFUSED, op->text, 0);
+        return false;
+    }
+    if (s->role == RAFT_STANDBY && (is_damaged || hf_members_mark(s) == op->mark)) {
+        snprintf(op->text, sizeof op->text, "OK %s is a %s already", name, role);
+        finish(c, CODE_DONE, op->text, 0);
+        return false;
+    }
+    /* R76: a member with a damaged journal asks this for itself. */
+    if (is_damaged && (c->membership->damage.is_found || hf_consensus_voters(c) < 3)) {
+        finish(c, CODE_REFUSED, "ERR the cluster cannot do without this voter now", 0);
+        return false;
+    }
+    snprintf(op->text, sizeof op->text, "OK %s (id %" PRIu64 ") is a %s now%s", name, op->target, role,
+             is_spare && c->membership->spares.after_ms == 0 ? "; set spare-after to enable replacements" : "");
+    return true;
+}
+
 /* The operation is set up as active; ends it at once or leaves it waiting for a commit. */
 static void begin(struct hf_consensus *c, const struct ask *ask)
 {
@@ -768,18 +839,8 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         snprintf(op->text, sizeof op->text, "OK %s (id %" PRIu64 ") is a voter now", name, op->target);
         break;
     case HF_MEMBER_DEMOTE:
-        if (s->role != RAFT_VOTER) {
-            snprintf(why, sizeof why,
-                     s->role == RAFT_STANDBY ? "OK %s is a learner already" : "ERR %s has not joined yet", name);
-            finish(c, s->role == RAFT_STANDBY ? CODE_DONE : CODE_REFUSED, why, 0);
+        if (!prepare_demote(c, ask, s, name))
             return;
-        }
-        /* R76: a member with a damaged journal asks this for itself. */
-        if (*ask->other == HF_CLAIM_MARK && (c->membership->damage.is_found || hf_consensus_voters(c) < 3)) {
-            finish(c, CODE_REFUSED, "ERR the cluster cannot do without this voter now", 0);
-            return;
-        }
-        snprintf(op->text, sizeof op->text, "OK %s (id %" PRIu64 ") is a learner now", name, op->target);
         break;
     case HF_MEMBER_REPLACE:
         other = find(c, ask->other);
@@ -887,6 +948,32 @@ static void check_operation(struct hf_consensus *c)
                0);
 }
 
+/* Sets up an operation that the leader starts itself. */
+static struct hf_operation_state *start_own(struct hf_consensus *c, int op, uint64_t target)
+{
+    c->membership->operation = (struct hf_operation_state){
+        .is_active = true, .op = op, .target = target, .deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS};
+    return &c->membership->operation;
+}
+
+bool hf_members_begin_replacement(struct hf_consensus *c, int what, uint64_t voter, uint64_t spare)
+{
+    struct hf_operation_state *op = start_own(c, what, voter);
+    struct edit vacate = {.kind = EDIT_SET, .id = voter, .role = RAFT_STANDBY, .mark = HF_MARK_VACATED};
+    struct edit fill = {.kind = EDIT_SET, .id = spare, .role = RAFT_VOTER};
+    char why[TEXT_MAX];
+
+    op->other = spare;
+    if (what == HF_MEMBER_VACATE)
+        snprintf(op->text, sizeof op->text, "OK member %" PRIu64 " is a spare now", voter);
+    else
+        snprintf(op->text, sizeof op->text, "OK member %" PRIu64 " is a voter now", spare);
+    if (submit_edit(c, what == HF_MEMBER_VACATE ? &vacate : &fill, why, sizeof why))
+        return true;
+    memset(op, 0, sizeof *op);
+    return false;
+}
+
 /* A member says that it is reached at another address than the configuration knows; its store id is the right one. */
 static void follow_moved(struct hf_consensus *c)
 {
@@ -908,11 +995,7 @@ static void follow_moved(struct hf_consensus *c)
             continue;
         snprintf(m.address, sizeof m.address, "%s", says);
         hf_member_format(&m, text, sizeof text);
-        memset(&c->membership->operation, 0, sizeof c->membership->operation);
-        c->membership->operation.is_active = true;
-        c->membership->operation.op = HF_MEMBER_MOVE;
-        c->membership->operation.target = s->id;
-        c->membership->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
+        start_own(c, HF_MEMBER_MOVE, s->id);
         snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
                  "OK member %" PRIu64 " is reached at %.100s now", (uint64_t)s->id, says);
         if (!submit_edit(c, &edit, why, sizeof why))
@@ -936,7 +1019,8 @@ static void drop_shadowed(struct hf_consensus *c)
         bool is_shadowed = false;
         char why[TEXT_MAX];
 
-        if (s->role != RAFT_STANDBY || hf_peers_silence_ms(c->peers, s->id) < HF_AWAY_MS)
+        if (s->role != RAFT_STANDBY || hf_peers_silence_ms(c->peers, s->id) < HF_AWAY_MS ||
+            hf_members_mark(s) == HF_MARK_VACATED)
             continue;
         hf_consensus_member_name(s, name);
         for (unsigned k = 0; k < c->raft.configuration.n; k++) {
@@ -947,11 +1031,7 @@ static void drop_shadowed(struct hf_consensus *c)
         }
         if (!is_shadowed || !is_possible(c, &edit, why, sizeof why))
             continue;
-        memset(&c->membership->operation, 0, sizeof c->membership->operation);
-        c->membership->operation.is_active = true;
-        c->membership->operation.op = HF_MEMBER_REMOVE;
-        c->membership->operation.target = s->id;
-        c->membership->operation.deadline_ms = hf_consensus_now(c) + OPERATION_TIMEOUT_MS;
+        start_own(c, HF_MEMBER_REMOVE, s->id);
         snprintf(c->membership->operation.text, sizeof c->membership->operation.text,
                  "OK learner %" PRIu64 " was removed: a later member is called %s as well", (uint64_t)s->id, name);
         advance(c);
@@ -986,6 +1066,14 @@ static void place(struct hf_consensus *c, struct hf_member_request *req)
     if (req->step < 0) {
         answer_own(c, req, CODE_REFUSED, "ERR too many requests about members wait on this node: try again later", 0,
                    nowhere);
+        return;
+    }
+    /* An older leader would take the request for a plain demotion. */
+    if (req->op == HF_MEMBER_DEMOTE && strcmp(req->other, "spare") == 0 && c->level < HF_LEVEL_ZONES) {
+        answer_own(c, req, CODE_REFUSED,
+                   "ERR spares require feature level 5, which the cluster reaches when every member runs this release "
+                   "and is connected",
+                   0, nowhere);
         return;
     }
     if (hf_consensus_is_leader(c)) {

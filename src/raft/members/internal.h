@@ -45,13 +45,33 @@ struct hf_damage {
     int rc;
 };
 
-/* An operation that the leader starts itself when a member announces a new address. */
-#define HF_MEMBER_MOVE 100
+/* See spare.c. Except for the setting, this is the state of a leader. */
+struct hf_spares {
+    uint64_t after_ms;       /* the setting; 0 = off */
+    uint64_t term, since_ms; /* this node has been the leader of that term since then */
+    uint64_t operated_ms;    /* when an operator or a joining node last changed the members, or tried to; 0 = never */
+    uint64_t vacant_ms;      /* when this leader first saw the vacancy; 0 = there is none */
+    struct hf_inquiry {      /* the last question about a voter. Index and bits are positions in `others` */
+        uint64_t asked_ms, confirmed;
+        bool is_denied;
+    } inquiries[HF_MEMBERS_MAX * 3];
+    char warning[256];
+    const char *logged; /* the last reason that was logged */
+    struct hf_timer timer;
+    struct hf_gauge *ready, *blocked;
+    struct hf_counter *promotions;
+};
+
+/* Operations that the leader starts itself. */
+#define HF_MEMBER_MOVE   100 /* a member has announced a new address */
+#define HF_MEMBER_VACATE 101 /* the first step of a replacement by a spare: the dead voter is demoted */
+#define HF_MEMBER_FILL   102 /* the second step: the spare is promoted */
 
 /* The membership change that this node is carrying out as leader. There is one at a time. */
 struct hf_operation_state {
     bool is_active;
-    int op; /* enum hf_member_op, or HF_MEMBER_MOVE */
+    int op;                   /* enum hf_member_op, or one of the above */
+    enum hf_member_mark mark; /* DEMOTE: what the learner becomes */
     uint64_t target, other;
     uint64_t index, term;           /* of the configuration entry that awaits its commit; 0 = none */
     uint64_t done_index, done_term; /* of the last one that was committed; 0 = none */
@@ -74,6 +94,7 @@ struct hf_membership {
     bool is_shut_out; /* this node is not a member, and a formed member has refused it */
     struct hf_claim claim;
     struct hf_damage damage;
+    struct hf_spares spares;
 
     /* changes */
     struct hf_operation_state operation;
@@ -119,8 +140,25 @@ void hf_members_operate_removed(struct hf_consensus *c);
 void hf_members_operate_leaving(struct hf_consensus *c, uint64_t id);
 void hf_members_on_operate(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 void hf_members_on_operated(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+bool hf_members_is_reachable(const struct hf_consensus *c, uint64_t id);
+/* Whether this node is the leader and may begin a change now. */
+bool hf_members_may_change(const struct hf_consensus *c);
+/* Whether this learner could be promoted now. */
+bool hf_members_is_caught_up(struct hf_consensus *c, const struct raft_server *s);
+/* Begins HF_MEMBER_VACATE or HF_MEMBER_FILL. Returns false if the change is refused. */
+bool hf_members_begin_replacement(struct hf_consensus *c, int op, uint64_t voter, uint64_t spare);
 /* Reads a u32 length and that many printable characters. */
 bool hf_members_take_text(struct hf_reader *r, char *out, size_t size);
+
+/* spare.c */
+void hf_members_spares_init(struct hf_consensus *c);
+/* Begins the next step of a replacement if one is due and safe. Runs every second. */
+void hf_members_check_spares(struct hf_consensus *c);
+/* Called when HF_MEMBER_VACATE or HF_MEMBER_FILL is committed. */
+void hf_members_replacement_committed(struct hf_consensus *c, const struct hf_operation_state *op);
+void hf_members_on_ask_silence(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+void hf_members_on_silence(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
+enum hf_member_mark hf_members_mark(const struct raft_server *s);
 
 /* claim.c */
 #define HF_CLAIM_MARK '=' /* not valid in a name, so leaders of older releases refuse a claim */

@@ -446,7 +446,7 @@ void hf_members_ask_for_vote(struct hf_consensus *c)
 
     if (!c->identity.wants_vote || c->identity.is_joining || c->membership->is_self_asking ||
         c->membership->is_removed_told || !self || self->role != RAFT_STANDBY || hf_consensus_leader(c) == 0 ||
-        c->membership->damage.is_found)
+        c->membership->damage.is_found || hf_members_mark(self) != HF_MARK_NONE)
         return;
     memset(req, 0, sizeof *req);
     req->data = c;
@@ -547,6 +547,11 @@ void hf_members_check_self(struct hf_consensus *c)
     /* Without a leader the role may be outdated: a demotion that the node asked for may have succeeded (damage.c). */
     if (next->wants_vote && self->role == RAFT_VOTER && !c->membership->damage.is_found &&
         hf_consensus_leader(c) != 0) {
+        next->wants_vote = false;
+        next->replaces[0] = 0;
+        is_changed = true;
+    }
+    if (next->wants_vote && hf_members_mark(self) != HF_MARK_NONE) { /* the leader decides when a spare votes */
         next->wants_vote = false;
         next->replaces[0] = 0;
         is_changed = true;

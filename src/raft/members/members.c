@@ -11,6 +11,10 @@ static void on_message(struct hf_consensus *c, uint64_t from, uint8_t type, stru
         hf_members_on_operate(c, from, payload);
     } else if (type == HF_MSG_OPERATED) {
         hf_members_on_operated(c, from, payload);
+    } else if (type == HF_MSG_ASK_SILENCE) {
+        hf_members_on_ask_silence(c, from, payload);
+    } else if (type == HF_MSG_SILENCE) {
+        hf_members_on_silence(c, from, payload);
     } else {
         uint64_t index = hf_read_u64(&r);
 
@@ -29,6 +33,7 @@ static void on_tick(struct hf_consensus *c)
 {
     hf_members_look_for_members(c);
     hf_members_operate_progress(c);
+    hf_members_check_spares(c);
 }
 
 static const struct hf_membership_hooks hooks = {
@@ -102,6 +107,7 @@ int hf_members_open(struct hf_env *env, const struct hf_consensus_config *config
     c->membership = hf_calloc(1, sizeof *c->membership);
     c->membership->level_next = c->level;
     hf_members_operate_init(c);
+    hf_members_spares_init(c);
     rc = read_list(c, config->members, why, why_size);
     if (rc == 0)
         rc = hf_consensus_lock(c, why, why_size);
@@ -158,6 +164,7 @@ void hf_members_close(struct hf_consensus *c)
     hf_members_operate_close(c);
     hf_members_join_close(c);
     c->env->timer_stop(c->env, &c->membership->damage.timer);
+    c->env->timer_stop(c->env, &c->membership->spares.timer);
     hf_consensus_free(c); /* waits for the jobs that use `membership` */
     hf_free(membership);
 }

@@ -28,7 +28,7 @@ struct hf_member_request {
     void (*cb)(struct hf_member_request *req, int rc, const char *text);
     int op;                        /* enum hf_member_op */
     char node[HF_NODE_NAME_BYTES]; /* name or id */
-    char other[256];               /* REPLACE: name or id of the new member; ADD: the address */
+    char other[256];               /* REPLACE: name or id of the new member; ADD: the address; DEMOTE: "" or "spare" */
     uint64_t timeout_ms;
     uint64_t index, term; /* out: the last log entry that the change produced; 0 = unknown */
     /* private */
@@ -42,6 +42,11 @@ void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
 
 /* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
 void hf_members_set_level(struct hf_consensus *c, uint32_t level);
+
+/* Sets how long a voter must be silent before a spare replaces it; 0 = never. */
+void hf_members_set_spare_after(struct hf_consensus *c, uint64_t after_ms);
+/* On the leader: why a replacement that is due has not happened; otherwise "". */
+const char *hf_members_spare_warning(const struct hf_consensus *c);
 
 /* Reports that the journal of this running node is damaged. The node rejoins when the other voters can do without it.
  */

@@ -888,6 +888,11 @@ void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_poli
     node->config.repair = policy;
 }
 
+void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms)
+{
+    hf_members_set_spare_after(node->consensus, after_ms);
+}
+
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node)
 {
     return node->dispatcher;
@@ -969,6 +974,7 @@ struct status_block {
     char data_dir[512];
     char space[HF_SPACE_PROBLEM_BYTES];
     char fault[HF_FAULT_SUMMARY_BYTES];
+    char spares[256];
     char zone[HF_ZONE_BYTES], critical_zone[HF_ZONE_BYTES], leader_zones[HF_LEADER_ZONES_MAX * HF_ZONE_BYTES];
     char preference[200];
     char lines[]; /* of INFO */
@@ -1114,6 +1120,7 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
         s->is_serving = s->is_serving && !hf_integrity_is_state_bad(node->integrity) &&
                         hf_integrity_journal_fault(node->integrity)->kind == HF_FAULT_NONE;
     }
-    s->warning = b->consensus.pace;
+    snprintf(b->spares, sizeof b->spares, "%s", hf_members_spare_warning(node->consensus));
+    s->warning = *b->spares ? b->spares : b->consensus.pace;
     return s;
 }

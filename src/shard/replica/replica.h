@@ -70,6 +70,7 @@ void hf_replica_retire(struct hf_replica *node, uint64_t timeout_ms, void (*done
 /* Finishes the state's work and commits it. Lanes must already be closed. */
 void hf_replica_close(struct hf_replica *node);
 void hf_replica_set_repair_policy(struct hf_replica *node, struct hf_repair_policy policy);
+void hf_replica_set_spare_after(struct hf_replica *node, uint64_t after_ms);
 
 struct hf_dispatcher *hf_replica_dispatcher(struct hf_replica *node);
 struct hf_broker *hf_replica_broker(struct hf_replica *node);

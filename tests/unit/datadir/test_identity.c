@@ -542,6 +542,10 @@ START_TEST(test_member_text_has_one_spelling)
         "a:1#0000000000000abc#x#y",
         "a:1#0000000000000abc#x,y",
         "a:1##x",
+        "a:1#0000000000000abc+",
+        "a:1#0000000000000abc#+spare",
+        "a:1#0000000000000abc#x+voter",
+        "a:1#0000000000000abc+spare#x",
         "#0000000000000abc#x",
         ("a:1#0000000000000abc#"
          "12345678901234567890123456789012345678901234567890123456789012345"),
@@ -558,6 +562,7 @@ START_TEST(test_member_text_has_one_spelling)
     m.store_id = UINT64_MAX;
     memset(m.address, 'a', 255);
     memset(m.name, 'n', HF_MEMBER_NAME_BYTES);
+    m.mark = HF_MARK_VACATED;
     hf_member_format(&m, text, sizeof(text));
     ck_assert_uint_eq(strlen(text), HF_MEMBER_TEXT_BYTES - 1);
     ck_assert_int_eq(hf_member_parse(7, text, &back), 0);

@@ -11,11 +11,13 @@ let parts;
 
 const yes = (value) => value === true || value === 1;
 const or_unknown = (value) => (value === null || value === undefined ? '–' : count(number(value)));
+/* The server's role "spare" denotes a reservation. */
+const role_of = (m) => (yes(m.spare) ? 'spare' : m.role === 'spare' ? 'pending' : m.role);
 
 const MEMBERS = [
     { title: 'Member', cell: (m) => m.name },
     { title: 'Id', class: 'number', cell: (m) => m.id },
-    { title: 'Role', cell: (m) => [m.role, yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
+    { title: 'Role', cell: (m) => [role_of(m), yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
     { title: 'Zone', cell: (m) => m.zone || '–' },
     { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
     { title: 'Log behind', class: 'number', cell: (m) => or_unknown(m.lag) },
@@ -48,6 +50,7 @@ const CHANGES = [
     ['Hand over the leadership', 'HF.TRANSFER <member>'],
     ['Give a vote', 'HF.MEMBER PROMOTE <member>'],
     ['Take the vote', 'HF.MEMBER DEMOTE <member>'],
+    ['Make a spare', 'HF.MEMBER SPARE <member>'],
     ['Add', 'HF.MEMBER ADD <name> <address for nodes>'],
     ['Remove', 'HF.MEMBER REMOVE <member>'],
     ['Replace', 'HF.MEMBER REPLACE <old> <new>'],
