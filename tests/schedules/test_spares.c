@@ -192,7 +192,7 @@ START_TEST(test_spare_needs_a_majority_of_the_present_voters)
     hf_sim_exit(s, &s->nodes[2]);
     story_judge(NULL, NULL);
     story_run(s, 1000);
-    ck_assert_uint_eq(hf_consensus_voters(l), 4);
+    ck_assert_int_eq(hf_consensus_server(l, s->nodes[3].id)->role, RAFT_VOTER);
     story_end(s);
 }
 END_TEST
