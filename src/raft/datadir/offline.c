@@ -357,6 +357,7 @@ static int survivor(const struct hf_offline_found *f, const char *address, struc
     }
     out->id = f->identity.node_id;
     out->store_id = f->identity.store_id;
+    out->mark = HF_MARK_NONE;
     if (address[0] != '\0') {
         int rc = check_address(address, why, why_size);
 
