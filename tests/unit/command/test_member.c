@@ -84,6 +84,7 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "   12# \"zone\" => \"east\"\n"
            "   13# \"zone-critical\" => (true)\n"
            "   14# \"lag-ms\" => (integer) 7\n"
+           "   15# \"spare\" => (false)\n"
            "2)  1# \"id\" => (integer) 2\n"
            "    2# \"name\" => \"b\"\n"
            "    3# \"role\" => \"voter\"\n"
@@ -98,6 +99,7 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "   12# \"zone\" => \"west\"\n"
            "   13# \"zone-critical\" => (false)\n"
            "   14# \"lag-ms\" => (integer) 0\n"
+           "   15# \"spare\" => (false)\n"
            "3)  1# \"id\" => (integer) 3\n"
            "    2# \"name\" => \"3\"\n"
            "    3# \"role\" => \"learner\"\n"
@@ -111,7 +113,8 @@ START_TEST(test_list_shows_what_the_leader_knows)
            "   11# \"level\" => (nil)\n"
            "   12# \"zone\" => \"\"\n"
            "   13# \"zone-critical\" => (false)\n"
-           "   14# \"lag-ms\" => (integer) 0");
+           "   14# \"lag-ms\" => (integer) 0\n"
+           "   15# \"spare\" => (false)");
     harness_close(&h);
 }
 END_TEST
@@ -167,7 +170,7 @@ START_TEST(test_info_tells_of_members_and_copies)
     hf_free(text);
     h.status.role = "follower";
     text = run(&h, "INFO members");
-    check_has(text, ",connected=1,level=2\r\n", true);
+    check_has(text, ",connected=1,level=2,zone=east\r\n", true);
     check_has(text, "match_index", false);
     hf_free(text);
     harness_close(&h);
