@@ -85,7 +85,7 @@ def steady(minutes: float) -> bool:
     with Cluster(3) as c:
         before = counts()
         bench = subprocess.run([HOLDFAST, "bench", *at(c.leader()), "--all", "--mix", "set:50,get:50", "-c", "256",
-                                "-r", "100000", "--time", str(round(minutes * 60))])
+                                "-r", "100000", "--no-prepare", "--time", str(round(minutes * 60))])
         terms, campaigns = (now - then for now, then in zip(counts(), before))
         c.same_digest()
     print(f"{minutes:g} minutes of full load: {terms} elections, {campaigns} campaigns (including failed pre-votes)")
