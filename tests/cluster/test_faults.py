@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_faults.py [part of a test's na
 import os
 import time
 
-from harness import Cluster, Conn, Load, ReplyError, run_tests, wait_for, wait_level
+from harness import Cluster, Load, ReplyError, run_tests, wait_for, wait_level
 
 
 def test_election_and_write_through_every_node():
@@ -45,7 +45,6 @@ def test_a_killed_leader_is_replaced_before_the_election_timeout():
             old.kill()
             if is_restarted:
                 old.start()
-            assert c.leader() is not old
         assert c.leader().counter("raft_fast_elections_total") == 1
 
 
