@@ -417,6 +417,52 @@ START_TEST(test_silent_link_is_closed_and_comes_back)
 }
 END_TEST
 
+START_TEST(test_probe_follows_a_port_that_closes_and_opens)
+{
+    struct node *a = start(0), *b = start(1);
+
+    hf_sim_world_rules(world)->refuses = true;
+    add(a, 1);
+    run(100);
+    stop(b);
+    run(3 * SECONDS); /* the back-off reaches its limit */
+    hf_peers_probe(a->p, id_of(1), SECONDS);
+    run(100);
+    ck_assert(hf_peers_is_port_closed(a->p, id_of(1)));
+    start(1);
+    run(40);
+    ck_assert(!hf_peers_is_port_closed(a->p, id_of(1)));
+    ck_assert_ptr_nonnull(link_to(a, 1));
+}
+END_TEST
+
+static void close_at_once(struct node *n, struct hf_link *link)
+{
+    (void)n;
+    hf_link_close(link);
+}
+
+static void probe_second(struct node *n, struct hf_link *link)
+{
+    (void)link;
+    hf_peers_probe(n->p, id_of(1), SECONDS);
+}
+
+START_TEST(test_probes_of_a_flapping_link_are_limited)
+{
+    struct node *a = start(0), *b = start(1);
+
+    a->on_down = probe_second;
+    b->on_up = close_at_once;
+    add(a, 1);
+    run(5 * SECONDS);
+    a->on_down = NULL;
+    ck_assert(!hf_peers_is_port_closed(a->p, id_of(1)));
+    ck_assert_int_gt(a->ups, 40);
+    ck_assert_int_lt(a->ups, 90);
+}
+END_TEST
+
 static uint64_t (*true_boot_ms)(struct hf_env *env);
 static uint64_t slept_ms;
 
@@ -611,6 +657,8 @@ Suite *peer_suite(void)
     tcase_add_test(t, test_message_over_the_limit_is_refused_on_both_sides);
     tcase_add_test(t, test_restarted_peer_is_dialed_again);
     tcase_add_test(t, test_silent_link_is_closed_and_comes_back);
+    tcase_add_test(t, test_probe_follows_a_port_that_closes_and_opens);
+    tcase_add_test(t, test_probes_of_a_flapping_link_are_limited);
     tcase_add_test(t, test_own_standstill_is_not_taken_for_silence);
     tcase_add_test(t, test_removed_member_loses_all_links_and_is_left_alone);
     tcase_add_test(t, test_new_address_of_a_member_is_dialed);
