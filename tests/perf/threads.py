@@ -186,7 +186,8 @@ def report_rates(old: Server, new: Server) -> None:
     for command in COMMANDS:
         for clients, pipeline in ((1, 1), (256, 1), (50, 16)):
             before, after = in_turns((old, new), 2 * OPTIONS.turns, command, clients=clients, pipeline=pipeline)
-            low, middle, high = statistics.quantiles([b.per_s / a.per_s for a, b in zip(before, after)], n=4)
+            ratios = [b.per_s / a.per_s for a, b in zip(before, after)]
+            low, middle, high = statistics.quantiles(ratios, n=4, method="inclusive")
             cost = statistics.median(b.us["loop"] / a.us["loop"] for a, b in zip(before, after))
             print_row(f"`{command}`, " + ("1 client" if clients == 1 else f"{clients} clients") +
                       (f", pipeline {pipeline}" if pipeline > 1 else ""),
@@ -199,7 +200,7 @@ def main() -> None:
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--baseline", metavar="DIR", help="folder with the holdfastd of an older release build")
     p.add_argument("--turns", type=int, default=5, help="turns for each figure; twice as many for the baseline")
-    p.add_argument("--seconds", type=float, default=0.35, help="length of a turn")
+    p.add_argument("--seconds", type=float, default=0.3, help="length of a turn")
     p.parse_args(namespace=OPTIONS)
     if OPTIONS.turns < 1 or OPTIONS.seconds <= 0:
         p.error("--turns and --seconds must be positive")
