@@ -253,6 +253,26 @@ def test_tls_certificates_limits_and_a_stop():
         assert node.proc.returncode == 0 and "clients attached" not in node.log_text()
 
 
+def test_io_threads_keep_the_order_of_small_and_large_responses():
+    def post(size, padding=0):
+        body = json.dumps({"requests": [execute(f"SELECT printf('%.*c', {size}, 'x')")]}) + " " * padding
+        return f"POST /v2/pipeline HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+    with Cluster(1, extra=["--io-threads", "2"]).with_sql() as c:
+        wait_level(c)
+        node, sizes = c.node(1), (1, 5000, 3000000, 2)
+        with socket.create_connection(("127.0.0.1", node.sql_port), PATIENCE) as raw:
+            raw.sendall(post(3, padding=100000) + b"".join(map(post, sizes)) + b"nonsense\r\n")
+            output = raw.makefile("rb")
+            for size in (3, *sizes):
+                assert output.readline() == b"HTTP/1.1 200 OK\r\n"
+                answer = json.loads(output.read(int(http.client.parse_headers(output)["Content-Length"])))
+                assert answer["results"][0]["response"]["result"]["rows"][0][0]["value"] == "x" * size
+            assert output.readline().startswith(b"HTTP/1.1 400")
+        wait_for("the end of the session", lambda: not sessions(node))
+        assert node.stop() == 0
+
+
 def main():
     with cluster:
         wait_level(cluster)

@@ -201,6 +201,27 @@ def test_responses_keep_their_order_and_wait_for_a_slow_client():
             assert len(kafka.receive(response_layout)[1][0][1][0][5]) > 200000
 
 
+def test_io_threads_keep_the_order_and_the_limits():
+    with Cluster(1, extra=["--io-threads", "2"]).with_kafka() as c:
+        node = c.node(1)
+        kafka, large = Kafka(node.kafka_port), b"v" * 300000
+        kafka.metadata("t", create=True)
+        for i in range(600):  # more than the codec decodes ahead
+            kafka.send_produce("t", 0, batch([large if i == 300 else b"v"]))
+        kafka.sock.sendall(frame(b""))
+        assert [kafka.receive_produce() for _ in range(600)] == [(0, i) for i in range(600)] and kafka.is_closed()
+        assert Kafka(node.kafka_port).fetch("t", 0, 300)[2][0] == (300, None, large)
+
+        admin, hoarder = node.conn(), Kafka(node.kafka_port)
+        admin.call("CONFIG", "SET", "maxmemory-clients", "1mb")
+        hoarder.sock.sendall(struct.pack(">i", 4 * MIB) + bytes(MIB + 1))
+        assert hoarder.is_closed()
+        admin.call("CONFIG", "SET", "requirepass", "password")
+        stranger = Kafka(node.kafka_port)
+        stranger.sock.sendall(struct.pack(">i", 65537))
+        assert stranger.is_closed() and node.stop() == 0
+
+
 def test_a_producer_without_acknowledgements_may_close_at_once():
     with Cluster(1).with_kafka() as c:
         reader, writer = (Kafka(c.node(1).kafka_port) for _ in range(2))
