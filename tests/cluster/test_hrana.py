@@ -247,7 +247,9 @@ def test_tls_certificates_limits_and_a_stop():
 
         s.send(execute(f"INSERT INTO t {ENDLESS}"))
         admin.call("CONFIG", "SET", "maxclients", "2")
-        assert refusal(Stream(node, tls=test_tls.context()).sql, "SELECT 1") == (503, "OVERLOADED")
+        rejected = Stream(node, tls=test_tls.context())
+        rejected.http.request("GET", "/health")  # one write: a second could fail on the closed connection
+        assert refusal(rejected.body) == (503, "OVERLOADED")
         node.stop()
         assert refusal(s.receive)[1] in ("UNKNOWN", "NOLEADER", "CLOSED")
         assert node.proc.returncode == 0 and "clients attached" not in node.log_text()
