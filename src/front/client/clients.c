@@ -73,6 +73,10 @@ int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *c
     else
         rc = clients->env->listen(clients->env, config->address, config->is_tls ? &handshake_events : &ready_events, p,
                                   &p->listener);
+    if (rc == 0 && p->secure.rc < 0) {
+        rc = p->secure.rc;
+        hf_io_port_close(p->threaded);
+    }
     if (rc < 0) {
         hf_free(p);
         return rc;
