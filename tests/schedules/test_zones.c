@@ -113,6 +113,7 @@ START_TEST(test_zones_the_leader_moves_in_the_order_of_preference)
 {
     struct sim *s = begin(story_new(4302), "abc");
 
+    story_run(s, 2500); /* until the zones are recorded */
     story_crash(s, &s->nodes[0]);
     prefer(s, "a,b");
     expect_stable(s, &s->nodes[2], FIT_MS - 1000, "node 2 in zone b takes over in");
@@ -307,17 +308,18 @@ START_TEST(test_zones_a_copy_for_a_learner_throttles_no_write)
     struct node *behind;
     bool was_throttling = false;
 
-    s->journal_max = s->journal_pin = 128u << 10;
+    s->journal_max = s->journal_pin = 8u << 10;
     begin(s, "abcd");
     behind = _i == 0 ? add_learner(s) : &s->nodes[0];
     story_connect(s, 0, &s->nodes[2]);
     story_crash(s, behind);
-    story_fill(s, "before", 80, 30);
+    story_fill(s, "before", 40, 20);
+    story_run(s, 2000);
     story_start(s, behind);
     story_hang(s, behind, "hf-snapshot", 60000);
     story_wait(s, is_pinned, NULL, 10000, "copy");
-    for (unsigned i = 0; i < 8; i++) {
-        story_fill(s, "during", 10, 5);
+    for (unsigned i = 0; i < 10; i++) {
+        story_fill(s, "during", 4, 5);
         was_throttling |= story_member(&s->nodes[2])->is_throttling;
     }
     ck_assert_int_eq(was_throttling, _i == 1);
