@@ -4,7 +4,8 @@ from defects import defect
 ENGINE = "src/storage/engine/engine.c"
 RUN = "src/storage/engine/run.c"
 
-defect("connection-outlives-overlay", "R123", "an SQL connection keeps its cache and schema when its overlay is dropped",
+defect("connection-outlives-overlay", "R123",
+       "an SQL connection keeps its cache and schema when its overlay is dropped",
        (ENGINE, "    close_connection(e);\n    overlay_rewind(&e->overlay, 0);\n",
         "    if (!$connection-outlives-overlay)\n        close_connection(e);\n    overlay_rewind(&e->overlay, 0);\n"),
        case="test_engine a_dropped_overlay_leaves_no_trace, test_engine a_new_epoch_replaces_the_connection")
@@ -29,7 +30,8 @@ defect("rowid-is-inherited", "R131", "last_insert_rowid() returns the row of ano
         "    if (!$rowid-is-inherited)\n        sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);\n"),
        case="test_engine a_stream_inherits_nothing_from_another")
 
-defect("failure-means-no-change", "R132", "the rows that a failed statement has committed, as with OR FAIL, are dropped",
+defect("failure-means-no-change", "R132",
+       "the rows that a failed statement has committed, as with OR FAIL, are dropped",
        (RUN, "    if (s->kind == STATEMENT_PRAGMA)\n",
         "    if ($failure-means-no-change && r->code != NULL && !was_open)\n"
         "        overlay_rewind(&e->overlay, e->overlay.number);\n    if (s->kind == STATEMENT_PRAGMA)\n"),

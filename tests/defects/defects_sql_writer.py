@@ -16,12 +16,14 @@ defect("sql-failure-bypasses-log", "R125", "an SQL write that changes nothing is
        case="schedules test_sql_a_conflict_with_a_lost_write_is_not_reported, "
             "schedules test_sql_a_deposed_leader_does_not_report_a_conflict")
 
-defect("sql-rollback-goes-unnoticed", "R128", "after the server's rollback, the rest of a transaction commits piecemeal",
+defect("sql-rollback-goes-unnoticed", "R128",
+       "after the server's rollback, the rest of a transaction commits piecemeal",
        ("src/storage/engine/run.c", "    r.is_aborted = transaction != HF_SQL_AUTOCOMMIT &&",
         "    r.is_aborted = !$sql-rollback-goes-unnoticed && transaction != HF_SQL_AUTOCOMMIT &&"),
        case="schedules test_sql_a_lost_transaction_refuses_statements_until_rollback")
 
-defect("sql-series-share-an-id", "R133", "a leader cannot distinguish its pages from those that a former one sent ahead",
+defect("sql-series-share-an-id", "R133",
+       "a leader cannot distinguish its pages from those that a former one sent ahead",
        (WRITER, "    request->ahead_id = hf_prng_next(&s->prng) | 1;\n",
         "    request->ahead_id = $sql-series-share-an-id ? 1 : hf_prng_next(&s->prng) | 1;\n"),
        case="schedules test_sql_pages_of_a_dead_leader_never_become_visible")

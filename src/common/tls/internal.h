@@ -69,7 +69,7 @@ struct hf_tls {
     struct hf_executor *executor;
     struct hf_tls_family *family;
     _Atomic bool is_closed; /* the handshake thread also reads it */
-    uint32_t n_streams; /* plus one for the owner until hf_tls_close */
+    uint32_t n_streams;     /* plus one for the owner until hf_tls_close */
     /* An OpenSSL call takes half as long after similar calls as after other work, which evicts it from the CPU caches.
      * So each loop turn decrypts all input before delivering it, and encrypts all output before writing it. */
     struct hf_task reader, writer;
