@@ -1,11 +1,9 @@
 """A three-node etcd cluster on loopback with default settings, for comparisons."""
-import base64
 import json
 import os
 import pathlib
 import subprocess
 import tempfile
-import time
 import urllib.request
 
 from harness import free_ports, wait_for
@@ -62,15 +60,3 @@ class Etcd:
     def load(self, op, clients, seconds):
         return json.loads(subprocess.check_output([self.generator, f"-server=127.0.0.1:{self.leader()}", f"-op={op}",
                                                    f"-clients={clients}", f"-seconds={seconds}"]))
-
-    def failover(self):
-        """Seconds from kill -9 of the leader to the next acknowledged write."""
-        leader, key = self.leader(), base64.b64encode(b"f").decode()
-        survivor = next(port for port in self.ports if port != leader)
-        began = time.monotonic()
-        self.kill(leader)
-        # A write that was forwarded to the dead leader waits for seconds, so each attempt has a short timeout.
-        wait_for("a write", lambda: post(survivor, "kv/put", {"key": key, "value": key}, timeout=0.05), every=0)
-        seconds = time.monotonic() - began
-        self.start(leader)
-        return seconds

@@ -5,7 +5,6 @@ import argparse
 import datetime
 import os
 import pathlib
-import random
 import re
 import statistics
 import subprocess
@@ -137,17 +136,6 @@ def options(cluster, tls_ports):
     return table(*rows)
 
 
-def failovers(cluster, etcd):
-    times = {"Holdfast": [], "etcd": []}
-    for _ in range(measure.OPTIONS.trials):
-        times["Holdfast"].append(measure.fail_over(cluster))
-        etcd.leader()
-        time.sleep(random.random() * 0.3)  # anywhere between two heartbeats
-        times["etcd"].append(etcd.failover())
-    return table(["", f"Median of {measure.OPTIONS.trials}", "Longest"],
-                 *([name, f"{statistics.median(t):.2f} s", f"{max(t):.2f} s"] for name, t in times.items()))
-
-
 def sizes():
     from harness import Cluster, wait_for
     rows, base = [["Keys", "Rate", "p99", "Peak memory", "Disk", "Restart after `kill -9`"]], None
@@ -186,7 +174,6 @@ def main():
     parser.add_argument("--build", default="build", help="folder of a release build")
     parser.add_argument("--runs", type=int, default=3, help="turns for each figure")
     parser.add_argument("--seconds", type=float, default=2, help="length of a turn")
-    parser.add_argument("--trials", type=int, default=10, help="number of failovers")
     parser.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys")
     measure.OPTIONS = args = parser.parse_args()
     args.bench = os.path.join(args.build, "holdfast")
@@ -208,7 +195,6 @@ def main():
                 fill(port, 100000)
             etcd.load("fill", 256, 0)
             blocks["rates"], sets = rates(ours, redis.port, etcd)
-            blocks["failover"] = failovers(cluster, etcd)
             blocks["options"] = options(cluster, tls_ports)
             blocks["commands"] = commands(cluster.leader().port, redis.port)
             cluster.same_digest()

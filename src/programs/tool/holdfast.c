@@ -24,7 +24,7 @@ static const struct {
     {"consume", "print the records of a topic, or follow it", hf_tool_consume, false},
     {"group", "show consumer groups and their lag, or reset their offsets", hf_tool_group, false},
     {"bench", "measure throughput and latency", hf_tool_bench, false},
-    {"member", "list, add, remove, promote, demote or replace members", hf_tool_member, false},
+    {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, false},
     {"transfer", "transfer leadership", hf_tool_transfer, false},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, false},
     {"archive", "list, verify or monitor the continuous backup", hf_tool_archive, false},

@@ -7,8 +7,8 @@
  *
  *   - The pre-vote runs here, and the node remains a follower until a majority has granted it. If the evidence
  *     disappears, nothing needs to be undone.
- *   - A voter that has a leader grants a vote only if it has the evidence itself (R150).
- *   - Evidence and grants expire within milliseconds, so links that fail in turns never add up to a majority (R151).
+ *   - A voter that has a leader grants a vote only if it has the evidence itself (R143).
+ *   - Evidence and grants expire within milliseconds, so links that fail in turns never add up to a majority (R144).
  *   - Lease promises and the quiet period after a start apply as in any election: the leader may be alive.
  *
  * Voters ask in the order of their ranks, and a node that has granted a pre-vote does not compete with its candidate.
@@ -200,7 +200,7 @@ void hf_consensus_back(struct hf_consensus *c, const struct hf_other *candidate)
 
 /* ---- the former leader -------------------------------------------------------------------------------- */
 
-/* A follower never becomes the leader of its current term, so this remains true however late it arrives (R152). */
+/* A follower never becomes the leader of its current term, so this remains true however late it arrives (R145). */
 void hf_consensus_send_resigned(struct hf_consensus *c, uint64_t to)
 {
     struct hf_buf *buf;
