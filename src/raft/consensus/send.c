@@ -115,7 +115,9 @@ static bool send_in_pieces(struct hf_consensus *c, struct hf_other *o, struct hf
     struct raft_append_entries *waiting = &o->waiting;
     uint32_t from = 0;
 
-    if (waiting->leader_commit < c->commit_index) /* a learner's entries have waited for their commit */
+    /* A learner's entries have waited for their commit. A voter with a nearly full journal would count the newer index
+     * against its limit (hf_consensus_takes_message) and refuse entries that the leader needs for a commit. */
+    if (waiting->leader_commit < c->commit_index && !hf_consensus_is_other_voter(c, o))
         waiting->leader_commit = c->commit_index;
     while (from < n) {
         uint32_t to = from;
