@@ -4,5 +4,5 @@ test_net = executable('test_net', files('fake.c', 'fake_commands.c', 'fake_feed.
   objects: [net_lib.extract_all_objects(recursive: false), notify_lib.extract_all_objects(recursive: false),
     client_lib.extract_all_objects(recursive: false)],
   include_directories: inc,
-  dependencies: [base_dep, resp_dep, audit_dep, pipeline_dep, tls_dep, check_dep])
+  dependencies: [base_dep, resp_dep, audit_dep, pipeline_dep, tls_dep, uv_dep, check_dep])
 test('net', test_net, suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
