@@ -214,8 +214,10 @@ def test_every_request_has_its_own_user():
     assert s.sql("SELECT * FROM own") == [["1"]]
     admin = node.conn()
     admin.call("ACL", "SETUSER", "ada", "resetpass", ">new")
+    admin.call("EXISTS", "any")  # a follower acknowledges a write before it has applied it, but not a read
     assert refusal(s.sql, "SELECT 1") == (401, "WRONGPASS")
     admin.call("ACL", "SETUSER", "default", "resetpass", ">open")
+    admin.call("EXISTS", "any")
     try:
         assert refusal(anonymous.sql, "SELECT 1") == (401, "NOAUTH")
         assert refusal(anonymous.sql, "SELECT 1" + " " * 3000000) == (401, "NOAUTH")

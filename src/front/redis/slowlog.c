@@ -35,7 +35,7 @@ static void take_setting(void *data, const char *name, const char *value)
 
 static void cut(struct hf_net_slowlog *log, uint32_t n_max)
 {
-    while (log->n > n_max) {
+    while (log->n > n_max && log->oldest != NULL) {
         struct hf_net_slow *gone = log->oldest;
 
         log->oldest = gone->newer;
