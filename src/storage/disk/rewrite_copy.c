@@ -194,6 +194,8 @@ int copier_step(struct copier *c, int64_t *n_left)
     unsigned n = 0, n_min = is_index ? HF_DATABASES_MAX : 1;
     int rc = SQLITE_OK, err = 0;
 
+    if (c->part == COPY_PAGES && st == NULL) /* the file of an earlier release lacks the table */
+        return begin_part(c, c->part + 1);
     sqlite3_bind_int64(st, 1, c->next);
     if (is_index)
         sqlite3_bind_blob64(st, 2, c->key.len ? (const void *)c->key.data : "", c->key.len, SQLITE_TRANSIENT);
@@ -367,9 +369,13 @@ static int begin_writing(const struct copier *c)
 static int prepare(struct copier *c)
 {
     enum copy_part end = c->has_indexes ? COPY_TABLES : COPY_PARTS;
-    int err = 0;
+    int64_t has_pages = 0;
+    int err = check_read(
+        c, disk_query_int(c->from.db, "SELECT count(*) FROM sqlite_schema WHERE name = 'pages'", &has_pages));
 
     for (enum copy_part i = COPY_KEYS; i < end && err == 0; i++) {
+        if (i == COPY_PAGES && !has_pages)
+            continue;
         err = check_read(c, sqlite3_prepare_v2(c->from.db, parts[i].select, -1, &c->select[i], NULL));
         if (err == 0)
             err = check_write(c, sqlite3_prepare_v2(c->to.db, parts[i].insert, -1, &c->insert[i], NULL));
