@@ -183,4 +183,6 @@ def test_a_failover_is_survived_or_reported():
 
 
 if __name__ == "__main__":
+    # A background job inherits an ignored SIGINT, and the shell would then ignore it too.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     run_tests([f for name, f in sorted(globals().items()) if name.startswith("test_") and callable(f)])
