@@ -128,6 +128,12 @@ static int prepare_once(struct hf_jprepare *p)
         p->recycled_used = true;
     }
     rc = open_recycled(p, recycle, &f);
+    /* A damaged file would keep its name, so that no segment is recycled and the stock only grows. */
+    if (rc == HF_E_NOENT && p->expects_recycled) {
+        int removed = fs->unlink(fs, recycle);
+
+        p->recycled_used = removed == HF_OK || removed == HF_E_NOENT;
+    }
     if (rc == HF_OK) {
         p->recycled_used = true;
         rc = write_header(p, f, HF_JSEG_RECYCLED);

@@ -101,6 +101,7 @@ struct hf_jprepare {
     uint64_t id, salt, bytes;
     bool in_place;                /* the segment file exists; enlarge it to `bytes` */
     bool is_clean;                /* delete the recycled file instead of using it */
+    bool expects_recycled;        /* recycle.tmp should exist and fit */
     uint64_t reserve_bytes;       /* size of the ballast to create, if there is space */
     _Atomic uint64_t progress_ms; /* boot clock when the disk last completed a step */
     /* result */

@@ -144,6 +144,7 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
     }
     p->is_clean = p->id == j->clean_id;
     p->bytes = bytes > j->segment_bytes ? in_whole_blocks(bytes) : j->segment_bytes;
+    p->expects_recycled = j->recycle_bytes == p->bytes;
     p->rc = HF_OK;
     p->job.data = p;
     p->job.run = run_prepare;

@@ -1,6 +1,7 @@
 /* test_space.c: the journal's use of disk space and memory, and how it reports them. */
 #include "fixture.h"
 #include "journal/format.h"
+#include "journal/internal.h"
 
 #define VOTE_BYTES 8192u
 
@@ -160,6 +161,31 @@ START_TEST(files_without_use_are_removed_at_start)
 }
 END_TEST
 
+START_TEST(a_damaged_file_for_reuse_is_removed)
+{
+    struct fixture f;
+    struct hf_file *file;
+    struct hf_fs *fs;
+
+    fixture_init(&f, 55, 16384);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 200, 400);
+    fixture_wait_durable(&f, 200);
+    hf_journal_truncate_prefix(f.journal, 150);
+    fixture_run_ms(&f, 2000);
+    fs = f.journal->fs;
+    ck_assert_int_eq(fs->open(fs, "/j/recycle.tmp", HF_FS_WRITE, &file), HF_OK);
+    ck_assert_int_eq(fs->truncate(fs, file, 4096), HF_OK);
+    fs->close(fs, file);
+    fixture_append(&f, 1, 100, 400);
+    fixture_wait_durable(&f, 300);
+    fixture_run_ms(&f, 2000);
+    ck_assert_uint_eq(fixture_file_size(&f, "/j/recycle.tmp"), NO_FILE);
+    check_counted(&f);
+    fixture_free(&f);
+}
+END_TEST
+
 /* Fills ten segments and then cuts them at once, as a commit of the state does. Returns the bytes of the entries. */
 static uint64_t fill_and_cut(struct fixture *f)
 {
@@ -202,6 +228,7 @@ Suite *space_suite(void)
     tcase_add_test(t, entries_that_wait_for_the_disk_are_counted);
     tcase_add_test(t, a_write_that_does_not_end_is_seen);
     tcase_add_test(t, files_without_use_are_removed_at_start);
+    tcase_add_test(t, a_damaged_file_for_reuse_is_removed);
     tcase_add_test(t, a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock);
     tcase_set_timeout(t, 60);
     suite_add_tcase(s, t);
