@@ -142,7 +142,8 @@ static const struct hf_command subcommands[] = {
      DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE]",
          "Stores consecutive pages of a new SQL database, without making them visible. An empty string abandons the "
          "import.")},
-    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, 0, plan_finish, apply_finish), .audit = {HF_AUDIT_SCHEMA, 2, 1},
+    {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, 0, plan_finish, apply_finish),
+     .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2, .n = 1},
      DOC("O(1)", "id:integer numpages:integer sum:string [REPLACE]",
          "Makes the stored pages the SQL database. Without REPLACE, it fails if any table exists.")},
     HF_ROW_HELP("sql.import", HF_GROUP_SQL),
