@@ -7,15 +7,20 @@
 
 const char *hf_consensus_zone(const struct hf_consensus *c, uint64_t id)
 {
+    const char *last_reported = ""; /* of a member that was lost before the leader had recorded its zone */
+
     if (id == c->config.node_id)
         return c->config.zone;
-    for (uint32_t i = 0; i < c->n_others; i++)
+    for (uint32_t i = 0; i < c->n_others; i++) {
         if (c->others[i].id == id && c->others[i].level != 0)
             return c->others[i].placement.zone;
+        if (c->others[i].id == id)
+            last_reported = c->others[i].placement.zone;
+    }
     for (uint32_t i = 0; i < c->zones.n_recorded; i++)
         if (c->zones.recorded[i].id == id)
             return c->zones.recorded[i].zone;
-    return "";
+    return last_reported;
 }
 
 const char *hf_consensus_critical_zone(const struct hf_consensus *c)
