@@ -72,7 +72,10 @@ def role(c, name):
 
 
 def wait_role(c, name, wanted):
+    """Also waits for the commit: the leader lists a change earlier, and refuses the next one until then."""
     wait_for(f"{name} to be {wanted}", lambda: role(c, name) == wanted)
+    last = int(c.leader().info()["raft_last_index"])
+    wait_for("the change to be committed", lambda: int(c.leader().info()["raft_commit_index"]) >= last)
 
 
 def wait_caught_up(c, name):

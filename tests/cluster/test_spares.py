@@ -14,8 +14,8 @@ def test_a_spare_replaces_a_dead_voter():
         leader, dead = c.leader(), c.followers()[0]
         c.add("d", extra=["--join-as-learner", "yes"])
         wait_role(c, "d", "learner")
-        assert tool("member", "spare", "d", *at(dead))[:2] == \
-            (0, "OK d (id 4) is a spare now; set spare-after to enable replacements\n")
+        result = tool("member", "spare", "d", *at(dead))
+        assert result[:2] == (0, "OK d (id 4) is a spare now; set spare-after to enable replacements\n"), result
         assert leader.call("CONFIG", "SET", "spare-after", "1") == "OK"
         wait_for("the spare to be ready", lambda: c.leader().counter("raft_spares_ready") == 1)
         assert [row["name"] for row in json.loads(tool("member", "list", "--json", *at(leader))[1])
