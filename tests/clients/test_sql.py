@@ -3,6 +3,7 @@
 Needs node and (once) `npm ci --ignore-scripts` in the folder sql.
 Run: HOLDFASTD=build/holdfastd tests/clients/test_sql.py"""
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -39,5 +40,20 @@ def test_the_stock_clients_through_a_killed_leader():
         c.same_digest()
 
 
+def test_the_example_of_the_manual():
+    with open(os.path.join(HERE, "..", "..", "docs", "use", "sql.md"), encoding="utf-8") as f:
+        page = f.read()
+    example, = re.findall(r"^```js\n(.*?)^```", page, re.M | re.S)
+    assert "127.0.0.1:10379" in example
+    with Cluster(1).with_sql() as c:
+        wait_level(c)
+        node = c.node(1)
+        for statement in re.findall(r'^\$ holdfast sql "(.*)"$', page[:page.index(example)], re.M):
+            node.call("SQL.EXEC", statement)
+        subprocess.run(["node", "--input-type=module"], input=example.replace("10379", str(node.sql_port)), text=True,
+                       cwd=FOLDER, env=CLEAN, check=True, timeout=PATIENCE)
+        assert [[b"ada", b"12.5"], [b"bob", b"7"]] in node.call("SQL.QUERY", "SELECT customer, total FROM orders")
+
+
 if __name__ == "__main__":
-    run_tests([test_the_stock_clients_through_a_killed_leader])
+    run_tests([test_the_stock_clients_through_a_killed_leader, test_the_example_of_the_manual])

@@ -9,6 +9,7 @@ import sys
 from contextlib import closing
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from archives import Directory, moment, start_archive, wait_archived  # noqa: E402
 from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests,  # noqa: E402
                      tool, wait_checksums, wait_for, wait_level)
 
@@ -159,6 +160,38 @@ def test_an_import_replaces_tables_only_on_request_and_refuses_unusable_files():
         assert code == 0, err
         node.call("SQL.EXEC", "INSERT INTO s VALUES (2)")
         assert rows(node, "SELECT a FROM s") == [[1], [2]]
+
+
+def test_the_tables_of_a_moment_are_exported_and_imported():
+    with Directory() as store, Cluster(1) as c:
+        node = c.nodes[0]
+        start_archive(c, store)
+        empty = moment(node)[0]
+        path, source = create(c, "first.db", "CREATE TABLE t(v); INSERT INTO t VALUES (1)")
+        assert tool("import", path, *at(node))[0] == 0
+        imported = moment(node)[0]
+        node.call("SQL.EXEC", "INSERT INTO t VALUES (zeroblob(1500000))")  # its pages are sent ahead
+        assert node.counter("sql_pages_ahead_total") > 0
+        node.call("SQL.EXEC", "UPDATE t SET v = 2 WHERE rowid = 1")
+        node.call("SQL.EXEC", "DROP TABLE t")
+        wait_archived(c)
+        log = store.run("log", store.url).splitlines()
+        large, update, drop = (next(line.split()[0] for line in log if text in line)
+                               for text in ("zeroblob", "UPDATE t", "DROP TABLE"))
+
+        def values(*options):
+            return exported(c, store.url, "--tmp", store.scratch, *options)[2]
+        assert values("--index", empty) == values() == []
+        assert values("--index", imported) == values("--before", large) == contents(source)[2]
+        assert values("--before", update) == [[(1,), (bytes(1500000),)]]
+        assert store.run("sql", store.url, "--index", update, "SELECT v FROM t LIMIT 1") == "2\n"
+
+        assert "no SQL tables" in store.refused("import", store.url, "--tables", "--index", empty, *at(node))
+        store.run("import", "--tables", "--before", drop, *at(node))
+        node.call("SQL.EXEC", "INSERT INTO t VALUES (3)")
+        assert exported(c, *at(node))[2] == [[(2,), (bytes(1500000),), (3,)]]
+        store.run("import", store.url, "--tables", "--before", large, "--existing", "replace", *at(node))
+        assert exported(c, *at(node)) == contents(source)
 
 
 if __name__ == "__main__":
