@@ -96,6 +96,8 @@ bool hf_split_next(struct hf_split *s, struct hf_slice *line)
             at += 2;
         } else if (c == ' ' || (c >= '\t' && c <= '\r')) {
             at++;
+        } else if (c == 0xef && next == 0xbb && at + 2 < end && at[2] == 0xbf) {
+            at += 3; /* the byte order mark of a concatenated file */
         } else {
             do
                 at++;
