@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """`holdfast sql` on a cluster and on the tables of a backup, and the SQL tests of `holdfast bench`.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_shell.py [part of a test's name ...]"""
+import contextlib
 import json
 import os
+import re
 import signal
 import sqlite3
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import PATIENCE, Cluster, at, free_ports, run_tests, wait_for, wait_level  # noqa: E402
+from harness import PATIENCE, Cluster, ReplyError, at, free_ports, run_tests, wait_for, wait_level  # noqa: E402
 from test_tools import CLEAN, TOOL, Terminal, tool  # noqa: E402
 
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
@@ -47,6 +49,48 @@ def check_dump(node):
     assert sql(node, ".tables") == "a;b\nfew\nlog\n" and sql(node, ".indexes A%") == "by_v\n"
     assert sql(node, ".schema a;b").endswith("BEGIN\n\tINSERT INTO log VALUES(';'); END;\n")
     assert sql(node, stdin="SELECT count(*)\r\nFROM log".encode("utf-16")) == f"{len(values)}\n"
+
+
+def check_saved_files(node, folder):
+    script = """-- it's a comment
+.headers off
+CREATE TABLE saved(v); /* two;
+lines */
+
+CREATE TRIGGER twice AFTER INSERT ON saved BEGIN
+    INSERT INTO saved VALUES('é');
+END;
+INSERT INTO saved VALUES('a');
+SELECT hex(v) FROM saved;
+DROP TABLE saved"""
+    path, rows = os.path.join(folder, "saved as.sql"), "61\nC3A9\n"
+    parts = ["\ufeff" + part for part in re.split(r"(?=CREATE TRIGGER)", script)]  # cat, without final newlines
+    files = [script.encode(), (script + "; -- end").replace("\n", "\r").encode(),
+             (script + ";\n.quit").replace("\n", "\r\n").encode("utf-8-sig"),
+             (script + ";\n\x1a").replace("\n", "\r\n").encode("utf-16"),
+             (parts[0].rstrip() + parts[1]).encode()]
+    for content in files:
+        assert sql(node, stdin=content) == rows, content
+    with open(path, "wb") as f:
+        f.write(files[2])
+    assert sql(node, stdin=f'.read "{path}"\r\n'.encode()) == rows
+    assert sql(node, "\n".join(parts).replace("\n", "\r\n")) == rows
+    code, _, err = tool("sql", *at(node), stdin=b"\xef\xbb\xbf\r\nSELECT 'a\r\nb';\r\n\r\nSELECT nothing_here")
+    assert code == 1 and "line 5: no such column" in err, err
+
+
+def check_time_limits(node):
+    """The time of a whole request is limited only while another write waits."""
+    assert node.call("CONFIG", "SET", "sql-transaction-timeout", 1) == "OK"
+    assert node.call("CONFIG", "SET", "sql-statement-timeout", 50) == "OK"
+    slow = f"INSERT INTO u {ENDLESS};"
+    assert tool("sql", *at(node), ".bail off\n" + slow * 4)[2].count("exceeded sql-statement-timeout") == 4
+    script = subprocess.Popen([TOOL, "sql", *at(node), ".bail off\n" + slow * 1000], env=CLEAN, text=True,
+                              stderr=subprocess.PIPE)
+    wait_for("the request", lambda: node.counter("sql_write_queue") == 1)
+    with contextlib.suppress(ReplyError):  # it may itself exceed sql-statement-timeout
+        node.call("SQL.EXEC", "DELETE FROM u")
+    assert "the statement was canceled" in script.communicate(timeout=PATIENCE)[1]
 
 
 def check_errors(node, folder):
@@ -126,10 +170,12 @@ def test_scripts_terminal_backup_and_benchmark():
         node = c.node(1)
         check_formats(node)
         check_dump(node)
+        check_saved_files(node, c.dir)
         check_errors(node, c.dir)
         check_terminal(node, c.dir)
         check_backup(node, c.dir)
         check_bench(node)
+        check_time_limits(node)
 
 
 class Script:

@@ -331,6 +331,10 @@ static void lose_transaction(struct sim *s, enum loss loss)
     if (loss == LOSS_REPLY)
         s->clients[0].sql.stream = earlier;
     story_run(s, 300);
+    if (loss == LOSS_AGE) { /* the limit applies only while another write waits */
+        ck_assert_str_eq(sql_ask(s, 0, "SELECT count(*) FROM t WHERE k < 'c'"), "2");
+        ck_assert_str_eq(sql_ask(s, 1, "REPLACE INTO t VALUES ('other', 1)"), "OK");
+    }
 }
 
 /* The client cannot know that its transaction has ended. Its next statement must not commit alone. */

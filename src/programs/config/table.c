@@ -273,7 +273,7 @@ const struct hf_setting hf_settings_table[] = {
     {"sql-statement-timeout", MILLIS, AT(sql.statement_ms), "30000", 1, 86400000, CLUSTER, NULL, NULL, "SQL",
      "how long an SQL statement may run before it is interrupted and rolled back. See docs/use/sql.md"},
     {"sql-transaction-timeout", MILLIS, AT(sql.transaction_ms), "60000", 1, 86400000, CLUSTER, NULL, NULL, NULL,
-     "how long an SQL transaction may stay open across requests before it is rolled back"},
+     "how long an SQL transaction may stay open; one that writes is rolled back only if another write waits"},
     {"sql-idle-timeout", MILLIS, AT(sql.idle_ms), "5000", 1, 86400000, CLUSTER, NULL, NULL, NULL,
      "how long an open SQL transaction may wait for its client's next request before it is rolled back"},
     {"sql-queue-timeout", MILLIS, AT(sql.queue_ms), "60000", 1, 86400000, CLUSTER, NULL, NULL, NULL,

@@ -20,8 +20,10 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
 {
     const struct hf_open_transaction *open = &s->open;
     bool has_idled = now_ms - open->idle_since_ms >= s->limits->idle_ms;
+    /* The limit protects other writers. Without them, a dump of any size can be loaded. */
+    bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->limits->transaction_ms;
 
-    if (!open->is_idle || (!has_idled && now_ms - open->began_ms < s->limits->transaction_ms))
+    if (!open->is_idle || (!has_idled && !is_too_old))
         return;
     HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
                 has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
@@ -29,7 +31,8 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     s->expired[s->n_expired % HF_EXPIRED_MAX].id = open->id;
     s->expired[s->n_expired++ % HF_EXPIRED_MAX].message =
         has_idled ? "the transaction was rolled back because it was idle for longer than sql-idle-timeout"
-                  : "the transaction was rolled back because it was open for longer than sql-transaction-timeout";
+                  : "the transaction was rolled back because it was open for longer than sql-transaction-timeout "
+                    "and another write was waiting";
     hf_open_end(s);
 }
 

@@ -521,7 +521,8 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
         struct hf_write *w = write_of(s->job.requests[s->n_collected]);
         uint64_t limit_ms = s->limits->transaction_ms + s->limits->statement_ms;
 
-        if (now_ms >= s->running_since_ms + (w->is_abandoned ? LONG_MS : limit_ms))
+        if (w->is_abandoned ? now_ms >= s->running_since_ms + LONG_MS
+                            : w->next != NULL && now_ms >= s->running_since_ms + limit_ms)
             atomic_store(&w->request.is_canceled, true);
         /* Its temporary file may be what fills the disk. When it runs again, it fails unless it needs no space. */
         if (now_ms >= s->running_since_ms + LONG_MS && !s->job.is_disk_full &&
