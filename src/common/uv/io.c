@@ -112,6 +112,9 @@ static void finish_links(struct hf_io *io)
         io->threads[i].to_thread.to = io->e;
     hf_uv_run_events(io->e);
     for (unsigned i = 0; i < io->n_threads; i++)
+        while (io->threads[i].closed != NULL)
+            hf_io_proxy_finish(io->threads[i].closed);
+    for (unsigned i = 0; i < io->n_threads; i++)
         hf_uv_flush(&io->threads[i].to_thread);
     hf_uv_run_events(io->e);
 }

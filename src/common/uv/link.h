@@ -6,7 +6,10 @@
  *
  * The two sides of a connection exchange events (events.c). The carrier's last event is `closed`. The proxy answers it
  * with `release`, its own last event, upon which the carrier frees the link. No event can therefore refer to a link
- * that has been freed. */
+ * that has been freed.
+ *
+ * The carrier reads ahead, so it may find the connection broken before the owner has processed the input. The proxy
+ * then delays on_close to the time at which a socket would report it: when the owner reads or writes again. */
 #ifndef HF_UV_LINK_H
 #define HF_UV_LINK_H
 
@@ -24,6 +27,7 @@ struct hf_io_thread {
     pthread_t thread;
     unsigned index;
     uint32_t n_links;
+    struct hf_io_link *closed; /* those between `closed` and on_close */
     struct hf_uv_outbox to_thread;
     char gap[HF_IO_CACHE_LINE_BYTES];
     /* the I/O thread's */
@@ -56,6 +60,9 @@ struct hf_io_proxy {
     bool is_closing; /* only on_close follows */
     bool is_closed;  /* `closed` has arrived */
     bool is_unix;
+    int rc; /* for on_close */
+    struct hf_timer report;
+    struct hf_io_link *next_closed, **back;
     struct hf_io_port *port; /* until on_accept */
     struct sockaddr_storage own, peer;
 };
@@ -86,8 +93,10 @@ struct hf_io_link {
 /* io.c */
 void hf_io_port_drop(struct hf_io_port *port);
 
-/* proxy.c. open takes over a connected socket. The others are events, whose target is the link. */
+/* proxy.c. open takes over a connected socket, and finish calls the on_close of a closed link. The others are events,
+ * whose target is the link. */
 void hf_io_proxy_open(struct hf_io_port *port, struct hf_io_thread *thread, int fd);
+void hf_io_proxy_finish(struct hf_io_link *link);
 hf_uv_event_fn hf_io_proxy_ready;   /* ptr: hf_stream.tls */
 hf_uv_event_fn hf_io_proxy_data;    /* n bytes at ptr */
 hf_uv_event_fn hf_io_proxy_message; /* ptr: the message; n: its credit */

@@ -12,10 +12,17 @@ static struct hf_io_link *link_of(struct hf_stream *s)
     return HF_CONTAINER_OF(s, struct hf_io_link, proxy.stream);
 }
 
+/* If the link is closed, on_report decides in the next turn whether on_close is due. */
+static void note_use(struct hf_io_proxy *p)
+{
+    if (p->is_closed)
+        p->stream.env->timer_start(p->stream.env, &p->report, 0);
+}
+
 static void send_event(struct hf_io_link *link, hf_uv_event_fn *run, void *ptr, size_t n)
 {
-    if (!link->proxy.is_closed)
-        hf_uv_send(&link->proxy.thread->to_thread, run, link, ptr, n);
+    hf_uv_send(&link->proxy.thread->to_thread, run, link, ptr, n);
+    note_use(&link->proxy);
 }
 
 /* ---- output -------------------------------------------------------------------------------------- */
@@ -43,6 +50,7 @@ static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
         send_event(link, hf_io_carrier_give, memcpy(hf_malloc(n), bytes, n), n);
     else if (n != 0)
         hf_uv_send_bytes(&link->proxy.thread->to_thread, hf_io_carrier_write, link, bytes, n);
+    note_use(&link->proxy);
     return 0;
 }
 
@@ -260,17 +268,46 @@ void hf_io_proxy_open(struct hf_io_port *port, struct hf_io_thread *thread, int 
         hf_io_proxy_ready(link, NULL, 0);
 }
 
+void hf_io_proxy_finish(struct hf_io_link *link)
+{
+    struct hf_io_proxy *p = &link->proxy;
+
+    *p->back = p->next_closed;
+    if (p->next_closed != NULL)
+        p->next_closed->proxy.back = p->back;
+    p->is_closing = true;
+    p->stream.events->on_close(&p->stream, p->rc);
+    p->stream.env->timer_stop(p->stream.env, &p->report);
+    hf_free(p->stream.tls);
+    if (p->port != NULL)
+        hf_io_port_drop(p->port);
+    p->thread->n_links--;
+    hf_uv_send(&p->thread->to_thread, hf_io_carrier_release, link, NULL, 0);
+}
+
+/* A timer, so that the tasks that the last input has posted run first. */
+static void on_report(struct hf_timer *timer)
+{
+    struct hf_io_link *link = timer->data;
+    struct hf_io_proxy *p = &link->proxy;
+
+    if (p->is_closing || !p->is_stopped || stream_peek_queued(&p->stream) != 0)
+        hf_io_proxy_finish(link);
+}
+
 void hf_io_proxy_closed(void *target, void *ptr, size_t n)
 {
     struct hf_io_link *link = target;
     struct hf_io_proxy *p = &link->proxy;
 
     (void)ptr;
-    p->is_closing = p->is_closed = true;
-    p->stream.events->on_close(&p->stream, -(int)n);
-    hf_free(p->stream.tls);
-    if (p->port != NULL)
-        hf_io_port_drop(p->port);
-    p->thread->n_links--;
-    hf_uv_send(&p->thread->to_thread, hf_io_carrier_release, link, NULL, 0);
+    p->is_closed = true;
+    p->rc = -(int)n;
+    p->back = &p->thread->closed;
+    p->next_closed = *p->back;
+    if (p->next_closed != NULL)
+        p->next_closed->proxy.back = &p->next_closed;
+    *p->back = link;
+    p->report = (struct hf_timer){.data = link, .cb = on_report};
+    note_use(p);
 }

@@ -21,7 +21,7 @@ struct line {
     uint8_t text[];
 };
 
-/* The line "!" pauses the codec until it is sent back. */
+/* The line "!" pauses the codec until it is sent back. The line "#" has no reply. */
 struct lines {
     struct hf_stream_codec codec;
     struct hf_buf kept;
@@ -35,7 +35,8 @@ static struct {
     struct hf_listener *listener;
     struct hf_stream *stream;
     struct hf_message *pause;
-    struct hf_buf got; /* by the client */
+    struct hf_task task; /* posted for each message */
+    struct hf_buf got;   /* by the client */
     int client, rc;
     size_t n_messages, n_drains, unconfirmed;
     bool stops, has_ended, is_closed;
@@ -98,8 +99,11 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
 {
     ck_assert(!w.has_ended);
     w.n_messages++;
+    w.env->post(w.env, &w.task);
     if (HF_CONTAINER_OF(m, struct line, message)->text[0] == '!')
         w.pause = m;
+    else if (HF_CONTAINER_OF(m, struct line, message)->text[0] == '#')
+        hf_free(m);
     else
         hf_codec_send(s, m);
     if (w.stops)
@@ -120,6 +124,7 @@ static void on_end(struct hf_stream *s)
 
 static void on_close(struct hf_stream *s, int rc)
 {
+    ck_assert(!w.task.posted);
     w.is_closed = true;
     w.rc = rc;
     w.unconfirmed = hf_stream_unconfirmed(s);
@@ -133,6 +138,11 @@ static void on_accept(void *data, struct hf_stream *s)
     struct lines *l = hf_calloc(1, sizeof *l);
 
     w.stream = hf_codec_attach(&l->codec, &ops, s, &events, data);
+}
+
+static void on_task(struct hf_task *task)
+{
+    (void)task;
 }
 
 static void on_timer(struct hf_timer *timer)
@@ -161,6 +171,7 @@ static void begin(bool is_threaded)
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 
     memset(&w, 0, sizeof w);
+    w.task.cb = on_task;
     ck_assert_int_eq(hf_uv_env_open(&w.env), 0);
     if (is_threaded) {
         ck_assert_int_eq(hf_io_open(w.env, 2, &w.io), 0);
@@ -290,14 +301,62 @@ START_TEST(output_counts_until_it_is_received)
 }
 END_TEST
 
-START_TEST(output_to_a_client_that_has_left_is_unconfirmed)
+static void reset_client(void)
 {
     struct linger none = {.l_onoff = 1};
 
-    begin(_i & 1);
     setsockopt(w.client, SOL_SOCKET, SO_LINGER, &none, sizeof none);
     close(w.client);
     w.client = -1;
+}
+
+/* The loop does not run meanwhile, so an I/O thread reads ahead to the reset. */
+static void send_three_lines_and_reset(void)
+{
+    say("#\n#\n#\n");
+    while (w.io != NULL && hf_codec_received(w.stream) == 0)
+        usleep(1000);
+    reset_client();
+    usleep(20000);
+}
+
+START_TEST(a_reset_follows_the_tasks_of_the_last_messages)
+{
+    begin(_i);
+    send_three_lines_and_reset();
+    UNTIL(w.is_closed);
+    ck_assert_uint_eq(w.n_messages, 3);
+    finish();
+}
+END_TEST
+
+START_TEST(a_reset_is_reported_when_the_owner_reads_or_writes)
+{
+    enum { READS, WRITES, CLOSES, WAITS } then = _i / 2;
+
+    begin(_i & 1);
+    w.stops = true;
+    send_three_lines_and_reset();
+    UNTIL(w.n_messages == 1);
+    settle();
+    ck_assert(!w.is_closed);
+    w.stops = false;
+    if (then == READS)
+        hf_stream_read_start(w.stream);
+    else if (then == WRITES)
+        ck_assert_int_eq(hf_stream_write(w.stream, (const uint8_t *)"lost", 4), 0);
+    else if (then == CLOSES)
+        hf_stream_close(w.stream, true);
+    UNTIL(w.is_closed || then == WAITS);
+    ck_assert_uint_eq(w.n_messages, then == READS ? 3 : 1);
+    finish();
+}
+END_TEST
+
+START_TEST(output_to_a_client_that_has_left_is_unconfirmed)
+{
+    begin(_i & 1);
+    reset_client();
     if (_i & 2)
         give_large();
     else
@@ -337,6 +396,8 @@ TCase *io_case(void)
     tcase_add_loop_test(tc, reading_ahead_is_bounded_and_resumes, 0, 2);
     tcase_add_loop_test(tc, output_counts_until_it_is_received, 0, 2);
     tcase_add_loop_test(tc, output_to_a_client_that_has_left_is_unconfirmed, 0, 4);
+    tcase_add_loop_test(tc, a_reset_follows_the_tasks_of_the_last_messages, 0, 2);
+    tcase_add_loop_test(tc, a_reset_is_reported_when_the_owner_reads_or_writes, 0, 8);
     tcase_add_test(tc, a_proxy_drains_only_on_request);
     return tc;
 }
