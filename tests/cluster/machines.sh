@@ -62,7 +62,7 @@ ssh() { # [-t] ADDRESS COMMAND
     local home=$machines/$1
     shift
     nsenter --net --mount --uts --target "$(cat "$home/pid")" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        sh -c "cd '$home/home' && $*" </dev/null
+        ${HF_TEST_IO_THREADS:+HOLDFAST_IO_THREADS=$HF_TEST_IO_THREADS} sh -c "cd '$home/home' && $*" </dev/null
 }
 
 scp() { # -qr FOLDER ADDRESS:

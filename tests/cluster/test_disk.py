@@ -12,8 +12,8 @@ import subprocess
 import threading
 import time
 
-from harness import (Cluster, Conn, HOLDFASTD, Load, Node, PATIENCE, ReplyError, at, run_tests, tool, wait_checksums,
-                     wait_for, wait_level)
+from harness import (CLEAN, Cluster, Conn, HOLDFASTD, Load, Node, PATIENCE, ReplyError, at, run_tests, tool,
+                     wait_checksums, wait_for, wait_level)
 
 SHIM = os.environ.get("HF_DISK_SHIM", os.path.join(os.path.dirname(os.path.abspath(HOLDFASTD)),
                                                    "tests/cluster/libdisk_shim.so"))
@@ -37,7 +37,7 @@ class ShimNode(Node):
         assert self.proc is None or self.proc.poll() is not None
         # Below the sanitizer's own calls, which is what it warns of.
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        env = {**os.environ, "LD_PRELOAD": SHIM, "HF_SHIM_CONTROL": self.control, "HF_SHIM_LOG": self.shim_log,
+        env = {**CLEAN, "LD_PRELOAD": SHIM, "HF_SHIM_CONTROL": self.control, "HF_SHIM_LOG": self.shim_log,
                "ASAN_OPTIONS": asan}
         with open(self.log, "ab") as log:
             self.proc = subprocess.Popen(self.command(*extra), stdout=log, stderr=log,

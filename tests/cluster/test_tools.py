@@ -21,6 +21,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import harness  # noqa: E402
 from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, ReplyError, free_ports, run_tests,  # noqa: E402
                      wait_checksums, wait_for, wait_level)
 from test_docs import Shell  # noqa: E402
@@ -29,7 +30,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 SERVER = os.path.abspath(HOLDFASTD)
 TOOL = os.path.join(os.path.dirname(SERVER), "holdfast")
 # Nothing of the caller's may change what the programs do.
-CLEAN = {k: v for k, v in os.environ.items() if not k.startswith(("HOLDFAST", "REDISCLI"))}
+CLEAN = {k: v for k, v in harness.CLEAN.items() if not k.startswith("REDISCLI")}
 
 
 def tool(*args, stdin=None, env=None):
