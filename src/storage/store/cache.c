@@ -585,46 +585,50 @@ bool cache_is_crowded(const struct row_cache *c, uint64_t bytes_max)
  * about the same time, and their gaps join: otherwise those of small rows would be of no use for larger ones. It also
  * keeps the table about as full behind the hand as before it. A small cache goes by hashes, so that a simulated run
  * repeats. */
-static unsigned stripe_of(const struct row_cache *c, const struct cell *cell)
+static unsigned stripe_of(const struct cell *cell, bool is_small)
 {
-    return (c->bytes < STRIPED_BYTES ? cell->hash : (uintptr_t)cell->row) >> STRIPE_BITS & (STRIPES - 1);
+    return (is_small ? cell->hash : (uintptr_t)cell->row) >> STRIPE_BITS & (STRIPES - 1);
 }
 
-static struct cell *cell_at(const struct row_cache *c, uint64_t at)
+static struct cell *cell_at(struct cell *keys, uint64_t n_keys, struct cell *nodes, uint64_t at)
 {
-    uint64_t n_keys = mask_of(&c->keys) + 1;
-
-    return at < n_keys ? &c->keys.cells[at] : &c->nodes.cells[at - n_keys];
+    return at < n_keys ? &keys[at] : &nodes[at - n_keys];
 }
 
 bool cache_evict_one(struct row_cache *c, const struct row *keep, bool spares_nodes)
 {
     uint64_t n_keys = mask_of(&c->keys) + 1, n_cells = spares_nodes ? n_keys : n_keys + mask_of(&c->nodes) + 1;
-    struct hand *hand = spares_nodes ? &c->keys_hand : &c->hand;
-    struct cell *victim = NULL;
+    struct hand *stored = spares_nodes ? &c->keys_hand : &c->hand;
+    /* The loop skips most cells. It works on copies, which the compiler can keep in registers. */
+    struct hand hand = *stored;
+    struct cell *keys = c->keys.cells, *nodes = c->nodes.cells, *victim = NULL;
+    bool is_small = c->bytes < STRIPED_BYTES;
 
-    for (unsigned i = 0; i < EVICT_STEPS; i++, hand->at++) {
+    for (unsigned i = 0; i < EVICT_STEPS; i++, hand.at++) {
         struct cell *cell;
         struct row *r;
 
-        if (hand->at >= n_cells) {
-            hand->at = 0;
-            hand->stripe = (hand->stripe + 1) % STRIPES;
+        if (hand.at >= n_cells) {
+            hand.at = 0;
+            hand.stripe = (hand.stripe + 1) % STRIPES;
         }
-        if (hand->at + EVICT_AHEAD < n_cells) {
-            cell = cell_at(c, hand->at + EVICT_AHEAD);
-            if (stripe_of(c, cell) == hand->stripe && cell->row)
+        if (!is_small && hand.at + EVICT_AHEAD < n_cells) {
+            cell = cell_at(keys, n_keys, nodes, hand.at + EVICT_AHEAD);
+            if (stripe_of(cell, is_small) == hand.stripe && cell->row)
                 __builtin_prefetch(&cell->row->generation);
         }
-        cell = cell_at(c, hand->at);
+        cell = cell_at(keys, n_keys, nodes, hand.at);
+        if (stripe_of(cell, is_small) != hand.stripe)
+            continue;
         r = cell->row;
-        if (stripe_of(c, cell) == hand->stripe && r && r != keep && row_is_clean(r)) {
+        if (r && r != keep && row_is_clean(r)) {
             victim = cell; /* also if all are in use: a whole round over millions of rows would hold up the clients */
             if (!r->referenced)
                 break; /* the next row may move into this cell: the hand stays */
             r->referenced = false;
         }
     }
+    *stored = hand;
     if (victim)
         cache_remove(c, victim);
     return victim != NULL;
