@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """From each earlier release to this one and back, on real processes under load.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_upgrade.py [part of a test's name ...]"""
+import contextlib
 import os
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
 from load import INCR, SET, Load
@@ -50,14 +52,18 @@ def transaction(conn, *command):
     return conn.call("EXEC")[0]
 
 
+def fenced(conn, *command):
+    lock = f"fence:{id(conn)}"  # one for each of the concurrent connections
+    return conn.call("HF.FENCED", lock, conn.call("HF.LOCK", lock, 60000, "OWNER", "test"), *command)
+
+
 # Ways to bring a command into the log inside another one. Each gets (connection, command words) and returns the reply.
 WRAPPERS = {
     "alone": lambda conn, *command: conn.call(*command),
     "MULTI": transaction,
     "HF.TXN": lambda conn, *command: conn.call("HF.TXN", "IF", 0, "THEN", 1, len(command), *command, "ELSE", 0)[1][0],
     "HF.ONCE": lambda conn, *command: conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *command),
-    "HF.FENCED": lambda conn, *command: conn.call("HF.FENCED", "fence", conn.call("HF.LOCK", "fence", 60000, "OWNER",
-                                                                                 "test"), *command),
+    "HF.FENCED": fenced,
 }
 
 
@@ -73,22 +79,25 @@ def new_command_works(node, word):
 
 
 def new_command_is_refused(node, old):
-    """Whatever it stands in; an older node would stop at it, and stop again after each restart."""
-    conn = node.conn()
-    for name, run in WRAPPERS.items():
-        if old < 3 and name != "alone":
-            continue
-        for words in (("SET", "too early", "v", "IFNE", "v"), ("SET", "too early", "v", "IFDNE", "0" * 16),
-                      ("HSET", "too early", "a", "1")):
+    """Whatever it stands in; an older node would stop at it, and stop again after each restart. A follower waits some
+    seconds for the level to rise before it refuses a command, so the cases run concurrently."""
+    def check(name, words):
+        with contextlib.closing(node.conn()) as conn:
             try:
-                got = run(conn, *words)
+                got = WRAPPERS[name](conn, *words)
             except ReplyError as e:
                 expected = ("feature level 4", "syntax error", "unknown command", "EXECABORT")
                 assert any(text in str(e) for text in expected), (name, e)
-                continue
-            # A transaction that an old leader ran whole may hold the refusal in the command's place.
-            assert isinstance(got, Exception), f"{name}: executed while an older node was a member: {got}"
-    conn.close()
+                return
+        # A transaction that an old leader ran whole may hold the refusal in the command's place.
+        assert isinstance(got, Exception), f"{name}: executed while an older node was a member: {got}"
+
+    commands = (("SET", "too early", "v", "IFNE", "v"), ("SET", "too early", "v", "IFDNE", "0" * 16),
+                ("HSET", "too early", "a", "1"))
+    cases = [(name, words) for name in WRAPPERS if old >= 3 or name == "alone" for words in commands]
+    with ThreadPoolExecutor(len(cases)) as pool:
+        for future in [pool.submit(check, *case) for case in cases]:
+            future.result()
     assert node.call("EXISTS", "too early") == 0
 
 
