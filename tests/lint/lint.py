@@ -236,6 +236,11 @@ SKIPPED_FOLDERS = {".git", "node_modules", "__pycache__", "holdfast-cluster", "h
 # Files that this commit (release 0.2.0) has are exempt from the checks that came after it: flake8, mypy, ESLint and
 # TypeScript, and clang-tidy and cppcheck in tests/.
 EXEMPT_COMMIT = "6cce441"
+# The analyzers allocate many small blocks. These settings of glibc's allocator save them a quarter of their time.
+ANALYZER_ENV = {**os.environ, "MALLOC_PERTURB_": "0",
+                "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:"
+                                  "glibc.malloc.top_pad=0x1000000:glibc.malloc.trim_threshold=0x10000000"}
+TIDY_BATCH = 16  # files for each process of clang-tidy, which is slow to start
 TOP = Path(__file__).resolve().parents[2]
 
 build = None
@@ -510,7 +515,7 @@ def check_cppcheck(root):
     command += ["-j2", *INCLUDES, "-D_GNU_SOURCE", '-DHF_VERSION=""', "--template={file}:{line}: {message} [{id}]"]
     command += [f"--suppress={rule}" for rule in CPPCHECK_WRONG] + ["--suppress=missingIncludeSystem", "src"]
     command += ["-I", "tests", "-DSTART_TEST(name)=void name(int _i)", "-DEND_TEST=", *new_tests(root)]
-    run = subprocess.run(command, cwd=root, capture_output=True, text=True)
+    run = subprocess.run(command, cwd=root, env=ANALYZER_ENV, capture_output=True, text=True)
     if run.returncode:
         yield from sorted({line for line in run.stderr.split("\n") if re.match(r"\S+:\d+: ", line)}) or [run.stderr]
 
@@ -528,12 +533,14 @@ def check_tidy(root):
     flags = ["--", "-std=c11", *INCLUDES, "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
     flags += ["-Itests/unit/propose", '-DHF_GOLDEN_DIR=""', '-DSAMPLES_DIR=""']  # as in meson.build
 
-    def look(path):
-        return subprocess.run([tool, "--quiet", str(path), *flags], cwd=root, capture_output=True, text=True)
+    def look(batch):
+        return subprocess.run([tool, "--quiet", *batch, *flags], cwd=root, env=ANALYZER_ENV, capture_output=True,
+                              text=True)
 
+    paths = [*files(root, ["src"], (".c",)), *new_tests(root)]
     found = set()
     with ThreadPoolExecutor(2) as pool:
-        for run in pool.map(look, [*files(root, ["src"], (".c",)), *new_tests(root)]):
+        for run in pool.map(look, [paths[at:at + TIDY_BATCH] for at in range(0, len(paths), TIDY_BATCH)]):
             lines = [line for line in run.stdout.split("\n") if re.search(r":\d+: (error|warning): ", line)]
             found.update(line.removeprefix(f"{root}/") for line in lines)
             if run.returncode and not lines:
