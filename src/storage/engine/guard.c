@@ -22,9 +22,11 @@ struct hf_guard {
     sqlite3 *db;
     struct guard_catalog catalog;
     const struct guard_object *hidden; /* the objects that the user of rights_id may not read */
+    bool owns_virtual_table;           /* that user may change the schema of one */
     uint64_t rights_id;                /* of the latest statement */
     /* The current statement. */
     const struct hf_sql_rights *rights; /* NULL: the engine's own */
+    sqlite3_stmt *stmt;                 /* NULL before hf_guard_check */
     struct hf_guard_memory memory;
     unsigned seen;
     char *new_virtual_table;
@@ -68,6 +70,18 @@ static bool is_public(const char *name)
     return is_internal(name) && sqlite3_stricmp(name, "sqlite_stat4") != 0;
 }
 
+static const struct guard_object *first_hidden(const struct hf_guard *g)
+{
+    return g->rights->allows != NULL ? g->hidden : NULL;
+}
+
+/* FTS5 compiles the query for its external content while the user's statement runs. hf_guard_check does not see that
+ * program, so a view in it could read any table by a NATURAL JOIN. */
+static bool is_unchecked_view(const struct hf_guard *g, const struct guard_object *o)
+{
+    return o->root_page == 0 && !o->is_virtual && first_hidden(g) != NULL && sqlite3_stmt_busy(g->stmt);
+}
+
 /* A name that is not in the catalog belongs to a table-valued function, a common table expression, hf_commands or a
  * table that this statement creates. */
 static int authorize_rows(struct hf_guard *g, const char *name, enum hf_sql_access access)
@@ -82,9 +96,14 @@ static int authorize_rows(struct hf_guard *g, const char *name, enum hf_sql_acce
     if (o == NULL || (access == HF_SQL_ACCESS_READ && is_public(name)) ||
         (g->seen & HF_GUARD_SCHEMA && is_internal(name)))
         return SQLITE_OK;
+    if (is_unchecked_view(g, o))
+        return refuse(g, "a full-text table can read the view \"%.200s\" only for a user who may read all tables",
+                      name);
     /* A module compiles both reads and writes of its shadow tables for either use. SQLite refuses direct writes, and
-     * hf_guard_check direct reads. */
-    if (o->is_shadow && allows(g, o->table, access == HF_SQL_ACCESS_READ ? HF_SQL_ACCESS_WRITE : HF_SQL_ACCESS_READ))
+     * hf_guard_check direct reads. The owner of a full-text table could name a shadow table as its external content. */
+    if (o->is_shadow &&
+        (access == HF_SQL_ACCESS_READ ? !g->owns_virtual_table && allows(g, o->table, HF_SQL_ACCESS_WRITE)
+                                      : allows(g, o->table, HF_SQL_ACCESS_READ)))
         return SQLITE_OK;
     return require(g, o->table, access);
 }
@@ -118,17 +137,14 @@ static void find_hidden(struct hf_guard *g)
     const struct hf_table *objects = &g->catalog.objects;
 
     g->hidden = NULL;
+    g->owns_virtual_table = false;
     for (struct guard_object *o = hf_table_first(objects); o != NULL; o = hf_table_next(objects, &o->link)) {
+        g->owns_virtual_table |= o->is_virtual && allows(g, o->table, HF_SQL_ACCESS_SCHEMA);
         if ((o->root_page != 0 || o->is_virtual) && !is_public(o->table) && !allows(g, o->table, HF_SQL_ACCESS_READ)) {
             o->next_hidden = g->hidden;
             g->hidden = o;
         }
     }
-}
-
-static const struct guard_object *first_hidden(const struct hf_guard *g)
-{
-    return g->rights->allows != NULL ? g->hidden : NULL;
 }
 
 /* ---- pragmas ------------------------------------------------------------------------------------- */
@@ -497,6 +513,7 @@ static int check_new_name(struct hf_guard *g, const char *sql)
 
 int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt)
 {
+    g->stmt = stmt;
     if (g->failure != SQLITE_OK || stmt == NULL || sqlite3_stmt_isexplain(stmt))
         return g->failure;
     /* A program that has run since statements last expired was checked for this user and schema. */
@@ -516,6 +533,7 @@ int hf_guard_end(struct hf_guard *g, int rc, const char **message)
 {
     (void)hf_guard_suspend();
     g->rights = NULL;
+    g->stmt = NULL;
     hf_free(g->new_virtual_table);
     g->new_virtual_table = NULL;
     *message = NULL;

@@ -279,6 +279,32 @@ START_TEST(shadow_tables_follow_their_virtual_table)
 }
 END_TEST
 
+START_TEST(external_content_reveals_no_hidden_table)
+{
+    expect("CREATE VIEW joined AS SELECT 1 AS id, v FROM (SELECT 'hidden' AS v) NATURAL JOIN secret", "");
+    expect("CREATE VIRTUAL TABLE of_view USING fts5(v, content=joined, content_rowid=id)", "");
+    expect("CREATE VIRTUAL TABLE of_table USING fts5(v, content=mine, content_rowid=id)", "");
+    expect("CREATE VIEW plain AS SELECT v FROM mine", "");
+    expect("INSERT INTO mine VALUES (1, 'open')", "");
+    expect("SELECT v FROM of_view", "hidden");
+    expect("SELECT v FROM plain", "open");
+    become("r:joined r:of_view w:of_view r:of_table r:mine r:plain");
+    expect_part("SELECT v FROM of_view", "refused: a full-text table can read the view \"joined\" only");
+    expect_part("INSERT INTO of_view(of_view) VALUES ('rebuild')", "refused: a full-text table");
+    expect("SELECT v FROM of_table", "open");
+    expect("SELECT v FROM plain", "open"); /* its first step compiles it again */
+    become("r:joined r:of_view r:of_table r:mine r:secret");
+    expect("SELECT v FROM of_view", "hidden");
+
+    become(NULL);
+    expect("CREATE VIRTUAL TABLE docs USING fts5(body)", "");
+    expect("INSERT INTO docs VALUES ('some words')", "");
+    become("w:docs r:own w:own s:own");
+    expect("CREATE VIRTUAL TABLE own USING fts5(c0, content=docs_content, content_rowid=id)", "");
+    expect("SELECT c0 FROM own", "refused: no permission to read \"docs\"");
+}
+END_TEST
+
 START_TEST(sizes_and_memory_are_limited)
 {
     struct hf_guard_memory *memory;
@@ -426,6 +452,7 @@ int main(void)
     tcase_add_test(c, a_schema_that_was_rolled_back_grants_nothing);
     tcase_add_test(c, the_schema_has_a_permission_of_its_own);
     tcase_add_test(c, shadow_tables_follow_their_virtual_table);
+    tcase_add_test(c, external_content_reveals_no_hidden_table);
     tcase_add_test(c, sizes_and_memory_are_limited);
     tcase_add_test(c, deep_nesting_does_not_overflow_the_stack);
     tcase_add_test(c, replaced_functions_agree_with_sqlite);
