@@ -19,6 +19,8 @@ import subprocess
 import sys
 import time
 
+from page import Table, number, show, verdict
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 from archives import Bucket, Directory, moment, status  # noqa: E402
@@ -72,8 +74,7 @@ def turn(c, url, load, seconds):
     return rate, *((end - begin) * 1e6 / n for begin, end in zip(before, after))
 
 
-def cost(c, store, options):
-    is_met = True
+def cost(c, store, options, table):
     for name, load in LOADS.items():
         pairs = []
         for i in range(options.turns):
@@ -82,11 +83,12 @@ def cost(c, store, options):
             pairs.append((results[""], results[store.url]))
         plain, archived = ([statistics.median(x) for x in zip(*way)] for way in zip(*pairs))
         low, ratio, high = statistics.quantiles((b[0] / a[0] for a, b in pairs), n=4)
-        print(f"{name}: {plain[0]:,.0f} SET/s without, {archived[0]:,.0f} with the archive; median ratio {ratio:.3f} "
-              f"(quartiles {low:.3f} and {high:.3f}); processor {plain[1]:.2f} and {archived[1]:.2f} us for a SET, "
-              f"{archived[2]:.2f} of them in the archive's threads", flush=True)
-        is_met &= ratio >= 0.95
-    return is_met
+        table.add(f"`SET` rate with an archive, {name}",
+                  f"{ratio:.2f} of the {number(plain[0])}/s without (quartiles {low:.2f} and {high:.2f})",
+                  verdict("0.95", ratio >= 0.95))
+        table.add("Processor time of the three nodes for such a `SET`",
+                  f"{archived[1]:.1f} µs, of which {archived[2]:.1f} µs in the archive's threads; "
+                  f"{plain[1]:.1f} µs without")
 
 
 def restore(store, index):
@@ -101,7 +103,7 @@ def restore(store, index):
     return seconds, usage.ru_maxrss / 1000
 
 
-def replay(c, store, options):
+def replay(c, store, options, table):
     leader, total, writing, rows = c.leader(), 0, 0.0, []
     leader.call("CONFIG", "SET", "archive", store.url)
     wait_restorable(leader)
@@ -110,25 +112,26 @@ def replay(c, store, options):
         total, writing = total + n, writing + n / rate
         seconds, tool_mb = restore(store, wait_restorable(leader))
         assert status(leader)["bases"] == 1, "a later base has shortened the replay"
-        rows.append((writing / seconds, leader.rss(is_peak=True) / 1e6, tool_mb))
-        size = sum(history["bytes"] for history in store.histories().values())
-        print(f"{total:,} SETs written in {writing:.1f} s, restored in {seconds:.1f} s ({rows[-1][0]:.1f} times as "
-              f"fast); archive {size / 1e6:.0f} MB; peak memory: leader {rows[-1][1]:.0f} MB, tool {tool_mb:.0f} MB",
-              flush=True)
-    short, long = rows
-    return long[0] >= 3 and long[1] <= 1.25 * short[1] and long[2] <= 1.25 * short[2]
+        rows.append((total, writing / seconds, leader.rss(is_peak=True) / 1e6, tool_mb))
+    totals, speeds, leaders, tools = zip(*rows)
+    table.add("Restore of {} `SET`s, and of {}".format(*map(number, totals)),
+              "{:.1f} and {:.1f} times as fast as they were written".format(*speeds),
+              verdict("3 times for the longer log", speeds[1] >= 3))
+    table.add("Peak memory at those two lengths",
+              "leader {:.0f} and {:.0f} MB; tool {:.0f} and {:.0f} MB".format(*leaders, *tools),
+              verdict("grows by at most 25 %", all(long <= 1.25 * short for short, long in (leaders, tools))))
 
 
-def main():
+def run(argv):
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", default=["cost", "replay"], help="cost, replay; by default both")
     parser.add_argument("--s3", action="store_true", help="use minio instead of a directory")
     parser.add_argument("--encrypt", action="store_true")
     parser.add_argument("--turns", type=int, default=8, help="pairs of turns for each load")
-    parser.add_argument("--seconds", type=int, default=3, help="of a turn")
+    parser.add_argument("--seconds", type=float, default=3, help="of a turn")
     parser.add_argument("--requests", type=int, default=2000000, help="in the shorter log")
-    options = parser.parse_args()
-    is_met = True
+    options = parser.parse_args(argv)
+    table = Table()
     for part in [{"cost": cost, "replay": replay}[name] for name in options.parts]:
         with Bucket(has_proxy=False) if options.s3 else Directory() as store:
             if options.encrypt:
@@ -136,9 +139,9 @@ def main():
             with Cluster(3, extra=store.node_options) as c:
                 wait_checksums(c.nodes)
                 write(c.leader(), "-c", 50, "-P", 16, "-n", 3 * KEYS)
-                is_met &= part(c, store, options)
-    return int(not is_met)
+                part(c, store, options, table)
+    return {"archive": table}
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(show(run(sys.argv[1:])))

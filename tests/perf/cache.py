@@ -19,6 +19,8 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from page import Table, number, show, verdict
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 from harness import Cluster, Conn, at, tool, wait_level  # noqa: E402
@@ -69,7 +71,7 @@ def redis_hits(policy, load, keys, batch_seconds):
 
 
 def hits(c, options):
-    rng, is_met = random.Random(1), True
+    rng, table = random.Random(1), Table("Policy", "Holdfast", "Redis", "Target")
     weights = list(itertools.accumulate(1 / rank ** options.skew for rank in range(1, 10 * options.keys + 1)))
     load = [rng.choices(range(len(weights)), cum_weights=weights, k=BATCH) for _ in range(20 * options.keys // BATCH)]
     for policy in options.policy or POLICIES:
@@ -77,10 +79,9 @@ def hits(c, options):
         c.leader().call("CONFIG", "SET", "maxmemory", options.keys * KEY_BYTES, "maxmemory-policy", policy)
         ours, keys, batch_seconds = play([node.conn() for node in c.nodes], load, lambda: None)
         theirs, their_keys, _ = redis_hits(policy, load, keys, batch_seconds)
-        print(f"{policy}: {ours:.1f} % hits with {keys:,.0f} keys; Redis {theirs:.1f} % with {their_keys:,.0f} keys",
-              flush=True)
-        is_met &= ours >= theirs - 3
-    return is_met
+        table.add(f"`{policy}`", f"{ours:.1f} % with {keys:,.0f} keys", f"{theirs:.1f} % with {their_keys:,.0f} keys",
+                  verdict("within 3 points", ours >= theirs - 3))
+    return table
 
 
 def write(node, seconds):
@@ -98,33 +99,33 @@ def write(node, seconds):
 
 
 def flood(c, options):
-    leader, limit = c.leader(), options.keys * KEY_BYTES
+    leader, limit, table = c.leader(), options.keys * KEY_BYTES, Table("Limit", "`SET`/s", "Size", "Target")
     leader.call("FLUSHALL")
     leader.call("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")
-    print(f"no limit: {write(leader, options.seconds)[0]:,.0f} SET/s", flush=True)
+    table.add("None", number(write(leader, options.seconds)[0]))
     leader.call("FLUSHALL")
     leader.call("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-lru")
     rate, peak, _ = write(leader, options.seconds)
-    print(f"allkeys-lru: {rate:,.0f} SET/s; peak size {100 * peak / limit:.1f} % of the limit", flush=True)
+    table.add(f"{options.keys:,} keys", number(rate), f"at most {100 * peak / limit:.1f} % of the limit",
+              verdict("110 %", peak <= 1.1 * limit))
     leader.call("CONFIG", "SET", "maxmemory", limit // 10)
     rate, _, last = write(leader, options.seconds)
-    print(f"a tenth of the limit: {rate:,.0f} SET/s; {1000 * last / limit:.1f} % of it at the end", flush=True)
-    return peak <= 1.1 * limit
+    table.add("Lowered to a tenth", number(rate), f"{1000 * last / limit:.1f} % of the limit at the end")
+    return table
 
 
-def main():
+def run(argv):
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", default=["hits", "flood"])
     parser.add_argument("--keys", type=int, default=50000, help="how many fit")
     parser.add_argument("--skew", type=float, default=0.99, help="the exponent of the Zipf distribution")
     parser.add_argument("--policy", action="append", choices=POLICIES)
     parser.add_argument("--seconds", type=int, default=10, help="of each turn of `flood`")
-    options = parser.parse_args()
+    options = parser.parse_args(argv)
     with Cluster() as c:
         wait_level(c)
-        results = [{"hits": hits, "flood": flood}[part](c, options) for part in options.parts]
-    sys.exit(0 if all(results) else 1)
+        return {part: {"hits": hits, "flood": flood}[part](c, options) for part in options.parts}
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

@@ -26,7 +26,7 @@ class Etcd:
 
     def __enter__(self):
         source = pathlib.Path(__file__).with_name("etcd_load.go")
-        subprocess.run(["go", "build", "-o", self.generator, source], check=True, env={**os.environ, **GO})
+        subprocess.run(["/usr/bin/go", "build", "-o", self.generator, source], check=True, env={**os.environ, **GO})
         for port in self.ports:
             self.start(port)
         return self

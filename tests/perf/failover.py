@@ -20,6 +20,8 @@ import sys
 import time
 from collections.abc import Iterator
 
+from page import Table, show, verdict
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 from harness import HOLDFAST, Cluster, Node, ReplyError, at, wait_for  # noqa: E402
@@ -64,20 +66,20 @@ def fail_over(c: Cluster, test: str) -> float:
     return seconds
 
 
-def kills(n: int) -> bool:
-    is_met = True
-    print(f"| | Median of {n} | Longest |\n| --- | --- | --- |")
+def kills(n: int) -> Table:
+    rows = Table("", f"Median of {n}", "Longest", "Target")
     for name, lease_ms, test in ROWS:
         with Cluster(3, extra=["--lease-ms", str(lease_ms)]) as c:
             times = [fail_over(c, test) for _ in range(n)]
             c.leader()
             c.same_digest()
-        print(f"| {name} | {statistics.median(times):.3f} s | {max(times):.3f} s |", flush=True)
-        is_met &= lease_ms != 0 or (statistics.median(times) <= MEDIAN_S and max(times) <= LONGEST_S)
-    return is_met
+        median, longest = statistics.median(times), max(times)
+        target = verdict(f"{MEDIAN_S} s and {LONGEST_S} s", median <= MEDIAN_S and longest <= LONGEST_S)
+        rows.add(name, f"{median:.3f} s", f"{longest:.3f} s", "" if lease_ms else target)
+    return rows
 
 
-def steady(minutes: float) -> bool:
+def steady(minutes: float) -> Table:
     def counts() -> tuple[int, int]:
         return (max(int(n.info()["raft_term"]) for n in c.nodes),
                 sum(int(n.counter("raft_elections_total")) for n in c.nodes))
@@ -88,18 +90,21 @@ def steady(minutes: float) -> bool:
                                 "-r", "100000", "--no-prepare", "--time", str(round(minutes * 60))])
         terms, campaigns = (now - then for now, then in zip(counts(), before))
         c.same_digest()
-    print(f"{minutes:g} minutes of full load: {terms} elections, {campaigns} campaigns (including failed pre-votes)")
-    return terms == 0 and bench.returncode == 0
+    rows = Table()
+    rows.add(f"{minutes:g} minutes of full load",
+             f"{terms} elections, {campaigns} campaigns (including failed pre-votes)",
+             verdict("no election and no error", terms == 0 and bench.returncode == 0))
+    return rows
 
 
-def main() -> int:
+def run(argv: list[str]) -> dict[str, Table]:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", choices=["kills", "steady"], default="kills")
     parser.add_argument("--kills", type=int, default=20, help="for each row")
     parser.add_argument("--minutes", type=float, default=1, help="of `steady`")
-    options = parser.parse_args()
-    return 0 if (kills(options.kills) if options.what == "kills" else steady(options.minutes)) else 1
+    options = parser.parse_args(argv)
+    return {"failover": kills(options.kills)} if options.what == "kills" else {"steady": steady(options.minutes)}
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(show(run(sys.argv[1:])))

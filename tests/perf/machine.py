@@ -1,11 +1,35 @@
-"""What the machine does by itself, without Holdfast: the bounds that measure.py shows beside its figures."""
+"""The description of the machine for report.py, and the bounds without Holdfast that measure.py shows."""
 import collections
 import os
+import pathlib
+import re
 import statistics
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+
+from page import table
+
+
+def version(*command):
+    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output(command, text=True))[0]
+
+
+def run(_):
+    model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
+    system = re.search(r'PRETTY_NAME="(.*)"', pathlib.Path("/etc/os-release").read_text())[1]
+    mount = subprocess.check_output(["findmnt", "-no", "FSTYPE", "-T", tempfile.gettempdir()], text=True)
+    is_virtual = "hypervisor" in pathlib.Path("/proc/cpuinfo").read_text()
+    programs = {"Holdfast": os.environ["HOLDFASTD"], "Redis": os.environ["REDIS_8"], "etcd": "etcd",
+                "NATS": "nats-server"}
+    return {"machine": table(
+        ["", ""], ["Date", time.strftime("%F")],
+        ["Machine", f"{'virtual, ' * is_virtual}{os.cpu_count()} cores ({model[1] if model else 'unknown'}), "
+                    f"{memory:.0f} GiB, {mount.strip()}, {system}"],
+        ["Versions", ", ".join(f"{name} {version(program, '--version')}" for name, program in programs.items())])}
 
 
 def unused():

@@ -13,7 +13,6 @@ import collections
 import json
 import os
 import pathlib
-import random
 import re
 import shutil
 import signal
@@ -266,37 +265,6 @@ def once():
                 "HF.ONCE SET": lambda: load(leader, test="once", clients=clients, pipeline=pipeline),
                 "MULTI SET INCR EXEC": lambda: load(leader, test="exec", clients=clients, pipeline=pipeline)})
         c.same_digest()
-
-
-def fail_over(c):
-    """Seconds from kill -9 of the leader until a survivor acknowledges a write."""
-    from harness import ReplyError, wait_for
-    leader = c.leader()
-    wait_for("links", lambda: all(n.info()["raft_leader_id"] == str(leader.number) for n in c.nodes))
-    conn = next(n for n in c.nodes if n is not leader).conn()
-    conn.call("SET", "f", 1)
-    time.sleep(random.random() * 0.3)   # anywhere between two heartbeats
-    began = time.monotonic()
-    leader.kill()
-    while True:
-        try:
-            conn.call("SET", "f", 2)
-            break
-        except ReplyError:
-            pass
-    seconds = time.monotonic() - began
-    conn.close()
-    leader.start()
-    return seconds
-
-
-@row
-def failover():
-    """kill -9 of the leader until a survivor acknowledges a write."""
-    with leader_cluster() as c:
-        times = [fail_over(c) for _ in range(OPTIONS.trials)]
-        c.same_digest()
-    note("failover", median_s=round(statistics.median(times), 3), worst_s=round(max(times), 3), trials=len(times))
 
 
 def fill(port, n, *command, **options):
@@ -1189,7 +1157,7 @@ def page():
                  percent=round(statistics.mean(us) / every_s / 1e4, 3))
 
 
-DEFAULT = ["rates", "levels", "once", "failover", "footprint", "catchup"]
+DEFAULT = ["rates", "levels", "once", "footprint", "catchup"]
 
 
 def main():
@@ -1202,7 +1170,6 @@ def main():
     p.add_argument("--bench", help="the program that makes the load (default: holdfast in the build folder)")
     p.add_argument("--runs", type=int, default=3)
     p.add_argument("--seconds", type=float, default=5)
-    p.add_argument("--trials", type=int, default=20)
     p.add_argument("--keys", type=int, help="another number than the row's own")
     p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys of the row sizes")
     p.add_argument("--megabytes", type=int, default=1024, help="state of catchup; each file of disk")

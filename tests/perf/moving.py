@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measure a move from redis-server into a cluster against its targets.
 
-  HOLDFASTD=build/holdfastd tests/perf/moving.py [--nodes 3] [--keys 1000000,10000000] [load] [follow]
+  HOLDFASTD=build/holdfastd tests/perf/moving.py [--nodes 3] [--keys 1000000,10000000]
 
-load    the rate of the first load and the peak memory of the tool and of a node, for each number of small keys
-follow  the delay until a write at the source is visible in the cluster, at --rate writes/s; then the cut-over, and the
-        longest time between two acknowledged writes of a client that switches to the cluster
+For each number of small keys, this measures the rate of the first load and the peak memory of the tool and the leader.
+After the first of these loads, it measures the delay until a write at the source is visible in the cluster, at --rate
+writes/s, and then the longest time between two acknowledged writes of a client that switches over to the cluster.
 
 Exit status 1: fewer than 100,000 keys/s, the tool's memory grew by more than a quarter, the delay or the pause exceeded
 one second, or a write was lost. The source, the tool, the writers and all nodes compete for the processor."""
@@ -18,6 +18,8 @@ import sys
 import threading
 import time
 
+from page import Table, number, show, verdict
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 from harness import CLEAN, HOLDFAST, Cluster, Conn, ReplyError, at, tool, wait_checksums, wait_for  # noqa: E402
@@ -25,11 +27,6 @@ from sources import Source  # noqa: E402
 
 PATIENCE = 3600
 TICKS = 100  # batches of writes in a second
-
-
-def busy_seconds(process):
-    with open(f"/proc/{process.pid}/stat", encoding="ascii") as f:
-        return sum(map(int, f.read().rsplit(")", 1)[1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
 
 def peak_mb(process):
@@ -62,18 +59,6 @@ def move(options, keys):
                 yield c, source, process, time.monotonic() - began
             finally:
                 process.terminate()
-
-
-def load(options):
-    rows = []
-    for keys in options.keys:
-        with move(options, keys) as (c, _, process, seconds):
-            rows.append((keys / seconds, peak_mb(process)))
-            print(f"{keys:,} keys in {seconds:.1f} s: {keys / seconds:,.0f} keys/s; peak memory {rows[-1][1]:.0f} MB "
-                  f"in the tool, {peak_mb(c.leader().proc):.0f} MB in the leader; processor for a key "
-                  f"{busy_seconds(process) * 1e6 / keys:.2f} and {busy_seconds(c.leader().proc) * 1e6 / keys:.2f} us",
-                  flush=True)
-    return all(rate >= 100000 and memory <= 1.25 * rows[0][1] for rate, memory in rows)
 
 
 class Writer(threading.Thread):
@@ -116,44 +101,54 @@ class Application(threading.Thread):
         self.first = self.node.call("INCR", "orders"), time.monotonic()
 
 
-def follow(options):
-    with move(options, options.keys[0]) as (c, source, process, _):
-        leader, delays = c.leader(), []
-        conn, writer = leader.conn(PATIENCE), Writer(source, options.rate, options.keys[0])
-        before, began = (busy_seconds(process), busy_seconds(leader.proc)), time.monotonic()
-        writer.start()
-        while time.monotonic() < began + options.seconds:
-            delays.append(delay(source, conn))
-            time.sleep(0.05)
-        rate = writer.n / (time.monotonic() - began)
-        print(f"{rate:,.0f} writes/s: delay {statistics.median(delays) * 1000:.0f} ms (median), "
-              f"{max(delays) * 1000:.0f} ms (maximum), {delays[-1] * 1000:.0f} ms (last); processor for a write "
-              f"{(busy_seconds(process) - before[0]) * 1e6 / writer.n:.2f} us in the tool, "
-              f"{(busy_seconds(leader.proc) - before[1]) * 1e6 / writer.n:.2f} us in the leader", flush=True)
-        application = Application(source, leader, os.path.join(c.dir, "switched"))
-        application.start()
-        wait_for("the application", lambda: application.last[0])
-        code, out, errors = tool("import", "--cut-over", source.url, *at(leader), "--then",
-                                 f"touch {application.signal}", patience=PATIENCE)
-        assert code == 0, out + errors
-        application.join(PATIENCE)
-        (last, stopped), (first, resumed) = application.last, application.first
-        print(f"cut-over: {(resumed - stopped) * 1000:.0f} ms without writes; the counter went from {last} to {first}")
-        return rate >= 0.98 * options.rate and max(delays) < 1 and resumed - stopped < 1 and first == last + 1
+def follow(c, source, options):
+    """Returns the rows for the delay and the cut-over."""
+    leader, delays = c.leader(), []
+    conn, writer = leader.conn(PATIENCE), Writer(source, options.rate, options.keys[0])
+    began = time.monotonic()
+    writer.start()
+    while time.monotonic() < began + options.seconds:
+        delays.append(delay(source, conn))
+        time.sleep(0.05)
+    rate = writer.n / (time.monotonic() - began)
+    application = Application(source, leader, os.path.join(c.dir, "switched"))
+    application.start()
+    wait_for("the application", lambda: application.last[0])
+    code, out, errors = tool("import", "--cut-over", source.url, *at(leader), "--then", f"touch {application.signal}",
+                             patience=PATIENCE)
+    assert code == 0, out + errors
+    application.join(PATIENCE)
+    (last, stopped), (first, resumed) = application.last, application.first
+    assert first == last + 1, f"the counter went from {last} to {first}"
+    return [(f"Following {number(rate)} writes/s",
+             f"delay: median {statistics.median(delays) * 1000:.0f} ms, maximum {max(delays) * 1000:.0f} ms",
+             verdict(f"{options.rate:,}/s within 1 s", rate >= 0.98 * options.rate and max(delays) < 1)),
+            ("Time without writes at the cut-over", f"{(resumed - stopped) * 1000:.0f} ms",
+             verdict("1 s", resumed - stopped < 1))]
 
 
-def main():
+def run(argv):
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("parts", nargs="*", default=["load", "follow"])
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--source", choices=("redis7", "redis8", "valkey"), default="redis7")
     parser.add_argument("--keys", type=lambda text: [int(n) for n in text.split(",")], default=[1000000, 10000000])
     parser.add_argument("--rate", type=int, default=50000)
     parser.add_argument("--seconds", type=int, default=30)
-    options = parser.parse_args()
-    results = [{"load": load, "follow": follow}[part](options) for part in options.parts]
-    sys.exit(0 if all(results) else 1)
+    options = parser.parse_args(argv)
+    table, tools, following = Table(), [], []
+    for keys in options.keys:
+        with move(options, keys) as (c, source, process, seconds):
+            tools.append(peak_mb(process))
+            table.add(f"First load of {keys:,} small keys",
+                      f"{number(keys / seconds)} keys/s; peak memory {tools[-1]:.0f} MB in the tool, "
+                      f"{peak_mb(c.leader().proc):.0f} MB in the leader",
+                      verdict("100,000/s, constant memory in the tool",
+                              keys / seconds >= 100000 and tools[-1] <= 1.25 * tools[0]))
+            following = following or follow(c, source, options)
+    for row in following:
+        table.add(*row)
+    return {"moving": table}
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

@@ -1,215 +1,113 @@
 #!/usr/bin/env python3
-"""Measures Holdfast, Redis and etcd in one run, and writes the figures into docs/operate/performance.md, its plots
-and README.md. That page describes the method and what must be installed."""
+"""Measure everything in docs/operate/performance.md, and write its tables, its plot, and the tables of README.md and
+docs/operate/zones.md. The page describes the method and what must be installed.
+
+  REDIS_8=path tests/perf/report.py [--build DIR] [SECTION ...]
+
+The pages are written after each section. A section that fails keeps its old tables, and the others still run.
+Exit status 1: a section failed. A missed target is only reported in its table."""
 import argparse
-import datetime
+import contextlib
+import importlib
+import multiprocessing
 import os
 import pathlib
-import re
-import statistics
-import subprocess
+import shutil
+import signal
+import sys
 import tempfile
 import time
+from typing import NamedTuple
 
-import measure
-import plot
-from measure import GET, SET, fill, load
+import page
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-CLIENTS = (1, 16, 64, 256)
-COMMANDS = {"incr": "`INCR`", "mset": "`MSET` of 10 keys", "hset": "`HSET`", "hgetall": "`HGETALL` of 10 fields",
-            "lpush": "`LPUSH`", "sadd": "`SADD`", "zadd": "`ZADD`", "xadd": "`XADD`",
-            "exec": "`MULTI`, `SET`, `INCR`, `EXEC`", "eval": "a short script"}
+PERFORMANCE = "docs/operate/performance.md"
+OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md"}  # by block
 
 
-def table(*rows):
-    lines = [rows[0], ["---"] * len(rows[0]), *rows[1:]]
-    return "\n".join("| " + " | ".join(line) + " |" for line in lines)
+class Section(NamedTuple):
+    script: str
+    options: str = ""
+    smoke: str = ""  # further options, for --smoke
+    programs: str = ""
 
 
-def rate(result):
-    return f"{float('%.3g' % result['per_s']):,.0f}"
+SECTIONS = {
+    "machine": Section("machine", programs="$REDIS_8 etcd nats-server"),
+    "rates": Section("keys", "rates --build {build} --plot {top}/docs/operate/clients.svg", "--runs 1 --seconds 0.2",
+                     "$REDIS_8 etcd /usr/bin/go"),
+    "threads": Section("threads", "--build {build}", "--turns 1 --seconds 0.2", "$REDIS_8"),
+    "distance": Section("distance", "--build {build}", "--runs 1 --seconds 0.3", "cc"),
+    "zones": Section("zones", "--build {build}", "--seconds 0.6", "cc"),
+    "failover": Section("failover", "", "--kills 1"),
+    "sql": Section("sql", "--build {build}", "--runs 1 --seconds 0.3 --megabytes 8 --index-rows 20000",
+                   "dqlite-benchmark"),
+    "archive": Section("archive", "--turns 6", "--turns 2 --seconds 0.2 --requests 10000"),
+    "moving": Section("moving", "--keys 1000000,3000000 --seconds 15", "--keys 1000,3000 --seconds 1 --rate 1000",
+                      "redis-server"),
+    "hits": Section("cache", "hits --keys 20000 --policy allkeys-lru --policy allkeys-lfu", "--keys 500", "$REDIS_8"),
+    "flood": Section("cache", "flood --seconds 4", "--seconds 1"),
+    # These two come last, because the disk is slow while it discards their files.
+    "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
+    "topics": Section("topics", "--build {build}",
+                      "--runs 1 --seconds 0.3 --long-seconds 0.5 --gigabytes 0.05 --warm-megabytes 0", "nats-server")}
 
 
-def milliseconds(value):
-    return f"{value:.2g}" if value < 10 else f"{value:.0f}"
-
-
-def latency(result):
-    return f"{milliseconds(result['p50_ms'])} / {milliseconds(result['p99_ms'])}"
-
-
-def percent(share):
-    return f"{100 * share:.0f} %"
-
-
-def in_turns(ways):
-    """Runs each way once a turn. Returns the medians, and as `share` the median of its ratios to the first way."""
-    turns = []
-    for turn in range(measure.OPTIONS.runs):
-        order = list(ways) if turn % 2 == 0 else reversed(ways)
-        turns.append({name: ways[name]() for name in order})
-    first = next(iter(ways))
-    return {name: {"share": statistics.median(t[name]["per_s"] / t[first]["per_s"] for t in turns),
-                   **{k: statistics.median(t[name][k] for t in turns) for k in ("per_s", "p50_ms", "p99_ms")}}
-            for name in ways}
-
-
-def version(*command):
-    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output(command, text=True))[0]
-
-
-def machine():
-    model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
-    system = re.search(r'PRETTY_NAME="(.*)"', pathlib.Path("/etc/os-release").read_text())[1]
-    mount = subprocess.check_output(["findmnt", "-no", "FSTYPE", "-T", tempfile.gettempdir()], text=True)
-    is_virtual = "hypervisor" in pathlib.Path("/proc/cpuinfo").read_text()
-    return table(["", ""], ["Date", str(datetime.date.today())],
-                 ["Machine", f"{'virtual, ' * is_virtual}{os.cpu_count()} cores ({model[1] if model else 'unknown'}), "
-                             f"{memory:.0f} GiB, {mount.strip()}, {system}"],
-                 ["Versions", f"Holdfast {version(os.environ['HOLDFASTD'], '--version')}, "
-                              f"Redis {version(measure.REDIS_SERVER, '--version')}, "
-                              f"etcd {version('etcd', '--version')}"],
-                 ["Turns", f"{measure.OPTIONS.runs} of {measure.OPTIONS.seconds:g} s for each figure"])
-
-
-def rates(ours, redis, etcd):
-    """SET and GET on the three systems: the table, the results of SET by number of clients."""
-    rows = [["", "Holdfast, 3 nodes", "p50 / p99", "Redis, 1 node", "p50 / p99", "etcd, 3 nodes", "p50 / p99"]]
-    sets = {}
-    for command, op, cases in ((SET, "put", CLIENTS), (GET, "get", (1, 256))):
-        for clients, pipeline in [*((n, 1) for n in cases), (50, 16)]:
-            ways = {"Holdfast": lambda: load([ours], *command, clients=clients, pipeline=pipeline),
-                    "Redis": lambda: load([redis], *command, clients=clients, pipeline=pipeline)}
-            if pipeline == 1:
-                ways["etcd"] = lambda: etcd.load(op, clients, measure.OPTIONS.seconds)
-            results = in_turns(ways)
-            if command is SET and pipeline == 1:
-                sets[clients] = results
-            if clients not in CLIENTS[1:-1]:
-                name = f"`{command[0]}`, {clients} client{'s' * (clients > 1)}{', pipeline 16' * (pipeline > 1)}"
-                cells = [cell for result in results.values() for cell in (rate(result), latency(result))]
-                rows.append([name, *(cells + ["", ""])[:6]])
-    return table(*rows), sets
-
-
-def commands(ours, redis):
-    rows = [["", "Without a pipeline", "Pipeline 16"]]
-    for test, name in COMMANDS.items():
-        shares = [in_turns({port: lambda port=port: load([port], test=test, clients=50, pipeline=pipeline,
-                                                         seconds=measure.OPTIONS.seconds / 2)
-                            for port in (redis, ours)})[ours]["share"] for pipeline in (1, 16)]
-        rows.append([name, *map(percent, shares)])
-    return table(*rows)
-
-
-def options(cluster, tls_ports):
-    """What read levels, TLS and sessions cost, relative to the plain command at the leader."""
-    leader = cluster.leader()
-    followers = [node.port for node in cluster.followers()]
-
-    def leased(**how):
-        for ms in (300, 0):
-            for node in cluster.nodes:
-                node.call("CONFIG", "SET", "lease-ms", ms)
-            if ms:
-                result = load([leader.port], *GET, **how)
-        return result
-
-    def way(ports, *command, **fixed):
-        return lambda **how: load(ports, *command, **fixed, **how)
-
-    tls = [tls_ports + leader.number]
-    groups = [{"": way([leader.port], *GET), "`GET` with `lease-ms 300`": leased,
-               "`GET` at followers, linearizable": way(followers, *GET),
-               "`GET` at followers, session level": way(followers, *GET, level="session"),
-               "`GET` over TLS": way(tls, *GET, is_secure=True)},
-              {"": way([leader.port], test="set"), "`SET` at followers": way(followers, test="set"),
-               "`SET` in `HF.ONCE`": way([leader.port], test="once"),
-               "`SET` over TLS": way(tls, test="set", is_secure=True)}]
-    rows = [["", "1 client", "256 clients"]]
-    for ways in groups:
-        results = [in_turns({name: lambda f=f: f(clients=clients, seconds=measure.OPTIONS.seconds / 2)
-                             for name, f in ways.items()}) for clients in (1, 256)]
-        rows += [[name, *(percent(result[name]["share"]) for result in results)] for name in ways if name]
-    return table(*rows)
-
-
-def sizes():
-    from harness import Cluster, wait_for
-    rows, base = [["Keys", "Rate", "p99", "Peak memory", "Disk", "Restart after `kill -9`"]], None
-    with Cluster(3) as cluster:
-        for keys in map(int, measure.OPTIONS.sizes.split(",")):
-            port = cluster.leader().port
-            fill(port, keys)
-            result = load([port], *SET, clients=256, keys=keys, seconds=10 * measure.OPTIONS.seconds)
-            base = base or result
-            memory, disk = measure.most_mb(cluster), max(map(measure.disk_mb, cluster.nodes))
-            for node in cluster.nodes:
-                node.kill()
-            began = time.monotonic()
-            for node in cluster.nodes:
-                node.start()
-            wait_for("an answer", lambda: cluster.nodes[0].call("GET", "key:000000000001"), 300)
-            rows.append([plot.short(keys), percent(result["per_s"] / base["per_s"]),
-                         f"{result['p99_ms'] / base['p99_ms']:.1f} ×", f"{memory:,} MB", f"{disk:,.0f} MB",
-                         f"{time.monotonic() - began:.1f} s"])
-        cluster.same_digest()
-    return table(*rows)
-
-
-def put(path, blocks):
-    """Replaces what is between the lines <!-- NAME --> and <!-- /NAME -->."""
-    text = path.read_text()
+def measure(section, options, folder):
+    os.setpgrp()
+    os.environ["TMPDIR"] = tempfile.tempdir = folder
+    words = f"{section.options} {section.smoke if options.smoke else ''}".split()
+    blocks = importlib.import_module(section.script).run([word.format(**vars(options)) for word in words])
+    page.show(blocks)
     for name, block in blocks.items():
-        text, n = re.subn(f"(<!-- {name} -->\n).*?(<!-- /{name} -->)", lambda m: f"{m[1]}{block}\n{m[2]}", text,
-                          flags=re.S)
-        assert n == 1, f"{path} has no block {name}"
-    path.write_text(text)
+        page.put(options.top / OTHER_PAGES.get(name, PERFORMANCE), name, block)
+
+
+def succeeds(section, options):
+    """Each section has its own process group and folder, so that its failure leaves no load and no files."""
+    os.sync()
+    with tempfile.TemporaryDirectory(prefix="holdfast-perf-", ignore_cleanup_errors=True) as folder:
+        process = multiprocessing.Process(target=measure, args=(section, options, folder))
+        process.start()
+        try:
+            process.join()
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+    return process.exitcode == 0
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build", help="folder of a release build")
-    parser.add_argument("--runs", type=int, default=3, help="turns for each figure")
-    parser.add_argument("--seconds", type=float, default=2, help="length of a turn")
-    parser.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys")
-    measure.OPTIONS = args = parser.parse_args()
-    args.bench = os.path.join(args.build, "holdfast")
-    os.environ["HOLDFASTD"] = os.path.join(args.build, "holdfastd")
-    from etcd import Etcd  # the harness reads HOLDFASTD when it is imported
-    from harness import Cluster, free_ports, wait_level
-    from test_tls import settings
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("sections", nargs="*", metavar="SECTION", default=list(SECTIONS), help=", ".join(SECTIONS))
+    p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--smoke", action="store_true",
+                   help="test the scripts with tiny lengths and sizes, and write to temporary copies of the pages")
+    options = p.parse_args()
+    os.environ["HOLDFASTD"] = os.path.join(options.build, "holdfastd")  # the harness reads it when it is imported
+    os.environ["REDIS_SERVER"] = os.environ.get("REDIS_8", "")
+    for name in options.sections:
+        if name not in SECTIONS:
+            p.error(f"there is no section {name}; the sections are {', '.join(SECTIONS)}")
+        for program in ("$HOLDFASTD", *SECTIONS[name].programs.split()):
+            if not shutil.which(path := os.path.expandvars(program)):
+                p.error(f"the section {name} needs the program {path}; see {PERFORMANCE}")
 
-    blocks, tls_ports = {"machine": machine()}, free_ports(4)
-    cluster = Cluster(3)
-    for node in cluster.nodes:
-        node.extra = settings(tls_ports + node.number, auth="no")
-    redis = measure.Redis()
-    try:
-        with cluster, Etcd() as etcd:
-            wait_level(cluster)
-            ours = cluster.leader().port
-            for port in (ours, redis.port):
-                fill(port, 100000)
-            etcd.load("fill", 256, 0)
-            blocks["rates"], sets = rates(ours, redis.port, etcd)
-            blocks["options"] = options(cluster, tls_ports)
-            blocks["commands"] = commands(cluster.leader().port, redis.port)
-            cluster.same_digest()
-    finally:
-        redis.close()
-    blocks["sizes"] = sizes()
-
-    put(TOP / "docs/operate/performance.md", blocks)
-    curves = [{name: [(n, sets[n][name][figure]) for n in sets] for name in sets[1]} for figure in ("per_s", "p99_ms")]
-    plot.write(TOP / "docs/operate/clients.svg", *curves, "clients")
-    put(TOP / "README.md", {"figures": table(
-        ["", "Holdfast, 3 nodes", "Redis, 1 node, every write synced", "etcd, 3 nodes"],
-        ["Writes a second, 256 clients", *map(rate, sets[256].values())],
-        ["Median latency, 1 client", *(f"{milliseconds(r['p50_ms'])} ms" for r in sets[1].values())])})
+    failed = []
+    with tempfile.TemporaryDirectory(prefix="holdfast-perf-") as copies:
+        options.top = pathlib.Path(copies) if options.smoke else TOP
+        if options.smoke:
+            shutil.copytree(TOP / "docs/operate", options.top / "docs/operate")
+            shutil.copy(TOP / "README.md", copies)
+        for name in options.sections:
+            print(f"\n== {name}", flush=True)
+            began = time.monotonic()
+            if not succeeds(SECTIONS[name], options):
+                failed.append(name)
+            print(f"== {name} {'FAILED after' if name in failed else 'took'} {time.monotonic() - began:.0f} s")
+    return f"these sections failed and keep their old tables: {' '.join(failed)}" if failed else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -18,22 +18,18 @@ import threading
 import time
 
 import measure
-from measure import GET, SET, busy_us, fill, load, note
+from measure import GET, SET, fill, load
+from page import Table, number, show, verdict
 
 ROWS = {}
-MISSED = []
+RATES = Table("Measurement", "By RESP", "By HTTP", "Baseline", "Target")
+LIMITS = Table()
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
 
 def row(f):
     ROWS[f.__name__] = f
     return f
-
-
-def judge(name, target, is_met, **figures):
-    note(name, **figures, target=target, met="yes" if is_met else "NO")
-    if not is_met:
-        MISSED.append(name)
 
 
 @contextlib.contextmanager
@@ -47,28 +43,23 @@ def cluster(*extra):
 
 
 def in_turns(c, ways, **options):
-    """ways: the arguments of `holdfast bench` by name. Returns the medians of each, with the nodes' processor time."""
+    """ways: the arguments of `holdfast bench` by name. Returns the medians of each."""
     port, seen = c.leader().port, {name: [] for name in ways}
     for words in ways.values():
         load([port], *words, requests=2000)  # creates the tables, the threads and the connections
     for turn in range(measure.OPTIONS.runs):
         for name in list(ways)[::-1 if turn % 2 else 1]:
-            before = sum(busy_us(node.proc) for node in c.nodes)
-            got = load([port], "--no-prepare", *ways[name], **options)
-            seen[name].append({**got, "us": (sum(busy_us(node.proc) for node in c.nodes) - before) / got["ok"]})
-    return {name: {k: statistics.median(g[k] for g in got) for k in ("per_s", "p50_ms", "p99_ms", "us")}
+            seen[name].append(load([port], "--no-prepare", *ways[name], **options))
+    return {name: {k: statistics.median(g[k] for g in got) for k in ("per_s", "p50_ms")}
             for name, got in seen.items()}
 
 
-def compare_rates(title, got, targets):
-    base = next(iter(got.values()))
-    for name, g in got.items():
-        figures = {"per_s": int(g["per_s"]), "p99_ms": g["p99_ms"], "nodes_us": round(g["us"], 1),
-                   "ratio": round(g["per_s"] / base["per_s"], 2)}
-        if name in targets:
-            judge(f"{title}: {name}", f">= {targets[name]}", figures["ratio"] >= targets[name], **figures)
-        else:
-            note(f"{title}: {name}", **figures)
+def compare_rates(title, got, baseline, targets):
+    """targets: the least share of the baseline's rate, by protocol."""
+    shares = {name: got[name]["per_s"] / got[baseline]["per_s"] for name in ("RESP", "HTTP")}
+    RATES.add(title, *(f"{number(got[name]['per_s'])}/s ({share:.2f} ×)" for name, share in shares.items()),
+              f"`{baseline}`: {number(got[baseline]['per_s'])}/s",
+              "; ".join(verdict(f"{least} × by {name}", shares[name] >= least) for name, least in targets.items()))
 
 
 @row
@@ -76,7 +67,8 @@ def inserts():
     """Single-row inserts by 256 clients, beside SET."""
     with cluster() as (c, _):
         ways = {"SET": SET, "RESP": ("-t", "sqlinsert"), "HTTP": ("-t", "sqlinsert", "--hrana")}
-        compare_rates("inserts", in_turns(c, ways, clients=256), {"RESP": 0.4, "HTTP": 0.2})
+        compare_rates("Single-row inserts, 256 clients", in_turns(c, ways, clients=256), "SET",
+                      {"RESP": 0.4, "HTTP": 0.2})
 
 
 @row
@@ -85,7 +77,7 @@ def reads():
     with cluster() as (c, leader):
         fill(leader.port, 100000)
         ways = {"GET": GET, "RESP": ("-t", "sqlselect"), "HTTP": ("-t", "sqlselect", "--hrana")}
-        compare_rates("reads", in_turns(c, ways, clients=256), {"RESP": 0.5})
+        compare_rates("Reads by primary key, 256 clients", in_turns(c, ways, clients=256), "GET", {"RESP": 0.5})
 
 
 @row
@@ -94,10 +86,9 @@ def latency():
     with cluster() as (c, _):
         got = in_turns(c, {"SET": SET, "RESP": ("-t", "sqlinsert"), "HTTP": ("-t", "sqlinsert", "--hrana")}, clients=1,
                        seconds=measure.OPTIONS.seconds / 2)
-        ratios = {name: round(g["p50_ms"] / got["SET"]["p50_ms"], 2) for name, g in got.items()}
-        note("one client: SET", p50_ms=got["SET"]["p50_ms"])
-        judge("one client: RESP", "<= 1.3", ratios["RESP"] <= 1.3, p50_ms=got["RESP"]["p50_ms"], ratio=ratios["RESP"])
-        note("one client: HTTP", p50_ms=got["HTTP"]["p50_ms"], ratio=ratios["HTTP"])
+    base, resp, http = (g["p50_ms"] for g in got.values())
+    RATES.add("Median latency of an insert, 1 client", *(f"{ms:.2f} ms ({ms / base:.2f} ×)" for ms in (resp, http)),
+              f"`SET`: {base:.2f} ms", verdict("1.3 × by RESP", resp <= 1.3 * base))
 
 
 def run_dqlite(workers, seconds):
@@ -139,10 +130,10 @@ def writers():
             ours.append([load([leader.port], "-t", "sqlinsert", *way, clients=32)["per_s"]
                          for way in ([], ["--hrana"])])
     rate, locked = map(statistics.median, zip(*theirs))
-    note("32 writers: dqlite", per_s=int(rate), locked_percent=round(locked * 100))
-    for name, per_s in zip(("RESP", "HTTP"), map(statistics.median, zip(*ours))):
-        judge(f"32 writers: {name}", ">= 10", per_s >= 10 * rate, per_s=int(per_s), locked_percent=0,
-              ratio=round(per_s / rate, 1))
+    rates = list(map(statistics.median, zip(*ours)))
+    RATES.add("Inserts by 32 writers", *(f"{number(per_s)}/s" for per_s in rates),
+              f'dqlite: {number(rate)}/s, and {100 * locked:.0f} % of its attempts fail as "locked"',
+              verdict('10 ×, and no "locked"', min(rates) >= 10 * rate))
 
 
 def add_rows(node, table, n, size, step=20000):
@@ -180,9 +171,9 @@ def querying_endlessly(node):
 
 @row
 def beside():
-    """The p99 of 5,000 GETs and SETs a second beside CREATE INDEX on 1 M rows, and beside an endless query."""
+    """The p99 of 5,000 GETs and SETs a second beside CREATE INDEX, and beside an endless query."""
     with cluster() as (c, leader):
-        add_rows(leader, "large", 1000000, 16)
+        add_rows(leader, "large", measure.OPTIONS.index_rows, 16)
         load([leader.port], "-t", "get", requests=1)
         took_s = []
         ways = {"usual": contextlib.nullcontext, "CREATE INDEX": lambda: creating_indexes(leader, took_s),
@@ -193,52 +184,50 @@ def beside():
                 c.same_digest()
                 with background():
                     seen[name].append(load([leader.port], "--mix", "get,set", "--no-prepare", rate=5000)["p99_ms"])
-        usual = statistics.median(seen.pop("usual"))
-        note("keys: usual", p99_ms=usual)
-        for name, got in seen.items():
-            p99 = statistics.median(got)
-            judge(f"keys beside {name}", "< 3", p99 < 3 * usual, p99_ms=p99, ratio=round(p99 / usual, 2))
-        note("CREATE INDEX on 1 M rows", seconds=round(statistics.median(took_s), 2))
+    usual, indexing, querying = map(statistics.median, seen.values())
+    LIMITS.add(f"p99 of 5,000 key commands a second beside `CREATE INDEX` on {measure.OPTIONS.index_rows:,} rows, "
+               f"which takes {statistics.median(took_s):.1f} s", f"{indexing:.1f} ms; alone {usual:.1f} ms",
+               verdict("3 times", indexing < 3 * usual))
+    LIMITS.add("The same beside an endless query", f"{querying:.1f} ms", verdict("3 times", querying < 3 * usual))
 
 
 @row
 def memory():
-    """A database of three times state-memory: its load, random reads and updates, and a scan on every node. The bound
-    is state-memory above what a node needs for the same requests on a database of 20 MB."""
+    """A database of three times state-memory: random reads and updates, and a scan on every node. The bound
+    is state-memory above what a node needs for the same requests on a database of 19 MB."""
     megabytes, size = measure.OPTIONS.megabytes, 900
     peaks = []
     for n in 20000, 3 * (megabytes << 20) // 1000:
         with cluster("--state-memory", f"{megabytes}mb") as (c, leader):
-            began = time.monotonic()
             add_rows(leader, "bench_rows", n, size, step=4000)
-            load_s = time.monotonic() - began
-            rates = {name: int(load([leader.port], "-t", name, "--no-prepare", keys=n, size=size)["per_s"])
-                     for name in ("sqlselect", "sqlupdate")}
+            selects, updates = (load([leader.port], "-t", name, "--no-prepare", keys=n, size=size)["per_s"]
+                                for name in ("sqlselect", "sqlupdate"))
             for node in c.nodes:
                 node.call("SQL.QUERY", "SELECT sum(length(data)) FROM bench_rows")
             peaks.append(max(node.rss(is_peak=True) for node in c.nodes) >> 20)
-            note(f"memory: {n * 1000 >> 20} MB of rows", load_mb_per_s=round(n / 1000 / load_s), **rates,
-                 peak_rss_mb=peaks[-1])
-    judge("memory: growth", f"<= {megabytes}", peaks[1] - peaks[0] <= megabytes, mb=peaks[1] - peaks[0])
+    LIMITS.add(f"A database of {n * 1000 >> 20} MB with a `state-memory` of {megabytes} MB",
+               f"{number(selects)} random reads or {number(updates)} updates a second. Peak memory of a node: "
+               f"{peaks[1]} MB; with a database of 19 MB, {peaks[0]} MB",
+               verdict("grows by less than `state-memory`", peaks[1] - peaks[0] <= megabytes))
 
 
-def main():
+def run(argv):
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--runs", type=int, default=3, help="turns of each load")
     p.add_argument("--seconds", type=float, default=2, help="of one turn")
     p.add_argument("--megabytes", type=int, default=128, help="state-memory of the row memory")
-    p.add_argument("--json", metavar="FILE", help="also append every figure as a JSON line")
-    options = measure.OPTIONS = p.parse_args()
+    p.add_argument("--index-rows", type=int, default=1000000, help="of the table in the row beside")
+    options = measure.OPTIONS = p.parse_args(argv)
     options.bench = os.path.join(options.build, "holdfast")
     os.environ["HOLDFASTD"] = os.path.join(options.build, "holdfastd")
     for name in set(options.rows) - set(ROWS):
         p.error(f"no row {name}")
     for name in options.rows or ROWS:
         ROWS[name]()
-    sys.exit(f"missed: {'; '.join(MISSED)}" if MISSED else 0)
+    return {"sql": RATES, "sql-limits": LIMITS}
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

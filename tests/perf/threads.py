@@ -8,7 +8,7 @@ with `appendfsync always`. The bounds for more cores are calculated, not measure
 serial thread or all cores together would be fully used.
 
 With --baseline, the rates without I/O threads are also compared with those of that build, in paired turns. Run it with
-release builds."""
+release builds. Exit status 1: a target was missed."""
 import argparse
 import collections
 import contextlib
@@ -23,12 +23,15 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from page import Table, show, verdict
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 KEYS = 100000
 COMMANDS = {"SET": ("SET", "key:__rand_int__", "__data__"), "GET": ("GET", "key:__rand_int__")}
 CORES = (4, 8, 16)
 IO_THREADS = 2
+SERIAL_US = 4  # the target for the busiest serial thread of a node with I/O threads
 SETTLE_S = 0.08  # after a load is resumed
 OPTIONS = argparse.Namespace()
 
@@ -150,23 +153,17 @@ def in_turns(servers: Sequence[Server], turns: int, command: str, is_tls: bool =
     return seen
 
 
-def print_row(*cells: str) -> None:
-    print("| " + " | ".join(cells) + " |", flush=True)
-
-
-def print_head(*cells: str) -> None:
-    print_row(*cells)
-    print_row(*["---"] * len(cells))
+def serial_us(us: dict[str, float]) -> float:
+    return max(value for kind, value in us.items() if kind != "I/O")
 
 
 def bound(us: dict[str, float], cores: int) -> float:
-    serial = max(value for kind, value in us.items() if kind != "I/O")
-    return 1e6 / max(serial, sum(us.values()) / cores)
+    return 1e6 / max(serial_us(us), sum(us.values()) / cores)
 
 
-def report_threads(servers: Sequence[Server]) -> None:
-    print("Processor time for a request in µs, and the calculated bound in requests a second:\n")
-    print_head("", "Server", "Loop", "State", "I/O", "Other", "Measured rate", *(f"{n} cores" for n in CORES))
+def report_threads(servers: Sequence[Server]) -> Table:
+    rows = Table("", "Server", "Loop", "State", "I/O", "Other", "Measured rate", *(f"{n} cores" for n in CORES),
+                 "Target")
     for is_tls in (False, True):
         for command in COMMANDS:
             for server, turns in zip(servers, in_turns(servers, OPTIONS.turns, command, is_tls)):
@@ -175,33 +172,38 @@ def report_threads(servers: Sequence[Server]) -> None:
                       for kind in {kind for t in turns for kind in t.us}}
                 named = [us.get(kind, 0) for kind in ("loop", "state", "I/O")]
                 rates = [statistics.median(t.per_s for t in turns), *(bound(us, n) for n in CORES)]
-                print_row(f"`{command}`" + (", TLS" if is_tls else ""), server.name,
-                          *(f"{x:.1f}" if x else "" for x in (*named, sum(us.values()) - sum(named))),
-                          *(f"{round(x, -2):,.0f}" for x in rates))
+                has_target = server.name.startswith("Holdfast") and "I/O" in us
+                rows.add(f"`{command}`" + (", TLS" if is_tls else ""), server.name,
+                         *(f"{x:.1f}" if x else "" for x in (*named, sum(us.values()) - sum(named))),
+                         *(f"{round(x, -2):,.0f}" for x in rates),
+                         verdict(f"{SERIAL_US} µs", serial_us(us) <= SERIAL_US) if has_target else "")
+    return rows
 
 
-def report_rates(old: Server, new: Server) -> None:
-    print("\nWithout I/O threads, beside the baseline. A ratio is the median of those of paired turns:\n")
-    print_head("", "Baseline", "This build", "Ratio of rates", "Its quartiles", "Ratio of the loop's time")
+def report_rates(old: Server, new: Server) -> Table:
+    """A ratio is the median of those of paired turns."""
+    rows = Table("Without I/O threads", "Baseline", "This build", "Ratio of rates", "Its quartiles",
+                 "Ratio of the loop's time")
     for command in COMMANDS:
         for clients, pipeline in ((1, 1), (256, 1), (50, 16)):
             before, after = in_turns((old, new), 2 * OPTIONS.turns, command, clients=clients, pipeline=pipeline)
             ratios = [b.per_s / a.per_s for a, b in zip(before, after)]
             low, middle, high = statistics.quantiles(ratios, n=4, method="inclusive")
             cost = statistics.median(b.us["loop"] / a.us["loop"] for a, b in zip(before, after))
-            print_row(f"`{command}`, " + ("1 client" if clients == 1 else f"{clients} clients") +
-                      (f", pipeline {pipeline}" if pipeline > 1 else ""),
-                      *(f"{statistics.median(t.per_s for t in turns):,.0f}" for turns in (before, after)),
-                      f"{middle:.2f}", f"{low:.2f} to {high:.2f}", f"{cost:.2f}")
+            rows.add(f"`{command}`, " + ("1 client" if clients == 1 else f"{clients} clients") +
+                     (f", pipeline {pipeline}" if pipeline > 1 else ""),
+                     *(f"{statistics.median(t.per_s for t in turns):,.0f}" for turns in (before, after)),
+                     f"{middle:.2f}", f"{low:.2f} to {high:.2f}", f"{cost:.2f}")
+    return rows
 
 
-def main() -> None:
+def run(argv: Sequence[str]) -> dict[str, Table]:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--baseline", metavar="DIR", help="folder with the holdfastd of an older release build")
     p.add_argument("--turns", type=int, default=5, help="turns for each figure; twice as many for the baseline")
     p.add_argument("--seconds", type=float, default=0.3, help="length of a turn")
-    p.parse_args(namespace=OPTIONS)
+    p.parse_args(argv, namespace=OPTIONS)
     if OPTIONS.turns < 1 or OPTIONS.seconds <= 0:
         p.error("--turns and --seconds must be positive")
     for folder in filter(None, (OPTIONS.build, OPTIONS.baseline)):
@@ -215,11 +217,12 @@ def main() -> None:
             servers.append(stack.enter_context(redis(os.environ["REDIS_8"], IO_THREADS)))
         else:
             print("REDIS_8 does not name a redis-server, so Redis is not measured.", file=sys.stderr)
-        report_threads(servers)
+        blocks = {"threads": report_threads(servers)}
     if OPTIONS.baseline:
         with holdfast("baseline", OPTIONS.baseline) as old, holdfast("new", OPTIONS.build, "--io-threads", "0") as new:
-            report_rates(old, new)
+            blocks["baseline"] = report_rates(old, new)
+    return blocks
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

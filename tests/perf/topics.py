@@ -2,9 +2,9 @@
 """Measures topics on a cluster of three nodes on this machine, beside XADD and NATS JetStream in the same run.
 
   tests/perf/topics.py [--build DIR] [ROW ...]     measure these rows, or all
-  tests/perf/topics.py --write                     also replace the table in docs/operate/performance.md
 
-The load comes from `holdfast bench topic`. The comparison with JetStream is omitted without nats-server."""
+The load comes from `holdfast bench topic`. The comparison with JetStream is omitted without nats-server.
+Exit status 1: a target was missed."""
 import argparse
 import contextlib
 import json
@@ -18,15 +18,15 @@ import sys
 import tempfile
 import time
 
-from report import TOP, put, table
+from machine import unused
+from page import Table, number, show, verdict
 
-sys.path.insert(0, str(TOP / "tests/cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 
 NATS_SERVER = os.environ.get("NATS_SERVER", "nats-server")
-WARM_BYTES = 300e6
 OPTIONS = None
 ROWS = {}
-LINES = []
+RESULTS = Table()
 
 
 def row(f):
@@ -35,12 +35,7 @@ def row(f):
 
 
 def note(what, result, target="", is_met=None):
-    LINES.append([what, result, target + ("" if is_met is None else ": met" if is_met else ": **missed**")])
-    print("  |  ".join(LINES[-1]), flush=True)
-
-
-def number(value):
-    return f"{float('%.3g' % value):,.0f}"
+    RESULTS.add(what, result, target and verdict(target, is_met))
 
 
 @contextlib.contextmanager
@@ -49,7 +44,7 @@ def cluster(is_warm=True):
     from harness import Cluster
     os.sync()  # the files of the previous cluster are being discarded
     with Cluster(3).with_kafka() as c:
-        while is_warm and c.leader().counter("journal_bytes_total") < WARM_BYTES:
+        while is_warm and c.leader().counter("journal_bytes_total") < OPTIONS.warm_megabytes * 1e6:
             bench(c, "topic", "-d", 1000, "--topic", "warm", seconds=2)
         os.sync()
         yield c
@@ -268,7 +263,7 @@ def size():
          after[0] < 1.5 * before[0] and after[1] < 1.5 * before[1])
 
 
-def main():
+def run(argv):
     global OPTIONS
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
@@ -277,17 +272,18 @@ def main():
     p.add_argument("--seconds", type=float, default=4, help="of a turn")
     p.add_argument("--long-seconds", type=float, default=60, help="of the row large")
     p.add_argument("--gigabytes", type=float, default=5, help="of the row size")
-    p.add_argument("--write", action="store_true")
-    OPTIONS = p.parse_args()
-    if set(OPTIONS.rows) - set(ROWS) or (OPTIONS.write and OPTIONS.rows):
-        p.error(f"the rows are {', '.join(ROWS)}, and --write needs all of them")
+    p.add_argument("--warm-megabytes", type=float, default=300, help="written before a rate is measured")
+    OPTIONS = p.parse_args(argv)
+    if set(OPTIONS.rows) - set(ROWS):
+        p.error(f"the rows are {', '.join(ROWS)}")
     os.environ["HOLDFASTD"] = os.path.join(OPTIONS.build, "holdfastd")
+    before, began = unused(), time.monotonic()
     for name in OPTIONS.rows or ROWS:
         ROWS[name]()
-    if OPTIONS.write:
-        put(TOP / "docs/operate/performance.md",
-            {"topics": table(["Measurement", "Result", "Target"], *LINES) + f"\n\nMeasured on {time.strftime('%F')}."})
+    stolen = (unused() - before)["stolen_us"] / 1e4 / os.cpu_count() / (time.monotonic() - began)
+    note("Processor time that the host withheld", f"{stolen:.0f} % on average")
+    return {"topics": RESULTS}
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 
+from page import Table, show
 from wan import Node, Wan
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -51,23 +52,23 @@ def write_until(done: threading.Event, leader: Node) -> None:
     conn.close()
 
 
-def print_row(name: str, node: Node, seconds: float, is_cut_off: bool = False) -> None:
+def cells(node: Node, seconds: float, is_cut_off: bool = False) -> list[str]:
     with concurrent.futures.ThreadPoolExecutor(len(REQUESTS) if is_cut_off else 1) as pool:
-        cells = pool.map(lambda request: cell(node, request, seconds, is_cut_off), REQUESTS.values())
-        print("|", " | ".join([name, *cells]), "|", flush=True)
+        return list(pool.map(lambda request: cell(node, request, seconds, is_cut_off), REQUESTS.values()))
 
 
-def main() -> None:
+def run(argv: list[str]) -> dict[str, Table]:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--zone-ms", type=float, default=2, help="round trip between zones")
     p.add_argument("--region-ms", type=float, default=150, help="round trip to the learner")
     p.add_argument("--sync-ms", type=float, default=2, help="added to each sync")
     p.add_argument("--seconds", type=float, default=2, help="of each cell")
-    options = p.parse_args()
+    options = p.parse_args(argv)
     os.environ["HOLDFASTD"] = os.path.join(options.build, "holdfastd")
     from harness import Cluster, wait_level
 
+    rows = Table("Client at", *REQUESTS)
     cluster = Cluster(3, room=1)
     voters = list(cluster.nodes)
     learner = cluster.add("far", ["--join-as-learner", "yes"], through=voters, start=False)
@@ -83,21 +84,21 @@ def main() -> None:
             follower = next(voter for voter in voters if voter is not leader)
             writer = background.submit(write_until, done, leader)
             try:
-                print("| Client at |", " | ".join(REQUESTS), "|\n|" + " --- |" * (1 + len(REQUESTS)))
-                print_row("the leader", leader, options.seconds)
-                print_row("a voter in another zone", follower, options.seconds)
-                print_row("the far learner", learner, options.seconds)
+                rows.add("the leader", *cells(leader, options.seconds))
+                rows.add("a voter in another zone", *cells(follower, options.seconds))
+                rows.add("the far learner", *cells(learner, options.seconds))
                 wan.cut([learner])
                 wan.cut([follower])
                 time.sleep(LINK_TIMEOUT_S)
-                print_row("the leader; the other two are cut off", leader, options.seconds)
-                print_row("that voter, cut off", follower, options.seconds, is_cut_off=True)
-                print_row("the far learner, cut off", learner, options.seconds, is_cut_off=True)
+                rows.add("the leader; the other two are cut off", *cells(leader, options.seconds))
+                rows.add("that voter, cut off", *cells(follower, options.seconds, is_cut_off=True))
+                rows.add("the far learner, cut off", *cells(learner, options.seconds, is_cut_off=True))
             finally:
                 done.set()
                 wan.heal()
             writer.result()
+    return {"zones": rows}
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(show(run(sys.argv[1:])))

@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""Measure key commands on a three-node cluster.
+
+  [REDIS_SERVER=path] tests/perf/keys.py [--build DIR] rates     beside Redis and etcd; read levels, sessions and TLS
+  tests/perf/keys.py [--build DIR] sizes                         with growing numbers of keys"""
+import argparse
+import contextlib
+import os
+import statistics
+import sys
+import time
+
+import measure
+import plot
+from measure import GET, SET, fill, load
+from page import number, show, table
+
+CLIENTS = (1, 16, 64, 256)
+COMMANDS = {"incr": "`INCR`", "mset": "`MSET` of 10 keys", "hset": "`HSET`", "hgetall": "`HGETALL` of 10 fields",
+            "lpush": "`LPUSH`", "sadd": "`SADD`", "zadd": "`ZADD`", "xadd": "`XADD`",
+            "exec": "`MULTI`, `SET`, `INCR`, `EXEC`", "eval": "a short script"}
+
+
+def rate(result):
+    return number(result["per_s"])
+
+
+def milliseconds(value):
+    return f"{value:.2g}" if value < 10 else f"{value:.0f}"
+
+
+def latency(result):
+    return f"{milliseconds(result['p50_ms'])} / {milliseconds(result['p99_ms'])}"
+
+
+def percent(share):
+    return f"{100 * share:.0f} %"
+
+
+def in_turns(ways):
+    """Runs each way once a turn. Returns the medians, and as `share` the median of its ratios to the first way."""
+    turns = []
+    for turn in range(measure.OPTIONS.runs):
+        order = list(ways) if turn % 2 == 0 else reversed(ways)
+        turns.append({name: ways[name]() for name in order})
+    first = next(iter(ways))
+    return {name: {"share": statistics.median(t[name]["per_s"] / t[first]["per_s"] for t in turns),
+                   **{k: statistics.median(t[name][k] for t in turns) for k in ("per_s", "p50_ms", "p99_ms")}}
+            for name in ways}
+
+
+def rates(ours, redis, etcd):
+    """SET and GET on the three systems: the table, the results of SET by number of clients."""
+    rows = [["", "Holdfast, 3 nodes", "p50 / p99", "Redis, 1 node", "p50 / p99", "etcd, 3 nodes", "p50 / p99"]]
+    sets = {}
+    for command, op, cases in ((SET, "put", CLIENTS), (GET, "get", (1, 256))):
+        for clients, pipeline in [*((n, 1) for n in cases), (50, 16)]:
+            ways = {"Holdfast": lambda: load([ours], *command, clients=clients, pipeline=pipeline),
+                    "Redis": lambda: load([redis], *command, clients=clients, pipeline=pipeline)}
+            if pipeline == 1:
+                ways["etcd"] = lambda: etcd.load(op, clients, measure.OPTIONS.seconds)
+            results = in_turns(ways)
+            if command is SET and pipeline == 1:
+                sets[clients] = results
+            if clients not in CLIENTS[1:-1]:
+                name = f"`{command[0]}`, {clients} client{'s' * (clients > 1)}{', pipeline 16' * (pipeline > 1)}"
+                cells = [cell for result in results.values() for cell in (rate(result), latency(result))]
+                rows.append([name, *(cells + ["", ""])[:6]])
+    return table(*rows), sets
+
+
+def commands(ours, redis):
+    rows = [["", "Without a pipeline", "Pipeline 16"]]
+    for test, name in COMMANDS.items():
+        shares = [in_turns({port: lambda port=port: load([port], test=test, clients=50, pipeline=pipeline,
+                                                         seconds=measure.OPTIONS.seconds / 2)
+                            for port in (redis, ours)})[ours]["share"] for pipeline in (1, 16)]
+        rows.append([name, *map(percent, shares)])
+    return table(*rows)
+
+
+def options(cluster, tls_ports):
+    """What read levels, TLS and sessions cost, relative to the plain command at the leader."""
+    leader = cluster.leader()
+    followers = [node.port for node in cluster.followers()]
+
+    def leased(**how):
+        for ms in (300, 0):
+            for node in cluster.nodes:
+                node.call("CONFIG", "SET", "lease-ms", ms)
+            if ms:
+                result = load([leader.port], *GET, **how)
+        return result
+
+    def way(ports, *command, **fixed):
+        return lambda **how: load(ports, *command, **fixed, **how)
+
+    tls = [tls_ports + leader.number]
+    groups = [{"": way([leader.port], *GET), "`GET` with `lease-ms 300`": leased,
+               "`GET` at followers, linearizable": way(followers, *GET),
+               "`GET` at followers, session level": way(followers, *GET, level="session"),
+               "`GET` over TLS": way(tls, *GET, is_secure=True)},
+              {"": way([leader.port], test="set"), "`SET` at followers": way(followers, test="set"),
+               "`SET` in `HF.ONCE`": way([leader.port], test="once"),
+               "`SET` over TLS": way(tls, test="set", is_secure=True)}]
+    rows = [["", "1 client", "256 clients"]]
+    for ways in groups:
+        results = [in_turns({name: lambda f=f: f(clients=clients, seconds=measure.OPTIONS.seconds / 2)
+                             for name, f in ways.items()}) for clients in (1, 256)]
+        rows += [[name, *(percent(result[name]["share"]) for result in results)] for name in ways if name]
+    return table(*rows)
+
+
+def sizes():
+    from harness import Cluster, wait_for
+    rows, base = [["Keys", "Rate", "p99", "Peak memory", "Disk", "Restart after `kill -9`"]], None
+    with Cluster(3) as cluster:
+        for keys in map(int, measure.OPTIONS.sizes.split(",")):
+            port = cluster.leader().port
+            fill(port, keys)
+            result = load([port], *SET, clients=256, keys=keys, seconds=10 * measure.OPTIONS.seconds)
+            base = base or result
+            memory, disk = measure.most_mb(cluster), max(map(measure.disk_mb, cluster.nodes))
+            for node in cluster.nodes:
+                node.kill()
+            began = time.monotonic()
+            for node in cluster.nodes:
+                node.start()
+            wait_for("an answer", lambda: cluster.nodes[0].call("GET", "key:000000000001"), 300)
+            rows.append([plot.short(keys), percent(result["per_s"] / base["per_s"]),
+                         f"{result['p99_ms'] / base['p99_ms']:.1f} ×", f"{memory:,} MB", f"{disk:,.0f} MB",
+                         f"{time.monotonic() - began:.1f} s"])
+        cluster.same_digest()
+    return table(*rows)
+
+
+def comparison():
+    from etcd import Etcd
+    from harness import Cluster, free_ports, wait_level
+    from test_tls import settings
+
+    blocks, tls_ports = {}, free_ports(4)
+    cluster = Cluster(3)
+    for node in cluster.nodes:
+        node.extra = settings(tls_ports + node.number, auth="no")
+    with contextlib.closing(measure.Redis()) as redis, cluster, Etcd() as etcd:
+        wait_level(cluster)
+        ours = cluster.leader().port
+        for port in (ours, redis.port):
+            fill(port, 100000)
+        etcd.load("fill", 256, 0)
+        blocks["rates"], sets = rates(ours, redis.port, etcd)
+        blocks["options"] = options(cluster, tls_ports)
+        blocks["commands"] = commands(cluster.leader().port, redis.port)
+        cluster.same_digest()
+    if measure.OPTIONS.plot:
+        curves = [{name: [(n, sets[n][name][figure]) for n in sets] for name in sets[1]}
+                  for figure in ("per_s", "p99_ms")]
+        plot.write(measure.OPTIONS.plot, *curves, "clients")
+    blocks["figures"] = table(
+        ["", "Holdfast, 3 nodes", "Redis, 1 node, every write synced", "etcd, 3 nodes"],
+        ["Writes a second, 256 clients", *map(rate, sets[256].values())],
+        ["Median latency, 1 client", *(f"{milliseconds(r['p50_ms'])} ms" for r in sets[1].values())])
+    return blocks
+
+
+def run(argv):
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("what", choices=["rates", "sizes"])
+    p.add_argument("--build", default="build", help="release build folder")
+    p.add_argument("--runs", type=int, default=3, help="turns for each figure")
+    p.add_argument("--seconds", type=float, default=2, help="length of a turn")
+    p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys")
+    p.add_argument("--plot", metavar="FILE.svg", help="draw the rate and p99 of SET against the number of clients")
+    measure.OPTIONS = args = p.parse_args(argv)
+    args.bench = os.path.join(args.build, "holdfast")
+    os.environ["HOLDFASTD"] = os.path.join(args.build, "holdfastd")  # the harness reads it when it is imported
+    return comparison() if args.what == "rates" else {"sizes": sizes()}
+
+
+if __name__ == "__main__":
+    sys.exit(show(run(sys.argv[1:])))
