@@ -19,7 +19,8 @@ def post(port, path, body, timeout=5):
 
 
 class Etcd:
-    def __init__(self):
+    def __init__(self, keys):
+        self.keys = keys
         self.dir, first = tempfile.TemporaryDirectory(prefix="holdfast-perf-etcd-"), free_ports(6)
         self.ports, self.processes = [first, first + 2, first + 4], {}  # each is followed by its peer port
         self.generator = os.path.join(self.dir.name, "load")
@@ -59,4 +60,5 @@ class Etcd:
 
     def load(self, op, clients, seconds):
         return json.loads(subprocess.check_output([self.generator, f"-server=127.0.0.1:{self.leader()}", f"-op={op}",
-                                                   f"-clients={clients}", f"-seconds={seconds}"]))
+                                                   f"-clients={clients}", f"-seconds={seconds}",
+                                                   f"-keys={self.keys}"]))

@@ -143,11 +143,11 @@ def comparison():
     cluster = Cluster(3)
     for node in cluster.nodes:
         node.extra = settings(tls_ports + node.number, auth="no")
-    with contextlib.closing(measure.Redis()) as redis, cluster, Etcd() as etcd:
+    with contextlib.closing(measure.Redis()) as redis, cluster, Etcd(measure.OPTIONS.keys) as etcd:
         wait_level(cluster)
         ours = cluster.leader().port
         for port in (ours, redis.port):
-            fill(port, 100000)
+            fill(port, measure.OPTIONS.keys)
         etcd.load("fill", 256, 0)
         blocks["rates"], sets = rates(ours, redis.port, etcd)
         blocks["options"] = options(cluster, tls_ports)
@@ -170,6 +170,7 @@ def run(argv):
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--runs", type=int, default=3, help="turns for each figure")
     p.add_argument("--seconds", type=float, default=2, help="length of a turn")
+    p.add_argument("--keys", type=int, default=100000, help="written before the rates are measured")
     p.add_argument("--sizes", default="100000,1000000,3000000,10000000", help="numbers of keys")
     p.add_argument("--plot", metavar="FILE.svg", help="draw the rate and p99 of SET against the number of clients")
     measure.OPTIONS = args = p.parse_args(argv)

@@ -35,8 +35,8 @@ class Section(NamedTuple):
 
 SECTIONS = {
     "machine": Section("machine", programs="$REDIS_8 etcd nats-server"),
-    "rates": Section("keys", "rates --build {build} --plot {top}/docs/operate/clients.svg", "--runs 1 --seconds 0.2",
-                     "$REDIS_8 etcd /usr/bin/go"),
+    "rates": Section("keys", "rates --build {build} --plot {top}/docs/operate/clients.svg",
+                     "--runs 1 --seconds 0.2 --keys 1000", "$REDIS_8 etcd /usr/bin/go"),
     "threads": Section("threads", "--build {build}", "--turns 1 --seconds 0.2", "$REDIS_8"),
     "distance": Section("distance", "--build {build}", "--runs 1 --seconds 0.3", "cc"),
     "zones": Section("zones", "--build {build}", "--seconds 0.6", "cc"),
@@ -51,7 +51,7 @@ SECTIONS = {
     # These two come last, because the disk is slow while it discards their files.
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
     "topics": Section("topics", "--build {build}",
-                      "--runs 1 --seconds 0.3 --long-seconds 0.5 --gigabytes 0.05 --warm-megabytes 0", "nats-server")}
+                      "--runs 1 --seconds 2 --long-seconds 2 --gigabytes 0.05 --warm-megabytes 0", "nats-server")}
 
 
 def measure(section, options, folder):
