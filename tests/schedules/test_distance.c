@@ -168,6 +168,29 @@ START_TEST(test_a_follower_learns_of_a_commit_while_later_entries_are_in_flight)
 }
 END_TEST
 
+/* With a member down, the core's timer expires at the heartbeats of both followers. The running one has not replied
+ * between two of them, so the core probes it. Each burst has two entries. */
+START_TEST(test_writes_after_a_pause_do_not_wait_for_a_heartbeat)
+{
+    struct sim *s = begin(20000, 0);
+    struct node *l = story_leader_now(s);
+    struct story_answer first, second;
+
+    story_connect(s, 0, l);
+    story_connect(s, 1, l);
+    story_crash(s, story_other(s, l, NULL));
+    for (unsigned i = 0; i < 10; i++) {
+        story_run(s, 300 + 15 * i);
+        story_send(s, 0, "SET a 1", &first);
+        story_run(s, 5);
+        story_send(s, 1, "SET b 1", &second);
+        story_run(s, 20 + 5);
+        ck_assert_msg(first.is_done && second.is_done, "burst %u took longer than a round trip", i);
+    }
+    story_end(s);
+}
+END_TEST
+
 TCase *distance_cases(void)
 {
     TCase *tc = tcase_create("distance");
@@ -175,5 +198,6 @@ TCase *distance_cases(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_many_clients_wait_little_longer_than_one, 0, sizeof rows / sizeof rows[0]);
     tcase_add_test(tc, test_a_follower_learns_of_a_commit_while_later_entries_are_in_flight);
+    tcase_add_test(tc, test_writes_after_a_pause_do_not_wait_for_a_heartbeat);
     return tc;
 }

@@ -157,6 +157,8 @@ static void carry_out(struct hf_consensus *c)
     if (c->update.flags & (RAFT_UPDATE_MESSAGES))
         for (unsigned i = 0; i < c->update.messages.n; i++)
             hf_consensus_send(c, &c->update.messages.batch[i]);
+    if (c->update.flags & (RAFT_UPDATE_ENTRIES) && c->raft.state == RAFT_LEADER)
+        hf_consensus_send_new(c, c->update.entries.index, c->update.entries.n);
 }
 
 /* A leader steps down when no majority has answered for an election timeout. One that stood still has asked nobody

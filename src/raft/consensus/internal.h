@@ -105,6 +105,8 @@ void hf_consensus_drop_sends(struct hf_other *o);
 void hf_consensus_note_refusal(struct hf_consensus *c, uint64_t from, uint64_t index);
 /* Sends the entries that were waiting to be stored locally or committed. */
 void hf_consensus_send_held(struct hf_consensus *c);
+/* Sends the leader's n new entries, starting at `index`, to the members that the core has omitted. */
+void hf_consensus_send_new(struct hf_consensus *c, uint64_t index, uint32_t n);
 /* Sends the commit index to the other members, unless an entry will carry it soon. */
 void hf_consensus_tell_commit(struct hf_consensus *c);
 

@@ -329,6 +329,25 @@ static void send_entries(struct hf_consensus *c, struct hf_other *o, const struc
     (void)!send_append(c, link, w, NULL, 0);
 }
 
+/* The core probes a member that has not replied between two of its timeouts, even if these are closer together than a
+ * round trip. It then sends entries only with heartbeats, until the member has acknowledged a new one. A member that
+ * has been sent all earlier entries therefore gets the new ones from here, within the core's window. */
+void hf_consensus_send_new(struct hf_consensus *c, uint64_t index, uint32_t n)
+{
+    for (struct hf_other *o = c->others; o < c->others + c->n_others; o++) {
+        struct raft_append_entries *w = &o->waiting;
+        raft_index match = 0;
+
+        if (w->term != c->raft.current_term || w->prev_log_index + w->n_entries + 1 != index ||
+            raft_match_index(&c->raft, o->id, &match) != 0 || match == 0 || match < c->raft.trail.offset ||
+            index + n - 1 - match > HF_WINDOW_ENTRIES || hf_consensus_is_mute(c))
+            continue;
+        w->n_entries += n;
+        w->leader_commit = c->commit_index;
+        pump(c, o);
+    }
+}
+
 static void send_commit(struct hf_consensus *c)
 {
     for (uint32_t i = 0; i < c->n_others; i++) {
