@@ -9,12 +9,16 @@
 #include <string.h>
 
 #define AIM_MEMORY_MS 300u
+/* With FAULT_FAILOVER: the mean interval between its faults, and the factor by which those of random_fault are rarer,
+ * since a fast election needs a leader and a connected majority. */
+#define FAILOVER_TURNS  150u
+#define FAILOVER_RARITY 8u
 
 /* In the order of their bits. */
 static const char *const kind_names[] = {"crash", "pause", "cut",     "stop",    "clock",    "handover", "hang",
                                          "aim",   "long",  "members", "wipe",    "short",    "kill",     "eio",
                                          "full",  "rot",   "damage",  "shapes",  "messages", "corrupt",  "slow",
-                                         "lost",  "apply", "upkeep",  "archive", "spares"};
+                                         "lost",  "apply", "upkeep",  "archive", "spares",   "failover"};
 
 const char *hf_sim_fault_name(unsigned bit)
 {
@@ -66,6 +70,8 @@ void hf_sim_choose_faults(struct sim *s)
         s->faults |= FAULT_ARCHIVE;
     if (s->seed % 5 < 2 && s->faults & FAULT_MEMBERS)
         s->faults |= FAULT_SPARES;
+    if (s->seed % 8 >= 6)
+        s->faults |= FAULT_FAILOVER;
 }
 
 void hf_sim_choose_calm(struct sim *s)
@@ -89,7 +95,7 @@ static void choose_lease(struct sim *s, struct node *n, struct hf_consensus_conf
 
     hf_prng_seed(&p, s->seed * 10000 + n->number * 100 + n->starts);
     c->heartbeat_ms = 25;
-    c->election_timeout_ms = hf_prng_below(&p, 3) == 0 ? 1000 : 120;
+    c->election_timeout_ms = hf_prng_below(&p, 3) < (s->faults & FAULT_FAILOVER ? 2u : 1u) ? 1000 : 120;
     c->lease_ms = hf_prng_below(&p, 8) == 0 ? 0 : 100 + (uint32_t)hf_prng_below(&p, HF_LEASE_MAX_MS - 99);
     hf_sim_node_set_drift(n->fake, (int32_t)hf_prng_below(&p, 3) * 50000 - 50000);
 }
@@ -269,6 +275,26 @@ static void aim(struct sim *s)
     }
 }
 
+/* Gives the followers evidence that the leader is gone. After a quick restart, the evidence is its resignation. */
+static void provoke_failover(struct sim *s)
+{
+    struct node *n = hf_sim_leader_or(s, NULL);
+    uint64_t ms;
+
+    hf_sim_draw_as(s, DRAW_FAILOVER);
+    if (hf_prng_below(&s->prng, FAILOVER_TURNS) != 0 || !n || !hf_sim_is_up(n))
+        return;
+    ms = hf_prng_below(&s->prng, hf_prng_below(&s->prng, 2) ? 50 : 1000);
+    if (hf_prng_below(&s->prng, 2)) {
+        hf_sim_refuse_leader(s);
+    } else if (hf_sim_fault(s, FAULT_FAILOVER, "the process of leader %u ends, for %" PRIu64 " ms", n->number + 1,
+                            ms)) {
+        s->tally[TALLY_KILL]++;
+        hf_sim_exit(s, n);
+        n->restart_at_ms = hf_sim_now_ms(s) + ms;
+    }
+}
+
 static void bring_back(struct sim *s)
 {
     hf_sim_draw_as(s, DRAW_NODES);
@@ -319,7 +345,7 @@ static void random_fault(struct sim *s)
     a = (unsigned)hf_prng_below(&s->prng, s->n_all);
     b = (unsigned)hf_prng_below(&s->prng, s->n_all);
     is_both = hf_prng_below(&s->prng, 2) == 0;
-    switch (hf_prng_below(&s->prng, 60 * s->rarity[0])) {
+    switch (hf_prng_below(&s->prng, 60 * s->rarity[0] * (s->faults & FAULT_FAILOVER ? FAILOVER_RARITY : 1))) {
     case 0:
         if (hf_sim_is_up(n) && s->faults & FAULT_CRASH)
             crash(s, n);
@@ -382,5 +408,7 @@ void hf_sim_fault_turn(struct sim *s)
         return;
     if (s->faults & FAULT_AIM)
         aim(s);
+    if (s->faults & FAULT_FAILOVER)
+        provoke_failover(s);
     random_fault(s);
 }

@@ -89,7 +89,8 @@ static void set_blocks(struct sim *s, bool is_blocked)
     s->shape.is_open = !is_blocked;
 }
 
-static void begin_shape(struct sim *s)
+/* kind: FAULT_SHAPES for any shape and barrier, or FAULT_FAILOVER. */
+static void begin_shape(struct sim *s, unsigned kind)
 {
     static const char *const names[] = {"halves",   "the leader alone", "halves, one way",
                                         "a bridge", "a ring",           "each alone"};
@@ -103,12 +104,16 @@ static void begin_shape(struct sim *s)
     unsigned manner = (unsigned)hf_prng_below(&s->prng, 4), reached = 0;
     enum hf_sim_barrier barrier = barriers[seed % (sizeof barriers / sizeof barriers[0])];
 
+    if (kind == FAULT_FAILOVER) {
+        shape = SHAPE_LEADER;
+        barrier = HF_SIM_REFUSED;
+        ms /= 4;
+    }
     shuffle(&s->prng, place, s->n_all);
     if (half >= s->n_all)
         half = (s->n_all + 1) / 2;
     if (s->n_all < 2 || s->shape.until_ms != 0 ||
-        !hf_sim_fault(s, FAULT_SHAPES, "a partition for %" PRIu64 " ms: %s%s%s", ms, names[shape],
-                      barrier_names[barrier],
+        !hf_sim_fault(s, kind, "a partition for %" PRIu64 " ms: %s%s%s", ms, names[shape], barrier_names[barrier],
                       manner == 0   ? ", flapping"
                       : manner == 1 ? ", swizzled"
                                     : ""))
@@ -129,6 +134,11 @@ static void begin_shape(struct sim *s)
     s->tally[TALLY_SHAPE_LEADER] += reached <= s->n_all / 2;
     if (!s->shape.is_swizzled)
         set_blocks(s, true);
+}
+
+void hf_sim_refuse_leader(struct sim *s)
+{
+    begin_shape(s, FAULT_FAILOVER);
 }
 
 static void end_shape(struct sim *s)
@@ -373,7 +383,7 @@ void hf_sim_net_turn(struct sim *s)
     hf_sim_draw_as(s, DRAW_NET);
     dice = (unsigned)hf_prng_below(&s->prng, 800 * s->rarity[2]);
     if (dice < 5 && s->faults & FAULT_SHAPES)
-        begin_shape(s);
+        begin_shape(s, FAULT_SHAPES);
     else if (dice >= 10 && dice < 15 && s->faults & FAULT_MESSAGES)
         begin_messages(s);
     else if (dice >= 20 && dice < 30 && s->faults & FAULT_CORRUPT)

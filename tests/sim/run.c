@@ -424,7 +424,8 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "differences without a majority",
                                         "scrubs",
                                         "compactions",
-                                        "voters replaced by spares"};
+                                        "voters replaced by spares",
+                                        "fast elections"};
 
     _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)

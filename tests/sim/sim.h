@@ -61,6 +61,7 @@ enum {
     FAULT_UPKEEP = 1 << 23,   /* scrubs and compactions are requested */
     FAULT_ARCHIVE = 1 << 24,  /* the cluster has an archive, whose store fails */
     FAULT_SPARES = 1 << 25,   /* with MEMBERS: operators name spares, which replace silent voters */
+    FAULT_FAILOVER = 1 << 26, /* the leader's port refuses connections, whether its process has ended or not */
 };
 #define FAULTS_HEALED (FAULT_DAMAGE | FAULT_LOST | FAULT_APPLY) /* nodes repair themselves in these seeds only */
 #define FAULTS_DISK   (FAULT_KILL | FAULT_EIO | FAULT_FULL | FAULT_SLOW)
@@ -96,6 +97,7 @@ enum hf_sim_tally {
     TALLY_SCRUB,
     TALLY_COMPACTION,
     TALLY_REPLACEMENT, /* of a voter by a spare */
+    TALLY_FAST_ELECTION,
     TALLIES
 };
 
@@ -115,6 +117,7 @@ enum hf_sim_drawer {
     DRAW_UPKEEP,
     DRAW_END, /* failed nodes, plus the node's number */
     DRAW_ARCHIVE = DRAW_END + NODES_MAX,
+    DRAW_FAILOVER,
 };
 
 struct sim;
@@ -744,6 +747,8 @@ bool hf_sim_may_fail(struct sim *s, struct node *n, int err, const char *why);
 
 /* ---- faults_net.c */
 void hf_sim_net_turn(struct sim *s);
+/* Begins a short partition in which connections from and to the leader are refused. */
+void hf_sim_refuse_leader(struct sim *s);
 /* After settling: checks that every stream with a flipped bit was closed. */
 void hf_sim_net_end(struct sim *s);
 void hf_sim_net_free(struct sim *s);
