@@ -6,34 +6,34 @@ FAILOVER = "src/raft/consensus/failover.c"
 defect("any-failed-dial-is-evidence", "R143", "failover: a timeout or an unreachable host counts as a closed port",
        ("src/raft/peer/link.c", "LINK_CONNECTING && rc == HF_E_REFUSED;",
         "LINK_CONNECTING && (rc == HF_E_REFUSED || $any-failed-dial-is-evidence);"),
-       case="schedules test_r150_broken_links_are_no_evidence")
+       case="schedules test_r143_broken_links_are_no_evidence")
 
 defect("voter-needs-no-evidence", "R143", "failover: a voter that has a leader grants a pre-vote",
        (FAILOVER, "        return is_leader_gone(c) && !outranks(c, m);",
         "        return (is_leader_gone(c) || $voter-needs-no-evidence) && !outranks(c, m);"),
-       case="schedules test_r150_a_refused_minority_deposes_nobody")
+       case="schedules test_r143_a_refused_minority_deposes_nobody")
 
 defect("refusal-outweighs-a-link", "R143", "failover: a refusal counts although a link with the leader is up",
        ("src/raft/peer/peer.c", "    for (const struct hf_link *link = p->links; link != NULL; link = link->next)\n",
         "    if ($refusal-outweighs-a-link)\n        return true;\n"
         "    for (const struct hf_link *link = p->links; link != NULL; link = link->next)\n"),
-       case="schedules test_r150_a_leader_that_is_heard_is_not_gone")
+       case="schedules test_r143_a_leader_that_is_heard_is_not_gone")
 
 defect("closed-port-is-not-probed", "R144", "failover: a refusal counts throughout the usual back-off",
        ("src/raft/peer/peer.c", "    if (now >= dial->probe_until_ms)\n",
         "    if (now >= dial->probe_until_ms || (dial->is_port_closed && $closed-port-is-not-probed))\n"),
-       case="schedules test_r151_flapping_links_depose_nobody")
+       case="schedules test_r144_flapping_links_depose_nobody")
 
 defect("grants-never-expire", "R144", "failover: a pre-vote counts however old it is",
        (FAILOVER, "hf_consensus_now(c) + GRANT_MS : 0;",
         "($grants-never-expire ? UINT64_MAX : hf_consensus_now(c) + GRANT_MS) : 0;"),
-       case="schedules test_r151_grants_do_not_add_up_over_time")
+       case="schedules test_r144_grants_do_not_add_up_over_time")
 
 defect("resigned-in-any-term", "R145", "failover: a leader's resignation also counts in its later terms",
        (FAILOVER, "    return o && (o->resigned_term ==",
         "    if ($resigned-in-any-term && o && o->resigned_term != 0)\n        return true;\n"
         "    return o && (o->resigned_term =="),
-       case="schedules test_r152_a_restarted_leader_resigns_one_term")
+       case="schedules test_r145_a_restarted_leader_resigns_one_term")
 
 defect("closed-port-ends-the-promise", "R7", "failover: a refusal releases a voter from its lease promise",
        (FAILOVER, "    if (hf_consensus_can_step(c) && is_asking(c))\n",

@@ -135,7 +135,7 @@ START_TEST(test_slow_disks_need_one_fast_election)
 END_TEST
 
 /* No follower finds the port closed. Later the same node leads again, and its old report must not count. */
-START_TEST(test_r152_a_restarted_leader_resigns_one_term)
+START_TEST(test_r145_a_restarted_leader_resigns_one_term)
 {
     struct sim *s = cluster(3, 14040, false);
     uint64_t term;
@@ -156,7 +156,7 @@ START_TEST(test_r152_a_restarted_leader_resigns_one_term)
 END_TEST
 
 /* All links break, and new connections fail in another way than by a refusal. */
-START_TEST(test_r150_broken_links_are_no_evidence)
+START_TEST(test_r143_broken_links_are_no_evidence)
 {
     struct sim *s = cluster(3, 14050, false);
     uint64_t term = term_of(&s->nodes[0]);
@@ -176,7 +176,7 @@ START_TEST(test_r150_broken_links_are_no_evidence)
 }
 END_TEST
 
-START_TEST(test_r150_a_refused_minority_deposes_nobody)
+START_TEST(test_r143_a_refused_minority_deposes_nobody)
 {
     struct sim *s = cluster(5, 14060, false);
     uint64_t term = term_of(&s->nodes[0]);
@@ -189,7 +189,7 @@ START_TEST(test_r150_a_refused_minority_deposes_nobody)
 END_TEST
 
 /* The leader's port refuses every follower, but its own connections still deliver heartbeats. */
-START_TEST(test_r150_a_leader_that_is_heard_is_not_gone)
+START_TEST(test_r143_a_leader_that_is_heard_is_not_gone)
 {
     struct sim *s = cluster(3, 14070, false);
     uint64_t term = term_of(&s->nodes[0]);
@@ -202,7 +202,7 @@ START_TEST(test_r150_a_leader_that_is_heard_is_not_gone)
 END_TEST
 
 /* The followers are refused in turns, so the leader has a majority at all times. */
-START_TEST(test_r151_flapping_links_depose_nobody)
+START_TEST(test_r144_flapping_links_depose_nobody)
 {
     struct sim *s = cluster(3, 14080, false);
     uint64_t term = term_of(&s->nodes[0]);
@@ -218,7 +218,7 @@ START_TEST(test_r151_flapping_links_depose_nobody)
 END_TEST
 
 /* The third node grants a pre-vote and returns to the leader, but the second never learns of that. */
-START_TEST(test_r151_grants_do_not_add_up_over_time)
+START_TEST(test_r144_grants_do_not_add_up_over_time)
 {
     struct sim *s = cluster(5, 14090, false);
     uint64_t term = term_of(&s->nodes[0]);
@@ -264,12 +264,12 @@ TCase *failover_cases(void)
     tcase_add_test(tc, test_distant_voters_do_not_split_the_vote);
     tcase_add_test(tc, test_a_lagging_first_rank_is_passed_over);
     tcase_add_loop_test(tc, test_slow_disks_need_one_fast_election, 0, 2);
-    tcase_add_test(tc, test_r152_a_restarted_leader_resigns_one_term);
-    tcase_add_test(tc, test_r150_broken_links_are_no_evidence);
-    tcase_add_test(tc, test_r150_a_refused_minority_deposes_nobody);
-    tcase_add_test(tc, test_r150_a_leader_that_is_heard_is_not_gone);
-    tcase_add_test(tc, test_r151_flapping_links_depose_nobody);
-    tcase_add_test(tc, test_r151_grants_do_not_add_up_over_time);
+    tcase_add_test(tc, test_r145_a_restarted_leader_resigns_one_term);
+    tcase_add_test(tc, test_r143_broken_links_are_no_evidence);
+    tcase_add_test(tc, test_r143_a_refused_minority_deposes_nobody);
+    tcase_add_test(tc, test_r143_a_leader_that_is_heard_is_not_gone);
+    tcase_add_test(tc, test_r144_flapping_links_depose_nobody);
+    tcase_add_test(tc, test_r144_grants_do_not_add_up_over_time);
     tcase_add_test(tc, test_r07_a_closed_port_ends_no_promise);
     return tc;
 }
