@@ -212,8 +212,10 @@ def test_history_ends_and_says_so():
         except ReplyError as e:
             assert str(e).startswith("NOHISTORY"), e
         # Whoever watches something that never changes is told how far it is, and can go on from there.
-        name, key, index, changes = quiet.read()
-        assert (name, key, changes) == (b"hf.watch", b"quiet", [])
+        last = client.call("HF.TOKEN")
+        while index < last:  # a report from the time of the writes may be too old as well
+            name, key, index, changes = quiet.read()
+            assert (name, key, changes) == (b"hf.watch", b"quiet", [])
         assert other.call("HF.WATCH", "quiet", "FROM", index) == index
         client.call("FLUSHALL")
         assert other.read()[3] == [[None, None]]
