@@ -8,10 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-try:
-    from cluster import Cluster
-except ImportError:
-    sys.exit("The module redis is missing: apt-get install python3-redis")
+from cluster import Cluster
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -78,7 +75,7 @@ class Pipeline:
         self.say(f"node {number} started again")
 
     def ask(self, *words: str | int) -> Any:
-        return self.cluster.until_done(lambda node: node.execute_command(*words))
+        return self.cluster.call(*words)
 
     def say(self, what: str) -> None:
         print(f"{self.count_orders():6} orders  {what}", flush=True)

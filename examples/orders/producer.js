@@ -1,6 +1,6 @@
 // Sends orders. Usage: node producer.js NAME COUNT HOST:PORT...
 'use strict';
-const { Cluster } = require('./cluster.js');
+const { Cluster } = require('../common/cluster.js');
 
 async function main() {
   const [name, count, ...addresses] = process.argv.slice(2);

@@ -1,6 +1,6 @@
 // Takes each order's item out of the stock. Usage: node shipping.js NAME HOST:PORT...
 'use strict';
-const { Cluster } = require('./cluster.js');
+const { Cluster } = require('../common/cluster.js');
 
 const DEAD_AFTER_MS = 2000; // what a consumer has had for so long without finishing it goes to another one
 

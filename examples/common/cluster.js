@@ -2,10 +2,12 @@
 'use strict';
 const { createClient, ErrorReply } = require('redis');
 
+// The variable is the one that the tool `holdfast` reads. The default is the cluster of `holdfast dev up`.
+const NODES = (process.env.HOLDFAST_SERVER ?? '127.0.0.1:7379,127.0.0.1:7380,127.0.0.1:7381').split(',');
 const NOT_DONE = /^(UNKNOWN|NOLEADER|OVERLOADED)/; // errors that say nothing about the command itself
 
 class Cluster {
-  constructor(addresses) {
+  constructor(addresses = NODES) {
     this.addresses = [...addresses];
   }
 
