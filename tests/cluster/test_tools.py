@@ -817,6 +817,21 @@ def test_backup_holds_what_was_answered_before():
         assert code == 0 and "are missing" in err, (code, out, err)
 
 
+def test_backup_time_and_database_size_survive_a_restart():
+    with Cluster(3) as c:
+        wait_level(c)
+        node, started = c.followers()[0], int(time.time())
+        assert node.info("persistence")["backup_last_seconds"] == "0"
+        code, out, err = tool("backup", "--node", f"127.0.0.1:{node.port}", "--out", os.path.join(c.dir, "b.zst"))
+        assert code == 0, (out, err)
+        taken = node.info("persistence")["backup_last_seconds"]
+        assert started <= int(taken) <= time.time()
+        node.stop()
+        node.start().wait_ready()
+        assert node.info("persistence")["backup_last_seconds"] == taken
+        assert int(node.info("store")["store_file_bytes"]) > 0
+
+
 def test_backup_of_one_node_comes_from_its_leader_and_says_so():
     with Cluster(1) as c:
         fill_some(c.node(1), 10)

@@ -68,6 +68,11 @@ static uint64_t gauge(const struct info *info, const char *name, const char *hel
     return (uint64_t)hf_gauge_get(hf_stats_gauge(info->st->stats, name, NULL, help));
 }
 
+static void put_metric(void *arg, const char *name, int64_t value)
+{
+    hf_buf_printf(&((struct info *)arg)->text, "%s:%" PRId64 "\r\n", name, value);
+}
+
 /* ---- sections ------------------------------------------------------------------------------------ */
 
 static void put_server(struct info *info)
@@ -200,6 +205,7 @@ static void put_persistence(struct info *info)
     put(info, "aof_rewrite_in_progress", 0);
     put_text(info, "aof_last_write_status", "ok");
     put(info, "aof_current_size", st->journal_bytes);
+    hf_stats_values(st->stats, "backup_", put_metric, info);
 }
 
 static void put_stats(struct info *info)
@@ -500,11 +506,6 @@ static void put_topics(struct info *info)
     put(info, "topic_appended_bytes", counter(info, HF_METRIC_APPENDED_BYTES, HF_METRIC_APPENDED_BYTES_HELP));
     put(info, "topic_fetched_records", counter(info, HF_METRIC_FETCHED_RECORDS, HF_METRIC_FETCHED_RECORDS_HELP));
     put(info, "topic_fetched_bytes", counter(info, HF_METRIC_FETCHED_BYTES, HF_METRIC_FETCHED_BYTES_HELP));
-}
-
-static void put_metric(void *arg, const char *name, int64_t value)
-{
-    hf_buf_printf(&((struct info *)arg)->text, "%s:%" PRId64 "\r\n", name, value);
 }
 
 static void put_sql(struct info *info)

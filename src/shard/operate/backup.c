@@ -15,6 +15,7 @@
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/operation.h"
 #include "operate/internal.h"
 
@@ -26,6 +27,7 @@
 #define WAIT_LOOK_MS 20u
 /* For the deletion of expired and flushed keys. */
 #define DEAD_ROWS_WAIT_MS 30000u
+#define RECORD_BYTES      8u /* i64 Unix time in seconds */
 
 static const char no_leader_text[] = "NOLEADER No leader can say how far a backup must reach; "
                                      "HF.BACKUP START STALE (holdfast backup --stale) takes what this node has";
@@ -438,6 +440,75 @@ void hf_operator_on_durable(struct hf_operator *o, uint64_t index)
     }
 }
 
+/* ---- the time of the last backup ------------------------------------------------------------------- */
+
+/* The time is kept in a file of the node, because a backup must not change the state that it copies. */
+static void write_record(struct hf_job *job)
+{
+    const struct hf_operator *o = job->data;
+    uint8_t record[RECORD_BYTES];
+    int rc;
+
+    hf_store_u64(record, (uint64_t)o->backup_record.seconds);
+    rc = hf_fs_write_small(o->env->fs, o->backup_record.path, record, sizeof record);
+    if (rc != 0)
+        HF_LOG_WARN("operate", "cannot record the time of the backup", "file=\"%s\" error=\"%s\"",
+                    o->backup_record.path, hf_strerror(rc));
+}
+
+static void update_record(struct hf_operator *o)
+{
+    int64_t seconds = hf_gauge_get(o->backup_last);
+
+    if (!o->backup_record.path || o->backup_record.is_writing || seconds == o->backup_record.seconds)
+        return;
+    if (!o->backup_record.executor && o->env->executor_open(o->env, "hf-backup", &o->backup_record.executor) != 0) {
+        o->backup_record.executor = NULL;
+        HF_LOG_WARN("operate", "cannot record the time of the backup", "error=\"%s\"", "cannot start a thread");
+        return;
+    }
+    o->backup_record.is_writing = true;
+    o->backup_record.seconds = seconds;
+    o->env->executor_submit(o->env, o->backup_record.executor, &o->backup_record.job);
+}
+
+static void on_record_written(struct hf_job *job)
+{
+    struct hf_operator *o = job->data;
+
+    o->backup_record.is_writing = false;
+    if (o->backup_record.executor)
+        update_record(o);
+}
+
+/* A time in the future means that the clock was wrong, and would silence the alert about missing backups. */
+static void open_record(struct hf_operator *o)
+{
+    uint8_t *record;
+    size_t n;
+
+    if (!o->config.dir)
+        return;
+    o->backup_record.path = hf_asprintf("%s/backed-up", o->config.dir);
+    o->backup_record.job = (struct hf_job){.data = o, .run = write_record, .done = on_record_written};
+    if (hf_fs_read_small(o->env->fs, o->backup_record.path, RECORD_BYTES, &record, &n) != 0)
+        return;
+    if (n == RECORD_BYTES && hf_load_u64(record) <= (uint64_t)o->env->wall_ms(o->env) / 1000)
+        o->backup_record.seconds = (int64_t)hf_load_u64(record);
+    hf_gauge_set(o->backup_last, o->backup_record.seconds);
+    hf_free(record);
+}
+
+static void close_record(struct hf_operator *o)
+{
+    struct hf_executor *executor = o->backup_record.executor;
+
+    o->backup_record.executor = NULL;
+    if (executor)
+        o->env->executor_close(o->env, executor);
+    hf_free(o->backup_record.path);
+}
+
 /* ---- read and end ---------------------------------------------------------------------------------- */
 
 static void start_reading(struct backup *b)
@@ -476,8 +547,10 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     } else if (!refuse_if_faulty(b, &op->reply)) {
         hf_reply_bulk(&op->reply, bytes);
         hf_counter_add(o->backup_bytes, bytes.len);
-        if (!b->rdb && read->offset + bytes.len == total_bytes(b))
+        if (!b->rdb && read->offset + bytes.len == total_bytes(b)) {
             hf_gauge_set(o->backup_last, o->env->wall_ms(o->env) / 1000);
+            update_record(o);
+        }
     }
     (void)take_reading(b);
     while (b->is_ended && b->first)
@@ -552,6 +625,7 @@ void hf_operate_backups_open(struct hf_operator *o, struct hf_stats *stats)
     o->backup_last = hf_stats_gauge(stats, "backup_last_seconds", NULL,
                                     "When a client last got a whole backup, by this node's wall clock; 0 = not yet");
     o->backup_bytes = hf_stats_counter(stats, "backup_bytes_total", NULL, "Bytes of backups given to clients");
+    open_record(o);
 }
 
 void hf_operate_backups_close(struct hf_operator *o)
@@ -570,4 +644,5 @@ void hf_operate_backups_close(struct hf_operator *o)
             hf_operation_fail(op, closing_text);
     }
     rdb_workers_close(o->env, &o->rdb_workers);
+    close_record(o);
 }

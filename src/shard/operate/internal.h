@@ -52,6 +52,13 @@ struct hf_operator {
     struct hf_timer backup_timer, backup_wait_timer;
     struct hf_gauge *backups_gauge, *backup_last;
     struct hf_counter *backup_bytes, *backups_total;
+    struct {
+        char *path;                   /* NULL = none */
+        struct hf_executor *executor; /* NULL until the first backup */
+        struct hf_job job;
+        bool is_writing;
+        int64_t seconds; /* in the file, or being written */
+    } backup_record;
 
     struct hf_lane *lane; /* for the operator's own commands; NULL = not open yet */
     struct change *changes;

@@ -55,6 +55,7 @@ struct hf_operator_config {
     struct hf_rights *rights;       /* borrowed */
     struct hf_integrity *integrity; /* borrowed */
     struct hf_scrub *scrub;         /* borrowed */
+    const char *dir;                /* for the time of the last backup; NULL = it is not stored. Used by open only */
     const char *aclfile;            /* for ACL LOAD and SAVE; NULL or "" = none */
     const char *users_source;       /* the file that first_users come from, for warnings; NULL = none. Borrowed */
     const char *rescue_password;    /* restores all permissions of `default`; NULL or "" = none. Borrowed */

@@ -243,6 +243,7 @@ int writer_prepare(const struct refusal *r, struct hf_writer *w)
         return disk_refuse_sqlite(r, (rc & 0xff) == SQLITE_ERROR ? SQLITE_CORRUPT : rc, "unexpected schema");
     rc = disk_query_int(w->c.db, "PRAGMA page_count", &pages);
     w->database_pages = (uint64_t)pages;
+    hf_gauge_set(w->stats.database_bytes, pages * STORE_PAGE_BYTES);
     w->wal_file_bytes = writer_measure_wal(w);
     w->wal_pages = (int)(w->wal_file_bytes / (WAL_FRAME_HEADER_BYTES + STORE_PAGE_BYTES)); /* or less */
     return rc == SQLITE_OK ? 0 : disk_refuse_sqlite(r, rc, "cannot read the state database");
