@@ -4,7 +4,7 @@ import { browser, cluster, state, until, url_of } from './browser.js';
 
 export async function a_copy_on_its_way_is_shown() {
     const page = await browser.open(url_of(await cluster.leader(), 'members'));
-    const copies = page.getByRole('table', { name: 'Copies under way' });
+    const copies = page.getByRole('table', { name: 'State transfers' });
     const newcomer = page.getByRole('table', { name: 'Members' }).getByRole('row', { name: /^fourth\b/ });
     /* A follower that lags when the journals are cut gets a copy too. */
     const progress = copies.getByRole('row', { name: /node fourth/ }).getByRole('progressbar');
@@ -25,5 +25,5 @@ export async function a_copy_on_its_way_is_shown() {
     await cluster.end_copies();
     await page.getByText('None. A member gets a copy').waitFor();
     await newcomer.getByText('voter').waitFor();
-    assert.match(await state(page), /4 of 4 nodes answer/);
+    assert.match(await state(page), /4 of 4 nodes respond/);
 }

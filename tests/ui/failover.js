@@ -20,20 +20,20 @@ export async function the_page_goes_on_through_a_failover() {
     const next = await until(
         'the page names another leader',
         async () =>
-            Number(/^Node (\d) leads. 2 of 3/.exec(await state(page))?.[1] ?? killed) !== killed &&
+            Number(/^Node (\d) is the leader. 2 of 3/.exec(await state(page))?.[1] ?? killed) !== killed &&
             (await cluster.leader()),
     );
 
-    assert.match(await state(page), new RegExp(`^Node ${next} leads`));
-    assert.match(await page.locator('#news').textContent(), new RegExp(`Node ${next} leads`));
+    assert.match(await state(page), new RegExp(`^Node ${next} is the leader`));
+    assert.match(await page.locator('#news').textContent(), new RegExp(`Node ${next} is the leader`));
     await row_of(next).getByText('leader').waitFor();
-    await row_of(killed).getByText('no answer').waitFor();
-    await page.getByText(`Node ${killed} does not answer node ${other}.`).waitFor();
+    await row_of(killed).getByText('unreachable').waitFor();
+    await page.getByText(`Node ${killed} is unreachable from node ${other}.`).waitFor();
 
     /* The page of the dead node keeps what it had and shows the way to others. */
     await on_killed
         .locator('#state')
-        .getByText(/This node does not answer/)
+        .getByText(/This node does not respond/)
         .waitFor();
     assert(await on_killed.getByRole('table', { name: 'Nodes' }).isVisible());
     assert.equal(await on_killed.locator('#elsewhere a').count(), 2);
@@ -48,7 +48,7 @@ export async function the_page_goes_on_through_a_failover() {
     await cluster.start(killed);
     for (const each of [page, on_killed])
         await until('both pages see all nodes', async () =>
-            /^Node \d leads. 3 of 3 nodes answer/.test(await state(each)),
+            /^Node \d is the leader. 3 of 3 nodes respond/.test(await state(each)),
         );
     assert(await page.evaluate(() => window.is_same_page));
 }

@@ -1,20 +1,21 @@
 /* Takes the pictures of docs/operate/ui.md, with data as a shop has them: node run.js --pictures (see test_ui.py). */
 import { fileURLToPath } from 'node:url';
-import { browser, cluster, until, url_of } from './browser.js';
+import { browser, cluster, url_of } from './browser.js';
 
-const SECONDS = 240; /* of load, so that the charts have something to tell */
+const SECONDS = 300; /* of load, which fills the charts */
+const PRODUCTS = 20000;
 
 const take = (page, name) =>
     page.screenshot({ path: fileURLToPath(new URL(`../../docs/operate/ui-${name}.png`, import.meta.url)) });
 
 const ITEMS = ['lamp', 'desk', 'chair', 'shelf', 'mirror', 'carpet'];
 
-async function serve_customers() {
-    const end = Date.now() + SECONDS * 1000;
+async function serve_customers(seconds) {
+    const end = Date.now() + seconds * 1000;
 
     await cluster.run(
-        ['XADD', 'orders', '*', 'item', 'lamp', 'customer', 17],
-        ['XGROUP', 'CREATE', 'orders', 'packers', 0],
+        ['HF.PRODUCE', 'orders', 'KEY', 17, 'VALUE', 'lamp'],
+        ['HF.GROUP', 'COMMIT', 'packers', 'orders', 0, 0],
         ['HF.LOCK', 'lock:nightly-report', 600000, 'OWNER', 'worker-2'],
         ['ZADD', 'bestsellers', 412, 'lamp', 388, 'desk', 154, 'shelf'],
     );
@@ -39,32 +40,13 @@ async function serve_customers() {
                 'orders',
                 i % 9,
             ]);
-        if (i % 16 === 0) commands.push(['XADD', 'orders', '*', 'item', ITEMS[(i / 16) % 6], 'customer', customer]);
+        if (i % 16 === 0) commands.push(['HF.PRODUCE', 'orders', 'KEY', customer, 'VALUE', ITEMS[(i / 16) % 6]]);
         await cluster.run(...commands);
     }
-    await cluster.run(['XREADGROUP', 'GROUP', 'packers', 'worker-1', 'COUNT', 3, 'STREAMS', 'orders', '>']);
 }
 
-export async function pictures() {
-    await cluster.start_archive();
-    await serve_customers();
-    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 760 } });
-
-    await page.locator('.chart').first().waitFor();
-    await take(page, 'overview');
-    await page.goto(url_of(1, 'keys?db=0&type=stream&key=orders'));
-    await page.getByRole('table', { name: 'Groups' }).waitFor();
-    await until('the list is there', async () => (await page.locator('.keys li').count()) > 0);
-    await take(page, 'keys');
-
-    const phone = await browser.open(url_of(1), { viewport: { width: 360, height: 640 }, colorScheme: 'dark' });
-
-    await phone.locator('.chart').first().waitFor();
-    await take(phone, 'phone');
-}
-
-export async function sql_picture() {
-    await cluster.run(
+const create_tables = () =>
+    cluster.run(
         ['SQL.EXEC', 'CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT NOT NULL)'],
         [
             'SQL.EXEC',
@@ -76,8 +58,41 @@ export async function sql_picture() {
         ['SQL.EXEC', "INSERT INTO customers VALUES (17, 'Ada')"],
         ['SQL.EXEC', "INSERT INTO orders VALUES (1, 17, 'lamp', 49.5), (2, 17, 'desk', 320), (3, 17, 'shelf', NULL)"],
     );
-    const page = await browser.open(url_of(1, 'sql?table=orders'), { viewport: { width: 1120, height: 860 } });
 
+async function create_products() {
+    for (let first = 0; first < PRODUCTS; first += 1000) {
+        const ids = Array.from({ length: 1000 }, (_, i) => first + i);
+        const product = (id) => JSON.stringify({ item: ITEMS[id % ITEMS.length], price: 20 + (id % 300) });
+
+        await cluster.run(['MSET', ...ids.flatMap((id) => [`product:${id}`, product(id)])]);
+    }
+}
+
+export async function pictures() {
+    await create_tables();
+    await create_products();
+    await serve_customers(SECONDS / 2);
+    await cluster.back_up(2);
+    await cluster.check();
+    await serve_customers(SECONDS / 2);
+    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 830 } });
+
+    await page.locator('.chart').first().waitFor();
+    await take(page, 'overview');
+
+    const phone = await browser.open(url_of(1), { viewport: { width: 360, height: 640 }, colorScheme: 'dark' });
+
+    await phone.locator('.chart').first().waitFor();
+    await take(phone, 'phone');
+
+    await page.setViewportSize({ width: 1120, height: 640 });
+    await page.goto(url_of(1, 'keys?db=0&key=customer:0'));
+    await page.locator('#key tbody tr').first().waitFor();
+    await page.locator('.keys li').first().waitFor();
+    await take(page, 'keys');
+
+    await page.setViewportSize({ width: 1120, height: 860 });
+    await page.goto(url_of(1, 'sql?table=orders'));
     await page.getByRole('button', { name: 'Show rows' }).click();
     await page.getByRole('region', { name: 'Result' }).waitFor();
     await take(page, 'sql');

@@ -84,7 +84,7 @@ export async function two_users_see_what_they_may() {
         .waitFor();
     await bob
         .locator('#state')
-        .getByText(/3 of 3 nodes answer/)
+        .getByText(/3 of 3 nodes respond/)
         .waitFor();
     await bob.goto(url_of(1, 'console'));
     for (const line of ['GET user:7', 'SET user:7 x']) {
@@ -106,7 +106,7 @@ export async function a_lost_login_returns_to_the_same_view() {
     await cluster.kill(1);
     await page
         .locator('#state')
-        .getByText(/does not answer/)
+        .getByText(/does not respond/)
         .waitFor();
     /* It can be read on, and leads to the other nodes. */
     assert(await page.locator('#key .value').isVisible());

@@ -9,12 +9,13 @@ import * as keys from './keys.js';
 import * as look from './look.js';
 import * as rights from './rights.js';
 import * as sql from './sql.js';
+import * as summary from './summary.js';
 import * as topics from './topics.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [look, keys, topics, sql, archive, rights, failover, faults, copies];
+    : [summary, look, keys, topics, sql, archive, rights, failover, faults, copies];
 let passed = 0,
     failed = 0;
 

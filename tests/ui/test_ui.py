@@ -14,7 +14,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from harness import CLEAN, Cluster, ReplyError, Skip, need_crash_points, wait_for, wait_level  # noqa: E402
+from harness import CLEAN, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for, wait_level  # noqa: E402
 from test_operate import SMALL, cut_journals, fill  # noqa: E402
 
 
@@ -56,6 +56,15 @@ class Hands:
 
     def start(self, number):
         self.cluster.node(number).start().wait_ready()
+
+    def back_up(self, number):
+        node = f"127.0.0.1:{self.cluster.node(number).port}"
+        code, out, err = tool("backup", "--node", node, "--force", "--out", f"{self.cluster.dir}/backup.zst")
+        assert code == 0, (out, err)
+
+    def check(self):
+        code, out, err = tool("check", *at(self.cluster.leader()))
+        assert code == 0, (out, err)
 
     def add(self, name):
         """A node that gets a copy of the state, slowly."""

@@ -13,8 +13,8 @@ const SLOW_SHOWN = 25,
 let parts;
 
 const SLOW = [
-    { title: 'When', class: 'when', cell: (s) => moment(s.at_ms) },
-    { title: 'Took', class: 'number', cell: (s) => microseconds(s.took_us) },
+    { title: 'Time', class: 'when', cell: (s) => moment(s.at_ms) },
+    { title: 'Duration', class: 'number', cell: (s) => microseconds(s.took_us) },
     {
         title: 'Command',
         class: 'wide',
@@ -32,8 +32,8 @@ const SLOW = [
 const HOT = [
     { title: 'Key', class: 'wide', cell: (k) => link_to_key(k.database, k.key) },
     { title: 'Database', class: 'number', cell: (k) => k.database },
-    { title: 'Reads a second', class: 'number', cell: (k) => rough(k.reads) },
-    { title: 'Writes a second', class: 'number', cell: (k) => rough(k.writes) },
+    { title: 'Reads/s', class: 'number', cell: (k) => rough(k.reads) },
+    { title: 'Writes/s', class: 'number', cell: (k) => rough(k.writes) },
 ];
 
 function slow_of(node, reply) {
@@ -104,7 +104,7 @@ export const activity = {
                 HOT,
                 hot_of(hot),
                 (k) => k.id,
-                'No key is used much.',
+                'No key is used frequently.',
             ),
             refusals(hot),
         );

@@ -4,10 +4,11 @@ import { h } from './dom.js';
 import { clock } from './text.js';
 
 const HEIGHT = 120,
-    LEFT = 46,
+    LEFT = 50,
     RIGHT = 8,
     TOP = 8,
     BOTTOM = 18;
+const LOG_INTERVALS_MAX = 5;
 
 /* 1, 2 or 5 times a power of ten: three or four lines up to max. */
 function linear_ticks(max) {
@@ -20,12 +21,14 @@ function linear_ticks(max) {
     return ticks;
 }
 
-/* Powers of ten around both; two at least. */
+/* At least two powers of ten that enclose min and max. A wide range skips some, so that the labels do not overlap. */
 function log_ticks(min, max) {
     const lowest = Math.floor(Math.log10(min));
     const highest = Math.max(lowest + 1, Math.ceil(Math.log10(max)));
+    const step = Math.ceil((highest - lowest) / LOG_INTERVALS_MAX);
+    const intervals = Math.ceil((highest - lowest) / step);
 
-    return Array.from({ length: highest - lowest + 1 }, (_, i) => 10 ** (lowest + i));
+    return Array.from({ length: intervals + 1 }, (_, i) => 10 ** (lowest + i * step));
 }
 
 /* Whole minutes that fit: about one label in 70 pixels. */
@@ -50,7 +53,7 @@ export function range_of(lists) {
             }
         }
     }
-    return max ? [min, max] : [1, 10];
+    return max ? [min, max] : [100, 1000];
 }
 
 function line(values, x, y) {

@@ -35,15 +35,15 @@ function state_of_cluster() {
         return [
             'bad',
             heard_ms
-                ? `This node does not answer. What you see is from ${clock(heard_ms)}. Trying again…`
-                : 'This node does not answer. Trying again…',
+                ? `This node does not respond. The page shows data from ${clock(heard_ms)}. Retrying…`
+                : 'This node does not respond. Retrying…',
         ];
-    if (!here) return ['', 'Asking the node…'];
+    if (!here) return ['', 'Connecting…'];
     const [there, all] = [reachable().length, members().length];
+    const responding = all === 1 ? 'It is the only node.' : `${there} of ${all} nodes respond.`;
 
-    if (!here.leader_id)
-        return ['bad', `No leader: writes wait until the nodes have elected one. ${there} of ${all} nodes answer.`];
-    return [there < all ? 'warn' : 'good', `Node ${name_of(here.leader_id)} leads. ${there} of ${all} nodes answer.`];
+    if (!here.leader_id) return ['bad', `No leader: writes wait until one is elected. ${responding}`];
+    return [there < all ? 'warn' : 'good', `Node ${name_of(here.leader_id)} is the leader. ${responding}`];
 }
 
 function show_state() {
@@ -60,7 +60,7 @@ function show_state() {
         by_id('elsewhere'),
         cluster.is_away &&
             cluster.pages.size > 0 && [
-                'Other nodes have this page too: ',
+                'Open this page on another node: ',
                 [...cluster.pages].map(([id, address]) => [
                     h('a', { href: address, 'data-key': id }, `node ${name_of(id)}`),
                     ' ',

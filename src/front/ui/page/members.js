@@ -16,13 +16,13 @@ const role_of = (m) => (yes(m.spare) ? 'spare' : m.role === 'spare' ? 'pending' 
 
 const MEMBERS = [
     { title: 'Member', cell: (m) => m.name },
-    { title: 'Id', class: 'number', cell: (m) => m.id },
+    { title: 'ID', class: 'number', cell: (m) => m.id },
     { title: 'Role', cell: (m) => [role_of(m), yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
     { title: 'Zone', cell: (m) => m.zone || '–' },
     { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
-    { title: 'Log behind', class: 'number', cell: (m) => or_unknown(m.lag) },
-    { title: 'For clients', cell: (m) => m['client-address'] || '–' },
-    { title: 'For nodes', cell: (m) => m.address },
+    { title: 'Lag (entries)', class: 'number', cell: (m) => or_unknown(m.lag) },
+    { title: 'Client address', cell: (m) => m['client-address'] || '–' },
+    { title: 'Peer address', cell: (m) => m.address },
     { title: 'Feature level', class: 'number', cell: (m) => or_unknown(m.level) },
 ];
 
@@ -39,7 +39,7 @@ const COPIES = [
     },
     { title: 'Rate', class: 'number', cell: (c) => `${size(Number(c.bytes_per_second))}/s` },
     {
-        title: 'Left',
+        title: 'Time left',
         class: 'number',
         cell: (c) =>
             Number(c.bytes_per_second) ? duration(((c.total_bytes - c.done_bytes) / c.bytes_per_second) * 1000) : '–',
@@ -47,11 +47,11 @@ const COPIES = [
 ];
 
 const CHANGES = [
-    ['Hand over the leadership', 'HF.TRANSFER <member>'],
-    ['Give a vote', 'HF.MEMBER PROMOTE <member>'],
-    ['Take the vote', 'HF.MEMBER DEMOTE <member>'],
+    ['Transfer leadership', 'HF.TRANSFER <member>'],
+    ['Promote', 'HF.MEMBER PROMOTE <member>'],
+    ['Demote', 'HF.MEMBER DEMOTE <member>'],
     ['Make a spare', 'HF.MEMBER SPARE <member>'],
-    ['Add', 'HF.MEMBER ADD <name> <address for nodes>'],
+    ['Add', 'HF.MEMBER ADD <name> <peer address>'],
     ['Remove', 'HF.MEMBER REMOVE <member>'],
     ['Replace', 'HF.MEMBER REPLACE <old> <new>'],
 ];
@@ -102,11 +102,11 @@ export const members_view = {
         show(
             parts.copies,
             table(
-                'Copies under way',
+                'State transfers',
                 COPIES,
                 only_once(copies),
                 (c) => `${c.node}-${c.direction}-${c.member}`,
-                'None. A member gets a copy of the state when the log does not reach back to where it is.',
+                'None. A member receives a copy of the state when it needs entries that the log no longer has.',
             ),
             refusals(infos),
         );

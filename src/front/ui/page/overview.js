@@ -1,10 +1,11 @@
-/* The view that answers "how is it?": problems first, then the nodes, then the last hour. */
+/* The overview: problems, a summary of the cluster, its nodes, the archive, and charts of the last hour. */
 import { chart, index_at, range_of } from './chart.js';
 import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { History } from './history.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
+import { summary } from './summary.js';
 import { clock, count, duration, microseconds, moment, plural, rough, shown, size } from './text.js';
 import { refusals } from './refusal.js';
 
@@ -18,12 +19,14 @@ const RESOLVED_SHOWN_MS = 7 * 86400000;
 const CHART_WIDTH = 330,
     GAP = 24;
 
+/* The stages for which a client waits share a scale. The background stage can take far longer, and has its own. */
+const BACKGROUND_STAGE = 'flush';
 const STAGES = [
     ['request', 'Whole command', 'as clients see it'],
     ['commit', 'Commit', 'until a majority has stored an entry'],
-    ['sync', 'Journal', 'one write and sync of the disk'],
-    ['apply', 'Apply', 'from the commit to the answer of the state'],
-    ['flush', 'Write back', 'changes into SQLite'],
+    ['sync', 'Journal', 'one disk write and sync'],
+    ['apply', 'Apply', 'from the commit to the reply'],
+    [BACKGROUND_STAGE, 'Write back', 'in the background; own scale'],
 ];
 
 const history = new History();
@@ -45,9 +48,11 @@ function reported_fault(id) {
     return [`last reported as ${status}${range}`];
 }
 
+const leading_info = () => infos.get(cluster.here?.leader_id) ?? infos.get(cluster.here?.id);
+
 /* The INFO that describes the archive, if there is one. Followers repeat what the leader has reported. */
 function archive_info() {
-    const info = infos.get(cluster.here?.leader_id) ?? infos.get(cluster.here?.id);
+    const info = leading_info();
 
     return info?.archive_enabled === '1' ? info : null;
 }
@@ -61,7 +66,7 @@ function problems() {
         const name = `Node ${name_of(id)}`;
 
         if (peers.get(id)?.connected === false)
-            found.push(['bad', `${name} does not answer node ${name_of(cluster.here.id)}.`]);
+            found.push(['bad', `${name} is unreachable from node ${name_of(cluster.here.id)}.`]);
         if (!told) {
             found.push(...reported_fault(id).map((text) => ['bad', `${name}: ${text}`]));
             continue;
@@ -78,7 +83,7 @@ function problems() {
         if (lag_of(told) > LAG_MAX)
             found.push(['warn', `${name} is ${plural(lag_of(told), 'entry', 'entries')} behind.`]);
     }
-    const leading = infos.get(cluster.here?.leader_id) ?? infos.get(cluster.here?.id);
+    const leading = leading_info();
 
     if (leading?.critical_zone)
         found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
@@ -99,7 +104,7 @@ function clock_text(told) {
     const ahead = Number(told.clock_ahead_ms);
 
     return Math.abs(ahead) < CLOCK_EXACT_MS
-        ? 'right'
+        ? 'in sync'
         : `${duration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
 }
 
@@ -108,7 +113,7 @@ function role_of(id) {
     const told = infos.get(id);
     const peer = cluster.here.peers.find((p) => p.id === id);
 
-    if (peer?.connected === false) return h('span', { class: 'role away' }, 'no answer');
+    if (peer?.connected === false) return h('span', { class: 'role away' }, 'unreachable');
     const role =
         (told?.member_role ?? peer?.role) === 'learner'
             ? 'learner'
@@ -134,18 +139,18 @@ const COLUMNS = [
         cell: (id) => [
             name_of(id),
             zone_of(id) ? h('span', { class: 'note' }, ` in ${zone_of(id)}`) : null,
-            id === cluster.here?.id && h('span', { class: 'note' }, ' this page'),
+            id === cluster.here?.id && h('span', { class: 'note' }, ' (this page)'),
         ],
     },
     { title: 'Role', cell: role_of },
     { title: 'Data', cell: of_info(data_text) },
-    { title: 'Lag', class: 'number', cell: of_info((i) => count(lag_of(i))) },
+    { title: 'Lag (entries)', class: 'number', cell: of_info((i) => count(lag_of(i))) },
     { title: 'Disk free', class: 'number', cell: of_info((i) => size(Number(i.disk_free_bytes))) },
     { title: 'Journal', class: 'number', cell: of_info((i) => size(Number(i.journal_bytes))) },
     { title: 'Clock', class: 'number', cell: of_info(clock_text) },
     { title: 'Clients', class: 'number', cell: of_info((i) => count(Number(i.connected_clients))) },
     { title: 'Memory', class: 'number', cell: of_info((i) => size(Number(i.used_memory_rss))) },
-    { title: 'Up for', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
+    { title: 'Uptime', class: 'number', cell: of_info((i) => duration(i.uptime_in_seconds * 1000)) },
 ];
 
 const archived_at = (ms) => (Number(ms) ? moment(Number(ms)) : 'none');
@@ -178,7 +183,8 @@ function show_charts() {
     const names = ['reads', 'writes', 'errors', ...STAGES.flatMap(([stage]) => [`${stage}_p50`, `${stage}_p99`])];
     const { times, values } = history.series(chosen, names);
     const latencies = values.slice(3);
-    const range = range_of(latencies);
+    const of_stage = (i) => latencies.slice(2 * i, 2 * i + 2);
+    const shared_range = range_of(STAGES.flatMap(([stage], i) => (stage === BACKGROUND_STAGE ? [] : of_stage(i))));
     const last = times.length - 1;
     let at = chosen_ms === null ? last : times.findIndex((ms) => ms >= chosen_ms);
 
@@ -189,14 +195,14 @@ function show_charts() {
         parts.charts,
         chart({
             title: 'Commands',
-            about: 'a second',
+            about: 'per second',
             times,
             format: rough,
             at,
             width,
             series: ['reads', 'writes', 'errors'].map((name, i) => ({ name, values: values[i], class: name })),
         }),
-        STAGES.map(([, title, about], i) =>
+        STAGES.map(([stage, title, about], i) =>
             chart({
                 title,
                 about,
@@ -204,10 +210,10 @@ function show_charts() {
                 format: microseconds,
                 at,
                 width,
-                range,
+                range: stage === BACKGROUND_STAGE ? range_of(of_stage(i)) : shared_range,
                 series: [
                     { name: 'median', values: latencies[2 * i], class: 'median' },
-                    { name: '99 %', values: latencies[2 * i + 1], class: 'slow' },
+                    { name: 'p99', values: latencies[2 * i + 1], class: 'slow' },
                 ],
             }),
         ),
@@ -215,7 +221,7 @@ function show_charts() {
     parts.slider.max = last;
     parts.slider.value = at;
     parts.slider.setAttribute('aria-valuetext', clock(times[at]));
-    parts.moment.textContent = at === last ? `${clock(times[at])}, the latest` : clock(times[at]);
+    parts.moment.textContent = at === last ? `${clock(times[at])} (latest)` : clock(times[at]);
 }
 
 function show_all() {
@@ -237,6 +243,7 @@ function show_all() {
     );
     const archive = archive_info();
 
+    show(parts.summary, summary({ infos, ids: members(), leading: leading_info(), archive }));
     parts.archive.hidden = !archive;
     show(parts.archive, archive && table('Archive', ARCHIVE_COLUMNS, [archive], () => 'archive', ''));
     show(
@@ -272,6 +279,7 @@ export const overview = {
     build(section) {
         parts = {
             problems: h('div', { 'aria-live': 'polite' }),
+            summary: h('div', null),
             nodes: h('div', null),
             archive: h('div', { hidden: true }),
             of: h('select', {
@@ -307,14 +315,14 @@ export const overview = {
             h(
                 'div',
                 { class: 'bar' },
-                h('h2', null, 'The last hour'),
+                h('h2', null, 'History'),
                 h('label', null, 'of', parts.of),
                 h('label', null, 'Values at', parts.slider),
                 parts.moment,
             ),
             parts.charts,
         );
-        section.append(parts.problems, parts.nodes, parts.archive, parts.hour);
+        section.append(parts.problems, parts.summary, parts.nodes, parts.archive, parts.hour);
         new ResizeObserver(show_charts).observe(section);
     },
 

@@ -155,8 +155,8 @@ export const rough = (n) =>
             ? count(n)
             : with_unit(n, ['', 'k', 'M', 'G'], 1000);
 
-export const microseconds = (us) =>
-    !Number.isFinite(us) ? '–' : us < 1e6 ? with_unit(us, ['µs', 'ms'], 1000) : duration(us / 1000);
+/* A latency, in one unit so that it fits an axis. */
+export const microseconds = (us) => (Number.isFinite(us) ? with_unit(us, ['µs', 'ms', 's'], 1000) : '–');
 
 /* Of milliseconds: the two largest units. */
 export function duration(ms) {
