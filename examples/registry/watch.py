@@ -1,0 +1,15 @@
+#!/usr/bin/python3
+"""Prints a service's snapshot and then its changes, as lines of JSON."""
+import argparse
+import json
+import signal
+
+from registry import Service, connect
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("service")
+parser.add_argument("position", nargs="?", help="resume after this position")
+args = parser.parse_args()
+signal.signal(signal.SIGINT, signal.SIG_DFL)
+for event in Service(connect(), args.service).watch(args.position):
+    print(json.dumps({"kind": "snapshot", **event._asdict()}), flush=True)
