@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Conn, Skip, free_ports, run_tests, tool, wait_for
 from test_docs import Shell
@@ -168,6 +169,27 @@ def test_it_adds_a_node():
         assert "all nodes restarted" in out and "node 4" not in out, out
         d.ok("down")
         assert "node 4 was removed" in d.ok("up")
+
+
+def test_it_adds_a_far_learner():
+    with deployed() as d:
+        d.refused("--learner goes with add", "up", "--learner")
+        d.refused("--delay goes with add --learner", "add", "--delay", "100")
+        for delay in ("1001", "-1", "1s", ""):
+            d.refused("from 0 to 1000", "add", "--learner", "--delay", delay)
+        d.ok("up")
+        for n in (1, 2, 3):
+            level, newest = re.findall(rb"feature_level(?:_max)?:(\d+)", d.call(n, "INFO", "members"))
+            assert level == newest
+        assert "joined as a learner" in d.ok("add", "--learner", "--delay", "100")
+        d.ok("restart", "4")  # the role and the delay are remembered
+        assert d.call(4, "GET", "k") is None and b"member_role:learner" in d.call(4, "INFO", "members")
+        began = time.monotonic()
+        assert d.call(1, "SET", "k", "v") == "OK"
+        wait_for("the write to arrive", lambda: d.call(4, "HF.READ", "eventual", "GET", "k") == b"v", every=0.002)
+        assert time.monotonic() - began > 0.098
+        d.ok("kill", "4")
+        wait_for("the relay to end", lambda: socket.create_server(("127.0.0.1", d.base + 753)).close() is None)
 
 
 def test_it_restarts_one_by_one():

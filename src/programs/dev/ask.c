@@ -185,20 +185,37 @@ bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, 
     return false;
 }
 
-bool hf_dev_wait_until_voter(const struct hf_dev *d, uint32_t n)
+/* Waits until a field of INFO members equals `value` or, if that is NULL, the field `other`. */
+static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field, const char *value, const char *other)
 {
     uint64_t end = hf_tool_now_ms() + restart_patience_ms();
-    char role[32] = "";
 
     do {
         redisReply *reply = ask(d, n, "INFO members");
+        bool is_equal = false;
 
-        if (reply && reply->type == REDIS_REPLY_STRING)
-            take_field(reply->str, "member_role", role, sizeof role);
+        if (reply && reply->type == REDIS_REPLY_STRING) {
+            char found[32], wanted[32];
+
+            take_field(reply->str, field, found, sizeof found);
+            if (!value)
+                take_field(reply->str, other, wanted, sizeof wanted);
+            is_equal = strcmp(found, value ? value : wanted) == 0;
+        }
         freeReplyObject(reply);
-        if (strcmp(role, "voter") == 0)
+        if (is_equal)
             return true;
         hf_dev_wait_a_moment();
-    } while (hf_tool_now_ms() < end);
+    } while (hf_tool_now_ms() < end && hf_dev_pid(d, n) != 0);
     return false;
+}
+
+bool hf_dev_wait_for_role(const struct hf_dev *d, uint32_t n, const char *role)
+{
+    return wait_for_field(d, n, "member_role", role, NULL);
+}
+
+bool hf_dev_wait_for_level(const struct hf_dev *d, uint32_t n)
+{
+    return wait_for_field(d, n, "feature_level", NULL, "feature_level_max");
 }

@@ -9,8 +9,9 @@
 
 /* ---- add, restore ------------------------------------------------------------------------------------------ */
 
-int hf_dev_add(struct hf_dev *d)
+int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms)
 {
+    const char *role = is_learner ? "learner" : "voter";
     uint32_t n = hf_dev_nodes(d) + 1;
     char why[400];
 
@@ -23,6 +24,8 @@ int hf_dev_add(struct hf_dev *d)
         return HF_TOOL_FAILED;
     }
     d->added++;
+    d->is_learner[n] = is_learner;
+    d->delays_ms[n] = delay_ms;
     /* One that cannot start is not counted; the next add takes its place and directory. */
     if (!hf_dev_check_ports(d) || !hf_dev_launch(d, n) || !hf_dev_wait_for_node(d, n) || !hf_dev_save(d))
         return HF_TOOL_FAILED;
@@ -30,12 +33,12 @@ int hf_dev_add(struct hf_dev *d)
         hf_dev_fail(d, "node %u did not catch up (%s); see %s/node%u/log", n, why, d->dir, n);
         return HF_TOOL_FAILED;
     }
-    if (!hf_dev_wait_until_voter(d, n)) {
-        hf_dev_fail(d, "node %u joined and did not become a voter; see %s/node%u/log", n, d->dir, n);
+    if (!hf_dev_wait_for_role(d, n, role)) {
+        hf_dev_fail(d, "node %u joined and did not become a %s; see %s/node%u/log", n, role, d->dir, n);
         return HF_TOOL_FAILED;
     }
-    printf("node %u (name node%u) joined: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, n,
-           hf_dev_port(d, n, HF_DEV_CLIENT), hf_dev_port(d, n, HF_DEV_HTTP));
+    printf("node %u (name node%u) joined%s: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", n, n,
+           is_learner ? " as a learner" : "", hf_dev_port(d, n, HF_DEV_CLIENT), hf_dev_port(d, n, HF_DEV_HTTP));
     fflush(stdout);
     return HF_TOOL_OK;
 }
@@ -72,8 +75,8 @@ int hf_dev_restore(struct hf_dev *d, const char *file, const struct hf_dev_sourc
     printf("node 1 started: clients 127.0.0.1:%u, HTTP 127.0.0.1:%u\n", hf_dev_port(d, 1, HF_DEV_CLIENT),
            hf_dev_port(d, 1, HF_DEV_HTTP));
     fflush(stdout);
-    code = hf_dev_add(d);
-    return code == HF_TOOL_OK ? hf_dev_add(d) : code;
+    code = hf_dev_add(d, false, 0);
+    return code == HF_TOOL_OK ? hf_dev_add(d, false, 0) : code;
 }
 
 /* ---- rolling-restart ----------------------------------------------------------------------------------------- */

@@ -25,7 +25,8 @@ static void print_help(FILE *to, const char *called)
         "  down         stop all nodes cleanly\n"
         "  status       list the nodes (outdated: the server was rebuilt after the node started; removed: the\n"
         "               node is no longer a member)\n"
-        "  add          start another node, which joins the cluster and becomes a voter\n"
+        "  add          start another node, which joins the cluster and becomes a voter; with --learner, it is a\n"
+        "               read replica without a vote, and --delay MS makes writes reach it that much later\n"
         "  restore FILE start a new three-node cluster from a backup or an archive; --key-file, --history, --at,\n"
         "               --index and --before are passed to holdfast restore\n"
         "  rolling-restart\n"
@@ -42,7 +43,7 @@ static void print_help(FILE *to, const char *called)
             "clients on P+2000+N-1 and libSQL clients on P+3000+N-1 (if those ports are free), and peers on\n"
             "P+10000+N-1, all on 127.0.0.1. With --tls, it also serves TLS on P+250+N-1 to clients that present the\n"
             "certificate in DIR/tls/client-local. If the peer ports would fall into the kernel's ephemeral range\n"
-            "(usually 32768 to 60999), a new cluster uses others.\n\n"
+            "(usually 32768 to 60999), a new cluster uses others. A node with --delay also uses P+750+N-1.\n\n"
             "By default, P is %u or the next free port, and DIR is " DIR_DEFAULT ". Clusters with different ports and\n"
             "directories can run side by side. The server is $HOLDFASTD, or holdfastd next to this program. To\n"
             "configure all nodes, set environment variables such as HOLDFAST_LOG_LEVEL=debug (see holdfastd\n"
@@ -103,10 +104,12 @@ static const struct {
 
 /* What the user wrote. */
 struct call {
-    const char *dir, *words[3]; /* the command first */
+    const char *dir, *delay, *words[3]; /* the command first */
     size_t n_words;
     enum command command;
     struct hf_dev_source source;
+    uint32_t delay_ms;
+    bool wants_learner;
     bool wants_tls, wants_help, is_following; /* -f */
     uint32_t number;                          /* that of a node, or how many; 0 = not given */
 };
@@ -129,6 +132,17 @@ static bool take_port(const struct hf_option *option, char *text)
     return hf_parse_int64(hf_slice_str(text), &d->base_port);
 }
 
+static bool take_delay(const struct hf_dev *d, const char *text, uint32_t *out)
+{
+    int64_t ms;
+
+    if (!hf_parse_int64(hf_slice_str(text), &ms) || ms < 0 || ms > HF_DEV_DELAY_MS_MAX)
+        return hf_dev_fail(d, "--delay must be a number of milliseconds from 0 to %u, not '%s'", HF_DEV_DELAY_MS_MAX,
+                           text);
+    *out = (uint32_t)ms;
+    return true;
+}
+
 /* Options may stand anywhere. False: said on stderr what is wrong. */
 static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
 {
@@ -142,6 +156,8 @@ static bool read_words(struct hf_dev *d, struct call *c, int argc, char **argv)
         {"--index", .text = &c->source.index},
         {"--before", .text = &c->source.before},
         {"--tls", .flag = &c->wants_tls},
+        {"--learner", .flag = &c->wants_learner},
+        {"--delay", .text = &c->delay},
         {"-f", .flag = &c->is_following},
         {0},
     };
@@ -185,6 +201,12 @@ static bool check_words(const struct hf_dev *d, struct call *c)
         return hf_dev_fail(d, "no command '%s'", c->words[0]);
     if (c->wants_tls && c->command != UP)
         return hf_dev_fail(d, "--tls goes with up");
+    if (c->wants_learner && c->command != ADD)
+        return hf_dev_fail(d, "--learner goes with add");
+    if (c->delay && !c->wants_learner)
+        return hf_dev_fail(d, "--delay goes with add --learner");
+    if (c->delay && !take_delay(d, c->delay, &c->delay_ms))
+        return false;
     if (c->is_following && c->command != LOGS)
         return hf_dev_fail(d, "-f goes with logs");
     if (memcmp(&c->source, &(struct hf_dev_source){0}, sizeof c->source) != 0 && c->command != RESTORE)
@@ -222,6 +244,7 @@ static int up(struct hf_dev *d, const struct call *c)
 {
     char tls[HF_DEV_PATH_BYTES];
     uint32_t n = c->number ? c->number : d->formed ? d->formed : NODES_DEFAULT;
+    bool is_new = d->formed == 0;
     struct stat st;
 
     if (n != 3 && n != 5 && n != d->formed) {
@@ -242,7 +265,7 @@ static int up(struct hf_dev *d, const struct call *c)
     d->formed = n;
     if (!hf_dev_check_ports(d))
         return misuse(d);
-    return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d) : HF_TOOL_FAILED;
+    return !c->wants_tls || hf_dev_make_dir(d, tls) ? hf_dev_up(d, is_new) : HF_TOOL_FAILED;
 }
 
 static int run(struct hf_dev *d, const struct call *c)
@@ -286,7 +309,7 @@ static int run(struct hf_dev *d, const struct call *c)
     case STATUS:
         return hf_dev_status(d);
     case ADD:
-        return hf_dev_add(d);
+        return hf_dev_add(d, c->wants_learner, c->delay_ms);
     case ROLLING_RESTART:
         return hf_dev_rolling_restart(d);
     case KILL:

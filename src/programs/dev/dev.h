@@ -12,14 +12,17 @@
 #define HF_DEV_NODES_MAX    100u /* including removed ones; each kind of port has a range of this size */
 #define HF_DEV_PORT_DEFAULT 7379u
 #define HF_DEV_PATH_BYTES   4096
+#define HF_DEV_DELAY_MS_MAX 1000u
 
 struct hf_dev {
-    const char *called;             /* the name of this program in messages */
-    char server[HF_DEV_PATH_BYTES]; /* the path of holdfastd */
-    char dir[HF_DEV_PATH_BYTES];    /* absolute, without links */
-    int64_t base_port;              /* the client port of node 1; -1 = not known yet */
-    int64_t peer_port;              /* the peer port of node 1; -1 = not chosen yet */
-    uint32_t formed, added;         /* the numbers of initial and of added nodes; 0 = no cluster */
+    const char *called;                       /* the name of this program in messages */
+    char server[HF_DEV_PATH_BYTES];           /* the path of holdfastd */
+    char dir[HF_DEV_PATH_BYTES];              /* absolute, without links */
+    int64_t base_port;                        /* the client port of node 1; -1 = not known yet */
+    int64_t peer_port;                        /* the peer port of node 1; -1 = not chosen yet */
+    uint32_t formed, added;                   /* the numbers of initial and of added nodes; 0 = no cluster */
+    bool is_learner[HF_DEV_NODES_MAX + 1];    /* by node: it was added with --learner */
+    uint32_t delays_ms[HF_DEV_NODES_MAX + 1]; /* by node: its --delay; 0 = none */
 };
 
 static inline uint32_t hf_dev_nodes(const struct hf_dev *d)
@@ -48,7 +51,16 @@ bool hf_dev_delete_dir(const struct hf_dev *d, const char *path);
 
 /* ---- port.c ------------------------------------------------------------------------------------------ */
 
-enum hf_dev_port { HF_DEV_CLIENT, HF_DEV_TLS, HF_DEV_CLUSTER, HF_DEV_HTTP, HF_DEV_KAFKA, HF_DEV_SQL, HF_DEV_PEER };
+enum hf_dev_port {
+    HF_DEV_CLIENT,
+    HF_DEV_TLS,
+    HF_DEV_CLUSTER,
+    HF_DEV_HTTP,
+    HF_DEV_KAFKA,
+    HF_DEV_SQL,
+    HF_DEV_RELAY,
+    HF_DEV_PEER
+};
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind);
 /* Checks that the ports of all nodes are in range, and chooses peer ports if there are none yet. */
 bool hf_dev_check_ports(struct hf_dev *d);
@@ -91,6 +103,12 @@ void hf_dev_print_last_words(const struct hf_dev *d, uint32_t n);
 /* Runs `holdfast WORDS...`, discarding its output but not its errors. `words` ends with NULL. */
 bool hf_dev_run_tool(const struct hf_dev *d, const char *const *words);
 
+/* ---- delay.c ----------------------------------------------------------------------------------------- */
+
+/* Starts the relay for node n. Returns a descriptor for the node to inherit, or -1 after printing an error. The relay
+ * ends when the last copy of that descriptor is closed. */
+int hf_dev_start_relay(const struct hf_dev *d, uint32_t n);
+
 /* ---- ask.c: the status of the nodes ------------------------------------------------------------------ */
 
 struct hf_dev_info {
@@ -105,14 +123,17 @@ bool hf_dev_wait_for_node(const struct hf_dev *d, uint32_t n);
 uint32_t hf_dev_wait_for_leader(const struct hf_dev *d);
 /* Waits until node n is ready and has applied everything that the leader had committed when the node returned. */
 bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, size_t why_size);
-bool hf_dev_wait_until_voter(const struct hf_dev *d, uint32_t n);
+/* Waits until node n is a member with this role: "voter" or "learner". */
+bool hf_dev_wait_for_role(const struct hf_dev *d, uint32_t n, const char *role);
+/* Waits until node n is at the newest feature level that it supports. */
+bool hf_dev_wait_for_level(const struct hf_dev *d, uint32_t n);
 /* Sleeps between two polls. */
 void hf_dev_wait_a_moment(void);
 
 /* ---- the commands, which return exit codes --------------------------------------------------------------- */
 
 /* run.c */
-int hf_dev_up(struct hf_dev *d);
+int hf_dev_up(struct hf_dev *d, bool is_new);
 int hf_dev_down(const struct hf_dev *d);
 int hf_dev_wipe(const struct hf_dev *d);
 int hf_dev_status(const struct hf_dev *d);
@@ -123,7 +144,7 @@ int hf_dev_start(const struct hf_dev *d, uint32_t n);
 int hf_dev_restart(const struct hf_dev *d, uint32_t n);
 int hf_dev_logs(const struct hf_dev *d, uint32_t n, bool follow);
 /* change.c */
-int hf_dev_add(struct hf_dev *d);
+int hf_dev_add(struct hf_dev *d, bool is_learner, uint32_t delay_ms);
 /* Options for `holdfast restore`; NULL = not given. */
 struct hf_dev_source {
     const char *key_file, *history, *at, *index, *before;

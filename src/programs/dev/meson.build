@@ -1,6 +1,7 @@
 tool_files += files(
   'ask.c',
   'change.c',
+  'delay.c',
   'dev.c',
   'port.c',
   'process.c',

@@ -275,6 +275,10 @@ static bool add_words(const struct hf_dev *d, uint32_t n, struct words *w)
     add_address(w, "--peer-listen", hf_dev_port(d, n, HF_DEV_PEER));
     add_address(w, "--http-listen", hf_dev_port(d, n, HF_DEV_HTTP));
     add_option(w, "--dir", hf_asprintf("%s/node%u", d->dir, n));
+    if (d->is_learner[n])
+        add_option(w, "--join-as-learner", hf_strdup("yes"));
+    if (d->delays_ms[n] > 0)
+        add_address(w, "--peer-advertise", hf_dev_port(d, n, HF_DEV_RELAY));
     if (!add_tls(d, n, w))
         return false;
     for (const char *p = flags ? flags + strspn(flags, " \t\n") : ""; *p; p += strspn(p, " \t\n")) {
@@ -362,11 +366,16 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
     char path[HF_DEV_PATH_BYTES];
     struct words w = {0};
     pid_t pid = 0;
+    int lifeline = -1;
     bool ok;
     FILE *f;
 
     snprintf(path, sizeof path, "%.4000s/node%u", d->dir, n);
     ok = hf_dev_check_free(d, n) && hf_dev_make_dir(d, path) && add_words(d, n, &w);
+    if (ok && d->delays_ms[n] > 0) {
+        lifeline = hf_dev_start_relay(d, n);
+        ok = lifeline >= 0;
+    }
     if (ok) {
         char added[OPTIONAL_PORTS][VARIABLE_BYTES], **environment = make_environment(d, n, added);
 
@@ -375,6 +384,8 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
         ok = pid != 0 || hf_dev_fail(d, "cannot start %s: %s", d->server, hf_strerror(hf_err_from_errno(errno)));
         hf_free(environment);
     }
+    if (lifeline >= 0)
+        close(lifeline);
     free_words(&w);
     if (!ok)
         return false;

@@ -83,7 +83,7 @@ static void print_addresses(const struct hf_dev *d, enum hf_dev_port kind, const
         printf("\n");
 }
 
-int hf_dev_up(struct hf_dev *d)
+int hf_dev_up(struct hf_dev *d, bool is_new)
 {
     char outdated[HF_DEV_NODES_MAX * 4 + 1];
     uint32_t leader;
@@ -94,6 +94,12 @@ int hf_dev_up(struct hf_dev *d)
     if (leader == 0) {
         hf_dev_fail(d, "no node became leader within a minute; see the logs in %s/node*/log", d->dir);
         return HF_TOOL_FAILED;
+    }
+    for (uint32_t n = 1; is_new && n <= hf_dev_nodes(d); n++) {
+        if (!hf_dev_wait_for_level(d, n)) {
+            hf_dev_fail(d, "node %u did not reach the newest feature level; see %s/node%u/log", n, d->dir, n);
+            return HF_TOOL_FAILED;
+        }
     }
     printf("ready: node %u leads\n", leader);
     print_addresses(d, HF_DEV_KAFKA, "for Kafka clients: ", ",");

@@ -165,6 +165,24 @@ static bool take_number(const char *line, const char *name, int64_t *out)
     return hf_parse_int64(hf_slice_str(line + n + 1), out) && *out >= 0 && *out <= UINT16_MAX;
 }
 
+/* The line `learnerN=MS` marks node N as a learner with this delay. */
+static bool take_learner(struct hf_dev *d, const char *line)
+{
+    for (uint32_t n = 1; n <= HF_DEV_NODES_MAX; n++) {
+        int64_t delay = -1;
+        char name[32];
+
+        snprintf(name, sizeof name, "learner%u", n);
+        if (!take_number(line, name, &delay) || delay > HF_DEV_DELAY_MS_MAX)
+            return false;
+        if (delay >= 0) {
+            d->is_learner[n] = true;
+            d->delays_ms[n] = (uint32_t)delay;
+        }
+    }
+    return true;
+}
+
 /* Clusters of the first release have no peer_port: theirs is 10000 above the one of clients. */
 bool hf_dev_load(struct hf_dev *d)
 {
@@ -180,7 +198,7 @@ bool hf_dev_load(struct hf_dev *d)
     lines.rest = (char *)text.data;
     while (rc == 0 && ok && (line = hf_text_next_line(&lines)) != NULL)
         ok = take_number(line, "base_port", &base) && take_number(line, "peer_port", &peer) &&
-             take_number(line, "nodes", &formed) && take_number(line, "added", &added);
+             take_number(line, "nodes", &formed) && take_number(line, "added", &added) && take_learner(d, line);
     hf_buf_free(&text);
     if (rc != 0)
         return rc == HF_E_NOENT || hf_dev_fail(d, "cannot read %s: %s", path, why);
@@ -207,6 +225,8 @@ bool hf_dev_save(const struct hf_dev *d)
     if (f) {
         ok = fprintf(f, "base_port=%" PRId64 "\npeer_port=%" PRId64 "\nnodes=%u\nadded=%u\n", d->base_port,
                      d->peer_port, d->formed, d->added) > 0;
+        for (uint32_t n = 1; ok && n <= hf_dev_nodes(d); n++)
+            ok = !d->is_learner[n] || fprintf(f, "learner%u=%u\n", n, d->delays_ms[n]) > 0;
         ok = fclose(f) == 0 && ok && rename(part, path) == 0;
     }
     return ok || hf_dev_fail(d, "cannot write %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
