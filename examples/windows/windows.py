@@ -62,7 +62,7 @@ class Windows:
                 statement = ""
 
     def build(self, width_ms: int, skip_deleted: bool = False) -> None:
-        """Creates the counts, or replaces them by a replay of the topic. Resumes an interrupted replay."""
+        """Creates empty counts, or replaces existing ones by a replay. Resumes an interrupted replay."""
         self.ranges()  # fails if there is no such topic
         self.execute("INSERT INTO window_build VALUES (?, ?)", self.topic, width_ms)
         self.consume("building", skip_deleted=skip_deleted)

@@ -103,10 +103,13 @@ END;
 CREATE VIEW IF NOT EXISTS window_sweep(generation, size) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS window_sweep INSTEAD OF INSERT ON window_sweep
 WHEN (SELECT state FROM window_generations WHERE id = new.generation) = 'retired' BEGIN
-    DELETE FROM window_rows WHERE (generation, start, key) IN (
-        SELECT generation, start, key FROM window_rows WHERE generation = new.generation LIMIT new.size);
-    DELETE FROM window_errors WHERE (generation, part, offset) IN (
-        SELECT generation, part, offset FROM window_errors WHERE generation = new.generation LIMIT new.size);
+    -- In simpler forms of these statements, SQLite uses only a prefix of the primary key and scans all its rows.
+    DELETE FROM window_rows WHERE generation = new.generation AND (start, key) <= (
+        SELECT +start, +key FROM (
+            SELECT start, key FROM window_rows WHERE generation = new.generation ORDER BY 1, 2 LIMIT new.size
+        ) ORDER BY 1 DESC, 2 DESC LIMIT 1);
+    DELETE FROM window_errors WHERE generation = new.generation AND (part, offset) IN (
+        SELECT +part, +offset FROM window_errors WHERE generation = new.generation LIMIT new.size);
     DELETE FROM window_offsets WHERE generation = new.generation;
     DELETE FROM window_generations WHERE id = new.generation
     AND NOT EXISTS (SELECT 1 FROM window_rows WHERE generation = new.generation)

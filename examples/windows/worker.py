@@ -13,8 +13,8 @@ import redis
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True)
-    build = commands.add_parser("build", help="create the counts, or replace them by a replay of the topic")
-    count = commands.add_parser("count", help="keep the counts current")
+    build = commands.add_parser("build", help="create empty counts, or replace existing ones by a replay")
+    count = commands.add_parser("count", help="count the records, and wait for more")
     drop = commands.add_parser("drop", help="delete the counts")
     for command in build, count, drop:
         command.add_argument("topic")

@@ -20,7 +20,7 @@ from windows import Windows, parse  # noqa: E402
 WORKER = [sys.executable, HERE / "worker.py"]
 # With small batches, a small backlog takes many transactions, between and during which the kills happen.
 SLOW_WORKER = [sys.executable, "-c", f"import sys; sys.path[0] = {str(HERE)!r}; import windows, worker; "
-               "windows.BATCH = 20; worker.main()"]
+               "windows.BATCH = 10; worker.main()"]
 SNAPSHOT = """SELECT width,
     (SELECT json_group_array(json_array(part, next)) FROM window_positions WHERE state = 'live'),
     (SELECT json_group_array(json_array(start, key, count)) FROM window_counts),
@@ -62,7 +62,7 @@ def test_every_read_equals_a_recount_despite_kills():
             sent.append(producer.send("views", value))
 
         def trickle():
-            while not is_done.wait(0.01):
+            while not is_done.wait(0.02):
                 send()
 
         def done(state):
@@ -71,14 +71,14 @@ def test_every_read_equals_a_recount_despite_kills():
 
         def kill(program, state):
             """Kills the leader and the program while it has work left, and returns the node's number."""
-            wait_for("some progress", lambda: done(state) >= 200)
+            wait_for("some progress", lambda: done(state) >= 100)
             node = dev.kill_leader()
             assert program.poll() is None
             program.kill()
             assert 0 < done(state) < backlog, "the work was finished before the kill"
             return node
 
-        backlog = 5000
+        backlog = 3000
         for _ in range(backlog):
             send()
         producer.flush(PATIENCE)
@@ -88,15 +88,15 @@ def test_every_read_equals_a_recount_despite_kills():
             first, second = (dev.start(*SLOW_WORKER, "count", "views") for _ in range(2))
             node = kill(first, "live")
             before = done("live")
-            wait_for("the surviving worker", lambda: done("live") > before + 100)
+            wait_for("the surviving worker", lambda: done("live") > before + 50)
             third = dev.start(*WORKER, "count", "views")  # starts while a node is down
-            wait_for("the backlog", lambda: done("live") >= backlog)
+            wait_for("the backlog", lambda: done("live") >= backlog, every=0.1)
             dev.dev("start", node)
 
             kill(dev.start(*SLOW_WORKER, "build", "views", 90), "building")
             generations = windows.query("SELECT id FROM window_generations WHERE state = 'building'")
             build = dev.start(*WORKER, "build", "views", 90)
-            wait_for("the rebuild, while records arrive", lambda: done("live") and build.poll() is not None)
+            wait_for("the rebuild under load", lambda: done("live") and build.poll() is not None, every=0.1)
             assert build.returncode == 0
             assert windows.query("SELECT id FROM window_generations") == generations, "the rebuild was not resumed"
             assert windows.query("SELECT DISTINCT generation FROM window_rows") == generations
@@ -144,7 +144,8 @@ def test_edge_cases():
             raise AssertionError(f"accepted: {args}")
 
     def worker(*words):
-        done = subprocess.run([*WORKER, *map(str, words)], env=dev.env, capture_output=True, text=True, timeout=PATIENCE)
+        done = subprocess.run([*WORKER, *map(str, words)], env=dev.env, capture_output=True, text=True,
+                              timeout=PATIENCE)
         assert done.returncode == bool(done.stderr) and done.stderr.count("\n") <= 1, done.stderr
         return done.stderr
 
@@ -189,6 +190,17 @@ def test_edge_cases():
         cluster.call("HF.TOPIC", "ALTER", "views", "PARTITIONS", 2)
         cluster.call("HF.PRODUCE", "views", "PARTITION", 1, "VALUE", event(3000, "new"))
         wait_for("the new partition", lambda: [3000, "new", 1] in counts())
+
+        # A rebuild stays level in a partition that it has finished, and goes live with the last one.
+        windows.execute("INSERT INTO window_build VALUES ('views', 10000)")
+        windows.add([(1, 0, 1, [(0, 3000, "new")])])
+        cluster.call("HF.PRODUCE", "views", "PARTITION", 1, "VALUE", event(3001, "new"))
+        wait_for("the worker", lambda: [3000, "new", 2] in counts())
+        windows.add([(0, 0, 4, records)])
+        assert windows.offsets("building") == {0: 4, 1: 2} and [3000, "new", 2] in counts()
+        windows.add([(0, 4, 5, [])])
+        assert counts() == [[0, odd, 1], [0, "007", 3], [0, "new", 2]]
+
         windows.drop()
         assert "has no windows" in running.communicate(timeout=PATIENCE)[1]
         for table in "generations", "offsets", "rows", "errors":
