@@ -6,6 +6,7 @@
 #include "script/script.h"
 #include "store/items.h"
 #include "store/long.h"
+#include "store/pages.h"
 
 #define WRITE_BYTES     (256u << 10)
 #define WRITE_STEPS_MAX 65536u /* between two calls of `write`, through which the caller cancels */
@@ -237,6 +238,7 @@ static void put_losses(struct export_run *run)
 
     e->losses[HF_LOSS_LEASES].n = hf_store_lease_count(run->store);
     e->losses[HF_LOSS_SESSIONS].n = hf_store_session_count(run->store);
+    e->losses[HF_LOSS_TABLES].n = hf_store_pages_state(run->store).n_pages != 0;
     note_topics(run);
     hf_store_user_visit(run->store, note_user, e);
     hf_script_visit_loaded(run->store, note_script, e);
