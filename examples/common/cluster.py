@@ -14,7 +14,8 @@ except ImportError:
 
 # The variable is the one that the tool `holdfast` reads. The default is the cluster of `holdfast dev up`.
 NODES = os.environ.get("HOLDFAST_SERVER", "127.0.0.1:7379,127.0.0.1:7380,127.0.0.1:7381").split(",")
-NOT_DONE = ("UNKNOWN", "NOLEADER", "OVERLOADED")  # errors that say nothing about the command itself
+# Errors that say nothing about the command itself.
+NOT_DONE = ("UNKNOWN", "NOLEADER", "OVERLOADED", "SQLITE_BUSY", "SQLITE_ABORT", "TRANSACTION_ABORTED")
 
 
 class Cluster:
