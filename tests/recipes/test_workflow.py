@@ -111,11 +111,6 @@ def refused(text, function, *args, **options):
         raise AssertionError(f"no error with {text!r}")
 
 
-def now(flow):
-    seconds, microseconds = flow.cluster.call("TIME")
-    return seconds * 1000 + microseconds // 1000
-
-
 def check_repeated_and_outdated_calls(flow):
     flow.submit("j", "a", backoff_ms=0)
     first, again = (Attempt(flow, *flow.call("claim", "request", timeout)) for timeout in (LONG, 1))
@@ -152,11 +147,14 @@ def check_backoff_and_dead_letters(flow):
     due = 0
     for backoff in (40, 80, 160):
         attempt = flow.claim(LONG)
-        began = now(flow)
         assert flow.inspect(attempt.id)["due"] - LONG >= due
-        attempt.fail("no")
+        entry = flow.cluster.node.pipeline()  # one log entry, and therefore one time
+        entry.execute_command("FCALL", "workflow_fail", 4, *flow.keys, attempt.id, attempt.token, "no")
+        entry.eval("return redis.call('TIME')", 0)  # outside a script, TIME is the node's own clock
+        seconds, microseconds = map(int, entry.execute()[1])
         due = flow.inspect(attempt.id)["due"]
-        assert began + backoff <= due <= now(flow) + 1.5 * backoff + 100  # 100 ms: nodes' wall clocks
+        delay = due - (seconds * 1000 + microseconds // 1000)
+        assert backoff <= delay <= 1.5 * backoff, (backoff, delay)
     flow.claim(LONG).fail("é" * 2000)
     [job_id] = flow.dead_letters()
     job = flow.inspect(job_id)
