@@ -76,6 +76,71 @@ export async function every_type_is_shown() {
     await seen('worker-9');
 }
 
+async function find(page, text) {
+    await page.fill('#keys-match', text);
+    await page.keyboard.press('Enter');
+}
+
+export async function many_keys_are_a_tree_and_are_found_by_name() {
+    const names = [
+        ['a[1]*', 'a[1]*'],
+        ['C:\\new', 'C:\\new'],
+        ['line\\n', 'line\n'],
+        ['bin:\\xff*', base64(...Buffer.from('bin:'), 0xff, 0x2a)],
+        ['""', ''],
+    ];
+    const users = Array.from({ length: 40 }, (_, i) => [
+        'MSET',
+        ...Array.from({ length: 1000 }, (_, j) => [`user:${1000 * i + j}`, 'x']).flat(),
+    ]);
+
+    await cluster.run(
+        ['SELECT', 4],
+        ...users,
+        ...names.map(([typed, key]) => ['SET', key, `value of ${typed}`]),
+        ['MSET', 'é[x]:eu/a', 1, 'é[x]:eu/b', 2],
+        ['SET', 'é[x]:ttl', 'v'.repeat(5000), 'EX', 5000],
+    );
+    const page = await browser.open(url_of(1, 'keys?db=4'));
+    const folder = (name) => page.locator('.folder > button', { hasText: name });
+    const listed = (text) => page.locator('.found').getByText(text).first().waitFor();
+
+    await listed('The list is incomplete');
+    assert.match(await folder('user:').innerText(), /about 40,000 keys/);
+    await page.getByRole('button', { name: 'Scan all' }).click();
+    await listed('40,008 keys.');
+    assert.match(await folder('user:').innerText(), /^user:\s+40,000 keys/);
+    await folder('é[x]:').click();
+    await listed(/^string · 5\.\d+ kB · 1 h \d+ min left$/);
+    await folder('é[x]:eu/').click();
+    await listed('é[x]:eu/b');
+
+    /* A folder keeps the first names of many. */
+    await folder('user:').click();
+    await page.getByRole('button', { name: 'Scan all' }).click();
+    await listed('39,900 more keys');
+    await page.getByRole('button', { name: 'Show more' }).click();
+    await listed('39,800 more keys');
+    assert.deepEqual(
+        await page.locator('.folder .key', { hasText: 'user:' }).allInnerTexts(),
+        Array.from({ length: 40000 }, (_, i) => `user:${i}`)
+            .sort()
+            .slice(0, 200),
+    );
+    await find(page, 'user:3999');
+    await listed('11 keys of 40,008.');
+    await find(page, 'bin:\\xff?');
+    await listed('1 key of 40,008.');
+
+    /* A name needs no scan: these are never answered. */
+    await page.route('**/run', (route) => route.request().postData().includes('"SCAN"') || route.continue());
+    for (const [typed] of names) {
+        await find(page, typed);
+        await page.locator('#key .value').getByText(`value of ${typed}`).waitFor();
+    }
+    await cluster.run(['SELECT', 4], ['FLUSHDB']);
+}
+
 const MARKUP = '<img src=x onerror="window.hit=1"><script>window.hit=1</script>';
 /* Some look like others where a page shows them as they are. */
 const HOSTILE = [

@@ -104,6 +104,10 @@ export async function texts_can_be_read_by_day_and_by_night() {
             await ready(page, view);
             assert.deepEqual(await page.evaluate(pale_texts), [], `${colorScheme}, ${view}`);
         }
+        await ready(page, 'keys?db=5&key=wide');
+        await page.getByRole('button', { name: 'Edit' }).click();
+        await page.getByRole('button', { name: 'Find' }).hover();
+        assert.deepEqual(await page.evaluate(pale_texts), [], `${colorScheme}, an editor and a button under the mouse`);
     }
 }
 

@@ -3,6 +3,7 @@
 import { browser, cluster } from './browser.js';
 import * as archive from './archive.js';
 import * as copies from './copies.js';
+import * as edit from './edit.js';
 import * as failover from './failover.js';
 import * as faults from './faults.js';
 import * as keys from './keys.js';
@@ -15,7 +16,7 @@ import * as topics from './topics.js';
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [summary, look, keys, topics, sql, archive, rights, failover, faults, copies];
+    : [summary, look, keys, edit, topics, sql, archive, rights, failover, faults, copies];
 let passed = 0,
     failed = 0;
 

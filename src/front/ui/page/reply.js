@@ -22,6 +22,8 @@ export function number(reply) {
     return Number(typeof reply === 'object' ? (reply.integer ?? reply.double) : reply);
 }
 
+export const score_text = (reply) => String(reply?.double ?? reply?.integer ?? text_in(reply));
+
 /* The pairs of a map; arrays have a method of that name. */
 export const map_of = (reply) =>
     reply !== null && typeof reply === 'object' && !Array.isArray(reply) ? (reply.map ?? null) : null;

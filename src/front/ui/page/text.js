@@ -76,6 +76,20 @@ export function escaped(value, quote) {
     return out;
 }
 
+/* The inverse of escaped(). Returns null if a backslash begins no escape. */
+export function unescaped(text) {
+    const bytes = [];
+
+    for (const [piece] of text.matchAll(/\\x[0-9a-fA-F]{2}|\\[^]?|[^\\]+/g)) {
+        const char = piece[0] === '\\' ? Object.keys(SHORT).find((c) => SHORT[c] === piece) : piece;
+
+        if (char !== undefined) for (const byte of encoder.encode(char)) bytes.push(byte);
+        else if (piece.length === 4) bytes.push(parseInt(piece.slice(2), 16));
+        else return null;
+    }
+    return text_of(Uint8Array.from(bytes));
+}
+
 const CHARS_SHOWN = 300;
 
 /* Tells long texts apart of which only the beginning is shown (FNV-1a). */

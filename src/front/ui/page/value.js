@@ -1,8 +1,10 @@
 /* What one key holds, by its type, a page at a time. */
+import { EDITS, expiry_change, string_change } from './changes.js';
 import { h, show, table } from './dom.js';
+import { edit } from './edit.js';
 import { links_to_console } from './link.js';
 import { refusals } from './refusal.js';
-import { cut_of, error_of, fields, number, pairs, text_in } from './reply.js';
+import { cut_of, error_of, fields, is_text, number, pairs, score_text, text_in } from './reply.js';
 import { read } from './server.js';
 import { bytes_of, count, duration, escaped, moment, plural, shown, size, text_of } from './text.js';
 import { word } from './words.js';
@@ -10,6 +12,8 @@ import { word } from './words.js';
 const PAGE = 100;
 const STRING_PAGE = 64 * 1024;
 const VALUE_CHARS = 2000;
+/* HF_UI_TEXT_BYTES_MAX: the node truncates longer texts. */
+const EDIT_BYTES_MAX = 256 * 1024;
 
 /* An element of a collection. */
 function part(reply) {
@@ -18,7 +22,25 @@ function part(reply) {
     return [shown(text_in(reply), { chars: VALUE_CHARS }), cut && h('span', { class: 'note' }, `… ${size(cut.bytes)}`)];
 }
 
-const score_text = (reply) => String(reply?.double ?? reply?.integer ?? text_in(reply));
+/* name: identifies the button after a reload. where(button) returns the element that the form follows. */
+function edit_button(view, text, name, change, where = (button) => button.parentElement) {
+    const button = h('button', { type: 'button', 'data-key': name, onclick: open }, text);
+
+    function place(form) {
+        const before = where(button);
+        const holder = before.cells
+            ? h('tr', null, h('td', { class: 'wide', colspan: before.cells.length }, form))
+            : form;
+
+        before.after(holder);
+        return () => holder.remove();
+    }
+
+    function open() {
+        edit(view, button, place, change());
+    }
+    return button;
+}
 
 /* For each type of many elements: what counts them, how the page behind `at` is asked for and understood, and how it is
  * shown. next: where the page after it begins, null when it was the last one. */
@@ -162,10 +184,10 @@ function as_json(value) {
         .join('');
 }
 
-async function show_string(element, database, key) {
+async function show_string(element, view) {
+    const { database, key } = view;
     let bytes = new Uint8Array(),
-        total = 0,
-        way = null;
+        total = 0;
 
     async function more() {
         const [length, reply] = await read(database, [
@@ -187,11 +209,27 @@ async function show_string(element, database, key) {
         draw();
     }
 
+    /* The page may hold only the start of the value, or parts of several versions. */
+    async function open({ target }) {
+        const [value] = await read(database, [['GET', key]]).catch((failure) => [{ error: failure.message }]);
+        const place = (form) => {
+            element.querySelector('pre').before(form);
+            return () => form.remove();
+        };
+
+        if (!target.isConnected || target.disabled) return;
+        if (!is_text(value)) {
+            view.reload(error_of(value) ?? 'The key has changed.', target);
+            return;
+        }
+        edit(view, target, place, string_change(key, value));
+    }
+
     function draw() {
         const text = text_of(bytes);
         const json = bytes.length === total ? as_json(text) : undefined;
         const ways = { Text: true, JSON: json !== undefined, Bytes: true };
-        const now = way ?? (typeof text === 'string' ? 'Text' : 'Bytes');
+        const now = ways[view.way] ? view.way : (typeof text === 'string' ? 'Text' : 'Bytes');
 
         element.replaceChildren(
             h(
@@ -206,7 +244,7 @@ async function show_string(element, database, key) {
                                 type: 'button',
                                 'aria-pressed': String(w === now),
                                 onclick: () => {
-                                    way = w;
+                                    view.way = w;
                                     draw();
                                     element.querySelector('[aria-pressed=true]').focus();
                                 },
@@ -214,6 +252,9 @@ async function show_string(element, database, key) {
                             w,
                         ),
                     ),
+                total > EDIT_BYTES_MAX
+                    ? h('span', { class: 'note end' }, 'Too long to edit here')
+                    : h('button', { type: 'button', class: 'end', 'data-key': 'edit', onclick: open }, 'Edit'),
             ),
             h(
                 'pre',
@@ -231,9 +272,18 @@ async function show_string(element, database, key) {
 
 /* ---- the others -------------------------------------------------------------------------------------------------- */
 
-async function show_collection(element, database, key, type) {
-    const kind = COLLECTIONS[type];
+async function show_collection(element, view, type) {
+    const { database, key } = view;
+    const kind = COLLECTIONS[type],
+        edits = EDITS[type];
     const rows = new Map(); /* a walk may meet an element twice */
+    const buttons = (row) =>
+        row.some(cut_of)
+            ? h('span', { class: 'note' }, 'Too long to edit here')
+            : Object.entries(edits.row(key, row)).map(([text, change]) =>
+                  edit_button(view, text, JSON.stringify([text, row[0]]), change, (button) => button.closest('tr')),
+              );
+    const columns = [...kind.columns, ...(edits ? [{ title: 'Actions', class: 'actions', cell: buttons }] : [])];
     let at = kind.start;
 
     async function more() {
@@ -241,25 +291,33 @@ async function show_collection(element, database, key, type) {
 
         if (error_of(reply)) {
             show(element, refusals([reply]));
+            at = null;
             return;
         }
         const page = kind.take(reply, at);
 
-        for (const row of page.rows) rows.set(JSON.stringify(row[0]), row);
+        for (const row of page.rows) if (!rows.has(JSON.stringify(row[0]))) rows.set(JSON.stringify(row[0]), row);
+        view.rows = Math.max(view.rows, rows.size);
         at = page.next;
         show(
             element,
             table(
                 plural(number(length), kind.noun, kind.nouns),
-                kind.columns,
+                columns,
                 [...rows.values()],
                 (row) => JSON.stringify(row[0]),
                 'Nothing.',
             ),
-            at !== null && more_button(`More: ${count(rows.size)} of ${count(number(length))} shown`, more),
+            h(
+                'div',
+                { class: 'bar below' },
+                at !== null && more_button(`More: ${count(rows.size)} of ${count(number(length))} shown`, more),
+                edits && edit_button(view, `Add ${kind.noun}`, 'add', () => edits.add(key)),
+            ),
         );
     }
-    await more();
+    do await more();
+    while (at !== null && rows.size < view.rows);
 }
 
 const GROUPS = [
@@ -315,17 +373,9 @@ async function show_lock(element, database, key) {
     );
 }
 
-/* What changes a key of each type, as the console takes it; the words in angle brackets are for the user to fill in. */
+/* Further changes, as the console takes them; the words in angle brackets are for the user to fill in. */
 const CHANGES = {
-    string: { Set: 'SET KEY <value> KEEPTTL', Append: 'APPEND KEY <value>' },
-    hash: { 'Set a field': 'HSET KEY <field> <value>', 'Delete a field': 'HDEL KEY <field>' },
-    list: {
-        Append: 'RPUSH KEY <element>',
-        'Set an element': 'LSET KEY <index> <element>',
-        'Remove an element': 'LREM KEY 1 <element>',
-    },
-    set: { Add: 'SADD KEY <member>', Remove: 'SREM KEY <member>' },
-    zset: { 'Add or move': 'ZADD KEY <score> <member>', Remove: 'ZREM KEY <member>' },
+    string: { Append: 'APPEND KEY <value>' },
     stream: { Add: 'XADD KEY * <field> <value>', 'Delete an entry': 'XDEL KEY <id>' },
     'hf-lock': { Release: 'HF.UNLOCK KEY <token>' },
 };
@@ -333,7 +383,7 @@ const CHANGES = {
 function changes_of(type, database, key) {
     const all = {
         ...CHANGES[type],
-        ...(type === 'hf-lock' ? {} : { Expire: 'EXPIRE KEY <seconds>', Delete: 'DEL KEY' }),
+        ...(type === 'hf-lock' ? {} : { Rename: 'RENAMENX KEY <name>', Delete: 'DEL KEY' }),
     };
 
     return links_to_console(
@@ -344,49 +394,76 @@ function changes_of(type, database, key) {
     );
 }
 
-/* back: the address of the list. Returns whether there was an answer. */
-export async function show_key(element, database, key, back) {
+/* Returns the parts of the view below its title. */
+async function parts_of(view) {
+    const { database, key } = view;
     const body = h('div', null),
-        groups = h('div', null),
-        changes = h('div', null),
-        about = h('p', { class: 'note' }, 'Reading…');
+        groups = h('div', null);
+    const [type, ttl, end, memory] = await read(database, [
+        ['TYPE', key],
+        ['PTTL', key],
+        ['PEXPIRETIME', key],
+        ['MEMORY', 'USAGE', key],
+    ]);
+
+    if (error_of(type)) return [refusals([type])];
+    if (type === 'none') return [h('p', { class: 'note' }, `There is no such key in database ${database}.`)];
+    const facts = [
+        type,
+        !error_of(memory) && size(number(memory)),
+        /[^ -~]/.test(escaped(key)) && `name: ${plural(bytes_of(key).length, 'byte')}`,
+        !error_of(ttl) && (number(ttl) >= 0 ? `expires in ${duration(number(ttl))}` : 'does not expire'),
+    ];
+    const about = h(
+        'div',
+        { class: 'bar about' },
+        h('span', { class: 'note' }, facts.filter(Boolean).join(' · ')),
+        type !== 'hf-lock' && edit_button(view, 'Change expiry', 'expiry', () => expiry_change(key, end, number(ttl))),
+        h('button', { type: 'button', 'data-key': 'reload', onclick: (e) => view.reload('', e.target) }, 'Refresh'),
+    );
+
+    if (type === 'string') await show_string(body, view);
+    else if (type === 'hf-lock') await show_lock(body, database, key);
+    else if (COLLECTIONS[type]) await show_collection(body, view, type);
+    else body.textContent = 'This page cannot show keys of this type.';
+    if (type === 'stream') await show_groups(groups, database, key);
+    return [about, body, groups, changes_of(type, database, key)];
+}
+
+/* back: the address of the list. changed() is called after each reload. Returns whether there was an answer. */
+export async function show_key(element, database, key, back, changed) {
     const title = h('h2', { tabindex: -1 }, shown(key, { chars: Infinity }));
+    const status = h('p', { class: 'note', role: 'status' }, 'Reading…');
+    const content = h('div', { class: 'content' });
+    /* rows and way: how much of the value is shown and how, which a reload keeps. */
+    const view = { element: content, database, key, rows: 0, way: null, reload };
 
-    element.replaceChildren(h('a', { class: 'back', href: back }, '← All keys'), title, about, body, groups, changes);
-    try {
-        const [type, ttl, memory] = await read(database, [
-            ['TYPE', key],
-            ['PTTL', key],
-            ['MEMORY', 'USAGE', key],
-        ]);
+    async function load(message) {
+        try {
+            content.replaceChildren(...(await parts_of(view)));
+            status.textContent = message;
+            return true;
+        } catch (failure) {
+            if (!failure.why) throw failure;
+            const again = h('button', { type: 'button', onclick: () => reload('', again) }, 'Refresh');
 
-        if (error_of(type)) {
-            about.textContent = '';
-            show(body, refusals([type]));
-            return true;
+            content.replaceChildren(h('div', null, again));
+            status.textContent = `${message} ${failure.message}`;
+            return false;
         }
-        if (type === 'none') {
-            about.textContent = `There is no such key in database ${database}.`;
-            return true;
-        }
-        about.textContent = [
-            type,
-            number(ttl) >= 0 ? `expires in ${duration(number(ttl))}` : 'does not expire',
-            !error_of(memory) && `about ${size(number(memory))} of memory`,
-            /[^ -~]/.test(escaped(key)) && `name: ${plural(bytes_of(key).length, 'byte')}`,
-        ]
-            .filter(Boolean)
-            .join(' · ');
-        show(changes, changes_of(type, database, key));
-        if (type === 'string') await show_string(body, database, key);
-        else if (type === 'hf-lock') await show_lock(body, database, key);
-        else if (COLLECTIONS[type]) await show_collection(body, database, key, type);
-        else body.textContent = 'This page cannot show keys of this type.';
-        if (type === 'stream') await show_groups(groups, database, key);
-        return true;
-    } catch (failure) {
-        if (!failure.why) throw failure;
-        about.textContent = failure.message;
-        return false;
     }
+
+    async function reload(message, opener) {
+        await load(message);
+        if (!content.isConnected) return;
+        ([...content.querySelectorAll('button')].find((b) => b.dataset.key === opener.dataset.key) ?? title).focus();
+        changed();
+    }
+
+    element.replaceChildren(
+        h('a', { class: 'back', href: back }, '← All keys'),
+        h('div', { class: 'bar title' }, title, status),
+        content,
+    );
+    return load('');
 }
