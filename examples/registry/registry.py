@@ -4,7 +4,8 @@ import threading
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from cluster import Cluster, redis
+from cluster import Cluster  # first, because it reports a missing redis module
+import redis
 
 LIBRARY = pathlib.Path(__file__).with_name("registry.lua")
 BLOCK_MS = 1000
