@@ -260,7 +260,10 @@ def test_rights_are_those_of_the_user_and_wrong_passwords_are_slowed():
         for command in ("GET other", "DEL mine:a", "HF.NODE 2 INFO", "HF.NODE 1 INFO", "HF.NODE 2 CONFIG GET *",
                         "HF.HOTKEYS", "HF.HISTORY", "SLOWLOG GET"):
             assert error_of(page.one(command)).startswith("NOPERM"), command
-        assert not error_of(page.one("HF.NODE 2 ROLE"))
+        node.call("CONFIG", "SET", "slowlog-log-slower-than", "0")
+        assert not error_of(page.one("HF.NODE 2 ROLE")) and page.one("GET mine:a") == "1"
+        logged = [entry[3][0] for entry in node.call("SLOWLOG", "GET", "100")]
+        assert b"GET" in logged and b"HF.NODE" not in logged, logged
         # Everybody but who is logged in at this address has to wait a little.
         codes = [code_of(Page(node).login, "ada", "wrong") for _ in range(12)]
         assert codes[:10] == [401] * 10 and codes[11] == 429, codes

@@ -79,7 +79,7 @@ export async function two_users_see_what_they_may() {
     /* What is missing is told, and the head of the page and the console stay useful. */
     await bob.goto(url_of(1, 'overview'));
     await bob
-        .getByText(/your rights do not allow it/)
+        .getByText(/You lack the permission/)
         .first()
         .waitFor();
     await bob

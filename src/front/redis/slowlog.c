@@ -144,6 +144,9 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
 
     if (log->slower_than_us < 0 || duration_us < (uint64_t)log->slower_than_us || log->n_max == 0)
         return;
+    /* The web interface polls with HF.NODE. Its round trips to distant nodes would displace all other entries. */
+    if (words->n != 0 && hf_slice_is(words->at[0], "hf.node"))
+        return;
     add_entry(c, hf_net_show_statements(words, &statements) ? &statements : words, duration_us);
     hf_free(statements.at);
 }

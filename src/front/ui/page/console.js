@@ -52,7 +52,7 @@ function show_hint() {
             ? [h('code', null, `${docs.name} ${docs.syntax}`), ' ', docs.summary]
             : names.length > 0
               ? `Tab completes: ${names.join(', ')}`
-              : 'Enter runs, Shift+Enter begins a line, ↑ and ↓ go through earlier ones.',
+              : 'Enter runs the input, Shift+Enter adds a line, Tab completes a command, ↑ and ↓ recall earlier input.',
     );
 }
 
@@ -118,7 +118,7 @@ async function run_line(line) {
         answer.classList.add('bad');
         answer.textContent =
             failure.why === 'away'
-                ? 'The connection to the node broke. The command may have been executed: look before you repeat it.'
+                ? 'The connection to the node was lost. The command may have been executed: check before you repeat it.'
                 : `${failure.message} The command was not executed.`;
     }
     show_prompt();

@@ -30,6 +30,6 @@ export const links_to_console = (changes) =>
     h(
         'p',
         { class: 'changes' },
-        'Change it in the console: ',
+        'Open in the console: ',
         changes.map(([name, lines]) => [h('a', { href: `#/console?${new URLSearchParams({ lines })}` }, name), ' ']),
     );

@@ -15,9 +15,12 @@ const or_unknown = (value) => (value === null || value === undefined ? '–' : c
 const role_of = (m) => (yes(m.spare) ? 'spare' : m.role === 'spare' ? 'pending' : m.role);
 
 const MEMBERS = [
-    { title: 'Member', cell: (m) => m.name },
+    { title: 'Member', class: 'titled', cell: (m) => m.name },
     { title: 'ID', class: 'number', cell: (m) => m.id },
-    { title: 'Role', cell: (m) => [role_of(m), yes(m.leader) && h('span', { class: 'role leader' }, ' leader')] },
+    {
+        title: 'Role',
+        cell: (m) => [role_of(m), yes(m.leader) && [', ', h('span', { class: 'role leader' }, 'leader')]],
+    },
     { title: 'Zone', cell: (m) => m.zone || '–' },
     { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
     { title: 'Lag (entries)', class: 'number', cell: (m) => or_unknown(m.lag) },

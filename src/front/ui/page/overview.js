@@ -136,6 +136,7 @@ function data_text(info) {
 const COLUMNS = [
     {
         title: 'Node',
+        class: 'titled',
         cell: (id) => [
             name_of(id),
             zone_of(id) ? h('span', { class: 'note' }, ` in ${zone_of(id)}`) : null,
@@ -169,7 +170,7 @@ function base_text(info) {
 }
 
 const ARCHIVE_COLUMNS = [
-    { title: 'Location', cell: (i) => shown(i.archive_url) },
+    { title: 'Location', class: 'wide-on-phone', cell: (i) => shown(i.archive_url) },
     { title: 'Restorable from', cell: (i) => archived_at(i.archive_oldest_time_ms) },
     { title: 'Restorable until', cell: newest_text },
     { title: 'Last base backup', cell: base_text },

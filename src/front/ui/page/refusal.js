@@ -15,7 +15,7 @@ export function refusals(replies) {
                 h(
                     'p',
                     { class: 'warn' },
-                    error.startsWith('NOPERM') ? `Not shown, as your rights do not allow it: ${error}` : error,
+                    error.startsWith('NOPERM') ? `You lack the permission to see this: ${error}` : error,
                 ),
             ),
         )

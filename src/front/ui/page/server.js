@@ -7,7 +7,7 @@ const PATIENCE_MS = 20000;
 /* The page shows nothing while it waits for a logout. */
 const LOGOUT_MS = 3000;
 
-/* why: "away": the node does not answer; "login": it does not know who asks (any more); "later": the cluster cannot
+/* why: "away": the node does not respond; "login": it does not know who asks (any more); "later": the cluster cannot
  * answer just now; "refused": anything else. */
 export class Failure extends Error {
     constructor(why, message) {
@@ -47,14 +47,14 @@ async function ask(path, options, patience_ms = PATIENCE_MS) {
         });
         text = await response.text();
     } catch {
-        throw new Failure('away', 'The node does not answer.');
+        throw new Failure('away', 'The node does not respond.');
     }
     try {
         return { status: response.status, body: text ? JSON.parse(text) : null };
     } catch {
         throw new Failure(
             'refused',
-            `The node answered ${response.status} ${response.statusText}: ${text.slice(0, 200)}`,
+            `The node returned ${response.status} ${response.statusText}: ${text.slice(0, 200)}`,
         );
     }
 }
@@ -70,7 +70,7 @@ function post(path, body, token, patience_ms) {
 export async function status() {
     const { status: code, body } = await ask('../status', {}, 5000);
 
-    if (code !== 200 || !body) throw new Failure('away', 'The node does not answer in time.');
+    if (code !== 200 || !body) throw new Failure('away', 'The node did not respond in time.');
     return body;
 }
 
@@ -85,7 +85,7 @@ export async function log_in(user = 'default', password = '') {
 
         if (code !== 200) {
             remember(null);
-            throw new Failure('refused', body?.error ?? `The node answered ${code}.`);
+            throw new Failure('refused', body?.error ?? `The node returned ${code}.`);
         }
         tokens[connection] = body.token;
         name = body.user;
@@ -122,15 +122,15 @@ export async function run(commands, { connection = 'page', patience_ms = PATIENC
         /* the node has started anew */
         await log_in();
         if (connection === 'console')
-            throw new Failure('login', 'The connection had ended. There is a new one, in database 0.');
+            throw new Failure('login', 'The connection was closed. The new one uses database 0.');
         ({ status: code, body } = await ask_node());
     }
     if (code === 401) {
         remember(null);
-        throw new Failure('login', 'Log in to go on.');
+        throw new Failure('login', 'Log in to continue.');
     }
     if (code === 503) throw new Failure('away', body?.error ?? 'The node is stopping.');
-    if (code !== 200) throw new Failure('refused', body?.error ?? `The node answered ${code}.`);
+    if (code !== 200) throw new Failure('refused', body?.error ?? `The node returned ${code}.`);
     if (connection !== 'page') used_ms[connection] = Date.now();
     keep_connections();
     return body.replies;

@@ -105,7 +105,7 @@ async function run_statement() {
         if (!failure.why) throw failure;
         show_outcome(
             failure.why === 'away' && may_write
-                ? 'The connection to the node broke. The statement may have been executed: check before you repeat it.'
+                ? 'The connection to the node was lost. The statement may have been executed: check before you repeat it.'
                 : `${failure.message} The statement was not executed.`,
             true,
         );
@@ -156,7 +156,7 @@ function build_form() {
             { class: 'bar' },
             h('button', null, 'Run'),
             h('label', null, parts.may_write, 'Allow changes'),
-            h('span', { class: 'note' }, 'Ctrl+Enter runs it.'),
+            h('span', { class: 'note' }, 'Ctrl+Enter runs the statement.'),
         ),
     );
 }
@@ -237,7 +237,13 @@ export const sql = {
 
     build(section) {
         parts = {
-            match: h('input', { id: 'sql-match', type: 'search', spellcheck: 'false', oninput: show_names }),
+            match: h('input', {
+                id: 'sql-match',
+                type: 'search',
+                placeholder: 'filter by name',
+                spellcheck: 'false',
+                oninput: show_names,
+            }),
             names: h('div', { class: 'found' }),
             outcome: h('p', { id: 'sql-outcome', role: 'status' }),
             result: h('div', null),

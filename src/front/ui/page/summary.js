@@ -55,12 +55,12 @@ function release(infos, silent) {
 /* Only the node that supplied a backup has its time, and earlier releases do not report it. */
 function last_backup(infos, silent, archive) {
     const missing = [...silent, ...ids_where(infos, (info) => info.backup_last_seconds === undefined)];
-    const backups = [...infos].map(([id, info]) => [info.backup_last_seconds * 1000, `from ${nodes([id])}`]);
+    const backups = [...infos].map(([id, i]) => ({ ms: i.backup_last_seconds * 1000, source: `from ${nodes([id])}` }));
 
-    backups.push([Number(archive?.archive_base_time_ms), 'in the archive']);
-    const [latest] = backups.filter(([ms]) => ms > 0).sort(([a], [b]) => b - a);
+    backups.push({ ms: Number(archive?.archive_base_time_ms), source: 'in the archive' });
+    const [latest] = backups.filter((backup) => backup.ms > 0).sort((a, b) => b.ms - a.ms);
 
-    if (latest) return [ago(latest[0]), `${moment(latest[0])}, ${latest[1]}`, no_data(missing)];
+    if (latest) return [ago(latest.ms), `${moment(latest.ms)}, ${latest.source}`, no_data(missing)];
     return missing.length > 0 ? [...UNKNOWN, no_data(missing)] : ['never', 'no member has recorded one'];
 }
 

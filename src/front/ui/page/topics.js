@@ -144,7 +144,7 @@ async function one_topic(name) {
         },
         counted('First offset', 'first'),
         counted('Stable offset', 'stable'),
-        counted('End', 'end'),
+        counted('End offset', 'end'),
         BYTES,
     ];
     const settings = pairs(topic.settings).map(([setting, value]) => ({
@@ -197,7 +197,7 @@ const OFFSETS = [
     { title: 'Topic', cell: (o) => link_to_topic(o.topic, { partition: o.partition, from: number(o.offset) }) },
     counted('Partition', 'partition'),
     counted('Offset', 'offset'),
-    counted('End', 'end'),
+    counted('End offset', 'end'),
     counted('Lag', 'lag'),
     { title: 'Committed', class: 'when', cell: (o) => moment(number(o.time)) },
 ];
@@ -223,10 +223,10 @@ async function one_group(name) {
                 ['Generation', group.generation],
                 ['Assignor', group.protocol ? shown(group.protocol) : '–'],
             ]),
-            paged_offsets(table('Offsets', OFFSETS, offsets, (o) => `${o.topic} ${o.partition}`, 'None is committed.')),
+            paged_offsets(table('Offsets', OFFSETS, offsets, (o) => `${o.topic} ${o.partition}`, 'No offsets.')),
             paged_members(table('Members', MEMBERS, members, (m) => JSON.stringify(m.id), 'None.')),
             links_to_console([
-                ['Start over', `HF.GROUP RESET ${word(name)} <topic> FIRST`],
+                ['Rewind to the start', `HF.GROUP RESET ${word(name)} <topic> FIRST`],
                 ['Skip to the end', `HF.GROUP RESET ${word(name)} <topic> END`],
                 ['Delete', `HF.GROUP DELETE ${word(name)}`],
             ]),
