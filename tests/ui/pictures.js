@@ -2,21 +2,23 @@
 import { fileURLToPath } from 'node:url';
 import { browser, cluster, url_of } from './browser.js';
 
-const SECONDS = 300; /* of load, which fills the charts */
-const PRODUCTS = 20000;
+const SECONDS = 310; /* of load, which fills the charts */
+const PRODUCTS = 12000;
 
 const take = (page, name) =>
     page.screenshot({ path: fileURLToPath(new URL(`../../docs/operate/ui-${name}.png`, import.meta.url)) });
 
 const ITEMS = ['lamp', 'desk', 'chair', 'shelf', 'mirror', 'carpet'];
 
-async function serve_customers(seconds) {
-    const end = Date.now() + seconds * 1000;
+async function serve_customers() {
+    const end = Date.now() + SECONDS * 1000;
 
     await cluster.run(
         ['HF.PRODUCE', 'orders', 'KEY', 17, 'VALUE', 'lamp'],
         ['HF.GROUP', 'COMMIT', 'packers', 'orders', 0, 0],
         ['HF.LOCK', 'lock:nightly-report', 600000, 'OWNER', 'worker-2'],
+        ['HSET', 'settings:prices', 'currency', 'NOK', 'vat', 25, 'free-shipping-from', 500],
+        ['SET', 'settings:banner', 'Winter sale', 'EX', 86400],
         ['ZADD', 'bestsellers', 412, 'lamp', 388, 'desk', 154, 'shelf'],
     );
     for (let i = 0; Date.now() < end; i++) {
@@ -24,7 +26,7 @@ async function serve_customers(seconds) {
         const commands = [
             ['GET', `session:${customer}`],
             ['HGETALL', `customer:${customer}`],
-            ['GET', 'settings:prices'],
+            ['HGET', 'settings:prices', 'vat'],
         ];
 
         if (i % 4 === 0)
@@ -71,13 +73,11 @@ async function create_products() {
 export async function pictures() {
     await create_tables();
     await create_products();
-    await serve_customers(SECONDS / 2);
     await cluster.back_up(2);
     await cluster.check();
-    await serve_customers(SECONDS / 2);
-    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 830 } });
+    const page = await browser.open(url_of(1), { viewport: { width: 1120, height: 800 } });
 
-    await page.locator('.chart').first().waitFor();
+    await serve_customers();
     await take(page, 'overview');
 
     const phone = await browser.open(url_of(1), { viewport: { width: 360, height: 640 }, colorScheme: 'dark' });
@@ -85,10 +85,12 @@ export async function pictures() {
     await phone.locator('.chart').first().waitFor();
     await take(phone, 'phone');
 
-    await page.setViewportSize({ width: 1120, height: 640 });
-    await page.goto(url_of(1, 'keys?db=0&key=customer:0'));
+    await page.setViewportSize({ width: 1120, height: 520 });
+    await page.goto(url_of(1, 'keys?db=0&key=settings:prices'));
     await page.locator('#key tbody tr').first().waitFor();
-    await page.locator('.keys li').first().waitFor();
+    await page.locator('.folder > button', { hasText: 'settings:' }).click();
+    await page.locator('.folder .chosen').getByText('hash').waitFor();
+    await page.mouse.move(0, 0);
     await take(page, 'keys');
 
     await page.setViewportSize({ width: 1120, height: 860 });
