@@ -20,7 +20,7 @@ from windows import Windows, parse  # noqa: E402
 WORKER = [sys.executable, HERE / "worker.py"]
 # With small batches, a small backlog takes many transactions, between and during which the kills happen.
 SLOW_WORKER = [sys.executable, "-c", f"import sys; sys.path[0] = {str(HERE)!r}; import windows, worker; "
-               "windows.BATCH = 10; worker.main()"]
+               "windows.BATCH = 4; worker.main()"]
 SNAPSHOT = """SELECT width,
     (SELECT json_group_array(json_array(part, next)) FROM window_positions WHERE state = 'live'),
     (SELECT json_group_array(json_array(start, key, count)) FROM window_counts),
@@ -71,7 +71,7 @@ def test_every_read_equals_a_recount_despite_kills():
 
         def kill(program, state):
             """Kills the leader and the program while it has work left, and returns the node's number."""
-            wait_for("some progress", lambda: done(state) >= 100)
+            wait_for("some progress", lambda: done(state) >= 60)
             node = dev.kill_leader()
             assert program.poll() is None
             program.kill()
@@ -88,7 +88,7 @@ def test_every_read_equals_a_recount_despite_kills():
             first, second = (dev.start(*SLOW_WORKER, "count", "views") for _ in range(2))
             node = kill(first, "live")
             before = done("live")
-            wait_for("the surviving worker", lambda: done("live") > before + 50)
+            wait_for("the surviving worker", lambda: done("live") > before + 20)
             third = dev.start(*WORKER, "count", "views")  # starts while a node is down
             wait_for("the backlog", lambda: done("live") >= backlog, every=0.1)
             dev.dev("start", node)
