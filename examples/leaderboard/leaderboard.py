@@ -4,7 +4,8 @@ import pathlib
 import time
 from typing import Any, NamedTuple
 
-from cluster import Cluster, redis
+from cluster import Cluster  # first, because it reports a missing redis module
+import redis
 
 LIBRARY = pathlib.Path(__file__).with_name("leaderboard.lua")
 SKIP_SECONDS = 2  # how long a replica is not used after it has failed or lagged
@@ -74,7 +75,8 @@ class Leaderboard:
         if time.monotonic() < self.skip_until:
             return None
         try:
-            return on_one_connection(self.replica, ("HF.WAIT", position, self.wait_ms), ("HF.READ", "session", *call))[1]
+            wait = ("HF.WAIT", position, self.wait_ms)
+            return on_one_connection(self.replica, wait, ("HF.READ", "session", *call))[1]
         except redis.RedisError as error:
             # A bad argument must not divert the reads of other players. The voters report it again.
             if not isinstance(error, redis.ResponseError) or str(error).startswith(("TIMEOUT", "NOLEADER")):

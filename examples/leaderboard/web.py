@@ -15,8 +15,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import parse_qs, unquote
 
-from cluster import Cluster, redis
+from cluster import Cluster  # first, because it reports a missing redis module
 from leaderboard import LIBRARY, Leaderboard
+import redis
 
 
 class Handler(BaseHTTPRequestHandler):

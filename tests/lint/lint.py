@@ -195,7 +195,8 @@ BANNED = {
 # Functions that only these folders or layers call: the world reaches all other code through hf_env and hf_fs.
 CONFINED = {
     "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
-    "sleep usleep nanosleep fork exec": "server",
+    "sleep usleep nanosleep exec": "server",
+    "fork": "server dev",  # the relay of holdfast dev add --delay
     "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
     "printf puts putchar": "programs",
     "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv programs",
