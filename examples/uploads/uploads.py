@@ -6,7 +6,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any, BinaryIO, NamedTuple
 
-from cluster import Cluster, redis
+from cluster import Cluster  # first, because it reports a missing package
+import redis
 
 LIBRARY = pathlib.Path(__file__).with_name("uploads.lua")
 CHUNK_BYTES = 256 * 1024  # as in the library

@@ -9,11 +9,11 @@ import os
 import pathlib
 import random
 import signal
+import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 
-from support import EXAMPLES, Dev, check_page, run_tests, wait_for
+from support import EXAMPLES, PATIENCE, Dev, check_page, run_tests, wait_for
 
 sys.path.insert(0, str(EXAMPLES / "uploads"))
 
@@ -154,13 +154,16 @@ def test_leader_worker_and_uploader_killed():
         try:
             victim = workers.start()
             wait_for("a computation", lambda: workers.computed(sha(contents[0])))
+            survivor = workers.start()
+            wait_for("a second computation", lambda: workers.computed(sha(contents[1])))
             held["resumed"] = large = kill_uploader("kill", 600_000)
             wait_for_rounds()
             killed = []
             upload = store.put("resumed", Hooked(large, 3, lambda: killed.extend([dev.kill_leader(), victim.kill()])))
             assert killed and upload.sent == 2 * CHUNK_BYTES, upload
             workers.open_gate()
-            workers.start()
+            result = wait_for("the result of the survivor", lambda: store.result(sha(contents[1]), "sum"))
+            assert int(result.split()[1]) == survivor.pid
             workers.start()
             wait_for_rounds()
         finally:
@@ -232,15 +235,20 @@ def test_abandoned_upload_is_freed():
     assert store.report() == EMPTY
 
 
-def test_slow_worker_keeps_its_job():
+def test_slow_worker_renews_its_claim():
     store = open_store("slow")
     digest = store.put("a", io.BytesIO(b"a")).digest
+
+    def pending():
+        return store.cluster.node.xpending_range(store.jobs("sum"), "workers", "-", "+", 1)[0]
+
     with Workers("slow", 2000) as workers:
-        workers.start()
         workers.start()
         store.result(digest, "sum")
         wait_for("a computation", lambda: workers.computed(digest))
-        time.sleep(3)  # longer than the timeout
+        idle = wait_for("an idle job", lambda: (ms := pending()["time_since_delivered"]) > 200 and ms)
+        wait_for("the renewal", lambda: pending()["time_since_delivered"] < idle)
+        assert pending()["times_delivered"] == 1
         workers.open_gate()
         wait_for("the result", lambda: store.result(digest, "sum"))
         assert len(workers.computed(digest)) == 1
@@ -314,6 +322,12 @@ def test_release_above_maxmemory():
         assert store.report() == EMPTY
     finally:
         store.cluster.call("CONFIG", "SET", "maxmemory", 0)
+
+
+def test_run_leaves_nothing_behind():
+    node = shared().client()
+    assert shared().start(EXAMPLES / "uploads/run", stdout=subprocess.DEVNULL).wait(4 * PATIENCE) == 0
+    assert node.call("KEYS", "uploads*") == []
 
 
 def test_page():
