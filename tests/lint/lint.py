@@ -267,6 +267,9 @@ def files(root, folders, suffixes=None):
 def new_files(root, folders, suffixes):
     """The same without the files of EXEMPT_COMMIT, also if they were renamed since."""
     found = [str(path) for path in files(root, folders, suffixes)]
+    if ".py" in suffixes:
+        found += [str(path) for path in files(root, folders)
+                  if not path.suffix and re.match(r"#!.*python", text_of(root, path))]
     if root != TOP:  # a tree of the self-test
         return found
     added = set()
@@ -285,12 +288,12 @@ def new_tests(root):
         return []
 
 
-def findings_of(root, command, paths):
+def findings_of(root, command, paths, **env):
     """What a linter prints when it fails on these files."""
     if not shutil.which(command[0]):
         raise Skip(f"{Path(command[0]).name} is not installed")
     if paths:
-        run = subprocess.run([*command, *paths], cwd=root, capture_output=True, text=True)
+        run = subprocess.run([*command, *paths], cwd=root, capture_output=True, text=True, env={**os.environ, **env})
         if run.returncode:
             yield from [line for line in (run.stdout + run.stderr).split("\n") if line] or [f"{command[0]} failed"]
 
@@ -560,7 +563,7 @@ def check_mypy(root):
     command = ["mypy", "--strict", "--follow-imports=silent", f"--cache-dir={os.devnull}",
                "--disable-error-code=import"]  # the libraries need not be installed
     for path in paths:  # one at a time, because modules of different folders may have the same name
-        yield from findings_of(root, command, [path])
+        yield from findings_of(root, command, [path], MYPYPATH=str(Path(path).parent))
 
 
 def check_eslint(root):
@@ -637,6 +640,7 @@ BAD_FILES = [
     ("tidy", "tests/bad.c", "int f(int *p);\nint f(int *p) { if (!p) return *p; return 0; }\n", "null pointer"),
     ("flake8", "tests/bad.py", "import os\n", "F401"),
     ("mypy", "deploy/bad.py", "def f(x):\n    return x\n", "missing a type annotation"),
+    ("flake8", "examples/bad", "#!/usr/bin/python3\nimport os\n", "F401"),
     ("eslint", "tests/bad.js", "missing();\n", "no-undef"),
     ("tsc", "src/front/ui/page/bad.js", "export const n = Math.round('x');\n", "not assignable"),
     ("generated", "docs/reference/commands.md", "old\n", "docs/reference/commands.md:1: differs"),
