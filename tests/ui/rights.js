@@ -113,7 +113,7 @@ export async function a_lost_login_returns_to_the_same_view() {
     await cluster.start(1);
     await page
         .locator('#state')
-        .getByText(/ leads/)
+        .getByText(/ is the leader/)
         .waitFor();
     await page.goto(url_of(1, 'keys?match=user:*&key=user:7'));
     await page.locator('#login').waitFor();
