@@ -88,7 +88,7 @@ export const keys = {
             pattern: h('input', {
                 id: 'keys-match',
                 type: 'search',
-                placeholder: 'user:42, user: or *:cart',
+                placeholder: 'user:42 or *:cart',
                 autocapitalize: 'none',
                 autocomplete: 'off',
                 spellcheck: 'false',

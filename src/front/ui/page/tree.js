@@ -9,9 +9,11 @@ import { bytes_of, count, duration, plural, shown, size, text_of, unescaped } fr
 
 /* Keys examined by one SCAN. */
 const STEP = 10000;
-/* A scan pauses after it has found or examined this many keys, until the user asks for all. */
+/* A scan pauses after it has found or examined this many keys, until the user asks for all. It pauses
+ * earlier if the search was for the name of a key. */
 const FOUND_MAX = 20000,
-    EXAMINED_MAX = 2e6;
+    EXAMINED_MAX = 2e6,
+    EXAMINED_MAX_AFTER_NAME = 1e5;
 /* Rows that a folder shows at first, and at most. */
 const PAGE = 100,
     ROWS_MAX = 1000;
@@ -192,7 +194,8 @@ export class Tree {
     }
 
     async scan(folder, is_all = false) {
-        const goes_on = () => is_all || (folder.found < FOUND_MAX && folder.examined < EXAMINED_MAX);
+        const limit = this.exact.length > 0 ? EXAMINED_MAX_AFTER_NAME : EXAMINED_MAX;
+        const goes_on = () => is_all || (folder.found < FOUND_MAX && folder.examined < limit);
 
         folder.is_wanted = true;
         if (folder.is_busy) return true;
@@ -248,8 +251,9 @@ export class Tree {
     status(folder = this.root) {
         const found = folder.found + (folder === this.root ? this.exact.length : 0);
         const examined = count(Math.min(folder.examined, this.total || Infinity));
-        let text = `Scanned ${examined}${this.total ? ` of ${count(this.total)}` : ''} keys and found ${count(found)}`;
+        let text = `Scanned ${examined}${this.total ? ` of ${count(this.total)}` : ''} keys`;
 
+        if (this.is_filtered || folder !== this.root) text += ` and found ${count(found)}`;
         if (folder.is_complete)
             text = `${plural(found, 'key')}${this.is_filtered && this.total ? ` of ${count(this.total)}` : ''}.`;
         else if (folder.examined === 0) text = this.errors.length > 0 ? '' : 'Searching…';
