@@ -20,11 +20,6 @@ from leaderboard import LIBRARY, Leaderboard  # noqa: E402
 SECRET = "only the web servers know it"
 
 
-def add_replica(dev):
-    dev.dev("add", "--learner", "--delay", 150)
-    return f"127.0.0.1:{dev.port + 3}"
-
-
 def recount(scores):
     """The rows of a whole board."""
     order = sorted(scores, key=lambda player: (scores[player], player), reverse=True)
@@ -70,9 +65,9 @@ class Player:
             self.remote += not is_local
 
 
-def test_players_see_their_scores_through_failures():
-    with Dev() as dev, concurrent.futures.ThreadPoolExecutor(4) as pool:
-        replica = add_replica(dev)
+def check_failures(dev, replica):
+    """Kills a web server, the leader and the replica while players submit and read."""
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
         ports = [dev.port + 4, dev.port + 1004]
         # Each server begins at the leader, so that its death interrupts their calls.
         first = dev.leader() - 1
@@ -163,17 +158,21 @@ def check_slow_replicas(dev, replica):
     wait_for("the replica to be used again", lambda: impatient.around("ada").is_local)
     dev.dev("pause", 4)
     assert impatient.around("ada", impatient.submit("ada", 99))[1:] == ([(1, "ada", 99)], False)
+    dev.dev("resume", 4)
 
 
-def test_ranks_tokens_and_slow_replicas():
+def test_players_see_their_scores():
+    """The checks share a cluster, because starting one with a replica takes seconds."""
     with Dev() as dev:
-        replica, voters = add_replica(dev), dev.client()
+        dev.dev("add", "--learner", "--delay", 150)
+        replica, voters = f"127.0.0.1:{dev.port + 3}", dev.client()
         voters.load(LIBRARY)
-        board = Leaderboard("board", voters, replica, SECRET.encode(), wait_ms=int(PATIENCE * 1000))
+        board = Leaderboard("ranks", voters, replica, SECRET.encode(), wait_ms=int(PATIENCE * 1000))
         check_ranks(board)
         check_bad_arguments(board)
         check_tokens(board, replica)
         check_slow_replicas(dev, replica)
+        check_failures(dev, replica)
 
 
 def test_page():

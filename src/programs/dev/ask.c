@@ -185,8 +185,8 @@ bool hf_dev_wait_until_caught_up(const struct hf_dev *d, uint32_t n, char *why, 
     return false;
 }
 
-/* Waits until a field of INFO members equals `value` or, if that is NULL, the field `other`. */
-static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field, const char *value, const char *other)
+/* Waits until a field of INFO members equals `value` or, with `is_field`, the field of that name. */
+static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field, const char *value, bool is_field)
 {
     uint64_t end = hf_tool_now_ms() + restart_patience_ms();
 
@@ -198,9 +198,9 @@ static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field
             char found[32], wanted[32];
 
             take_field(reply->str, field, found, sizeof found);
-            if (!value)
-                take_field(reply->str, other, wanted, sizeof wanted);
-            is_equal = strcmp(found, value ? value : wanted) == 0;
+            if (is_field)
+                take_field(reply->str, value, wanted, sizeof wanted);
+            is_equal = strcmp(found, is_field ? wanted : value) == 0;
         }
         freeReplyObject(reply);
         if (is_equal)
@@ -212,10 +212,10 @@ static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field
 
 bool hf_dev_wait_for_role(const struct hf_dev *d, uint32_t n, const char *role)
 {
-    return wait_for_field(d, n, "member_role", role, NULL);
+    return wait_for_field(d, n, "member_role", role, false);
 }
 
 bool hf_dev_wait_for_level(const struct hf_dev *d, uint32_t n)
 {
-    return wait_for_field(d, n, "feature_level", NULL, "feature_level_max");
+    return wait_for_field(d, n, "feature_level", "feature_level_max", true);
 }
