@@ -39,7 +39,7 @@ class Cluster:
                 if isinstance(error, redis.AuthenticationError):
                     raise
             except redis.ResponseError as error:
-                if not str(error).startswith(NOT_DONE):
+                if not str(error).split("of pipeline caused error: ")[-1].startswith(NOT_DONE):
                     raise
             self.connect()
             time.sleep(0.05)

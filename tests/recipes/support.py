@@ -38,8 +38,6 @@ class Dev:
     def __enter__(self):
         try:
             self.dev("up")
-            wait_for("the newest feature level", lambda: all(
-                i["feature_level"] == i["feature_level_max"] for i in map(info, range(self.port, self.port + 3))))
         except BaseException:
             self.__exit__()
             raise
@@ -86,8 +84,7 @@ class Dev:
 
 def check_page(name):
     """The commands of docs/recipes/NAME.md print what the page shows, apart from numbers."""
-    test_docs.check(f"recipes/{name}.md", before=f"ln -s '{EXAMPLES}' examples; holdfast dev up; "
-                    "until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done",
+    test_docs.check(f"recipes/{name}.md", before=f"ln -s '{EXAMPLES}' examples; holdfast dev up",
                     rewrite="--rewrite" in sys.argv)
 
 
