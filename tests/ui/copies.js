@@ -10,7 +10,7 @@ export async function a_copy_on_its_way_is_shown() {
     const progress = copies.getByRole('row', { name: /node fourth/ }).getByRole('progressbar');
     const done = () => progress.evaluate((bar) => bar.value / bar.max);
 
-    await page.getByText('None. A member gets a copy').waitFor();
+    await page.getByText('None. A member receives a copy').waitFor();
     await cluster.add('fourth');
 
     /* Both ends tell of it, and it is one copy. */
@@ -23,7 +23,7 @@ export async function a_copy_on_its_way_is_shown() {
     await newcomer.getByText('learner').waitFor();
 
     await cluster.end_copies();
-    await page.getByText('None. A member gets a copy').waitFor();
+    await page.getByText('None. A member receives a copy').waitFor();
     await newcomer.getByText('voter').waitFor();
     assert.match(await state(page), /4 of 4 nodes respond/);
 }

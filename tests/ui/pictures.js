@@ -1,4 +1,5 @@
-/* Takes the pictures of docs/operate/ui.md, with data as a shop has them: node run.js --pictures (see test_ui.py). */
+/* Takes the pictures of docs/operate/ui.md, with the data of a shop: test_ui.py --pictures. Use a release build, and
+ * compress the files afterwards with `pngquant --force --ext .png --nofs --strip 256`. */
 import { fileURLToPath } from 'node:url';
 import { browser, cluster, url_of } from './browser.js';
 
