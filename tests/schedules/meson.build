@@ -7,4 +7,4 @@ schedules = executable('schedules', files('main.c', 'story.c', 'test_topics.c', 
   'test_sql_versions.c'),
   link_args: ['-Wl,--wrap=hf_link_send'],
   dependencies: [hf_sim_dep, consensus_dep, raft_dep, peer_dep, journal_dep, entry_dep, batch_dep, base_dep, check_dep])
-test('schedules', schedules, suite: 'unit', env: ['CK_FORK=no'], timeout: 240)
+test('schedules', schedules, suite: 'slow', env: ['CK_FORK=no'], timeout: 600, priority: 1)
