@@ -1,12 +1,17 @@
 #!/usr/bin/env node
 // Two workers cache a slow price service. Requires `holdfast dev up`. Uses only keys that begin with cache:demo-.
 'use strict';
-const { spawn } = require('node:child_process');
+const { execFileSync, spawn } = require('node:child_process');
 const { randomUUID } = require('node:crypto');
 const { once } = require('node:events');
+const { existsSync } = require('node:fs');
 const http = require('node:http');
 const { text } = require('node:stream/consumers');
 const { setTimeout: sleep } = require('node:timers/promises');
+
+if (!existsSync(`${__dirname}/../node_modules`)) {
+  execFileSync('npm', ['ci', '--silent'], { cwd: `${__dirname}/..`, stdio: 'inherit' });
+}
 const { Cache } = require('./cache');
 
 const SOURCE_MS = 100;
