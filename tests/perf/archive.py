@@ -116,7 +116,7 @@ def replay(c, store, options, table):
     totals, speeds, leaders, tools = zip(*rows)
     table.add("Restore of {} `SET`s, and of {}".format(*map(number, totals)),
               "{:.1f} and {:.1f} times as fast as they were written".format(*speeds),
-              verdict("3 times for the longer log", speeds[1] >= 3))
+              verdict("3 times", min(speeds) >= 3))
     table.add("Peak memory at those two lengths",
               "leader {:.0f} and {:.0f} MB; tool {:.0f} and {:.0f} MB".format(*leaders, *tools),
               verdict("grows by at most 25 %", all(long <= 1.25 * short for short, long in (leaders, tools))))
