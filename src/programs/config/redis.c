@@ -59,7 +59,7 @@ const struct hf_redis_parameter hf_redis_parameters[] = {
     {"min-replicas-to-write", "0", FROM_0, HF_REDIS_KEPT},
     {"min-slaves-to-write", .way = HF_REDIS_ALIAS},
     {"cluster-enabled", "no", YES_NO, HF_REDIS_IMMUTABLE},
-    {"protected-mode", "no", YES_NO, HF_REDIS_KEPT},
+    {"protected-mode", "no", HF_REDIS_CHOICE, 0, 0, "no", HF_REDIS_IGNORED},
     {"rdbcompression", "yes", YES_NO, HF_REDIS_KEPT},
     {"rdbchecksum", "yes", YES_NO, HF_REDIS_IMMUTABLE},
     {"stop-writes-on-bgsave-error", "yes", YES_NO, HF_REDIS_KEPT},
@@ -93,6 +93,16 @@ static bool read_choice(const char *choices, const char *value, char *out, size_
         }
     }
     return false;
+}
+
+static void describe_choices(const struct hf_redis_parameter *p, char *err, size_t err_size)
+{
+    const char *advice = strchr(p->choices, '|') ? NULL : hf_redis_advice(p->name);
+
+    if (advice)
+        snprintf(err, err_size, "only '%s' is supported; %s", p->choices, advice);
+    else
+        snprintf(err, err_size, "argument must be one of %s", p->choices);
 }
 
 /* The next word of a list with exactly one blank between two. */
@@ -172,7 +182,7 @@ bool hf_redis_check(const struct hf_redis_parameter *p, const char *value, char 
         break;
     case HF_REDIS_CHOICE:
         if (!read_choice(p->choices, value, out, cap))
-            snprintf(err, err_size, "argument must be one of %s", p->choices);
+            describe_choices(p, err, err_size);
         break;
     case HF_REDIS_SAVE:
         if (!read_save(value, out, cap))
